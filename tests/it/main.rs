@@ -34,7 +34,6 @@ mod install;
 mod isolation;
 mod jobs;
 mod lifecycle;
-mod membership;
 mod migrate;
 mod mounts;
 mod network;

@@ -13,7 +13,6 @@ pub mod python;
 pub mod raw;
 pub mod receiver;
 pub mod rpms;
-pub mod sim;
 pub mod split_network;
 pub mod standalone;
 pub mod steady_load;

@@ -18,5 +18,3 @@ mod replayed;
 mod routers;
 #[cfg(test)]
 mod support;
-#[cfg(all(test, feature = "rvm"))]
-mod vm;

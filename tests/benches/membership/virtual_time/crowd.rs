@@ -6,9 +6,9 @@
 
 use std::time::{Duration, Instant};
 
-use gossamer_tests::sim::{Network, Sim, Traffic};
+use gossamer_test_sim::{Network, Sim, Traffic};
 
-use crate::{head, row};
+use crate::table::{head, row};
 
 const MEMBERS: &[usize] = &[1_000, 10_000];
 const LOSS_PERCENT: &[usize] = &[0, 2, 5, 10];

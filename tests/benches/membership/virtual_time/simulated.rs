@@ -3,9 +3,9 @@
 
 use std::time::{Duration, Instant};
 
-use gossamer_tests::sim::{Network, Seeds, Sim, Traffic};
+use gossamer_test_sim::{Network, Seeds, Sim, Traffic};
 
-use crate::{head, row};
+use crate::table::{head, row};
 
 const MEMBERS: &[usize] = &[100, 1_000];
 const LOSS: &[f64] = &[0.0, 0.02, 0.05, 0.1];

@@ -3,20 +3,22 @@
 //! The list below contains the known differences. This test fails if a version of regorus fixes one or adds another.
 //! The choice of the engine should then be reconsidered (README, *Choices*).
 
+#![cfg(test)]
+
 use regorus::languages::rego::compiler::Compiler;
 use regorus::rvm::vm::{ExecutionMode, ExecutionState, RegoVM, SuspendReason};
 use regorus::{Engine, Value};
 
 /// Name, module, data. Beskar's routers are v0, ours v1.
 const POLICIES: [(&str, &str, &str); 7] = [
-    ("mirror", include_str!("../fixtures/mirror.rego"), include_str!("../fixtures/mirror.json")),
-    ("ostree", include_str!("../fixtures/ostree.rego"), include_str!("../fixtures/ostree.json")),
-    ("static", include_str!("../fixtures/static.rego"), include_str!("../fixtures/static.json")),
-    ("yum", include_str!("../fixtures/yum.rego"), include_str!("../fixtures/yum.json")),
+    ("mirror", include_str!("fixtures/mirror.rego"), include_str!("fixtures/mirror.json")),
+    ("ostree", include_str!("fixtures/ostree.rego"), include_str!("fixtures/ostree.json")),
+    ("static", include_str!("fixtures/static.rego"), include_str!("fixtures/static.json")),
+    ("yum", include_str!("fixtures/yum.rego"), include_str!("fixtures/yum.json")),
     (
         "our static",
-        include_str!("../../../../policies/static.rego"),
-        include_str!("../../../../policies/static.json"),
+        include_str!("../../../policies/static.rego"),
+        include_str!("../../../policies/static.json"),
     ),
     ("else after a comparison", COMPARISON, "{}"),
     ("else after an iteration", ITERATION, "{}"),

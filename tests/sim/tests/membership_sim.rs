@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use gossamer_cluster::membership::{Fault, Input};
-use gossamer_tests::sim::{Network, Seeds, Sim};
+use gossamer_test_sim::{Network, Seeds, Sim};
 
 /// The seeds that each test runs with.
 const SEEDS: std::ops::Range<u64> = 0..256;
