@@ -100,7 +100,7 @@ async fn dnf_installs_what_beskars_clients_pushed_even_if_the_plugin_dies_in_bet
     }
     mesh.until("both are published", async || {
         let found = dnf.output(&["repoquery", "--refresh", "hello", "goodbye"]).stdout;
-        String::from_utf8_lossy(&found).matches("-1.0-").count() == 2
+        String::from_utf8_lossy(&found).matches("-0:1.0-").count() == 2
     })
     .await;
 
