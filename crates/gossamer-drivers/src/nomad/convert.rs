@@ -197,11 +197,12 @@ fn allocation(id: &TaskId) -> String {
     format!("{}-{}-{}-{}-{}", part(0, 8), part(8, 12), part(12, 16), part(16, 20), part(20, 32))
 }
 
-/// Converts the end of a task. Go drivers set `err` when they lose a task, with a result that looks like success. Some
+/// Converts the end of a task. Go drivers set `err` when they lose a task, with the exit code 0 or -1. Some
 /// also use it to explain a failure, whose exit code is then correct.
 pub(super) fn ending(WaitTaskResponse { result, err }: WaitTaskResponse) -> Exit {
     let exit = exit(result);
-    if exit.is_success() && !err.is_empty() { Exit { ended: Ended::Unseen, ..exit } } else { exit }
+    let is_lost = !err.is_empty() && (exit.is_success() || exit.ended == Ended::Code(-1));
+    if is_lost { Exit { ended: Ended::Unseen, ..exit } } else { exit }
 }
 
 pub(super) fn exit(result: Option<ExitResult>) -> Exit {
@@ -272,6 +273,7 @@ mod tests {
         };
         assert_eq!(ended(0, 0, ""), Ended::Code(0));
         assert_eq!(ended(0, 0, "executor: plugin is shut down"), Ended::Unseen);
+        assert_eq!(ended(-1, 0, "executor: error waiting on process"), Ended::Unseen);
         assert_eq!(ended(3, 0, "Docker container exited with non-zero exit code: 3"), Ended::Code(3));
         assert_eq!(ended(0, 9, "killed"), Ended::Signal(9));
     }

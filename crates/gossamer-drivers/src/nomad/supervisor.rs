@@ -15,8 +15,9 @@ use tonic::{Code, Response, Status};
 use tracing::warn;
 
 use super::proto::driver::{
-    DestroyTaskRequest, DriverTaskEvent, FingerprintRequest, RecoverTaskRequest, StartTaskRequest,
-    StartTaskResponse, StopTaskRequest, TaskConfig, TaskEventsRequest, WaitTaskRequest,
+    DestroyTaskRequest, DriverTaskEvent, FingerprintRequest, InspectTaskRequest, RecoverTaskRequest,
+    StartTaskRequest, StartTaskResponse, StopTaskRequest, TaskConfig, TaskEventsRequest, TaskState,
+    WaitTaskRequest,
 };
 use super::session::{Session, SessionError};
 use super::task_entry::{Record, TaskEntry};
@@ -26,7 +27,7 @@ use crate::executor::record::Ending;
 use crate::executor::{self, Running};
 use crate::task::TIMEOUT_GRACE;
 use crate::task_registry::{Claim, TaskRegistry};
-use crate::{Error, Exit, Signal, Survival};
+use crate::{Ended, Error, Exit, Signal, Survival};
 
 /// How long the end of a task may take to arrive after the driver has reported the task as stopped.
 pub(super) const SETTLE: Duration = Duration::from_secs(5);
@@ -235,7 +236,13 @@ impl Supervisor {
             };
             let request = WaitTaskRequest { task_id: task.record.id.clone() };
             match session.client().wait_task(request).await {
-                Ok(answer) => return convert::ending(answer.into_inner()),
+                Ok(answer) => {
+                    let exit = convert::ending(answer.into_inner());
+                    if exit.ended != Ended::Unseen {
+                        return exit;
+                    }
+                    return recorded_exit(&session, &task.record).await.unwrap_or(exit);
+                }
                 // The plugin is exiting. Its next session will know more.
                 Err(_) if tokio::time::timeout(SETTLE, session.plugin.exited()).await.is_ok() => {}
                 Err(status) => {
@@ -258,6 +265,16 @@ impl Supervisor {
             let _ = session.client().stop_task(request).await;
         }
     }
+}
+
+/// The exit that the driver has on record. Nomad's drivers kill a task's executor as soon as they have recorded it, which
+/// can cut off the answer to those who wait. (`StopTask` in drivers/rawexec/driver.go)
+async fn recorded_exit(session: &Session, record: &Record) -> Option<Exit> {
+    let (mut client, request) = (session.client(), InspectTaskRequest { task_id: record.id.clone() });
+    let answer = tokio::time::timeout(SETTLE, client.inspect_task(request)).await.ok()?.ok()?;
+    let status = answer.into_inner().task.filter(|status| status.state() == TaskState::Exited)?;
+    // The record does not say why a task was lost, so one that looks like success proves nothing.
+    Some(convert::exit(status.result)).filter(|exit| !exit.is_success())
 }
 
 /// Makes the driver take over a task that an earlier run of its plugin started.
