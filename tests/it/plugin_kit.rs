@@ -52,6 +52,15 @@ fn the_examples_and_the_bundled_plugins_keep_the_contract() {
 }
 
 #[test]
+fn a_program_in_python_keeps_the_contract_behind_a_sidecar() {
+    let Some(_) = tool::find("python3") else { return };
+    let manifest = crate::sidecar::fixture("notes.json");
+    let sidecar = [PROGRAMS.gossamer, "sidecar", "--manifest", manifest.to_str().unwrap()];
+    let (verdicts, is_well) = check(&[&["--name", "notes"], &sidecar[..]].concat());
+    assert!(is_well && verdicts.iter().all(|(_, verdict)| verdict == "passed"), "{verdicts:?}");
+}
+
+#[test]
 fn a_program_that_is_no_plugin_fails_with_a_reason() {
     let (verdicts, is_well) = check(&["--name", "mute", "/bin/false"]);
     assert!(!is_well);
