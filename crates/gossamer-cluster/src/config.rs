@@ -138,4 +138,9 @@ impl Tuning {
         let members = u32::try_from(members).unwrap_or(u32::MAX);
         Duration::from_millis(self.suspicion_ms).mul_f64(f64::from(members).log10().max(1.0))
     }
+
+    /// What is left of a suspicion that several members share: half, but no less than in a small cluster.
+    pub(crate) fn shared_suspicion(&self, members: usize) -> Duration {
+        (self.suspicion(members) / 2).max(self.suspicion(1))
+    }
 }

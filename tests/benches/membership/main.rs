@@ -36,7 +36,7 @@ const RESTARTS: usize = 34;
 const RESTARTS_EACH: usize = 4;
 
 /// Number of plugins that are killed and not restarted, one after another.
-const KILLS: usize = 3;
+const KILLS: usize = 8;
 
 /// /proc counts processor time in hundredths of a second.
 const TICKS_PER_SECOND: f64 = 100.0;

@@ -7,7 +7,7 @@
 //! | 1 | – | there is nobody to give up |
 //! | 2 | nobody: our word alone decides | 1; 3 if the other was heard from since |
 //! | 3 | the third node | 1 once it confirms, otherwise 2; 3 if the accused was heard from since |
-//! | more | any of the others | the same |
+//! | more | any of the others | the same; beyond ten members down to ½ once two confirm and the accused is silent |
 //!
 //! A suspicion is `Tuning::suspicion`, longer while our own health is bad or many nodes join at once. What others say
 //! about a death is not believed while the accused shows signs of life, unless two of them have told us directly.
@@ -35,6 +35,11 @@ const UNCONFIRMED: u32 = 2;
 /// unable to hear us, which for us is as good as dead.
 const ALIBI: u32 = 3;
 
+/// How many others must have probed a member in vain before we wait less for it. A suspicion grows with the cluster so
+/// that the refutation of a lost probe can spread, but loss hardly ever hits one member three times in a row.
+/// (Lifeguard's "local health aware suspicion")
+const SHARED: usize = 2;
+
 /// How many nodes must tell us directly that a member is dead if we have just heard from it.
 const WITNESSES: usize = 2;
 
@@ -42,18 +47,17 @@ impl<R: Rng + SeedableRng> Membership<R> {
     /// How long the accused may defend itself, counted from our first failed probe.
     pub(super) fn suspicion_timeout(&self, own: &OwnSuspicion, now: Instant) -> Duration {
         let members = self.roster.len() + 1;
-        let suspicion = self.tuning.suspicion(members).mul_f64(self.slack(now));
-        let confirmed =
-            self.rumours.heard().accusations.is_confirmed(&own.accused, own.incarnation, &self.swim.me());
-        if confirmed {
-            suspicion
-        } else if self.lives.lived_after(&own.accused.node(), own.missed) {
-            suspicion * ALIBI
-        } else if members > 2 {
-            suspicion * UNCONFIRMED
-        } else {
-            suspicion
-        }
+        let suspicion = self.tuning.suspicion(members);
+        let confirmations =
+            self.rumours.heard().accusations.confirmations(&own.accused, own.incarnation, &self.swim.me());
+        let has_alibi = self.lives.lived_after(&own.accused.node(), own.missed);
+        let timeout = match confirmations {
+            0 if has_alibi => suspicion * ALIBI,
+            0 if members > 2 => suspicion * UNCONFIRMED,
+            SHARED.. if !has_alibi => self.tuning.shared_suspicion(members),
+            _ => suspicion,
+        };
+        timeout.mul_f64(self.slack(now))
     }
 
     /// How many times longer than usual everything but gossip may take now.

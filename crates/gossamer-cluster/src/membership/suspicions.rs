@@ -155,9 +155,9 @@ impl Accusations {
         self.accusers(accused, incarnation).any(|named| named.node == accuser.node())
     }
 
-    /// Whether anybody except us accuses this node.
-    pub(super) fn is_confirmed(&self, accused: &Presence, incarnation: u16, me: &Presence) -> bool {
-        self.accusers(accused, incarnation).any(|accuser| accuser.node != me.node())
+    /// How many others accuse this node.
+    pub(super) fn confirmations(&self, accused: &Presence, incarnation: u16, me: &Presence) -> usize {
+        self.accusers(accused, incarnation).filter(|accuser| accuser.node != me.node()).count()
     }
 
     /// How many nodes have told us themselves that they accuse this node.

@@ -341,7 +341,8 @@ fn settings(tuning: &Tuning, size: usize) -> foca::Config {
         probe_rtt: tuning.round_trip(),
         num_indirect_probes: three,
         max_transmissions: NonZeroU8::MIN.saturating_add(tuning.transmissions.saturating_sub(1)),
-        suspect_to_down_after: tuning.suspicion(size),
+        // The shortest there is: the timer is held back for the rest.
+        suspect_to_down_after: tuning.shared_suspicion(size),
         remove_down_after: Some(REMEMBER_DOWN),
         max_packet_size: NonZeroUsize::MIN.saturating_add(PACKET_BYTES_MAX - 1),
         notify_down_members: true,

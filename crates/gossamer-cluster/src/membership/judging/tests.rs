@@ -7,6 +7,7 @@ use gossamer_wire::{Generation, Record};
 use super::*;
 use crate::membership::{
     Input,
+    own_suspicions::OwnSuspicions,
     tests::{Room, node, record},
 };
 
@@ -47,6 +48,29 @@ fn two_that_accuse_in_person_outweigh_signs_of_life() {
     assert_eq!(state(room.cores[0].weighed(node(1), dead.clone(), now)), Some(State::Suspect));
     assert!(!hear(&room, 2, 2), "and is no news");
     assert_eq!(state(room.cores[0].weighed(node(1), dead, now)), Some(State::Down));
+}
+
+#[test]
+fn a_suspicion_gets_shorter_with_each_confirmation_unless_the_accused_is_heard_from() {
+    let mut room = Room::of(16);
+    room.pass(10 * SECOND); // until the burst of joins is over
+    let accused = room.presence(15);
+    let timer = foca::Timer::ChangeSuspectToDown { member_id: accused, incarnation: 0, token: 0 };
+    let mut own = OwnSuspicions::default();
+    own.open(&timer, room.now);
+    let timeout = |room: &Room| room.cores[0].suspicion_timeout(own.of(&timer).unwrap(), room.now);
+    let confirm = |room: &Room, accuser| {
+        let accusation = Accusation::new(accused, 0, room.presence(accuser));
+        room.cores[0].rumours.heard().accusations.hear(accusation, None);
+        timeout(room)
+    };
+    let (alone, once, twice) = (timeout(&room), confirm(&room, 1), confirm(&room, 2));
+    assert!(alone > once && once > twice, "{alone:?} {once:?} {twice:?}");
+    assert_eq!(twice, room.cores[0].tuning.suspicion(1), "never less than in a small cluster");
+
+    room.now += Duration::from_millis(1);
+    room.input(0, Input::Seen(node(15)));
+    assert_eq!(timeout(&room), once);
 }
 
 #[test]
