@@ -9,7 +9,9 @@ use std::time::{Duration, Instant};
 use gossamer_tests::mesh::{Programs, TestMesh};
 use gossamer_tests::process::Process;
 use gossamer_tests::tool;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::event::{PollFd, PollFlags, poll};
+use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
+use serde::Serialize;
 use serde_json::{Value, json};
 
 const PROGRAMS: Programs = Programs {
@@ -36,6 +38,15 @@ const REST: Duration = Duration::from_millis(500);
 
 /// Clock ticks per second in /proc on Linux (proc(5)).
 const TICKS: f64 = 100.0;
+
+/// How long the core continued to route to a process, in milliseconds.
+#[derive(Clone, Copy, Debug, Serialize)]
+struct Withdrawal {
+    /// Since the kernel reported that the process had exited, which is the first that anybody can know of it.
+    since_death: f64,
+    /// Since SIGKILL was sent. A process needs a processor to die, and may have to wait for one.
+    since_signal: f64,
+}
 
 #[tokio::main]
 async fn main() {
@@ -78,13 +89,13 @@ async fn main() {
         single.push(death(&mesh, running).await);
         until_complete(&mesh, wanted).await;
     }
-    print_deaths("one at a time", &mut single);
+    print_deaths("one at a time", &single);
     // Soon the replacements of the first ones start, and take all the processor time that there is.
     let mut rapid = Vec::new();
     for running in status(&mesh).iter().rev().take(DEATHS) {
         rapid.push(death(&mesh, running).await);
     }
-    print_deaths("while others restart", &mut rapid);
+    print_deaths("while others restart", &rapid);
     agent.stop();
     let deaths = json!({ "single": single, "rapid": rapid });
     println!("{}", json!({ "idle": rows, "start_seconds": start_seconds, "death_ms": deaths }));
@@ -116,17 +127,22 @@ fn status(mesh: &TestMesh) -> Vec<Value> {
     report["processes"].as_array().cloned().unwrap_or_default()
 }
 
-/// Kills a process and returns how long the core continued to route to it, in milliseconds. This includes the time for the
-/// answer that no longer names it. Answers are not parsed, which would take longer than what is measured.
-async fn death(mesh: &TestMesh, running: &Value) -> f64 {
+/// Kills a process and returns how long the core continued to route to it. This includes the time for the answer
+/// that no longer names it. Answers are not parsed, which would take longer than what is measured.
+async fn death(mesh: &TestMesh, running: &Value) -> Withdrawal {
     let node = running["node"].as_str().unwrap();
+    let pid = Pid::from_raw(pid(running).try_into().unwrap()).unwrap();
+    let process = pidfd_open(pid, PidfdFlags::empty()).unwrap();
     let killed = Instant::now();
-    kill_process(Pid::from_raw(pid(running).try_into().unwrap()).unwrap(), Signal::KILL).unwrap();
+    pidfd_send_signal(&process, Signal::KILL).unwrap();
+    poll(&mut [PollFd::new(&process, PollFlags::IN)], None).unwrap();
+    let died = Instant::now();
     while mesh.get("/api/v1/plugins").await.text().await.unwrap().contains(node) {
         assert!(killed.elapsed() < Duration::from_secs(30), "the routes were not removed");
         tokio::time::sleep(LOOK_AGAIN).await;
     }
-    killed.elapsed().as_secs_f64() * 1000.0
+    let [since_death, since_signal] = [died, killed].map(|at| at.elapsed().as_secs_f64() * 1000.0);
+    Withdrawal { since_death, since_signal }
 }
 
 /// Waits until the core routes to all processes again and the machine is idle.
@@ -139,10 +155,14 @@ async fn until_complete(mesh: &TestMesh, wanted: usize) {
     tokio::time::sleep(REST).await;
 }
 
-fn print_deaths(when: &str, deaths: &mut [f64]) {
-    deaths.sort_by(f64::total_cmp);
-    let (p50, most, count) = (deaths[deaths.len() / 2], deaths[deaths.len() - 1], deaths.len());
-    println!("death to route removal p50 {p50:.0} ms, max {most:.0} ms of {count} deaths {when}");
+fn print_deaths(when: &str, deaths: &[Withdrawal]) {
+    let spread = |since: fn(&Withdrawal) -> f64| {
+        let mut times: Vec<_> = deaths.iter().map(since).collect();
+        times.sort_by(f64::total_cmp);
+        format!("p50 {:.0} ms, max {:.0} ms", times[times.len() / 2], times[times.len() - 1])
+    };
+    let (death, signal) = (spread(|times| times.since_death), spread(|times| times.since_signal));
+    println!("death to route removal {death} of {} {when} (from the signal: {signal})", deaths.len());
 }
 
 fn pid(process: &Value) -> u32 {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use serde::Deserialize;
 
 use crate::executor::files;
-use crate::executor::groups::{Group, Parents};
+use crate::executor::groups::{Group, Parent, Parents};
 use crate::executor::record::{self, Files, Order, Surroundings};
 use crate::executor::user::User;
 use crate::manifest::{ComputeEnvironment, Memory, Vcpu};
@@ -142,6 +142,12 @@ fn limit(
         (Some(memory), Ok(parent)) => groups.push(parent.limit_memory(&group, memory)),
         (Some(memory), Err(_)) => surroundings.data_max = Some(memory.bytes()),
         (None, _) => {}
+    }
+    match &parents.cpu {
+        Ok(parent @ Parent::V1(_)) if vcpu.is_none() => groups.extend(parent.shared()),
+        // In version 2 a process is in one group for all resources.
+        Ok(parent @ Parent::V2(_)) if groups.is_empty() => groups.extend(parent.shared()),
+        Ok(_) | Err(_) => {}
     }
     surroundings.groups = groups;
     Ok(())

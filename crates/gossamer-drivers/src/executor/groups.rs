@@ -12,7 +12,7 @@ use crate::manifest::{Memory, Vcpu};
 #[cfg(test)]
 mod tests;
 
-/// A group that is created for one task and removed with it.
+/// A group that is created for one task and removed with it, or the one that tasks without limits share.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Group {
     pub(crate) path: PathBuf,
@@ -45,6 +45,13 @@ pub(crate) struct Parents {
 /// must not contain processes. systemd's `DelegateSubgroup=` may have put it there already.
 const LEAF: &str = "gossamer-agent";
 
+/// The weight of [`LEAF`] among the groups of tasks, which have 100 each: the highest there is. A supervisor needs little
+/// processor time, but needs it at once.
+const LEAF_WEIGHT: &str = "10000";
+
+/// The group that tasks without limits share. No task's own group has a dot in this place.
+const SHARED: &str = "gossamer.tasks";
+
 /// The files with the limits of a version 2 group. Each value is also in an extended attribute of the group, where it
 /// remains while the controllers are off.
 const LIMITS: [&str; 3] = ["cpu.max", "memory.max", "memory.swap.max"];
@@ -62,7 +69,7 @@ impl Parents {
         let read = |file: &str| fs::read_to_string(file).unwrap_or_default();
         let own = Own::parse(&read("/proc/self/mountinfo"), &read("/proc/self/cgroup"));
         let unified = own.unified.ok_or("control groups are not mounted".to_owned()).and_then(delegated);
-        let either = |v1: Option<PathBuf>| match v1 {
+        let either = |v1: Option<PathBuf>| match v1.map(base) {
             Some(path) => writable(&path).map(|()| Parent::V1(path)),
             None => unified.clone().map(Parent::V2),
         };
@@ -78,6 +85,14 @@ impl Parent {
             Self::V1(_) => "cgroup v1",
             Self::V2(_) => "cgroup v2",
         }
+    }
+
+    /// The group for tasks that have none of their own here, if it can be entered. Where processors are scarce, hundreds
+    /// of tasks in it count as one, and cannot starve their supervisor or a core beside it. It limits nothing otherwise.
+    pub(crate) fn shared(&self) -> Option<Group> {
+        let (Self::V1(parent) | Self::V2(parent)) = self;
+        let group = Group { path: parent.join(SHARED), settings: Vec::new() };
+        group.make().and_then(|()| group.door()).is_ok().then_some(group)
     }
 
     pub(crate) fn limit_memory(&self, name: &str, memory: Memory) -> Group {
@@ -124,6 +139,12 @@ impl Parent {
 // === impl Group ===
 
 impl Group {
+    /// Whether other tasks are in the group, too. It then says nothing about one of them, and is never removed: another
+    /// may be about to enter.
+    pub(crate) fn is_shared(&self) -> bool {
+        self.path.ends_with(SHARED)
+    }
+
     /// Creates the group, unless it exists.
     pub(crate) fn make(&self) -> io::Result<()> {
         match fs::create_dir(&self.path) {
@@ -148,15 +169,20 @@ impl Group {
 
     /// Returns whether the kernel killed a process of the group because memory ran out.
     pub(crate) fn has_starved(&self) -> bool {
-        ["memory.events", "memory.oom_control"].iter().any(|file| {
-            let text = fs::read_to_string(self.path.join(file)).unwrap_or_default();
-            text.lines().filter_map(|line| line.strip_prefix("oom_kill ")).any(|count| count.trim() != "0")
-        })
+        !self.is_shared()
+            && ["memory.events", "memory.oom_control"].iter().any(|file| {
+                let text = fs::read_to_string(self.path.join(file)).unwrap_or_default();
+                text.lines()
+                    .filter_map(|line| line.strip_prefix("oom_kill "))
+                    .any(|count| count.trim() != "0")
+            })
     }
 
     /// Does nothing while processes are in the group: the last to leave removes it.
     pub(crate) fn remove(&self) {
-        let _ = fs::remove_dir(&self.path);
+        if !self.is_shared() {
+            let _ = fs::remove_dir(&self.path);
+        }
     }
 }
 
@@ -209,10 +235,17 @@ fn writable(path: &Path) -> Result<(), String> {
     access(path, Access::WRITE_OK).map_err(|error| format!("{}: {error}", path.display()))
 }
 
-/// Returns the version 2 group below which groups with limits can be created: `own`, or its parent if `own` is our
-/// leaf.
+/// The group of this process, or its parent if we or our supervisor have moved the process below that.
+fn base(mut own: PathBuf) -> PathBuf {
+    if own.ends_with(LEAF) || own.ends_with(SHARED) {
+        own.pop();
+    }
+    own
+}
+
+/// Returns the version 2 group below which groups with limits can be created.
 fn delegated(own: PathBuf) -> Result<PathBuf, String> {
-    let parent = if own.ends_with(LEAF) { own.parent().unwrap_or(&own).to_owned() } else { own.clone() };
+    let parent = base(own);
     let said = |error: io::Error| format!("{}: {error}", parent.display());
     let words = |file: &str| fs::read_to_string(parent.join(file)).map_err(said);
     let both =
@@ -235,6 +268,8 @@ fn delegated(own: PathBuf) -> Result<PathBuf, String> {
         leaf.make().and_then(|()| fs::write(leaf.path.join("cgroup.procs"), "0")).map_err(said)?;
         enable().map_err(said)?;
     }
+    // There is no leaf if the controllers could be enabled without one.
+    drop(fs::write(parent.join(LEAF).join("cpu.weight"), LEAF_WEIGHT));
     restore_limits(&parent);
     Ok(parent)
 }

@@ -264,7 +264,8 @@ fn command(order: &Order) -> io::Result<Command> {
 fn settle(command: &mut Command, surroundings: &Surroundings) -> io::Result<()> {
     let us = rustix::process::getpid();
     let Surroundings { working_directory: _, user, files: _, groups, data_max } = surroundings;
-    let doors = groups.iter().map(Group::door).collect::<io::Result<Vec<_>>>()?;
+    let doors = groups.iter().map(|group| Ok((group.door()?, group.is_shared())));
+    let doors = doors.collect::<io::Result<Vec<_>>>()?;
     let (data_max, user) = (*data_max, user.clone().map(|user| (user.uid(), user.gid(), user.groups())));
     // SAFETY: these are only system calls, and this process has a single thread.
     unsafe {
@@ -274,8 +275,13 @@ fn settle(command: &mut Command, surroundings: &Surroundings) -> io::Result<()> 
             if isatty(stdin()) {
                 ioctl_tiocsctty(stdin())?;
             }
-            for door in &doors {
-                rustix::io::write(door, b"0")?;
+            for (door, is_shared) in &doors {
+                // Only limits are promised. The kernel may refuse to move a process, such as one that runs in real time.
+                if let Err(error) = rustix::io::write(door, b"0")
+                    && !is_shared
+                {
+                    return Err(error.into());
+                }
             }
             if data_max.is_some() {
                 setrlimit(Resource::Data, Rlimit { current: data_max, maximum: data_max })?;
