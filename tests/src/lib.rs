@@ -1,5 +1,6 @@
 #![doc = include_str!("../README.md")]
 
+pub mod beskar;
 pub mod files;
 pub mod machine;
 pub mod mesh;

@@ -9,6 +9,7 @@ const TICKS_PER_SECOND: u64 = 100;
 /// Processor time and memory of one process so far.
 #[derive(Clone, Copy, Debug)]
 pub struct Usage {
+    /// With that of the children that it has waited for.
     cpu: Duration,
     pub resident_mib: f64,
     pub peak_mib: f64,
@@ -46,7 +47,7 @@ impl Usage {
             let line = status.lines().find(|line| line.starts_with(key)).unwrap();
             line.split_whitespace().nth(1).unwrap().parse::<f64>().unwrap() / 1024.0
         };
-        Self { cpu: ticks(&stat, 11..13), resident_mib: mib("VmRSS:"), peak_mib: mib("VmHWM:") }
+        Self { cpu: ticks(&stat, 11..15), resident_mib: mib("VmRSS:"), peak_mib: mib("VmHWM:") }
     }
 
     /// Sum over several processes.

@@ -1,7 +1,8 @@
-//! Adding a package to a large RPM repository compared with createrepo_c, and pip and dnf compared with nginx.
+//! Adding a package to a large RPM repository compared with createrepo_c and Beskar, and pip and dnf compared with nginx.
 //!
 //! Started by `run` in this folder. Prints tables, and a JSON document as the last line.
 
+mod beskar;
 mod clients;
 mod dnf;
 mod pypi;
@@ -12,6 +13,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use futures::stream::{self, StreamExt as _};
+use gossamer_tests::beskar::Beskar;
 use gossamer_tests::mesh::{Programs, TestMesh};
 use gossamer_tests::rpms::Rpm;
 use gossamer_tests::tool;
@@ -32,6 +34,9 @@ const ADDED: usize = 10;
 /// Clients that fill a repository.
 const PUSHERS: usize = 16;
 
+/// The columns of the table.
+const MEASURED: [&str; 3] = ["gossamer", "createrepo_c", "beskar"];
+
 const REPO: &str = "/artifacts/yum/bench/repo";
 
 /// The cost of adding one package.
@@ -51,34 +56,37 @@ async fn main() {
 async fn yum() -> Value {
     let largest = std::env::var("PLUGINS_PACKAGES").ok().and_then(|text| text.parse().ok()).unwrap_or(10_000);
     let mut mesh = TestMesh::start(PROGRAMS).await.plugin("yum").await;
+    let beskar = Beskar::start(&mesh.path("beskar"), "yum").await;
     let directory = mesh.path("createrepo");
     fs::create_dir_all(&directory).unwrap();
     let (mut present, mut rows) = (0, Vec::new());
     println!("Time to add a package to a repository until clients find it; means of {ADDED}\n");
-    println!(
-        "{:>9}{:>14}{:>14}{:>18}{:>18}",
-        "packages", "gossamer ms", "CPU ms", "createrepo_c ms", "CPU ms"
-    );
+    let heads = MEASURED.map(|name| format!("{:>18}{:>10}", format!("{name} ms"), "CPU ms"));
+    println!("{:>9}{}", "packages", heads.concat());
     for size in SIZES.into_iter().filter(|size| *size <= largest) {
         fill(&mesh, &directory, present..size).await;
-        let ours = ours(&mut mesh, size).await;
-        let peer = peer(&directory, size);
-        present = size + ADDED;
-        let ms = |cost: Option<&Cost>, of: fn(&Cost) -> Duration| {
-            cost.map(|cost| of(cost).as_secs_f64() * 1000.0 / ADDED as f64)
-        };
-        let cells = [
-            ms(Some(&ours), |cost| cost.wall),
-            ms(Some(&ours), |cost| cost.cpu),
-            ms(peer.as_ref(), |cost| cost.wall),
-            ms(peer.as_ref(), |cost| cost.cpu),
+        let costs = [
+            Some(ours(&mut mesh, size).await),
+            createrepo(&directory, size),
+            match &beskar {
+                Some(beskar) => beskar::measure(beskar, present..size).await,
+                None => None,
+            },
         ];
-        let [wall, cpu, their_wall, their_cpu] =
-            cells.map(|cell| cell.map_or_else(|| "-".to_owned(), |cell| format!("{cell:.1}")));
-        println!("{size:>9}{wall:>14}{cpu:>14}{their_wall:>18}{their_cpu:>18}");
-        rows.push(json!({
-            "packages": size, "ms": cells[0], "cpu_ms": cells[1], "createrepo_c_ms": cells[2], "createrepo_c_cpu_ms": cells[3],
-        }));
+        present = size + ADDED;
+        let mut row = json!({ "packages": size });
+        print!("{size:>9}");
+        for (name, cost) in MEASURED.into_iter().zip(costs) {
+            let Some(Cost { wall, cpu }) = cost else {
+                print!("{:>18}{:>10}", "-", "-");
+                continue;
+            };
+            let [wall, cpu] = [wall, cpu].map(|time| time.as_secs_f64() * 1000.0 / ADDED as f64);
+            print!("{wall:>18.1}{cpu:>10.1}");
+            row[name] = json!({ "ms": wall, "cpu_ms": cpu });
+        }
+        println!();
+        rows.push(row);
     }
     println!();
     Value::Array(rows)
@@ -88,7 +96,7 @@ fn package(number: usize) -> Rpm {
     Rpm::new(&format!("package-{number}"), "1.0")
 }
 
-/// Pushes packages concurrently, and copies them to `directory` for the peer.
+/// Pushes packages concurrently, and copies them to `directory` for createrepo_c.
 async fn fill(mesh: &TestMesh, directory: &Path, numbers: std::ops::Range<usize>) {
     let pushes = stream::iter(numbers).map(async |number| {
         let rpm = package(number);
@@ -113,7 +121,7 @@ async fn ours(mesh: &mut TestMesh, size: usize) -> Cost {
     Cost { wall, cpu: used.sum() }
 }
 
-fn peer(directory: &Path, size: usize) -> Option<Cost> {
+fn createrepo(directory: &Path, size: usize) -> Option<Cost> {
     let createrepo = tool::find("createrepo_c")?;
     let update = || {
         let mut command = Command::new(&createrepo);

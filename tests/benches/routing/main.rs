@@ -1,4 +1,4 @@
-//! The cost of a routed request compared with a direct one, and of both compared with nginx: processor time per
+//! The cost of a routed request compared with a direct one, with nginx and with Beskar: processor time per
 //! request, measured in one run.
 //!
 //! Started by `run` in this folder. Prints tables, and a JSON document as the last line.
@@ -6,8 +6,10 @@
 use std::process::Command;
 use std::time::Duration;
 
+use gossamer_tests::beskar::Beskar;
 use gossamer_tests::mesh::{Programs, TestMesh};
-use gossamer_tests::usage::Memory;
+use gossamer_tests::oci::Artifact;
+use gossamer_tests::usage::{Memory, Usage};
 use gossamer_tests::{nginx, oci, tool};
 use serde_json::json;
 
@@ -25,7 +27,11 @@ const SECONDS: u32 = 3;
 /// Connections of the load generator, which has one thread and keeps them all busy.
 const CONNECTIONS: u32 = 16;
 
-const TICK_MICROS: f64 = 10_000.0;
+/// The place of the routed request among the rows.
+const ROUTED: usize = 2;
+
+/// How many times as many routed downloads per second as Beskar's there should be.
+const OVER_BESKAR_MIN: f64 = 5.0;
 
 const FILE: &str = "one.bin";
 const FILE_BYTES: usize = 1024;
@@ -46,7 +52,8 @@ const SETTLING: Duration = Duration::from_secs(10);
 /// A request, the server that it is sent to, and the row that it is compared with.
 struct Row {
     name: &'static str,
-    url: String,
+    /// What a client asks for until it has the content: more than one URL if it is redirected.
+    urls: Vec<String>,
     pids: Vec<u32>,
     /// The row that this one is compared with, and the highest acceptable ratio.
     over: Option<(usize, f64)>,
@@ -80,33 +87,39 @@ async fn routing() -> serde_json::Value {
     std::fs::write(mesh.path("files").join(FILE), &content).unwrap();
     let (mut nginx, nginx_url) = nginx::serve(&mesh.path("nginx"), &mesh.path("files")).await;
     let (base, core) = (mesh.base(), mesh.core().id());
-    let under = |path: String| format!("{base}{path}");
-    let rows = [
+    let under = |path: String| vec![format!("{base}{path}")];
+    let mut rows = vec![
         Row {
             name: "nginx, 1 KiB file",
-            url: format!("{nginx_url}/{FILE}"),
+            urls: vec![format!("{nginx_url}/{FILE}")],
             pids: family(nginx.id()),
             over: None,
         },
         Row {
             name: "blob of 1 KiB, direct",
-            url: under(format!("/v2/{REPOSITORY}/blobs/{}", oci::digest(&content))),
+            urls: under(format!("/v2/{REPOSITORY}/blobs/{}", oci::digest(&content))),
             pids: vec![core],
             over: Some((0, 3.0)),
         },
         Row {
             name: "the same, routed",
-            url: under(format!("/artifacts/static/docs/file/{FILE}")),
+            urls: round_trips(&base, &content).await,
             pids: vec![core],
             over: Some((1, 2.0)),
         },
         Row {
             name: "manifest by tag",
-            url: under(format!("/v2/{REPOSITORY}/manifests/{tag}")),
+            urls: under(format!("/v2/{REPOSITORY}/manifests/{tag}")),
             pids: vec![core],
             over: None,
         },
     ];
+    let beskar = Beskar::start(&mesh.path("beskar"), "static").await;
+    if let Some(beskar) = &beskar {
+        beskar.push(REPOSITORY, &Artifact::file(FILE, content.clone())).await;
+        let urls = round_trips(beskar.base(), &content).await;
+        rows.push(Row { name: "Beskar, routed", urls, pids: vec![beskar.ids()[0]], over: None });
+    }
     let mut samples: Vec<Vec<Sample>> = rows.iter().map(|_| Vec::new()).collect();
     for _ in 0..ROUNDS {
         for (row, samples) in rows.iter().zip(&mut samples) {
@@ -115,18 +128,44 @@ async fn routing() -> serde_json::Value {
     }
     let medians: Vec<_> = samples.iter().map(|samples| Sample::median(samples)).collect();
     let documents = print(&rows, &medians);
+    if let Some(theirs) = beskar.and(medians.last()) {
+        let ratio = medians[ROUTED].per_second / theirs.per_second;
+        println!("routed downloads per second over Beskar's: {ratio:.1} (at least {OVER_BESKAR_MIN})\n");
+    }
     nginx.stop(); // its workers exit only if nginx is asked to
     documents
 }
 
+/// Downloads the file by its artifact URL, and returns the URLs that this took.
+async fn round_trips(base: &str, content: &[u8]) -> Vec<String> {
+    let client = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none()).build().unwrap();
+    let mut urls = vec![format!("{base}/artifacts/static/docs/file/{FILE}")];
+    loop {
+        let answer = client.get(urls.last().unwrap()).send().await.unwrap();
+        let Some(location) = answer.headers().get("location") else {
+            assert_eq!(answer.bytes().await.unwrap(), content, "{urls:?}");
+            return urls;
+        };
+        urls.push(answer.url().join(location.to_str().unwrap()).unwrap().into());
+    }
+}
+
+/// wrk follows no redirects, so each URL is measured on its own, and their times are added.
 fn measure(row: &Row) -> Sample {
-    let cpu = || row.pids.iter().map(|pid| ticks(*pid)).sum::<u64>() as f64 * TICK_MICROS;
-    let before = cpu();
+    let parts: Vec<_> = row.urls.iter().map(|url| load(url, &row.pids)).collect();
+    Sample {
+        cpu_micros: parts.iter().map(|part| part.cpu_micros).sum(),
+        per_second: parts.iter().map(|part| part.per_second.recip()).sum::<f64>().recip(),
+    }
+}
+
+fn load(url: &str, pids: &[u32]) -> Sample {
+    let before = Usage::of_all(pids);
     let mut wrk = Command::new("wrk");
-    wrk.args(["-t1", &format!("-c{CONNECTIONS}"), &format!("-d{SECONDS}s"), &row.url]);
+    wrk.args(["-t1", &format!("-c{CONNECTIONS}"), &format!("-d{SECONDS}s"), url]);
     let said = tool::run(&mut wrk);
-    let spent = cpu() - before;
-    assert!(!said.contains("Non-2xx") && !said.contains("Socket errors"), "{}: {said}", row.name);
+    let spent = Usage::of_all(pids).cpu_since(&before).as_secs_f64() * 1e6;
+    assert!(!said.contains("Non-2xx") && !said.contains("Socket errors"), "{url}: {said}");
     let line = said.lines().find(|line| line.contains(" requests in ")).unwrap();
     let requests: f64 = line.split_whitespace().next().unwrap().parse().unwrap();
     Sample { cpu_micros: spent / requests, per_second: requests / f64::from(SECONDS) }
@@ -205,37 +244,23 @@ fn family(pid: u32) -> Vec<u32> {
     all
 }
 
-/// User and system time: fields 14 and 15 of `/proc/<pid>/stat`, counted from after the name, which may contain spaces.
-fn ticks(pid: u32) -> u64 {
-    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap();
-    let (_, fields) = stat.rsplit_once(')').unwrap();
-    fields.split_whitespace().skip(11).take(2).map(|ticks| ticks.parse::<u64>().unwrap()).sum()
-}
-
-fn kib(pid: u32, field: &str) -> u64 {
-    let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
-    let line = status.lines().find_map(|line| line.strip_prefix(field)).unwrap();
-    line.trim().trim_end_matches(" kB").parse().unwrap()
-}
-
 fn print(rows: &[Row], samples: &[Sample]) -> serde_json::Value {
     let mut documents = Vec::new();
-    println!("| request | CPU µs | per second | peak memory, MiB | CPU over | ratio | at most |");
-    println!("|---|---|---|---|---|---|---|");
+    println!(
+        "| request | round trips | CPU µs | per second | peak memory, MiB | CPU over | ratio | at most |"
+    );
+    println!("|---|---|---|---|---|---|---|---|");
     for (row, sample) in rows.iter().zip(samples) {
         let Sample { cpu_micros, per_second } = sample;
-        let peak: u64 = row.pids.iter().map(|pid| kib(*pid, "VmHWM:")).sum();
+        let (peak, trips) = (Usage::of_all(&row.pids).peak_mib, row.urls.len());
         let over =
             row.over.map(|(peer, most)| (rows[peer].name, cpu_micros / samples[peer].cpu_micros, most));
         let compared =
             over.map_or("| | |".to_owned(), |(peer, ratio, most)| format!("{peer} | {ratio:.2} | {most}"));
-        println!(
-            "| {} | {cpu_micros:.1} | {per_second:.0} | {:.1} | {compared} |",
-            row.name,
-            peak as f64 / 1024.0
-        );
+        println!("| {} | {trips} | {cpu_micros:.1} | {per_second:.0} | {peak:.1} | {compared} |", row.name);
         documents.push(json!({
-            "request": row.name, "cpu_micros": cpu_micros, "per_second": per_second, "peak_memory_kib": peak,
+            "request": row.name, "cpu_micros": cpu_micros, "per_second": per_second, "peak_memory_mib": peak,
+            "round_trips": trips,
             "over": over.map(|(peer, ..)| peer), "ratio": over.map(|(_, ratio, _)| ratio),
             "at_most": over.map(|(_, _, most)| most),
         }));
