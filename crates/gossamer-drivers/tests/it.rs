@@ -40,6 +40,7 @@ fn main() {
         trial("a_task_outlives_a_killed_agent_if_it_is_to", survival),
         trial("a_task_that_nobody_fetches_in_time_is_killed", unfetched),
         trial("a_task_that_is_found_again_has_its_limits", limits),
+        trial("tasks_without_limits_count_as_one_where_processors_are_scarce", shared),
         trial("what_an_earlier_agent_has_left_keeps_no_command_from_running_beside_a_task", beside),
     ];
     libtest_mimic::run(&Arguments::from_args(), trials).exit();
@@ -230,7 +231,9 @@ async fn limits() {
     let record = fs::read(directory.path().join("driver/task.json")).unwrap();
     let record: serde_json::Value = serde_json::from_slice(&record).unwrap();
     // Not every machine allows control groups.
-    if let Some(group) = record["surroundings"]["groups"][0].as_object() {
+    if let Some(group) =
+        record["surroundings"]["groups"][0].as_object().filter(|group| group["settings"][0].is_object())
+    {
         let setting = &group["settings"][0];
         let file = Path::new(group["path"].as_str().unwrap()).join(setting["file"].as_str().unwrap());
         let limit = fs::read_to_string(&file).unwrap();
@@ -241,6 +244,19 @@ async fn limits() {
         next.recover(&handle).await.unwrap();
     }
     next.destroy(&handle.task, true).await.unwrap();
+}
+
+async fn shared() {
+    let how = driver().fingerprint().borrow().attributes["driver.exec.vcpu"].clone();
+    if !how.starts_with("cgroup") {
+        return eprintln!("skipped: limits for processors are {how}");
+    }
+    let groups = async |attributes| run(directory().path(), "cat /proc/self/cgroup", attributes).await.1;
+    let (first, second) = (groups(json!({})).await, groups(json!({})).await);
+    assert_eq!(first, second);
+    assert!(first.contains("/gossamer.tasks\n"), "{first}");
+    let limited = groups(json!({ "compute_environment": { "vcpu": 1 } })).await;
+    assert!(!limited.contains("gossamer.tasks"), "{limited}");
 }
 
 async fn beside() {
