@@ -252,6 +252,11 @@ impl<R: Rng + SeedableRng> Membership<R> {
         self.health.score()
     }
 
+    /// How many pieces of news wait to be passed on. Grows while news arises faster than gossip carries it.
+    pub fn backlog(&self) -> usize {
+        self.swim.backlog()
+    }
+
     /// The addresses to start with after a restart.
     pub fn remembered(&self) -> &BTreeMap<NodeId, SocketAddr> {
         self.greeter.remembered()

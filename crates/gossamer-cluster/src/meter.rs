@@ -50,6 +50,11 @@ pub(crate) fn health(score: u32) {
     gauge!("gossamer_cluster_health_score").set(f64::from(score));
 }
 
+/// Pieces of news that wait to be passed on.
+pub(crate) fn backlog(count: usize) {
+    gauge!("gossamer_cluster_gossip_backlog").set(count as f64);
+}
+
 /// Live members, ourselves included.
 pub(crate) fn members(count: usize) {
     gauge!("gossamer_cluster_members").set(count as f64);

@@ -194,6 +194,7 @@ impl Shell {
             if self.core.deadline() <= now() {
                 self.step(Input::Time);
                 meter::health(self.core.health());
+                meter::backlog(self.core.backlog());
             }
         };
         self.end(farewell).await;

@@ -59,6 +59,8 @@ pub struct Sim {
     events: u64,
     /// Members that some host declared dead although they were running and reachable.
     false_deaths: usize,
+    /// Probes that failed, of members that were not suspected yet.
+    suspicions: usize,
     traffic: Traffic,
 }
 
@@ -99,6 +101,7 @@ impl Sim {
             queue: BinaryHeap::new(),
             events: 0,
             false_deaths: 0,
+            suspicions: 0,
             traffic: Traffic::default(),
         }
     }
@@ -302,7 +305,8 @@ impl Sim {
                 Output::Letter { to, bytes } => self.post(host, to, bytes),
                 Output::Fault(fault) => self.hosts[host].faults.push(fault),
                 Output::Changed(after) => self.count_false_deaths(host, before.as_deref(), &after),
-                Output::Suspected(_) | Output::Doubt(_) => {}
+                Output::Suspected(_) => self.suspicions += 1,
+                Output::Doubt(_) => {}
             }
         }
         self.wake(host);

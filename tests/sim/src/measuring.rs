@@ -20,6 +20,16 @@ impl Sim {
         self.traffic
     }
 
+    /// How often a host has begun to suspect another because its own probe failed.
+    pub fn suspicions(&self) -> usize {
+        self.suspicions
+    }
+
+    /// The most pieces of news that wait in one host to be passed on.
+    pub fn backlog(&self) -> usize {
+        self.hosts.iter().filter_map(|host| Some(host.core.as_ref()?.backlog())).max().unwrap_or_default()
+    }
+
     /// The number of running hosts.
     pub fn running(&self) -> usize {
         self.hosts.iter().filter(|host| host.core.is_some()).count()

@@ -125,6 +125,11 @@ impl<R: Rng> Swim<R> {
         MEMBERS_MAX.saturating_sub(self.foca.iter_membership_state().len())
     }
 
+    /// How many changes of members and how many rumours wait to be passed on, together.
+    pub(super) fn backlog(&self) -> usize {
+        self.foca.updates_backlog() + self.foca.custom_broadcast_backlog()
+    }
+
     pub(super) fn receive(&mut self, packet: &[u8], now: Instant) -> Result<(), foca::Error> {
         self.runtime.now = self.clock(now);
         self.foca.handle_data(packet, &mut self.runtime)

@@ -2,11 +2,14 @@
 //! packet loss, slow members and one-way links.
 //!
 //! One cluster of each size goes through all measurements in turn. `GOSSAMER_CROWD=1000,4000` selects other sizes,
-//! `GOSSAMER_LOSS=0,2` other rates of loss and no troubled members, and `GOSSAMER_QUIET=0` leaves out the quiet period.
+//! and `GOSSAMER_LOSS=0,2` other rates of loss and no troubled members.
 
-use std::time::{Duration, Instant};
+use std::{
+    io::IsTerminal,
+    time::{Duration, Instant},
+};
 
-use gossamer_test_sim::{Network, Sim, Traffic};
+use gossamer_test_sim::{Network, Sim};
 
 use crate::table::{head, row};
 
@@ -16,8 +19,8 @@ const LOSS_PERCENT: &[usize] = &[0, 2, 5, 10];
 /// Pause between two measurements, in which the news of the last one reaches every member.
 const SETTLING: Duration = Duration::from_secs(5);
 
-/// How many seconds traffic is counted while nothing happens.
-const QUIET_SECONDS: usize = 20;
+/// How long traffic is counted while nothing happens.
+const QUIET: Duration = Duration::from_secs(20);
 
 /// The longest wait before the run gives up.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -43,8 +46,11 @@ pub(crate) fn run() {
         "half s",
         "all s",
         "false",
+        "suspicions",
+        "backlog",
         "packets/s",
         "bytes/s",
+        "busy B/s",
         "wall s",
         "RSS GiB",
     ]);
@@ -53,6 +59,7 @@ pub(crate) fn run() {
         let spare = 2 * (losses.len() + 1);
         let latency = Duration::from_millis(1)..Duration::from_millis(20);
         let mut sim = Sim::new(1, Network { nodes: members + spare, loss: 0.0, latency });
+        progress(&format!("introducing {members} members to each other"));
         sim.start_acquainted(members);
         let mut newcomers = members..members + spare;
         for loss in &losses {
@@ -72,26 +79,19 @@ pub(crate) fn run() {
     }
 }
 
-/// What was sent until a moment of virtual time.
-type Moment = (Duration, Traffic);
-
 /// One row: a quiet period, and then news of one member, a new member, and the silent death of another, all at once.
-/// Without a quiet period, traffic is counted while the dead member is only suspected: the summaries that members exchange
-/// are long until everybody has the news.
 fn measure(
     sim: &mut Sim,
     newcomers: &mut impl Iterator<Item = usize>,
     [members, loss, troubled]: [usize; 3],
 ) {
-    let begin = Instant::now();
-    let quiet = numbers("GOSSAMER_QUIET", &[QUIET_SECONDS]).first().map_or(0, |seconds| *seconds as u64);
-    if quiet > 0 {
-        sim.run_for(SETTLING);
-    }
-    let (before, false_deaths) = (now(sim), sim.false_deaths());
-    sim.run_for(Duration::from_secs(quiet));
+    let (begin, false_deaths) = (Instant::now(), sim.false_deaths());
+    let mut backlog = watch(sim, SETTLING);
+    let (traffic, suspicions) = (sim.traffic(), sim.suspicions());
+    backlog = backlog.max(watch(sim, QUIET));
+    let (quiet, suspicions) = (sim.traffic() - traffic, sim.suspicions() - suspicions);
 
-    let start = now(sim);
+    let (start, traffic) = (sim.elapsed(), sim.traffic());
     let newcomer = newcomers.next().expect("a spare host");
     let victim = members / 2 + newcomers.next().expect("a spare host") % members;
     sim.publish(members / 3);
@@ -105,37 +105,44 @@ fn measure(
         &|sim| sim.seen_by(victim) <= all / 2,
         &|sim| sim.seen_by(victim) == 0,
     ];
-    let mut reached: [Option<Moment>; 5] = [None; 5];
-    while reached.contains(&None) && sim.elapsed() - start.0 < PATIENCE {
-        sim.run_for(LOOK);
+    let mut reached = [None; 5];
+    while reached.contains(&None) && sim.elapsed() - start < PATIENCE {
+        backlog = backlog.max(watch(sim, LOOK));
         for (at, is_reached) in reached.iter_mut().zip(stages) {
-            *at = at.or_else(|| is_reached(sim).then(|| now(sim)));
+            *at = at.or_else(|| is_reached(sim).then(|| sim.elapsed() - start));
         }
     }
 
-    let [news, joined, first, ..] = reached;
-    let told = if news.map(|news| news.0) > joined.map(|joined| joined.0) { news } else { joined };
-    let counted = if quiet > 0 { Some((before, start)) } else { told.zip(first) };
-    let mut cells: Vec<String> =
-        [members, loss, troubled, troubled].iter().map(ToString::to_string).collect();
-    cells.extend(reached.map(|at| seconds(at.map(|at| at.0 - start.0))));
-    cells.push((sim.false_deaths() - false_deaths).to_string());
-    cells.extend(rates(counted, all));
+    let rate = |count: u64, time: Duration| count as f64 / all as f64 / time.as_secs_f64();
+    let mut cells = Vec::from([members, loss, troubled, troubled].map(|count| count.to_string()));
+    cells.extend(reached.map(seconds));
+    cells.extend([sim.false_deaths() - false_deaths, suspicions, backlog].map(|count| count.to_string()));
+    cells.push(format!("{:.1}", rate(quiet.packets, QUIET)));
+    cells.push(format!("{:.0}", rate(quiet.bytes, QUIET)));
+    cells.push(format!("{:.0}", rate((sim.traffic() - traffic).bytes, sim.elapsed() - start)));
     cells.push(format!("{:.0}", begin.elapsed().as_secs_f64()));
     cells.push(format!("{:.1}", resident_gib()));
+    progress("");
     row(&cells);
 }
 
-fn now(sim: &Sim) -> Moment {
-    (sim.elapsed(), sim.traffic())
+/// Lets time pass. Returns the longest backlog that a member had meanwhile.
+fn watch(sim: &mut Sim, duration: Duration) -> usize {
+    let (end, mut longest) = (sim.elapsed() + duration, 0);
+    while sim.elapsed() < end {
+        sim.run_for(LOOK);
+        let backlog = sim.backlog();
+        progress(&format!("at {:.1?}: {} suspicions, backlog {backlog}", sim.elapsed(), sim.suspicions()));
+        longest = longest.max(backlog);
+    }
+    longest
 }
 
-/// Packets and bytes that one member sent in a second.
-fn rates(between: Option<(Moment, Moment)>, members: usize) -> [String; 2] {
-    let Some(((from, before), (to, after))) = between else { return [String::new(), String::new()] };
-    let Traffic { packets, bytes } = after - before;
-    let seconds = to.saturating_sub(from).as_secs_f64();
-    [packets, bytes].map(|count| format!("{:.1}", count as f64 / members as f64 / seconds))
+/// Replaces the last line of a terminal.
+fn progress(line: &str) {
+    if std::io::stderr().is_terminal() {
+        eprint!("\r\x1b[K{line}");
+    }
 }
 
 fn seconds(duration: Option<Duration>) -> String {
