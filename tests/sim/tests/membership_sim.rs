@@ -380,6 +380,20 @@ fn a_large_acquainted_cluster_agrees_from_the_start_and_after_a_death_and_a_join
     in_order(&sim);
 }
 
+/// Every suspicion is news for everybody. With three indirect probes there would be some ninety here.
+#[cfg(feature = "crowd")]
+#[test]
+fn a_tenth_of_loss_causes_few_suspicions_in_a_large_cluster() {
+    let mut sim = Sim::new(1, lossy(300));
+    sim.start_acquainted(300);
+    sim.run_for(secs(20));
+    assert!(sim.suspicions() <= 10, "{} suspicions", sim.suspicions());
+    sim.kill(30);
+    agreed(&mut sim, secs(10));
+    assert_eq!(sim.false_deaths(), 0);
+    in_order(&sim);
+}
+
 #[test]
 fn messages_with_a_false_sender_are_refused() {
     let mut sim = Sim::new(1, quiet(2));

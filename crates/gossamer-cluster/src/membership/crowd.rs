@@ -58,7 +58,7 @@ impl<R: Rng + SeedableRng> Membership<R> {
         drop(self.swim.settle()); // the members are already known
         self.greeter.observe(false, crowd.members.iter().map(|member| *member.id()), now);
         drop(self.swim.take_packets());
-        let fitted = self.swim.fit_to_size();
+        let fitted = self.swim.fit_to_size(self.neighbours);
         self.check(fitted);
         let mut shown = crowd.shown.clone();
         shown.put(own_member(&me, &self.rumours, now));

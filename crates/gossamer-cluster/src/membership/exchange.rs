@@ -72,7 +72,7 @@ impl<R: Rng + SeedableRng> Membership<R> {
             Body::Return(delta) => drop(self.take_delta(&sender, delta, now)),
         }
         if was_alone {
-            // Three members hear of us now, and not only when we first probe them.
+            // Some members hear of us now, and not only when we first probe them.
             let gossiped = self.swim.gossip(now);
             self.check(gossiped);
         }

@@ -39,7 +39,7 @@ impl<R: Rng + SeedableRng> Membership<R> {
             let touched = std::mem::take(&mut self.touched);
             let changes = self.roster.look(self.swim.live(), &touched, now);
             self.follow(&changes, witness, now);
-            let fitted = self.swim.fit_to_size();
+            let fitted = self.swim.fit_to_size(self.neighbours);
             self.check(fitted);
             self.show(&changes, said);
         }

@@ -27,13 +27,24 @@ const MEMBERS_MAX: usize = 16_384;
 /// How long the dead are remembered, so that a late rumour does not revive them. foca recommends hours.
 const REMEMBER_DOWN: Duration = Duration::from_secs(2 * 60 * 60);
 
+/// How many members hear news in one round of gossip. At least as many are asked for an indirect probe.
+const FAN_OUT: NonZeroUsize = NonZeroUsize::MIN.saturating_add(2);
+
 /// foca, with everything that it needs from its surroundings.
 pub(super) struct Swim<R> {
     foca: Foca<Presence, PostcardCodec, R, Rumours>,
     tuning: Tuning,
-    /// The number of members for which foca's settings were made.
-    size: usize,
+    /// The cluster for which foca's settings were made.
+    size: Size,
     runtime: FocaRuntime,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Size {
+    /// Live members, ourselves included.
+    members: usize,
+    /// Those on other machines: what is sent to them crosses a network, which may lose it.
+    remote: usize,
 }
 
 /// What foca calls to send packets, to set timers and to report changes.
@@ -91,7 +102,8 @@ pub(super) struct Expired {
 
 impl<R: Rng> Swim<R> {
     pub(super) fn new(me: Presence, tuning: &Tuning, rumours: Rumours, rng: R, now: Instant) -> Self {
-        let foca = Foca::with_custom_broadcast(me, settings(tuning, 1), rng, PostcardCodec, rumours);
+        let size = Size { members: 1, remote: 0 };
+        let foca = Foca::with_custom_broadcast(me, settings(tuning, size), rng, PostcardCodec, rumours);
         let runtime = FocaRuntime {
             now,
             slept: Duration::ZERO,
@@ -104,7 +116,7 @@ impl<R: Rng> Swim<R> {
             stirred: Vec::new(),
             renewed: false,
         };
-        Self { foca, tuning: tuning.clone(), size: 1, runtime }
+        Self { foca, tuning: tuning.clone(), size, runtime }
     }
 
     pub(super) fn me(&self) -> Presence {
@@ -154,7 +166,7 @@ impl<R: Rng> Swim<R> {
         self.foca.change_identity(renewed, &mut self.runtime)
     }
 
-    /// Tells everybody within a few rounds of gossip. Three members hear it at once.
+    /// Tells everybody within a few rounds of gossip. Some members hear it at once.
     pub(super) fn spread(&mut self, rumour: &[u8], now: Instant) -> Result<(), foca::Error> {
         self.runtime.now = self.clock(now);
         self.foca.add_broadcast(rumour)?;
@@ -249,9 +261,10 @@ impl<R: Rng> Swim<R> {
         std::mem::take(&mut self.runtime.packets)
     }
 
-    /// Makes suspicions last longer in a larger cluster.
-    pub(super) fn fit_to_size(&mut self) -> Result<(), foca::Error> {
-        let size = self.foca.num_members() + 1;
+    /// Makes suspicions rarer and longer in a larger cluster. `neighbours` share our machine, ourselves included.
+    pub(super) fn fit_to_size(&mut self, neighbours: usize) -> Result<(), foca::Error> {
+        let members = self.foca.num_members() + 1;
+        let size = Size { members, remote: members.saturating_sub(neighbours) };
         if size == self.size {
             return Ok(());
         }
@@ -338,16 +351,28 @@ impl<'a> ParsedPacket<'a> {
     }
 }
 
-/// foca's settings for a cluster of `size` members, ourselves included.
-fn settings(tuning: &Tuning, size: usize) -> foca::Config {
-    let three = NonZeroUsize::MIN.saturating_add(2);
+/// How many members are asked to probe one that did not answer us (SWIM's k): the natural logarithm of the number of
+/// remote members, rounded up. 3 up to 20 members, 7 for a thousand, 10 for ten thousand.
+///
+/// Every failed probe is news for everybody, so with a fixed k the traffic of each member grows with the cluster, until
+/// packets have no room for anything else. An indirect probe takes four packets, and at 10 % loss fails in 34 % of the
+/// cases, which is less than 1/e. One more of them therefore makes up for e times as many members.
+///
+/// Neighbours do not count: they miss probes when the machine is busy, and more probes would make it busier.
+fn indirect_probes(remote: usize) -> NonZeroUsize {
+    let powers = std::iter::successors(Some(1.0), |power| Some(power * std::f64::consts::E));
+    let logarithm = powers.take_while(|power| *power < remote as f64).count();
+    FAN_OUT.saturating_add(logarithm.saturating_sub(FAN_OUT.get()))
+}
+
+fn settings(tuning: &Tuning, size: Size) -> foca::Config {
     foca::Config {
         probe_period: tuning.probe(),
         probe_rtt: tuning.round_trip(),
-        num_indirect_probes: three,
+        num_indirect_probes: indirect_probes(size.remote),
         max_transmissions: NonZeroU8::MIN.saturating_add(tuning.transmissions.saturating_sub(1)),
         // The shortest there is: the timer is held back for the rest.
-        suspect_to_down_after: tuning.shared_suspicion(size),
+        suspect_to_down_after: tuning.shared_suspicion(size.members),
         remove_down_after: Some(REMEMBER_DOWN),
         max_packet_size: NonZeroUsize::MIN.saturating_add(PACKET_BYTES_MAX - 1),
         notify_down_members: true,
@@ -357,6 +382,6 @@ fn settings(tuning: &Tuning, size: usize) -> foca::Config {
         }),
         // The greeter looks for missing members, even when nobody is left to ask.
         periodic_announce_to_down_members: None,
-        periodic_gossip: Some(foca::PeriodicParams { frequency: tuning.gossip(), num_members: three }),
+        periodic_gossip: Some(foca::PeriodicParams { frequency: tuning.gossip(), num_members: FAN_OUT }),
     }
 }
