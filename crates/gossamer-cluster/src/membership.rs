@@ -6,6 +6,7 @@
 
 #[cfg(feature = "crowd")]
 mod crowd;
+mod digests;
 mod ended_runs;
 mod exchange;
 mod greeter;
@@ -356,8 +357,7 @@ impl<R: Rng + SeedableRng> Membership<R> {
             }
         }
         if self.greeter.deadline() <= now {
-            let live = self.roster.nodes();
-            for address in self.greeter.due(&live, &self.swim.me(), &mut self.rng, now) {
+            for address in self.greeter.due(&self.roster, &self.swim.me(), &mut self.rng, now) {
                 self.open_exchange(Destination { address, node: None });
             }
         }

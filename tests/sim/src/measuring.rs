@@ -48,6 +48,11 @@ impl Sim {
         self.hosts.iter().filter_map(|host| host.view()).all(|view| view.members().count() == running)
     }
 
+    /// The number of other members whose record this host has.
+    pub fn known_to(&self, host: usize) -> usize {
+        self.hosts[host].view().map_or(0, |view| view.others().filter(|other| other.record.is_some()).count())
+    }
+
     /// Whether every running host has the latest record of this one.
     pub fn have_news_of(&self, host: usize) -> bool {
         let (node, record) = (self.hosts[host].node, self.hosts[host].own_record());

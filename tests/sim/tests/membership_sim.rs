@@ -289,15 +289,24 @@ fn both_halves_agree_again_after_a_partition() {
 #[test]
 fn survivors_always_agree_again() {
     Seeds::from_env(SEEDS).each(|seed| {
-        let mut sim = troubled(seed);
+        let mut sim = troubled(seed, [2, 3, 5, 7][usize::try_from(seed % 4).unwrap()]);
+        agreed(&mut sim, AGREEMENT);
+        in_order(&sim);
+    });
+}
+
+/// Beyond 32 others, a member compares digests of buckets before it lists anything.
+#[test]
+fn forty_survivors_always_agree_again() {
+    Seeds::from_env(0..12).each(|seed| {
+        let mut sim = troubled(seed, 40);
         agreed(&mut sim, AGREEMENT);
         in_order(&sim);
     });
 }
 
 /// About a minute with every possible fault.
-fn troubled(seed: u64) -> Sim {
-    let nodes = [2, 3, 5, 7][usize::try_from(seed % 4).unwrap()];
+fn troubled(seed: u64, nodes: usize) -> Sim {
     let loss = [0.0, 0.02, 0.1][usize::try_from(seed / 4 % 3).unwrap()];
     let mut sim = Sim::new(seed, Network { nodes, loss, latency: ms(1)..ms(20) });
     sim.join_all();

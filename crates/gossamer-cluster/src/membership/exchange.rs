@@ -8,7 +8,8 @@ use rand::{Rng, SeedableRng};
 
 use super::{
     Destination, Fault, Membership, Output,
-    letter::{Body, Delta, LETTER_BYTES_MAX, Letter, NAMED_AT_ONCE},
+    digests::{Digests, Scope},
+    letter::{Body, Delta, LETTER_BYTES_MAX, Letter, Listing, NAMED_AT_ONCE},
     presence::Presence,
     records::{Edition, Rumour, Verdict},
 };
@@ -16,28 +17,26 @@ use super::{
 impl<R: Rng + SeedableRng> Membership<R> {
     /// Sends a node what we have, so that it returns what we lack.
     pub(super) fn open_exchange(&mut self, to: Destination) {
-        self.summarise(to, self.roster.len() <= NAMED_AT_ONCE);
+        self.summarise(to, (self.roster.len() <= NAMED_AT_ONCE).then_some(Scope::EVERYBODY));
     }
 
-    /// With `whole`, lists all editions.
-    fn summarise(&mut self, to: Destination, whole: bool) {
-        let body = {
-            let heard = self.rumours.heard();
-            let known = |presence: Presence| Some((presence, heard.records.edition(&presence.node())?));
-            let editions = || self.swim.live().filter_map(|member| known(*member.id())).collect();
-            Body::Summary {
-                roll: self.roster.roll(&self.swim.me()),
-                news: self.news(Edition::of(heard.records.own())),
-                record: heard.records.own().encode(),
-                editions: whole.then(editions),
-            }
-        };
-        self.write(to, body);
+    /// With a scope, lists the editions within it.
+    fn summarise(&mut self, to: Destination, scope: Option<Scope>) {
+        let Digests { roll, news, .. } = self.digests();
+        let record = self.rumours.heard().records.own().encode();
+        let listing = scope.map(|scope| self.listing(scope));
+        self.write(to, Body::Summary { roll, news, record, listing });
     }
 
-    /// A digest of the records that we hold, given the edition of our own.
-    fn news(&self, own: Edition) -> u64 {
-        self.roster.news(&self.swim.me(), own)
+    fn listing(&self, scope: Scope) -> Listing {
+        let heard = self.rumours.heard();
+        let others = self.swim.live().map(Member::id).filter(|presence| scope.contains(presence.node()));
+        let known = |presence: &Presence| Some((*presence, heard.records.edition(&presence.node())?));
+        Listing { scope, editions: others.filter_map(known).collect() }
+    }
+
+    fn digests(&self) -> Digests {
+        self.roster.digests(self.swim.me(), Edition::of(self.rumours.heard().records.own()))
     }
 
     /// Reads a letter of any kind, and answers if its kind requires it.
@@ -52,19 +51,19 @@ impl<R: Rng + SeedableRng> Membership<R> {
         self.lives.spoke(sender, &self.roster, self.swim.clock(now));
         self.admit(vec![Member::alive(sender)], true, now);
         match body {
-            Body::Summary { roll, news, record, editions } => {
+            Body::Summary { roll, news, record, listing } => {
                 self.take_record(from, &record, now);
-                let own = Edition::of(self.rumours.heard().records.own());
-                match editions {
-                    Some(editions) => self.answer(&sender, roll, Some(&editions)),
-                    None if news == self.news(own) => self.answer(&sender, roll, None),
-                    None => self.summarise(Destination::of(&sender), true),
-                }
+                let answer = self.answer(&sender, roll, news, listing);
+                self.write(Destination::of(&sender), answer);
             }
-            Body::Answer(delta) => {
-                let members = !delta.members.is_empty();
+            Body::Buckets(theirs) => match self.digests().differences(&theirs) {
+                Some(Scope::NOBODY) => {} // gossip was faster
+                Some(scope) => self.summarise(Destination::of(&sender), Some(scope)),
+                None => self.fault(Fault::Malformed),
+            },
+            Body::Answer { delta, listed } => {
                 let reply = self.take_delta(&sender, delta, now);
-                let reply = if members { self.with_members(&sender, reply) } else { reply };
+                let reply = self.with_members(&sender, listed, reply);
                 if !reply.is_empty() {
                     self.write(Destination::of(&sender), Body::Return(reply));
                 }
@@ -78,35 +77,43 @@ impl<R: Rng + SeedableRng> Membership<R> {
         }
     }
 
-    /// Sends what the sender of a summary lacks, and asks for what we lack. Always answers, since the sender may be
-    /// joining. Without `theirs`, the sender holds the same records as we do.
-    fn answer(&mut self, sender: &Presence, roll: u64, theirs: Option<&[(Presence, Edition)]>) {
-        let mut delta = Delta::default();
-        if let Some(theirs) = theirs {
-            let theirs: BTreeMap<_, _> =
-                theirs.iter().map(|(presence, edition)| (presence.node(), (presence, *edition))).collect();
-            let mut heard = self.rumours.heard();
-            let others =
-                self.everybody().map(|member| member.id().node()).filter(|node| *node != sender.node());
-            for record in others.filter_map(|node| heard.records.get(&node)) {
-                if theirs.get(&record.node).is_none_or(|(_, edition)| *edition < Edition::of(record)) {
-                    delta.records.push(record.encode());
-                }
+    /// The answer to a summary. There always is one, since the sender may be joining.
+    fn answer(&mut self, sender: &Presence, roll: u64, news: u64, listing: Option<Listing>) -> Body {
+        let ours = self.digests();
+        match listing {
+            Some(listing) => {
+                let listed = if roll == ours.roll { Scope::NOBODY } else { listing.scope };
+                let delta = self.compare(sender, &listing);
+                Body::Answer { delta: self.with_members(sender, listed, delta), listed }
             }
-            if let Some((_, edition)) = theirs.get(&self.swim.me().node()) {
-                heard.records.is_held_as(*edition);
+            None if (roll, news) == (ours.roll, ours.news) => {
+                Body::Answer { delta: Delta::default(), listed: Scope::NOBODY }
             }
-            for (node, (presence, edition)) in &theirs {
-                let ours = heard.records.edition(node);
-                if *node != self.swim.me().node() && ours.is_none_or(|ours| ours < *edition) {
-                    delta.wanted.push(**presence);
-                }
+            None => Body::Buckets(ours.buckets.to_vec()),
+        }
+    }
+
+    /// The records that the sender of a listing lacks, and those that we lack.
+    fn compare(&mut self, sender: &Presence, Listing { scope, editions }: &Listing) -> Delta {
+        let (mut delta, me) = (Delta::default(), self.swim.me().node());
+        let theirs: BTreeMap<_, _> =
+            editions.iter().map(|(presence, edition)| (presence.node(), (*presence, *edition))).collect();
+        let mut heard = self.rumours.heard();
+        let others =
+            self.within(*scope).map(|member| member.id().node()).filter(|node| *node != sender.node());
+        for record in others.filter_map(|node| heard.records.get(&node)) {
+            if theirs.get(&record.node).is_none_or(|(_, edition)| *edition < Edition::of(record)) {
+                delta.records.push(record.encode());
             }
         }
-        if self.roster.roll(&self.swim.me()) != roll {
-            delta = self.with_members(sender, delta);
+        for (node, (presence, edition)) in theirs {
+            if node == me {
+                heard.records.is_held_as(edition);
+            } else if heard.records.edition(&node).is_none_or(|ours| ours < edition) {
+                delta.wanted.push(presence);
+            }
         }
-        self.write(Destination::of(sender), Body::Answer(delta));
+        delta
     }
 
     /// Accepts what a delta contains; returns the records that it asks for, and corrections of what it gets wrong.
@@ -146,11 +153,12 @@ impl<R: Rng + SeedableRng> Membership<R> {
         self.swim.all().filter(contradicts).cloned().collect()
     }
 
-    /// Adds all live members, and the state of the reader if we do not count it among them.
-    fn with_members(&self, reader: &Presence, mut delta: Delta) -> Delta {
-        let reader = [Member::alive(*reader)];
-        delta.members.extend(self.corrections(&reader));
-        delta.members.extend(self.everybody());
+    /// Adds the live members within a scope, and the state of the reader if we do not count it among the live.
+    fn with_members(&self, reader: &Presence, scope: Scope, mut delta: Delta) -> Delta {
+        if scope != Scope::NOBODY {
+            delta.members.extend(self.corrections(&[Member::alive(*reader)]));
+            delta.members.extend(self.within(scope));
+        }
         delta
     }
 
@@ -203,9 +211,12 @@ impl<R: Rng + SeedableRng> Membership<R> {
         }
     }
 
-    /// The live members and ourselves.
-    fn everybody(&self) -> impl Iterator<Item = Member<Presence>> {
+    /// Those of the live members and ourselves that are within a scope.
+    fn within(&self, scope: Scope) -> impl Iterator<Item = Member<Presence>> {
         let me = Member::alive(self.swim.me());
-        self.swim.live().cloned().chain(std::iter::once(me))
+        self.swim.live().cloned().chain([me]).filter(move |member| scope.contains(member.id().node()))
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -9,7 +9,7 @@ use std::{
 use gossamer_wire::NodeId;
 use rand::{Rng, RngExt, seq::IteratorRandom};
 
-use super::presence::Presence;
+use super::{presence::Presence, roster::Roster};
 use crate::config::Tuning;
 
 /// How many addresses of members are kept in case we are alone one day: enough for the hosts of one mesh.
@@ -64,7 +64,7 @@ impl Greeter {
     /// The addresses to write to, if it is time.
     pub(super) fn due(
         &mut self,
-        live: &BTreeSet<NodeId>,
+        live: &Roster,
         me: &Presence,
         rng: &mut impl Rng,
         now: Instant,
@@ -105,8 +105,8 @@ impl Greeter {
         &self.remembered
     }
 
-    fn missing(&self, live: &BTreeSet<NodeId>, me: &Presence) -> BTreeSet<SocketAddr> {
-        let here = |node: &NodeId| *node == me.node() || live.contains(node);
+    fn missing(&self, live: &Roster, me: &Presence) -> BTreeSet<SocketAddr> {
+        let here = |node: &NodeId| *node == me.node() || live.get(node).is_some();
         let taken: BTreeSet<_> =
             self.remembered.iter().filter(|(node, _)| here(node)).map(|(_, address)| *address).collect();
         let seeds =

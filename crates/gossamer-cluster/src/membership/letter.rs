@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::{presence::Presence, records::Edition};
+use super::{digests::Scope, presence::Presence, records::Edition};
 
 /// Up to how many members a summary lists their editions at once. A joining node knows few, and must not wait for a
 /// question.
@@ -26,24 +26,37 @@ pub(super) enum Body {
     Summary {
         /// A digest of the list of members.
         roll: u64,
-        /// A digest of the editions below.
+        /// A digest of the editions of their records.
         news: u64,
         /// The sender's own record.
         record: Bytes,
-        /// Which edition of which member's record the sender holds. Left out if the list is long, since it is usually
-        /// the same on both sides: a receiver that holds other editions answers with a summary that lists them.
-        editions: Option<Vec<(Presence, Edition)>>,
+        /// Left out if it would be long, since it is usually the same on both sides.
+        listing: Option<Listing>,
     },
-    /// Answers a summary, and is answered once itself.
-    Answer(Delta),
+    /// Answers a summary that differs and has no listing: the digest of each bucket of members. Is answered by a summary
+    /// that lists the buckets that differ.
+    Buckets(Vec<u64>),
+    /// Answers any other summary, and is answered once itself.
+    Answer {
+        delta: Delta,
+        /// The buckets whose live members are all in the delta. The reader returns its own members of these.
+        listed: Scope,
+    },
     /// Ends the exchange.
     Return(Delta),
+}
+
+/// Which edition of which member's record the sender holds, for all its members within a scope.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Listing {
+    pub(super) scope: Scope,
+    pub(super) editions: Vec<(Presence, Edition)>,
 }
 
 /// What one side has and the other lacks.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Delta {
-    /// All live members, if the rolls differ, and members that the reader must learn were given up.
+    /// The live members within the scope, if the rolls differ, and members that the reader must learn were given up.
     pub(super) members: Vec<foca::Member<Presence>>,
     pub(super) records: Vec<Bytes>,
     /// Members of whose record the reader has a newer edition.
@@ -69,12 +82,4 @@ impl Delta {
         let Self { members, records, wanted } = self;
         members.is_empty() && records.is_empty() && wanted.is_empty()
     }
-}
-
-/// A digest of one element of a set. Sums of digests stand for sets: they are equal for equal sets, whatever their
-/// order.
-pub(super) fn digest(thing: &impl Serialize) -> u64 {
-    // Both ends must compute the same digest. std's hasher may change between versions of the compiler.
-    let text = postcard::to_stdvec(thing).unwrap_or_default();
-    crate::rendezvous::scramble(&text)
 }

@@ -135,7 +135,6 @@ impl Records {
         let held = Held { vouched, arrival: self.arrivals, present, record: Arc::new(record) };
         self.changed.insert(held.record.node);
         self.held.insert(held.record.node, Arc::new(held));
-        self.forget_one_if_crowded();
         Verdict::News
     }
 
@@ -197,14 +196,18 @@ impl Records {
         self.held.remove(&self.own.node);
     }
 
-    fn forget_one_if_crowded(&mut self) {
-        let absent = || self.held.iter().filter(|(_, held)| !held.present);
-        if absent().count() <= ABSENT_MAX {
+    /// Forgets the oldest records of absent nodes, if there are more records than a cluster of this size may have. Must
+    /// wait until an input is settled: a letter brings records together with their members, which are absent until then.
+    pub(super) fn trim(&mut self, members: usize) {
+        let excess = self.held.len().saturating_sub(members + ABSENT_MAX);
+        if excess == 0 {
             return;
         }
-        let oldest = absent().min_by_key(|(_, held)| held.arrival).map(|(node, _)| *node);
-        if let Some(node) = oldest {
-            self.held.remove(&node);
+        let absent = self.held.iter().filter(|(_, held)| !held.present);
+        let mut absent: Vec<_> = absent.map(|(node, held)| (held.arrival, *node)).collect();
+        absent.sort_unstable();
+        for (_, node) in absent.iter().take(excess) {
+            self.held.remove(node);
         }
     }
 }

@@ -2,11 +2,15 @@
 //!
 //! Only members that may have changed are checked: what a suspicion costs must not grow with the cluster.
 
-use std::{collections::BTreeSet, sync::Arc, time::Instant};
+use std::{sync::Arc, time::Instant};
 
 use gossamer_wire::{NodeId, Record, Role};
 
-use super::{letter, presence::Presence, records::Edition};
+use super::{
+    digests::{Digests, Entry},
+    presence::Presence,
+    records::Edition,
+};
 use crate::view::{Member, State};
 
 /// How many members are checked one by one; if more may have changed, all are checked.
@@ -21,10 +25,7 @@ const NEWCOMERS: usize = 128;
 pub(super) struct Roster {
     /// In the order of their ids.
     seen: Vec<Seen>,
-    /// A digest of all of them.
-    roll: u64,
-    /// A digest of the records that we hold of them.
-    news: u64,
+    digests: Digests,
 }
 
 /// A live member as last seen.
@@ -69,10 +70,6 @@ impl Roster {
         self.seen.len()
     }
 
-    pub(super) fn nodes(&self) -> BTreeSet<NodeId> {
-        self.seen.iter().map(|seen| seen.member.node).collect()
-    }
-
     pub(super) fn is_suspect(&self, node: &NodeId) -> bool {
         self.get(node).is_some_and(Seen::is_suspect)
     }
@@ -94,14 +91,11 @@ impl Roster {
         })
     }
 
-    /// A digest of the live members, ourselves included: equal for equal sets.
-    pub(super) fn roll(&self, me: &Presence) -> u64 {
-        self.roll.wrapping_add(letter::digest(me))
-    }
-
-    /// A digest of the editions of the records that we hold of the live members, ourselves included.
-    pub(super) fn news(&self, me: &Presence, own: Edition) -> u64 {
-        self.news.wrapping_add(letter::digest(&(me, own)))
+    /// The digests of the live members and of ourselves, whose record has the edition `own`.
+    pub(super) fn digests(&self, me: Presence, own: Edition) -> Digests {
+        let mut digests = self.digests.clone();
+        digests.add((me, Some(own)));
+        digests
     }
 
     /// Updates the roster to who is live now, for the members that were touched.
@@ -125,7 +119,7 @@ impl Roster {
         self.drop_absent(touched, met, &mut changes);
         for seen in strangers {
             changes.greet(&seen);
-            self.weigh(seen.weighed(), u64::wrapping_add);
+            self.digests.add(seen.entry());
             self.seen.push(seen);
         }
         if !changes.came.is_empty() {
@@ -197,25 +191,18 @@ impl Roster {
         let is_gone = |seen: &mut Seen| changes.gone.binary_search(&seen.member.node).is_ok();
         let gone: Vec<Seen> = self.seen.extract_if(.., is_gone).collect();
         for seen in gone {
-            self.weigh(seen.weighed(), u64::wrapping_sub);
+            self.digests.remove(seen.entry());
         }
     }
 
     fn change(&mut self, index: usize, how: impl FnOnce(&mut Seen)) {
         let Some(seen) = self.seen.get_mut(index) else { return };
-        let before = seen.weighed();
+        let before = seen.entry();
         how(seen);
-        let after = seen.weighed();
+        let after = seen.entry();
         if before != after {
-            self.weigh(before, u64::wrapping_sub);
-            self.weigh(after, u64::wrapping_add);
-        }
-    }
-
-    fn weigh(&mut self, (presence, edition): (Presence, Option<Edition>), into: fn(u64, u64) -> u64) {
-        self.roll = into(self.roll, letter::digest(&presence));
-        if let Some(edition) = edition {
-            self.news = into(self.news, letter::digest(&(presence, edition)));
+            self.digests.remove(before);
+            self.digests.add(after);
         }
     }
 
@@ -224,9 +211,9 @@ impl Roster {
     pub(super) fn without(&self, node: &NodeId) -> Self {
         let mut seen = Vec::with_capacity(self.seen.len() + NEWCOMERS); // to grow by itself would double it
         seen.extend(self.seen.iter().filter(|seen| seen.member.node != *node).cloned());
-        let mut rest = Self { seen, roll: self.roll, news: self.news };
+        let mut rest = Self { seen, digests: self.digests.clone() };
         if let Some(seen) = self.get(node) {
-            rest.weigh(seen.weighed(), u64::wrapping_sub);
+            rest.digests.remove(seen.entry());
         }
         rest
     }
@@ -252,8 +239,7 @@ impl Seen {
         Self { presence, incarnation: member.incarnation(), member: Arc::new(member_shown) }
     }
 
-    /// What the digests of a roster cover.
-    fn weighed(&self) -> (Presence, Option<Edition>) {
+    fn entry(&self) -> Entry {
         (self.presence, self.member.record.as_deref().map(Edition::of))
     }
 

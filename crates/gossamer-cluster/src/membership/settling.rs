@@ -42,6 +42,7 @@ impl<R: Rng + SeedableRng> Membership<R> {
             let fitted = self.swim.fit_to_size(self.neighbours);
             self.check(fitted);
             self.show(&changes, said);
+            self.rumours.heard().records.trim(self.roster.len());
         }
         for (to, bytes) in self.swim.take_packets() {
             self.outbox.push(Output::Packet { to: Destination::of(&to), bytes });

@@ -35,7 +35,14 @@ pub(super) fn record(index: u8, revision: u64) -> Record {
     }
 }
 
-fn core(index: u8, seeds: &[u8], now: Instant) -> Core {
+/// The record of one of many nodes that have no core.
+pub(super) fn stranger(index: u16) -> Record {
+    let mut bytes = [0xee; 16];
+    bytes[..2].copy_from_slice(&index.to_le_bytes());
+    Record { node: NodeId::from_bytes(bytes), ..record(0, 1) }
+}
+
+pub(super) fn core(index: u8, seeds: &[u8], now: Instant) -> Core {
     let start = Start {
         presence: Presence::new(node(index), address(index), 1),
         record: record(index, 1),
@@ -114,7 +121,7 @@ fn first_of<T>(outputs: Vec<Output>, pick: impl Fn(Output) -> Option<T>) -> T {
     outputs.into_iter().find_map(pick).unwrap()
 }
 
-fn faults(outputs: Vec<Output>) -> Vec<Fault> {
+pub(super) fn faults(outputs: Vec<Output>) -> Vec<Fault> {
     let fault = |output| match output {
         Output::Fault(fault) => Some(fault),
         Output::Packet { .. }
@@ -374,21 +381,6 @@ fn nothing_is_done_after_leaving() {
     let now = room.now;
     assert!(!room.cores[1].handle(Input::Leave, now).is_empty());
     assert!(room.cores[1].handle(Input::Time, now + SECOND).is_empty());
-}
-
-#[test]
-fn records_of_the_absent_are_forgotten_oldest_first() {
-    let mut records = records::Records::new(record(0, 1));
-    let stranger = |index: u64| {
-        let mut bytes = [9; 16];
-        bytes[..8].copy_from_slice(&index.to_be_bytes());
-        Record { node: NodeId::from_bytes(bytes), ..record(0, 1) }
-    };
-    for index in 0..1_100 {
-        records.offer(stranger(index), node(1));
-    }
-    assert!(records.get(&stranger(0).node).is_none());
-    assert!(records.get(&stranger(1_099).node).is_some());
 }
 
 #[test]

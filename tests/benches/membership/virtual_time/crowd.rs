@@ -100,7 +100,7 @@ fn measure(
     let all = sim.running();
     let stages: [&dyn Fn(&Sim) -> bool; 5] = [
         &|sim| sim.have_news_of(members / 3),
-        &|sim| sim.seen_by(newcomer) == all - 1,
+        &|sim| sim.seen_by(newcomer) == all - 1 && sim.known_to(newcomer) >= all - 1,
         &|sim| sim.seen_by(victim) < all - 1, // the newcomer need not have heard of it
         &|sim| sim.seen_by(victim) <= all / 2,
         &|sim| sim.seen_by(victim) == 0,
