@@ -278,8 +278,12 @@ impl<R: Rng + SeedableRng> Membership<R> {
         }
         self.lives.spoke(parsed.sender, &self.roster, self.swim.clock(now));
         let censored = self.censored(&mut parsed, now);
+        self.rumours.heard().backlog = self.swim.rumours_waiting();
         let received = self.swim.receive(censored.as_deref().unwrap_or(packet), now);
         self.check(received);
+        if std::mem::take(&mut self.rumours.heard().has_shed) {
+            self.fault(Fault::Crowded);
+        }
         self.touched.extend(parsed.suspects(|node| self.roster.is_suspect(node)));
         if self.roster.is_suspect(&from) {
             self.touched.touch(parsed.sender);

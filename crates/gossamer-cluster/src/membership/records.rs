@@ -23,6 +23,10 @@ const ABSENT_MAX: usize = 1_024;
 /// How many nodes may wait to be asked for their record: as many as are asked in a few seconds.
 const DOUBTED_MAX: usize = 16;
 
+/// How many rumours may wait before those about nodes that are not members are no longer passed on: what gossip carries
+/// in some twenty seconds. Anybody can make up such nodes. About a member, only a few rumours wait at a time.
+pub(super) const RUMOURS_MAX: usize = 1_024;
+
 /// Which of two records of one node is newer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct Edition {
@@ -280,6 +284,10 @@ impl Rumour {
 pub(super) struct Heard {
     pub(super) records: Records,
     pub(super) accusations: Accusations,
+    /// How many rumours waited when the current packet came. foca does not tell its handler.
+    pub(super) backlog: usize,
+    /// Whether [`RUMOURS_MAX`] has stopped a rumour since this was last reset.
+    pub(super) has_shed: bool,
 }
 
 /// A shared handle on what was heard: foca holds one, and the membership that owns this foca the other. Never
@@ -291,15 +299,31 @@ pub(super) struct Rumours(Arc<Mutex<Heard>>);
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Topic {
     Record(NodeId),
-    /// The accused and the accuser.
-    Accusation(NodeId, NodeId),
+    Accusation(Accusation),
+}
+
+// === impl Heard ===
+
+impl Heard {
+    /// Whether there is room to pass on what another node says about this one.
+    fn admits(&mut self, node: &NodeId) -> bool {
+        let admits =
+            self.backlog < RUMOURS_MAX || self.records.held.get(node).is_some_and(|held| held.present);
+        self.has_shed |= !admits;
+        admits
+    }
 }
 
 // === impl Rumours ===
 
 impl Rumours {
     pub(super) fn new(own: Record) -> Self {
-        Self(Arc::new(Mutex::new(Heard { records: Records::new(own), accusations: Accusations::default() })))
+        Self(Arc::new(Mutex::new(Heard {
+            records: Records::new(own),
+            accusations: Accusations::default(),
+            backlog: 0,
+            has_shed: false,
+        })))
     }
 
     pub(super) fn heard(&self) -> MutexGuard<'_, Heard> {
@@ -321,14 +345,14 @@ impl foca::BroadcastHandler<Presence> for Rumours {
         let teller = sender.map(Presence::node);
         Ok(match Rumour::decode(data)? {
             Rumour::Record(record) => {
-                let topic = Topic::Record(record.node);
+                let (node, topic) = (record.node, Topic::Record(record.node));
                 let Some(teller) = teller else { return Ok(Some(topic)) };
-                (heard.records.offer(record, teller) == Verdict::News).then_some(topic)
+                (heard.records.offer(record, teller) == Verdict::News && heard.admits(&node)).then_some(topic)
             }
             Rumour::Accusation(accusation) => {
-                let topic = Topic::Accusation(accusation.accused(), accusation.accuser());
+                let topic = Topic::Accusation(accusation);
                 let is_news = heard.accusations.hear(accusation, teller);
-                (is_news || teller.is_none()).then_some(topic)
+                (teller.is_none() || (is_news && heard.admits(&accusation.accused()))).then_some(topic)
             }
         })
     }
@@ -336,6 +360,9 @@ impl foca::BroadcastHandler<Presence> for Rumours {
 
 impl foca::Invalidates for Topic {
     fn invalidates(&self, other: &Self) -> bool {
-        self == other
+        match (self, other) {
+            (Self::Accusation(new), Self::Accusation(old)) if new.supersedes(old) => true,
+            _ => self == other,
+        }
     }
 }

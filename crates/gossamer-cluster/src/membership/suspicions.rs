@@ -17,7 +17,7 @@ const LOG_MAX: usize = 512;
 /// Suspicions in one page: about the square root of [`LOG_MAX`].
 const PAGE: usize = 32;
 
-/// How many nodes may be accused within [`REMEMBERED`]: more than a thousand members suspect at 10 % packet loss.
+/// How many nodes may be accused within [`REMEMBERED`]: twenty times what 10 % packet loss causes.
 const ACCUSATIONS_MAX: usize = 1_024;
 
 /// How long accusations are remembered at least: longer than a suspicion lasts, and much longer than gossip carries
@@ -109,6 +109,14 @@ impl Accusation {
 
     pub(super) fn accuser(&self) -> NodeId {
         self.accuser.node()
+    }
+
+    /// Whether this is about a later life or incarnation of the same node, which has therefore refuted the other.
+    pub(super) fn supersedes(&self, other: &Self) -> bool {
+        if self.accused == other.accused {
+            return self.incarnation > other.incarnation;
+        }
+        self.accused() == other.accused() && self.accused.outranks(&other.accused)
     }
 }
 

@@ -139,7 +139,11 @@ impl<R: Rng> Swim<R> {
 
     /// How many changes of members and how many rumours wait to be passed on, together.
     pub(super) fn backlog(&self) -> usize {
-        self.foca.updates_backlog() + self.foca.custom_broadcast_backlog()
+        self.foca.updates_backlog() + self.rumours_waiting()
+    }
+
+    pub(super) fn rumours_waiting(&self) -> usize {
+        self.foca.custom_broadcast_backlog()
     }
 
     pub(super) fn receive(&mut self, packet: &[u8], now: Instant) -> Result<(), foca::Error> {

@@ -383,6 +383,40 @@ fn nothing_is_done_after_leaving() {
     assert!(room.cores[1].handle(Input::Time, now + SECOND).is_empty());
 }
 
+/// The second core sends the first a packet with one rumour.
+fn whisper(room: &mut Room, rumour: &[u8]) {
+    let (src, dst) = (room.presence(1), room.presence(0));
+    let header = foca::Header { src, src_incarnation: 0, dst, message: foca::Message::Broadcast };
+    let length = u16::try_from(rumour.len()).unwrap().to_be_bytes();
+    let bytes = [&postcard::to_stdvec(&header).unwrap(), &length[..], rumour].concat().into();
+    room.input(0, Input::Packet { from: node(1), bytes });
+}
+
+#[test]
+fn a_flood_of_records_of_made_up_nodes_is_bounded_and_leaves_room_for_members() {
+    let mut room = Room::of(3);
+    room.pass(5 * SECOND);
+    for index in 0..2_000 {
+        whisper(&mut room, &Rumour::encode_record(&stranger(index)));
+    }
+    assert_eq!(room.cores[0].backlog(), records::RUMOURS_MAX);
+    assert!(room.faults.contains(&Fault::Crowded));
+    whisper(&mut room, &Rumour::encode_record(&record(1, 2)));
+    assert_eq!(room.cores[0].backlog(), records::RUMOURS_MAX + 1);
+}
+
+#[test]
+fn an_accusation_replaces_the_refuted_ones_that_still_wait() {
+    let mut room = Room::of(3);
+    room.pass(5 * SECOND);
+    for index in 0..200 {
+        let accuser = Presence::new(stranger(index).node, address(9), 1);
+        let accusation = suspicions::Accusation::new(room.presence(2), index / 2, accuser);
+        whisper(&mut room, &Rumour::encode_accusation(&accusation).unwrap());
+    }
+    assert_eq!(room.cores[0].backlog(), 2, "both accusers of the last incarnation");
+}
+
 #[test]
 fn suspicion_waits_longer_among_many() {
     let tuning = Tuning::default();
