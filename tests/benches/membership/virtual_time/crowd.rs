@@ -22,6 +22,13 @@ const SETTLING: Duration = Duration::from_secs(5);
 /// How long traffic is counted while nothing happens.
 const QUIET: Duration = Duration::from_secs(20);
 
+/// Deaths in each row. One says little: it is a matter of chance when a member is probed next.
+const DEATHS: usize = 20;
+const BETWEEN_DEATHS: Duration = Duration::from_millis(500);
+
+/// How soon all members should have given up a dead one.
+const AIM: Duration = Duration::from_secs(5);
+
 /// The longest wait before the run gives up.
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -38,13 +45,12 @@ pub(crate) fn run() {
     head(&[
         "members",
         "loss %",
-        "slow",
-        "one-way",
+        "troubled",
         "news s",
         "joined s",
-        "first s",
-        "half s",
-        "all s",
+        "median s",
+        "slowest s",
+        "over 5 s",
         "false",
         "suspicions",
         "backlog",
@@ -56,15 +62,14 @@ pub(crate) fn run() {
     ]);
     let losses = numbers("GOSSAMER_LOSS", LOSS_PERCENT);
     for members in numbers("GOSSAMER_CROWD", MEMBERS) {
-        let spare = 2 * (losses.len() + 1);
+        let spare = losses.len() + 1;
         let latency = Duration::from_millis(1)..Duration::from_millis(20);
         let mut sim = Sim::new(1, Network { nodes: members + spare, loss: 0.0, latency });
         progress(&format!("introducing {members} members to each other"));
         sim.start_acquainted(members);
-        let mut newcomers = members..members + spare;
-        for loss in &losses {
+        for (number, loss) in losses.iter().enumerate() {
             sim.lose(*loss as f64 / 100.0);
-            measure(&mut sim, &mut newcomers, [members, *loss, 0]);
+            measure(&mut sim, number, [members, *loss, 0]);
         }
         if std::env::var("GOSSAMER_LOSS").is_ok() {
             continue;
@@ -75,48 +80,33 @@ pub(crate) fn run() {
             sim.silence(members - host, &[members / 2 - host]);
         }
         sim.lose(0.02);
-        measure(&mut sim, &mut newcomers, [members, 2, troubled]);
+        measure(&mut sim, losses.len(), [members, 2, troubled]);
     }
 }
 
-/// One row: a quiet period, and then news of one member, a new member, and the silent death of another, all at once.
-fn measure(
-    sim: &mut Sim,
-    newcomers: &mut impl Iterator<Item = usize>,
-    [members, loss, troubled]: [usize; 3],
-) {
+/// One row: a quiet period, then news of one member and a new member, then silent deaths. Each row of a cluster has its
+/// own `number`.
+fn measure(sim: &mut Sim, number: usize, [members, loss, troubled]: [usize; 3]) {
     let (begin, false_deaths) = (Instant::now(), sim.false_deaths());
-    let mut backlog = watch(sim, SETTLING);
+    let mut backlog = 0;
+    watch(sim, SETTLING, &mut backlog);
     let (traffic, suspicions) = (sim.traffic(), sim.suspicions());
-    backlog = backlog.max(watch(sim, QUIET));
+    watch(sim, QUIET, &mut backlog);
     let (quiet, suspicions) = (sim.traffic() - traffic, sim.suspicions() - suspicions);
 
     let (start, traffic) = (sim.elapsed(), sim.traffic());
-    let newcomer = newcomers.next().expect("a spare host");
-    let victim = members / 2 + newcomers.next().expect("a spare host") % members;
-    sim.publish(members / 3);
-    sim.start(newcomer);
-    sim.kill(victim);
-    let all = sim.running();
-    let stages: [&dyn Fn(&Sim) -> bool; 5] = [
-        &|sim| sim.have_news_of(members / 3),
-        &|sim| sim.seen_by(newcomer) == all - 1 && sim.known_to(newcomer) >= all - 1,
-        &|sim| sim.seen_by(victim) < all - 1, // the newcomer need not have heard of it
-        &|sim| sim.seen_by(victim) <= all / 2,
-        &|sim| sim.seen_by(victim) == 0,
-    ];
-    let mut reached = [None; 5];
-    while reached.contains(&None) && sim.elapsed() - start < PATIENCE {
-        backlog = backlog.max(watch(sim, LOOK));
-        for (at, is_reached) in reached.iter_mut().zip(stages) {
-            *at = at.or_else(|| is_reached(sim).then(|| sim.elapsed() - start));
-        }
-    }
+    let [news, joined] = news_and_join(sim, members / 3, members + number, &mut backlog);
+    let deaths = deaths(sim, members / 2 + number * DEATHS, &mut backlog);
+    let late = DEATHS - deaths.iter().filter(|took| **took <= AIM).count();
 
-    let rate = |count: u64, time: Duration| count as f64 / all as f64 / time.as_secs_f64();
-    let mut cells = Vec::from([members, loss, troubled, troubled].map(|count| count.to_string()));
-    cells.extend(reached.map(seconds));
-    cells.extend([sim.false_deaths() - false_deaths, suspicions, backlog].map(|count| count.to_string()));
+    let rate = |count: u64, time: Duration| count as f64 / sim.running() as f64 / time.as_secs_f64();
+    let mut cells = Vec::from([members, loss, troubled].map(|count| count.to_string()));
+    cells.extend(
+        [news, joined, deaths.get(DEATHS / 2).copied(), deaths.get(DEATHS - 1).copied()].map(seconds),
+    );
+    cells.extend(
+        [late, sim.false_deaths() - false_deaths, suspicions, backlog].map(|count| count.to_string()),
+    );
     cells.push(format!("{:.1}", rate(quiet.packets, QUIET)));
     cells.push(format!("{:.0}", rate(quiet.bytes, QUIET)));
     cells.push(format!("{:.0}", rate((sim.traffic() - traffic).bytes, sim.elapsed() - start)));
@@ -126,16 +116,57 @@ fn measure(
     row(&cells);
 }
 
-/// Lets time pass. Returns the longest backlog that a member had meanwhile.
-fn watch(sim: &mut Sim, duration: Duration) -> usize {
-    let (end, mut longest) = (sim.elapsed() + duration, 0);
+/// How long it takes until all have a changed record, and until a newcomer and all others know each other.
+fn news_and_join(
+    sim: &mut Sim,
+    author: usize,
+    newcomer: usize,
+    backlog: &mut usize,
+) -> [Option<Duration>; 2] {
+    let (start, others) = (sim.elapsed(), sim.running());
+    sim.publish(author);
+    sim.start(newcomer);
+    let (mut news, mut joined) = (None, None);
+    while news.and(joined).is_none() && sim.elapsed() - start < PATIENCE {
+        watch(sim, LOOK, backlog);
+        let took = sim.elapsed() - start;
+        news = news.or(sim.have_news_of(author).then_some(took));
+        joined =
+            joined.or((sim.seen_by(newcomer) == others && sim.known_to(newcomer) == others).then_some(took));
+    }
+    [news, joined]
+}
+
+/// Kills [`DEATHS`] members, from `first` on. Returns how long each took until all had given it up, shortest first, and
+/// nothing for one that is still counted in the end.
+fn deaths(sim: &mut Sim, first: usize, backlog: &mut usize) -> Vec<Duration> {
+    let (mut victims, mut dead, mut took) = (first..first + DEATHS, Vec::new(), Vec::new());
+    let mut next = sim.elapsed();
+    while took.len() < DEATHS && sim.elapsed() < next + PATIENCE {
+        if next <= sim.elapsed()
+            && let Some(victim) = victims.next()
+        {
+            sim.kill(victim);
+            dead.push((victim, sim.elapsed()));
+            next += BETWEEN_DEATHS;
+        }
+        watch(sim, LOOK, backlog);
+        let given_up = dead.extract_if(.., |(victim, _)| sim.is_given_up(*victim));
+        took.extend(given_up.map(|(_, died)| sim.elapsed() - died));
+    }
+    took.sort_unstable();
+    took
+}
+
+/// Lets time pass, and raises `longest` to the longest backlog that a member has meanwhile.
+fn watch(sim: &mut Sim, duration: Duration, longest: &mut usize) {
+    let end = sim.elapsed() + duration;
     while sim.elapsed() < end {
         sim.run_for(LOOK);
         let backlog = sim.backlog();
         progress(&format!("at {:.1?}: {} suspicions, backlog {backlog}", sim.elapsed(), sim.suspicions()));
-        longest = longest.max(backlog);
+        *longest = backlog.max(*longest);
     }
-    longest
 }
 
 /// Replaces the last line of a terminal.
