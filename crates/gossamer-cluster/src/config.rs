@@ -139,8 +139,8 @@ impl Tuning {
         Duration::from_millis(self.suspicion_ms).mul_f64(f64::from(members).log10().max(1.0))
     }
 
-    /// What is left of a suspicion that several members share: half, but no less than in a small cluster.
+    /// What is left of a suspicion that several members share: a third, but no less than in a small cluster.
     pub(crate) fn shared_suspicion(&self, members: usize) -> Duration {
-        (self.suspicion(members) / 2).max(self.suspicion(1))
+        (self.suspicion(members) / 3).max(self.suspicion(1))
     }
 }

@@ -24,6 +24,7 @@ mod swim;
 #[cfg(test)]
 mod tests;
 mod timers;
+mod watching;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -55,6 +56,7 @@ use self::{
     roster::{Roster, Touched},
     settling::own_member,
     swim::{Expired, ParsedPacket, Swim},
+    watching::Watch,
 };
 use crate::{config::Tuning, view::View};
 
@@ -71,6 +73,7 @@ pub struct Membership<R> {
     roles: BTreeMap<NodeId, Role>,
     suspicions: suspicions::Log,
     greeter: Greeter,
+    watch: Watch,
     lives: Lives,
     ended_runs: EndedRuns,
     health: Health,
@@ -190,6 +193,7 @@ impl<R: Rng + SeedableRng> Membership<R> {
             roles: BTreeMap::new(),
             suspicions: suspicions::Log::default(),
             greeter: Greeter::new(seeds, remembered, &tuning, now),
+            watch: Watch::default(),
             lives: Lives::default(),
             ended_runs: EndedRuns::default(),
             health: Health::default(),
@@ -241,7 +245,8 @@ impl<R: Rng + SeedableRng> Membership<R> {
     /// When [`Input::Time`] is due next.
     pub fn deadline(&self) -> Instant {
         let own = self.greeter.deadline().min(self.exchange_at);
-        self.swim.deadline().map_or(own, |swim| swim.min(own))
+        let watch = self.watch.deadline().map(|deadline| self.swim.when(deadline));
+        self.swim.deadline().into_iter().chain(watch).fold(own, Instant::min)
     }
 
     pub fn view(&self) -> &Arc<View> {
@@ -277,6 +282,9 @@ impl<R: Rng + SeedableRng> Membership<R> {
             return self.fault(Fault::Crowded);
         }
         self.lives.spoke(parsed.sender, &self.roster, self.swim.clock(now));
+        if let Some(answerer) = &parsed.answerer {
+            self.watch.answered(answerer);
+        }
         let censored = self.censored(&mut parsed, now);
         self.rumours.heard().backlog = self.swim.rumours_waiting();
         let received = self.swim.receive(censored.as_deref().unwrap_or(packet), now);
@@ -348,6 +356,7 @@ impl<R: Rng + SeedableRng> Membership<R> {
                 None => self.fire(timer, now),
             }
         }
+        self.keep_watch(now);
         if self.exchange_at <= now {
             let jitter = self.rng.random_range(0.9..1.1);
             self.exchange_at = now + self.tuning.exchange().mul_f64(jitter * turn(self.neighbours));

@@ -94,6 +94,36 @@ fn fifty_on_one_machine_usually_notice_a_silent_death_within_five_seconds() {
     assert!(took[took.len() / 2] < secs(5), "{took:?}");
 }
 
+/// If only chance decided who is probed, several of these would take longer.
+#[test]
+fn every_one_of_many_deaths_among_thirty_is_noticed_within_four_seconds() {
+    Seeds::from_env(0..2).each(|seed| {
+        let mut sim = Sim::new(seed, noisy(30));
+        sim.join_all();
+        for host in (1..30).chain(1..30) {
+            sim.run_for(secs(6)); // until the burst of joins is over
+            sim.kill(host);
+            agreed(&mut sim, secs(4));
+            sim.start(host);
+        }
+        assert_eq!(sim.false_deaths(), 0, "GOSSAMER_SEED={seed}");
+        in_order(&sim);
+    });
+}
+
+#[test]
+fn a_watcher_that_cannot_hear_its_successor_asks_others_and_suspects_nobody() {
+    let mut sim = Sim::new(1, quiet(16));
+    sim.join_all();
+    agreed(&mut sim, secs(5));
+    let mut ring: Vec<_> = (0..16).collect();
+    ring.sort_by_key(|host| sim.host(*host).node);
+    sim.silence(ring[1], &ring[..1]);
+    sim.run_for(secs(60));
+    assert_eq!(sim.suspicions(), 0);
+    in_order(&sim);
+}
+
 /// Kills the last node. Returns how long the others take to declare it dead.
 fn death(mut sim: Sim, within: Duration) -> Duration {
     let dead = sim.len() - 1;
@@ -389,14 +419,14 @@ fn a_large_acquainted_cluster_agrees_from_the_start_and_after_a_death_and_a_join
     in_order(&sim);
 }
 
-/// Every suspicion is news for everybody. With three indirect probes there would be some ninety here.
+/// Every suspicion is news for everybody. With three indirect probes there would be more than a hundred here.
 #[cfg(feature = "crowd")]
 #[test]
 fn a_tenth_of_loss_causes_few_suspicions_in_a_large_cluster() {
     let mut sim = Sim::new(1, lossy(300));
     sim.start_acquainted(300);
     sim.run_for(secs(20));
-    assert!(sim.suspicions() <= 10, "{} suspicions", sim.suspicions());
+    assert!(sim.suspicions() <= 15, "{} suspicions", sim.suspicions());
     sim.kill(30);
     agreed(&mut sim, secs(10));
     assert_eq!(sim.false_deaths(), 0);

@@ -7,7 +7,7 @@
 //! | 1 | – | there is nobody to give up |
 //! | 2 | nobody: our word alone decides | 1; 3 if the other was heard from since |
 //! | 3 | the third node | 1 once it confirms, otherwise 2; 3 if the accused was heard from since |
-//! | more | any of the others | the same; beyond ten members down to ½ once two confirm and the accused is silent |
+//! | more | any of the others | the same; beyond ten members down to ⅓ once two confirm and the accused is silent |
 //!
 //! A suspicion is `Tuning::suspicion`, longer while our own health is bad or many nodes join at once. What others say
 //! about a death is not believed while the accused shows signs of life, unless two of them have told us directly.

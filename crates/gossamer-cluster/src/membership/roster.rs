@@ -5,6 +5,7 @@
 use std::{sync::Arc, time::Instant};
 
 use gossamer_wire::{NodeId, Record, Role};
+use rand::{Rng, seq::IndexedRandom};
 
 use super::{
     digests::{Digests, Entry},
@@ -64,6 +65,18 @@ impl Roster {
 
     pub(super) fn iter(&self) -> impl ExactSizeIterator<Item = &Seen> {
         self.seen.iter()
+    }
+
+    /// All members in the order of the ring of ids, beginning with the successor of `node`.
+    pub(super) fn after(&self, node: NodeId) -> impl Iterator<Item = &Seen> {
+        let (before, after) =
+            self.seen.split_at(self.seen.partition_point(|seen| seen.presence.node() <= node));
+        after.iter().chain(before)
+    }
+
+    /// Up to `count` different members, at random.
+    pub(super) fn sample(&self, rng: &mut impl Rng, count: usize) -> impl Iterator<Item = Presence> {
+        self.seen.sample(rng, count).map(|seen| seen.presence)
     }
 
     pub(super) fn len(&self) -> usize {

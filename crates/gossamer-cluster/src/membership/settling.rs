@@ -95,6 +95,7 @@ impl<R: Rng + SeedableRng> Membership<R> {
             self.outbox.extend([Output::Suspected(accused), Output::Doubt(accused)]);
             me.node()
         } else {
+            self.probe_if_watched(accused, now);
             self.rumours.heard().accusations.accuser_of(&accused).unwrap_or(witness)
         };
         self.suspicions.open(Suspicion { accused, accuser, at: now, outcome: Outcome::Open });

@@ -6,7 +6,7 @@ use std::{
 };
 
 use bytes::{Buf, Bytes};
-use foca::{Foca, Member, Notification, PostcardCodec, Runtime, State, Timer};
+use foca::{Foca, Member, Message, Notification, PostcardCodec, Runtime, State, Timer};
 use gossamer_wire::NodeId;
 use rand::Rng;
 
@@ -29,6 +29,9 @@ const REMEMBER_DOWN: Duration = Duration::from_secs(2 * 60 * 60);
 
 /// How many members hear news in one round of gossip. At least as many are asked for an indirect probe.
 const FAN_OUT: NonZeroUsize = NonZeroUsize::MIN.saturating_add(2);
+
+/// The number of every probe whose target we choose. Their answers are told apart by who answers.
+const CHOSEN_PROBE: foca::ProbeNumber = 0;
 
 /// foca, with everything that it needs from its surroundings.
 pub(super) struct Swim<R> {
@@ -60,6 +63,8 @@ struct FocaRuntime {
     /// How many times longer than usual gossip may wait.
     gossip_slack: f64,
     timers: Timers<Timer<Presence>>,
+    /// foca ignores timers with any other token.
+    token: foca::TimerToken,
     own_suspicions: OwnSuspicions,
     /// Members whose answer to our probes has not come since this was last asked.
     missed: Vec<(Presence, u16)>,
@@ -73,6 +78,8 @@ struct FocaRuntime {
 /// The contents of a packet, read before foca reads it.
 pub(super) struct ParsedPacket<'a> {
     pub(super) sender: Presence,
+    /// The member whose answer to a probe of ours this is.
+    pub(super) answerer: Option<NodeId>,
     pub(super) updates: Vec<Member<Presence>>,
     /// How many updates there were.
     count: usize,
@@ -110,6 +117,7 @@ impl<R: Rng> Swim<R> {
             slack: 1.0,
             gossip_slack: 1.0,
             timers: Timers::new(),
+            token: 0,
             own_suspicions: OwnSuspicions::default(),
             missed: Vec::new(),
             packets: Vec::new(),
@@ -187,8 +195,47 @@ impl<R: Rng> Swim<R> {
         self.foca.leave_cluster(&mut self.runtime)
     }
 
+    /// Probes a member of our own choice.
+    pub(super) fn ping(&mut self, target: Presence) {
+        self.send(target, Message::Ping(CHOSEN_PROBE));
+    }
+
+    /// Asks `helper` to probe a member of our own choice.
+    pub(super) fn ping_through(&mut self, helper: Presence, target: Presence) {
+        self.send(helper, Message::PingReq { target, probe_number: CHOSEN_PROBE });
+    }
+
+    fn send(&mut self, dst: Presence, message: Message<Presence>) {
+        // foca keeps our incarnation to itself. The first one changes nothing where a later one is known.
+        let header = foca::Header { src: self.me(), src_incarnation: 0, dst, message };
+        self.runtime.packets.extend(postcard::to_stdvec(&header).map(|packet| (dst, packet.into())));
+    }
+
+    /// How many members are asked to probe one that did not answer us.
+    pub(super) fn indirect_probes(&self) -> usize {
+        indirect_probes(self.size.remote).get()
+    }
+
+    /// Does what foca does when a probe of its own has failed.
+    pub(super) fn suspect(
+        &mut self,
+        member_id: Presence,
+        incarnation: u16,
+        now: Instant,
+    ) -> Result<(), foca::Error> {
+        self.introduce(std::iter::once(Member::new(member_id, incarnation, State::Suspect)), true, now)?;
+        let timer = Timer::ChangeSuspectToDown { member_id, incarnation, token: self.runtime.token };
+        self.runtime.start(timer, self.tuning.shared_suspicion(self.size.members));
+        Ok(())
+    }
+
     pub(super) fn deadline(&self) -> Option<Instant> {
-        self.runtime.timers.deadline().map(|deadline| deadline + self.runtime.slept)
+        self.runtime.timers.deadline().map(|deadline| self.when(deadline))
+    }
+
+    /// When foca's time will be `clock`.
+    pub(super) fn when(&self, clock: Instant) -> Instant {
+        clock + self.runtime.slept
     }
 
     /// foca's time.
@@ -279,6 +326,14 @@ impl<R: Rng> Swim<R> {
 
 // === impl FocaRuntime ===
 
+impl FocaRuntime {
+    fn start(&mut self, timer: Timer<Presence>, after: Duration) {
+        if self.own_suspicions.open(&timer, self.now) {
+            self.timers.submit(self.now + after, timer);
+        }
+    }
+}
+
 impl Runtime<Presence> for &mut FocaRuntime {
     fn notify(&mut self, notification: Notification<'_, Presence>) {
         match notification {
@@ -305,10 +360,11 @@ impl Runtime<Presence> for &mut FocaRuntime {
             | Timer::PeriodicAnnounceDown(_)
             | Timer::RemoveDown(_) => after,
         };
-        self.missed.extend(suspect_of(&timer));
-        if self.own_suspicions.open(&timer, self.now) {
-            self.timers.submit(self.now + after, timer);
+        if let Timer::ProbeRandomMember(token) = timer {
+            self.token = token;
         }
+        self.missed.extend(suspect_of(&timer));
+        self.start(timer, after);
     }
 }
 
@@ -320,14 +376,19 @@ impl<'a> ParsedPacket<'a> {
         let (header, mut rest) = postcard::take_from_bytes::<foca::Header<Presence>>(packet).ok()?;
         let header_bytes = packet.get(..packet.len().checked_sub(rest.len())?)?;
         let mut updates = Vec::new();
-        if rest.remaining() >= 2 && header.message != foca::Message::Broadcast {
+        if rest.remaining() >= 2 && header.message != Message::Broadcast {
             for _ in 0..rest.get_u16() {
                 let (update, after) = postcard::take_from_bytes(rest).ok()?;
                 updates.push(update);
                 rest = after;
             }
         }
-        Some(Self { sender: header.src, count: updates.len(), updates, header: header_bytes, rest })
+        let answerer = if let Message::ForwardedAck { origin, .. } = header.message {
+            Some(origin.node())
+        } else {
+            matches!(header.message, Message::Ack(_)).then(|| header.src.node())
+        };
+        Some(Self { sender: header.src, answerer, count: updates.len(), updates, header: header_bytes, rest })
     }
 
     /// Whether updates were removed.
