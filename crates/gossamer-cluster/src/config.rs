@@ -46,7 +46,8 @@ pub struct Tuning {
     pub suspicion_ms: u64,
     /// How often news is passed on.
     pub gossip_ms: u64,
-    /// How many times each piece of news is passed on, at least 1.
+    /// How many times each piece of news is passed on, at least 1. Beyond a hundred members on other machines, grows with
+    /// the logarithm of their number.
     pub transmissions: u8,
     /// How often the node compares what it knows with one member.
     pub exchange_ms: u64,

@@ -425,9 +425,20 @@ impl<'a> ParsedPacket<'a> {
 ///
 /// Neighbours do not count: they miss probes when the machine is busy, and more probes would make it busier.
 fn indirect_probes(remote: usize) -> NonZeroUsize {
-    let powers = std::iter::successors(Some(1.0), |power| Some(power * std::f64::consts::E));
-    let logarithm = powers.take_while(|power| *power < remote as f64).count();
-    FAN_OUT.saturating_add(logarithm.saturating_sub(FAN_OUT.get()))
+    FAN_OUT.saturating_add(usize::from(logarithm(remote as f64)).saturating_sub(FAN_OUT.get()))
+}
+
+/// How many times each piece of news is passed on: as configured up to a hundred remote members, 3 more for a thousand,
+/// 5 more for ten thousand. Passed on t times by everybody, news misses one member in e^t, which has to wait for an
+/// exchange. This keeps it equally rare that there is such a member.
+fn transmissions(tuning: &Tuning, remote: usize) -> NonZeroU8 {
+    let configured = NonZeroU8::new(tuning.transmissions).unwrap_or(NonZeroU8::MIN);
+    configured.saturating_add(logarithm(remote as f64 / 100.0))
+}
+
+/// The natural logarithm, rounded up; 0 for anything up to 1.
+fn logarithm(number: f64) -> u8 {
+    (0..u8::MAX).find(|exponent| f64::from(*exponent).exp() >= number).unwrap_or(u8::MAX)
 }
 
 fn settings(tuning: &Tuning, size: Size) -> foca::Config {
@@ -435,7 +446,7 @@ fn settings(tuning: &Tuning, size: Size) -> foca::Config {
         probe_period: tuning.probe(),
         probe_rtt: tuning.round_trip(),
         num_indirect_probes: indirect_probes(size.remote),
-        max_transmissions: NonZeroU8::MIN.saturating_add(tuning.transmissions.saturating_sub(1)),
+        max_transmissions: transmissions(tuning, size.remote),
         // The shortest there is: the timer is held back for the rest.
         suspect_to_down_after: tuning.shared_suspicion(size.members),
         remove_down_after: Some(REMEMBER_DOWN),
@@ -448,5 +459,19 @@ fn settings(tuning: &Tuning, size: Size) -> foca::Config {
         // The greeter looks for missing members, even when nobody is left to ask.
         periodic_announce_to_down_members: None,
         periodic_gossip: Some(foca::PeriodicParams { frequency: tuning.gossip(), num_members: FAN_OUT }),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn probes_and_transmissions_grow_with_the_members_on_other_machines_only() {
+        let effort = |remote| {
+            let settings = settings(&Tuning::default(), Size { members: remote + 200, remote });
+            (settings.num_indirect_probes.get(), settings.max_transmissions.get())
+        };
+        assert_eq!([0, 20, 100, 1_000, 10_000].map(effort), [(3, 12), (3, 12), (5, 12), (7, 15), (10, 17)]);
     }
 }
