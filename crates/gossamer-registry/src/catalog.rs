@@ -20,12 +20,13 @@ mod postgres;
 mod relocation_state;
 pub(crate) mod rows;
 pub(crate) mod sql;
-pub(crate) mod sqlite;
+pub(crate) mod sql_catalog;
+mod sqlite;
 
 pub use events::{Damage, EventsFilter, Extent, Gap, LetterCount, LettersFilter, ListedEvent, Retention};
 pub(crate) use events::{EventCatalog, EventChange, EventsQuery, Heads};
 pub(crate) use relocation_state::RelocationState;
-pub(crate) use sqlite::open_to_move;
+pub(crate) use sql_catalog::open_to_move;
 
 /// The database that records the registry's state. SQLite for a single core; another database has to implement this
 /// trait.

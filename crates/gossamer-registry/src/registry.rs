@@ -13,7 +13,7 @@ use tracing::info;
 
 use crate::blobs::files::{Files, sync_folder};
 use crate::blobs::objects::Objects;
-use crate::catalog::sqlite::Sqlite;
+use crate::catalog::sql_catalog::SqlCatalog;
 use crate::catalog::{Catalog, Change, UploadRow};
 use crate::collection::{BlobRequests, CollectionPolicy, Guards};
 use crate::config::Limits;
@@ -106,8 +106,8 @@ impl Inner {
         let lock = lock(&directory.join("lock"))?;
         let index = Arc::new(Index::new(limits.index_bytes_max));
         let catalog = match &postgres {
-            Some(shared) => Sqlite::connect(shared, quotas.clone())?,
-            None => Sqlite::open(&directory.join("catalog.db"), index.clone(), quotas.clone())?,
+            Some(shared) => SqlCatalog::connect(shared, quotas.clone())?,
+            None => SqlCatalog::open(&directory.join("catalog.db"), index.clone(), quotas.clone())?,
         };
         sync_folder(&directory)?;
         let (sessions, over) = match &objects {
@@ -139,7 +139,7 @@ impl Inner {
 }
 
 /// Separates uploads that continue from those that have ended, and removes files that belong to neither.
-fn resume(catalog: &Sqlite, files: &Files, limits: &Limits) -> Result<(Sessions, Vec<UploadRow>), Error> {
+fn resume(catalog: &SqlCatalog, files: &Files, limits: &Limits) -> Result<(Sessions, Vec<UploadRow>), Error> {
     let oldest = OffsetDateTime::now_utc() - limits.upload_idle();
     let (open, over): (Vec<_>, Vec<_>) = catalog.uploads()?.into_iter().partition(|row| {
         let file = fs::symlink_metadata(files.upload(&row.upload.id)).ok();

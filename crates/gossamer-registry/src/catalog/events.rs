@@ -6,8 +6,8 @@
 //! and payload bytes that are kept. `manifests.sequence` and `tags.sequence` belong to the event that put the row; that
 //! of a manifest remains when the same bytes are put again. A write whose author has a fence is refused, within its
 //! transaction, unless `owners` has that fence for (plugin, [`owner_key`](gossamer_events::owner_key)).
-//! `sqlite/events.sql` contains the schema, `sqlite/apply/events.rs` and `sqlite/apply/letters.rs` the changes,
-//! `sqlite/read/events.rs` the queries.
+//! `sqlite/events.sql` contains the schema, `sql_catalog/apply/events.rs` and `sql_catalog/apply/letters.rs` the changes,
+//! `sql_catalog/read/events.rs` the queries.
 
 use std::ops::RangeInclusive;
 

@@ -2,7 +2,7 @@
 
 use super::super::sql::{Connection, Result};
 use crate::Error;
-use crate::catalog::sqlite::fault::Fault;
+use crate::catalog::sql_catalog::fault::Fault;
 
 /// The migration from each version to the next. Append only; never edit a released one.
 const STEPS: [&str; 4] = [

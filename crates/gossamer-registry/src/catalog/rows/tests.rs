@@ -6,7 +6,7 @@ use std::sync::Arc;
 use rusqlite::Connection;
 
 use super::TABLES;
-use crate::catalog::sqlite::Sqlite;
+use crate::catalog::sql_catalog::SqlCatalog;
 use crate::index::Index;
 
 /// Tables that are not copied, and the log, which is a single row.
@@ -17,7 +17,7 @@ const LEFT_BEHIND: [&str; 7] =
 async fn every_column_of_every_table_is_copied_or_omitted_on_purpose() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("catalog.db");
-    drop(Sqlite::open(&path, Arc::new(Index::new(0)), Vec::new()).unwrap());
+    drop(SqlCatalog::open(&path, Arc::new(Index::new(0)), Vec::new()).unwrap());
     let connection = Connection::open(path).unwrap();
     let sql =
         "SELECT t.name, c.name FROM sqlite_master t, pragma_table_info(t.name) c WHERE t.type = 'table'";

@@ -30,7 +30,10 @@ struct Checkpointer {
 }
 
 /// Lets `checkpointer` move what `writer` writes.
-pub(super) fn in_background(writer: &mut SqliteConnection, checkpointer: SqliteConnection) -> io::Result<()> {
+pub(in crate::catalog) fn in_background(
+    writer: &mut SqliteConnection,
+    checkpointer: SqliteConnection,
+) -> io::Result<()> {
     let mut checkpointer = Checkpointer::start(checkpointer)?;
     // An error would make a successful commit look failed.
     let hook = move |wal: &mut Wal, pages| {

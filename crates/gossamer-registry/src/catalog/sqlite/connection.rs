@@ -10,8 +10,8 @@ use rusqlite::types::{ToSqlOutput, ValueRef as Stored};
 use rusqlite::{OpenFlags, Row, Rows, ToSql, params_from_iter};
 use time::OffsetDateTime;
 
-use super::column::microseconds;
 use crate::catalog::sql::{Columns, Database, Error, Result, ToValue, Value, ValueRef};
+use crate::catalog::sql_catalog::column::microseconds;
 
 /// The number of prepared statements cached per connection; more than exist.
 const STATEMENTS_MAX: usize = 192;
@@ -21,8 +21,8 @@ const BUSY_PAUSE: Duration = Duration::from_millis(1);
 const BUSY_TRIES: i32 = 30_000;
 
 /// A connection, used by one thread at a time.
-pub(super) struct SqliteConnection {
-    pub(super) connection: rusqlite::Connection,
+pub(in crate::catalog) struct SqliteConnection {
+    pub(in crate::catalog) connection: rusqlite::Connection,
     /// Whether each commit is synced, as it is after opening.
     synced: Cell<bool>,
 }
@@ -31,7 +31,7 @@ pub(super) struct SqliteConnection {
 
 impl SqliteConnection {
     /// Opens a connection and applies the settings that each one needs.
-    pub(super) fn open(path: &Path) -> Result<Self> {
+    pub(in crate::catalog) fn open(path: &Path) -> Result<Self> {
         let flags = OpenFlags::SQLITE_OPEN_READ_WRITE
             | OpenFlags::SQLITE_OPEN_CREATE
             | OpenFlags::SQLITE_OPEN_NO_MUTEX; // each connection has one thread at a time
@@ -48,7 +48,7 @@ impl SqliteConnection {
     }
 
     /// Waits for other writers until there is a gap between two of them, however short.
-    pub(super) fn patient(mut self) -> Result<Self> {
+    pub(in crate::catalog) fn patient(mut self) -> Result<Self> {
         self.connection.busy_handler(Some(|tries| {
             thread::sleep(BUSY_PAUSE);
             tries < BUSY_TRIES
@@ -57,7 +57,7 @@ impl SqliteConnection {
     }
 
     /// Refuses writes from now on.
-    pub(super) fn read_only(self) -> Result<Self> {
+    pub(in crate::catalog) fn read_only(self) -> Result<Self> {
         self.connection.execute_batch("PRAGMA query_only = ON")?;
         Ok(self)
     }

@@ -2,9 +2,9 @@
 
 use rusqlite::Connection;
 
-use super::fault::Fault;
 use crate::Error;
 use crate::catalog::sql;
+use crate::catalog::sql_catalog::fault::Fault;
 
 /// The migration from each version to the next. Append only; never edit a released one.
 const STEPS: [&str; 7] = [
@@ -18,10 +18,10 @@ const STEPS: [&str; 7] = [
 ];
 
 /// The version that this program requires.
-pub(super) const KNOWN: i64 = STEPS.len() as i64;
+pub(in crate::catalog) const KNOWN: i64 = STEPS.len() as i64;
 
 /// Applies the missing migrations, each in a transaction that also records the resulting version.
-pub(super) fn migrate(connection: &mut Connection) -> Result<(), Error> {
+pub(in crate::catalog) fn migrate(connection: &mut Connection) -> Result<(), Error> {
     let found = version(connection)?;
     if !(0..=KNOWN).contains(&found) {
         return Err(Error::CatalogVersion { found, known: KNOWN });
@@ -33,7 +33,7 @@ pub(super) fn migrate(connection: &mut Connection) -> Result<(), Error> {
 }
 
 /// The version of the catalog; 0 if it is empty.
-pub(super) fn version(connection: &Connection) -> Result<i64, Error> {
+pub(in crate::catalog) fn version(connection: &Connection) -> Result<i64, Error> {
     let found = connection.query_row("PRAGMA user_version", [], |row| row.get(0));
     Ok(found.map_err(sql::Error::from).map_err(Fault::from)?)
 }

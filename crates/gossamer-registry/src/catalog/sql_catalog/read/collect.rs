@@ -6,16 +6,16 @@ use gossamer_oci::{Digest, RepositoryName};
 use time::OffsetDateTime;
 
 use crate::catalog::sql::{self, Connection, Optional, Row, params};
-use crate::catalog::sqlite::column::{limit, microseconds, parsed, time};
+use crate::catalog::sql_catalog::column::{limit, microseconds, parsed, time};
 use crate::collection::Inventory;
 
 /// A condition on `contents`: no repository and no event refers to it.
-pub(in crate::catalog::sqlite) const UNREFERENCED: &str =
+pub(in crate::catalog::sql_catalog) const UNREFERENCED: &str =
     "NOT EXISTS (SELECT 1 FROM manifests m WHERE m.digest = contents.digest)
         AND NOT EXISTS (SELECT 1 FROM events e WHERE e.digest = contents.digest)";
 
 /// The current state of the repository. Each query is a single statement.
-pub(in crate::catalog::sqlite) fn inventory(
+pub(in crate::catalog::sql_catalog) fn inventory(
     connection: &Connection,
     repository: &RepositoryName,
     ruled: bool,
@@ -86,7 +86,7 @@ fn fill(connection: &Connection, id: i64, inventory: &mut Inventory) -> sql::Res
 }
 
 /// Blobs that no repository has and that were dropped before `before`, by digest.
-pub(in crate::catalog::sqlite) fn unlinked_blobs(
+pub(in crate::catalog::sql_catalog) fn unlinked_blobs(
     connection: &Connection,
     after: &str,
     (before, entries): (OffsetDateTime, usize),
@@ -101,7 +101,7 @@ pub(in crate::catalog::sqlite) fn unlinked_blobs(
 }
 
 /// Manifests whose content is stored although nothing refers to it, by digest.
-pub(in crate::catalog::sqlite) fn unreferenced_contents(
+pub(in crate::catalog::sql_catalog) fn unreferenced_contents(
     connection: &Connection,
     after: &str,
     entries: usize,
@@ -115,7 +115,7 @@ pub(in crate::catalog::sqlite) fn unreferenced_contents(
 }
 
 /// Whether the object contains a blob or an upload.
-pub(in crate::catalog::sqlite) fn is_needed(connection: &Connection, object: &str) -> sql::Result<bool> {
+pub(in crate::catalog::sql_catalog) fn is_needed(connection: &Connection, object: &str) -> sql::Result<bool> {
     let sql = "SELECT 1 FROM blobs WHERE location = ?1
         UNION ALL SELECT 1 FROM upload_parts WHERE object = ?1 LIMIT 1";
     connection.prepare_cached(sql)?.exists([object])

@@ -4,8 +4,8 @@ use time::OffsetDateTime;
 
 use crate::Error;
 use crate::catalog::sql::{Connection, Optional, params};
-use crate::catalog::sqlite::column::{microseconds, signed, unsigned};
-use crate::catalog::sqlite::fault::Fault;
+use crate::catalog::sql_catalog::column::{microseconds, signed, unsigned};
+use crate::catalog::sql_catalog::fault::Fault;
 use crate::catalog::{Applied, Part, UploadRow};
 use crate::uploads::UploadId;
 

@@ -7,7 +7,7 @@ use gossamer_events::{
 };
 use gossamer_oci::RepositoryName;
 
-use super::{Sqlite, read};
+use super::{SqlCatalog, read};
 use crate::Error;
 use crate::catalog::{
     Damage, EventCatalog, EventsFilter, EventsQuery, Extent, Gap, Heads, LetterCount, LettersFilter,
@@ -17,7 +17,7 @@ use crate::catalog::{
 /// The maximum number of events that one search for trimmable events examines; the next search continues from there.
 const TRIM_LOOK_MAX: usize = 10_000;
 
-impl EventCatalog for Sqlite {
+impl EventCatalog for SqlCatalog {
     fn heads(&self, query: &EventsQuery) -> Result<Heads, Error> {
         self.readers.with(|connection| read::heads(connection, query))
     }

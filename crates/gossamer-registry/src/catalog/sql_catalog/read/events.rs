@@ -7,20 +7,23 @@ use gossamer_events::{Action, Event, Found, Head, Occasion, Origin, Sequence};
 use gossamer_oci::{Digest, RepositoryName};
 
 use crate::catalog::sql::{self, Connection, Optional, Row, ValueRef, params};
-use crate::catalog::sqlite::column::{
+use crate::catalog::sql_catalog::column::{
     invalid, limit, maybe_parsed, microseconds, parsed, signed, time, unsigned,
 };
 use crate::catalog::{Damage, EventsFilter, EventsQuery, Extent, Gap, Heads, ListedEvent, Retention};
 
 /// A condition on events `e`: no letter depends on the row. Events that put something can be reconstructed from what
 /// still exists, and a backfill consists of these; deletions cannot.
-pub(in crate::catalog::sqlite) const NO_LETTERS: &str =
+pub(in crate::catalog::sql_catalog) const NO_LETTERS: &str =
     "NOT EXISTS (SELECT 1 FROM letters l WHERE l.sequence = e.sequence AND l.cause <> 'backfill')";
 
 /// The author of backfilled events, if it is no longer known.
 const UNKNOWN: &str = "unknown";
 
-pub(in crate::catalog::sqlite) fn heads(connection: &Connection, query: &EventsQuery) -> sql::Result<Heads> {
+pub(in crate::catalog::sql_catalog) fn heads(
+    connection: &Connection,
+    query: &EventsQuery,
+) -> sql::Result<Heads> {
     const ALL: &str = "SELECT * FROM events WHERE sequence > ?1 ORDER BY sequence LIMIT ?2";
     const ONE: &str = "SELECT * FROM events
         WHERE sequence > ?1 AND repository = ?3 ORDER BY sequence LIMIT ?2";
@@ -59,7 +62,7 @@ fn damage(row: &Row<'_>, sequence: Sequence) -> Option<String> {
     }
 }
 
-pub(in crate::catalog::sqlite) fn one(
+pub(in crate::catalog::sql_catalog) fn one(
     connection: &Connection,
     repository: &RepositoryName,
     sequence: Sequence,
@@ -115,7 +118,7 @@ fn reconstruct(
     Ok(found.unwrap_or(Found::Gone))
 }
 
-pub(in crate::catalog::sqlite) fn list(
+pub(in crate::catalog::sql_catalog) fn list(
     connection: &Connection,
     filter: &EventsFilter,
     entries: usize,
@@ -163,7 +166,7 @@ pub(in crate::catalog::sqlite) fn list(
         .collect()
 }
 
-pub(in crate::catalog::sqlite) fn extent(connection: &Connection) -> sql::Result<Extent> {
+pub(in crate::catalog::sql_catalog) fn extent(connection: &Connection) -> sql::Result<Extent> {
     let oldest = connection
         .prepare_cached("SELECT sequence, time FROM events ORDER BY sequence LIMIT 1")?
         .query_row(params![], |row| Ok((Sequence::new(unsigned(row, "sequence")?), time(row, "time")?)))
@@ -175,7 +178,7 @@ pub(in crate::catalog::sqlite) fn extent(connection: &Connection) -> sql::Result
 }
 
 /// The first and the last of the oldest events that can be dropped because of age, number or size.
-pub(in crate::catalog::sqlite) fn trimmable(
+pub(in crate::catalog::sql_catalog) fn trimmable(
     connection: &Connection,
     retention: &Retention,
     (extent, entries): (&Extent, usize),
@@ -224,7 +227,10 @@ fn with_letters(connection: &Connection, aggregate: &str) -> sql::Result<u64> {
     connection.integer(&sql).map(i64::unsigned_abs)
 }
 
-pub(in crate::catalog::sqlite) fn gaps(connection: &Connection, entries: usize) -> sql::Result<Vec<Gap>> {
+pub(in crate::catalog::sql_catalog) fn gaps(
+    connection: &Connection,
+    entries: usize,
+) -> sql::Result<Vec<Gap>> {
     connection
         .prepare_cached("SELECT subscriber, first, last, events, at FROM gaps ORDER BY id DESC LIMIT ?1")?
         .query_map([limit(entries)], |row| {
@@ -239,7 +245,7 @@ pub(in crate::catalog::sqlite) fn gaps(connection: &Connection, entries: usize) 
         .collect()
 }
 
-pub(in crate::catalog::sqlite) fn damages(
+pub(in crate::catalog::sql_catalog) fn damages(
     connection: &Connection,
     entries: usize,
 ) -> sql::Result<Vec<Damage>> {

@@ -7,9 +7,9 @@ use super::usage::{Growth, grow, subtract_blob};
 use super::{Effects, make_repository};
 use crate::Error;
 use crate::catalog::sql::{self, Connection, Optional, params};
-use crate::catalog::sqlite::column::{microseconds, signed};
-use crate::catalog::sqlite::fault::Fault;
-use crate::catalog::sqlite::read::{self, stored_blob};
+use crate::catalog::sql_catalog::column::{microseconds, signed};
+use crate::catalog::sql_catalog::fault::Fault;
+use crate::catalog::sql_catalog::read::{self, stored_blob};
 use crate::catalog::{Applied, Link, StoredBlob};
 use crate::index::{Key, Value};
 
@@ -129,7 +129,7 @@ pub(super) fn unlink(
 }
 
 /// A blob that `repository` has. A damaged one counts as missing until it is pushed again.
-pub(in crate::catalog::sqlite) fn find(
+pub(in crate::catalog::sql_catalog) fn find(
     connection: &Connection,
     repository: &RepositoryName,
     digest: &Digest,

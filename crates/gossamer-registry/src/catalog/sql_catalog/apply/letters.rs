@@ -6,7 +6,7 @@ use time::OffsetDateTime;
 use super::events::commit_cursor;
 use crate::catalog::LettersFilter;
 use crate::catalog::sql::{self, Connection, Optional, ValueRef, params};
-use crate::catalog::sqlite::column::{microseconds, signed};
+use crate::catalog::sql_catalog::column::{microseconds, signed};
 
 /// The conditions of a filter on `letters`; see [`parameters`].
 const MATCHING: &str = "(?1 IS NULL OR subscriber = ?1) AND (?2 IS NULL OR repository = ?2)

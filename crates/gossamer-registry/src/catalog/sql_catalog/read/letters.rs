@@ -6,10 +6,10 @@ use gossamer_events::{
 use gossamer_oci::RepositoryName;
 
 use crate::catalog::sql::{self, Connection, Optional, Row, params};
-use crate::catalog::sqlite::column::{invalid, limit, maybe_parsed, parsed, signed, time, unsigned};
+use crate::catalog::sql_catalog::column::{invalid, limit, maybe_parsed, parsed, signed, time, unsigned};
 use crate::catalog::{LetterCount, LettersFilter};
 
-pub(in crate::catalog::sqlite) fn cursors(
+pub(in crate::catalog::sql_catalog) fn cursors(
     connection: &Connection,
     subscriber: &SubscriberName,
 ) -> sql::Result<Option<Cursors>> {
@@ -32,7 +32,7 @@ pub(in crate::catalog::sqlite) fn cursors(
     Ok(cursors)
 }
 
-pub(in crate::catalog::sqlite) fn low_water_marks(
+pub(in crate::catalog::sql_catalog) fn low_water_marks(
     connection: &Connection,
 ) -> sql::Result<Vec<(SubscriberName, Sequence)>> {
     let sql = "SELECT plugin, sequence FROM low_water_marks UNION
@@ -44,7 +44,7 @@ pub(in crate::catalog::sqlite) fn low_water_marks(
         .collect()
 }
 
-pub(in crate::catalog::sqlite) fn letters(
+pub(in crate::catalog::sql_catalog) fn letters(
     connection: &Connection,
     filter: &LettersFilter,
     entries: usize,
@@ -69,7 +69,9 @@ pub(in crate::catalog::sqlite) fn letters(
     connection.prepare_cached(sql)?.query_map(parameters, letter)?.collect()
 }
 
-pub(in crate::catalog::sqlite) fn letter_counts(connection: &Connection) -> sql::Result<Vec<LetterCount>> {
+pub(in crate::catalog::sql_catalog) fn letter_counts(
+    connection: &Connection,
+) -> sql::Result<Vec<LetterCount>> {
     let sql = "SELECT subscriber, count(*) FILTER (WHERE state = 'parked') AS parked,
             count(*) FILTER (WHERE state = 'due') AS due
         FROM letters GROUP BY subscriber";
@@ -82,7 +84,7 @@ pub(in crate::catalog::sqlite) fn letter_counts(connection: &Connection) -> sql:
         .collect()
 }
 
-pub(in crate::catalog::sqlite) fn due_lanes(
+pub(in crate::catalog::sql_catalog) fn due_lanes(
     connection: &Connection,
     subscriber: &SubscriberName,
     after: Option<&RepositoryName>,
@@ -97,7 +99,7 @@ pub(in crate::catalog::sqlite) fn due_lanes(
         .collect()
 }
 
-pub(in crate::catalog::sqlite) fn due(
+pub(in crate::catalog::sql_catalog) fn due(
     connection: &Connection,
     lane: &Lane,
     after: Sequence,
@@ -122,7 +124,7 @@ fn letter(row: &Row<'_>) -> sql::Result<DeadLetter> {
     })
 }
 
-pub(in crate::catalog::sqlite) fn backfill(
+pub(in crate::catalog::sql_catalog) fn backfill(
     connection: &Connection,
     subscriber: &SubscriberName,
 ) -> sql::Result<Option<Backfill>> {
@@ -139,7 +141,7 @@ pub(in crate::catalog::sqlite) fn backfill(
 }
 
 /// One repository after the other, so that each is read through its own index.
-pub(in crate::catalog::sqlite) fn backfill_heads(
+pub(in crate::catalog::sql_catalog) fn backfill_heads(
     connection: &Connection,
     after: &Backfill,
     entries: usize,
@@ -196,7 +198,7 @@ fn backfill_heads_in(
         .collect()
 }
 
-pub(in crate::catalog::sqlite) fn owner(
+pub(in crate::catalog::sql_catalog) fn owner(
     connection: &Connection,
     holding: &Holding,
 ) -> sql::Result<Option<Ownership>> {
@@ -206,7 +208,7 @@ pub(in crate::catalog::sqlite) fn owner(
         .optional()
 }
 
-pub(in crate::catalog::sqlite) fn owners(
+pub(in crate::catalog::sql_catalog) fn owners(
     connection: &Connection,
     subscriber: &SubscriberName,
     after: &str,

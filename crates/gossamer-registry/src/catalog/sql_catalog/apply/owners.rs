@@ -6,9 +6,9 @@ use gossamer_oci::RepositoryName;
 use crate::Error;
 use crate::catalog::Stamp;
 use crate::catalog::sql::{self, Connection, Optional, params};
-use crate::catalog::sqlite::column::{signed, unsigned};
-use crate::catalog::sqlite::fault::Fault;
-use crate::catalog::sqlite::read;
+use crate::catalog::sql_catalog::column::{signed, unsigned};
+use crate::catalog::sql_catalog::fault::Fault;
+use crate::catalog::sql_catalog::read;
 
 /// Refuses a plugin's write if its fence is not the repository's current one.
 pub(super) fn check(

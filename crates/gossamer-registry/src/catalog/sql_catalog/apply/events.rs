@@ -9,9 +9,9 @@ use time::Duration;
 
 use super::{collect, letters, owners};
 use crate::catalog::sql::{self, Connection, params};
-use crate::catalog::sqlite::column::{limit, microseconds, parsed, signed, unsigned};
-use crate::catalog::sqlite::fault::Fault;
-use crate::catalog::sqlite::read;
+use crate::catalog::sql_catalog::column::{limit, microseconds, parsed, signed, unsigned};
+use crate::catalog::sql_catalog::fault::Fault;
+use crate::catalog::sql_catalog::read;
 use crate::catalog::{Applied, Damage, EventChange, Gap, Stamp};
 
 /// An event without a sequence.

@@ -5,9 +5,9 @@ use time::{Duration, OffsetDateTime};
 
 use super::{Effects, blobs, manifests};
 use crate::catalog::sql::{self, Connection, Optional, params};
-use crate::catalog::sqlite::column::microseconds;
-use crate::catalog::sqlite::fault::Fault;
-use crate::catalog::sqlite::read;
+use crate::catalog::sql_catalog::column::microseconds;
+use crate::catalog::sql_catalog::fault::Fault;
+use crate::catalog::sql_catalog::read;
 use crate::catalog::{Applied, Stamp};
 use crate::collection::{CollectionPolicy, Item};
 use gossamer_oci::RepositoryName;

@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use rusqlite::Connection;
 
-use super::{Sqlite, migrate};
+use super::{SqlCatalog, migrate};
 use crate::Error;
 use crate::catalog::{Catalog, Change};
 use crate::index::Index;
 use crate::testing::new_manifest;
 
-fn open(directory: &tempfile::TempDir) -> Result<Sqlite, Error> {
-    Sqlite::open(&directory.path().join("catalog.db"), Arc::new(Index::new(1 << 20)), Vec::new())
+fn open(directory: &tempfile::TempDir) -> Result<SqlCatalog, Error> {
+    SqlCatalog::open(&directory.path().join("catalog.db"), Arc::new(Index::new(1 << 20)), Vec::new())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

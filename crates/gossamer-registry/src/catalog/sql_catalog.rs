@@ -1,0 +1,300 @@
+//! The catalog in SQLite or PostgreSQL: one writer thread, a few readers.
+
+use std::io;
+use std::path::Path;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::thread::{self, JoinHandle};
+
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use gossamer_events::{LogId, Sequence};
+use gossamer_oci::{Descriptor, Digest, MediaType, Reference, RepositoryName, Tag};
+use time::OffsetDateTime;
+use tokio::sync::{mpsc, oneshot, watch};
+use tracing::info;
+
+use super::postgres::{self, Postgres, Role, Trust};
+use super::sql::Database;
+use super::sqlite::{checkpoint, connect, migrate};
+use super::{
+    Applied, Catalog, Change, ManifestRow, Part, ReferrersQuery, RelocationState, StoredBlob, UploadRow,
+};
+use crate::collection::Inventory;
+use crate::config::SharedCatalog;
+use crate::index::Index;
+use crate::manifests::TaggedManifest;
+use crate::quota::{Quota, Usage};
+use crate::uploads::UploadId;
+use crate::{Error, Listing};
+
+mod apply;
+pub(super) mod column;
+mod events;
+pub(super) mod fault;
+mod read;
+mod readers;
+mod writer;
+
+use fault::Fault;
+use readers::Readers;
+use writer::{Job, Message, Totals, Writer};
+
+/// Changes that wait for the writer; further callers wait until there is room.
+const QUEUE_MAX: usize = 1_024;
+
+/// The catalog in either database.
+pub(crate) struct SqlCatalog {
+    messages: mpsc::Sender<Message>,
+    writer: Mutex<Option<JoinHandle<Totals>>>,
+    readers: Arc<Readers>,
+    log: LogId,
+    head: watch::Receiver<Sequence>,
+}
+
+// === impl SqlCatalog ===
+
+impl SqlCatalog {
+    /// Opens or creates the catalog at `path` and starts its writer, which keeps `index` up to date and enforces the
+    /// quotas.
+    pub(crate) fn open(path: &Path, index: Arc<Index>, quotas: Vec<Quota>) -> Result<Self, Error> {
+        let mut connection = connect(path)?;
+        migrate::migrate(&mut connection.connection)?;
+        checkpoint::in_background(&mut connection, connect(path)?)?;
+        let reader = || -> Result<Box<dyn Database>, Error> {
+            Ok(Box::new(connect(path)?.read_only().map_err(Fault::from)?))
+        };
+        Self::start(Box::new(connection), reader, (index, quotas), |_| ())
+    }
+
+    /// Connects to the shared catalog and starts this core's writer.
+    pub(crate) fn connect(shared: &SharedCatalog, quotas: Vec<Quota>) -> Result<Self, Error> {
+        let postgres = connect_postgres(shared)?;
+        let writer = postgres.connection(Role::Writer);
+        postgres::migrate(&*writer)?;
+        let listener = postgres.clone();
+        let reader = || Ok(postgres.connection(Role::Reader));
+        // This writer does not see the changes of other cores.
+        let index = Arc::new(Index::new(0));
+        Self::start(writer, reader, (index, quotas), |head| listener.listen(head))
+    }
+
+    fn start(
+        connection: Box<dyn Database>,
+        reader: impl Fn() -> Result<Box<dyn Database>, Error>,
+        (index, quotas): (Arc<Index>, Vec<Quota>),
+        listen: impl FnOnce(watch::Sender<Sequence>),
+    ) -> Result<Self, Error> {
+        let readers = Arc::new(Readers::open(reader)?);
+        readers.with(RelocationState::of)?.check()?;
+        let newest = readers.with(read::newest)?;
+        let log = readers.with(read::log_id)?;
+        let (head, head_seen) = watch::channel(newest);
+        listen(head.clone());
+        let (messages, queue) = mpsc::channel(QUEUE_MAX);
+        let writer = Writer { connection, index, quotas, head, totals: Totals::default() };
+        let thread = thread::Builder::new().name("catalog".into()).spawn(move || writer.run(queue))?;
+        Ok(Self { messages, writer: Mutex::new(Some(thread)), readers, log, head: head_seen })
+    }
+
+    /// Lets the writer finish the accepted changes, and returns its totals; `None` if it was already stopped.
+    fn stop(&self) -> BoxFuture<'static, Option<Totals>> {
+        let messages = self.messages.clone();
+        let writer = self.writer.lock().unwrap_or_else(PoisonError::into_inner).take();
+        async move {
+            let writer = writer?;
+            // An error means that the writer has already ended.
+            let _ended = messages.send(Message::Stop).await;
+            tokio::task::spawn_blocking(move || writer.join().ok()).await.ok()?
+        }
+        .boxed()
+    }
+}
+
+impl Catalog for SqlCatalog {
+    fn apply(&self, change: Change) -> BoxFuture<'static, Result<Applied, Error>> {
+        let messages = self.messages.clone();
+        async move {
+            let (answer, answered) = oneshot::channel();
+            let message = Message::Apply(Box::new(Job { change, answer }));
+            messages.send(message).await.map_err(|_| Error::Closed)?;
+            answered.await.map_err(|_| Error::Closed)?
+        }
+        .boxed()
+    }
+
+    fn manifest(
+        &self,
+        repository: &RepositoryName,
+        reference: &Reference,
+    ) -> Result<Option<ManifestRow>, Error> {
+        self.readers.with(|connection| read::manifest(connection, repository, reference))
+    }
+
+    fn manifest_digest(
+        &self,
+        repository: &RepositoryName,
+        reference: &Reference,
+    ) -> Result<Option<(Digest, MediaType)>, Error> {
+        self.readers.with(|connection| read::manifest_digest(connection, repository, reference))
+    }
+
+    fn blob(&self, repository: &RepositoryName, digest: &Digest) -> Result<Option<StoredBlob>, Error> {
+        self.readers.with(|connection| apply::blob(connection, repository, digest))
+    }
+
+    fn is_linked(&self, repository: &RepositoryName, digest: &Digest) -> Result<bool, Error> {
+        self.readers.with(|connection| read::is_linked(connection, repository, digest))
+    }
+
+    fn inventory(&self, repository: &RepositoryName, ruled: bool) -> Result<Option<Inventory>, Error> {
+        self.readers.with(|connection| read::inventory(connection, repository, ruled))
+    }
+
+    fn unlinked_blobs(
+        &self,
+        after: &str,
+        before: OffsetDateTime,
+        limit: usize,
+    ) -> Result<Vec<Digest>, Error> {
+        self.readers.with(|connection| read::unlinked_blobs(connection, after, (before, limit)))
+    }
+
+    fn unreferenced_contents(&self, after: &str, limit: usize) -> Result<Vec<Digest>, Error> {
+        self.readers.with(|connection| read::unreferenced_contents(connection, after, limit))
+    }
+
+    fn is_needed(&self, object: &str) -> Result<bool, Error> {
+        self.readers.with(|connection| read::is_needed(connection, object))
+    }
+
+    fn stored(&self, digest: &Digest) -> Result<Option<StoredBlob>, Error> {
+        self.readers.with(|connection| read::stored(connection, digest))
+    }
+
+    fn unscrubbed(&self, before: OffsetDateTime, limit: usize) -> Result<Vec<Digest>, Error> {
+        self.readers.with(|connection| read::unscrubbed(connection, before, limit))
+    }
+
+    fn damaged_blobs(&self, limit: usize) -> Result<Vec<Digest>, Error> {
+        self.readers.with(|connection| read::damaged_blobs(connection, limit))
+    }
+
+    fn holders(&self, digest: &Digest, limit: usize) -> Result<Vec<RepositoryName>, Error> {
+        self.readers.with(|connection| read::holders(connection, digest, limit))
+    }
+
+    fn tags(
+        &self,
+        repository: &RepositoryName,
+        after: &str,
+        limit: usize,
+    ) -> Result<Option<Vec<Tag>>, Error> {
+        self.readers.with(|connection| read::tags(connection, repository, after, limit))
+    }
+
+    fn tag_digests(
+        &self,
+        repository: &RepositoryName,
+        after: &str,
+        limit: usize,
+    ) -> Result<Vec<(Tag, Digest)>, Error> {
+        self.readers.with(|connection| read::tag_digests(connection, repository, after, limit))
+    }
+
+    fn contents(
+        &self,
+        repository: &RepositoryName,
+        after: &str,
+        limit: usize,
+        bytes_max: usize,
+    ) -> Result<Option<Vec<TaggedManifest>>, Error> {
+        self.readers.with(|connection| read::contents(connection, (repository, after), limit, bytes_max))
+    }
+
+    fn tags_of(&self, repository: &RepositoryName, digest: &Digest) -> Result<Vec<Tag>, Error> {
+        self.readers.with(|connection| read::tags_of(connection, repository, digest))
+    }
+
+    fn repositories(&self, after: &str, limit: usize) -> Result<Vec<RepositoryName>, Error> {
+        self.readers.with(|connection| read::repositories(connection, after, limit))
+    }
+
+    fn referrers(&self, query: &ReferrersQuery<'_>) -> Result<Listing<Descriptor>, Error> {
+        self.readers.with(|connection| read::referrers(connection, query))
+    }
+
+    fn uploads(&self) -> Result<Vec<UploadRow>, Error> {
+        self.readers.with(read::uploads)
+    }
+
+    fn upload(&self, id: &UploadId) -> Result<Option<UploadRow>, Error> {
+        self.readers.with(|connection| read::upload(connection, id))
+    }
+
+    fn upload_parts(&self, id: &UploadId) -> Result<Vec<Part>, Error> {
+        self.readers.with(|connection| read::upload_parts(connection, id))
+    }
+
+    fn upload_counts(&self, principal: &str) -> Result<(usize, usize), Error> {
+        self.readers.with(|connection| read::upload_counts(connection, principal))
+    }
+
+    fn usage(&self, below: Option<&RepositoryName>) -> Result<Usage, Error> {
+        self.readers.with(|connection| read::usage(connection, below))
+    }
+
+    fn log(&self) -> LogId {
+        self.log
+    }
+
+    fn head(&self) -> watch::Receiver<Sequence> {
+        self.head.clone()
+    }
+
+    fn close(&self) -> BoxFuture<'static, ()> {
+        let stopped = self.stop();
+        async move {
+            if let Some(Totals { commits, changes }) = stopped.await {
+                info!(commits, changes, "Closed the catalog");
+            }
+        }
+        .boxed()
+    }
+}
+
+fn connect_postgres(shared: &SharedCatalog) -> Result<Postgres, Error> {
+    let SharedCatalog { url, password_file: _, ca } = shared;
+    let password = shared.password().map_err(Error::Catalog)?;
+    Postgres::new(url, password.as_deref(), &Trust { ca: ca.clone() }).map_err(Error::Catalog)
+}
+
+/// A catalog for moving a registry, with its version and the version that this program requires. Migrates it only if it
+/// is to be `filled`.
+pub(crate) fn open_to_move(
+    path: &Path,
+    shared: Option<&SharedCatalog>,
+    filled: bool,
+) -> Result<(Box<dyn Database>, i64, i64), Error> {
+    match shared {
+        Some(shared) => {
+            let connection = connect_postgres(shared)?.connection(Role::Mover);
+            if filled {
+                postgres::migrate(&*connection)?;
+            }
+            let found = postgres::version(&*connection).map_err(Fault::from)?;
+            Ok((connection, found, postgres::KNOWN))
+        }
+        None if !filled && !path.exists() => Err(io::Error::from(io::ErrorKind::NotFound).into()),
+        None => {
+            let mut connection = connect(path)?.patient().map_err(Fault::from)?;
+            if filled {
+                migrate::migrate(&mut connection.connection)?;
+            }
+            let found = migrate::version(&connection.connection)?;
+            Ok((Box::new(connection), found, migrate::KNOWN))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;
