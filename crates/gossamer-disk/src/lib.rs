@@ -1,0 +1,7 @@
+#![doc = include_str!("../README.md")]
+
+mod atomic;
+mod format;
+
+pub use atomic::{Readers, replace, sync_directory};
+pub use format::{Format, NewerFormat};
