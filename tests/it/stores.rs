@@ -17,7 +17,7 @@ pub(crate) fn shared(database: &str, s3: &S3) -> String {
 }
 
 /// `more` are additional settings, each followed by a comma.
-fn bucket(s3: &S3, more: &str) -> String {
+pub(crate) fn bucket(s3: &S3, more: &str) -> String {
     format!(
         "{{ url = \"s3://{}/mesh\", {more} options = {{ endpoint = {:?}, region = \"us-east-1\", \
          allow_http = \"true\", access_key_id = {:?}, secret_access_key = {:?} }} }}",

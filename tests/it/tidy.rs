@@ -112,6 +112,8 @@ const PURE: &[&str] = &[
     "crates/gossamer-policy/src/rollout",
     "crates/gossamer-policy/src/rollout.rs",
     "crates/gossamer-policy/src/table.rs",
+    "crates/gossamer-registry/src/store/ownership.rs",
+    "crates/gossamer-server/src/binding/rule.rs",
 ];
 
 /// Words that must not occur in a pure file.

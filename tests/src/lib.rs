@@ -9,6 +9,7 @@ pub mod netns;
 pub mod nginx;
 pub mod oci;
 pub mod ports;
+pub mod private_core;
 pub mod process;
 pub mod python;
 pub mod raw;

@@ -186,7 +186,7 @@ impl TestMesh {
         let config = self.path(format!("{name}.toml"));
         let mut command = self.command();
         if known.is_none() {
-            command.env("GOSSAMER_JOIN", self.core_token().await);
+            command.env("GOSSAMER_JOIN", self.core_token().await).env("GOSSAMER_OWN_REGISTRY", "true");
         }
         let addresses = known.unwrap_or_else(|| Addresses::reserve(&self.environment));
         std::fs::write(&config, self.core_config(name, &addresses)).unwrap();

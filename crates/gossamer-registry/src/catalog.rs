@@ -15,14 +15,17 @@ use crate::quota::Usage;
 use crate::uploads::{Upload, UploadId};
 use crate::{Condition, Error, Listing, Page};
 
+mod binding;
 mod events;
 mod postgres;
 mod relocation_state;
 pub(crate) mod rows;
+pub(crate) mod snapshot;
 pub(crate) mod sql;
 pub(crate) mod sql_catalog;
 mod sqlite;
 
+pub(crate) use binding::Binding;
 pub use events::{Damage, EventsFilter, Extent, Gap, LetterCount, LettersFilter, ListedEvent, Retention};
 pub(crate) use events::{EventCatalog, EventChange, EventsQuery, Heads};
 pub(crate) use relocation_state::RelocationState;

@@ -121,9 +121,14 @@ impl Config {
     ///
     /// # Errors
     /// [`Error::Locked`] if another process has the registry open, [`Error::CatalogVersion`] if a newer program wrote
-    /// it, and any error of the storage.
+    /// it, and any error of the storage, which includes a store that is not this catalog's.
     pub async fn open(self) -> Result<Registry, Error> {
         Registry::open(self).await
+    }
+
+    /// The catalog, unless it is in PostgreSQL.
+    pub(crate) fn catalog_file(&self) -> PathBuf {
+        self.directory.join("catalog.db")
     }
 }
 

@@ -1,5 +1,6 @@
 #![doc = include_str!("../README.md")]
 
+pub mod backup;
 mod blobs;
 mod catalog;
 mod collection;
@@ -16,6 +17,7 @@ mod quota;
 mod registry;
 mod relocation;
 mod scrub;
+mod store;
 #[cfg(test)]
 mod testing;
 mod uploads;
@@ -32,4 +34,5 @@ pub use quota::Quota;
 pub use registry::Registry;
 pub use relocation::{Progress, ProgressCallback, RelocationError, RelocationReport};
 pub use scrub::ScrubReport;
+pub use store::{Adoption, CatalogMesh};
 pub use uploads::{Upload, UploadId};

@@ -2,7 +2,6 @@
 
 use std::collections::HashSet;
 use std::fs::{self, File, TryLockError};
-use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -19,6 +18,7 @@ use crate::collection::{BlobRequests, CollectionPolicy, Guards};
 use crate::config::Limits;
 use crate::index::Index;
 use crate::quota::Quota;
+use crate::store::Store;
 use crate::uploads::sessions::Sessions;
 use crate::uploads::shared::Hashers;
 use crate::uploads::{UploadId, is_intact};
@@ -52,6 +52,9 @@ pub(crate) struct Inner {
     pub(crate) blob_requests: BlobRequests,
     /// Uploads into objects.
     pub(crate) hashers: Hashers,
+    store: Store,
+    /// What the marker of the store must name.
+    catalog_id: String,
     /// Keeps other processes out while it is open.
     _lock: File,
 }
@@ -82,6 +85,11 @@ impl Registry {
         self.inner.catalog.head()
     }
 
+    /// Fails if the store is no longer this catalog's: another has taken it over, or its disk is gone.
+    pub async fn check_store(&self) -> Result<(), Error> {
+        self.inner.store.check_marker(&self.inner.catalog_id).await
+    }
+
     /// Completes accepted changes, refuses further ones ([`Error::Closed`]), and closes the catalog. Call it after the
     /// last request.
     pub async fn close(&self) {
@@ -94,20 +102,20 @@ impl Registry {
 impl Inner {
     /// Opens everything and removes what no upload needs. Returns the rows of uploads that have ended.
     fn open(config: Config) -> Result<(Self, Vec<UploadRow>), Error> {
-        let Config { directory, limits, sparse, postgres, objects, collection, quotas } = config;
-        if postgres.is_some() && objects.is_none() {
+        if config.postgres.is_some() && config.objects.is_none() {
             return Err(Error::Catalog(
                 "cores that share a catalog must share their blobs: configure `objects`".into(),
             ));
         }
-        let objects = objects.map(|config| Objects::open(&config)).transpose();
-        let objects = objects.map_err(|error| Error::Io(io::Error::other(error)))?;
-        let files = Files::open(&directory)?;
-        let lock = lock(&directory.join("lock"))?;
+        let store = Store::open(&config)?;
+        let lock = lock(&config.directory.join("lock"))?;
+        let (catalog_id, catalog_file) = (store.claim(&config)?, config.catalog_file());
+        let Config { directory, limits, sparse, postgres, objects: _, collection, quotas } = config;
+        let (files, objects) = (store.files.clone(), store.objects.clone());
         let index = Arc::new(Index::new(limits.index_bytes_max));
         let catalog = match &postgres {
             Some(shared) => SqlCatalog::connect(shared, quotas.clone())?,
-            None => SqlCatalog::open(&directory.join("catalog.db"), index.clone(), quotas.clone())?,
+            None => SqlCatalog::open(&catalog_file, index.clone(), quotas.clone())?,
         };
         sync_folder(&directory)?;
         let (sessions, over) = match &objects {
@@ -132,6 +140,8 @@ impl Inner {
             guards: Arc::default(),
             blob_requests: BlobRequests::default(),
             hashers: Hashers::default(),
+            store,
+            catalog_id,
             _lock: lock,
         };
         Ok((inner, over))

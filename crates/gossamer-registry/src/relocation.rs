@@ -6,6 +6,8 @@
 //! From then on, cores of the old place refuse to write, and new ones refuse to start. If the move is interrupted
 //! before, the old place is unchanged, and the next attempt continues with the blobs already copied.
 
+use std::fs::File;
+use std::io;
 use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -15,15 +17,14 @@ use serde::Serialize;
 use tokio::runtime::Handle;
 use tracing::info;
 
-use crate::catalog::sql::{self, Connection, Database, FromValue, params};
-use crate::catalog::{RelocationState, open_to_move, rows};
+use crate::catalog::sql::{self, Database, FromValue, params};
+use crate::catalog::{Binding, RelocationState, open_to_move, rows};
 use crate::failpoint::failpoint;
 use crate::registry::{blocking, lock};
+use crate::store::{Mismatch, Store};
 use crate::{Config, Error};
 
-mod content;
-
-use content::Store;
+pub(crate) mod content;
 
 /// The maximum number of rounds during pushes. If blobs are pushed faster than they are copied, the rest is copied with
 /// the lock held.
@@ -111,12 +112,20 @@ impl RelocationError {
 }
 
 /// The source or the target.
-struct Place {
-    database: Box<dyn Database>,
-    store: Store,
+pub(crate) struct Place {
+    pub(crate) database: Box<dyn Database>,
+    pub(crate) store: Store,
 }
 
-struct Relocation {
+/// A restore is a move whose source is a temporary copy of a snapshot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    Move { same_mesh: bool },
+    Restore { reuse_store: bool },
+}
+
+pub(crate) struct Relocation {
+    purpose: Purpose,
     from: Place,
     to: Place,
     /// The new place, as recorded in the source.
@@ -124,6 +133,7 @@ struct Relocation {
     runtime: Handle,
     on_progress: ProgressCallback,
     done: RelocationReport,
+    _lock: Option<File>,
 }
 
 type Outcome<T> = Result<T, RelocationError>;
@@ -136,8 +146,18 @@ impl Config {
     /// # Errors
     /// The registry then remains where it was.
     pub async fn relocate(self, to: Self, on_progress: ProgressCallback) -> Outcome<RelocationReport> {
-        let runtime = Handle::current();
-        let work = move || Ok(relocate(&self, &to, runtime, on_progress));
+        self.relocate_in_mesh(to, false, on_progress).await
+    }
+
+    /// Like [`relocate`](Self::relocate). With `same_mesh`, the new catalog belongs to the mesh of the old one, and
+    /// not to that of the first core that starts with it.
+    pub async fn relocate_in_mesh(
+        self,
+        to: Self,
+        same_mesh: bool,
+        on_progress: ProgressCallback,
+    ) -> Outcome<RelocationReport> {
+        let work = move || Ok(relocate(&self, &to, Purpose::Move { same_mesh }, on_progress));
         blocking::run(work).await.map_err(|source| RelocationError::Registry { place: BOTH, source })?
     }
 
@@ -157,41 +177,53 @@ impl Config {
 fn relocate(
     from: &Config,
     to: &Config,
-    runtime: Handle,
+    purpose: Purpose,
     on_progress: ProgressCallback,
 ) -> Outcome<RelocationReport> {
     let source = |error| at("the source", error);
-    let target = |error| at("the target", error);
-    let path = |config: &Config| config.directory.join("catalog.db");
     let (database, found, known) =
-        open_to_move(&path(from), from.postgres.as_ref(), false).map_err(source)?;
+        open_to_move(&from.catalog_file(), from.postgres.as_ref(), false).map_err(source)?;
     if found != known {
         return Err(RelocationError::Version { found, known });
     }
     let from = Place { database, store: Store::open(from).map_err(source)? };
-    let store = Store::open(to).map_err(target)?;
-    // With files or SQLite, this lock gives exclusive access.
-    let _lock = match (&to.postgres, &to.objects) {
-        (Some(_), Some(_)) => None,
-        (None, _) | (_, None) => Some(lock(&to.directory.join("lock")).map_err(target)?),
-    };
-    let (database, ..) = open_to_move(&path(to), to.postgres.as_ref(), true).map_err(target)?;
-    let to_place = Place { database, store };
-    let (name, done) = (to.place(), RelocationReport { place: to.place(), ..RelocationReport::default() });
-    Relocation { from, to: to_place, name, runtime, on_progress, done }.run()
+    let mut relocation = Relocation::new(from, to, purpose, on_progress)?;
+    relocation.copy()?;
+    relocation.open()
 }
 
 // === impl Relocation ===
 
 impl Relocation {
-    fn run(mut self) -> Outcome<RelocationReport> {
+    pub(crate) fn new(
+        from: Place,
+        to: &Config,
+        purpose: Purpose,
+        on_progress: ProgressCallback,
+    ) -> Outcome<Self> {
+        let target = |error| at("the target", error);
+        let store = Store::open(to).map_err(target)?;
+        // With files or SQLite, this lock gives exclusive access.
+        let _lock = match (&to.postgres, &to.objects) {
+            (Some(_), Some(_)) => None,
+            (None, _) | (_, None) => Some(lock(&to.directory.join("lock")).map_err(target)?),
+        };
+        let (database, ..) = open_to_move(&to.catalog_file(), to.postgres.as_ref(), true).map_err(target)?;
+        let (name, done) =
+            (to.place(), RelocationReport { place: to.place(), ..RelocationReport::default() });
+        let (to, runtime) = (Place { database, store }, Handle::current());
+        Ok(Self { purpose, from, to, name, runtime, on_progress, done, _lock })
+    }
+
+    /// Everything except [`open`](Self::open).
+    pub(crate) fn copy(&mut self) -> Outcome<()> {
         let (from, to) = (RelocationState::of(&*self.from.database), RelocationState::of(&*self.to.database));
         let (from, to) = (from.map_err(source)?, to.map_err(target)?);
         match (from, to) {
             (RelocationState::Arriving, _) => return Err(RelocationError::Unfinished),
             // Only the last step is missing.
             (RelocationState::Left(place), RelocationState::Arriving) if place == self.name => {
-                return self.open();
+                return Ok(());
             }
             (RelocationState::Left(place), _) => return Err(RelocationError::Gone(place)),
             (RelocationState::Here, RelocationState::Arriving) => {}
@@ -202,6 +234,11 @@ impl Relocation {
             }
         }
         self.wait_until_alone()?;
+        if matches!(self.purpose, Purpose::Move { .. }) {
+            // With the wrong store, every blob would arrive as damaged.
+            self.from.store.check(&*self.from.database, false).map_err(|error| at("the source", error))?;
+        }
+        self.bind().map_err(|error| at("the target", error))?;
         self.begin().map_err(target)?;
         step("move.begun")?;
         for _ in 0..ROUNDS_MAX {
@@ -210,8 +247,34 @@ impl Relocation {
             }
         }
         self.switch()?;
-        step("move.left")?;
-        self.open()
+        step("move.left")
+    }
+
+    /// Checks that the target's store is no other registry's, and reserves an unused one.
+    fn bind(&self) -> Result<(), Error> {
+        let (from, to, store) = (&*self.from.database, &*self.to.database, &self.to.store);
+        let (source, target) = (Binding::of(from)?, Binding::of(to)?);
+        let is_in_use = match self.runtime.block_on(store.marker())? {
+            Some(marker) if marker.catalog == target.id => false,
+            Some(marker) if marker.origin == source.origin => true,
+            Some(_) => return Err(store.refusal(Mismatch::OtherCatalog)),
+            None if store.check(to, false).is_ok() => false,
+            None => store.check(from, false).map(|_| true)?,
+        };
+        // The lock shows that no core uses these files, but any machine may use a bucket.
+        if is_in_use && store.objects.is_some() && self.purpose == (Purpose::Restore { reuse_store: false }) {
+            return Err(Error::Io(io::Error::other(
+                "the bucket belongs to the registry that was backed up. Name an empty prefix in `registry.objects`, or, \
+                 if that registry's catalog is gone and its cores are stopped, add `--reuse-store`",
+            )));
+        }
+        Binding::update(to, |binding| {
+            binding.origin = source.origin;
+            if self.purpose != (Purpose::Move { same_mesh: false }) {
+                binding.mesh = source.mesh;
+            }
+        })?;
+        if is_in_use { Ok(()) } else { store.take_over(to) }
     }
 
     /// The database takes a moment to notice that an earlier attempt was killed. Cores remain connected.
@@ -227,7 +290,7 @@ impl Relocation {
 
     /// Keeps cores away from the target, and removes rows that an earlier attempt may have left.
     fn begin(&self) -> sql::Result<()> {
-        in_transaction(&*self.to.database, || {
+        self.to.database.transaction(|| {
             RelocationState::Arriving.write(&*self.to.database)?;
             rows::clear(&*self.to.database)
         })
@@ -272,7 +335,7 @@ impl Relocation {
             done += rows as u64;
             say("rows", done);
         })
-        .map_err(|error| at(BOTH, Arc::new(error).shared()))?;
+        .map_err(|error| at(BOTH, error.into()))?;
         let mut done = 0;
         let difference = rows::difference(from, to, |rows| {
             done += rows;
@@ -288,26 +351,14 @@ impl Relocation {
     }
 
     /// Allows cores to use the target.
-    fn open(mut self) -> Outcome<RelocationReport> {
+    pub(crate) fn open(mut self) -> Outcome<RelocationReport> {
         let to = &*self.to.database;
-        in_transaction(to, || RelocationState::Here.write(to)).map_err(target)?;
+        self.to.store.take_over(to).map_err(|error| at("the target", error))?;
+        to.transaction(|| RelocationState::Here.write(to)).map_err(target)?;
         let head = to.query_row("SELECT head FROM log", params![], |row| i64::from_value(row.at(0)?));
         self.done.head = head.map_err(target)?.unsigned_abs();
         info!(place = self.done.place, pause_ms = self.done.pause_ms, "The registry was moved");
         Ok(self.done)
-    }
-}
-
-/// Runs `work` in a transaction that survives a power cut, or rolls it back completely.
-fn in_transaction<T>(connection: &Connection, work: impl FnOnce() -> sql::Result<T>) -> sql::Result<T> {
-    connection.begin(true)?;
-    match work() {
-        Ok(done) => connection.commit(None).map(|()| done),
-        Err(error) => {
-            // The first failure is the one to report.
-            let _failed_too = connection.roll_back();
-            Err(error)
-        }
     }
 }
 
@@ -316,11 +367,11 @@ fn step(place: &'static str) -> Outcome<()> {
 }
 
 fn source(error: sql::Error) -> RelocationError {
-    at("the source", Arc::new(error).shared())
+    at("the source", error.into())
 }
 
 fn target(error: sql::Error) -> RelocationError {
-    at("the target", Arc::new(error).shared())
+    at("the target", error.into())
 }
 
 fn at(place: &'static str, source: Error) -> RelocationError {

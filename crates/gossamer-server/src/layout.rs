@@ -20,7 +20,25 @@ impl Layout {
     /// Creates the directory if it is missing, accessible to its owner only.
     pub(crate) fn open(root: &Path) -> io::Result<Self> {
         DirBuilder::new().recursive(true).mode(MODE).create(root)?;
-        Ok(Self { root: root.to_owned() })
+        Ok(Self::at(root))
+    }
+
+    /// Creates nothing.
+    pub(crate) fn at(root: &Path) -> Self {
+        Self { root: root.to_owned() }
+    }
+
+    /// What a backup has besides the identity and the registry.
+    pub(crate) fn state(&self) -> Vec<PathBuf> {
+        let paths = [
+            Self::cluster,
+            Self::cluster_port,
+            Self::announcements,
+            Self::rollouts,
+            Self::admin_token,
+            Self::generation,
+        ];
+        paths.map(|path| path(self)).into()
     }
 
     pub(crate) fn root(&self) -> &Path {

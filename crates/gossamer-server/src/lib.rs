@@ -2,6 +2,8 @@
 
 pub mod access;
 pub mod agents;
+pub mod backup;
+mod binding;
 mod calls;
 mod chain;
 pub mod config;
@@ -29,6 +31,7 @@ pub mod sinks;
 mod testing;
 pub mod trials;
 
+pub use binding::OwnRegistry;
 pub use config::{Config, ConfigError};
 pub use evaluator::{EVALUATOR_COMMAND, evaluator};
 pub use server::{Addresses, Server, StartError};

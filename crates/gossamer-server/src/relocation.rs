@@ -33,7 +33,9 @@ impl Config {
             let layout = Layout::open(&config.data).map_err(Error::from);
             layout.map_err(|source| RelocationError::Registry { place, source })
         };
-        let from = self.stores(&open(self, "the source")?);
-        from.relocate(to.stores(&open(to, "the target")?), on_progress).await
+        let (source, target) = (self.stores(&open(self, "the source")?), open(to, "the target")?);
+        // With neither, the operator has named a core that founds a mesh, and that one claims the catalog.
+        let stays_in_mesh = to.join_file.is_some() || to.data == self.data;
+        source.relocate_in_mesh(to.stores(&target), stays_in_mesh, on_progress).await
     }
 }

@@ -1,6 +1,7 @@
 //! What can be typed after `gossamer`.
 
 mod agent;
+mod backup;
 mod bridge;
 mod driver;
 mod events;
@@ -20,6 +21,7 @@ use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand, V
 use clap_complete::Shell;
 
 pub(crate) use agent::{Agent, AgentCommand, AgentExec, AgentLogs, Sidecar, Which as WhichProcess};
+pub(crate) use backup::{Adopt, Backup, Restore, Verify};
 pub(crate) use bridge::{PluginBridge, PluginCall};
 pub(crate) use driver::Driver;
 pub(crate) use events::{Dead, Events, EventsList, EventsReplay, EventsTail, Letters, Which};
@@ -115,6 +117,15 @@ pub(crate) enum Command {
     Gc(Gc),
     /// Move a registry to other storage, such as PostgreSQL and S3, while its cores keep serving.
     Migrate(Migrate),
+    /// Back up a core while it serves: registry and certificate authority. Copies only new blobs.
+    Backup(Backup),
+    /// Restore a core from a backup, to empty storage of either kind.
+    Restore(Restore),
+    /// Hash all that a backup or a registry has; exits with 6 if something is damaged.
+    Verify(Verify),
+    /// Overrule a core's refusal of its store or its catalog.
+    #[command(subcommand)]
+    Adopt(Adopt),
     /// Compare, try out, pin and test the plugins' routing policies.
     #[command(subcommand)]
     Policy(Policy),
@@ -190,6 +201,9 @@ pub(crate) struct Core {
     /// File with a join token, for the first start of an additional core; `GOSSAMER_JOIN` may hold the token itself.
     #[arg(long, env = "GOSSAMER_JOIN_FILE")]
     pub join_file: Option<PathBuf>,
+    /// Join without sharing the registry of the mesh's cores. Plugins that store artifacts then list them incompletely.
+    #[arg(long, env = "GOSSAMER_OWN_REGISTRY", value_parser = clap::builder::BoolishValueParser::new())]
+    pub own_registry: bool,
 }
 
 #[derive(Debug, Subcommand)]

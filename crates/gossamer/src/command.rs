@@ -1,8 +1,10 @@
 //! What each command does.
 
 mod admin;
+mod adopt;
 mod agent;
 mod answer;
+mod backup;
 mod ca;
 mod conflicts;
 mod core;
@@ -23,6 +25,7 @@ mod pypi;
 mod reference;
 mod run;
 mod sidecar;
+mod stages;
 mod token;
 mod user;
 mod yum;
@@ -73,6 +76,10 @@ pub(crate) fn run(given: Typed) -> anyhow::Result<ExitCode> {
         Command::Events(command) => block_on(events::run(command, &Api::new(&address)?, output)),
         Command::Gc(options) => block_on(gc::run(options, &Api::new(&address)?, output)),
         Command::Migrate(options) => block_on(migrate::run(options, output)),
+        Command::Backup(options) => block_on(backup::back_up(options, output)),
+        Command::Restore(options) => block_on(backup::restore(options, output)),
+        Command::Verify(options) => block_on(backup::verify(options, output)),
+        Command::Adopt(command) => block_on(adopt::run(command, output)),
         Command::Explain(options) => block_on(explain::run(options, &Api::new(&address)?, output)),
         Command::Yum(command) => block_on(yum::run(command, &Api::new(&address)?, output)),
         Command::Pypi(command) => block_on(pypi::run(command, &Api::new(&address)?, output)),

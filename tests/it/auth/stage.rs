@@ -136,7 +136,7 @@ impl Stage {
         command.args(["core", "--output", "json", "--config"]).arg(&config).env("GOSSAMER_LOG", "trace");
         command.env("RUST_LOG", "trace");
         if let Some((token, _)) = join {
-            command.env("GOSSAMER_JOIN", token);
+            command.env("GOSSAMER_JOIN", token).arg("--own-registry");
         }
         let (process, line) = Process::start_and_read_line(&mut command, &self.path(&format!("{name}.log")));
         let ready: Value = serde_json::from_str(&line).unwrap();

@@ -37,11 +37,16 @@ pub(crate) struct BlobFolder {
 impl Files {
     /// Creates missing folders, durably.
     pub(crate) fn open(root: &Path) -> io::Result<Self> {
-        let files = Self { root: root.to_owned() };
+        let files = Self::at(root);
         for folder in ["blobs", "uploads", "quarantine"] {
             make_folder(&root.join(folder))?;
         }
         Ok(files)
+    }
+
+    /// Creates nothing.
+    pub(crate) fn at(root: &Path) -> Self {
+        Self { root: root.to_owned() }
     }
 
     /// Where a blob is: `blobs/<algorithm>/<2 hex>/<hex>`.
@@ -135,6 +140,10 @@ impl Files {
 // === impl BlobFolder ===
 
 impl BlobFolder {
+    pub(crate) fn digests(&self) -> io::Result<Vec<Digest>> {
+        self.older_than(time::PrimitiveDateTime::MAX.assume_utc())
+    }
+
     /// Blobs whose files were written before `before`. Ignores files that are not blobs.
     pub(crate) fn older_than(&self, before: OffsetDateTime) -> io::Result<Vec<Digest>> {
         let mut found = Vec::new();

@@ -27,6 +27,7 @@ use crate::uploads::UploadId;
 use crate::{Cause, Error};
 
 mod sink;
+mod small;
 
 pub(crate) use sink::ObjectSink;
 

@@ -132,16 +132,7 @@ pub(crate) fn clear(connection: &Connection) -> Result<()> {
 /// Copies all rows of `from` to `to`, which has none. Reports the number of rows after each batch.
 pub(crate) fn copy(from: &Connection, to: &Connection, mut copied: impl FnMut(usize)) -> Result<()> {
     for table in &TABLES {
-        let mut batch = Batch::default();
-        from.prepare_cached(&table.select())?.each(params![], |row| {
-            let columns = 0..table.columns.len();
-            batch.push(columns.map(|column| row.at(column).map(Value::from)).collect::<Result<_>>()?);
-            if batch.is_full() {
-                copied(batch.fill(to, table)?);
-            }
-            Ok(true)
-        })?;
-        copied(batch.fill(to, table)?);
+        copy_table((from, to), table.name, table.columns, &mut copied)?;
     }
     let (head, id, events, bytes) = from.query_row(LOG, params![], |row| {
         let number = |column| i64::from_value(row.at(column)?);
@@ -149,6 +140,25 @@ pub(crate) fn copy(from: &Connection, to: &Connection, mut copied: impl FnMut(us
     })?;
     let sql = "UPDATE log SET head = ?1, id = ?2, events = ?3, bytes = ?4";
     to.prepare_cached(sql)?.execute(params![head, id, events, bytes]).map(drop)
+}
+
+/// Copies these columns of all rows of a table. Reports the number of rows after each batch.
+pub(super) fn copy_table(
+    (from, to): (&Connection, &Connection),
+    table: &str,
+    columns: &[&str],
+    mut copied: impl FnMut(usize),
+) -> Result<()> {
+    let mut batch = Batch::default();
+    from.prepare_cached(&format!("SELECT {} FROM {table}", columns.join(", ")))?.each(params![], |row| {
+        batch.push((0..columns.len()).map(|column| row.at(column).map(Value::from)).collect::<Result<_>>()?);
+        if batch.is_full() {
+            copied(batch.fill(to, table, columns)?);
+        }
+        Ok(true)
+    })?;
+    copied(batch.fill(to, table, columns)?);
+    Ok(())
 }
 
 /// The first table whose rows differ; reports the number of compared rows to `compared`.
@@ -173,7 +183,33 @@ pub(crate) fn blobs(connection: &Connection, after: &str) -> Result<Vec<(Digest,
     let sql = "SELECT digest, size, location FROM blobs WHERE digest > ?1
             AND EXISTS (SELECT 1 FROM blob_links l WHERE l.digest = blobs.digest)
         ORDER BY digest LIMIT ?2";
-    let found = connection.prepare_cached(sql)?.query_map(params![after, PAGE], |row| {
+    stored_blobs(connection, sql, after, PAGE)
+}
+
+/// The next blobs after this one that the store should have, by digest.
+pub(crate) fn undamaged_blobs(
+    connection: &Connection,
+    after: &str,
+    limit: usize,
+) -> Result<Vec<(Digest, StoredBlob)>> {
+    let sql = "SELECT digest, size, location FROM blobs WHERE digest > ?1 AND damaged IS NULL ORDER BY digest LIMIT ?2";
+    stored_blobs(connection, sql, after, i64::try_from(limit).unwrap_or(PAGE))
+}
+
+/// The number and the total size of the blobs that a repository has.
+pub(crate) fn linked_blobs(connection: &Connection) -> Result<(u64, u64)> {
+    let of =
+        |what| connection.integer(&format!("SELECT {what} FROM ({BLOBS}) linked")).map(i64::unsigned_abs);
+    Ok((of("count(*)")?, of("CAST(coalesce(sum(size), 0) AS BIGINT)")?))
+}
+
+fn stored_blobs(
+    connection: &Connection,
+    sql: &str,
+    after: &str,
+    limit: i64,
+) -> Result<Vec<(Digest, StoredBlob)>> {
+    let found = connection.prepare_cached(sql)?.query_map(params![after, limit], |row| {
         let location = row.get_ref("location")?.as_str_or_null()?.map(Into::into);
         let size = row.get::<i64>("size")?.unsigned_abs();
         Ok((digest(row.get_ref("digest")?)?, StoredBlob { size, location }))
@@ -261,10 +297,10 @@ impl Batch {
     }
 
     /// Writes the rows and clears the batch; returns their number.
-    fn fill(&mut self, to: &Connection, table: &Table) -> Result<usize> {
+    fn fill(&mut self, to: &Connection, table: &str, columns: &[&str]) -> Result<usize> {
         let Self { rows, bytes: _ } = std::mem::take(self);
         if !rows.is_empty() {
-            to.fill(table.name, table.columns, &rows)?;
+            to.fill(table, columns, &rows)?;
         }
         Ok(rows.len())
     }

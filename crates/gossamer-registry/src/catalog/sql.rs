@@ -132,6 +132,19 @@ impl Connection {
         self.prepare_cached(sql)?.query_row(parameters, read)
     }
 
+    /// Runs `work` in a transaction that survives a power cut, or rolls it back completely.
+    pub(crate) fn transaction<T>(&self, work: impl FnOnce() -> Result<T>) -> Result<T> {
+        self.begin(true)?;
+        match work() {
+            Ok(done) => self.commit(None).map(|()| done),
+            Err(error) => {
+                // The first failure is the one to report.
+                let _failed_too = self.roll_back();
+                Err(error)
+            }
+        }
+    }
+
     /// The single integer that a statement without parameters returns.
     pub(crate) fn integer(&self, sql: &str) -> Result<i64> {
         self.query_row(sql, params![], |row| i64::from_value(row.at(0)?))
@@ -259,6 +272,12 @@ impl<T> Optional<T> for Result<T> {
 }
 
 // === impl Error ===
+
+impl From<Error> for crate::Error {
+    fn from(error: Error) -> Self {
+        Arc::new(error).shared()
+    }
+}
 
 impl Error {
     pub(crate) fn invalid(error: impl Into<Box<dyn StdError + Send + Sync>>) -> Self {

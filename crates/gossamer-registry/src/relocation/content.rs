@@ -7,42 +7,26 @@ use futures::{StreamExt, TryStreamExt};
 use gossamer_oci::{Digest, Hasher};
 use tokio::sync::Mutex;
 
-use super::{
-    BOTH, Outcome, Progress, ProgressCallback, Relocation, at, in_transaction, source, step, target,
-};
+use super::{BOTH, Outcome, Progress, ProgressCallback, Purpose, Relocation, at, source, step, target};
+use crate::Error;
 use crate::blobs::Blob;
-use crate::blobs::files::Files;
-use crate::blobs::objects::Objects;
 use crate::blobs::sink::{self, Refusal, Room, Sink};
 use crate::catalog::{StoredBlob, rows};
 use crate::registry::blocking;
 use crate::scrub::{hash, hash_object};
+use crate::store::Store;
 use crate::uploads::UploadId;
 use crate::uploads::shared::make_object;
-use crate::{Config, Error};
 
 /// Blobs copied concurrently: enough to hide the latency of a bucket. Each takes about 32 MiB.
-const AT_ONCE: usize = 4;
-
-/// Where the content of blobs is stored.
-#[derive(Clone)]
-pub(super) struct Store {
-    files: Files,
-    objects: Option<Objects>,
-}
+pub(crate) const AT_ONCE: usize = 4;
 
 // === impl Store ===
 
 impl Store {
-    pub(super) fn open(config: &Config) -> Result<Self, Error> {
-        let objects = config.objects.as_ref().map(Objects::open).transpose();
-        let objects = objects.map_err(|error| Error::Io(std::io::Error::other(error)))?;
-        Ok(Self { files: Files::open(&config.directory)?, objects })
-    }
-
     /// Copies a blob of `from` to this store, durably, and verifies it. Returns the object that holds it, if this store
     /// has objects; `None` if the blob is damaged at the source.
-    async fn take(
+    pub(crate) async fn take(
         &self,
         from: &Self,
         (digest, stored): (Digest, StoredBlob),
@@ -83,7 +67,8 @@ impl Store {
 }
 
 /// Counts the bytes copied, and reports them.
-struct Moved {
+pub(crate) struct Moved {
+    stage: &'static str,
     bytes: AtomicU64,
     total: u64,
     on_progress: ProgressCallback,
@@ -92,9 +77,13 @@ struct Moved {
 // === impl Moved ===
 
 impl Moved {
-    fn add(&self, bytes: u64) {
+    pub(crate) fn new(stage: &'static str, total: u64, on_progress: &ProgressCallback) -> Self {
+        Self { stage, bytes: AtomicU64::new(0), total, on_progress: Arc::clone(on_progress) }
+    }
+
+    pub(crate) fn add(&self, bytes: u64) {
         let done = self.bytes.fetch_add(bytes, Ordering::Relaxed) + bytes;
-        (self.on_progress)(Progress { stage: "blobs", done, total: self.total.max(done) });
+        (self.on_progress)(Progress { stage: self.stage, done, total: self.total.max(done) });
     }
 }
 
@@ -106,7 +95,7 @@ impl Relocation {
         let total = rows::blob_bytes(&*self.from.database).map_err(source)?;
         let there = rows::blob_bytes(&*self.to.database).map_err(target)?;
         let (bytes, on_progress) = (AtomicU64::new(there), Arc::clone(&self.on_progress));
-        let moved = Moved { bytes, total: total.max(there), on_progress };
+        let moved = Moved { stage: "blobs", bytes, total: total.max(there), on_progress };
         self.done.damaged.clear();
         let (mut after, mut copied) = (String::new(), 0);
         loop {
@@ -125,8 +114,15 @@ impl Relocation {
 
     fn copy_page(&mut self, page: Vec<(Digest, StoredBlob)>, moved: &Moved) -> Outcome<usize> {
         let (from, to) = (&self.from.store, &self.to.store);
+        // Not in a move, where the cores of the source still collect their objects.
+        let reuses = matches!(self.purpose, Purpose::Restore { .. });
         let arrivals = page.into_iter().map(|(digest, stored)| async move {
             let size = stored.size;
+            if reuses && to.is_whole(digest, &stored).await? {
+                moved.add(size);
+                let location = stored.location.filter(|_| to.objects.is_some());
+                return Ok((digest, size, Some(StoredBlob { size, location })));
+            }
             Ok::<_, Error>((digest, size, to.take(from, (digest, stored), moved).await?))
         });
         let arrivals = futures::stream::iter(arrivals).buffer_unordered(AT_ONCE).try_collect::<Vec<_>>();
@@ -137,7 +133,7 @@ impl Relocation {
         let copied = arrivals.len() - (self.done.damaged.len() - before);
         self.done.blobs += copied as u64;
         let to = &*self.to.database;
-        in_transaction(to, || rows::put_blobs(to, &arrivals)).map_err(target)?;
+        to.transaction(|| rows::put_blobs(to, &arrivals)).map_err(target)?;
         step("move.blobs")?;
         Ok(copied)
     }

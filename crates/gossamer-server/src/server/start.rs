@@ -19,6 +19,7 @@ use tracing::info;
 use super::{Addresses, Background, Server, StartError, port};
 use crate::access::{Access, AdminToken, Proofs};
 use crate::agents::Agents;
+use crate::binding::OwnRegistry;
 use crate::calls::CoreCalls;
 use crate::config::Config;
 use crate::decisions::{self, Decisions};
@@ -28,7 +29,7 @@ use crate::gateway::Gateway;
 use crate::health::{Disk, Health};
 use crate::http::admin::{Admin, events::Events};
 use crate::http::{self, v2::V2};
-use crate::issuer::{self, Issuer, entering};
+use crate::issuer::{self, Issuer};
 use crate::layout::Layout;
 use crate::listeners::{Listener, ListenerKind, descriptors};
 use crate::lookups::RegistryLookups;
@@ -69,14 +70,24 @@ impl Config {
     }
 
     /// Like [`start`](Self::start), with a token with which an additional core joins the mesh at its first start.
-    pub async fn start_with(mut self, token: Option<&str>) -> Result<Server, StartError> {
+    pub async fn start_with(self, token: Option<&str>) -> Result<Server, StartError> {
+        self.start_joining(token, OwnRegistry::Allow).await
+    }
+
+    /// Like [`start_with`](Self::start_with), and can refuse to join with a registry that is not the mesh's.
+    pub async fn start_joining(
+        mut self,
+        token: Option<&str>,
+        own: OwnRegistry,
+    ) -> Result<Server, StartError> {
         self.access.check(self.listen)?;
         let front = self.tls.open()?.map_or(ListenerKind::Public, |tls| ListenerKind::Secured(Arc::new(tls)));
         http::metrics::install();
         descriptors::raise_limit();
         let grace = self.grace();
-        self.enter(token).await?;
-        let local = self.open_local().await?;
+        let registry = self.stores(&self.layout()?).open().await?;
+        self.enter(token, own).await?;
+        let local = self.open_local(registry).await?;
         let public = listen(self.listen, &self).await?;
         let mesh = listen(self.mesh_listen, &self).await?;
         let cluster = self.join(&local).await?;
@@ -153,26 +164,15 @@ impl Config {
         }
     }
 
-    /// Joins the mesh that issued the token, if there is one.
-    async fn enter(&mut self, token: Option<&str>) -> Result<(), StartError> {
-        let path = self.data.clone();
-        let layout = Layout::open(&path).map_err(|source| StartError::Data { path, source })?;
-        if let Some(token) = entering::token(token, self.join_file.as_deref())? {
-            entering::enter(&layout.identity(), &self.mesh, &token).await?;
-        }
-        self.cluster.seeds.extend(entering::cores(&layout.identity()));
-        Ok(())
-    }
-
     /// Opens everything that is local to this core.
-    async fn open_local(&self) -> Result<LocalState, StartError> {
+    async fn open_local(&self, registry: Registry) -> Result<LocalState, StartError> {
         let (data, mesh) = (self.data.clone(), self.mesh.clone());
         let lifetimes = self.lifetimes()?;
         let opened = spawn_blocking(move || {
             let failed = |source| StartError::Data { path: data.clone(), source };
             let layout = Layout::open(&data).map_err(failed)?;
-            let generation = generation::begin(&layout.generation()).map_err(failed)?;
             let issuer = Issuer::open(&layout.identity(), &mesh, lifetimes)?;
+            let generation = generation::begin(&layout.generation()).map_err(failed)?;
             let identity = issuer.own_identity()?;
             let admin = AdminToken::load_or_create(&layout.admin_token())
                 .map_err(crate::access::AccessError::from)?;
@@ -183,7 +183,6 @@ impl Config {
         let policies =
             evaluator::config(self.policies.clone()).map_err(StartError::Evaluator)?.start().await?;
         let sinks = self.sinks().await?;
-        let registry = self.stores(&layout).open().await?;
         let proofs = Proofs { admin, identity: Some(identity.clone()) };
         let access = Arc::new(Access::new(policies.clone(), &self.access, proofs)?);
         let decisions = Decisions::open(&self.decisions).map_err(|source| {

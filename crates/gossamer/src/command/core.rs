@@ -1,7 +1,7 @@
 //! `gossamer core`: runs a core node in this process.
 
 use anyhow::Context;
-use gossamer_server::Config;
+use gossamer_server::{Config, OwnRegistry};
 use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -15,7 +15,8 @@ pub(super) async fn run(options: Core, output: Output) -> anyhow::Result<()> {
     config.policies.trusted.extend(bundled::policies());
     let scheme = if config.tls.certificate.is_some() { "https" } else { "http" };
     let token = std::env::var("GOSSAMER_JOIN").ok().filter(|token| !token.is_empty());
-    let server = config.start_with(token.as_deref()).await.context("cannot start the core")?;
+    let own = if options.own_registry { OwnRegistry::Allow } else { OwnRegistry::Refuse };
+    let server = config.start_joining(token.as_deref(), own).await.context("cannot start the core")?;
     // Signals are handled before the core reports that it is ready.
     let stopped = stop_signal()?;
     let addresses = server.addresses();

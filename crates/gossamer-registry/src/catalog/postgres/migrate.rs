@@ -2,14 +2,16 @@
 
 use super::super::sql::{Connection, Result};
 use crate::Error;
+use crate::catalog::binding;
 use crate::catalog::sql_catalog::fault::Fault;
 
 /// The migration from each version to the next. Append only; never edit a released one.
-const STEPS: [&str; 4] = [
+const STEPS: [&str; 5] = [
     include_str!("schema.sql"),
     include_str!("../residence.sql"),
     include_str!("usage.sql"),
     include_str!("../contents.sql"),
+    include_str!("../binding.sql"),
 ];
 
 /// The version that this program requires.
@@ -52,6 +54,9 @@ fn take(connection: &Connection) -> Result<std::result::Result<(), Error>> {
     for (version, step) in (1..).zip(STEPS).filter(|(version, _)| *version > found) {
         connection.execute(step)?;
         connection.execute(&format!("INSERT INTO schema_version (version) VALUES ({version})"))?;
+    }
+    if found == 0 {
+        connection.execute(binding::UNCLAIMED)?;
     }
     Ok(Ok(()))
 }

@@ -3,11 +3,11 @@
 use rusqlite::Connection;
 
 use crate::Error;
-use crate::catalog::sql;
 use crate::catalog::sql_catalog::fault::Fault;
+use crate::catalog::{binding, sql};
 
 /// The migration from each version to the next. Append only; never edit a released one.
-const STEPS: [&str; 7] = [
+const STEPS: [&str; 8] = [
     include_str!("schema.sql"),
     include_str!("log_id.sql"),
     include_str!("events.sql"),
@@ -15,6 +15,7 @@ const STEPS: [&str; 7] = [
     include_str!("../residence.sql"),
     include_str!("usage.sql"),
     include_str!("../contents.sql"),
+    include_str!("../binding.sql"),
 ];
 
 /// The version that this program requires.
@@ -22,11 +23,21 @@ pub(in crate::catalog) const KNOWN: i64 = STEPS.len() as i64;
 
 /// Applies the missing migrations, each in a transaction that also records the resulting version.
 pub(in crate::catalog) fn migrate(connection: &mut Connection) -> Result<(), Error> {
+    let is_new = version(connection)? == 0;
+    migrate_to(connection, KNOWN)?;
+    if is_new {
+        connection.execute_batch(binding::UNCLAIMED).map_err(sql::Error::from)?;
+    }
+    Ok(())
+}
+
+/// Applies the missing migrations up to the version `last`.
+pub(in crate::catalog) fn migrate_to(connection: &mut Connection, last: i64) -> Result<(), Error> {
     let found = version(connection)?;
     if !(0..=KNOWN).contains(&found) {
         return Err(Error::CatalogVersion { found, known: KNOWN });
     }
-    for (version, step) in (1..).zip(STEPS).filter(|(version, _)| *version > found) {
+    for (version, step) in (1..=last).zip(STEPS).filter(|(version, _)| *version > found) {
         take(connection, version, step).map_err(sql::Error::from).map_err(Fault::from)?;
     }
     Ok(())

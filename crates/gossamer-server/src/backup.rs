@@ -1,0 +1,170 @@
+//! Backs up and restores a core: its registry, and the files of its data directory that make it this core.
+//!
+//! Everything here blocks, and needs a thread of a tokio runtime that may.
+
+use std::fs::{self, DirBuilder};
+use std::io;
+use std::num::NonZeroUsize;
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::{Component, Path, PathBuf};
+
+use gossamer_disk::Readers;
+use gossamer_identity::{KeyError, NodeKey};
+pub use gossamer_registry::ProgressCallback;
+use gossamer_registry::backup::{Attachments, BackupError};
+pub use gossamer_registry::backup::{BackupReport, Snapshot, SnapshotInfo, VerifyReport, snapshots};
+use gossamer_registry::{RelocationError, RelocationReport};
+use serde::Serialize;
+
+use crate::config::Config;
+use crate::layout::Layout;
+
+/// How often the identity is read until it is the same twice. A rotation changes several of its files.
+const READS_MAX: usize = 50;
+
+/// What a restore brings back.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Scope {
+    /// Everything, into an empty catalog and an empty store.
+    All,
+    /// Everything, into an empty catalog and the bucket that the registry had.
+    ReusingStore,
+    /// The data directory without the registry.
+    Identity,
+}
+
+/// What a restore did.
+#[derive(Debug, Serialize)]
+#[non_exhaustive]
+pub struct RestoreReport {
+    pub snapshot: SnapshotInfo,
+    /// False if the data directory still had the core's identity, which is newer and was kept.
+    pub identity: bool,
+    pub registry: Option<RelocationReport>,
+}
+
+/// Why a core was not backed up or restored.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Error {
+    #[error("no core has run in {0}; correct `data`, and run this on the core's machine")]
+    NoCore(PathBuf),
+    #[error("{0} is the data directory of another core; move it away, or name an empty one in `data`")]
+    OtherCore(PathBuf),
+    #[error("the backup is of the core {core}, but the configuration names the mesh {mesh}; correct `mesh`")]
+    OtherMesh { core: String, mesh: String },
+    #[error(
+        "the catalog is not empty, and a restore replaces nothing. Stop the cores, and move the data directory away or \
+         name an empty database. If only the data directory is lost, add `--identity-only`"
+    )]
+    Occupied,
+    #[error("cannot read the core's key; run this as the core's user")]
+    Key(#[from] KeyError),
+    #[error(transparent)]
+    Backup(#[from] BackupError),
+}
+
+impl Config {
+    /// Adds a snapshot of this core, which may run, to `directory`. If it is whole, only the newest `keep` remain.
+    pub fn back_up(
+        &self,
+        directory: &Path,
+        keep: Option<NonZeroUsize>,
+        on_progress: &ProgressCallback,
+    ) -> Result<BackupReport, Error> {
+        let layout = Layout::at(&self.data);
+        let core = self.core(&layout)?.ok_or_else(|| Error::NoCore(self.data.clone()))?;
+        let files = read_state(&layout).map_err(BackupError::at(&self.data))?;
+        Ok(self.stores(&layout).back_up(directory, (&core, &files), keep, on_progress)?)
+    }
+
+    /// Hashes all that the registry of this core has. The core may run.
+    pub fn verify(&self, on_progress: &ProgressCallback) -> Result<VerifyReport, Error> {
+        let layout = Layout::at(&self.data);
+        self.core(&layout)?.ok_or_else(|| Error::NoCore(self.data.clone()))?;
+        Ok(self.stores(&layout).verify(on_progress)?)
+    }
+
+    /// Restores a snapshot to the places that this configuration names. If it is interrupted, the same call continues.
+    pub fn restore(
+        &self,
+        snapshot: Snapshot,
+        scope: Scope,
+        on_progress: ProgressCallback,
+    ) -> Result<RestoreReport, Error> {
+        if !snapshot.core().starts_with(&format!("{}/", self.mesh)) {
+            return Err(Error::OtherMesh { core: snapshot.core().to_owned(), mesh: self.mesh.to_string() });
+        }
+        let layout = Layout::open(&self.data).map_err(BackupError::at(&self.data))?;
+        let has_authority = !matches!(self.authority(&layout.identity()), Ok(None));
+        let is_same = self.core(&layout)?.is_some_and(|core| core == snapshot.core());
+        if has_authority && !is_same {
+            return Err(Error::OtherCore(self.data.clone()));
+        }
+        let is_whole =
+            layout.generation().exists() && matches!(self.authority(&layout.identity()), Ok(Some(_)));
+        let (info, files) = (snapshot.info().clone(), snapshot.attachments()?);
+        let write = || {
+            if is_whole { Ok(()) } else { write_state(&layout, &files).map_err(BackupError::at(&self.data)) }
+        };
+        let registry = match scope {
+            Scope::Identity => write().map(|()| None),
+            Scope::All | Scope::ReusingStore => snapshot
+                .restore(&self.stores(&layout), scope == Scope::ReusingStore, on_progress, write)
+                .map(Some),
+        };
+        if matches!(registry, Err(BackupError::Restore(RelocationError::Occupied))) {
+            return Err(Error::Occupied);
+        }
+        Ok(RestoreReport { snapshot: info, identity: !is_whole, registry: registry? })
+    }
+
+    /// The mesh and the node id of the core in this data directory.
+    fn core(&self, layout: &Layout) -> Result<Option<String>, KeyError> {
+        Ok(NodeKey::load(&layout.identity())?.map(|key| format!("{}/{}", self.mesh, key.node())))
+    }
+}
+
+fn read_state(layout: &Layout) -> io::Result<Attachments> {
+    let read = |paths: &[PathBuf]| {
+        let mut files = Attachments::new();
+        paths.iter().try_for_each(|path| read_tree(layout.root(), path, &mut files)).map(|()| files)
+    };
+    for _ in 0..READS_MAX {
+        let mut files = read(&[layout.identity()])?;
+        if files == read(&[layout.identity()])? {
+            files.extend(read(&layout.state())?);
+            return Ok(files);
+        }
+    }
+    Err(io::Error::other("the identity changes without a pause; try again"))
+}
+
+fn read_tree(root: &Path, path: &Path, files: &mut Attachments) -> io::Result<()> {
+    let read = if path.is_dir() {
+        fs::read_dir(path)?.try_for_each(|entry| read_tree(root, &entry?.path(), files))
+    } else {
+        let name = path.strip_prefix(root).map_err(io::Error::other)?.display().to_string();
+        fs::read(path).map(|content| drop(files.insert(name, content)))
+    };
+    // The core replaces and removes files meanwhile.
+    read.or_else(|error| if error.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(error) })
+}
+
+/// Keys come first and the generation last, so that the next attempt recognises an unfinished directory as its own.
+fn write_state(layout: &Layout, files: &Attachments) -> io::Result<()> {
+    let mut files: Vec<_> = files.iter().collect();
+    files.sort_by_key(|(name, _)| (layout.root().join(name) == layout.generation(), !name.ends_with(".key")));
+    for (name, content) in files {
+        if !Path::new(name).components().all(|part| matches!(part, Component::Normal(_))) {
+            return Err(io::Error::other(format!(
+                "the snapshot has a file outside the data directory, {name:?}"
+            )));
+        }
+        let path = layout.root().join(name);
+        DirBuilder::new().recursive(true).mode(0o700).create(path.parent().unwrap_or(layout.root()))?;
+        gossamer_disk::replace(&path, content, Readers::Owner)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,141 @@
+//! `gossamer backup`, `restore` and `verify`.
+
+use std::path::Path;
+
+use anyhow::Context as _;
+use gossamer_server::Config;
+use gossamer_server::backup::{ProgressCallback, Scope, Snapshot, SnapshotInfo, snapshots};
+use indicatif::HumanBytes;
+use serde_json::json;
+use time::format_description::well_known::Rfc3339;
+
+use super::stages;
+use crate::cli::{Backup, Output, Restore, Verify};
+use crate::exit::{Class, Failure};
+use crate::{logging, print};
+
+const PUSH_AGAIN: &str = "Push them again. `gossamer verify --config FILE` names their repositories.";
+
+pub(super) async fn back_up(options: Backup, output: Output) -> anyhow::Result<()> {
+    let Backup { directory, config, keep, list: only_list } = options;
+    let Some(config) = config.filter(|_| !only_list) else { return list(&directory, output) };
+    let config = Config::read(&config)?;
+    let report = with_progress(move |progress| Ok(config.back_up(&directory, keep, &progress)?));
+    let report = report.await.context("the backup did not finish")?;
+    if output == Output::Json {
+        print::json(&report)?;
+    } else {
+        println!("Stored {}.", describe(&report.snapshot));
+        println!("{} blobs ({}) were new.", report.copied_blobs, HumanBytes(report.copied_bytes));
+        if !report.removed.is_empty() {
+            println!(
+                "Removed {} older snapshots and {} of blobs.",
+                report.removed.len(),
+                HumanBytes(report.freed_bytes)
+            );
+        }
+        report.damaged.iter().for_each(|digest| println!("damaged: {digest}"));
+    }
+    unless_damaged(
+        report.damaged.len(),
+        "the snapshot lacks blobs that are damaged in the registry",
+        PUSH_AGAIN,
+    )
+}
+
+pub(super) async fn restore(options: Restore, output: Output) -> anyhow::Result<()> {
+    let Restore { directory, config: path, snapshot, reuse_store, identity_only } = options;
+    let config = Config::read(&path)?;
+    let scope = match (identity_only, reuse_store) {
+        (true, _) => Scope::Identity,
+        (false, true) => Scope::ReusingStore,
+        (false, false) => Scope::All,
+    };
+    let report = with_progress(move |progress| {
+        Ok(config.restore(Snapshot::open(&directory, snapshot)?, scope, progress)?)
+    });
+    let report = report.await.context("the restore did not finish")?;
+    let damaged = report.registry.as_ref().map_or(&[][..], |registry| &registry.damaged);
+    if output == Output::Json {
+        print::json(&report)?;
+    } else {
+        if let Some(registry) = &report.registry {
+            println!("Restored {} to {}.", describe(&report.snapshot), registry.place);
+        }
+        let identity = if report.identity { "Restored" } else { "Kept" };
+        println!("{identity} the core's identity and certificate authority.");
+        damaged.iter().for_each(|digest| println!("damaged: {digest}"));
+        println!("Start the core with `gossamer core --config {}`.", path.display());
+    }
+    unless_damaged(damaged.len(), "the registry lacks blobs that are damaged in the backup", PUSH_AGAIN)
+}
+
+pub(super) async fn verify(options: Verify, output: Output) -> anyhow::Result<()> {
+    let Verify { directory, snapshot, config } = options;
+    let report = with_progress(move |progress| match config {
+        Some(config) => Ok(Config::read(&config)?.verify(&progress)?),
+        None => Ok(Snapshot::open(&directory.unwrap_or_default(), snapshot)?.verify(&progress)?),
+    });
+    let report = report.await.context("cannot verify")?;
+    let (what, advice) = match report.snapshot {
+        Some(number) => {
+            (format!("snapshot {number}"), "Remove their files from the backup's `blobs`, and back up again.")
+        }
+        None => ("the registry".to_owned(), "Push them again."),
+    };
+    if output == Output::Json {
+        print::json(&report)?;
+    } else {
+        let (manifests, blobs, bytes) = (report.manifests, report.blobs, HumanBytes(report.bytes));
+        println!(
+            "Hashed {manifests} manifests and {blobs} blobs ({bytes}) of {what}: {} damaged.",
+            report.damaged.len()
+        );
+        for item in &report.damaged {
+            println!("damaged: {} in {}", item.digest, item.repositories.join(", "));
+        }
+    }
+    unless_damaged(report.damaged.len(), &format!("{what} has damaged blobs or manifests"), advice)
+}
+
+fn list(directory: &Path, output: Output) -> anyhow::Result<()> {
+    let snapshots = snapshots(directory)?;
+    if output == Output::Json {
+        return print::json(&json!({ "snapshots": snapshots }));
+    }
+    let row = |one: &SnapshotInfo| {
+        [
+            one.number.to_string(),
+            time(one),
+            one.head.to_string(),
+            one.blobs.to_string(),
+            HumanBytes(one.bytes).to_string(),
+        ]
+    };
+    print::table(
+        ["SNAPSHOT", "TIME", "NEWEST EVENT", "BLOBS", "SIZE"],
+        &snapshots.iter().map(row).collect::<Vec<_>>(),
+    );
+    Ok(())
+}
+
+async fn with_progress<T: Send + 'static>(
+    work: impl FnOnce(ProgressCallback) -> anyhow::Result<T> + Send + 'static,
+) -> anyhow::Result<T> {
+    logging::start("warn");
+    tokio::task::spawn_blocking(|| work(stages::show())).await?
+}
+
+fn describe(snapshot: &SnapshotInfo) -> String {
+    let SnapshotInfo { number, blobs, bytes, .. } = snapshot;
+    format!("snapshot {number} of {} with {blobs} blobs ({})", time(snapshot), HumanBytes(*bytes))
+}
+
+fn time(snapshot: &SnapshotInfo) -> String {
+    snapshot.time.format(&Rfc3339).unwrap_or_default()
+}
+
+fn unless_damaged(count: usize, message: &str, advice: &str) -> anyhow::Result<()> {
+    anyhow::ensure!(count == 0, Failure::new(Class::Ailing, format!("{message} ({count})")).advise(advice));
+    Ok(())
+}

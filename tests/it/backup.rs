@@ -1,0 +1,171 @@
+//! `gossamer backup`, `restore` and `verify`, on private cores with each kind of storage.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::os::unix::process::ExitStatusExt;
+use std::path::PathBuf;
+
+use gossamer_test_stores::{Postgres, S3};
+use gossamer_tests::private_core::PrivateCore;
+use gossamer_tests::{oci, tool};
+use serde_json::json;
+
+use crate::ownership::{core, database, objects, starts_with, used};
+
+mod mistakes;
+
+fn blob(core: &PrivateCore, store: &str, tag: &str) -> PathBuf {
+    let hex = oci::digest(tag.as_bytes()).replace("sha256:", "");
+    core.path(&format!("{store}/blobs/sha256/{}/{hex}", &hex[..2]))
+}
+
+/// Backs up during pushes, and restores to other storage on an empty disk.
+async fn round_trip(from: &str, to: &str) {
+    let mut core = core(from);
+    core.start();
+    let mut pushed = vec!["t0000".to_owned()];
+    core.push("t0000").await;
+    let mut command = core.command(&["backup", "backups"]);
+    let backup = std::thread::spawn(move || tool::run(&mut command));
+    while !backup.is_finished() && pushed.len() < 500 {
+        pushed.push(format!("t{:04}", pushed.len()));
+        core.push(pushed.last().unwrap()).await;
+    }
+    backup.join().unwrap();
+    let verified = core.run(&["verify", "backups"]);
+    let secrets = |core: &PrivateCore| {
+        ["data/identity/ca.key", "data/admin.token"].map(|name| fs::read(core.path(name)).unwrap())
+    };
+    let before = secrets(&core);
+    assert_eq!(fs::metadata(core.path("backups/snapshots/1.db")).unwrap().permissions().mode() & 0o077, 0);
+
+    core.lose("data");
+    core.configure(to);
+    core.run(&["restore", "backups"]);
+    core.start();
+    let restored = core.pull_all().await;
+    assert!(!restored.is_empty() && pushed.starts_with(&restored), "not one instant: {restored:?}");
+    assert_eq!(verified["manifests"], restored.len());
+    assert!(secrets(&core) == before);
+    core.run(&["events", "verify"]);
+    core.push("later").await;
+    assert_eq!(core.run(&["verify", "--config", "core.toml"])["manifests"], restored.len() + 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backup_during_pushes_restores_one_instant_and_the_authority() {
+    round_trip("", "").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backup_of_either_kind_of_storage_restores_to_the_other() {
+    let Some(postgres) = Postgres::shared() else { return };
+    let s3 = S3::start();
+    round_trip("", &(database(&postgres.database()) + &objects(&s3, "to"))).await;
+    round_trip(&(database(&postgres.database()) + &objects(&s3, "from")), "").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn later_backups_copy_only_new_blobs_and_pruning_keeps_what_snapshots_need() {
+    let mut core = used("").await;
+    assert_eq!(core.run(&["backup", "backups"])["copied_blobs"], 2);
+    let delete = core.client().delete(format!("{}/api/v1/repositories/team/app", core.base()));
+    delete.send().await.unwrap().error_for_status().unwrap();
+    core.push("v2").await;
+    assert_eq!(core.run(&["backup", "backups", "--keep", "2"])["copied_blobs"], 1);
+    assert_eq!(core.run(&["verify", "backups", "--snapshot", "1"])["blobs"], 2);
+    core.push("v3").await;
+    let third = core.run(&["backup", "backups", "--keep", "2"]);
+    assert_eq!((&third["removed"], &third["freed_bytes"]), (&json!([1]), &json!(2)));
+    assert_eq!(core.run(&["backup", "backups", "--list"])["snapshots"][0]["number"], 2);
+    core.lose("data");
+    core.fails(&["restore", "backups", "--snapshot", "1"], 1, "no such snapshot");
+    core.run(&["restore", "backups", "--snapshot", "2"]);
+    starts_with(&mut core, "", &["v2"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn damage_is_named_and_never_displaces_a_whole_snapshot() {
+    let mut core = used("").await;
+    core.run(&["backup", "backups"]);
+    core.push("v2").await;
+    fs::write(blob(&core, "data/registry", "v2"), "xx").unwrap();
+    let named = format!("{} in team/app", oci::digest(b"v2"));
+    core.fails(&["verify", "--config", "core.toml"], 6, &named);
+    core.fails(&["backup", "backups", "--keep", "1"], 6, &oci::digest(b"v2"));
+    core.fails(&["verify", "backups"], 6, &named);
+    core.run(&["verify", "backups", "--snapshot", "1"]);
+
+    fs::write(blob(&core, "backups", "v1"), "xx").unwrap();
+    core.fails(&["verify", "backups", "--snapshot", "1"], 6, &oci::digest(b"v1"));
+    fs::write(core.path("backups/snapshots/2.db"), "cut").unwrap();
+    core.lose("data");
+    core.fails(&["restore", "backups"], 1, "the catalog of snapshot 2 is damaged");
+    core.fails(&["restore", "backups", "--snapshot", "1"], 6, &oci::digest(b"v1"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_wrong_directory_is_refused_and_nothing_is_replaced() {
+    let (mut one, mut other) = (used("").await, used("").await);
+    let backups = one.path("backups").display().to_string();
+    one.run(&["backup", &backups]);
+    one.push("v2").await;
+    one.fails(&["backup", "data"], 1, "has other files");
+    one.fails(&["restore", "data"], 1, "not a directory of backups");
+    one.fails(&["restore", &backups], 1, "another process has the registry open");
+    core("").fails(&["backup", "backups"], 1, "no core has run in");
+    other.fails(&["backup", &backups], 1, "the backups of another core");
+    other.kill();
+    other.fails(&["restore", &backups], 1, "the data directory of another core");
+    one.kill();
+    one.fails(&["restore", &backups], 1, "a restore replaces nothing");
+    starts_with(&mut one, "", &["v1", "v2"]).await;
+    fs::write(one.path("backups/backup.json"), "{\"format\":2}").unwrap();
+    one.fails(&["backup", &backups], 1, "format version 2");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backup_or_a_restore_that_is_killed_continues_and_no_core_starts_in_between() {
+    let mut core = used("").await;
+    let kill_at = |core: &PrivateCore, command, place: &str| {
+        let killed = tool::output(
+            core.command(&[command, "backups"]).env("GOSSAMER_FAILPOINT", format!("{place}:1:kill")),
+        );
+        assert_eq!(killed.status.signal(), Some(9), "{place}: {killed:?}");
+    };
+    kill_at(&core, "backup", "publish.rename");
+    core.fails(&["verify", "backups"], 1, "no such snapshot");
+    core.run(&["backup", "backups"]);
+    core.lose("data");
+    for place in ["move.begun", "move.blobs", "move.rows", "move.left"] {
+        kill_at(&core, "restore", place);
+        core.refuses("not complete yet");
+    }
+    core.run(&["restore", "backups"]);
+    starts_with(&mut core, "", &["v1"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_disk_or_the_database_alone_can_be_restored() {
+    let Some(postgres) = Postgres::shared() else { return };
+    let s3 = S3::start();
+    let [old, new] = [(); 2].map(|()| database(&postgres.database()) + &objects(&s3, "main"));
+    let mut core = used(&old).await;
+    core.run(&["backup", "backups"]);
+    core.push("v2").await;
+    core.lose("data");
+    core.refuses("--identity-only");
+    core.fails(&["restore", "backups"], 1, "--identity-only");
+    core.run(&["restore", "backups", "--identity-only"]);
+    starts_with(&mut core, &old, &["v1", "v2"]).await;
+
+    core.configure(&new);
+    core.refuses("belongs to another catalog");
+    core.fails(&["restore", "backups"], 1, "--reuse-store");
+    let before = s3.objects();
+    assert_eq!(core.run(&["restore", "backups", "--reuse-store"])["identity"], false);
+    assert_eq!(s3.objects(), before, "nothing is copied or removed");
+    starts_with(&mut core, &new, &["v1"]).await;
+    core.configure(&old);
+    core.refuses("another catalog of this registry");
+}
