@@ -55,7 +55,7 @@ async fn podman_pushes_pulls_and_finds_an_image() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn crane_pushes_copies_lists_validates_pulls_and_deletes() {
-    let Some(crane) = tool::find_go("crane") else { return };
+    let Some(crane) = tool::find("crane") else { return };
     let mesh = core().await;
     image_layout(&mesh.path("in"), 4);
     let crane = |arguments: &[&str]| tool::run(Command::new(&crane).arg("--insecure").args(arguments));
@@ -99,7 +99,7 @@ impl Regctl<'_> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn regctl_copies_in_chunks_and_deletes_single_tags() {
-    let Some(program) = tool::find_go("regctl") else { return };
+    let Some(program) = tool::find("regctl") else { return };
     let mesh = core().await;
     image_layout(&mesh.path("in"), 3);
     let regctl = Regctl { mesh: &mesh, program };
@@ -137,7 +137,7 @@ async fn regctl_copies_in_chunks_and_deletes_single_tags() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn regctl_attaches_artifacts_and_discovers_them() {
-    let Some(program) = tool::find_go("regctl") else { return };
+    let Some(program) = tool::find("regctl") else { return };
     let mesh = core().await;
     image_layout(&mesh.path("in"), 1);
     let regctl = Regctl { mesh: &mesh, program };

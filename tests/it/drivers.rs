@@ -278,10 +278,7 @@ fn peer(name: &str) -> Option<PathBuf> {
     if path.exists() {
         return Some(path);
     }
-    eprintln!(
-        "skipped: {name} is missing; tests/fixtures/nomad/peers builds it if the Go module proxy has it"
-    );
-    None
+    gossamer_tests::tool::skip(&format!("{name} is missing; tests/fixtures/nomad/peers builds it"))
 }
 
 fn test_driver(program: &str, config: &str) {

@@ -28,9 +28,7 @@ pub(crate) fn peer(name: &str) -> Option<PathBuf> {
     if path.exists() {
         return Some(path);
     }
-    eprintln!("skipped: {name} is missing; tests/fixtures/goplugin/peers installs it");
-    assert!(std::env::var_os("GOSSAMER_NO_SKIP").is_none(), "{name} is missing");
-    None
+    gossamer_tests::tool::skip(&format!("{name} is missing; tests/fixtures/goplugin/peers installs it"))
 }
 
 fn fixture(name: &str) -> PathBuf {

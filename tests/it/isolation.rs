@@ -108,7 +108,7 @@ async fn a_full_disk_refuses_writes_with_a_clear_error_while_reads_continue_and_
     let mut mesh = TestMesh::start(PROGRAMS).await;
     mesh.core().kill();
     let Some(_disk) = SmallDisk::mount_over(&mesh.path("core"), &mesh.path("copy")) else {
-        eprintln!("skipped: only root may mount a disk");
+        gossamer_tests::tool::skip::<()>("only root may mount a disk");
         return;
     };
     mesh.start_core();

@@ -433,10 +433,7 @@ fn peer() -> Option<PathBuf> {
     if path.exists() {
         return Some(path);
     }
-    eprintln!(
-        "skipped: no Optimus plugins; tests/fixtures/optimus/peers builds them if the Go module proxy has Optimus"
-    );
-    None
+    gossamer_tests::tool::skip("the Optimus plugins are missing; tests/fixtures/optimus/peers builds them")
 }
 
 #[test]

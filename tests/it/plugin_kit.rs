@@ -142,12 +142,10 @@ fn a_new_plugin_is_an_example_under_another_name() {
     }
 }
 
-/// Building a separate crate takes minutes, so this runs only if `GOSSAMER_BUILDS` names a directory to build in.
 #[test]
+#[ignore = "builds a separate crate, which takes minutes; .ci/full runs it"]
 fn a_new_plugin_builds_and_keeps_the_contract() {
-    let Some(target) = std::env::var_os("GOSSAMER_BUILDS") else {
-        return eprintln!("skipped: GOSSAMER_BUILDS names no directory to build in");
-    };
+    let target = std::env::var_os("GOSSAMER_BUILDS").unwrap_or_else(|| env!("CARGO_TARGET_TMPDIR").into());
     let directory = tempfile::tempdir().unwrap();
     for arguments in [&["first"][..], &["second", "--media-type", "application/vnd.second.v1+json"]] {
         let gossamer = || {

@@ -36,9 +36,7 @@ impl SplitNetwork {
         let network = format!("198.18.{}", (id() % 25) * 10 + u32::from(number % 10));
         let split = Self { name, network };
         if !ip(&["link", "add", &split.name, "type", "bridge"]) {
-            eprintln!("skipped: no right to make network namespaces");
-            assert!(std::env::var_os("GOSSAMER_NO_SKIP").is_none(), "no right to make network namespaces");
-            return None;
+            return tool::skip("there is no right to make network namespaces");
         }
         let address = format!("{}.1/24", split.network);
         must(&["addr", "add", &address, "dev", &split.name]);

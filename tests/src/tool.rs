@@ -3,25 +3,11 @@
 use std::path::PathBuf;
 use std::process::{Command, Output};
 
+pub use gossamer_test_stores::skip;
+
 /// Finds `program` on the path. Without it, reports that the calling test is skipped.
 pub fn find(program: &str) -> Option<PathBuf> {
-    let found = on_path(program);
-    if found.is_none() {
-        eprintln!("skipped: {program} is not installed");
-        assert!(std::env::var_os("GOSSAMER_NO_SKIP").is_none(), "{program} is not installed");
-    }
-    found
-}
-
-/// Like [`find`], for programs that can only be installed with Go and are missing on many machines.
-/// `GOSSAMER_GO_TOOLS=1` states that all of them are installed.
-pub fn find_go(program: &str) -> Option<PathBuf> {
-    let found = on_path(program);
-    if found.is_none() {
-        eprintln!("skipped: {program} is not installed");
-        assert!(std::env::var_os("GOSSAMER_GO_TOOLS").is_none(), "{program} is not installed");
-    }
-    found
+    on_path(program).or_else(|| skip(&format!("{program} is not installed")))
 }
 
 /// Finds `program`, a Python tool, in the virtual environment that `GOSSAMER_PYTHON_TOOLS` names, or else on the path.
@@ -32,18 +18,7 @@ pub fn find_python(program: &str) -> Option<PathBuf> {
         Some(environment) => Some(environment.join("bin").join(program)).filter(|path| path.is_file()),
         None => on_path(program),
     };
-    if found.is_none() {
-        eprintln!("skipped: {program} is not installed");
-        assert!(environment.is_none(), "{program} is not in {environment:?}");
-    }
-    found
-}
-
-/// Reports that the calling test is skipped, or fails it where no test may be skipped.
-pub fn skip<T>(why: &str) -> Option<T> {
-    eprintln!("skipped: {why}");
-    assert!(std::env::var_os("GOSSAMER_NO_SKIP").is_none(), "{why}");
-    None
+    found.or_else(|| skip(&format!("{program} is not installed")))
 }
 
 fn on_path(program: &str) -> Option<PathBuf> {

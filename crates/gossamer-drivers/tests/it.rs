@@ -249,6 +249,7 @@ async fn limits() {
 async fn shared() {
     let how = driver().fingerprint().borrow().attributes["driver.exec.vcpu"].clone();
     if !how.starts_with("cgroup") {
+        assert!(std::env::var_os("GOSSAMER_NO_SKIP").is_none(), "limits for processors are {how}");
         return eprintln!("skipped: limits for processors are {how}");
     }
     let groups = async |attributes| run(directory().path(), "cat /proc/self/cgroup", attributes).await.1;

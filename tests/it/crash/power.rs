@@ -64,8 +64,7 @@ impl Disk {
         BufReader::new(keeper.stdout.take().unwrap()).read_line(&mut line).unwrap();
         if line.is_empty() {
             keeper.wait().unwrap();
-            eprintln!("skipped: an image cannot be mounted here");
-            return None;
+            return gossamer_tests::tool::skip("an image cannot be mounted here");
         }
         Some(Self { keeper, image, mount: mount.to_owned() })
     }

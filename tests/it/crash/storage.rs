@@ -31,9 +31,10 @@ impl Small {
         let tried =
             tool::output(Command::new(own[0]).args(&own[1..]).args(["sh", "-c", script, &place, "true"]));
         if !tried.status.success() {
-            eprintln!("skipped: no permission to mount: {}", String::from_utf8_lossy(&tried.stderr));
-            assert!(std::env::var_os("GOSSAMER_NO_SKIP").is_none(), "no permission to mount");
-            return None;
+            return gossamer_tests::tool::skip(&format!(
+                "mounting is not permitted: {}",
+                String::from_utf8_lossy(&tried.stderr)
+            ));
         }
         let enter = own.into_iter().chain(["sh", "-c", script, &place]).map(str::to_owned).collect();
         let mut core = StandaloneCore::new(PROGRAMS.gossamer, "").at(&mount, enter);

@@ -176,12 +176,7 @@ fn settings(settings: &[&str]) -> Vec<String> {
 
 /// The newest installation. Without one, reports that the calling test is skipped.
 fn installation() -> Option<PathBuf> {
-    let found = newest();
-    if found.is_none() {
-        eprintln!("skipped: PostgreSQL is not installed");
-        assert!(std::env::var_os("GOSSAMER_NO_SKIP").is_none(), "PostgreSQL is not installed");
-    }
-    found
+    newest().or_else(|| crate::skip("PostgreSQL is not installed"))
 }
 
 /// Debian installs the server's programs off the path.

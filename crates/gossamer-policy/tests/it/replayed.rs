@@ -1,7 +1,7 @@
 //! Makes random requests while content is pushed and deleted. Every record must replay to the same decision, and every
 //! remembered decision must equal that of a fresh evaluation.
 //!
-//! `GOSSAMER_REQUESTS=100000` makes the run as long as in `.ci/run`; `GOSSAMER_SEED=n` selects another one.
+//! `GOSSAMER_REQUESTS=100000` makes the run as long as in `.ci/full`; `GOSSAMER_SEED=n` selects another one.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

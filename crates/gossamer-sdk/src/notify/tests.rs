@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use tokio::net::UnixDatagram;
 
 use super::Notifier;
@@ -34,6 +35,9 @@ async fn one_who_was_away_hears_it_when_it_is_back() {
 }
 
 #[tokio::test]
-async fn where_nobody_asked_nothing_is_said() {
-    Notifier::default().notify("READY=1").await;
+async fn a_process_waits_for_a_supervisor_only_if_it_has_one() {
+    assert_eq!(Notifier::default().notify("READY=1").now_or_never(), Some(()));
+    let home = tempfile::tempdir().unwrap();
+    let away = Notifier::to(home.path().join("notify").as_os_str(), None);
+    assert_eq!(away.notify("READY=1").now_or_never(), None);
 }
