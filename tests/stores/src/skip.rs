@@ -6,7 +6,7 @@ use std::io::Write;
 pub fn skip<T>(why: &str) -> Option<T> {
     assert!(std::env::var_os("GOSSAMER_NO_SKIP").is_none(), "no test may be skipped, but {why}");
     // The test harness hides what `eprintln!` prints in a test that passes.
-    writeln!(std::io::stderr(), "skipped {}: {why}", std::thread::current().name().unwrap_or("a test"))
-        .unwrap();
+    let line = format!("skipped {}: {why}\n", std::thread::current().name().unwrap_or("a test"));
+    std::io::stderr().write_all(line.as_bytes()).unwrap();
     None
 }

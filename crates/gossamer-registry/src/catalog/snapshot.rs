@@ -54,7 +54,8 @@ fn copy(
     to.transaction(|| {
         tables.iter().try_for_each(|table| {
             let columns = names(to, &format!("SELECT name FROM pragma_table_info('{table}')"))?;
-            let columns: Vec<_> = columns.iter().map(String::as_str).collect();
+            // The key of the log's single row has another name in PostgreSQL. SQLite fills it in.
+            let columns: Vec<_> = columns.iter().map(String::as_str).filter(|name| *name != "only").collect();
             to.execute(&format!("DELETE FROM {table}"))?;
             rows::copy_table((from, to), table, &columns, |rows| {
                 done += rows as u64;

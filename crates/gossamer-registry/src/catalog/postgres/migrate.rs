@@ -19,6 +19,9 @@ pub(in crate::catalog) const KNOWN: i64 = STEPS.len() as i64;
 
 /// Applies the missing migrations in one transaction, and records the resulting version.
 pub(in crate::catalog) fn migrate(connection: &Connection) -> std::result::Result<(), Error> {
+    if version(connection)? == KNOWN {
+        return Ok(());
+    }
     connection.begin(true).map_err(Fault::from)?;
     match take(connection) {
         Ok(Ok(())) => Ok(connection.commit(None).map_err(Fault::from)?),
