@@ -2,13 +2,14 @@
 
 use std::ops::Range;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use futures::Stream;
 use gossamer_oci::{Digest, Hasher, RepositoryName};
 use time::OffsetDateTime;
 use tokio::sync::Mutex;
+use tracing::warn;
 
 use crate::catalog::{Change, Link, StoredBlob};
 use crate::failpoint::failpoint;
@@ -36,6 +37,8 @@ pub struct Blob {
     digest: Digest,
     size: u64,
     source: Source,
+    /// Is told if the content is missing.
+    registry: Weak<Inner>,
 }
 
 #[derive(Clone, Debug)]
@@ -58,7 +61,7 @@ impl Blob {
             (Some(_), None) => return Err(Error::Damaged(*digest)), // it was moved to quarantine
             (None, _) => Source::File(files.blob(digest)),
         };
-        Ok(Self { digest: *digest, size, source })
+        Ok(Self { digest: *digest, size, source, registry: Weak::new() })
     }
 
     pub fn digest(&self) -> &Digest {
@@ -73,15 +76,42 @@ impl Blob {
     /// Opens the content and starts reading `range`, which is clamped to the size. `0..blob.size()` reads everything.
     ///
     /// # Errors
-    /// [`Error::Damaged`] if the store does not have what the catalog expects.
+    /// [`Error::Damaged`] if the store does not have what the catalog expects. The blob then counts as unknown until
+    /// it is pushed again or its content is back.
     pub async fn read(&self, range: Range<u64>) -> Result<BlobStream, Error> {
         let end = range.end.min(self.size);
         let part = range.start.min(end)..end;
-        match &self.source {
+        let opened = match &self.source {
             Source::File(path) => BlobStream::open(path, self.digest, self.size, part).await,
             Source::Object(objects, location) => {
                 BlobStream::open_object(objects, location, self.digest, part).await
             }
+        };
+        if matches!(opened, Err(Error::Damaged(_))) {
+            self.mark_missing().await;
+        }
+        opened
+    }
+
+    /// Checks that the bucket has the blob, if clients are redirected there: the registry does not see their reads fail.
+    ///
+    /// # Errors
+    /// [`Error::BlobUnknown`].
+    pub async fn check_redirect(&self) -> Result<(), Error> {
+        if let Source::Object(objects, location) = &self.source
+            && objects.redirects()
+            && objects.size_of(location).await? != Some(self.size)
+        {
+            self.mark_missing().await;
+            return Err(Error::BlobUnknown(self.digest));
+        }
+        Ok(())
+    }
+
+    async fn mark_missing(&self) {
+        if let Some(inner) = self.registry.upgrade() {
+            // Boxed, so that this rare case does not enlarge the future of every read.
+            Box::pin(Registry { inner }.mark_missing(self.digest)).await;
         }
     }
 
@@ -110,13 +140,35 @@ impl Registry {
         let known = if self.inner.is_shared { None } else { self.inner.index.get(&key) };
         let stored = match known.and_then(Value::into_blob) {
             Some(stored) => Some(stored),
-            None => {
-                let (inner, repository, digest) = (self.inner.clone(), repository.clone(), *digest);
-                blocking::run(move || inner.stored_blob(&repository, &digest)).await?
-            }
+            None => Box::pin(self.look_up_blob(repository, *digest)).await?,
         };
         let stored = stored.ok_or(Error::BlobUnknown(*digest))?;
-        Blob::of((&self.inner.files, self.inner.objects.as_ref()), digest, stored)
+        let blob = Blob::of((&self.inner.files, self.inner.objects.as_ref()), digest, stored)?;
+        Ok(Blob { registry: Arc::downgrade(&self.inner), ..blob })
+    }
+
+    /// Asks the catalog, and for a blob that is marked as missing, the store.
+    async fn look_up_blob(
+        &self,
+        repository: &RepositoryName,
+        digest: Digest,
+    ) -> Result<Option<StoredBlob>, Error> {
+        let look_up = || {
+            let (inner, repository) = (self.inner.clone(), repository.clone());
+            blocking::run(move || {
+                let stored = inner.stored_blob(&repository, &digest)?;
+                Ok((stored.is_none() && inner.catalog.is_linked(&repository, &digest)?, stored))
+            })
+        };
+        let (is_missing, stored) = look_up().await?;
+        if !is_missing {
+            return Ok(stored);
+        }
+        // An error would keep the client from pushing the blob again.
+        if let Err(error) = self.recover(digest).await {
+            warn!(%digest, %error, "Cannot look for a missing blob");
+        }
+        Ok(look_up().await?.1)
     }
 
     /// Stores a whole blob in one call, like the single `POST`. Returns its size.
@@ -180,6 +232,7 @@ impl Registry {
         digest: &Digest,
         from: &RepositoryName,
     ) -> Result<bool, Error> {
+        self.admit(0)?;
         let (repository, from, at) = (repository.clone(), from.clone(), OffsetDateTime::now_utc());
         let change = Change::MountBlob { repository, digest: *digest, from, at };
         match self.inner.catalog.apply(change).await {

@@ -16,6 +16,7 @@ use crate::uploads::{Upload, UploadId};
 use crate::{Condition, Error, Listing, Page};
 
 mod binding;
+mod collection;
 mod events;
 mod postgres;
 mod relocation_state;
@@ -26,6 +27,7 @@ pub(crate) mod sql_catalog;
 mod sqlite;
 
 pub(crate) use binding::Binding;
+pub(crate) use collection::{CollectionCatalog, CollectionChange, OrphanRow};
 pub use events::{Damage, EventsFilter, Extent, Gap, LetterCount, LettersFilter, ListedEvent, Retention};
 pub(crate) use events::{EventCatalog, EventChange, EventsQuery, Heads};
 pub(crate) use relocation_state::RelocationState;
@@ -36,7 +38,7 @@ pub(crate) use sql_catalog::open_to_move;
 ///
 /// All writes are [`Change`]s: each is atomic, and durable once it is answered. Reads see only committed data, and
 /// block the thread for as long as the database takes.
-pub(crate) trait Catalog: EventCatalog {
+pub(crate) trait Catalog: EventCatalog + CollectionCatalog {
     /// Makes the change. Dropping the future does not undo it.
     fn apply(&self, change: Change) -> BoxFuture<'static, Result<Applied, Error>>;
 
@@ -63,8 +65,12 @@ pub(crate) trait Catalog: EventCatalog {
     fn inventory(&self, repository: &RepositoryName, ruled: bool) -> Result<Option<Inventory>, Error>;
 
     /// At most `limit` blobs after `after` that no repository has, the last of which dropped them before `before`.
-    fn unlinked_blobs(&self, after: &str, before: OffsetDateTime, limit: usize)
-    -> Result<Vec<Digest>, Error>;
+    fn unlinked_blobs(
+        &self,
+        after: &str,
+        before: OffsetDateTime,
+        limit: usize,
+    ) -> Result<Vec<(Digest, StoredBlob)>, Error>;
 
     /// At most `limit` manifests after `after` whose content is stored although no repository and no event refers to
     /// it.
@@ -78,9 +84,6 @@ pub(crate) trait Catalog: EventCatalog {
 
     /// At most `limit` undamaged blobs that were last verified before `before`, the oldest first.
     fn unscrubbed(&self, before: OffsetDateTime, limit: usize) -> Result<Vec<Digest>, Error>;
-
-    /// The damaged blobs, at most `limit`.
-    fn damaged_blobs(&self, limit: usize) -> Result<Vec<Digest>, Error>;
 
     /// At most `limit` repositories that have the blob.
     fn holders(&self, digest: &Digest, limit: usize) -> Result<Vec<RepositoryName>, Error>;
@@ -178,6 +181,7 @@ pub(crate) enum Change {
         policy: Arc<CollectionPolicy>,
         stamp: Stamp,
     },
+    Collection(CollectionChange),
     /// Forgets those that no repository has and that were dropped before `before`; returns `Applied::forgotten`.
     ForgetBlobs {
         digests: Vec<Digest>,
@@ -198,7 +202,7 @@ pub(crate) enum Change {
         holder: String,
         ttl: time::Duration,
     },
-    /// The content of the blob at `location` is damaged. Returns a count of 1 if the blob was still stored there.
+    /// The content of the blob at `location` is damaged or missing. Counts the blob if it is still stored there.
     Quarantine {
         digest: Digest,
         location: Option<Arc<str>>,
@@ -346,6 +350,7 @@ impl Change {
             | Self::EndUpload { .. }
             | Self::TouchBlob { .. }
             | Self::Collect { .. }
+            | Self::Collection(_)
             | Self::ForgetBlobs { .. }
             | Self::ForgetContents { .. }
             | Self::ForgetObject { .. }

@@ -8,47 +8,28 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
-use futures::TryStreamExt;
-use gossamer_events::Origin;
 use gossamer_oci::{Digest, RepositoryName};
-use serde::Serialize;
 use time::OffsetDateTime;
 use tokio::sync::Notify;
 
-use crate::catalog::{Catalog, Change, Stamp};
-use crate::registry::blocking;
-use crate::{Author, Error, Registry};
+use crate::catalog::Change;
+use crate::{Error, Registry};
 
+mod attachments;
+mod orphans;
+mod pattern;
 mod plan;
+mod plausibility;
+mod report;
+mod run;
 
 pub(crate) use plan::Inventory;
 pub use plan::{CollectionPolicy, Item, Removal, Rule};
-
-/// The principal of removals, as events record it.
-const COLLECTOR: &str = "collector";
+pub(crate) use plausibility::Amounts;
+pub use report::{Collection, CollectionOptions, CollectionReport, StoreEntry, UndoReport};
 
 /// Rows read at once.
 const BATCH: usize = 256;
-
-/// The maximum number of removals listed in a report; further ones are only counted.
-const LISTED_MAX: usize = 10_000;
-
-/// What a collection removed, or would remove.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct CollectionReport {
-    pub dry_run: bool,
-    pub repositories: u64,
-    pub tags: u64,
-    pub manifests: u64,
-    /// Blobs removed from repositories.
-    pub links: u64,
-    /// Blobs removed from the store, and their bytes.
-    pub blobs: u64,
-    pub bytes: u64,
-    /// Files or objects that belonged to nothing.
-    pub orphans: u64,
-    pub removals: Vec<Removal>,
-}
 
 /// Keeps publishing and removing the same blob apart, within this process.
 #[derive(Default)]
@@ -175,168 +156,6 @@ impl Registry {
     pub async fn end_lease(&self, name: &'static str) -> Result<(), Error> {
         self.lease(name, std::time::Duration::ZERO).await.map(drop)
     }
-
-    /// Removes everything that neither the rules nor other content keep, or only reports it.
-    pub async fn collect(&self, dry_run: bool) -> Result<CollectionReport, Error> {
-        let now = OffsetDateTime::now_utc();
-        let mut report = CollectionReport { dry_run, ..CollectionReport::default() };
-        let mut after = String::new();
-        loop {
-            let from = after.clone();
-            let names = self.query(move |catalog| catalog.repositories(&from, BATCH)).await?;
-            let Some(last) = names.last() else { break };
-            after = last.to_string();
-            for name in names {
-                report.repositories += 1;
-                self.collect_repository(name, now, &mut report).await?;
-            }
-        }
-        if !dry_run {
-            self.collect_blobs(now, &mut report).await?;
-            self.collect_orphans(now, &mut report).await?;
-            self.collect_contents().await?;
-        }
-        for (what, count) in [("tag", report.tags), ("manifest", report.manifests), ("blob", report.blobs)] {
-            metrics::counter!("gossamer_registry_collected_total", "what" => what).increment(if dry_run {
-                0
-            } else {
-                count
-            });
-        }
-        Ok(report)
-    }
-
-    async fn collect_repository(
-        &self,
-        repository: RepositoryName,
-        now: OffsetDateTime,
-        report: &mut CollectionReport,
-    ) -> Result<(), Error> {
-        let (name, policy) = (repository.clone(), Arc::clone(&self.inner.collection));
-        let planned = self.query(move |catalog| {
-            let inventory = catalog.inventory(&name, policy.has_rule(&name))?;
-            Ok(inventory.map(|inventory| policy.plan(&inventory, now)).unwrap_or_default())
-        });
-        let mut removals = planned.await?;
-        if !removals.is_empty() && !report.dry_run {
-            let origin = Origin::External { principal: COLLECTOR.into() };
-            let author = Author { origin, traceparent: None, fence: None };
-            let policy = Arc::clone(&self.inner.collection);
-            let change = Change::Collect { repository, policy, stamp: Stamp { author, at: now } };
-            removals = self.inner.catalog.apply(change).await?.removals;
-        }
-        for removal in removals {
-            match removal.item {
-                Item::Tag(_) => report.tags += 1,
-                Item::Manifest(_) => report.manifests += 1,
-                Item::Blob(_) => report.links += 1,
-            }
-            if report.removals.len() < LISTED_MAX {
-                report.removals.push(removal);
-            }
-        }
-        Ok(())
-    }
-
-    /// Removes blobs that no repository has.
-    async fn collect_blobs(&self, now: OffsetDateTime, report: &mut CollectionReport) -> Result<(), Error> {
-        let before = now - self.inner.collection.grace();
-        let mut after = String::new();
-        loop {
-            let from = after.clone();
-            let found = self.query(move |catalog| catalog.unlinked_blobs(&from, before, BATCH)).await?;
-            let Some(last) = found.last() else { return Ok(()) };
-            after = last.to_string();
-            let guards: Vec<_> = match self.inner.objects {
-                Some(_) => Vec::new(),
-                None => found.iter().filter_map(|digest| self.inner.guards.remove(*digest)).collect(),
-            };
-            let digests = match self.inner.objects {
-                Some(_) => found,
-                None => guards.iter().map(|guard| guard.digest).collect(),
-            };
-            let forgotten =
-                self.inner.catalog.apply(Change::ForgetBlobs { digests, before }).await?.forgotten;
-            report.blobs += forgotten.len() as u64;
-            report.bytes += forgotten.iter().map(|(_, stored)| stored.size).sum::<u64>();
-            match &self.inner.objects {
-                Some(objects) => {
-                    let locations = forgotten.iter().filter_map(|(_, stored)| stored.location.as_deref());
-                    objects.remove(locations.map(str::to_owned).collect()).await?;
-                }
-                None => {
-                    let files = self.inner.files.clone();
-                    let work = move || -> Result<(), Error> {
-                        forgotten.iter().try_for_each(|(digest, _)| Ok(files.remove(digest)?))
-                    };
-                    blocking::run_under(guards, work).await?;
-                }
-            }
-        }
-    }
-
-    /// Deletes the content of manifests that nothing refers to any longer. Most of it is deleted when the log is
-    /// trimmed; this finds the content of repositories that were deleted after that.
-    async fn collect_contents(&self) -> Result<(), Error> {
-        let mut after = String::new();
-        loop {
-            let from = after.clone();
-            let digests = self.query(move |catalog| catalog.unreferenced_contents(&from, BATCH)).await?;
-            let Some(last) = digests.last() else { return Ok(()) };
-            after = last.to_string();
-            self.inner.catalog.apply(Change::ForgetContents { digests }).await?;
-        }
-    }
-
-    /// Removes what a crash left in the store. With files, uploads are cleaned up at opening, and a push of the same
-    /// content replaces an orphan; until then, an orphan only takes up space.
-    async fn collect_orphans(&self, now: OffsetDateTime, report: &mut CollectionReport) -> Result<(), Error> {
-        let before = now - self.inner.collection.grace();
-        if let Some(objects) = &self.inner.objects {
-            let mut listed = objects.list();
-            while let Some(object) = listed.try_next().await? {
-                if object.modified >= before {
-                    continue;
-                }
-                let location = object.location.clone();
-                if self.query(move |catalog| catalog.is_needed(&location)).await? {
-                    continue;
-                }
-                // From here on no push can link it, however slow.
-                let change = Change::ForgetObject { object: object.location.clone(), at: now };
-                if self.inner.catalog.apply(change).await?.count > 0 {
-                    objects.remove(vec![object.location]).await?;
-                    report.orphans += 1;
-                }
-            }
-            return Ok(());
-        }
-        let files = self.inner.files.clone();
-        for folder in blocking::run(move || Ok(files.folders()?)).await? {
-            let old = blocking::run(move || Ok(folder.older_than(before)?)).await?;
-            for digest in self.query(move |catalog| unknown(catalog, old)).await? {
-                let Some(guard) = self.inner.guards.remove(digest) else { continue };
-                // It may have been published before it was guarded.
-                if self.query(move |catalog| catalog.stored(&digest)).await?.is_none() {
-                    let files = self.inner.files.clone();
-                    blocking::run_under(guard, move || Ok(files.remove(&digest)?)).await?;
-                    report.orphans += 1;
-                }
-            }
-        }
-        Ok(())
-    }
-}
-
-/// Those digests that are not of stored blobs; usually none.
-fn unknown(catalog: &dyn Catalog, digests: Vec<Digest>) -> Result<Vec<Digest>, Error> {
-    let mut unknown = Vec::new();
-    for digest in digests {
-        if catalog.stored(&digest)?.is_none() {
-            unknown.push(digest);
-        }
-    }
-    Ok(unknown)
 }
 
 #[cfg(test)]

@@ -16,6 +16,7 @@ mod page;
 mod quota;
 mod registry;
 mod relocation;
+mod reserve;
 mod scrub;
 mod store;
 #[cfg(test)]
@@ -24,7 +25,10 @@ mod uploads;
 
 pub use blobs::{Blob, BlobStream};
 pub use catalog::{Damage, EventsFilter, Extent, Gap, LetterCount, LettersFilter, ListedEvent, Retention};
-pub use collection::{CollectionPolicy, CollectionReport, Item, Removal, Rule};
+pub use collection::{
+    Collection, CollectionOptions, CollectionPolicy, CollectionReport, Item, Removal, Rule, StoreEntry,
+    UndoReport,
+};
 pub use condition::{Condition, DigestMatch};
 pub use config::{Config, Limits, ObjectsConfig, SharedCatalog};
 pub use error::{Cause, Error};
@@ -33,6 +37,7 @@ pub use page::{Listing, Page};
 pub use quota::Quota;
 pub use registry::Registry;
 pub use relocation::{Progress, ProgressCallback, RelocationError, RelocationReport};
+pub use reserve::prepare_disk;
 pub use scrub::ScrubReport;
 pub use store::{Adoption, CatalogMesh};
 pub use uploads::{Upload, UploadId};

@@ -105,6 +105,7 @@ impl Registry {
     /// [`Error::ManifestBlobUnknown`], [`Error::ManifestBlobSize`], [`Error::Conflict`], [`Error::Fenced`],
     /// [`Error::TagKept`].
     pub async fn put_manifest(&self, put: PutManifest) -> Result<Stored, Error> {
+        self.admit(2 * put.content.len() as u64)?; // once in the journal, once in the database
         let PutManifest { repository, reference, mut tags, content_type, condition, kept, content, author } =
             put;
         let expected = reference.digest().copied();

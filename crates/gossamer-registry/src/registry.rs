@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 use std::fs::{self, File, TryLockError};
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use gossamer_events::{LogId, Sequence};
 use time::OffsetDateTime;
@@ -45,6 +45,8 @@ pub(crate) struct Inner {
     /// Uploads into files.
     pub(crate) sessions: Sessions,
     pub(crate) collection: Arc<CollectionPolicy>,
+    /// Why this core's last collection removed nothing.
+    pub(crate) needs_force: Mutex<Option<String>>,
     pub(crate) quotas: Vec<Quota>,
     /// Identifies this core among those that share work.
     pub(crate) holder: String,
@@ -135,6 +137,7 @@ impl Inner {
             index,
             sessions,
             collection: Arc::new(collection),
+            needs_force: Mutex::default(),
             quotas,
             holder: UploadId::random()?.to_string(),
             guards: Arc::default(),

@@ -17,6 +17,8 @@ use crate::catalog::Change;
 use crate::registry::blocking;
 use crate::{Error, Registry};
 
+mod missing;
+
 /// Bytes read at once.
 const READ_BYTES: usize = 256 << 10;
 
@@ -29,7 +31,7 @@ pub struct ScrubReport {
     /// Blobs that were hashed again.
     pub blobs: u64,
     pub bytes: u64,
-    /// Those of them that are damaged, and now in quarantine.
+    /// Those of them that are missing, or damaged and now in quarantine.
     pub damaged: Vec<Digest>,
 }
 
@@ -66,7 +68,7 @@ impl Registry {
             self.inner.catalog.apply(Change::Scrubbed { digest, at }).await?;
             return Ok(stored.size);
         }
-        let is_damaged = match (&self.inner.objects, stored.location) {
+        let is_damaged = match (&self.inner.objects, stored.location.clone()) {
             (Some(objects), Some(location)) => {
                 self.quarantine_object(objects, &digest, (location, state)).await?
             }
@@ -76,7 +78,11 @@ impl Registry {
             return Ok(stored.size); // it was pushed again meanwhile
         }
         metrics::counter!("gossamer_registry_blobs_quarantined_total").increment(1);
-        error!(%digest, ?state, "A blob is damaged and was moved to quarantine");
+        if state == State::Gone {
+            missing::report(digest, &stored);
+        } else {
+            error!(%digest, "A blob is damaged and was moved to quarantine");
+        }
         Err(Error::Damaged(digest))
     }
 
@@ -116,7 +122,7 @@ impl Registry {
     }
 
     /// Verifies blobs that were not verified for `age`, the oldest first, reading at most `bytes_per_second`, until
-    /// `until`.
+    /// `until`. Before that, looks whether damaged or missing blobs are back.
     pub async fn scrub(
         &self,
         age: Duration,
@@ -124,6 +130,12 @@ impl Registry {
         until: impl Fn() -> bool + Send,
     ) -> Result<ScrubReport, Error> {
         let (mut found, before) = (ScrubReport::default(), OffsetDateTime::now_utc() - age);
+        let mut after = String::new();
+        while !until()
+            && let Some(last) = self.recover_after(after).await?
+        {
+            after = last.to_string();
+        }
         let mut failed = Vec::new();
         loop {
             let limit = BATCH.saturating_add(failed.len());
@@ -160,7 +172,7 @@ impl Registry {
     /// Blobs that are in quarantine or missing, and were not pushed again.
     pub async fn damaged_blobs(&self) -> Result<Vec<Digest>, Error> {
         let limit = self.inner.limits.page_max;
-        self.query(move |catalog| catalog.damaged_blobs(limit)).await
+        self.query(move |catalog| catalog.damaged_blobs("", limit)).await
     }
 }
 

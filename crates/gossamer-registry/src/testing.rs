@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, LazyLock};
 
@@ -146,6 +146,21 @@ impl Fixture {
             }
         }
         events
+    }
+
+    /// The directory of the files, or the one in which the S3 server keeps the objects.
+    pub(crate) fn store(&self) -> PathBuf {
+        match &self.config.objects {
+            Some(objects) => bucket().bucket().join(objects.url.path().trim_start_matches('/')),
+            None => self.directory.path().to_owned(),
+        }
+    }
+
+    /// Where in [`Self::store`] the catalog expects a blob.
+    pub(crate) async fn path_of(&self, digest: &Digest) -> PathBuf {
+        let (digest, file) = (*digest, crate::blobs::files::location(digest));
+        let stored = self.registry.query(move |catalog| catalog.stored(&digest)).await.unwrap().unwrap();
+        self.store().join(stored.location.as_deref().unwrap_or(&file))
     }
 
     /// The files in a folder of the registry, including subfolders.

@@ -75,6 +75,7 @@ impl Registry {
         principal: &str,
         algorithm: Algorithm,
     ) -> Result<Upload, Error> {
+        self.admit(0)?;
         let limits = &self.inner.limits;
         if self.inner.objects.is_some() {
             return self.start_shared(repository, principal, algorithm).await;
@@ -189,12 +190,15 @@ impl Registry {
     }
 
     /// Ends uploads without activity for longer than the configured time. Returns their number. The registry does this
-    /// when it opens and when there are too many uploads; a server may also do it every hour.
+    /// when it opens and when there are too many uploads; a server may also do it every hour. On a disk
+    /// that is nearly full, the limit is the grace period of collection.
     pub async fn expire_uploads(&self) -> Result<usize, Error> {
         let oldest = OffsetDateTime::now_utc() - self.inner.limits.upload_idle();
         if let Some(objects) = &self.inner.objects {
             return self.expire_shared(objects, oldest).await;
         }
+        let paused = OffsetDateTime::now_utc().saturating_sub(self.inner.collection.grace());
+        let oldest = if self.inner.files.reserve().is_short() { oldest.max(paused) } else { oldest };
         let expired = self.inner.sessions.idle_since(oldest);
         for id in &expired {
             self.end(*id).await?;
@@ -229,6 +233,7 @@ impl Registry {
         offset: u64,
         span: Option<&Range<u64>>,
     ) -> Result<Room, Error> {
+        self.admit(0)?;
         let limit = self.inner.limits.blob_bytes_max;
         let mut free = Room { bytes: limit.saturating_sub(offset), refusal: Refusal::TooLarge { limit } };
         for quota in self.inner.quotas.iter().filter(|quota| quota.is_for(repository)) {
@@ -254,7 +259,7 @@ impl Registry {
         }
     }
 
-    async fn end(&self, id: UploadId) -> Result<(), Error> {
+    pub(crate) async fn end(&self, id: UploadId) -> Result<(), Error> {
         self.inner.sessions.remove(&id);
         self.discard(id).await;
         self.inner.catalog.apply(Change::EndUpload { id }).await.map(drop)

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use gossamer_registry::{CollectionReport, Error, Registry};
+use gossamer_registry::{CollectionOptions, Error, Registry};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
@@ -25,6 +25,13 @@ pub(crate) async fn end_idle_uploads(registry: Registry, closing: CancellationTo
             Ok(uploads) => info!(uploads, "Ended uploads that were idle for too long"),
             Err(error) => warn!(error = %Chain(&error), "Cannot end idle uploads, will try again"),
         }
+    }
+}
+
+/// Logs the retention rules that are not applied as they are written.
+pub(crate) fn warn_of_rules(registry: &Registry) {
+    for reason in registry.collection_warnings() {
+        warn!(reason, "Correct `registry.collection.rules`");
     }
 }
 
@@ -72,7 +79,10 @@ async fn take_turn(registry: &Registry, pause: Duration, closing: &CancellationT
     }
     let collected = match registry.lease(COLLECTION, COLLECTION_MAX).await {
         Ok(true) => {
-            let collected = closing.run_until_cancelled(registry.collect(false)).await.transpose();
+            let collected = closing
+                .run_until_cancelled(registry.collect_with(CollectionOptions::default()))
+                .await
+                .transpose();
             registry.end_lease(COLLECTION).await?;
             collected
         }
@@ -80,12 +90,10 @@ async fn take_turn(registry: &Registry, pause: Duration, closing: &CancellationT
         Ok(false) => Ok(None),
         Err(error) => Err(error),
     };
-    let Ok(Some(done)) = collected else {
+    let Ok(Some(_)) = collected else {
         registry.end_lease(COLLECTED).await?;
         return collected.map(|_| false);
     };
-    let CollectionReport { tags, manifests, links, blobs, bytes, .. } = done;
-    info!(tags, manifests, links, blobs, bytes, "Collected garbage");
     Ok(true)
 }
 

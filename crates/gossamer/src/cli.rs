@@ -367,6 +367,18 @@ pub(crate) struct Gc {
     /// Only list what would be deleted, and why.
     #[arg(long)]
     pub dry_run: bool,
+    /// Delete even an implausibly large share of the registry.
+    #[arg(long)]
+    pub force: bool,
+    /// Use this grace period instead of the configured one. A short one can fail pushes that are in progress.
+    #[arg(long, value_name = "SECONDS")]
+    pub grace_seconds: Option<u32>,
+    /// Delete orphans that were found at least this long ago [default: 7].
+    #[arg(long, value_name = "DAYS")]
+    pub orphan_days: Option<u16>,
+    /// Restore the tags and manifests that the last collection deleted.
+    #[arg(long, conflicts_with_all = ["dry_run", "force", "grace_seconds", "orphan_days"])]
+    pub undo: bool,
 }
 
 #[derive(Debug, Args)]

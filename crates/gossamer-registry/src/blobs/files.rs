@@ -8,12 +8,13 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use gossamer_oci::Digest;
+use gossamer_oci::{Algorithm, Digest};
 use rustix::fs::{Mode, OFlags};
-use time::OffsetDateTime;
 use tracing::warn;
 
+use super::objects::ListedObject;
 use crate::failpoint::failpoint;
+use crate::reserve::Reserve;
 use crate::uploads::UploadId;
 
 /// The number of digits that name a blob's folder: 256 folders keep each one small up to millions of blobs.
@@ -28,7 +29,7 @@ pub(crate) struct Files {
 /// A folder with some of the blobs.
 #[derive(Clone, Debug)]
 pub(crate) struct BlobFolder {
-    algorithm: String,
+    location: String,
     path: PathBuf,
 }
 
@@ -49,11 +50,12 @@ impl Files {
         Self { root: root.to_owned() }
     }
 
-    /// Where a blob is: `blobs/<algorithm>/<2 hex>/<hex>`.
     pub(crate) fn blob(&self, digest: &Digest) -> PathBuf {
-        let hex = digest.hex();
-        let folder = hex.get(..FOLDER_DIGITS).unwrap_or_default();
-        self.root.join("blobs").join(digest.algorithm().as_str()).join(folder).join(&hex)
+        self.root.join(location(digest))
+    }
+
+    pub(crate) fn reserve(&self) -> Reserve {
+        Reserve::of(&self.root)
     }
 
     pub(crate) fn upload(&self, id: &UploadId) -> PathBuf {
@@ -99,13 +101,15 @@ impl Files {
     /// The folders that hold the blobs.
     pub(crate) fn folders(&self) -> io::Result<Vec<BlobFolder>> {
         let mut folders = Vec::new();
-        for algorithm in fs::read_dir(self.root.join("blobs"))? {
-            let algorithm = algorithm?;
-            let name = algorithm.file_name().display().to_string();
-            for folder in fs::read_dir(algorithm.path())? {
-                folders.push(BlobFolder { algorithm: name.clone(), path: folder?.path() });
+        for algorithm in [Algorithm::Sha256, Algorithm::Sha512] {
+            let path = self.root.join("blobs").join(algorithm.as_str());
+            for folder in present(fs::read_dir(path))?.into_iter().flatten() {
+                let folder = folder?;
+                let location = format!("blobs/{algorithm}/{}", folder.file_name().display());
+                folders.push(BlobFolder { location, path: folder.path() });
             }
         }
+        folders.retain(|folder| folder.path.is_dir());
         Ok(folders)
     }
 
@@ -141,20 +145,49 @@ impl Files {
 
 impl BlobFolder {
     pub(crate) fn digests(&self) -> io::Result<Vec<Digest>> {
-        self.older_than(time::PrimitiveDateTime::MAX.assume_utc())
+        Ok(self.list()?.iter().filter_map(|file| digest_of(&file.location)).collect())
     }
 
-    /// Blobs whose files were written before `before`. Ignores files that are not blobs.
-    pub(crate) fn older_than(&self, before: OffsetDateTime) -> io::Result<Vec<Digest>> {
+    /// The files in it, whether or not they are blobs.
+    pub(crate) fn list(&self) -> io::Result<Vec<ListedObject>> {
         let mut found = Vec::new();
         for file in fs::read_dir(&self.path)? {
             let file = file?;
-            let name = format!("{}:{}", self.algorithm, file.file_name().display());
-            if OffsetDateTime::from(file.metadata()?.modified()?) < before {
-                found.extend(name.parse::<Digest>());
+            if let Some(metadata) = present(file.metadata())?.filter(fs::Metadata::is_file) {
+                let location = format!("{}/{}", self.location, file.file_name().display());
+                found.push(ListedObject {
+                    location,
+                    size: metadata.len(),
+                    modified: metadata.modified()?.into(),
+                });
             }
         }
         Ok(found)
+    }
+}
+
+/// Where a blob is in the store: `blobs/<algorithm>/<2 hex>/<hex>`.
+pub(crate) fn location(digest: &Digest) -> String {
+    let hex = digest.hex();
+    format!("blobs/{}/{hex:.FOLDER_DIGITS$}/{hex}", digest.algorithm())
+}
+
+/// The blob after which a file or object is named.
+pub(crate) fn digest_of(location: &str) -> Option<Digest> {
+    match location.split('/').collect::<Vec<_>>().as_slice() {
+        ["blobs", algorithm, folder, hex] | ["blobs", algorithm, folder, hex, _]
+            if hex.starts_with(folder) =>
+        {
+            format!("{algorithm}:{hex}").parse().ok()
+        }
+        _ => None,
+    }
+}
+
+fn present<T>(found: io::Result<T>) -> io::Result<Option<T>> {
+    match found {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        found => found.map(Some),
     }
 }
 

@@ -26,6 +26,7 @@ use crate::config::ObjectsConfig;
 use crate::uploads::UploadId;
 use crate::{Cause, Error};
 
+mod presence;
 mod sink;
 mod small;
 
@@ -67,6 +68,7 @@ pub(crate) struct Objects {
 #[derive(Clone, Debug)]
 pub(crate) struct ListedObject {
     pub(crate) location: String,
+    pub(crate) size: u64,
     pub(crate) modified: OffsetDateTime,
 }
 
@@ -201,7 +203,11 @@ impl Objects {
                 let seconds = object.last_modified.timestamp();
                 let modified =
                     OffsetDateTime::from_unix_timestamp(seconds).unwrap_or(OffsetDateTime::UNIX_EPOCH);
-                futures::future::ready(Ok(parts.map(|location| ListedObject { location, modified })))
+                futures::future::ready(Ok(parts.map(|location| ListedObject {
+                    location,
+                    size: object.size,
+                    modified,
+                })))
             })
             .boxed()
     }

@@ -15,6 +15,7 @@ use tokio::task::JoinHandle;
 use super::files::{Files, open_write, sync_folder};
 use crate::failpoint::failpoint;
 use crate::registry::blocking;
+use crate::reserve::check_write;
 use crate::{Cause, Error, Quota};
 
 /// Bytes collected before they are passed to a blocking thread: enough to be worth the switch, and few enough that a
@@ -77,8 +78,18 @@ impl Sink {
 
     /// Writes and hashes. Blocks.
     pub(crate) fn absorb(&mut self, chunks: &[Bytes]) -> Result<(), Error> {
+        let written = self.write(chunks);
+        if let (Err(Error::StorageFull), Some(file)) = (&written, &self.file) {
+            // What was not acknowledged must not keep the disk full until the upload expires.
+            file.set_len(self.start())?;
+        }
+        written
+    }
+
+    fn write(&mut self, chunks: &[Bytes]) -> Result<(), Error> {
         let Self { path, file, progress, held: _ } = self;
         let file = opened(path, file, progress.length)?;
+        check_write(file, chunks.iter().map(|chunk| chunk.len() as u64).sum())?;
         for chunk in chunks {
             failpoint("upload.write")?;
             file.write_all(chunk)?;

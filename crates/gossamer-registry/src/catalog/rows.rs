@@ -21,7 +21,7 @@ struct Table {
 
 /// Each table follows those that it refers to. Omitted on purpose: `blobs`, which records where this store has its
 /// content; `uploads` with their parts, which have to start again; `removals` and `leases`, which belong to the store
-/// and its cores.
+/// and its cores, as do `orphans`, `collected` and `confirmations`.
 const TABLES: [Table; 15] = [
     Table {
         name: "repositories",

@@ -37,6 +37,11 @@ pub(crate) trait Database: Send {
     /// Whether a transaction is open and can continue.
     fn in_transaction(&self) -> bool;
 
+    /// Frees some space if the disk is full, more with each `attempt`. Returns whether it is worth writing again.
+    fn make_room(&self, _attempt: u32) -> bool {
+        false
+    }
+
     /// The last call on a writer's connection.
     fn finish(&self) -> Result<()>;
 
@@ -290,6 +295,12 @@ impl Error {
         use tokio_postgres::error::SqlState;
         match &**self {
             Self::Sqlite(error) if error.sqlite_error_code() == Some(ErrorCode::DiskFull) => {
+                crate::Error::StorageFull
+            }
+            // The index of the journal cannot grow.
+            Self::Sqlite(rusqlite::Error::SqliteFailure(error, _))
+                if error.extended_code == rusqlite::ffi::SQLITE_IOERR_SHMSIZE =>
+            {
                 crate::Error::StorageFull
             }
             Self::Sqlite(error) if error.sqlite_error_code() == Some(ErrorCode::ReadOnly) => {

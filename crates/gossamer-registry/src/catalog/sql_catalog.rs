@@ -28,6 +28,7 @@ use crate::uploads::UploadId;
 use crate::{Error, Listing};
 
 mod apply;
+mod collection;
 pub(super) mod column;
 mod events;
 pub(super) mod fault;
@@ -155,7 +156,7 @@ impl Catalog for SqlCatalog {
         after: &str,
         before: OffsetDateTime,
         limit: usize,
-    ) -> Result<Vec<Digest>, Error> {
+    ) -> Result<Vec<(Digest, StoredBlob)>, Error> {
         self.readers.with(|connection| read::unlinked_blobs(connection, after, (before, limit)))
     }
 
@@ -173,10 +174,6 @@ impl Catalog for SqlCatalog {
 
     fn unscrubbed(&self, before: OffsetDateTime, limit: usize) -> Result<Vec<Digest>, Error> {
         self.readers.with(|connection| read::unscrubbed(connection, before, limit))
-    }
-
-    fn damaged_blobs(&self, limit: usize) -> Result<Vec<Digest>, Error> {
-        self.readers.with(|connection| read::damaged_blobs(connection, limit))
     }
 
     fn holders(&self, digest: &Digest, limit: usize) -> Result<Vec<RepositoryName>, Error> {

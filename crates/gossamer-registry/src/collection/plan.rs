@@ -1,6 +1,7 @@
 //! Decides what can be removed from one repository, and why. Has no clock and no database.
 //!
-//! - Tags are removed according to the repository's rule.
+//! - Tags are removed according to the repository's rule. Those of signatures and other attachments are not counted, and
+//!   stay as long as their image.
 //! - A manifest is kept if a tag points at it, or if a kept manifest needs it: as a child of an index, at any depth, or
 //!   as a referrer.
 //! - An untagged manifest that no other manifest needs is kept, too, unless the rule limits its age.
@@ -11,8 +12,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gossamer_oci::{Digest, RepositoryName, Tag};
 use regex::Regex;
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Serialize};
 use time::{Duration, OffsetDateTime};
+
+use super::attachments::{self, Attachments, named_after};
+use super::pattern::{Pattern, each_whole, whole};
 
 /// How long pushes can keep an unreferenced blob, however busy its repository is.
 const LEASE_MAX: Duration = Duration::DAY;
@@ -105,22 +109,53 @@ impl CollectionPolicy {
         self.rule(repository).is_some()
     }
 
+    /// Patterns that may be meant as globs: what follows from each, and what to write instead.
+    pub fn warnings(&self) -> Vec<String> {
+        self.rules.iter().flat_map(Rule::patterns).filter_map(|pattern| pattern.objection()).collect()
+    }
+
+    /// Changes with the rules.
+    pub(super) fn digest(&self) -> Digest {
+        let rules =
+            self.rules.iter().map(|Rule { repositories, keep, keep_newest, keep_days, untagged_days }| {
+                let keep: Vec<_> = keep.iter().map(Regex::as_str).collect();
+                serde_json::json!([repositories.as_str(), keep, keep_newest, keep_days, untagged_days])
+                    .to_string()
+            });
+        Digest::sha256(rules.collect::<String>().as_bytes())
+    }
+
+    /// A rule with a glob does not apply, but still shields the repositories that it was meant for from later rules.
     fn rule(&self, repository: &RepositoryName) -> Option<&Rule> {
-        self.rules.iter().find(|rule| rule.repositories.is_match(repository.as_str()))
+        let name = repository.as_str();
+        let rule = self.rules.iter().find(|rule| Pattern::of(&rule.repositories).may_match(name))?;
+        (rule.repositories.is_match(name) && !rule.patterns().any(|pattern| pattern.is_glob)).then_some(rule)
     }
 
     /// What can be removed from the repository: tags, then manifests, then blobs.
     pub(crate) fn plan(&self, inventory: &Inventory, now: OffsetDateTime) -> Vec<Removal> {
         let rule = self.rule(&inventory.repository);
-        let young = now - self.grace();
-        let goes = rule.map(|rule| rule.expired(inventory, now, young)).unwrap_or_default();
-        let untagged = rule.and_then(|rule| rule.untagged_days).map(|days| now - Duration::days(days.into()));
-        let kept = inventory.kept(&goes, untagged, young);
+        let young = now.saturating_sub(self.grace());
+        let attachments = attachments::of(inventory);
+        let recent = inventory.recent(&attachments, young);
+        let expired = rule.map(|rule| rule.expired(inventory, &attachments, &recent, (young, now)));
+        let mut goes = expired.unwrap_or_default();
+        let untagged = rule.and_then(|rule| rule.untagged_days).map(|days| days_before(now, days));
+        let kept = inventory.kept(&goes, &attachments, untagged, &recent);
+        goes.retain(|tag| {
+            !attachments.get(tag).copied().flatten().is_some_and(|image| kept.contains(&image))
+        });
         let named: BTreeSet<_> =
             kept.iter().filter_map(|digest| inventory.references.get(digest)).flatten().collect();
         let removal = |item, reason| Removal { repository: inventory.repository.clone(), item, reason };
-        let tags =
-            goes.iter().map(|tag| removal(Item::Tag((*tag).clone()), "the rule does not keep the tag"));
+        let tags = goes.iter().map(|tag| {
+            let reason = if attachments.contains_key(tag) {
+                "its image is removed"
+            } else {
+                "the rule does not keep the tag"
+            };
+            removal(Item::Tag((*tag).clone()), reason)
+        });
         let manifests = inventory.manifests.keys().filter(|digest| !kept.contains(digest));
         let manifests = manifests
             .map(|digest| removal(Item::Manifest(*digest), "neither a tag nor a kept manifest needs it"));
@@ -135,31 +170,37 @@ impl CollectionPolicy {
 // === impl Rule ===
 
 impl Rule {
-    /// The tags that the rule does not keep.
+    fn patterns(&self) -> impl Iterator<Item = Pattern<'_>> {
+        [&self.repositories].into_iter().chain(&self.keep).map(Pattern::of)
+    }
+
+    /// The tags that the rule does not keep for their own sake. Attachments among them still stay with their image.
     fn expired<'i>(
         &self,
         inventory: &'i Inventory,
-        now: OffsetDateTime,
-        young: OffsetDateTime,
+        attachments: &Attachments<'_>,
+        recent: &BTreeSet<Digest>,
+        (young, now): (OffsetDateTime, OffsetDateTime),
     ) -> BTreeSet<&'i Tag> {
-        if self.keep_newest.is_none() && self.keep_days.is_none() {
-            return BTreeSet::new();
-        }
-        let since = self.keep_days.map(|days| now - Duration::days(days.into()));
-        let mut tags: Vec<_> = inventory.tags.iter().collect();
-        tags.sort_by_key(|(tag, _, moved)| (std::cmp::Reverse(*moved), tag));
-        let newest = self.keep_newest.unwrap_or_default();
-        tags.into_iter()
-            .skip(newest)
-            .filter(|(tag, digest, moved)| {
-                // A tag goes only together with its manifest, which would otherwise stay untagged.
-                let is_pushed_again = inventory.manifests.get(digest).is_some_and(|pushed| *pushed >= young);
-                !(*moved >= young
-                    || is_pushed_again
-                    || since.is_some_and(|since| *moved >= since)
-                    || self.keep.iter().any(|keep| keep.is_match(tag.as_str())))
-            })
+        let limits_tags = self.keep_newest.is_some() || self.keep_days.is_some();
+        let since = self.keep_days.map(|days| days_before(now, days));
+        let is_old = |moved: &OffsetDateTime| limits_tags && since.is_none_or(|since| *moved < since);
+        let (attached, mut images): (Vec<_>, Vec<_>) =
+            inventory.tags.iter().partition(|(tag, ..)| attachments.contains_key(tag));
+        images.sort_by_key(|(tag, _, moved)| (std::cmp::Reverse(*moved), tag));
+        let images =
+            images.into_iter().skip(self.keep_newest.unwrap_or_default()).filter(|(.., moved)| is_old(moved));
+        // Signatures may be stored apart from their images, so those of an unknown image stay.
+        let attached = attached.into_iter().filter(|(tag, _, moved)| {
+            attachments.get(tag).is_some_and(Option::is_some) && (named_after(tag).is_some() || is_old(moved))
+        });
+        let keep: Vec<_> = self.keep.iter().map(Pattern::of).collect();
+        images
+            .chain(attached)
+            // A tag goes only together with its manifest, which would otherwise stay untagged.
+            .filter(|(_, digest, moved)| *moved < young && !recent.contains(digest))
             .map(|(tag, ..)| tag)
+            .filter(|tag| !keep.iter().any(|keep| keep.may_match(tag.as_str())))
             .collect()
     }
 }
@@ -167,19 +208,27 @@ impl Rule {
 // === impl Inventory ===
 
 impl Inventory {
+    /// The manifests that were pushed, or got an attachment, within the grace period.
+    fn recent(&self, attachments: &Attachments<'_>, young: OffsetDateTime) -> BTreeSet<Digest> {
+        let pushed = self.manifests.iter().filter(|(_, pushed)| **pushed >= young).map(|(digest, _)| *digest);
+        let tags = self.tags.iter().filter(|(.., moved)| *moved >= young);
+        pushed.chain(tags.filter_map(|(tag, ..)| *attachments.get(tag)?)).collect()
+    }
+
     /// The manifests that are kept when these tags are removed.
     fn kept(
         &self,
         goes: &BTreeSet<&Tag>,
+        attachments: &Attachments<'_>,
         untagged: Option<OffsetDateTime>,
-        young: OffsetDateTime,
+        recent: &BTreeSet<Digest>,
     ) -> BTreeSet<Digest> {
         let (gone, stays): (Vec<_>, Vec<_>) = self.tags.iter().partition(|(tag, ..)| goes.contains(tag));
         let lost: BTreeSet<_> = gone.into_iter().map(|(_, digest, _)| *digest).collect();
         let tagged: BTreeSet<_> = stays.into_iter().map(|(_, digest, _)| *digest).collect();
         let children: BTreeSet<_> = self.references.values().flatten().copied().collect();
         let is_root = |(digest, pushed): &(&Digest, &OffsetDateTime)| {
-            if tagged.contains(digest) || **pushed >= young {
+            if tagged.contains(digest) || recent.contains(digest) {
                 return true;
             }
             // A manifest that belongs to another is removed with it.
@@ -191,6 +240,11 @@ impl Inventory {
         let mut referrers: BTreeMap<Digest, Vec<Digest>> = BTreeMap::new();
         for (referrer, subject) in &self.subjects {
             referrers.entry(*subject).or_default().push(*referrer);
+        }
+        for (tag, digest, _) in &self.tags {
+            if let Some(Some(image)) = attachments.get(tag) {
+                referrers.entry(*image).or_default().push(*digest);
+            }
         }
         let mut kept = BTreeSet::new();
         while let Some(digest) = open.pop() {
@@ -214,12 +268,9 @@ impl Inventory {
     }
 }
 
-fn whole<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Regex, D::Error> {
-    let text = String::deserialize(deserializer)?;
-    Regex::new(&format!("^(?:{text})$")).map_err(serde::de::Error::custom)
+fn days_before(now: OffsetDateTime, days: u32) -> OffsetDateTime {
+    now.saturating_sub(Duration::days(days.into()))
 }
 
-fn each_whole<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Regex>, D::Error> {
-    let texts = Vec::<String>::deserialize(deserializer)?;
-    texts.iter().map(|text| Regex::new(&format!("^(?:{text})$")).map_err(serde::de::Error::custom)).collect()
-}
+#[cfg(test)]
+mod tests;

@@ -14,6 +14,8 @@ use crate::registry::blocking;
 use crate::testing::{Fixture, IMAGE, INDEX, author, body_of, descriptor, image, name};
 use crate::{Config, Error};
 
+mod safeguards;
+
 fn at_once(config: &mut Config) {
     config.collection = CollectionPolicy { grace_seconds: 0, rules: Vec::new() };
 }

@@ -9,8 +9,8 @@ use rustix::io::Errno;
 use tokio::time::timeout;
 
 use super::{State, judge};
-use crate::Error;
 use crate::testing::{Fixture, name};
+use crate::{CollectionOptions, Error};
 
 #[test]
 fn an_unreadable_blob_is_damaged_and_other_failures_are_no_evidence() {
@@ -38,4 +38,55 @@ async fn a_blob_that_is_pushed_during_its_scrub_is_kept() {
     scrub.await.unwrap();
     let blob = fixture.registry.blob(&name("a"), &digest).await.unwrap();
     assert_eq!(blob.read(0..7).await.unwrap().take_whole().unwrap(), &b"content"[..]);
+}
+
+async fn is_known(fixture: &Fixture, digest: &Digest) -> bool {
+    match fixture.registry.blob(&name("a"), digest).await {
+        Err(Error::BlobUnknown(_)) => false,
+        found => found.map(|_| true).unwrap(),
+    }
+}
+
+#[tokio::test]
+async fn a_read_that_finds_a_blob_missing_or_short_lets_a_push_repair_it() {
+    let (fixture, content) = (Fixture::new().await, vec![7; 100_000]);
+    let digest = fixture.blob("a", &content).await;
+    for left in [None, Some(90_000), Some(0)] {
+        let path = fixture.path_of(&digest).await;
+        left.map_or_else(|| fs::remove_file(&path), |left| fs::write(&path, &content[..left])).unwrap();
+        let blob = fixture.registry.blob(&name("a"), &digest).await.unwrap();
+        assert!(matches!(blob.read(0..blob.size()).await, Err(Error::Damaged(_))), "{left:?}");
+        assert!(!is_known(&fixture, &digest).await);
+        assert_eq!(fixture.registry.damaged_blobs().await.unwrap(), [digest]);
+        fixture.blob("a", &content).await;
+        fixture.registry.scrub_blob(&digest).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn a_missing_blob_is_served_again_when_its_content_returns() {
+    let fixture = Fixture::with(|config| config.collection.grace_seconds = 0).await;
+    fixture.image("a", "v1", b"content").await;
+    let digest = Digest::sha256(b"content");
+    let path = fixture.path_of(&digest).await;
+    let scrub = async || fixture.registry.scrub(Duration::ZERO, u64::MAX, || false).await.unwrap().damaged;
+    fs::remove_file(&path).unwrap();
+    assert_eq!(scrub().await, [digest]);
+    assert_eq!(fixture.path_of(&digest).await, path);
+    for (content, is_whole, stays) in
+        [("con", false, true), ("c0ntent", false, false), ("content", true, true)]
+    {
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(&path, content).unwrap();
+        assert_eq!((is_known(&fixture, &digest).await, path.exists()), (is_whole, stays), "{content}");
+    }
+
+    // Earlier versions dropped the location of a missing blob.
+    let sql = format!("UPDATE blobs SET location = NULL, damaged = 1 WHERE digest = '{digest}'");
+    fixture.database().execute(&sql).unwrap();
+    let at_once = CollectionOptions { force: true, orphan_days: Some(0), ..CollectionOptions::default() };
+    assert_eq!(fixture.registry.collect_with(at_once).await.unwrap().report.orphans, 0);
+    assert_eq!(scrub().await, []);
+    assert_eq!(fixture.registry.damaged_blobs().await.unwrap(), []);
+    assert_eq!(fixture.path_of(&digest).await, path);
 }

@@ -85,7 +85,7 @@ impl Config {
         http::metrics::install();
         descriptors::raise_limit();
         let grace = self.grace();
-        let registry = self.stores(&self.layout()?).open().await?;
+        let registry = self.open_registry().await?;
         self.enter(token, own).await?;
         let local = self.open_local(registry).await?;
         let public = listen(self.listen, &self).await?;
@@ -153,6 +153,7 @@ impl Config {
         let closing = || background.closing();
         background.tasks().spawn(http::metrics::count(closing()));
         background.tasks().spawn(maintenance::end_idle_uploads(registry.clone(), closing()));
+        maintenance::warn_of_rules(registry);
         if self.registry.collect_seconds > 0 {
             let pause = Duration::from_secs(self.registry.collect_seconds);
             background.tasks().spawn(maintenance::collect(registry.clone(), pause, closing()));
@@ -162,6 +163,15 @@ impl Config {
             let rate = self.registry.scrub_bytes_per_second;
             background.tasks().spawn(maintenance::scrub(registry.clone(), age, rate, closing()));
         }
+    }
+
+    /// Comes before anything else is written, because the disk may be full.
+    async fn open_registry(&self) -> Result<Registry, StartError> {
+        let layout = self.layout()?;
+        gossamer_registry::prepare_disk(&layout.registry());
+        let registry = self.stores(&layout).open().await?;
+        gossamer_registry::prepare_disk(&layout.registry()); // a new registry had no directory before
+        Ok(registry)
     }
 
     /// Opens everything that is local to this core.

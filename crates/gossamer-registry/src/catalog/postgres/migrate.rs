@@ -6,12 +6,13 @@ use crate::catalog::binding;
 use crate::catalog::sql_catalog::fault::Fault;
 
 /// The migration from each version to the next. Append only; never edit a released one.
-const STEPS: [&str; 5] = [
+const STEPS: [&str; 6] = [
     include_str!("schema.sql"),
     include_str!("../residence.sql"),
     include_str!("usage.sql"),
     include_str!("../contents.sql"),
     include_str!("../binding.sql"),
+    include_str!("deletion.sql"),
 ];
 
 /// The version that this program requires.

@@ -10,8 +10,19 @@ use crate::catalog::sql_catalog::SqlCatalog;
 use crate::index::Index;
 
 /// Tables that are not copied, and the log, which is a single row.
-const LEFT_BEHIND: [&str; 8] =
-    ["binding", "blobs", "leases", "log", "removals", "sqlite_sequence", "upload_parts", "uploads"];
+const LEFT_BEHIND: [&str; 11] = [
+    "binding",
+    "blobs",
+    "collected",
+    "confirmations",
+    "leases",
+    "log",
+    "orphans",
+    "removals",
+    "sqlite_sequence",
+    "upload_parts",
+    "uploads",
+];
 
 #[tokio::test]
 async fn every_column_of_every_table_is_copied_or_omitted_on_purpose() {

@@ -17,6 +17,7 @@ mod events;
 mod letters;
 mod manifests;
 mod owners;
+mod undo;
 mod uploads;
 mod usage;
 
@@ -46,6 +47,7 @@ pub(super) fn apply(
         Change::Collect { repository, policy, stamp } => {
             collect::repository(connection, effects, (repository, policy), stamp)
         }
+        Change::Collection(change) => collect::apply(connection, effects, change),
         Change::ForgetBlobs { digests, before } => collect::forget(connection, digests, *before),
         Change::ForgetContents { digests } => collect::forget_contents(connection, digests),
         Change::ForgetObject { object, at } => collect::forget_object(connection, object, *at),

@@ -125,13 +125,6 @@ pub(super) fn unscrubbed(
         .collect()
 }
 
-pub(super) fn damaged_blobs(connection: &Connection, entries: usize) -> sql::Result<Vec<Digest>> {
-    connection
-        .prepare_cached("SELECT digest FROM blobs WHERE damaged IS NOT NULL ORDER BY digest LIMIT ?1")?
-        .query_map([limit(entries)], |row| parsed(row, "digest"))?
-        .collect()
-}
-
 pub(super) fn holders(
     connection: &Connection,
     digest: &Digest,

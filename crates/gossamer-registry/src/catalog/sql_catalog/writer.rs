@@ -87,7 +87,19 @@ impl Writer {
         metrics::histogram!("gossamer_registry_commit_changes").record(batch.len() as f64);
         let (changes, answers): (Vec<_>, Vec<_>) =
             batch.into_iter().map(|job| (job.change, job.answer)).unzip();
-        let results = match self.transact(&changes) {
+        let mut results = self.try_commit(&changes);
+        self.retry_with_reserve(&changes, &mut results);
+        // If the process dies here, the change stands although it was never acknowledged; clients see it when they ask
+        // again.
+        drop(failpoint("commit.answer"));
+        for (answer, result) in answers.into_iter().zip(results) {
+            // The caller may no longer be waiting; the change stands.
+            let _gone = answer.send(result);
+        }
+    }
+
+    fn try_commit(&mut self, changes: &[Change]) -> Vec<Result<Applied, Error>> {
+        match self.transact(changes) {
             Ok(results) => results,
             Err(error) => {
                 self.roll_back();
@@ -96,13 +108,26 @@ impl Writer {
                 let shared = Arc::new(error);
                 changes.iter().map(|_| Err(shared.shared())).collect()
             }
-        };
-        // If the process dies here, the change stands although it was never acknowledged; clients see it when they ask
-        // again.
-        drop(failpoint("commit.answer"));
-        for (answer, result) in answers.into_iter().zip(results) {
-            // The caller may no longer be waiting; the change stands.
-            let _gone = answer.send(result);
+        }
+    }
+
+    /// Repeats the changes for which the disk had no room. Manifests would use up the reserve that deleting needs.
+    fn retry_with_reserve(&mut self, changes: &[Change], results: &mut [Result<Applied, Error>]) {
+        for attempt in 0.. {
+            let (again, places): (Vec<_>, Vec<_>) = changes
+                .iter()
+                .zip(results.iter_mut())
+                .filter(|(change, result)| {
+                    matches!(result, Err(Error::StorageFull)) && !matches!(change, Change::PutManifest(_))
+                })
+                .map(|(change, result)| (change.clone(), result))
+                .unzip();
+            if again.is_empty() || !self.connection.make_room(attempt) {
+                return;
+            }
+            for (place, result) in places.into_iter().zip(self.try_commit(&again)) {
+                *place = result;
+            }
         }
     }
 

@@ -12,6 +12,7 @@ use time::OffsetDateTime;
 
 use crate::catalog::sql::{Columns, Database, Error, Result, ToValue, Value, ValueRef};
 use crate::catalog::sql_catalog::column::microseconds;
+use crate::reserve::Reserve;
 
 /// The number of prepared statements cached per connection; more than exist.
 const STATEMENTS_MAX: usize = 192;
@@ -25,6 +26,7 @@ pub(in crate::catalog) struct SqliteConnection {
     pub(in crate::catalog) connection: rusqlite::Connection,
     /// Whether each commit is synced, as it is after opening.
     synced: Cell<bool>,
+    reserve: Reserve,
 }
 
 // === impl SqliteConnection ===
@@ -44,7 +46,12 @@ impl SqliteConnection {
              PRAGMA busy_timeout = 5000;
              PRAGMA temp_store = MEMORY;",
         )?;
-        Ok(Self { connection, synced: Cell::new(true) })
+        Ok(Self { connection, synced: Cell::new(true), reserve: Reserve::of(path.parent().unwrap_or(path)) })
+    }
+
+    /// Moves the journal into the database, so that the next commit reuses its space. If that fails, the journal grows.
+    fn checkpoint(&self) {
+        drop(self.connection.execute_batch("PRAGMA wal_checkpoint(PASSIVE)"));
     }
 
     /// Waits for other writers until there is a gap between two of them, however short.
@@ -94,7 +101,20 @@ impl Database for SqliteConnection {
     }
 
     fn commit(&self, _newest: Option<Sequence>) -> Result<()> {
-        Ok(self.connection.execute_batch("COMMIT")?)
+        self.connection.execute_batch("COMMIT")?;
+        if self.reserve.is_short() {
+            self.checkpoint();
+        }
+        Ok(())
+    }
+
+    fn make_room(&self, attempt: u32) -> bool {
+        if !self.reserve.is_full() {
+            return false;
+        }
+        let is_released = self.reserve.release(attempt);
+        self.checkpoint();
+        is_released || attempt == 0
     }
 
     fn roll_back(&self) -> Result<()> {

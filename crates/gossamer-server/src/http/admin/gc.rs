@@ -5,8 +5,8 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::routing::{get, post};
 use axum::{Json, Router};
+use gossamer_registry::{CollectionOptions, Error};
 use http::StatusCode;
-use serde::Deserialize;
 use serde_json::{Value, json};
 use tracing::error;
 
@@ -15,27 +15,38 @@ use crate::chain::Chain;
 use crate::http::problem::Problem;
 use crate::maintenance::{COLLECTION, COLLECTION_MAX};
 
-#[derive(Debug, Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-struct Wish {
-    dry_run: bool,
-}
-
 pub(super) fn router() -> Router<Arc<Admin>> {
-    Router::new().route("/api/v1/gc", post(collect)).route("/api/v1/scrub", get(damaged))
+    Router::new()
+        .route("/api/v1/gc", post(collect))
+        .route("/api/v1/gc/undo", post(undo))
+        .route("/api/v1/scrub", get(damaged))
 }
 
 /// Collects garbage on this core now. With `dry_run`, only returns what would be removed.
-async fn collect(State(admin): State<Arc<Admin>>, Json(wish): Json<Wish>) -> Result<Json<Value>, Problem> {
+async fn collect(
+    State(admin): State<Arc<Admin>>,
+    Json(options): Json<CollectionOptions>,
+) -> Result<Json<Value>, Problem> {
     let registry = &admin.gateway.registry;
-    if !wish.dry_run && !registry.lease(COLLECTION, COLLECTION_MAX).await.map_err(|error| failed(&error))? {
+    if !options.dry_run
+        && !registry.lease(COLLECTION, COLLECTION_MAX).await.map_err(|error| failed(&error))?
+    {
         return Err(Problem::new(StatusCode::CONFLICT, "another core is collecting; try again later"));
     }
-    let collected = registry.collect(wish.dry_run).await;
-    if !wish.dry_run {
+    let collected = registry.collect_with(options).await;
+    if !options.dry_run {
         registry.end_lease(COLLECTION).await.map_err(|error| failed(&error))?;
     }
-    Ok(Json(json!(collected.map_err(|error| failed(&error))?)))
+    let collected = collected.map_err(|error| failed(&error))?;
+    match collected.needs_force {
+        Some(reason) if !options.dry_run => Err(Problem::new(StatusCode::CONFLICT, reason)),
+        Some(_) | None => Ok(Json(json!(collected))),
+    }
+}
+
+/// Restores the tags and manifests that the last collection removed.
+async fn undo(State(admin): State<Arc<Admin>>) -> Result<Json<Value>, Problem> {
+    Ok(Json(json!(admin.gateway.registry.undo_collection().await.map_err(|error| failed(&error))?)))
 }
 
 /// The blobs that are damaged or missing and have not been pushed again.
@@ -45,7 +56,11 @@ async fn damaged(State(admin): State<Arc<Admin>>) -> Result<Json<Value>, Problem
 }
 
 /// The registry failed. The reason is logged here.
-fn failed(error: &gossamer_registry::Error) -> Problem {
+fn failed(error: &Error) -> Problem {
     error!(error = %Chain(error), "Garbage collection failed");
+    if matches!(error, Error::StorageFull) {
+        let reason = "the catalog's disk is full and has no reserve left; free some space on it";
+        return Problem::new(StatusCode::INSUFFICIENT_STORAGE, reason);
+    }
     Problem::new(StatusCode::SERVICE_UNAVAILABLE, "garbage collection failed; see the log of this core")
 }

@@ -23,6 +23,7 @@ pub(super) async fn answer(
             call.require(Action::Pull, repository)?;
             let blob = call.registry().blob(repository, digest).await?;
             if call.method() == Method::HEAD {
+                blob.check_redirect().await?;
                 // A client that checks for a blob may be about to reference it.
                 call.registry().touch_blob(repository, digest).await;
             } else if let Some(url) = blob.signed_url().await?

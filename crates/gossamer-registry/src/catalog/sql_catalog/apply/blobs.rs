@@ -71,7 +71,7 @@ pub(super) fn mount(
     Ok(Applied::default())
 }
 
-fn put_link(
+pub(super) fn put_link(
     connection: &Connection,
     effects: &mut Effects,
     (repository, digest): (&RepositoryName, &Digest),
@@ -144,14 +144,14 @@ pub(in crate::catalog::sql_catalog) fn find(
         .optional()
 }
 
-/// Marks the blob as damaged in every repository until it is pushed again, if it is still stored at `location`.
+/// Marks the blob as damaged in every repository if it is still stored at `location`, which stays on record.
 pub(super) fn quarantine(
     connection: &Connection,
     effects: &mut Effects,
     (digest, location): (&Digest, Option<&str>),
     at: OffsetDateTime,
 ) -> Result<Applied, Fault> {
-    let sql = "UPDATE blobs SET location = NULL, damaged = ?2
+    let sql = "UPDATE blobs SET damaged = ?2
         WHERE digest = ?1 AND location IS NOT DISTINCT FROM ?3";
     let parameters = params![digest.to_string(), microseconds(at), location];
     if connection.prepare_cached(sql)?.execute(parameters)? == 0 {

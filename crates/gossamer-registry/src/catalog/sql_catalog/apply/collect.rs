@@ -3,17 +3,62 @@
 use gossamer_oci::Digest;
 use time::{Duration, OffsetDateTime};
 
-use super::{Effects, blobs, manifests};
+use super::{Effects, blobs, manifests, undo};
 use crate::catalog::sql::{self, Connection, Optional, params};
-use crate::catalog::sql_catalog::column::microseconds;
+use crate::catalog::sql_catalog::column::{microseconds, signed};
 use crate::catalog::sql_catalog::fault::Fault;
 use crate::catalog::sql_catalog::read;
-use crate::catalog::{Applied, Stamp};
+use crate::catalog::{Applied, CollectionChange, OrphanRow, Stamp};
 use crate::collection::{CollectionPolicy, Item};
 use gossamer_oci::RepositoryName;
 
 /// How long a removed object must not be linked: longer than any push takes between writing its object and its row.
 const REMOVED_FOR: Duration = Duration::DAY;
+
+/// Counts the rows that the change affects.
+pub(super) fn apply(
+    connection: &Connection,
+    effects: &mut Effects,
+    change: &CollectionChange,
+) -> Result<Applied, Fault> {
+    let count = match change {
+        CollectionChange::Undo { repository, collected, sparse, stamp } => {
+            return undo::restore(connection, effects, (repository, *collected), *sparse, stamp);
+        }
+        CollectionChange::Orphans(rows) => rows
+            .iter()
+            .map(|(location, row)| put_orphan(connection, location, *row))
+            .sum::<sql::Result<usize>>()?,
+        CollectionChange::Confirm { rules, amounts } => {
+            connection.execute("DELETE FROM confirmations")?;
+            let [tags, manifests, blobs] = [amounts.tags, amounts.manifests, amounts.blobs].map(signed);
+            let sql = "INSERT INTO confirmations (rules, tags, manifests, blobs) VALUES (?1, ?2, ?3, ?4)";
+            connection.prepare_cached(sql)?.execute(params![rules.to_string(), tags, manifests, blobs])?
+        }
+        CollectionChange::ForgetCollected { before } => connection
+            .prepare_cached("DELETE FROM collected WHERE at < ?1")?
+            .execute([microseconds(*before)])?,
+        CollectionChange::Recovered { digest, location, at } => {
+            let sql = "UPDATE blobs SET location = ?2, damaged = NULL, scrubbed = ?3
+                WHERE digest = ?1 AND damaged IS NOT NULL AND NOT EXISTS (SELECT 1 FROM removals WHERE object = ?2)";
+            connection.prepare_cached(sql)?.execute(params![
+                digest.to_string(),
+                location.as_deref(),
+                microseconds(*at)
+            ])?
+        }
+    };
+    Ok(Applied { count: count as u64, ..Applied::default() })
+}
+
+fn put_orphan(connection: &Connection, location: &str, row: Option<OrphanRow>) -> sql::Result<usize> {
+    let Some(OrphanRow { modified, found }) = row else {
+        return connection.prepare_cached("DELETE FROM orphans WHERE location = ?1")?.execute([location]);
+    };
+    let sql = "INSERT INTO orphans (location, modified, found) VALUES (?1, ?2, ?3)
+        ON CONFLICT (location) DO UPDATE SET modified = excluded.modified, found = excluded.found";
+    connection.prepare_cached(sql)?.execute(params![location, modified, microseconds(found)])
+}
 
 /// Removes what can be removed from the repository in its current state.
 pub(super) fn repository(
@@ -27,6 +72,7 @@ pub(super) fn repository(
     let removals = policy.plan(&inventory, stamp.at);
     let mut sequence = None;
     for removal in &removals {
+        undo::record(connection, removal, stamp.at)?;
         let applied = match &removal.item {
             Item::Tag(tag) => manifests::delete_tag(connection, effects, repository, tag, stamp)?,
             Item::Manifest(digest) => manifests::delete(connection, effects, repository, digest, stamp)?,

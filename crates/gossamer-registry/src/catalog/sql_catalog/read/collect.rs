@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use gossamer_oci::{Digest, RepositoryName};
 use time::OffsetDateTime;
 
+use super::stored_blob;
+use crate::catalog::StoredBlob;
 use crate::catalog::sql::{self, Connection, Optional, Row, params};
 use crate::catalog::sql_catalog::column::{limit, microseconds, parsed, time};
 use crate::collection::Inventory;
@@ -90,13 +92,15 @@ pub(in crate::catalog::sql_catalog) fn unlinked_blobs(
     connection: &Connection,
     after: &str,
     (before, entries): (OffsetDateTime, usize),
-) -> sql::Result<Vec<Digest>> {
-    let sql = "SELECT digest FROM blobs WHERE digest > ?1 AND touched < ?2
+) -> sql::Result<Vec<(Digest, StoredBlob)>> {
+    let sql = "SELECT digest, size, location FROM blobs WHERE digest > ?1 AND touched < ?2
             AND NOT EXISTS (SELECT 1 FROM blob_links l WHERE l.digest = blobs.digest)
         ORDER BY digest LIMIT ?3";
     connection
         .prepare_cached(sql)?
-        .query_map(params![after, microseconds(before), limit(entries)], |row| parsed(row, "digest"))?
+        .query_map(params![after, microseconds(before), limit(entries)], |row| {
+            Ok((parsed(row, "digest")?, stored_blob(row)?))
+        })?
         .collect()
 }
 

@@ -1,0 +1,70 @@
+//! What collection and scrub record in the catalog so that they can wait, ask and undo.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use gossamer_oci::{Digest, RepositoryName};
+use time::OffsetDateTime;
+
+use super::{Stamp, StoredBlob};
+use crate::Error;
+use crate::collection::Amounts;
+
+/// The reads. They block, like those of [`super::Catalog`].
+pub(crate) trait CollectionCatalog {
+    /// How much the registry has.
+    fn amounts(&self) -> Result<Amounts, Error>;
+
+    /// How much an operator last allowed a collection to remove under these rules.
+    fn confirmed(&self, rules: &Digest) -> Result<Amounts, Error>;
+
+    /// The orphans that the last collection left, by location.
+    fn orphans(&self) -> Result<HashMap<String, OrphanRow>, Error>;
+
+    /// The repositories of the latest collection that can be undone, each with the time of that collection.
+    fn last_collected(&self) -> Result<Vec<(RepositoryName, OffsetDateTime)>, Error>;
+
+    /// Where a blob was stored, if it is damaged or missing.
+    fn damaged(&self, digest: &Digest) -> Result<Option<StoredBlob>, Error>;
+
+    /// At most `limit` damaged or missing blobs after `after`.
+    fn damaged_blobs(&self, after: &str, limit: usize) -> Result<Vec<Digest>, Error>;
+}
+
+/// The writes.
+#[derive(Clone, Debug)]
+pub(crate) enum CollectionChange {
+    /// Records orphans by location, and forgets those without a row.
+    Orphans(Vec<(String, Option<OrphanRow>)>),
+    Confirm {
+        rules: Digest,
+        amounts: Amounts,
+    },
+    /// Restores what the collection at `collected` removed from the repository. Returns it in `Applied::removals`, and
+    /// counts what cannot be restored.
+    Undo {
+        repository: RepositoryName,
+        collected: OffsetDateTime,
+        sparse: bool,
+        stamp: Stamp,
+    },
+    /// Earlier collections can no longer be undone.
+    ForgetCollected {
+        before: OffsetDateTime,
+    },
+    /// A damaged or missing blob was verified at `location`.
+    Recovered {
+        digest: Digest,
+        location: Option<Arc<str>>,
+        at: OffsetDateTime,
+    },
+}
+
+/// A file or object that belongs to nothing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct OrphanRow {
+    /// When it was written, in seconds since 1970 by the store's clock.
+    pub(crate) modified: i64,
+    /// When a collection first found it orphaned.
+    pub(crate) found: OffsetDateTime,
+}

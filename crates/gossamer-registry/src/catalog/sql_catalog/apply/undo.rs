@@ -1,0 +1,137 @@
+//! Records the tags and manifests that rules remove, and restores them.
+
+use std::sync::Arc;
+
+use gossamer_oci::{Digest, Manifest, MediaType, RepositoryName, Tag};
+use time::OffsetDateTime;
+
+use super::{Effects, blobs, manifests, repository_id};
+use crate::catalog::sql::{self, Connection, Optional, Row, params};
+use crate::catalog::sql_catalog::column::{maybe_parsed, microseconds, parsed};
+use crate::catalog::sql_catalog::fault::Fault;
+use crate::catalog::sql_catalog::read::stored_blob;
+use crate::catalog::{Applied, NewManifest, Stamp};
+use crate::{Error, Item, Removal, StoredManifest};
+
+/// A removed manifest, or one of its tags.
+struct Collected {
+    digest: Digest,
+    tag: Option<Tag>,
+    media_type: MediaType,
+    pushed: i64,
+}
+
+/// The repository that is being restored.
+struct Target<'a> {
+    connection: &'a Connection,
+    repository: &'a RepositoryName,
+    id: i64,
+    sparse: bool,
+    stamp: &'a Stamp,
+}
+
+/// Records what the collection at `at` is about to remove. Blobs need no record: their manifests name them.
+pub(super) fn record(connection: &Connection, removal: &Removal, at: OffsetDateTime) -> sql::Result<()> {
+    let (select, name) = match &removal.item {
+        Item::Tag(tag) => (
+            "t.name, t.moved FROM repositories r JOIN tags t ON t.repository = r.id AND t.name = ?2
+                JOIN manifests m ON m.repository = r.id AND m.digest = t.digest",
+            tag.to_string(),
+        ),
+        Item::Manifest(digest) => (
+            "'', m.pushed FROM repositories r JOIN manifests m ON m.repository = r.id AND m.digest = ?2",
+            digest.to_string(),
+        ),
+        Item::Blob(_) => return Ok(()),
+    };
+    let sql = format!(
+        "INSERT INTO collected (repository, at, digest, media_type, tag, pushed)
+        SELECT r.id, CAST(?3 AS BIGINT), m.digest, m.media_type, {select} WHERE r.name = ?1"
+    );
+    let parameters = params![removal.repository.as_str(), name, microseconds(at)];
+    connection.prepare_cached(&sql)?.execute(parameters).map(drop)
+}
+
+/// Restores what the collection at `collected` removed, and counts what cannot be restored.
+pub(super) fn restore(
+    connection: &Connection,
+    effects: &mut Effects,
+    (repository, collected): (&RepositoryName, OffsetDateTime),
+    sparse: bool,
+    stamp: &Stamp,
+) -> Result<Applied, Fault> {
+    let mut applied = Applied::default();
+    let Some(id) = repository_id(connection, repository)? else { return Ok(applied) };
+    let target = Target { connection, repository, id, sparse, stamp };
+    let sql = "DELETE FROM collected WHERE repository = ?1 AND at = ?2
+        RETURNING digest, nullif(tag, '') AS tag, media_type, pushed";
+    let rows = connection.prepare_cached(sql)?.query_map([id, microseconds(collected)], Collected::of)?;
+    let mut open = rows.collect::<sql::Result<Vec<_>>>()?;
+    open.sort_by_key(|row| row.pushed);
+    // An index needs its children, which may come after it.
+    loop {
+        let before = open.len();
+        for row in std::mem::take(&mut open) {
+            let Some(put) = target.put(&row, effects)? else {
+                open.push(row);
+                continue;
+            };
+            applied.sequence = put.sequence.or(applied.sequence);
+            let item = row.tag.map_or(Item::Manifest(row.digest), Item::Tag);
+            applied.removals.push(Removal { repository: repository.clone(), item, reason: "restored" });
+        }
+        if open.len() == before {
+            return Ok(Applied { count: before as u64, ..applied });
+        }
+    }
+}
+
+// === impl Collected ===
+
+impl Collected {
+    fn of(row: &Row<'_>) -> sql::Result<Self> {
+        let (digest, tag) = (parsed(row, "digest")?, maybe_parsed(row, "tag")?);
+        Ok(Self { digest, tag, media_type: parsed(row, "media_type")?, pushed: row.get("pushed")? })
+    }
+}
+
+// === impl Target ===
+
+impl Target<'_> {
+    /// `None` if content is missing, or the tag names another manifest by now.
+    fn put(&self, row: &Collected, effects: &mut Effects) -> Result<Option<Applied>, Fault> {
+        let Self { connection, repository, id, sparse, stamp } = *self;
+        let find = connection.prepare_cached("SELECT bytes FROM contents WHERE digest = ?1")?;
+        let content = find.query_row([row.digest.to_string()], |row| row.get::<Vec<u8>>("bytes"));
+        let Some(content) = content.optional()? else { return Ok(None) };
+        let manifest = Manifest::parse(&content, Some(&row.media_type)).map_err(Error::from)?;
+        let sql = "SELECT size, location FROM blobs WHERE digest = ?1 AND damaged IS NULL";
+        for blob in manifest.config().into_iter().chain(manifest.layers()).chain(manifest.children()) {
+            let stored = connection.prepare_cached(sql)?.query_row([blob.digest.to_string()], stored_blob);
+            if let Some(stored) = stored.optional()? {
+                blobs::put_link(connection, effects, (repository, &blob.digest), (stored, stamp.at))?;
+            }
+        }
+        let tags = Vec::from_iter(row.tag.clone());
+        let new = NewManifest {
+            repository: repository.clone(),
+            manifest: Arc::new(StoredManifest { digest: row.digest, content: content.into(), manifest }),
+            kept: tags.clone(),
+            tags,
+            condition: None,
+            sparse,
+            stamp: stamp.clone(),
+        };
+        let put = match manifests::put(connection, effects, &new) {
+            // Both are found before the manifest is stored.
+            Err(Fault::Refused(Error::ManifestBlobUnknown(_) | Error::TagKept(_))) => return Ok(None),
+            put => put?,
+        };
+        // As a new tag, it would displace those that really are the newest.
+        if let (Some(tag), Some(_)) = (&row.tag, put.sequence) {
+            let sql = "UPDATE tags SET moved = ?3 WHERE repository = ?1 AND name = ?2";
+            connection.prepare_cached(sql)?.execute(params![id, tag.as_str(), row.pushed])?;
+        }
+        Ok(Some(put))
+    }
+}

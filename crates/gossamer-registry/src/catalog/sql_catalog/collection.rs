@@ -1,0 +1,76 @@
+//! Reads what collection and scrub have recorded.
+
+use std::collections::HashMap;
+
+use gossamer_oci::{Digest, RepositoryName};
+use time::OffsetDateTime;
+
+use super::column::{limit, parsed, time, unsigned};
+use super::{SqlCatalog, read};
+use crate::Error;
+use crate::catalog::sql::{self, Parameters, Row, params};
+use crate::catalog::{CollectionCatalog, OrphanRow, StoredBlob};
+use crate::collection::Amounts;
+
+// === impl SqlCatalog ===
+
+impl CollectionCatalog for SqlCatalog {
+    fn amounts(&self) -> Result<Amounts, Error> {
+        let sql = "SELECT count(*) AS blobs, CAST(coalesce(sum(size), 0) AS BIGINT) AS bytes,
+                (SELECT CAST(coalesce(sum(tags), 0) AS BIGINT) FROM repositories) AS tags,
+                (SELECT CAST(coalesce(sum(manifests), 0) AS BIGINT) FROM repositories) AS manifests
+            FROM blobs";
+        let row = |row: &Row<'_>| Ok(Amounts { bytes: unsigned(row, "bytes")?, ..counts(row)? });
+        Ok(self.select(sql, params![], row)?.pop().unwrap_or_default())
+    }
+
+    fn confirmed(&self, rules: &Digest) -> Result<Amounts, Error> {
+        let sql = "SELECT tags, manifests, blobs FROM confirmations WHERE rules = ?1";
+        Ok(self.select(sql, [rules.to_string()], counts)?.pop().unwrap_or_default())
+    }
+
+    fn orphans(&self) -> Result<HashMap<String, OrphanRow>, Error> {
+        let rows = self.select("SELECT location, modified, found FROM orphans", params![], |row| {
+            Ok((
+                row.get("location")?,
+                OrphanRow { modified: row.get("modified")?, found: time(row, "found")? },
+            ))
+        });
+        Ok(rows?.into_iter().collect())
+    }
+
+    fn last_collected(&self) -> Result<Vec<(RepositoryName, OffsetDateTime)>, Error> {
+        let sql = "SELECT DISTINCT r.name, c.at FROM collected c JOIN repositories r ON r.id = c.repository
+            WHERE c.at = (SELECT max(at) FROM collected) ORDER BY r.name";
+        self.select(sql, params![], |row| Ok((parsed(row, "name")?, time(row, "at")?)))
+    }
+
+    fn damaged(&self, digest: &Digest) -> Result<Option<StoredBlob>, Error> {
+        let sql = "SELECT size, location FROM blobs WHERE digest = ?1 AND damaged IS NOT NULL";
+        Ok(self.select(sql, [digest.to_string()], read::stored_blob)?.pop())
+    }
+
+    fn damaged_blobs(&self, after: &str, entries: usize) -> Result<Vec<Digest>, Error> {
+        let sql =
+            "SELECT digest FROM blobs WHERE damaged IS NOT NULL AND digest > ?1 ORDER BY digest LIMIT ?2";
+        self.select(sql, params![after, limit(entries)], |row| parsed(row, "digest"))
+    }
+}
+
+impl SqlCatalog {
+    fn select<T>(
+        &self,
+        sql: &str,
+        parameters: impl Parameters,
+        row: impl FnMut(&Row<'_>) -> sql::Result<T>,
+    ) -> Result<Vec<T>, Error> {
+        self.readers.with(|connection| -> sql::Result<_> {
+            connection.prepare_cached(sql)?.query_map(parameters, row)?.collect()
+        })
+    }
+}
+
+fn counts(row: &Row<'_>) -> sql::Result<Amounts> {
+    let (tags, manifests) = (unsigned(row, "tags")?, unsigned(row, "manifests")?);
+    Ok(Amounts { tags, manifests, blobs: unsigned(row, "blobs")?, bytes: 0 })
+}

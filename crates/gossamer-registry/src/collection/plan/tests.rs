@@ -1,0 +1,124 @@
+//! Tests of retention: patterns that are meant as globs, and attachments.
+
+use serde_json::{Value, json};
+
+use super::*;
+use crate::testing::name;
+
+const THEN: OffsetDateTime = OffsetDateTime::UNIX_EPOCH;
+
+fn policy(rules: Value) -> CollectionPolicy {
+    serde_json::from_value(json!({ "rules": rules })).unwrap()
+}
+
+fn digest(tag: &str) -> Digest {
+    Digest::sha256(tag.as_bytes())
+}
+
+fn attachment(image: &str, suffix: &str) -> String {
+    format!("sha256-{}{suffix}", digest(image).hex())
+}
+
+/// Tags with a manifest each, the oldest first.
+fn inventory(tags: &[impl AsRef<str>]) -> Inventory {
+    let tags = tags.iter().map(AsRef::as_ref).zip(0..);
+    let tags: Vec<_> = tags
+        .map(|(tag, second)| (tag.parse().unwrap(), digest(tag), THEN + Duration::seconds(second)))
+        .collect();
+    Inventory {
+        repository: name("ci/app"),
+        active: THEN,
+        has_uploads: false,
+        manifests: tags.iter().map(|(_, digest, pushed)| (*digest, *pushed)).collect(),
+        tags,
+        references: BTreeMap::new(),
+        subjects: BTreeMap::new(),
+        blobs: Vec::new(),
+    }
+}
+
+/// The tags that are removed, each of which must take its manifest along.
+fn removed(policy: &CollectionPolicy, inventory: &Inventory) -> Vec<String> {
+    let items: Vec<_> = policy.plan(inventory, THEN + Duration::WEEK).into_iter().map(|it| it.item).collect();
+    let gone = inventory.tags.iter().filter(|(tag, digest, _)| {
+        let goes = items.contains(&Item::Tag(tag.clone()));
+        assert_eq!(goes, items.contains(&Item::Manifest(*digest)), "{tag}");
+        goes
+    });
+    gone.map(|(tag, ..)| tag.to_string()).collect()
+}
+
+#[test]
+fn a_pattern_never_deletes_what_it_would_keep_as_a_glob() {
+    let inventory = inventory(&["v1.0.0", "nightly"]);
+    let globs = ["v*", "release-*", "v*.*.*", "v**", "v*|latest", "^v*$", r"v1\.*"].map(|it| (it, 0, 1));
+    let either = ["v[0-9]*", "v?.?.?", "v[!a]*", "v?*"].map(|it| (it, 1, 1));
+    let regular = ["v.*", "v1.*", r"v\d*\..+", "v?[0-9.]+", "(v[0-9.]*)", r"v1(\.0)*"].map(|it| (it, 1, 0));
+    for (keep, removals, warnings) in globs.into_iter().chain(either).chain(regular) {
+        let policy = policy(json!([{ "repositories": ".*", "keep": [keep], "keep_newest": 0 }]));
+        assert_eq!(removed(&policy, &inventory), ["nightly"][..removals], "{keep}");
+        assert_eq!(
+            policy.warnings().iter().filter(|warning| warning.contains(keep)).count(),
+            warnings,
+            "{keep}"
+        );
+    }
+}
+
+#[test]
+fn a_glob_shields_its_repositories_from_later_rules() {
+    for (glob, removals) in [("ci/*", 0), ("ci/**", 0), ("ci/**/app", 0), ("c?/app", 0), ("other/*", 1)] {
+        let policy = policy(json!([{ "repositories": glob }, { "repositories": ".*", "keep_newest": 0 }]));
+        assert_eq!(removed(&policy, &inventory(&["v1"])).len(), removals, "{glob}");
+    }
+}
+
+#[test]
+fn a_glob_that_is_no_regular_expression_is_refused_with_its_translation() {
+    let error = serde_json::from_value::<Rule>(json!({ "repositories": "*-stable" })).unwrap_err();
+    assert!(error.to_string().contains("write `.*-stable`"), "{error}");
+}
+
+#[test]
+fn attachments_share_the_fate_of_their_image_and_do_not_change_it() {
+    for seed in 0..200_u64 {
+        let mut state = seed;
+        let mut below = |limit: usize| {
+            state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+            (state >> 33) as usize % limit
+        };
+        let mut tags: Vec<_> = (0..6).map(|number| format!("{}{number}", ["v", "b"][below(2)])).collect();
+        let policy = policy(json!([{ "repositories": ".*", "keep": ["v.*"], "keep_newest": below(5) }]));
+        let mut expected = BTreeSet::from_iter(removed(&policy, &inventory(&tags)));
+        let mut subjects = BTreeMap::new();
+        for suffix in [".sig", ".att", "referrer", ".sbom", ""] {
+            let image = tags[below(tags.len())].clone(); // or an attachment, which can be signed, too
+            let tag = if suffix == "referrer" {
+                subjects.insert(digest(suffix), digest(&image));
+                suffix.to_owned()
+            } else {
+                attachment(&image, suffix)
+            };
+            if expected.contains(&image) {
+                expected.insert(tag.clone());
+            }
+            tags.insert(below(tags.len() + 1), tag);
+        }
+        tags.push(attachment("in another repository", ".sig"));
+        let found = removed(&policy, &Inventory { subjects, ..inventory(&tags) });
+        assert_eq!(BTreeSet::from_iter(found), expected, "seed {seed}");
+    }
+}
+
+#[test]
+fn an_image_that_is_tagged_with_its_own_digest_counts_as_an_image() {
+    let mut inventory = inventory(&["old", "new"]);
+    inventory.tags[1].0 = attachment("new", "").parse().unwrap();
+    assert_eq!(removed(&policy(json!([{ "repositories": ".*", "keep_newest": 1 }])), &inventory), ["old"]);
+}
+
+#[test]
+fn days_beyond_the_calendar_keep_everything() {
+    let policy = policy(json!([{ "repositories": ".*", "keep_days": u32::MAX, "untagged_days": u32::MAX }]));
+    assert!(removed(&policy, &inventory(&["v1"])).is_empty());
+}

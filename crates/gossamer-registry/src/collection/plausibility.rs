@@ -1,0 +1,43 @@
+//! Decides whether a collection would remove so much that an operator has to confirm it.
+
+use super::Collection;
+
+/// Fewer tags, manifests or blobs are removed without asking: in a small registry, any removal is a large share.
+const ITEMS_MIN: u64 = 100;
+
+/// Crashes leave fewer orphans, and fewer bytes in them.
+const ORPHANS_MIN: u64 = 10;
+const ORPHAN_BYTES_MIN: u64 = 1 << 30;
+
+/// How much a registry has, or a collection may remove.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Amounts {
+    pub(crate) tags: u64,
+    pub(crate) manifests: u64,
+    pub(crate) blobs: u64,
+    pub(crate) bytes: u64,
+}
+
+/// Why the `planned` collection needs confirmation, if it does. A registry of short-lived builds loses most of its
+/// content every day, so twice what was `confirmed` is plausible. Many orphans never are.
+pub(super) fn objection(planned: &Collection, all: Amounts, confirmed: Amounts) -> Option<String> {
+    let (report, bytes) = (&planned.report, planned.orphan_bytes);
+    if report.orphans > all.blobs
+        || (report.orphans >= ORPHANS_MIN && report.orphans > all.blobs / 10)
+        || (bytes >= ORPHAN_BYTES_MIN && bytes > all.bytes / 10)
+    {
+        return Some(format!(
+            "it would remove {} orphans ({bytes} bytes) beside the {} blobs ({} bytes) of the catalog, which may be \
+             older than the store",
+            report.orphans, all.blobs, all.bytes
+        ));
+    }
+    [
+        ("tags", report.tags, all.tags, confirmed.tags),
+        ("manifests", report.manifests, all.manifests, confirmed.manifests),
+        ("blobs", report.blobs, all.blobs, confirmed.blobs),
+    ]
+    .into_iter()
+    .find(|&(_, count, all, confirmed)| count >= ITEMS_MIN && count > all / 2 && count / 2 > confirmed)
+    .map(|(what, count, all, _)| format!("it would remove {count} of the {all} {what} of the registry"))
+}

@@ -1,0 +1,270 @@
+//! One collection: a dry run, the check that its result is plausible, and then the removals.
+
+use std::io;
+use std::sync::{Arc, PoisonError};
+
+use gossamer_events::Origin;
+use gossamer_oci::{Digest, RepositoryName};
+use time::{Duration, OffsetDateTime};
+use tracing::{info, warn};
+
+use super::orphans::Orphans;
+use super::report::LISTED_MAX;
+use super::{
+    Amounts, BATCH, Collection, CollectionOptions, CollectionPolicy, CollectionReport, UndoReport,
+    plausibility,
+};
+use crate::blobs::files;
+use crate::catalog::{Change, CollectionChange, Stamp, StoredBlob};
+use crate::registry::blocking;
+use crate::{Author, Error, Registry};
+
+/// The principal of removals, as events record it.
+const COLLECTOR: &str = "collector";
+
+/// How long an orphan waits: long enough for a wrong restore to be noticed after a long weekend.
+const ORPHAN_DAYS: u16 = 7;
+
+/// How long the catalog remembers what rules have removed.
+const UNDO_MAX: Duration = Duration::WEEK;
+
+/// What the dry run and the removals share, so that both decide alike.
+struct Run<'r> {
+    registry: &'r Registry,
+    policy: Arc<CollectionPolicy>,
+    now: OffsetDateTime,
+    /// The start of the grace period.
+    before: OffsetDateTime,
+}
+
+// === impl Registry ===
+
+impl Registry {
+    /// Removes everything that neither the rules nor other content keep, or only reports it.
+    ///
+    /// # Errors
+    /// [`Error::Io`] with the reason if that is an implausible share; see [`Registry::collect_with`].
+    pub async fn collect(&self, dry_run: bool) -> Result<CollectionReport, Error> {
+        let collection =
+            self.collect_with(CollectionOptions { dry_run, ..CollectionOptions::default() }).await?;
+        match collection.needs_force {
+            Some(reason) if !dry_run => Err(Error::Io(io::Error::other(reason))),
+            Some(_) | None => Ok(collection.report),
+        }
+    }
+
+    /// Like [`Registry::collect`], with options and details. Nothing was removed if [`Collection::needs_force`] is set.
+    pub async fn collect_with(&self, options: CollectionOptions) -> Result<Collection, Error> {
+        let mut policy = Arc::clone(&self.inner.collection);
+        if let Some(seconds) = options.grace_seconds {
+            Arc::make_mut(&mut policy).grace_seconds = seconds.into();
+        }
+        let now = OffsetDateTime::now_utc();
+        let run = Run { registry: self, before: now.saturating_sub(policy.grace()), policy, now };
+        let mut planned = Collection { warnings: run.policy.warnings(), ..Collection::default() };
+        planned.report.dry_run = true;
+        run.blobs(&mut planned).await?;
+        let wait = Duration::days(options.orphan_days.unwrap_or(ORPHAN_DAYS).into());
+        let orphans = self.find_orphans((now, run.before), wait, &mut planned).await?;
+        let repositories = run.plan_repositories(&mut planned).await?;
+        let is_short = self.inner.files.reserve().is_short();
+        if is_short {
+            run.uploads(&mut planned).await?;
+        }
+        let rules = run.policy.digest();
+        let (all, confirmed) =
+            self.query(move |catalog| Ok((catalog.amounts()?, catalog.confirmed(&rules)?))).await?;
+        let objection = plausibility::objection(&planned, all, confirmed);
+        planned.needs_force = objection.as_ref().filter(|_| !options.force).map(|objection| {
+            format!(
+                "collection removes nothing, because {objection}; check `gossamer gc --dry-run`, then confirm with \
+                 `gossamer gc --force`"
+            )
+        });
+        if options.dry_run {
+            return Ok(planned);
+        }
+        self.publish_plan(&planned);
+        if planned.needs_force.is_some() {
+            return Ok(planned);
+        }
+        let mut done = planned.begin();
+        let mut removed = run.remove(orphans, repositories, &mut done).await;
+        if is_short {
+            removed = removed.and(run.uploads(&mut done).await);
+        }
+        done.log(removed.is_ok());
+        removed?;
+        if objection.is_some() {
+            let CollectionReport { tags, manifests, links, blobs, .. } = done.report;
+            // The links that were removed now are the blobs of the next collection.
+            let amounts = Amounts { tags, manifests, blobs: blobs.max(links), bytes: 0 };
+            self.inner
+                .catalog
+                .apply(Change::Collection(CollectionChange::Confirm { rules, amounts }))
+                .await?;
+        }
+        Ok(done)
+    }
+
+    /// Why collection removes less than it is configured to: doubtful patterns, and the confirmation that the last
+    /// collection of this core needed.
+    pub fn collection_warnings(&self) -> Vec<String> {
+        let needs_force = self.inner.needs_force.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        self.inner.collection.warnings().into_iter().chain(needs_force).collect()
+    }
+
+    /// Restores the tags and manifests of the latest collection that removed any, as far as their content still exists.
+    /// The next call undoes the collection before that.
+    pub async fn undo_collection(&self) -> Result<UndoReport, Error> {
+        let mut report = UndoReport::default();
+        for (repository, collected) in self.query(|catalog| catalog.last_collected()).await? {
+            let (sparse, stamp) = (self.inner.sparse, stamp(OffsetDateTime::now_utc()));
+            let change = CollectionChange::Undo { repository, collected, sparse, stamp };
+            let applied = self.inner.catalog.apply(Change::Collection(change)).await?;
+            report.restored += applied.removals.len() as u64;
+            report.not_restored += applied.count;
+            report.removals.extend(applied.removals);
+            report.removals.truncate(LISTED_MAX);
+        }
+        info!(restored = report.restored, not_restored = report.not_restored, "Undid a collection");
+        Ok(report)
+    }
+
+    /// Tells operators what a collection keeps back.
+    fn publish_plan(&self, planned: &Collection) {
+        self.inner
+            .needs_force
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone_from(&planned.needs_force);
+        metrics::gauge!("gossamer_registry_collection_needs_force")
+            .set(u8::from(planned.needs_force.is_some()));
+        metrics::gauge!("gossamer_registry_orphans_waiting").set(planned.orphans_waiting as f64);
+        for reason in planned.warnings.iter().chain(&planned.needs_force) {
+            warn!(reason, "Collection needs attention");
+        }
+    }
+}
+
+// === impl Run ===
+
+impl Run<'_> {
+    /// Returns the repositories from which something can be removed.
+    async fn plan_repositories(&self, planned: &mut Collection) -> Result<Vec<RepositoryName>, Error> {
+        let (mut after, mut found) = (String::new(), Vec::new());
+        loop {
+            let names = self.registry.query(move |catalog| catalog.repositories(&after, BATCH)).await?;
+            let Some(last) = names.last() else { return Ok(found) };
+            after = last.to_string();
+            for name in names {
+                planned.report.repositories += 1;
+                let (policy, now) = (Arc::clone(&self.policy), self.now);
+                let removals = self.registry.query(move |catalog| {
+                    let inventory = catalog.inventory(&name, policy.has_rule(&name))?;
+                    Ok(inventory.map(|inventory| policy.plan(&inventory, now)).unwrap_or_default())
+                });
+                let removals = removals.await?;
+                found.extend(removals.first().map(|removal| removal.repository.clone()));
+                removals.into_iter().for_each(|removal| planned.add_removal(removal));
+            }
+        }
+    }
+
+    /// Begins with what frees space, because the rest needs some.
+    async fn remove(
+        &self,
+        orphans: Orphans,
+        repositories: Vec<RepositoryName>,
+        done: &mut Collection,
+    ) -> Result<(), Error> {
+        let catalog = &self.registry.inner.catalog;
+        self.blobs(done).await?;
+        self.registry.collect_orphans(orphans, done).await?;
+        self.contents().await?;
+        catalog
+            .apply(Change::Collection(CollectionChange::ForgetCollected { before: self.now - UNDO_MAX }))
+            .await?;
+        for repository in repositories {
+            let change =
+                Change::Collect { repository, policy: Arc::clone(&self.policy), stamp: stamp(self.now) };
+            catalog.apply(change).await?.removals.into_iter().for_each(|removal| done.add_removal(removal));
+        }
+        Ok(())
+    }
+
+    /// Counts the blobs that no repository has, and removes them unless this is the dry run.
+    async fn blobs(&self, collection: &mut Collection) -> Result<(), Error> {
+        let (mut after, before) = (String::new(), self.before);
+        loop {
+            let mut found =
+                self.registry.query(move |catalog| catalog.unlinked_blobs(&after, before, BATCH)).await?;
+            let Some((last, _)) = found.last() else { return Ok(()) };
+            after = last.to_string();
+            if !collection.report.dry_run {
+                found = self.remove_blobs(found.into_iter().map(|(digest, _)| digest).collect()).await?;
+            }
+            for (digest, StoredBlob { size, location }) in found {
+                collection.add_blob(
+                    location.as_deref().map_or_else(|| files::location(&digest), str::to_owned),
+                    size,
+                );
+            }
+        }
+    }
+
+    /// Returns those that no push has claimed in the meantime.
+    async fn remove_blobs(&self, digests: Vec<Digest>) -> Result<Vec<(Digest, StoredBlob)>, Error> {
+        let inner = &self.registry.inner;
+        let forget = |digests| inner.catalog.apply(Change::ForgetBlobs { digests, before: self.before });
+        if let Some(objects) = &inner.objects {
+            let forgotten = forget(digests).await?.forgotten;
+            let locations = forgotten.iter().filter_map(|(_, stored)| stored.location.as_deref());
+            objects.remove(locations.map(str::to_owned).collect()).await?;
+            return Ok(forgotten);
+        }
+        let guards: Vec<_> = digests.into_iter().filter_map(|digest| inner.guards.remove(digest)).collect();
+        let forgotten = forget(guards.iter().map(|guard| guard.digest).collect()).await?.forgotten;
+        let files = inner.files.clone();
+        blocking::run_under(guards, move || {
+            forgotten.iter().try_for_each(|(digest, _)| files.remove(digest))?;
+            Ok(forgotten)
+        })
+        .await
+    }
+
+    /// Counts the uploads into files that have paused for longer than a push may, and ends them unless this is the dry
+    /// run.
+    async fn uploads(&self, collection: &mut Collection) -> Result<(), Error> {
+        let inner = &self.registry.inner;
+        let mut idle = inner.sessions.idle_since(self.before);
+        idle.sort_by_cached_key(ToString::to_string);
+        for id in idle {
+            let path = inner.files.upload(&id);
+            let bytes = blocking::run(move || Ok(path.metadata().map_or(0, |file| file.len()))).await?;
+            if !collection.report.dry_run {
+                self.registry.end(id).await?;
+            }
+            collection.add_upload(format!("uploads/{id}"), bytes);
+        }
+        Ok(())
+    }
+
+    /// Deletes the content of manifests that nothing refers to any longer. Most of it is deleted when the log is
+    /// trimmed; this finds the content of repositories that were deleted after that.
+    async fn contents(&self) -> Result<(), Error> {
+        let mut after = String::new();
+        loop {
+            let digests =
+                self.registry.query(move |catalog| catalog.unreferenced_contents(&after, BATCH)).await?;
+            let Some(last) = digests.last() else { return Ok(()) };
+            after = last.to_string();
+            self.registry.inner.catalog.apply(Change::ForgetContents { digests }).await?;
+        }
+    }
+}
+
+fn stamp(at: OffsetDateTime) -> Stamp {
+    let origin = Origin::External { principal: COLLECTOR.into() };
+    Stamp { author: Author { origin, traceparent: None, fence: None }, at }
+}
