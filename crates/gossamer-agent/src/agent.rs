@@ -19,6 +19,7 @@ use tracing::{info, warn};
 
 use crate::config::{Config, Desired, InvalidConfig};
 use crate::control::Control;
+use crate::homes;
 use crate::ledger::{Ledger, Record, SavedState};
 use crate::logs;
 use crate::mesh::{self, Mesh};
@@ -429,7 +430,14 @@ impl Owner {
         if let Input::Ready(run) = &input {
             self.note_node(*run);
         }
-        for output in self.supervisor.handle(input, now()) {
+        let has_state = |seat: &SeatName, home| {
+            let state = homes::state(&home_path(&self.data, seat, home));
+            if !state.is_empty() {
+                info!(%seat, ?state, "The process has state, so it stops before its successor starts");
+            }
+            !state.is_empty()
+        };
+        for output in self.supervisor.handle_with(input, now(), has_state) {
             match output {
                 Output::Launch { seat, run, home } => self.launch(seat, run, home),
                 Output::Stop { run, mode } => {
@@ -451,11 +459,12 @@ impl Owner {
         }
     }
 
-    /// Records the node as which a run has joined.
+    /// Records the node as which a run has joined, and checks that its state is all in one home.
     fn note_node(&mut self, run: RunId) {
         let home = self.runs.get(&run).map(|live| self.home(&live.record));
         if let (Some(live), Some(home)) = (self.runs.get_mut(&run), home) {
             live.node = mesh::node(&home.join("mesh"));
+            self.tasks.spawn_blocking(move || homes::warn_of_others(&home));
         }
     }
 
@@ -493,7 +502,10 @@ impl Owner {
         let directory = self.home(&record);
         record.handle.directory = directory.join("run");
         let log = self.log(&record.seat);
-        let run = self.begin(record, driver, directory).map_err(|error| error.to_string())?;
+        let serving = self.supervisor.homes().get(&record.seat).filter(|serving| **serving != home);
+        let beside = serving.map(|serving| home_path(&self.data, &record.seat, *serving));
+        let mut run = self.begin(record, driver, directory).map_err(|error| error.to_string())?;
+        run.beside = beside;
         self.tasks.spawn(run.launch(workload, log));
         Ok(())
     }
@@ -538,7 +550,7 @@ impl Owner {
     }
 
     fn home(&self, record: &Record) -> PathBuf {
-        self.data.join("processes").join(record.seat.to_string()).join(record.home.0.to_string())
+        home_path(&self.data, &record.seat, record.home)
     }
 
     fn log(&self, seat: &SeatName) -> PathBuf {
@@ -589,6 +601,10 @@ impl Owner {
         let drivers = drivers.map(|driver| (driver.name().to_owned(), driver.fingerprint().borrow().clone()));
         Report { processes: self.supervisor.conditions().map(entry).collect(), drivers: drivers.collect() }
     }
+}
+
+fn home_path(data: &Path, seat: &SeatName, home: Home) -> PathBuf {
+    data.join("processes").join(seat.to_string()).join(home.0.to_string())
 }
 
 async fn until(deadline: Option<tokio::time::Instant>) {

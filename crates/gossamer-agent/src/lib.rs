@@ -7,6 +7,7 @@ mod config;
 mod control;
 pub mod discovery;
 pub mod exec_stream;
+mod homes;
 mod installed;
 mod ledger;
 mod logs;

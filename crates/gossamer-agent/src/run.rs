@@ -14,6 +14,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::{debug, info, warn};
 
+use crate::homes;
 use crate::ledger::{Ledger, Record};
 use crate::mesh::Mesh;
 use crate::notify::{Notification, NotifySocket};
@@ -76,6 +77,8 @@ pub(crate) struct Run {
     pub(crate) driver: Arc<dyn Driver>,
     /// The directory where it keeps its state.
     pub(crate) home: PathBuf,
+    /// The home of the run that serves while this one starts.
+    pub(crate) beside: Option<PathBuf>,
     pub(crate) notify: NotifySocket,
     context: RunContext,
     stop: watch::Receiver<Option<StopMode>>,
@@ -93,7 +96,7 @@ impl Run {
     ) -> (Self, RunHandle) {
         let (stop, stopped) = watch::channel(None);
         let (facts, known) = watch::channel(Facts::default());
-        let run = Self { record, driver, home, notify, context, stop: stopped, facts };
+        let run = Self { record, driver, home, beside: None, notify, context, stop: stopped, facts };
         (run, RunHandle { stop, facts: known })
     }
 
@@ -123,6 +126,9 @@ impl Run {
             |error: io::Error| not_yet(format!("cannot write into the directory of the agent: {error}"));
         places::passable_again(&self.home.join("run")).map_err(unwritable)?;
         places::private(&self.home.join("mesh")).map_err(unwritable)?;
+        if let Some(serving) = self.beside.as_ref().filter(|_| workload.follows_links()) {
+            homes::share(serving, &self.home).map_err(unwritable)?;
+        }
         let credentials = self.context.secrets.resolve(&workload.manifest.credentials).await;
         let parameters = RunParameters {
             id: self.record.handle.task.clone(),

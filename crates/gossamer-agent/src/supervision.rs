@@ -3,14 +3,15 @@
 //! A *seat* is one instance of one process of the configuration. It has at most one run that is *coming* (starting) and
 //! one that is *serving*; others are *going* (stopping). A new run starts beside the one that serves and replaces it
 //! once it is ready. So a restart and an upgrade work in the same way, and a version that does not get ready changes
-//! nothing.
+//! nothing. A run with state in its home stops first instead, one instance of a process at a time, and its successor
+//! gets that home.
 
 pub mod plan;
 mod seat;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::{Duration, Instant};
 
@@ -72,7 +73,7 @@ pub struct Wanted {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Replacing {
-    /// The new run starts while the old one serves.
+    /// The new run starts while the old one serves, unless that has state in its home.
     #[default]
     SideBySide,
     /// The old run stops before the new one starts, for programs that cannot run twice at the same time.
@@ -218,6 +219,16 @@ impl<R: Rng> Supervisor<R> {
 
     /// Handles one event and returns what to do. `now` must never go back.
     pub fn handle(&mut self, input: Input, now: Instant) -> Vec<Output> {
+        self.handle_with(input, now, |_, _| false)
+    }
+
+    /// Like [`Self::handle`]. `has_state` is asked about the home of each run that is about to be replaced.
+    pub(crate) fn handle_with(
+        &mut self,
+        input: Input,
+        now: Instant,
+        has_state: impl Fn(&SeatName, Home) -> bool,
+    ) -> Vec<Output> {
         match input {
             Input::Want(wanted) => self.want(wanted),
             Input::Lived { seat, home } => {
@@ -240,8 +251,15 @@ impl<R: Rng> Supervisor<R> {
         }
         let mut outputs = Vec::new();
         let mut coming = self.seats.values().filter(|seat| seat.is_coming()).count();
+        let mut interrupted: BTreeSet<_> = self.interrupted().map(|(name, _)| name.process.clone()).collect();
         for (name, seat) in &mut self.seats {
             seat.pass_time(&mut self.rng, now);
+            if coming < COMING_MAX
+                && seat.needs_its_home(|home| has_state(name, home))
+                && interrupted.insert(name.process.clone())
+            {
+                seat.interrupt();
+            }
             outputs.extend(seat.stops(coming < COMING_MAX).map(|(run, mode)| Output::Stop { run, mode }));
             let last = self.homes.get(name).copied();
             if let Some(home) = seat.next_home(last).filter(|_| coming < COMING_MAX) {
@@ -272,7 +290,22 @@ impl<R: Rng> Supervisor<R> {
 
     /// Every seat and its state.
     pub fn conditions(&self) -> impl Iterator<Item = (&SeatName, Condition)> {
-        self.seats.iter().map(|(name, seat)| (name, seat.condition()))
+        self.seats.iter().map(|(name, seat)| {
+            let mut condition = seat.condition();
+            if seat.is_queued()
+                && let Some((other, ahead)) =
+                    self.interrupted().find(|(other, _)| other.process == name.process)
+            {
+                let is_given_up = ahead.condition().state == State::GivenUp;
+                condition.state = if is_given_up { State::Outdated } else { State::Replacing };
+                condition.reason = Some(format!("waits until {other} serves again or is stopped"));
+            }
+            (name, condition)
+        })
+    }
+
+    fn interrupted(&self) -> impl Iterator<Item = (&SeatName, &Seat)> {
+        self.seats.iter().filter(|(_, seat)| seat.is_interrupted())
     }
 
     /// Returns what would change if this were the desired state.

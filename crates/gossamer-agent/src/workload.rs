@@ -53,6 +53,12 @@ pub(crate) struct RunParameters<'a> {
 // === impl Workload ===
 
 impl Workload {
+    /// Whether the program's directories may be links. Other drivers may confine it to a root that they lead out of.
+    pub(crate) fn follows_links(&self) -> bool {
+        let driver = if self.sidecar.is_some() { self.manifest.driver_name() } else { &self.driver };
+        matches!(driver, "exec" | "container")
+    }
+
     /// Builds the task of one run. `sidecar` is the command line of a sidecar, without its manifest.
     pub(crate) fn task(&self, parameters: RunParameters<'_>, sidecar: &[String]) -> Result<Task, Error> {
         let RunParameters { id, home, log, notify, token, credentials, survival } = parameters;

@@ -125,3 +125,32 @@ async fn an_image_that_never_arrives_does_not_prevent_stopping() {
     assert!(agent.process.as_mut().unwrap().stop().success());
     assert_eq!(daemon.containers(), Vec::<String>::new());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_program_is_replaced_side_by_side_until_it_has_state_and_then_stays_in_its_home() {
+    if tool::find("python3").is_none() {
+        return;
+    }
+    let script = "NOTES_GREETING=\"$GOSSAMER_TASK_DIR\" exec python3 \"$0\"";
+    let manifest = json!({
+        "name": "it", "command": ["sh", "-c", script, crate::sidecar::fixture("notes.py")],
+        "mesh": { "version": "1.0.0", "health": "/healthz" },
+    });
+    let mut agent = with(manifest, "").await;
+    agent.start();
+    let directory = async || {
+        agent.until("it", "running").await;
+        PathBuf::from(agent.mesh.get("/artifacts/it/x").await.text().await.unwrap().trim())
+    };
+    let restarted = async || {
+        let pids = agent.until("it", "running").await;
+        agent.run(&["restart", "it"]);
+        agent.gone(&pids).await;
+        directory().await
+    };
+    let (first, second) = (directory().await, restarted().await);
+    assert_ne!(first, second, "without state, it starts in another home");
+    std::fs::write(first.join("seen"), "written while it was drained").unwrap();
+    assert_eq!(restarted().await, second);
+    assert!(second.join("seen").exists());
+}

@@ -22,6 +22,8 @@ pub(super) struct Seat {
     going: Vec<Going>,
     /// The current run is to be replaced.
     is_due: bool,
+    /// The serving run was stopped to free its home, and no other has served since.
+    is_interrupted: bool,
     hold: Hold,
     /// Consecutive failures.
     failures: u32,
@@ -35,6 +37,8 @@ struct Run {
     home: Home,
     /// When the run was launched or, once it serves, when it began to serve.
     since: Instant,
+    /// Whether its home was found to hold state.
+    has_state: bool,
 }
 
 #[derive(Debug)]
@@ -104,7 +108,7 @@ impl Seat {
 
     /// Stops all runs.
     fn clear(&mut self) {
-        self.is_due = false;
+        (self.is_due, self.is_interrupted) = (false, false);
         let runs = self.coming.take().into_iter().chain(self.serving.take());
         self.going.extend(runs.map(Going::drained));
     }
@@ -127,7 +131,7 @@ impl Seat {
         now: Instant,
     ) {
         let place = if is_ready { &mut self.serving } else { &mut self.coming };
-        let before = place.replace(Run { id, home, since: now });
+        let before = place.replace(Run { id, home, since: now, has_state: false });
         self.going.extend(before.map(Going::drained));
         self.revision = Some(revision);
     }
@@ -141,6 +145,7 @@ impl Seat {
     pub(super) fn ready(&mut self, run: RunId, now: Instant) -> Option<Home> {
         let coming = self.coming.take_if(|coming| coming.id == run)?;
         let home = coming.home;
+        self.is_interrupted = false;
         let before = self.serving.replace(Run { since: now, ..coming });
         self.going.extend(before.map(Going::drained));
         Some(home)
@@ -219,6 +224,30 @@ impl Seat {
 // === impl Seat: what follows ===
 
 impl Seat {
+    /// Whether the serving run is due to be replaced side by side, but has state that its successor must find.
+    pub(super) fn needs_its_home(&mut self, has_state: impl FnOnce(Home) -> bool) -> bool {
+        let is_beside = self.wanted.as_ref().is_some_and(|wanted| wanted.replacing == Replacing::SideBySide);
+        let is_due = is_beside && self.is_due && self.may_come();
+        let Some(serving) = self.serving.as_mut().filter(|_| is_due) else { return false };
+        serving.has_state = serving.has_state || has_state(serving.home);
+        serving.has_state
+    }
+
+    /// Stops the serving run, so that the next one gets its home.
+    pub(super) fn interrupt(&mut self) {
+        self.clear();
+        self.is_interrupted = true;
+    }
+
+    pub(super) fn is_interrupted(&self) -> bool {
+        self.is_interrupted && self.hold != Hold::Done
+    }
+
+    /// Whether the serving run waits for its turn to be interrupted.
+    pub(super) fn is_queued(&self) -> bool {
+        self.is_due && self.serving.as_ref().is_some_and(|serving| serving.has_state)
+    }
+
     /// Returns the runs that are to be stopped now, each only once.
     pub(super) fn stops(&mut self, has_turn: bool) -> impl Iterator<Item = (RunId, StopMode)> {
         if self.is_due && self.may_come() && has_turn {
@@ -241,7 +270,7 @@ impl Seat {
         let is_missed = self.coming.is_none() && (self.is_due || self.serving.is_none());
         // Beside a serving run, others may be stopping. Without one, the next run waits for the home of the last.
         let has_room = match (&self.serving, wanted.replacing) {
-            (Some(_), Replacing::SideBySide) => self.going.len() < GOING_MAX,
+            (Some(serving), Replacing::SideBySide) => !serving.has_state && self.going.len() < GOING_MAX,
             (Some(_), Replacing::StopFirst) => false,
             (None, _) => self.going.is_empty(),
         };
@@ -263,7 +292,7 @@ impl Seat {
 
     pub(super) fn launch(&mut self, id: RunId, home: Home, now: Instant) {
         self.revision = self.wanted.as_ref().map(|wanted| wanted.revision.clone());
-        self.coming = Some(Run { id, home, since: now });
+        self.coming = Some(Run { id, home, since: now, has_state: false });
         (self.is_due, self.hold) = (false, Hold::None);
     }
 

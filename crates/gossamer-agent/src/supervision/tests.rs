@@ -250,3 +250,24 @@ fn one_that_is_unwell_makes_room_for_another() {
     bench.wait(); // only after the run has ended, because it has the home
     assert_eq!(bench.tell(ended(1, EndKind::Failed)), [launch(2, 0)]);
 }
+
+#[test]
+fn instances_with_state_keep_their_homes_and_are_replaced_one_at_a_time() {
+    let other = SeatName { instance: 2, ..seat() };
+    let want = |revision| Input::Want([seat(), other.clone()].map(|seat| (seat, wanted(revision))).into());
+    let Bench { mut supervisor, now } = Bench::new();
+    let mut tell = |input| {
+        let outputs = supervisor.handle_with(input, now, |_, _| true);
+        (outputs, supervisor.conditions().last().unwrap().1.state)
+    };
+    for input in [want("1"), Input::Ready(RunId(1)), Input::Ready(RunId(2))] {
+        tell(input);
+    }
+    assert_eq!(tell(want("broken")), (vec![drain(1)], State::Replacing));
+    assert_eq!(tell(ended(1, EndKind::Done)).0, [launch(3, 0)]);
+    assert_eq!(tell(ended(3, EndKind::ForGood)), (vec![], State::Outdated));
+    assert_eq!(tell(want("2")).0, [launch(4, 0)]);
+    assert_eq!(tell(Input::Ready(RunId(4))).0, [drain(2)]);
+    let last = Output::Launch { seat: other.clone(), run: RunId(5), home: Home(0) };
+    assert_eq!(tell(ended(2, EndKind::Done)).0, [last]);
+}

@@ -28,10 +28,11 @@ pub(super) async fn run(client: &AgentClient, dry_run: bool, output: Output) -> 
         None => Ok(()),
         Some(first) => {
             let reason = format!("cannot upgrade {}: {}", seat_name(first), text(first, "reason"));
+            let previous = if text(first, "state") == "outdated" { "keeps running" } else { "does not run" };
             Err(Failure::new(Class::Failed, reason)
-                .advise(
-                    "The previous process keeps running. See the new one's log with `gossamer agent logs NAME`.",
-                )
+                .advise(format!(
+                    "The previous process {previous}. See the new one's log with `gossamer agent logs NAME`."
+                ))
                 .into())
         }
     }
