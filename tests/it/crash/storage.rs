@@ -1,8 +1,10 @@
 //! Storage that is full or read-only: clear errors, continued reads, and recovery without a restart.
 
+use std::os::fd::AsRawFd;
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::process::Command;
+use std::time::{Duration, Instant};
 
 use gossamer_tests::oci::digest;
 use gossamer_tests::raw::{self, Answer};
@@ -40,6 +42,17 @@ impl Small {
         let mut core = StandaloneCore::new(PROGRAMS.gossamer, "").at(&mount, enter);
         assert!(core.start(None), "the core did not start");
         Some(Self { core, mount })
+    }
+
+    /// Kills the core and starts another on the same filesystem.
+    fn restart(mut self) -> Self {
+        let namespace = std::fs::File::open(format!("/proc/{}/ns/mnt", self.core.id())).unwrap();
+        self.core.kill();
+        let held = format!("--mount=/proc/{}/fd/{}", std::process::id(), namespace.as_raw_fd());
+        self.core =
+            StandaloneCore::new(PROGRAMS.gossamer, "").at(&self.mount, vec!["nsenter".to_owned(), held]);
+        assert!(self.core.start(None), "the core did not start again");
+        self
     }
 
     fn send(&self, method: &str, path: &str, headers: &[&str], body: &[u8]) -> Answer {
@@ -134,6 +147,56 @@ fn a_full_disk_is_507_until_there_is_room_again() {
         let path = format!("/v2/{REPOSITORY}/manifests/{}", tag.as_str().unwrap());
         assert_eq!(small.send("GET", &path, &[], b"").status, 200, "{path}");
     }
+}
+
+#[test]
+fn a_full_disk_leaves_deletes_collection_and_a_restart_working() {
+    let Some(small) = Small::start() else { return };
+    let collect = |small: &Small| {
+        let answer =
+            small.send("POST", "/api/v1/gc", &["Content-Type: application/json"], br#"{"grace_seconds":0}"#);
+        assert_eq!(answer.status, 200, "{}", answer.text());
+    };
+    let delete = |small: &Small, path: &str| {
+        let answer = small.send("DELETE", &format!("/v2/{REPOSITORY}/{path}"), &[], b"");
+        assert_eq!(answer.status, 202, "{}", answer.text());
+    };
+    let blob = vec![7; 6 << 20];
+    assert_eq!((small.push(b"{}").status, small.push(&blob).status), (201, 201));
+    assert_eq!(small.put_manifest("good", "").status, 201);
+
+    // A chunk that does not fit takes no room afterwards.
+    let started = small.send("POST", &format!("/v2/{REPOSITORY}/blobs/uploads/"), &[], b"");
+    assert_eq!(small.send("PATCH", started.header("location"), &[], &vec![0; 20 << 20]).status, 507);
+    // Many pushes fill the catalog, and another program takes what they leave.
+    let push =
+        |number: &u32| small.put_manifest(&format!("t{number}"), &format!("{number:4}").repeat(50_000));
+    let pushed = (0..200).take_while(|number| push(number).status == 201).count();
+    assert!((10..200).contains(&pushed), "{pushed}");
+    let fill = format!("cat /dev/zero >> {}/filler 2>/dev/null || true", small.mount.display());
+    for number in 0..pushed {
+        small.inside(&["sh", "-c", &fill]);
+        delete(&small, &format!("manifests/t{number}"));
+    }
+    small.inside(&["sh", "-c", &fill]);
+    let small = small.restart();
+    assert_eq!((small.push(b"small").status, small.send("GET", "/readyz", &[], b"").status), (507, 503));
+    small.reads_go_on();
+    delete(&small, &format!("blobs/{}", digest(&blob)));
+    collect(&small);
+    assert_eq!(small.push(b"small").status, 201);
+
+    // An upload whose client has given up.
+    let started = small.send("POST", &format!("/v2/{REPOSITORY}/blobs/uploads/"), &[], b"");
+    let upload = started.header("location");
+    while small.send("PATCH", upload, &[], &blob[..1 << 20]).status == 202 {}
+    assert_eq!(small.push(&blob[..2 << 20]).status, 507);
+    let deadline = Instant::now() + Duration::from_secs(60);
+    while small.send("GET", upload, &[], b"").status != 404 {
+        assert!(Instant::now() < deadline, "the upload was not ended");
+        collect(&small);
+    }
+    assert_eq!(small.push(&blob[..2 << 20]).status, 201);
 }
 
 #[test]
