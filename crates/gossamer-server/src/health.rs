@@ -71,7 +71,7 @@ impl Health {
         let lifetime = self.issuer.lifetimes().certificate;
         let authorities = self.issuer.authorities();
         let authorities = authorities.into_iter().map(|(name, held)| authority(name, held, lifetime, now));
-        let disk = self.disk.check().await;
+        let disk = room(self.disk.check().await, &self.registry);
         let catalog = match self.registry.repositories(&Page { after: None, limit: Some(1) }).await {
             Ok(_) => Check::ok("catalog", "answers"),
             Err(error) => Check::unanswered("catalog", &error),
@@ -89,7 +89,8 @@ impl Health {
             Check::ok("serving", "listeners are open")
         };
         let identity = identity.into_iter().chain(authorities);
-        let events = events(&self.log.borrow(), &self.fanout.state());
+        let events =
+            events(&self.log.borrow(), &self.fanout.state()).into_iter().chain(collection(&self.registry));
         std::iter::once(serving).chain(identity).chain([catalog, disk, blobs]).chain(events).collect()
     }
 }
@@ -120,6 +121,20 @@ impl Disk {
         });
         probed.await.unwrap_or_else(|error| Check::failed("disk", error.to_string()))
     }
+}
+
+/// Pushes are refused before the disk is too full for the probe.
+fn room(disk: Check, registry: &Registry) -> Check {
+    if !disk.ok || registry.has_room() {
+        return disk;
+    }
+    Check::failed("disk", "too full for pushes; delete something and run `gossamer gc`")
+}
+
+/// Without the reasons, which may name repositories: anyone may read the checks.
+fn collection(registry: &Registry) -> Option<Check> {
+    let detail = "removes less than configured; `gossamer gc --dry-run` says why";
+    (!registry.collection_warnings().is_empty()).then(|| Check::ok("collection", detail))
 }
 
 /// Describes the state of event delivery. None of it affects readiness; it is for operators.
