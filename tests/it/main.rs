@@ -44,6 +44,7 @@ mod policies;
 mod pypi;
 mod registry;
 mod rotation;
+mod services;
 mod sidecar;
 mod sinks;
 mod stores;

@@ -292,6 +292,52 @@ async fn a_server_without_tls_gets_no_events_if_an_authority_is_configured() {
     assert!(server.messages("E").await.is_empty());
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_password_for_nats_is_never_logged_and_can_be_corrected_without_a_restart() {
+    let Some(server) = NatsServer::start_with_password("hush@1") else { return };
+    server.stream("E").await;
+    let (_kept, file) = secret();
+    std::fs::write(&file, "user = core\npassword = hush-wrong\n").unwrap();
+    let from_file = nats(&server).replace("timeout_ms", &format!("credentials_file = {file:?}, timeout_ms"));
+    let mut mesh = TestMesh::start_with(PROGRAMS, &from_file).await;
+    let log = |mesh: &TestMesh| std::fs::read_to_string(mesh.path("core.log")).unwrap();
+    push_some(&mesh, &["team/a"], 0..1).await;
+    let is_refusal = |line: &str| line.contains("\"bus\"") && line.contains("authorization violation");
+    mesh.until("the refusal is logged", async || log(&mesh).lines().any(is_refusal)).await;
+    std::fs::write(&file, "user = core\npassword = hush@1\n").unwrap();
+    mesh.until("it is stored", async || server.messages("E").await.len() == 1).await;
+
+    assert!(mesh.core().stop().success());
+    let in_url = nats(&server).replace("://", "://core:hush%401@");
+    mesh.set_settings(&in_url);
+    mesh.start_core();
+    push_some(&mesh, &["team/a"], 1..2).await;
+    mesh.until("it is stored", async || server.messages("E").await.len() == 2).await;
+    assert!(!log(&mesh).contains("hush"));
+
+    std::fs::write(&file, in_url.replace("timeout_ms", "timeuot_ms")).unwrap();
+    let said =
+        String::from_utf8(tool::output(mesh.command().args(["core", "--config", &file])).stderr).unwrap();
+    assert!(said.contains("timeuot_ms") && !said.contains("hush"), "{said}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_event_too_large_for_the_nats_stream_or_server_becomes_a_dead_letter() {
+    let Some(server) = NatsServer::start() else { return };
+    server.stream_with_limit("E", 8 << 10).await;
+    let settings = nats(&server).replace("timeout_ms", "manifest_bytes_max = 4000000, timeout_ms");
+    let mesh = TestMesh::start_with(PROGRAMS, &settings).await;
+    for bytes in [8 << 10, 1 << 20, 1] {
+        mesh.push("team/a", &format!("t{bytes}"), &Artifact::file(&"x".repeat(bytes), "content")).await;
+    }
+    mesh.until("the small one is stored", async || server.messages("E").await.len() == 1).await;
+    mesh.until("the others are dead letters", async || {
+        let dead = mesh.api("/api/v1/events/dead").await.to_string();
+        dead.contains("max_msg_size") && dead.contains("max_payload")
+    })
+    .await;
+}
+
 #[tokio::test]
 async fn a_redelivery_is_no_second_message() {
     let Some(server) = NatsServer::start() else { return };

@@ -122,7 +122,7 @@ fn over_a_network_postgresql_is_reached_only_with_verified_tls() {
             "registry = {{ postgres = {{ url = \"postgresql://gossamer@localhost:{}/{name}{query}\", ca = {file:?} }}, \
              objects = {} }}\n",
             server.port(),
-            bucket(&s3, "")
+            bucket(&s3, "").replace("/mesh", &format!("/{name}"))
         );
         let mut core = StandaloneCore::new(PROGRAMS.gossamer, &settings);
         if !core.start(None) {

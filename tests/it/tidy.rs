@@ -114,6 +114,7 @@ const PURE: &[&str] = &[
     "crates/gossamer-policy/src/table.rs",
     "crates/gossamer-registry/src/store/ownership.rs",
     "crates/gossamer-server/src/binding/rule.rs",
+    "crates/gossamer-registry/src/catalog/postgres/conninfo.rs",
 ];
 
 /// Words that must not occur in a pure file.

@@ -27,6 +27,8 @@ struct Setup {
     directory: TempDir,
     syncs: bool,
     tls: Option<Tls>,
+    /// That of the user `core`.
+    password: Option<&'static str>,
 }
 
 /// Files of a server that accepts only TLS, and only clients with a certificate from its authority (PEM).
@@ -44,12 +46,17 @@ pub struct Tls {
 impl NatsServer {
     /// Returns None and prints a line if `nats-server` is not installed.
     pub fn start() -> Option<Self> {
-        Some(Self::begin(program()?, false, None))
+        Some(Self::begin(program()?, false, None, None))
+    }
+
+    /// Like [`start`](Self::start), only for the user `core` with this password.
+    pub fn start_with_password(password: &'static str) -> Option<Self> {
+        Some(Self::begin(program()?, false, None, Some(password)))
     }
 
     /// Like [`start`](Self::start), over TLS.
     pub fn start_with_tls(tls: Tls) -> Option<Self> {
-        Some(Self::begin(program()?, false, Some(tls)))
+        Some(Self::begin(program()?, false, Some(tls), None))
     }
 
     /// Like [`start`](Self::start), with every message synced before it is acknowledged. The second value tells whether
@@ -60,13 +67,13 @@ impl NatsServer {
         let probe = directory.path().join("probe.conf");
         std::fs::write(&probe, "jetstream { sync_interval: always }\n").unwrap();
         let syncs = tool::output(Command::new(&program).arg("-t").arg("-c").arg(&probe)).status.success();
-        Some((Self::begin(program, syncs, None), syncs))
+        Some((Self::begin(program, syncs, None, None), syncs))
     }
 
-    fn begin(program: PathBuf, syncs: bool, tls: Option<Tls>) -> Self {
+    fn begin(program: PathBuf, syncs: bool, tls: Option<Tls>, password: Option<&'static str>) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let address = (Ipv4Addr::LOCALHOST, ports::reserve()).into();
-        let setup = Setup { program, address, directory, syncs, tls };
+        let setup = Setup { program, address, directory, syncs, tls, password };
         Self { process: setup.run(), setup }
     }
 
@@ -98,7 +105,15 @@ impl NatsServer {
 
     /// A stream that takes all our events.
     pub async fn stream(&self, name: &str) -> stream::Stream<stream::Info> {
+        self.stream_with_limit(name, -1).await
+    }
+
+    /// Like [`stream`](Self::stream), for messages of at most this size.
+    pub async fn stream_with_limit(&self, name: &str, max_message_size: i32) -> stream::Stream<stream::Info> {
         let mut options = async_nats::ConnectOptions::new();
+        if let Some(password) = self.setup.password {
+            options = options.user_and_password("core".to_owned(), password.to_owned());
+        }
         if let Some(Tls { authority, certificate, key }) = self.setup.tls.clone() {
             options = options.add_root_certificates(authority).add_client_certificate(certificate, key);
         }
@@ -106,6 +121,7 @@ impl NatsServer {
         let config = stream::Config {
             name: name.to_owned(),
             subjects: vec!["gossamer.events.>".to_owned()],
+            max_message_size,
             ..stream::Config::default()
         };
         jetstream::new(client).get_or_create_stream(config).await.unwrap()
@@ -129,7 +145,7 @@ impl NatsServer {
 
 impl Setup {
     fn run(&self) -> Process {
-        let Self { program, address, directory, syncs, tls } = self;
+        let Self { program, address, directory, syncs, tls, password } = self;
         let config = directory.path().join("nats.conf");
         let sync = if *syncs { ", sync_interval: always" } else { "" };
         let store = directory.path().join("store");
@@ -139,6 +155,9 @@ impl Setup {
                 "tls {{ ca_file: {authority:?}, cert_file: {certificate:?}, key_file: {key:?}, verify: true }}\n"
             ));
         }
+        text.extend(
+            password.map(|password| format!("authorization {{ user: core, password: {password:?} }}\n")),
+        );
         std::fs::write(&config, text).unwrap();
         let mut command = Command::new(program);
         command.arg("-c").arg(&config);

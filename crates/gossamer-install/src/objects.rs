@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use futures::stream::{StreamExt as _, TryStreamExt as _};
 use object_store::aws::AmazonS3Builder;
+use object_store::client::{HttpClient, HttpConnector, ReqwestConnector};
 use object_store::gcp::GoogleCloudStorageBuilder;
 use object_store::path::Path;
-use object_store::{ClientOptions, GetOptions, GetRange, ObjectStore, RetryConfig};
+use object_store::{ClientOptions, GetOptions, GetRange, ObjectStore, ObjectStoreExt as _, RetryConfig};
 use url::Url;
 
 use crate::credentials::Account;
@@ -17,6 +18,15 @@ use crate::{Cause, Error};
 
 /// How long one request is repeated. The download itself is repeated as well.
 const RETRY_MAX: Duration = Duration::from_secs(10);
+
+/// How long a store may send nothing. A download as a whole may take any time.
+const IDLE_MAX: Duration = Duration::from_secs(30);
+
+/// Adjusts the options of the HTTP client, and keeps those from the environment.
+#[derive(Debug)]
+struct Connector {
+    allows_http: bool,
+}
 
 pub(crate) struct Bucket<'a> {
     pub(crate) cloud: Cloud,
@@ -65,7 +75,7 @@ impl Bucket<'_> {
             builder = builder.with_endpoint(endpoint.as_str().trim_end_matches('/'));
         }
         let builder = builder.with_bucket_name(self.name).with_retry(retries());
-        Ok(Arc::new(builder.with_client_options(options(endpoint)).build()?))
+        Ok(Arc::new(builder.with_http_connector(Connector::to(endpoint)).build()?))
     }
 
     fn open_gcs(&self, endpoint: Option<&Url>, account: &Account) -> Result<Arc<dyn ObjectStore>, Cause> {
@@ -80,23 +90,43 @@ impl Bucket<'_> {
             builder = builder.with_base_url(endpoint.as_str().trim_end_matches('/'));
         }
         let builder = builder.with_bucket_name(self.name).with_retry(retries());
-        Ok(Arc::new(builder.with_client_options(options(endpoint)).build()?))
+        Ok(Arc::new(builder.with_http_connector(Connector::to(endpoint)).build()?))
+    }
+}
+
+// === impl Connector ===
+
+impl Connector {
+    fn to(endpoint: Option<&Url>) -> Self {
+        Self { allows_http: endpoint.is_some_and(|endpoint| endpoint.scheme() == "http") }
+    }
+}
+
+impl HttpConnector for Connector {
+    fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
+        let options = options.clone().with_timeout_disabled().with_read_timeout(IDLE_MAX);
+        ReqwestConnector::default().connect(&if self.allows_http {
+            options.with_allow_http(true)
+        } else {
+            options
+        })
     }
 }
 
 /// The settings of the first profile in a file such as `~/.aws/credentials`.
 fn profile(text: &str) -> impl Iterator<Item = (String, String)> {
-    let lines = text.lines().map(str::trim).skip_while(|line| line.is_empty() || line.starts_with('['));
+    let lines = text
+        .trim_start_matches('\u{feff}')
+        .lines()
+        .map(str::trim)
+        .filter(|line| !line.starts_with(['#', ';']));
+    let lines = lines.skip_while(|line| line.is_empty() || line.starts_with('['));
     let settings = lines.take_while(|line| !line.starts_with('[')).filter_map(|line| line.split_once('='));
     settings.map(|(key, value)| (key.trim().to_owned(), value.trim().to_owned()))
 }
 
 fn retries() -> RetryConfig {
     RetryConfig { max_retries: 2, retry_timeout: RETRY_MAX, ..RetryConfig::default() }
-}
-
-fn options(endpoint: Option<&Url>) -> ClientOptions {
-    ClientOptions::new().with_allow_http(endpoint.is_some_and(|endpoint| endpoint.scheme() == "http"))
 }
 
 /// Reads an object from a byte on, if it is still the one with this tag, and else from its beginning.
@@ -113,6 +143,8 @@ pub(crate) async fn read(
     };
     let found = match store.get_opts(&path, rest).await {
         Err(object_store::Error::Precondition { .. }) => store.get_opts(&path, GetOptions::default()).await?,
+        // A range that begins at or after the end is refused.
+        Err(_) if from > 0 && store.head(&path).await?.size <= from => store.get(&path).await?,
         found => found?,
     };
     let (offset, total) = (found.range.start, found.meta.size);

@@ -25,7 +25,7 @@ pub(crate) enum ApiError {
     Denied,
     #[error("the registry is out of space: {0}")]
     Full(ClientError),
-    #[error("the registry cannot be reached")]
+    #[error("{}", .0.outage().as_deref().unwrap_or("the registry cannot be reached"))]
     Unavailable(#[source] ClientError),
     #[error("too many files are being fetched from upstreams, try again later")]
     Busy,
@@ -66,7 +66,8 @@ impl IntoResponse for ApiError {
         }
         let title = status.canonical_reason().unwrap_or_default();
         let problem = json!({ "status": status.as_u16(), "title": title, "detail": self.to_string() });
-        let mut response = (status, Json(problem)).into_response();
+        let retry = (status == StatusCode::SERVICE_UNAVAILABLE).then_some([(header::RETRY_AFTER, "1")]);
+        let mut response = (status, retry, Json(problem)).into_response();
         response.headers_mut().insert(header::CONTENT_TYPE, PROBLEM_TYPE);
         response
     }

@@ -100,7 +100,7 @@ impl Blob {
     pub async fn check_redirect(&self) -> Result<(), Error> {
         if let Source::Object(objects, location) = &self.source
             && objects.redirects()
-            && objects.size_of(location).await? != Some(self.size)
+            && objects.size(location).await? != Some(self.size)
         {
             self.mark_missing().await;
             return Err(Error::BlobUnknown(self.digest));

@@ -30,6 +30,7 @@ pub(crate) use binding::Binding;
 pub(crate) use collection::{CollectionCatalog, CollectionChange, OrphanRow};
 pub use events::{Damage, EventsFilter, Extent, Gap, LetterCount, LettersFilter, ListedEvent, Retention};
 pub(crate) use events::{EventCatalog, EventChange, EventsQuery, Heads};
+pub(crate) use postgres::Settings as PostgresSettings;
 pub(crate) use relocation_state::RelocationState;
 pub(crate) use sql_catalog::open_to_move;
 
@@ -130,6 +131,9 @@ pub(crate) trait Catalog: EventCatalog + CollectionCatalog {
 
     /// The total usage of the repository with this name and those below it; without a name, of all repositories.
     fn usage(&self, below: Option<&RepositoryName>) -> Result<Usage, Error>;
+
+    /// Checks that the database can serve requests.
+    fn probe(&self) -> Result<(), Error>;
 
     /// The log that its events are in.
     fn log(&self) -> LogId;

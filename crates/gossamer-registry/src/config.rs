@@ -9,9 +9,9 @@ use std::time::Duration;
 use gossamer_oci::{Manifest, RepositoryName};
 use serde::Deserialize;
 use serde::de::{Deserializer, Error as _};
-use tokio_postgres::config::Host;
 use url::Url;
 
+use crate::catalog::PostgresSettings;
 use crate::collection::CollectionPolicy;
 use crate::{Cause, Error, Quota, Registry};
 
@@ -141,11 +141,16 @@ impl ObjectsConfig {
         if let Some(path) = &self.options_file {
             let text = fs::read_to_string(path)
                 .map_err(|error| format!("cannot read {}: {error}", path.display()))?;
-            for line in text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'))
-            {
-                let (key, value) = line
-                    .split_once('=')
-                    .ok_or_else(|| format!("{}: expected `key = value` on each line", path.display()))?;
+            let lines = (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim));
+            for (number, line) in lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#')) {
+                // A bare secret in base64 ends with `=`, and must not be reported as an unknown key.
+                let pair = line.split_once('=').filter(|(key, value)| {
+                    !value.trim_matches('=').is_empty()
+                        || key.contains('_')
+                        || key.trim().bytes().all(|byte| byte.is_ascii_lowercase())
+                });
+                let (key, value) = pair
+                    .ok_or_else(|| format!("{}: expected `key = value` on line {number}", path.display()))?;
                 options.insert(key.trim().to_owned(), value.trim().trim_matches('"').to_owned());
             }
         }
@@ -165,13 +170,8 @@ impl fmt::Debug for ObjectsConfig {
 impl SharedCatalog {
     /// Identifies the database, without secrets.
     pub(crate) fn place(&self) -> String {
-        let Ok(config) = self.url.parse::<tokio_postgres::Config>() else { return "postgresql".to_owned() };
-        let hosts = config.get_hosts().iter().map(|host| match host {
-            Host::Tcp(name) => name.clone(),
-            Host::Unix(path) => path.display().to_string(),
-        });
-        let hosts: Vec<_> = hosts.collect();
-        format!("postgresql database {} on {}", config.get_dbname().unwrap_or_default(), hosts.join(", "))
+        PostgresSettings::parse(&self.url)
+            .map_or_else(|_| "postgresql".to_owned(), |settings| settings.place())
     }
 
     /// The password, if it is not in the URL.
@@ -180,7 +180,7 @@ impl SharedCatalog {
             Some(path) => {
                 let text = fs::read_to_string(path)
                     .map_err(|error| format!("cannot read {}: {error}", path.display()))?;
-                Ok(Some(text.trim_end().to_owned()))
+                Ok(Some(text.trim_start_matches('\u{feff}').trim_end().to_owned()))
             }
             None => Ok(std::env::var("GOSSAMER_POSTGRES_PASSWORD").ok()),
         }

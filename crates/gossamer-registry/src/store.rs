@@ -22,7 +22,7 @@ pub use claim::{Adoption, CatalogMesh};
 pub(crate) use ownership::Mismatch;
 
 /// At the top of the directory or the prefix, where collection does not look.
-const MARKER: &str = "store.json";
+pub(crate) const MARKER: &str = "store.json";
 
 const FORMAT: Format = Format::new("the store", 1);
 

@@ -126,6 +126,16 @@ pub enum ClientError {
 // === impl ClientError ===
 
 impl ClientError {
+    /// The reason, if the core's database or bucket is unavailable. Anyone may see it.
+    pub fn outage(&self) -> Option<String> {
+        let Self::Refused { status: StatusCode::SERVICE_UNAVAILABLE, message } = self else { return None };
+        let body: serde_json::Value = serde_json::from_str(message).ok()?;
+        let error = body
+            .pointer("/errors/0")
+            .filter(|error| error.get("code").is_some_and(|code| code == "UNAVAILABLE"))?;
+        error.get("message")?.as_str().map(str::to_owned)
+    }
+
     /// The status with which a plugin answers a request that failed with this error.
     pub fn status(&self) -> StatusCode {
         match self {
@@ -134,6 +144,7 @@ impl ClientError {
             Self::Fenced { .. } | Self::Conflict { .. } | Self::Unreachable(_) | Self::Lost(_) => {
                 StatusCode::SERVICE_UNAVAILABLE
             }
+            Self::Refused { status: StatusCode::SERVICE_UNAVAILABLE, .. } => StatusCode::SERVICE_UNAVAILABLE,
             // The last of these means that the registry does not delete anything.
             Self::Refused {
                 status: StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN | StatusCode::METHOD_NOT_ALLOWED,
@@ -356,7 +367,7 @@ impl RegistryClient {
         &self,
         request: impl Fn() -> http::Result<Request<Body>>,
     ) -> Result<Response<Body>, ClientError> {
-        let mut last = None;
+        let (mut last, mut outage) = (None, None);
         for pause in ROUNDS {
             if !pause.is_zero() {
                 tokio::time::sleep(pause).await;
@@ -364,10 +375,17 @@ impl RegistryClient {
             for core in self.transport.cores().await {
                 match self.send_in_time(core, built(request())?).await {
                     Ok(answer) if !is_elsewhere(answer.status()) => return Ok(answer),
-                    Ok(answer) => last = Some(TransportError::Unavailable(answer.status())),
+                    Ok(answer) => {
+                        last = Some(TransportError::Unavailable(answer.status()));
+                        outage = outage_of(answer).await.or(outage);
+                    }
                     Err(error) => last = Some(error),
                 }
                 debug!(%core, error = ?last, "A core did not answer, trying the next one");
+            }
+            // The core has retried already.
+            if let Some(outage) = outage {
+                return Err(outage);
             }
         }
         Err(ClientError::Unreachable(last))
@@ -406,6 +424,10 @@ async fn found(answer: Response<Body>) -> Result<Option<Response<Body>>, ClientE
 
 async fn expect(answer: Response<Body>, status: StatusCode) -> Result<Response<Body>, ClientError> {
     if answer.status() == status { Ok(answer) } else { Err(refused(answer).await) }
+}
+
+async fn outage_of(answer: Response<Body>) -> Option<ClientError> {
+    Some(refused(answer).await).filter(|error| error.outage().is_some())
 }
 
 async fn refused(answer: Response<Body>) -> ClientError {

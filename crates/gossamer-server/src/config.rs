@@ -175,6 +175,14 @@ pub enum ConfigError {
     Parse { path: PathBuf, source: toml::de::Error },
 }
 
+/// An error quotes its line, which may hold a password or a key. Keeps the length, so that positions still fit.
+fn without_secrets(line: &str) -> String {
+    let may_be_secret = ["@", "password", "secret", "_key", "token"].iter().any(|word| line.contains(word));
+    let (shown, hidden) =
+        line.split_at(line.find(['"', '\'']).filter(|_| may_be_secret).unwrap_or(line.len()));
+    shown.to_owned() + &"*".repeat(hidden.len())
+}
+
 // === impl Config ===
 
 impl Config {
@@ -216,7 +224,10 @@ impl Config {
 
     /// Reads TOML.
     pub fn parse(text: &str) -> Result<Self, toml::de::Error> {
-        toml::from_str(text)
+        toml::from_str(text).map_err(|mut error| {
+            error.set_input(Some(&text.split('\n').map(without_secrets).collect::<Vec<_>>().join("\n")));
+            error
+        })
     }
 
     /// Returns how long the certificates of this core are valid, and how long two roots are trusted side by side.

@@ -153,7 +153,7 @@ impl Gateway {
         let mut body = RequestBody::new(body);
         let principal = head.extensions.get::<Principal>().unwrap_or(&Principal::Anonymous);
         let mut input = input::input(head.method.as_str(), &head.uri, &head.headers, principal)?;
-        rewrite::resolve_media_type(&self.registry, &mut input).await;
+        rewrite::resolve_media_type(&self.registry, &mut input).await?;
         let route = decide::select(&snapshot, record, &input)?;
         rewrite::rewrite_path(&snapshot, &route, &mut input, &mut head)?;
         let plugin = route.plugin.clone();

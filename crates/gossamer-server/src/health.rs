@@ -1,5 +1,6 @@
 //! Whether this core is alive, and whether it should receive requests.
 
+mod storage;
 #[cfg(test)]
 mod tests;
 
@@ -11,7 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use gossamer_identity::{Identity, Validity, renewal};
-use gossamer_registry::{Page, Registry};
+use gossamer_registry::Registry;
 use serde::Serialize;
 use time::OffsetDateTime;
 use tokio::sync::{Mutex, watch};
@@ -22,6 +23,8 @@ use crate::chain::Chain;
 use crate::fanout::retention::Log;
 use crate::fanout::{Fanout, State};
 use crate::issuer::Issuer;
+
+pub(crate) use storage::Storage;
 
 /// Written and removed to check that the disk is writable.
 const PROBE_FILE: &str = "ready.probe";
@@ -35,6 +38,7 @@ pub struct Health {
     pub identity: Identity,
     pub issuer: Issuer,
     pub registry: Registry,
+    pub storage: Storage,
     pub disk: Disk,
     /// Set while the core is stopping.
     pub leaving: Arc<AtomicBool>,
@@ -72,17 +76,8 @@ impl Health {
         let authorities = self.issuer.authorities();
         let authorities = authorities.into_iter().map(|(name, held)| authority(name, held, lifetime, now));
         let disk = room(self.disk.check().await, &self.registry);
-        let catalog = match self.registry.repositories(&Page { after: None, limit: Some(1) }).await {
-            Ok(_) => Check::ok("catalog", "answers"),
-            Err(error) => Check::unanswered("catalog", &error),
-        };
-        let blobs = match self.registry.damaged_blobs().await.map(|damaged| damaged.len()) {
-            Ok(0) => Check::ok("blobs", "no damaged blobs are known"),
-            Ok(count) => {
-                Check::ok("blobs", format!("{count} are damaged; push those listed by /api/v1/scrub again"))
-            }
-            Err(error) => Check::unanswered("blobs", &error),
-        };
+        let (catalog, bucket) = self.storage.checks(&self.registry).await;
+        let blobs = if catalog.ok { Some(self.blobs().await) } else { None };
         let serving = if self.leaving.load(Ordering::Relaxed) {
             Check::failed("serving", "this core is stopping")
         } else {
@@ -91,7 +86,18 @@ impl Health {
         let identity = identity.into_iter().chain(authorities);
         let events =
             events(&self.log.borrow(), &self.fanout.state()).into_iter().chain(collection(&self.registry));
-        std::iter::once(serving).chain(identity).chain([catalog, disk, blobs]).chain(events).collect()
+        let storage = [Some(catalog), bucket, Some(disk), blobs].into_iter().flatten();
+        std::iter::once(serving).chain(identity).chain(storage).chain(events).collect()
+    }
+
+    async fn blobs(&self) -> Check {
+        match self.registry.damaged_blobs().await.map(|damaged| damaged.len()) {
+            Ok(0) => Check::ok("blobs", "no damaged blobs are known"),
+            Ok(count) => {
+                Check::ok("blobs", format!("{count} are damaged; push those listed by /api/v1/scrub again"))
+            }
+            Err(error) => Check::unanswered("blobs", &error),
+        }
     }
 }
 
@@ -247,6 +253,7 @@ impl Check {
     /// The cause goes to the log only, because anyone may read the checks.
     fn unanswered(name: &'static str, error: &gossamer_registry::Error) -> Self {
         warn!(check = name, error = %Chain(error), "This core is not ready");
-        Self::failed(name, "does not respond; the log has the cause")
+        let reason = error.outage().map_or_else(|| "does not respond".to_owned(), ToString::to_string);
+        Self::failed(name, format!("{reason}; the log has the cause"))
     }
 }

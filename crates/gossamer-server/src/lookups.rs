@@ -9,6 +9,9 @@ use gossamer_registry::{Error, Page, Registry, StoredManifest};
 /// How many tags one answer may list. A policy that needs more needs its own index.
 const TAGS_MAX: usize = 10_000;
 
+/// Begins the text of a lookup that failed in an outage. Clients may see only these: others can name repositories.
+pub(crate) const OUTAGE: &str = "the registry is unavailable: ";
+
 /// Answers lookups from the registry of this core: from memory, or by one indexed read.
 #[derive(Clone)]
 pub(crate) struct RegistryLookups {
@@ -75,5 +78,7 @@ fn found(stored: &StoredManifest) -> Result<FoundManifest, LookupError> {
 }
 
 fn unavailable(error: &Error) -> LookupError {
-    LookupError::Unavailable(error.to_string())
+    LookupError::Unavailable(
+        error.outage().map_or_else(|| error.to_string(), |outage| format!("{OUTAGE}{outage}")),
+    )
 }

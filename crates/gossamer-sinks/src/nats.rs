@@ -1,17 +1,22 @@
 //! Delivers events to NATS JetStream.
 
 mod config;
+mod login;
 
-use std::sync::Arc;
+use std::error::Error as _;
+use std::io;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use async_nats::connection::State;
 use async_nats::jetstream::context::{Context, PublishError, PublishErrorKind};
-use async_nats::jetstream::{self, message::PublishMessage};
+use async_nats::jetstream::{self, ErrorCode, message::PublishMessage};
 use async_nats::{Client, ConnectOptions};
 use gossamer_events::{Event, LogId};
 use tokio::sync::OnceCell;
+use tracing::{info, warn};
 
+use crate::SinkName;
 use crate::chain::chain;
 use crate::envelope::Envelope;
 use crate::sink::{DeliveryError, OpenError, Sink};
@@ -51,8 +56,10 @@ struct Connection {
 impl NatsConfig {
     /// Checks everything that can be checked without a connection. Reads files, and blocks for that.
     pub fn open(self, mesh: &str) -> Result<Nats, OpenError> {
+        if let (Some(path), Err(source)) = (self.credentials_file.clone(), self.login()) {
+            return Err(OpenError::File { sink: self.name, key: "credentials_file", path, source });
+        }
         let files = [
-            ("credentials_file", &self.credentials_file),
             ("ca_file", &self.ca_file),
             ("certificate_file", &self.certificate_file),
             ("key_file", &self.key_file),
@@ -74,11 +81,27 @@ impl NatsConfig {
         Ok(Nats { config: Arc::new(self), envelope, connection: Arc::default() })
     }
 
+    fn login(&self) -> io::Result<ConnectOptions> {
+        match (&self.credentials_file, self.url.login()) {
+            (Some(_), Some(_)) => Err(io::Error::other("url holds credentials too; keep one of them")),
+            (Some(path), None) => login::file_options(path),
+            (None, Some(login)) => Ok(login.clone().options()),
+            (None, None) => Ok(ConnectOptions::new()),
+        }
+    }
+
     async fn connect(&self) -> Result<Connection, DeliveryError> {
         let unreachable = |reason: String| DeliveryError::Unreachable { reason };
         // Someone who configures certificates does not want a connection without TLS.
         let wants_tls = self.ca_file.is_some() || self.certificate_file.is_some();
-        let mut options = ConnectOptions::new()
+        let (name, last) = (self.name.clone(), Mutex::new(None));
+        let mut options = self
+            .login()
+            .map_err(|error| unreachable(format!("credentials_file: {}", chain(&error))))?
+            .event_callback(move |event| {
+                report(&name, &last, &event);
+                std::future::ready(())
+            })
             .name(format!("gossamer {}", self.name))
             .require_tls(wants_tls)
             .client_capacity(CLIENT_CAPACITY)
@@ -86,10 +109,6 @@ impl NatsConfig {
             .reconnect_delay_callback(pause)
             .ignore_discovered_servers()
             .retry_on_initial_connect();
-        if let Some(path) = &self.credentials_file {
-            let read = options.credentials_file(path).await;
-            options = read.map_err(|error| unreachable(format!("credentials_file: {}", chain(&error))))?;
-        }
         if let Some(path) = &self.ca_file {
             options = options.add_root_certificates(path.clone());
         }
@@ -100,6 +119,18 @@ impl NatsConfig {
         let client = connected.map_err(|error| unreachable(chain(&error)))?;
         let context = jetstream::context::ContextBuilder::new().timeout(self.timeout()).build(client.clone());
         Ok(Connection { client, context })
+    }
+}
+
+/// Logs each change of the connection once. A wrong password or a missing permission is reported in no other way.
+fn report(sink: &SinkName, last: &Mutex<Option<async_nats::Event>>, event: &async_nats::Event) {
+    if last.lock().unwrap_or_else(PoisonError::into_inner).replace(event.clone()).as_ref() == Some(event) {
+        return;
+    }
+    if *event == async_nats::Event::Connected {
+        info!(%sink, "Connected to NATS");
+    } else if *event != async_nats::Event::Closed {
+        warn!(%sink, reason = %event, "Cannot publish to NATS; events wait");
     }
 }
 
@@ -139,11 +170,14 @@ impl Sink for Nats {
     }
 }
 
-/// The only error that concerns the event itself is that it is too large for the server.
+/// The only error that concerns the event itself is that it is too large for the server or the stream.
 fn classify(error: &PublishError) -> DeliveryError {
     match error.kind() {
         PublishErrorKind::MaxPayloadExceeded => DeliveryError::Refused {
             reason: format!("{}; lower manifest_bytes_max, or raise the server's max_payload", chain(error)),
+        },
+        PublishErrorKind::Other if exceeds_stream(error) => DeliveryError::Refused {
+            reason: format!("{}; lower manifest_bytes_max, or raise the stream's max_msg_size", chain(error)),
         },
         PublishErrorKind::StreamNotFound => {
             DeliveryError::Later { reason: "no stream takes this subject: create one that does".to_owned() }
@@ -155,6 +189,11 @@ fn classify(error: &PublishError) -> DeliveryError {
         | PublishErrorKind::MaxAckPending
         | PublishErrorKind::Other => DeliveryError::Later { reason: chain(error) },
     }
+}
+
+fn exceeds_stream(error: &PublishError) -> bool {
+    let code = error.source().and_then(|source| source.downcast_ref()).map(jetstream::Error::error_code);
+    matches!(code, Some(ErrorCode::STREAM_MESSAGE_EXCEEDS_MAXIMUM | ErrorCode::STREAM_HEADER_EXCEEDS_MAXIMUM))
 }
 
 #[cfg(test)]

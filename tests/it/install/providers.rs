@@ -6,7 +6,7 @@ use std::process::Command;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use gossamer_test_stores::S3;
+use gossamer_test_stores::{Fault, S3};
 use gossamer_tests::tool;
 
 use super::server::Server;
@@ -39,6 +39,21 @@ async fn buckets_are_read_with_a_service_account_that_is_never_shown() {
         .configure(&provider(&BASE64.encode(account.replace("a-secret", "another"))), "path: etl/bq.tar.gz");
     let said = stranger.fails(&["install"], 4);
     assert!(said.contains("service_account") && !said.contains("another"), "{said}");
+}
+
+#[test]
+fn a_bucket_that_the_environment_describes_is_read_in_spite_of_broken_connections() {
+    let (s3, machine, content) = (S3::start(), Machine::new(), "0123456".repeat(1_000));
+    fs::write(s3.bucket().join("bq"), &content).unwrap();
+    s3.misbehave(|_| Some(Fault::CutAfter(1_500)));
+    machine.configure(&format!("type: s3, bucket: {}, service_account: ambient", S3::BUCKET), "path: bq");
+    tool::run(machine.command(&["install"]).envs([
+        ("AWS_ENDPOINT_URL_S3", s3.endpoint().as_str()),
+        ("AWS_ALLOW_HTTP", "true"),
+        ("AWS_ACCESS_KEY_ID", S3::ACCESS_KEY),
+        ("AWS_SECRET_ACCESS_KEY", S3::SECRET_KEY),
+    ]));
+    assert_eq!(read(&machine.installed("bq", "bq")), content);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -2,8 +2,10 @@
 
 mod postgres;
 mod s3;
+mod s3_faults;
 mod skip;
 
-pub use postgres::{Network, Postgres};
+pub use postgres::{Frozen, Network, Postgres};
 pub use s3::S3;
+pub use s3_faults::Fault;
 pub use skip::skip;

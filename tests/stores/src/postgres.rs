@@ -12,6 +12,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use rustix::process::{Pid, Signal, kill_process};
+
 /// Debian's user `nobody`. Any user that owns nothing would do.
 const NOBODY: u32 = 65_534;
 
@@ -48,6 +50,9 @@ pub struct Postgres {
     _guard: Child,
 }
 
+/// Stopped processes of a server, which continue when this is dropped.
+pub struct Frozen(Vec<Pid>);
+
 // === impl Postgres ===
 
 impl Postgres {
@@ -55,15 +60,20 @@ impl Postgres {
     /// test is skipped.
     pub fn shared() -> Option<&'static Self> {
         static SERVER: OnceLock<Option<Postgres>> = OnceLock::new();
-        SERVER.get_or_init(|| installation().map(|programs| Self::start(&programs, None))).as_ref()
+        SERVER.get_or_init(|| installation().map(|programs| Self::start(&programs, None, None))).as_ref()
     }
 
     /// A separate server that also listens on the loopback network.
     pub fn on_network(network: &Network<'_>) -> Option<Self> {
-        installation().map(|programs| Self::start(&programs, Some(network)))
+        installation().map(|programs| Self::start(&programs, Some(network), None))
     }
 
-    fn start(programs: &Path, network: Option<&Network<'_>>) -> Self {
+    /// A standby of this server, without TLS.
+    pub fn standby(&self, port: u16) -> Self {
+        Self::start(&self.programs, Some(&Network { port, identity: None }), Some(self))
+    }
+
+    fn start(programs: &Path, network: Option<&Network<'_>>, primary: Option<&Self>) -> Self {
         let folder = tempfile::Builder::new().prefix("gossamer-pg").tempdir().unwrap().keep();
         let root = rustix::process::geteuid().is_root();
         if root {
@@ -78,12 +88,16 @@ impl Postgres {
             }
             command
         };
-        let made = as_nobody(&programs.join("bin/initdb"))
-            .args(["--no-sync", "--auth=trust", "--username=gossamer", "--encoding=UTF8", "--locale=C", "-D"])
-            .arg(folder.join("data"))
-            .output()
-            .unwrap();
-        assert!(made.status.success(), "initdb: {}", String::from_utf8_lossy(&made.stderr));
+        let mut make = as_nobody(&programs.join(primary.map_or("bin/initdb", |_| "bin/pg_basebackup")));
+        match primary {
+            Some(Self { folder, port, .. }) => {
+                make.args(["-R", "--checkpoint=fast", "-p", &port.to_string(), "-h"]).arg(folder)
+            }
+            None => make.args(["--auth=trust", "--encoding=UTF8", "--locale=C"]),
+        };
+        let made =
+            make.args(["--no-sync", "--username=gossamer", "-D"]).arg(folder.join("data")).output().unwrap();
+        assert!(made.status.success(), "{make:?}: {}", String::from_utf8_lossy(&made.stderr));
         let guard = as_nobody(Path::new("/bin/sh"))
             .args(["-c", GUARD, "guard"])
             .args([&folder, programs])
@@ -120,6 +134,41 @@ impl Postgres {
         self.query(url.rsplit('/').next().unwrap(), sql)
     }
 
+    /// Changes a setting of the running server.
+    pub fn set(&self, name: &str, value: &str) {
+        self.query("postgres", &format!("ALTER SYSTEM SET {name} = '{value}'"));
+        self.query("postgres", "SELECT pg_reload_conf()");
+    }
+
+    /// Admits clients on the network only with a certificate of this authority (PEM).
+    pub fn require_certificates(&self, authority: &str) {
+        fs::write(self.folder.join("data/clients.crt"), authority).unwrap();
+        let who = "local all all trust\nhostssl all all 127.0.0.1/32 cert\n";
+        fs::write(self.folder.join("data/pg_hba.conf"), who).unwrap();
+        self.set("ssl_ca_file", "clients.crt");
+    }
+
+    /// Stops the backends of all clients at a moment when none is in a transaction. New connections work.
+    pub fn freeze_idle_backends(&self) -> Frozen {
+        let clients = "SELECT pid FROM pg_stat_activity WHERE client_addr IS NOT NULL";
+        let deadline = Instant::now() + START_MAX;
+        loop {
+            let frozen = Frozen(self.query("postgres", clients).lines().filter_map(stop).collect());
+            if self.query("postgres", &format!("{clients} AND state <> 'idle'")).is_empty() {
+                return frozen;
+            }
+            assert!(Instant::now() < deadline, "the backends are never idle");
+        }
+    }
+
+    /// Also stops the process that accepts connections.
+    pub fn freeze(&self) -> Frozen {
+        let mut frozen = self.freeze_idle_backends();
+        let pids = fs::read_to_string(self.folder.join("data/postmaster.pid")).unwrap();
+        frozen.0.extend(pids.lines().next().and_then(stop));
+        frozen
+    }
+
     fn query(&self, database: &str, sql: &str) -> String {
         let (succeeded, output) = self.psql(database, sql);
         assert!(succeeded, "{sql}: {output}");
@@ -145,6 +194,20 @@ impl Drop for Postgres {
         }
         let _gone = self._guard.wait();
     }
+}
+
+// === impl Frozen ===
+
+impl Drop for Frozen {
+    fn drop(&mut self) {
+        for pid in &self.0 {
+            let _gone = kill_process(*pid, Signal::CONT);
+        }
+    }
+}
+
+fn stop(pid: &str) -> Option<Pid> {
+    Pid::from_raw(pid.parse().unwrap()).filter(|pid| kill_process(*pid, Signal::STOP).is_ok())
 }
 
 // === impl Network ===

@@ -3,9 +3,15 @@
 use std::fs;
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::sync::{Arc, Mutex};
 
+use futures::TryFutureExt;
+use hyper::http::request::Parts;
+use hyper::service::service_fn;
+use hyper::{Method, Request, Response};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::server::conn::auto::Builder;
+use s3s::Body;
 use s3s::auth::SimpleAuth;
 use s3s::service::S3ServiceBuilder;
 use s3s_fs::FileSystem;
@@ -13,10 +19,19 @@ use tempfile::TempDir;
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
 
+use crate::s3_faults::{Fault, serve};
+
+/// `s3s-fs` stores an object with a longer path, as that of a sha512 blob, but then answers 500: the name of its own
+/// file of metadata, which holds the path in base64, is too long for the filesystem.
+const PATH_BYTES_MAX: usize = 160;
+
+type Behaviour = Box<dyn Fn(&Parts) -> Option<Fault> + Send>;
+
 /// A running S3 server with one bucket. Requests are handled on separate threads, so a test may block.
 pub struct S3 {
     address: SocketAddr,
     folder: TempDir,
+    behaviour: Arc<Mutex<Behaviour>>,
     runtime: Option<Runtime>,
 }
 
@@ -34,6 +49,21 @@ impl S3 {
         let mut service = S3ServiceBuilder::new(FileSystem::new(folder.path()).unwrap());
         service.set_auth(SimpleAuth::from_single(Self::ACCESS_KEY, Self::SECRET_KEY));
         let service = service.build();
+        let behaviour: Arc<Mutex<Behaviour>> = Arc::new(Mutex::new(Box::new(|_| None)));
+        let (current, root) = (Arc::clone(&behaviour), folder.path().to_owned());
+        let service = service_fn(move |request: Request<_>| {
+            let (head, body) = request.into_parts();
+            let fault = current.lock().unwrap()(&head);
+            let path = head.uri.path().trim_start_matches('/');
+            let is_long = fault.is_none() && head.method == Method::PUT && path.len() > PATH_BYTES_MAX;
+            let object = root.join(path);
+            serve(service.clone(), Request::from_parts(head, body), fault).map_ok(move |response| {
+                if is_long && response.status().is_server_error() && object.is_file() {
+                    return Response::builder().header("etag", "\"long\"").body(Body::empty()).unwrap();
+                }
+                response
+            })
+        });
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
             .thread_name("s3")
@@ -54,7 +84,12 @@ impl S3 {
                 });
             }
         });
-        Self { address, folder, runtime: Some(runtime) }
+        Self { address, folder, behaviour, runtime: Some(runtime) }
+    }
+
+    /// From now on, `fault` decides what happens to each request.
+    pub fn misbehave(&self, fault: impl Fn(&Parts) -> Option<Fault> + Send + 'static) {
+        *self.behaviour.lock().unwrap() = Box::new(fault);
     }
 
     /// URL of the server.

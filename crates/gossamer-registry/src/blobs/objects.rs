@@ -7,29 +7,31 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures::FutureExt as _;
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 use gossamer_oci::Digest;
-use object_store::aws::AmazonS3Builder;
-use object_store::azure::MicrosoftAzureBuilder;
-use object_store::gcp::GoogleCloudStorageBuilder;
 use object_store::path::Path;
 use object_store::signer::Signer;
-use object_store::{GetOptions, GetRange, ObjectStore, ObjectStoreExt};
+use object_store::{ObjectStore, ObjectStoreExt};
 use time::OffsetDateTime;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
-use crate::config::ObjectsConfig;
+use crate::Error;
 use crate::uploads::UploadId;
-use crate::{Cause, Error};
 
+mod copy;
+mod failure;
+mod open;
 mod presence;
+mod probe;
+mod read;
 mod sink;
 mod small;
+mod transport;
 
+pub(crate) use failure::{failed, is_truncated};
 pub(crate) use sink::ObjectSink;
 
 /// The prefix of blobs.
@@ -62,6 +64,7 @@ pub(crate) struct Objects {
     redirect: Option<Duration>,
     /// Free buffers.
     buffers: Arc<Semaphore>,
+    last_write: Arc<probe::LastWrite>,
 }
 
 /// An existing object.
@@ -75,45 +78,6 @@ pub(crate) struct ListedObject {
 // === impl Objects ===
 
 impl Objects {
-    /// Reads credentials from the environment; `options` take precedence.
-    pub(crate) fn open(config: &ObjectsConfig) -> Result<Self, Cause> {
-        let options = config.all_options()?;
-        let (url, bucket_url) = (&config.url, bucket_url(&config.url)?);
-        let redirect = config.redirect_seconds.map(Duration::from_secs);
-        let (store, signer): (Arc<dyn ObjectStore>, Arc<dyn Signer>) = match url.scheme() {
-            "s3" | "s3a" => {
-                let mut builder = AmazonS3Builder::from_env().with_url(bucket_url);
-                for (key, value) in options {
-                    builder = builder.with_config(key.parse()?, value);
-                }
-                both(builder.build()?)
-            }
-            "gs" => {
-                let mut builder = GoogleCloudStorageBuilder::from_env().with_url(bucket_url);
-                for (key, value) in options {
-                    builder = builder.with_config(key.parse()?, value);
-                }
-                both(builder.build()?)
-            }
-            "az" | "azure" | "abfs" | "abfss" => {
-                let mut builder = MicrosoftAzureBuilder::from_env().with_url(bucket_url);
-                for (key, value) in options {
-                    builder = builder.with_config(key.parse()?, value);
-                }
-                both(builder.build()?)
-            }
-            scheme => {
-                return Err(format!(
-                    "the URL of objects must start with s3://, gs:// or az://, not {scheme}://"
-                )
-                .into());
-            }
-        };
-        let prefix = Path::from_url_path(url.path())?;
-        let buffers = Arc::new(Semaphore::new(BUFFERS_MAX));
-        Ok(Self { store, signer: Some(signer), prefix, redirect, buffers })
-    }
-
     /// The object in which an upload stores a blob: nothing else writes there.
     pub(crate) fn location(digest: &Digest, upload: &UploadId) -> String {
         let hex = digest.hex();
@@ -149,26 +113,10 @@ impl Objects {
         Arc::clone(&self.buffers).try_acquire_owned().ok()
     }
 
-    /// The bytes of `range`.
-    pub(crate) async fn read(
-        &self,
-        location: &str,
-        range: Option<std::ops::Range<u64>>,
-    ) -> Result<BoxStream<'static, Result<Bytes, Error>>, object_store::Error> {
-        let options = GetOptions { range: range.map(GetRange::Bounded), ..GetOptions::default() };
-        let found = self.store.get_opts(&self.path(location), options).await?;
-        Ok(found.into_stream().map_err(failed).boxed())
-    }
-
-    /// Copies within the store, without transferring the bytes to this core. Stores refuse this above a certain size.
-    pub(crate) async fn copy(&self, from: &str, to: &str) -> Result<(), object_store::Error> {
-        self.store.copy(&self.path(from), &self.path(to)).await
-    }
-
     /// Moves a damaged blob out of the way and keeps it for inspection.
     pub(crate) async fn quarantine(&self, location: &str, digest: &Digest) -> Result<(), Error> {
         let kept = format!("{QUARANTINE}/{}-{}", digest.algorithm(), digest.hex());
-        self.copy(location, &kept).await.map_err(failed)?;
+        self.copy(location, &kept).await?;
         self.remove(vec![location.to_owned()]).await
     }
 
@@ -215,33 +163,13 @@ impl Objects {
     /// The URL from which a client can fetch the object directly; `None` unless redirects are configured.
     pub(crate) async fn signed_url(&self, location: &str) -> Result<Option<String>, Error> {
         let (Some(signer), Some(ttl)) = (&self.signer, self.redirect) else { return Ok(None) };
-        let url = signer.signed_url(http_get(), &self.path(location), ttl).await.map_err(failed)?;
+        let url = signer.signed_url(http::Method::GET, &self.path(location), ttl).await.map_err(failed)?;
         Ok(Some(url.into()))
     }
 
     fn path(&self, location: &str) -> Path {
         self.prefix.parts().chain(Path::from(location).parts()).collect()
     }
-}
-
-fn http_get() -> http::Method {
-    http::Method::GET
-}
-
-fn both<T: ObjectStore + Signer>(store: T) -> (Arc<dyn ObjectStore>, Arc<dyn Signer>) {
-    let store = Arc::new(store);
-    (Arc::clone(&store) as _, store)
-}
-
-/// The URL of the bucket, without the prefix within it.
-fn bucket_url(url: &url::Url) -> Result<String, Cause> {
-    let host = url.host_str().ok_or("the URL of objects must name a bucket")?;
-    Ok(format!("{}://{host}", url.scheme()))
-}
-
-/// Converts an error of the store.
-pub(crate) fn failed(error: object_store::Error) -> Error {
-    Error::Io(std::io::Error::other(error))
 }
 
 #[cfg(test)]

@@ -18,7 +18,7 @@ use rustix::io::{Errno, ReadWriteFlags};
 use tokio::task::{JoinHandle, spawn_blocking};
 
 use super::files::open_read;
-use super::objects::{Objects, failed};
+use super::objects::{Objects, failed, is_truncated};
 use crate::Error;
 use crate::registry::blocking;
 
@@ -92,6 +92,7 @@ impl BlobStream {
         let mut object = match objects.read(location, Some(part)).await {
             Ok(object) => object,
             Err(object_store::Error::NotFound { .. }) => return Err(Error::Damaged(digest)),
+            Err(error) if is_truncated(&error) => return Err(Error::Damaged(digest)),
             Err(error) => return Err(failed(error)),
         };
         if remaining > AT_ONCE_BYTES_MAX {

@@ -5,35 +5,37 @@
 //! what a change has checked still holds when it commits. The cost arises once per group of changes, not once per
 //! change.
 
+use std::pin::pin;
 use std::sync::Arc;
-use std::sync::mpsc::sync_channel;
-use std::time::Duration;
+use std::task::{Context, Poll, Wake, Waker};
+use std::thread::{self, Thread};
 
 use gossamer_events::Sequence;
-use tokio::runtime::{self, Runtime};
+use tokio::runtime::{self, Handle, Runtime, RuntimeFlavor};
 use tokio::sync::watch;
-use tokio_postgres::{Client, Config, NoTls};
-use tokio_postgres_rustls::MakeRustlsConnect;
-use tracing::debug;
+use tokio::task::{block_in_place, unconstrained};
+use tracing::warn;
 
-use super::sql::{Database, Error, Result};
-use crate::Cause;
+use super::sql::Database;
+use crate::{Cause, SharedCatalog};
 
 mod connection;
+mod conninfo;
+mod failure;
 mod listener;
 mod migrate;
+mod pooler;
+mod servers;
+mod session;
+mod settings;
 mod tls;
+mod watchdog;
 
 use connection::PostgresConnection;
+use servers::Servers;
 
 pub(super) use migrate::{KNOWN, migrate, version};
-pub(super) use tls::Trust;
-
-/// The timeout for connecting, unless the URL sets one.
-const CONNECT_MAX: Duration = Duration::from_secs(10);
-
-/// How long bytes may remain unacknowledged before a connection counts as lost, unless the URL sets another limit.
-const UNACKNOWLEDGED_MAX: Duration = Duration::from_secs(20);
+pub(crate) use settings::Settings;
 
 /// The address of the database, and the threads that communicate with it. These are separate, so that any thread may
 /// block while it waits for an answer.
@@ -43,8 +45,7 @@ pub(super) struct Postgres {
 }
 
 struct Shared {
-    config: Config,
-    tls: Option<MakeRustlsConnect>,
+    servers: Arc<Servers>,
     runtime: Option<Runtime>,
 }
 
@@ -53,6 +54,8 @@ struct Shared {
 pub(super) enum Role {
     Writer,
     Reader,
+    /// A writer whose statements may take any time, to change the schema.
+    Migrator,
     /// Reads and writes without time limits, to move a registry.
     Mover,
 }
@@ -60,27 +63,28 @@ pub(super) enum Role {
 // === impl Postgres ===
 
 impl Postgres {
-    /// `url` is in libpq's format; the password may be given separately. `ca` is a file of certificates to trust
-    /// instead of the system's.
-    pub(super) fn new(url: &str, password: Option<&str>, trust: &Trust) -> std::result::Result<Self, Cause> {
-        let mut config: Config = url.parse()?;
-        config.application_name("gossamer");
-        if let Some(password) = password {
-            config.password(password);
+    /// Checks the settings; does not connect yet.
+    pub(super) fn new(catalog: &SharedCatalog) -> Result<Self, Cause> {
+        let mut settings =
+            Settings::parse(&catalog.url).map_err(|error| format!("the URL of postgres: {error}"))?;
+        if let Some(password) = catalog.password()? {
+            settings.driver.password(password);
         }
-        if config.get_connect_timeout().is_none() {
-            config.connect_timeout(CONNECT_MAX);
+        match (&mut settings.tls, &catalog.ca) {
+            (Some(tls), Some(ca)) if tls.roots.as_ref().is_some_and(|roots| roots != ca) => {
+                return Err("`ca` and sslrootcert name different files; keep one of them".into());
+            }
+            (Some(tls), Some(ca)) => tls.roots = Some(ca.clone()),
+            (None, Some(_)) => warn!("`ca` of postgres has no effect with sslmode=disable"),
+            (_, None) => {}
         }
-        if config.get_tcp_user_timeout().is_none() {
-            config.tcp_user_timeout(UNACKNOWLEDGED_MAX);
-        }
-        let tls = tls::connector(&mut config, trust)?;
+        let servers = Arc::new(Servers::new(settings));
         let runtime = runtime::Builder::new_multi_thread()
             .worker_threads(1)
             .thread_name("postgres")
             .enable_all()
             .build()?;
-        Ok(Self { shared: Arc::new(Shared { config, tls, runtime: Some(runtime) }) })
+        Ok(Self { shared: Arc::new(Shared { servers, runtime: Some(runtime) }) })
     }
 
     /// A connection, which is opened on first use.
@@ -91,43 +95,24 @@ impl Postgres {
     /// Keeps `head` up to date with the commits of all cores.
     pub(super) fn listen(&self, head: watch::Sender<Sequence>) {
         if let Some(runtime) = &self.shared.runtime {
-            runtime.spawn(listener::listen(Arc::downgrade(&self.shared), head));
+            runtime.spawn(listener::listen(Arc::clone(&self.shared.servers), head));
         }
     }
 
-    /// Connects; blocks.
-    fn connect(&self) -> Result<Client> {
-        let Some(runtime) = &self.shared.runtime else { return Err(Error::Unreachable("stopped".into())) };
-        let (answer, answered) = sync_channel(1);
-        let shared = Arc::clone(&self.shared);
-        runtime.spawn(async move {
-            let connected = match &shared.tls {
-                Some(tls) => shared
-                    .config
-                    .connect(tls.clone())
-                    .await
-                    .map(|(client, connection)| (client, futures::future::Either::Left(connection))),
-                None => shared
-                    .config
-                    .connect(NoTls)
-                    .await
-                    .map(|(client, connection)| (client, futures::future::Either::Right(connection))),
-            };
-            drop(shared); // the connection must not keep its own threads alive
-            match connected {
-                Ok((client, connection)) => {
-                    let _gone = answer.send(Ok(client));
-                    if let Err(error) = connection.await {
-                        debug!(%error, "A connection to the catalog ended");
-                    }
-                }
-                Err(error) => {
-                    let _gone = answer.send(Err(error));
-                }
-            }
-        });
-        let answered = answered.recv().map_err(|_| Error::Unreachable("stopped".into()))?;
-        answered.map_err(|error| Error::Unreachable(Box::new(error)))
+    fn servers(&self) -> &Servers {
+        &self.shared.servers
+    }
+
+    /// Blocks the thread until the future is ready. Its sockets and timers belong to the database's own threads.
+    fn wait<T>(&self, future: impl Future<Output = T>) -> T {
+        let is_shared =
+            Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread);
+        let block = || {
+            let _entered = self.shared.runtime.as_ref().map(Runtime::enter);
+            // A task that is blocked here never gets a new budget.
+            park(unconstrained(future))
+        };
+        if is_shared { block_in_place(block) } else { block() }
     }
 }
 
@@ -137,6 +122,27 @@ impl Drop for Shared {
     fn drop(&mut self) {
         if let Some(runtime) = self.runtime.take() {
             runtime.shutdown_background();
+        }
+    }
+}
+
+/// Wakes a thread.
+struct Unpark(Thread);
+
+impl Wake for Unpark {
+    fn wake(self: Arc<Self>) {
+        self.0.unpark();
+    }
+}
+
+fn park<T>(future: impl Future<Output = T>) -> T {
+    let mut future = pin!(future);
+    let waker = Waker::from(Arc::new(Unpark(thread::current())));
+    let mut context = Context::from_waker(&waker);
+    loop {
+        match future.as_mut().poll(&mut context) {
+            Poll::Ready(answer) => return answer,
+            Poll::Pending => thread::park(),
         }
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use gossamer_events::Sequence;
 
-use crate::Cause;
+use crate::{Cause, Outage};
 
 mod value;
 
@@ -53,6 +53,11 @@ pub(crate) trait Database: Send {
 
     /// Whether no one else is connected, as far as the database can tell.
     fn is_alone(&self) -> Result<bool>;
+
+    /// Checks that a database server would accept a write, without making one.
+    fn check_writable(&self) -> Result<()> {
+        Ok(())
+    }
 }
 
 /// A connection, as seen by the code that contains the statements.
@@ -84,8 +89,8 @@ pub(crate) enum Error {
     Sqlite(#[from] rusqlite::Error),
     #[error(transparent)]
     Postgres(#[from] tokio_postgres::Error),
-    #[error("the database cannot be reached")]
-    Unreachable(#[source] Cause),
+    #[error(transparent)]
+    Outage(#[from] Outage),
     #[error("the statement returned no row")]
     NoRow,
     /// The catalog contains a value that this program never writes, so something else has written to it.
@@ -294,6 +299,7 @@ impl Error {
         use rusqlite::ErrorCode;
         use tokio_postgres::error::SqlState;
         match &**self {
+            Self::Outage(outage) => outage.clone().into(),
             Self::Sqlite(error) if error.sqlite_error_code() == Some(ErrorCode::DiskFull) => {
                 crate::Error::StorageFull
             }
@@ -311,11 +317,18 @@ impl Error {
             }
             Self::Postgres(error) if error.code() == Some(&SqlState::DISK_FULL) => crate::Error::StorageFull,
             // A short statement takes this long only if it waits for the writers' lock.
-            Self::Postgres(error) if error.code() == Some(&SqlState::QUERY_CANCELED) => crate::Error::Busy,
+            Self::Postgres(error)
+                if matches!(
+                    error.code(),
+                    Some(&SqlState::QUERY_CANCELED | &SqlState::LOCK_NOT_AVAILABLE)
+                ) =>
+            {
+                crate::Error::Busy
+            }
             Self::Postgres(error) if error.code() == Some(&SqlState::READ_ONLY_SQL_TRANSACTION) => {
                 crate::Error::ReadOnly
             }
-            Self::Sqlite(_) | Self::Postgres(_) | Self::Unreachable(_) | Self::NoRow | Self::Invalid(_) => {
+            Self::Sqlite(_) | Self::Postgres(_) | Self::NoRow | Self::Invalid(_) => {
                 crate::Error::Catalog(Box::new(self.clone()))
             }
         }

@@ -13,7 +13,7 @@ use time::OffsetDateTime;
 use tokio::sync::{mpsc, oneshot, watch};
 use tracing::info;
 
-use super::postgres::{self, Postgres, Role, Trust};
+use super::postgres::{self, Postgres, Role};
 use super::sql::Database;
 use super::sqlite::{checkpoint, connect, migrate};
 use super::{
@@ -71,7 +71,7 @@ impl SqlCatalog {
     pub(crate) fn connect(shared: &SharedCatalog, quotas: Vec<Quota>) -> Result<Self, Error> {
         let postgres = connect_postgres(shared)?;
         let writer = postgres.connection(Role::Writer);
-        postgres::migrate(&*writer)?;
+        postgres::migrate(&*postgres.connection(Role::Migrator))?;
         let listener = postgres.clone();
         let reader = || Ok(postgres.connection(Role::Reader));
         // This writer does not see the changes of other cores.
@@ -240,6 +240,11 @@ impl Catalog for SqlCatalog {
         self.readers.with(|connection| read::usage(connection, below))
     }
 
+    fn probe(&self) -> Result<(), Error> {
+        self.repositories("", 1)?;
+        self.readers.with(|connection| connection.check_writable())
+    }
+
     fn log(&self) -> LogId {
         self.log
     }
@@ -260,9 +265,7 @@ impl Catalog for SqlCatalog {
 }
 
 fn connect_postgres(shared: &SharedCatalog) -> Result<Postgres, Error> {
-    let SharedCatalog { url, password_file: _, ca } = shared;
-    let password = shared.password().map_err(Error::Catalog)?;
-    Postgres::new(url, password.as_deref(), &Trust { ca: ca.clone() }).map_err(Error::Catalog)
+    Postgres::new(shared).map_err(Error::Catalog)
 }
 
 /// A catalog for moving a registry, with its version and the version that this program requires. Migrates it only if it
@@ -274,9 +277,10 @@ pub(crate) fn open_to_move(
 ) -> Result<(Box<dyn Database>, i64, i64), Error> {
     match shared {
         Some(shared) => {
-            let connection = connect_postgres(shared)?.connection(Role::Mover);
+            let postgres = connect_postgres(shared)?;
+            let connection = postgres.connection(Role::Mover);
             if filled {
-                postgres::migrate(&*connection)?;
+                postgres::migrate(&*postgres.connection(Role::Migrator))?;
             }
             let found = postgres::version(&*connection).map_err(Fault::from)?;
             Ok((connection, found, postgres::KNOWN))

@@ -20,7 +20,7 @@ impl Registry {
     /// Whether the store has something of the right size where the catalog expects the blob.
     pub(crate) async fn is_in_store(&self, digest: Digest, stored: &StoredBlob) -> Result<bool, Error> {
         let size = match (&self.inner.objects, &stored.location) {
-            (Some(objects), Some(location)) => objects.size_of(location).await?,
+            (Some(objects), Some(location)) => objects.size(location).await?,
             (Some(_), None) => None,
             (None, _) => {
                 let path = self.inner.files.blob(&digest);

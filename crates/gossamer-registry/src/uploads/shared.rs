@@ -20,9 +20,6 @@ use crate::{Cause, Error, Registry};
 /// again.
 const HASHERS_MAX: usize = 4_096;
 
-/// The largest object that every store can copy by itself.
-const COPY_BYTES_MAX: u64 = 5 << 30;
-
 /// The hash states of unfinished uploads that this core has received completely, each with its length so far.
 #[derive(Default)]
 pub(crate) struct Hashers {
@@ -225,9 +222,8 @@ impl Registry {
         let location = Objects::location(digest, &UploadId::random()?);
         if let [part] = parts
             && verified
-            && part.bytes <= COPY_BYTES_MAX
+            && objects.copy_in_store(&part.object, &location, part.bytes).await?
         {
-            objects.copy(&part.object, &location).await.map_err(failed)?;
             return Ok((location, part.bytes));
         }
         let pieces: Vec<_> = parts.iter().map(|part| part.object.clone()).collect();
@@ -235,16 +231,25 @@ impl Registry {
         let whole = futures::stream::iter(pieces)
             .then(move |object| {
                 let objects = store.clone();
-                async move { objects.read(&object, None).await.map_err(failed) }
+                async move {
+                    match objects.read(&object, None).await {
+                        // Another request has ended the upload.
+                        Err(object_store::Error::NotFound { .. }) => Err(Error::UploadUnknown),
+                        read => read.map_err(failed),
+                    }
+                }
             })
             .try_flatten()
             .boxed();
-        let mut sink = objects.sink(location);
+        // Not `location`: a copy that was given up may still arrive there.
+        let mut sink = objects.sink(Objects::location(digest, &UploadId::random()?));
         let mut hasher = Some(Hasher::new(digest.algorithm()));
         let size = parts.iter().map(|part| part.bytes).sum();
         let room = Room { bytes: size, refusal: Refusal::TooLarge { limit: size } };
         let taken = match sink.take(whole, room, &mut hasher).await {
             Ok(()) => check(digest, hasher),
+            // This body comes from the store, so the client is not at fault.
+            Err(Error::Body(cause)) => Err(cause.downcast().map_or_else(Error::Body, |error| *error)),
             Err(error) => Err(error),
         };
         made(sink, taken).await

@@ -1,6 +1,6 @@
 //! Why a request failed, with the error codes that Beskar's clients know.
 
-use axum::http::StatusCode;
+use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
 use tracing::error;
@@ -27,7 +27,7 @@ pub enum ApiError {
     PermissionDenied,
     #[error("the registry is out of space: {0}")]
     ResourceExhausted(ClientError),
-    #[error("the registry cannot be reached")]
+    #[error("{}", .0.outage().as_deref().unwrap_or("the registry cannot be reached"))]
     Unavailable(#[source] ClientError),
     /// Nothing is wrong; the work takes time.
     #[error("{0}; try again in a moment")]
@@ -71,7 +71,8 @@ impl IntoResponse for ApiError {
             error!(error = &self as &dyn std::error::Error, code, "A request failed");
         }
         let body = json!({ "error": { "code": code, "message": self.to_string() } });
-        (status, Answer(body)).into_response()
+        let retry = (status == StatusCode::SERVICE_UNAVAILABLE).then_some([(header::RETRY_AFTER, "1")]);
+        (status, retry, Answer(body)).into_response()
     }
 }
 

@@ -17,6 +17,7 @@ use tracing::debug;
 use super::transport::TransportError;
 use super::{
     Artifact, ClientError, Image, Present, Pushed, RegistryClient, Tagged, built, expect, is_elsewhere,
+    outage_of,
 };
 
 /// The key of the annotation that carries a file's name (image-spec, "Pre-Defined Annotation Keys").
@@ -101,12 +102,13 @@ impl RegistryClient {
     /// Opens an upload on the first core that accepts it. Unfinished uploads expire.
     async fn open_session(&self, repository: &RepositoryName) -> Result<Session, ClientError> {
         let path = format!("/v2/{repository}/blobs/uploads/");
-        let mut last = None;
+        let (mut last, mut outage) = (None, None);
         for core in self.transport.cores().await {
             let request = Request::post(&path).header(CONTENT_LENGTH, 0).body(Body::empty());
             match self.send_in_time(core, built(request)?).await {
                 Ok(answer) if is_elsewhere(answer.status()) => {
                     last = Some(TransportError::Unavailable(answer.status()));
+                    outage = outage_of(answer).await.or(outage);
                 }
                 Ok(answer) => {
                     let answer = expect(answer, StatusCode::ACCEPTED).await?;
@@ -116,7 +118,7 @@ impl RegistryClient {
             }
             debug!(%core, error = ?last, "A core did not open an upload, trying the next one");
         }
-        Err(ClientError::Unreachable(last))
+        Err(outage.unwrap_or(ClientError::Unreachable(last)))
     }
 
     async fn upload(&self, session: Session, content: Body) -> Result<(Digest, u64), ClientError> {
@@ -146,7 +148,8 @@ impl RegistryClient {
         let request = Request::put(format!("{location}{joint}digest={digest}"))
             .header(CONTENT_LENGTH, 0)
             .body(Body::empty());
-        let answer = self.send_in_time(core, built(request)?).await.map_err(ClientError::Lost)?;
+        // No deadline here either: a bucket may take minutes to copy the content, and the core limits that.
+        let answer = self.transport.send(core, built(request)?).await.map_err(ClientError::Lost)?;
         expect(answer, StatusCode::CREATED).await.map(drop)
     }
 

@@ -57,6 +57,6 @@ fn gone(record: &mut RecordBuilder, error: &Error) -> Problem {
     if matches!(error, Error::BlobUnknown(_) | Error::NameUnknown(_)) {
         Problem::new(StatusCode::NOT_FOUND, "the file no longer exists")
     } else {
-        Problem::new(StatusCode::INTERNAL_SERVER_ERROR, "cannot read the file")
+        Problem::of_registry(error, "cannot read the file")
     }
 }

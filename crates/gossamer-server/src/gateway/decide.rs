@@ -11,6 +11,7 @@ use super::record_builder::RecordBuilder;
 use crate::chain::Chain;
 use crate::directory::{Route, Snapshot};
 use crate::http::problem::Problem;
+use crate::lookups::OUTAGE;
 
 /// The plugin that handles this request, or why there is none.
 pub(super) fn select(
@@ -112,6 +113,9 @@ fn undecided(error: &EvalError) -> Problem {
         }
         EvalError::BodyWanted => {
             (StatusCode::INTERNAL_SERVER_ERROR, "the policy needs a body, but the request has none")
+        }
+        EvalError::Lookup(reason) if reason.starts_with(OUTAGE) => {
+            (StatusCode::SERVICE_UNAVAILABLE, reason.as_str())
         }
         EvalError::Lookup(_) => (StatusCode::SERVICE_UNAVAILABLE, "the registry is unavailable"),
         EvalError::Exceeded(_) => {

@@ -22,14 +22,18 @@ const BY_MEDIA_TYPE: &str = "/artifacts/-";
 
 /// For `/artifacts/-/<repository>/manifests/<reference>`, the type of the named manifest takes precedence over the
 /// request's own.
-pub(super) async fn resolve_media_type(registry: &Registry, input: &mut Input) {
+pub(super) async fn resolve_media_type(registry: &Registry, input: &mut Input) -> Result<(), Problem> {
     let Some(rest) = input.path.strip_prefix(BY_MEDIA_TYPE).and_then(|rest| rest.strip_prefix('/')) else {
-        return;
+        return Ok(());
     };
-    let Some((repository, reference)) = parse_manifest_path(rest) else { return };
-    if let Ok(found) = registry.manifest(&repository, &reference).await {
-        input.media_type = found.manifest.event_media_type().cloned().or(input.media_type.take());
+    let Some((repository, reference)) = parse_manifest_path(rest) else { return Ok(()) };
+    match registry.manifest(&repository, &reference).await {
+        Ok(found) => {
+            input.media_type = found.manifest.event_media_type().cloned().or(input.media_type.take())
+        }
+        Err(error) => return Problem::unavailable(&error).map_or(Ok(()), Err),
     }
+    Ok(())
 }
 
 /// Repository and reference of `<repository>/manifests/<reference>`.

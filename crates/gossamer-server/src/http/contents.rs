@@ -18,6 +18,7 @@ use super::v2::V2;
 use super::v2::headers::GOSSAMER_FENCE;
 use crate::access::{Access, Action, Principal};
 use crate::chain::Chain;
+use crate::http::problem::Problem;
 
 #[derive(Clone)]
 struct Shared {
@@ -123,5 +124,5 @@ fn failed(repository: &RepositoryName, error: &Error) -> Response {
         return (StatusCode::PRECONDITION_FAILED, fence, format!("{error}\n")).into_response();
     }
     error!(%repository, error = %Chain(error), "Cannot read or delete the contents of a repository");
-    StatusCode::INTERNAL_SERVER_ERROR.into_response()
+    Problem::of_registry(error, "cannot read or delete the contents").into_response()
 }

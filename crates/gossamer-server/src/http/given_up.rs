@@ -15,6 +15,7 @@ use tracing::warn;
 
 use crate::access::Principal;
 use crate::chain::Chain;
+use crate::http::problem::Problem;
 
 pub(crate) fn router(registry: Registry) -> Router {
     Router::new().route(GIVEN_UP_PATH, post(keep)).with_state(registry)
@@ -49,7 +50,7 @@ async fn keep(
     };
     if let Err(error) = registry.park(&letter).await {
         warn!(%plugin, %sequence, error = %Chain(&error), "Cannot store a dead letter");
-        return StatusCode::INTERNAL_SERVER_ERROR.into_response();
+        return Problem::of_registry(&error, "cannot store the dead letter").into_response();
     }
     warn!(%plugin, repository = %letter.lane.repository, %sequence, attempts, reason = letter.reason,
         "A plugin's handler gave up an event, which is now a dead letter");

@@ -4,6 +4,7 @@
 mod tests;
 
 use axum::response::{IntoResponse, Response};
+use gossamer_registry::Error;
 use http::header::{self, HeaderValue};
 use http::{HeaderName, StatusCode};
 use serde::Serialize;
@@ -34,6 +35,19 @@ impl Problem {
     pub fn new(status: StatusCode, detail: impl Into<String>) -> Self {
         let title = status.canonical_reason().unwrap_or("Error");
         Self { status, title, detail: detail.into(), decision: None }
+    }
+
+    /// 503 with the reason if the registry's storage is unavailable; otherwise 500 with `detail`.
+    pub(crate) fn of_registry(error: &Error, detail: &str) -> Self {
+        Self::unavailable(error).unwrap_or_else(|| Self::new(StatusCode::INTERNAL_SERVER_ERROR, detail))
+    }
+
+    /// 503 with the reason, if the same request may succeed later.
+    pub(crate) fn unavailable(error: &Error) -> Option<Self> {
+        let is_temporary = matches!(error, Error::ReadOnly | Error::Busy | Error::Closed);
+        let reason =
+            error.outage().map(ToString::to_string).or_else(|| is_temporary.then(|| error.to_string()))?;
+        Some(Self::new(StatusCode::SERVICE_UNAVAILABLE, reason))
     }
 
     /// The status of the response.

@@ -26,7 +26,7 @@ use crate::decisions::{self, Decisions};
 use crate::directory::{self, Directory, Rules, Seal};
 use crate::fanout::{Fanout, retention};
 use crate::gateway::Gateway;
-use crate::health::{Disk, Health};
+use crate::health::{Disk, Health, Storage};
 use crate::http::admin::{Admin, events::Events};
 use crate::http::{self, v2::V2};
 use crate::issuer::{self, Issuer};
@@ -341,6 +341,7 @@ impl Config {
             identity: local.identity.clone(),
             issuer: issuer.clone(),
             registry: registry.clone(),
+            storage: Storage::default(),
             disk: Disk::new(local.layout.root()),
             leaving,
             log,

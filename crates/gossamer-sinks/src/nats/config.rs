@@ -8,6 +8,7 @@ use async_nats::ServerAddr;
 use gossamer_events::RepositoryPattern;
 use serde::Deserialize;
 
+use super::login::Login;
 use crate::SinkName;
 use crate::envelope::Mode;
 use crate::filter::{Filter, MediaPattern, patterns};
@@ -44,7 +45,7 @@ pub struct NatsConfig {
     /// Timeout for connecting and for the stream's acknowledgement, in milliseconds.
     #[serde(default = "timeout_ms")]
     pub timeout_ms: u64,
-    /// The user's JWT and nkey, as `nsc` writes them.
+    /// The lines `user = …` and `password = …`, or `token = …`, or the user's JWT and nkey as `nsc` writes them.
     #[serde(default)]
     pub credentials_file: Option<PathBuf>,
     /// Authorities for the server's certificate, instead of the system's (PEM). This or a client certificate makes TLS
@@ -63,10 +64,10 @@ pub struct NatsConfig {
     pub retry: RetryPolicy,
 }
 
-/// Addresses of NATS servers, without credentials.
+/// Addresses of NATS servers. Credentials are kept apart, because the client logs addresses.
 #[derive(Clone, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "String")]
-pub struct NatsUrl(Vec<ServerAddr>);
+pub struct NatsUrl(Vec<ServerAddr>, Option<Login>);
 
 fn timeout_ms() -> u64 {
     5_000
@@ -90,24 +91,33 @@ impl NatsUrl {
     pub fn servers(&self) -> &[ServerAddr] {
         &self.0
     }
+
+    pub(super) fn login(&self) -> Option<&Login> {
+        self.1.as_ref()
+    }
 }
 
 impl TryFrom<String> for NatsUrl {
     type Error = String;
 
     fn try_from(text: String) -> Result<Self, String> {
+        let mut login = None;
         let server = |part: &str| -> Result<ServerAddr, String> {
             let part = part.trim();
             if !part.starts_with("nats://") && !part.starts_with("tls://") {
                 return Err("url must begin with nats:// or tls://".to_owned());
             }
             let server: ServerAddr = part.parse().map_err(|error| format!("cannot parse url: {error}"))?;
-            if server.has_user_pass() {
-                return Err("url must not hold credentials; use credentials_file".to_owned());
+            let Some(own) = Login::of_url(&server) else { return Ok(server) };
+            if *login.get_or_insert_with(|| own.clone()) != own {
+                return Err("all servers in url must have the same credentials".to_owned());
             }
-            Ok(server)
+            let url = server.into_inner();
+            let address = format!("{}://{}", url.scheme(), &url[url::Position::BeforeHost..]);
+            address.parse().map_err(|error| format!("cannot parse url: {error}"))
         };
-        text.split(',').map(server).collect::<Result<_, _>>().map(Self)
+        let servers = text.split(',').map(server).collect::<Result<_, _>>()?;
+        Ok(Self(servers, login))
     }
 }
 

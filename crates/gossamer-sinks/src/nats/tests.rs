@@ -1,5 +1,6 @@
 //! What can be tested of a NATS sink without a server. `tests/it/sinks.rs` tests the rest with a real one.
 
+use super::login::Login;
 use super::*;
 use crate::envelope::tests::event;
 
@@ -12,7 +13,7 @@ fn a_mistaken_key_is_named() {
     for (rest, word) in [
         ("", "url"),
         ("url = \"http://x\"", "nats://"),
-        ("url = \"nats://u:p@x:4222\"", "credentials_file"),
+        ("url = \"nats://u:p@x,nats://u:q@y\"", "the same credentials"),
         ("url = \"nats://x\"\nsubject = \"a.>\"", "subject"),
         ("url = \"nats://x\"\npassword = \"p\"", "password"),
     ] {
@@ -52,4 +53,27 @@ fn pauses_grow_to_a_bound() {
     assert_eq!(pause(0), RECONNECT_PAUSE_MIN);
     assert_eq!(pause(1), 2 * RECONNECT_PAUSE_MIN);
     assert_eq!(pause(usize::MAX), RECONNECT_PAUSE_MAX);
+}
+
+#[test]
+fn a_url_and_a_file_give_the_same_login_and_do_not_show_it() {
+    for (credentials, file) in [
+        ("ann:hush%40%3D", "\u{feff}# the core\r\nuser = ann\r\npassword = \"hush@=\"\r\n"),
+        ("hush", "token=hush"),
+    ] {
+        let config = parse(&format!("url = \"nats://{credentials}@[::1]:1,nats://b\"")).unwrap();
+        assert!(config.url.login() == Some(&Login::parse(file).unwrap()), "{file}");
+        assert!(!format!("{config:?} {:?}", config.url.servers()).contains("hush"));
+    }
+}
+
+#[test]
+fn malformed_credentials_are_refused_at_start_without_being_quoted() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    for text in ["hush", "password = hush", "user = a\npassword = hush\ntoken = hush"] {
+        std::fs::write(&file, text).unwrap();
+        let config = parse(&format!("url = \"nats://x\"\ncredentials_file = {:?}", file.path())).unwrap();
+        let error = chain(&config.open("m").unwrap_err());
+        assert!(error.contains("`user = …`") && !error.contains("hush"), "{error}");
+    }
 }

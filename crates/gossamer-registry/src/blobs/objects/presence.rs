@@ -2,7 +2,6 @@
 
 use futures::TryStreamExt;
 use gossamer_oci::Digest;
-use object_store::ObjectStoreExt;
 
 use super::{Objects, failed};
 use crate::Error;
@@ -11,14 +10,6 @@ use crate::blobs::files;
 // === impl Objects ===
 
 impl Objects {
-    /// `None` if there is no such object.
-    pub(crate) async fn size_of(&self, location: &str) -> Result<Option<u64>, Error> {
-        match self.store.head(&self.path(location)).await {
-            Err(object_store::Error::NotFound { .. }) => Ok(None),
-            found => Ok(Some(found.map_err(failed)?.size)),
-        }
-    }
-
     /// The objects of this size that are named after the blob.
     pub(crate) async fn copies(&self, digest: &Digest, size: u64) -> Result<Vec<String>, Error> {
         let folder = files::location(digest);

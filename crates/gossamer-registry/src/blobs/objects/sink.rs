@@ -2,14 +2,17 @@
 
 use std::ops::Range;
 use std::pin::pin;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures::{Stream, StreamExt};
 use gossamer_oci::Hasher;
-use object_store::{MultipartUpload, ObjectStoreExt, PutMode, PutOptions, PutPayload};
+use object_store::{MultipartUpload, ObjectStoreExt, PutPayload};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::task::{JoinSet, yield_now};
+use tokio::time::timeout;
 
+use super::failure::{TimedOut, generic, is_away};
 use super::{Objects, failed};
 use crate::blobs::sink::Room;
 use crate::{Cause, Error};
@@ -22,6 +25,9 @@ const SMALL_BYTES: usize = 256 << 10;
 
 /// Bytes hashed before yielding to other tasks: about half a millisecond.
 const HASH_BYTES: usize = 512 << 10;
+
+/// How long the answer to a failed upload waits for its parts to be discarded.
+const ABORT_MAX: Duration = Duration::from_secs(3);
 
 /// Writes one object. If it is dropped before it is finished, its content is lost; the bucket's own rules have to clean
 /// up an abandoned multipart upload.
@@ -78,7 +84,7 @@ impl ObjectSink {
     }
 
     /// Adds bytes, and sends a part once there are enough.
-    async fn push(&mut self, mut chunk: Bytes) -> Result<(), Error> {
+    pub(super) async fn push(&mut self, mut chunk: Bytes) -> Result<(), Error> {
         self.length += chunk.len() as u64;
         if self.buffer.is_none() && self.waiting_bytes + chunk.len() > SMALL_BYTES {
             self.buffer = Some(self.objects.buffer().await?);
@@ -139,35 +145,42 @@ impl ObjectSink {
         }
     }
 
-    /// Creates the object: durable and complete once this returns. Never replaces an existing object.
+    /// Creates the object: durable and complete once this returns.
     pub(crate) async fn finish(mut self) -> Result<String, Error> {
-        self.sent().await?;
-        let rest: PutPayload = std::mem::take(&mut self.waiting).into_iter().collect();
-        match self.parts.take() {
-            Some(mut parts) => {
-                if rest.content_length() > 0 {
-                    parts.put_part(rest).await.map_err(failed)?;
-                }
-                parts.complete().await.map_err(failed)?;
-            }
-            None => {
-                let options = PutOptions { mode: PutMode::Create, ..PutOptions::default() };
-                let path = self.objects.path(&self.location);
-                match self.objects.store.put_opts(&path, rest, options).await {
-                    // The name is unique to this attempt: the response was lost, and the request was repeated.
-                    Ok(_) | Err(object_store::Error::AlreadyExists { .. }) => {}
-                    Err(error) => return Err(failed(error)),
-                }
-            }
+        if let Err(error) = self.complete().await {
+            self.abort().await;
+            return Err(error);
         }
         Ok(self.location)
+    }
+
+    async fn complete(&mut self) -> Result<(), Error> {
+        self.sent().await?;
+        let rest: PutPayload = std::mem::take(&mut self.waiting).into_iter().collect();
+        let Some(parts) = &mut self.parts else {
+            // The name is unique to this attempt, so no conditional write is needed, which not every store has.
+            let path = self.objects.path(&self.location);
+            return self.objects.store.put(&path, rest).await.map(drop).map_err(failed);
+        };
+        if rest.content_length() > 0 {
+            parts.put_part(rest).await.map_err(failed)?;
+        }
+        match parts.complete().await {
+            Ok(_) => Ok(()),
+            Err(error) if is_away(&error) => Err(failed(error)),
+            // If a response was lost, the repeated request finds no upload although the object is complete.
+            Err(error) => {
+                self.objects.check_size(&self.location, self.length).await.map_err(|_| failed(error))
+            }
+        }
     }
 
     /// Discards what was sent.
     pub(crate) async fn abort(mut self) {
         self.sending.shutdown().await;
         if let Some(mut parts) = self.parts.take()
-            && let Err(error) = parts.abort().await
+            && let Err(error) =
+                timeout(ABORT_MAX, parts.abort()).await.unwrap_or_else(|_| Err(generic(TimedOut(ABORT_MAX))))
         {
             tracing::warn!(object = self.location, %error, "Cannot abort a multipart upload; the bucket's rules have to remove it");
         }

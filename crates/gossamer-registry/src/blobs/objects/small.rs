@@ -1,6 +1,6 @@
 //! Small objects with fixed names, which are read and written whole.
 
-use object_store::{ObjectStoreExt, PutMode, PutPayload};
+use object_store::{GetOptions, ObjectStoreExt, PutMode, PutPayload};
 
 use super::{Objects, failed};
 use crate::Error;
@@ -11,14 +11,14 @@ const BYTES_MAX: u64 = 64 << 10;
 impl Objects {
     /// The size of an object; `None` if there is none.
     pub(crate) async fn size(&self, location: &str) -> Result<Option<u64>, Error> {
-        match self.store.head(&self.path(location)).await {
+        match self.get(&self.path(location), GetOptions { head: true, ..GetOptions::default() }).await {
             Err(object_store::Error::NotFound { .. }) => Ok(None),
-            found => Ok(Some(found.map_err(failed)?.size)),
+            found => Ok(Some(found.map_err(failed)?.meta.size)),
         }
     }
 
     pub(crate) async fn read_small(&self, location: &str) -> Result<Option<Vec<u8>>, Error> {
-        let found = match self.store.get(&self.path(location)).await {
+        let found = match self.get(&self.path(location), GetOptions::default()).await {
             Err(object_store::Error::NotFound { .. }) => return Ok(None),
             found => found.map_err(failed)?,
         };

@@ -16,7 +16,14 @@ use crate::blobs::sink::{Refusal, Room};
 async fn large_uploads_wait_for_a_buffer_and_small_ones_need_none() {
     let buffers = Arc::new(Semaphore::new(1));
     let store = Arc::new(InMemory::new());
-    let objects = Objects { store, signer: None, prefix: Path::default(), redirect: None, buffers };
+    let objects = Objects {
+        store,
+        signer: None,
+        prefix: Path::default(),
+        redirect: None,
+        buffers,
+        last_write: Arc::default(),
+    };
     let body = |pieces: usize| {
         let piece = Ok::<_, Infallible>(Bytes::from(vec![7; 1 << 20]));
         stream::iter(vec![piece; pieces])

@@ -3,21 +3,22 @@
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
 use std::pin::pin;
-use std::sync::Arc;
-use std::task::{Context, Poll, Wake, Waker};
-use std::thread::{self, Thread};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use bytes::BytesMut;
 use futures::TryStreamExt;
 use gossamer_events::Sequence;
-use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio_postgres::binary_copy::BinaryCopyInWriter;
+use tokio_postgres::error::SqlState;
 use tokio_postgres::types::{IsNull, ToSql, Type, to_sql_checked};
-use tokio_postgres::{Client, Row, Statement};
+use tokio_postgres::{Row, RowStream, Statement};
 
+use super::session::Session;
 use super::{Postgres, Role};
 use crate::Cause;
 use crate::catalog::sql::{Columns, Connection, Database, Error, Result, ToValue, Value, ValueRef};
+use crate::outage::{Outage, Reason};
 
 /// The ID of the lock that a writing transaction holds: any number that nothing else in the database uses.
 const WRITERS: i64 = 0x676f_7373_616d_6572;
@@ -25,28 +26,31 @@ const WRITERS: i64 = 0x676f_7373_616d_6572;
 /// The channel on which commits announce the newest sequence.
 pub(super) const CHANNEL: &str = "gossamer_events";
 
-/// For writers: a core that stops in the middle of a transaction must not block the others for long.
-const WRITER: &str = "SET statement_timeout = '60s'; SET idle_in_transaction_session_timeout = '15s'";
+/// How long a statement of a writer may take, which includes waiting for the lock.
+const WRITE_MAX: Duration = Duration::from_secs(60);
 
-const READER: &str = "SET statement_timeout = '30s'; SET default_transaction_read_only = on";
+const READ_MAX: Duration = Duration::from_secs(30);
 
-/// For moving a registry: no time limits.
-const MOVER: &str = "SET statement_timeout = 0; SET idle_in_transaction_session_timeout = 0";
+/// A core that stops in the middle of a transaction must not block the others for long.
+const WRITER_IDLE_MAX: Duration = Duration::from_secs(15);
+
+/// How much longer than the server's own limit a core waits, so that it gets the server's error if there is one.
+const LIMIT_MARGIN: Duration = Duration::from_secs(2);
 
 /// A connection, used by one thread at a time.
 pub(super) struct PostgresConnection {
     postgres: Postgres,
     role: Role,
-    live: RefCell<Option<Live>>,
+    live: RefCell<Option<Arc<Live>>>,
     in_transaction: Cell<bool>,
 }
 
 /// An open connection.
-#[derive(Clone)]
 struct Live {
-    client: Arc<Client>,
+    session: Session,
+    generation: u64,
     /// Prepared statements by their text.
-    statements: Arc<std::sync::Mutex<HashMap<String, Statement>>>,
+    statements: Mutex<HashMap<String, Statement>>,
 }
 
 /// A value to send to the database.
@@ -61,55 +65,145 @@ impl PostgresConnection {
     }
 
     /// The connection, which is opened if there is none. Not within a transaction, which is lost with its connection.
-    fn live(&self) -> Result<Live> {
-        if let Some(live) = self.live.borrow().as_ref().filter(|live| !live.client.is_closed()) {
-            return Ok(live.clone());
+    fn live(&self) -> Result<Arc<Live>> {
+        if let Some(live) = self.current() {
+            return Ok(live);
         }
         if self.in_transaction.get() {
-            return Err(Error::Unreachable("the connection was lost in a transaction".into()));
+            return Err(
+                Outage::database(Reason::Unreachable, "the connection was lost in a transaction").into()
+            );
         }
-        let client = self.postgres.connect()?;
-        let settings = match self.role {
-            Role::Writer => WRITER,
-            Role::Reader => READER,
-            Role::Mover => MOVER,
-        };
-        wait(client.batch_execute(settings))?;
-        let live = Live { client: Arc::new(client), statements: Arc::default() };
-        *self.live.borrow_mut() = Some(live.clone());
+        *self.live.borrow_mut() = None;
+        let servers = self.postgres.servers();
+        let session = self.postgres.wait(servers.connect(None))?;
+        let live = Arc::new(Live { session, generation: servers.generation(), statements: Mutex::default() });
+        if live.session.backend.is_some() {
+            let access = if self.role == Role::Reader { "READ ONLY" } else { "" };
+            let limits = self.limits("SESSION");
+            let sql = format!(
+                "SET SESSION CHARACTERISTICS AS TRANSACTION ISOLATION LEVEL READ COMMITTED {access}; {limits}"
+            );
+            self.wait(&live, live.session.client.batch_execute(&sql))?;
+        }
+        *self.live.borrow_mut() = Some(Arc::clone(&live));
         Ok(live)
+    }
+
+    fn current(&self) -> Option<Arc<Live>> {
+        let live = self.live.borrow().clone().filter(|live| !live.session.client.is_closed())?;
+        (self.in_transaction.get() || live.generation == self.postgres.servers().generation()).then_some(live)
+    }
+
+    /// The statements that set the server's time limits for the `SESSION` or the transaction (`LOCAL`).
+    fn limits(&self, scope: &str) -> String {
+        let limits = match self.role {
+            Role::Writer | Role::Migrator => [WRITE_MAX, WRITER_IDLE_MAX],
+            Role::Reader => [READ_MAX, READ_MAX],
+            Role::Mover => [Duration::ZERO; 2],
+        };
+        let [statement, idle] = limits.map(|limit| limit.as_millis());
+        format!(
+            "SET {scope} statement_timeout = {statement}; SET {scope} lock_timeout = 0; \
+             SET {scope} idle_in_transaction_session_timeout = {idle}"
+        )
+    }
+
+    /// Blocks until the server answers. Gives up a connection that is frozen or no longer leads to the primary.
+    fn wait<T>(
+        &self,
+        live: &Live,
+        answer: impl Future<Output = std::result::Result<T, tokio_postgres::Error>>,
+    ) -> Result<T> {
+        let limit = match self.role {
+            Role::Writer => Some(WRITE_MAX + LIMIT_MARGIN),
+            Role::Reader => Some(READ_MAX + LIMIT_MARGIN),
+            Role::Migrator | Role::Mover => None,
+        };
+        let servers = self.postgres.servers();
+        let answered = self.postgres.wait(servers.answer(&live.session, limit, answer));
+        match &answered {
+            Err(Error::Outage(_)) => *self.live.borrow_mut() = None,
+            Err(Error::Postgres(error)) if error.code() == Some(&SqlState::READ_ONLY_SQL_TRANSACTION) => {
+                servers.replace_sessions();
+            }
+            Ok(_) | Err(_) => {}
+        }
+        answered
+    }
+
+    /// Runs `work`, which changes nothing, once more if the connection turns out to have been lost while it was idle.
+    fn reconnecting<T>(&self, work: impl Fn() -> Result<T>) -> Result<T> {
+        let was_idle = !self.in_transaction.get() && self.current().is_some();
+        match work() {
+            Err(Error::Outage(_)) if was_idle => work(),
+            done => done,
+        }
     }
 
     fn batch(&self, sql: &str) -> Result<()> {
         let live = self.live()?;
-        Ok(wait(live.client.batch_execute(sql))?)
+        self.wait(&live, live.session.client.batch_execute(sql))
     }
 
-    fn prepare(&self, live: &Live, sql: &str, parameters: &[ValueRef<'_>]) -> Result<Statement> {
-        let text = translate(sql, parameters);
+    fn query(&self, sql: &str, parameters: &[ValueRef<'_>]) -> Result<(Arc<Live>, RowStream)> {
+        let (live, text) = (self.live()?, translate(sql, parameters));
+        let (client, values) = (&live.session.client, parameters.iter().copied().map(Parameter));
+        let rows = if live.session.backend.is_some() {
+            self.wait(&live, client.query_raw(&self.prepare(&live, text, parameters)?, values))?
+        } else {
+            self.wait(&live, client.query_typed_raw(&text, values.zip(parameters.iter().map(kind))))?
+        };
+        Ok((live, rows))
+    }
+
+    fn prepare(&self, live: &Live, text: String, parameters: &[ValueRef<'_>]) -> Result<Statement> {
         let known = |live: &Live| live.statements.lock().ok()?.get(&text).cloned();
         if let Some(statement) = known(live) {
             return Ok(statement);
         }
         let types: Vec<_> = parameters.iter().map(kind).collect();
-        let statement = wait(live.client.prepare_typed(&text, &types))?;
+        let statement = self.wait(live, live.session.client.prepare_typed(&text, &types))?;
         if let Ok(mut statements) = live.statements.lock() {
             statements.insert(text, statement.clone());
         }
         Ok(statement)
     }
+
+    /// Begins a transaction with these `modes`, and runs its `first` statements.
+    fn begin_with(&self, modes: &str, first: &str) -> Result<()> {
+        self.in_transaction.set(false);
+        let begun = self.reconnecting(|| {
+            let limits =
+                if self.live()?.session.backend.is_some() { String::new() } else { self.limits("LOCAL") };
+            self.batch(&format!("BEGIN {modes}; {limits}; {first}"))
+        });
+        self.in_transaction.set(begun.is_ok());
+        if begun.is_err() {
+            // If only waiting for the lock failed, the session remains in an aborted transaction, and every later BEGIN
+            // would fail.
+            *self.live.borrow_mut() = None;
+        }
+        begun
+    }
 }
 
 impl Database for PostgresConnection {
     fn run(&self, sql: &str, parameters: &[ValueRef<'_>]) -> Result<usize> {
+        // A transaction must be known as one, or it would continue on a new connection, outside its snapshot.
+        if let Some(modes) = sql.strip_prefix("BEGIN") {
+            return self.begin_with(modes, "").map(|()| 0);
+        }
+        if sql == "ROLLBACK" {
+            return self.roll_back().map(|()| 0);
+        }
         if parameters.is_empty() {
             return self.batch(sql).map(|()| 0);
         }
-        let live = self.live()?;
-        let statement = self.prepare(&live, sql, parameters)?;
-        let values = parameters.iter().copied().map(Parameter);
-        let rows = wait(live.client.execute_raw(&statement, values))?;
-        Ok(usize::try_from(rows).unwrap_or(usize::MAX))
+        let (live, rows) = self.query(sql, parameters)?;
+        let mut rows = pin!(rows);
+        while self.wait(&live, rows.try_next())?.is_some() {}
+        Ok(usize::try_from(rows.rows_affected().unwrap_or(0)).unwrap_or(usize::MAX))
     }
 
     fn each(
@@ -118,12 +212,13 @@ impl Database for PostgresConnection {
         parameters: &[ValueRef<'_>],
         row: &mut dyn FnMut(&dyn Columns) -> Result<bool>,
     ) -> Result<()> {
-        let live = self.live()?;
-        let statement = self.prepare(&live, sql, parameters)?;
-        let values = parameters.iter().copied().map(Parameter);
-        let mut rows = pin!(wait(live.client.query_raw(&statement, values))?);
-        while let Some(found) = wait(rows.try_next())? {
+        // Outside a transaction, statements only read.
+        let (live, rows) = self.reconnecting(|| self.query(sql, parameters))?;
+        let mut rows = pin!(rows);
+        while let Some(found) = self.wait(&live, rows.try_next())? {
             if !row(&found)? {
+                // A pooler may pass the backend on at the end of this answer, even if the next statement is on its way.
+                while live.session.backend.is_none() && self.wait(&live, rows.try_next())?.is_some() {}
                 break;
             }
         }
@@ -131,22 +226,10 @@ impl Database for PostgresConnection {
     }
 
     fn begin(&self, durable: bool) -> Result<()> {
-        self.in_transaction.set(false);
         let mode = if durable { "on" } else { "off" };
-        let sql =
-            format!("BEGIN; SET LOCAL synchronous_commit = {mode}; SELECT pg_advisory_xact_lock({WRITERS})");
-        // A connection that was lost while idle is opened again.
-        let begun = match self.batch(&sql) {
-            Err(Error::Postgres(error)) if error.is_closed() => self.batch(&sql),
-            begun => begun,
-        };
-        self.in_transaction.set(begun.is_ok());
-        if begun.is_err() {
-            // If only waiting for the lock failed, the session remains in an aborted transaction, and every later BEGIN
-            // would fail.
-            *self.live.borrow_mut() = None;
-        }
-        begun
+        let lock = format!("SET LOCAL synchronous_commit = {mode}; SELECT pg_advisory_xact_lock({WRITERS})");
+        // A stricter level would take its snapshot before the lock is granted, and miss the previous writer's commit.
+        self.begin_with("ISOLATION LEVEL READ COMMITTED", &lock)
     }
 
     fn commit(&self, newest: Option<Sequence>) -> Result<()> {
@@ -169,8 +252,7 @@ impl Database for PostgresConnection {
     }
 
     fn in_transaction(&self) -> bool {
-        let live = self.live.borrow();
-        self.in_transaction.get() && live.as_ref().is_some_and(|live| !live.client.is_closed())
+        self.in_transaction.get() && self.current().is_some()
     }
 
     fn finish(&self) -> Result<()> {
@@ -195,13 +277,13 @@ impl Database for PostgresConnection {
         let sql = format!("COPY {table} ({}) FROM STDIN (FORMAT binary)", columns.join(", "));
         // The types of parameters are known.
         let types = vec![Type::TEXT; columns.len()];
-        let sink = wait(live.client.copy_in(&sql))?;
+        let sink = self.wait(&live, live.session.client.copy_in(&sql))?;
         let mut writer = pin!(BinaryCopyInWriter::new(sink, &types));
         for row in rows {
             let values: Vec<_> = row.iter().map(|value| Parameter(value.to_value())).collect();
-            wait(writer.as_mut().write_raw(values))?;
+            self.wait(&live, writer.as_mut().write_raw(values))?;
         }
-        wait(writer.finish())?;
+        self.wait(&live, writer.finish())?;
         if columns.first() == Some(&"id") {
             let next =
                 format!("SELECT setval(pg_get_serial_sequence('{table}', 'id'), max(id)) FROM {table}");
@@ -212,8 +294,31 @@ impl Database for PostgresConnection {
 
     fn is_alone(&self) -> Result<bool> {
         let sql = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database()
-            AND application_name = current_setting('application_name') AND pid <> pg_backend_pid()";
+            AND application_name IN ('gossamer', current_setting('application_name')) AND pid <> pg_backend_pid()";
         Ok((self as &Connection).integer(sql)? == 0)
+    }
+
+    fn check_writable(&self) -> Result<()> {
+        // Not the current value, which readers set themselves.
+        let read_only = "SELECT count(*) FROM pg_settings
+            WHERE name = 'default_transaction_read_only' AND (reset_val = 'on' OR pg_is_in_recovery())";
+        if (self as &Connection).integer(read_only)? > 0 {
+            self.postgres.servers().replace_sessions();
+            return Err(Outage::database(Reason::ReadOnly, "its transactions are read-only").into());
+        }
+        let seconds = WRITE_MAX.as_secs();
+        let holder = format!(
+            "SELECT coalesce(max(pid), 0) FROM pg_locks JOIN pg_stat_activity USING (pid)
+            WHERE locktype = 'advisory' AND granted AND (classid::bigint << 32 | objid::bigint) = {WRITERS}
+            AND datname = current_database() AND xact_start < now() - interval '{seconds} s'"
+        );
+        match (self as &Connection).integer(&holder)? {
+            0 => Ok(()),
+            pid => {
+                Err(Outage::database(Reason::Blocked, format!("backend {pid} holds the writers' lock"))
+                    .into())
+            }
+        }
     }
 }
 
@@ -291,32 +396,4 @@ impl ToSql for Parameter<'_> {
     }
 
     to_sql_checked!();
-}
-
-/// Wakes a thread.
-struct Unpark(Thread);
-
-impl Wake for Unpark {
-    fn wake(self: Arc<Self>) {
-        self.0.unpark();
-    }
-}
-
-/// Blocks the thread until the future is ready. The futures make progress on other threads.
-fn wait<T>(future: impl Future<Output = T>) -> T {
-    let is_shared =
-        Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread);
-    if is_shared { tokio::task::block_in_place(|| park(future)) } else { park(future) }
-}
-
-fn park<T>(future: impl Future<Output = T>) -> T {
-    let mut future = pin!(future);
-    let waker = Waker::from(Arc::new(Unpark(thread::current())));
-    let mut context = Context::from_waker(&waker);
-    loop {
-        match future.as_mut().poll(&mut context) {
-            Poll::Ready(answer) => return answer,
-            Poll::Pending => thread::park(),
-        }
-    }
 }

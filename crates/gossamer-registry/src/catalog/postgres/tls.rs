@@ -1,49 +1,129 @@
 //! TLS connections to the database: with the workspace's single provider, and always verifying the certificate.
 
-use std::path::PathBuf;
-use std::sync::Arc;
+use std::path::Path;
+use std::sync::{Arc, OnceLock};
 
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::{WebPkiServerVerifier, verify_server_name};
+use rustls::crypto::CryptoProvider;
 use rustls::crypto::aws_lc_rs::default_provider;
-use rustls::{ClientConfig, RootCertStore};
-use rustls_pki_types::CertificateDer;
+use rustls::server::ParsedCertificate;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 use rustls_pki_types::pem::PemObject;
-use rustls_platform_verifier::Verifier;
-use tokio_postgres::Config;
-use tokio_postgres::config::{Host, SslMode};
+use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
+use super::settings::TlsSettings;
 use crate::Cause;
 
-/// Which certificates to trust.
-#[derive(Clone, Debug, Default)]
-pub(in crate::catalog) struct Trust {
-    /// A PEM file; by default, the system's authorities.
-    pub(in crate::catalog) ca: Option<PathBuf>,
+/// Verifies against a file of certificates, as libpq does.
+#[derive(Debug)]
+struct FileVerifier {
+    chains: Arc<WebPkiServerVerifier>,
+    trusted: Vec<CertificateDer<'static>>,
+    checks_name: bool,
 }
 
-/// The TLS connector; `None` if no network is involved or the URL disables TLS. Otherwise a server that claims not to
-/// support TLS is refused, since an attacker on the network could claim the same.
-pub(super) fn connector(config: &mut Config, trust: &Trust) -> Result<Option<MakeRustlsConnect>, Cause> {
-    let is_local = config.get_hosts().iter().all(|host| matches!(host, Host::Unix(_)));
-    if is_local || config.get_ssl_mode() == SslMode::Disable {
-        return Ok(None);
-    }
-    config.ssl_mode(SslMode::Require);
+/// Reads the files anew, so that renewed certificates need no restart.
+pub(super) fn connector(settings: &TlsSettings) -> Result<MakeRustlsConnect, Cause> {
     let provider = Arc::new(default_provider());
-    let builder =
-        ClientConfig::builder_with_provider(Arc::clone(&provider)).with_safe_default_protocol_versions()?;
-    let tls = match &trust.ca {
-        Some(path) => {
-            let mut roots = RootCertStore::empty();
-            for certificate in CertificateDer::pem_file_iter(path)? {
-                roots.add(certificate?)?;
-            }
-            builder.with_root_certificates(roots).with_no_client_auth()
+    let newest = [&rustls::version::TLS13];
+    let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
+        .with_protocol_versions(if settings.needs_tls13 { &newest } else { rustls::DEFAULT_VERSIONS })?
+        .dangerous()
+        .with_custom_certificate_verifier(verifier(settings, Arc::clone(&provider))?);
+    let mut config = match &settings.identity {
+        Some((certificate, key)) => {
+            let key = read::<PrivateKeyDer<'_>>(key, "unencrypted private key")?.swap_remove(0);
+            // Not `with_client_auth_cert`, which refuses the version 1 certificates that `openssl x509 -req` makes.
+            let key = provider.key_provider.load_private_key(key)?;
+            let identity = CertifiedKey::new(read(certificate, "certificate")?, key);
+            builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity)))
         }
-        None => builder
-            .dangerous()
-            .with_custom_certificate_verifier(Arc::new(Verifier::new(provider)?))
-            .with_no_client_auth(),
+        None => builder.with_no_client_auth(),
     };
-    Ok(Some(MakeRustlsConnect::new(tls)))
+    config.enable_sni = settings.sends_name;
+    config.alpn_protocols.extend(settings.is_direct.then(|| b"postgresql".to_vec()));
+    Ok(MakeRustlsConnect::new(config))
+}
+
+fn verifier(
+    settings: &TlsSettings,
+    provider: Arc<CryptoProvider>,
+) -> Result<Arc<dyn ServerCertVerifier>, Cause> {
+    static SYSTEM: OnceLock<Result<Arc<rustls_platform_verifier::Verifier>, Error>> = OnceLock::new();
+    let Some(path) = &settings.roots else {
+        // Anyone can get a certificate for some name from the system's authorities.
+        if !settings.checks_name || settings.revoked.is_some() {
+            return Err("sslmode=verify-ca and sslcrl need a file of authorities: set sslrootcert".into());
+        }
+        return Ok(SYSTEM
+            .get_or_init(|| rustls_platform_verifier::Verifier::new(provider).map(Arc::new))
+            .clone()?);
+    };
+    let (trusted, mut roots) = (read::<CertificateDer<'_>>(path, "certificate")?, RootCertStore::empty());
+    for certificate in &trusted {
+        roots.add(certificate.clone())?;
+    }
+    let revoked = settings.revoked.as_deref().map(|path| read(path, "revocation list")).transpose()?;
+    let chains = WebPkiServerVerifier::builder_with_provider(roots.into(), provider);
+    let chains = chains.with_crls(revoked.unwrap_or_default()).build()?;
+    Ok(Arc::new(FileVerifier { chains, trusted, checks_name: settings.checks_name }))
+}
+
+/// The items of one kind in a PEM file: at least one.
+fn read<T: PemObject>(path: &Path, what: &str) -> Result<Vec<T>, Cause> {
+    let bytes = std::fs::read(path).map_err(|error| format!("cannot read {}: {error}", path.display()))?;
+    let items = T::pem_slice_iter(bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes));
+    let items = items.collect::<Result<Vec<_>, _>>().ok().filter(|items| !items.is_empty());
+    Ok(items.ok_or_else(|| format!("{} contains no {what} in PEM format", path.display()))?)
+}
+
+impl ServerCertVerifier for FileVerifier {
+    fn verify_server_cert(
+        &self,
+        certificate: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        ocsp: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        use CertificateError::{NotValidForName, NotValidForNameContext, Other};
+        match self.chains.verify_server_cert(certificate, intermediates, name, ocsp, now) {
+            // The name is checked last, so the chain is valid.
+            Err(Error::InvalidCertificate(NotValidForName | NotValidForNameContext { .. })) => {}
+            // `openssl req -x509` marks a self-signed certificate as an authority, which rustls refuses for a server,
+            // after it has checked the dates.
+            Err(Error::InvalidCertificate(Other(_)))
+                if self.trusted.iter().any(|known| known == certificate) => {}
+            verified => return verified,
+        }
+        if self.checks_name {
+            verify_server_name(&ParsedCertificate::try_from(certificate)?, name)?;
+        }
+        Ok(ServerCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        self.chains.verify_tls12_signature(message, certificate, signature)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        self.chains.verify_tls13_signature(message, certificate, signature)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.chains.supported_verify_schemes()
+    }
 }

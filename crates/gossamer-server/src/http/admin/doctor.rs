@@ -1,14 +1,17 @@
 //! `GET /api/v1/doctor`: the likely causes of problems, with all the data that they are derived from.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Json;
 use axum::extract::State;
 use gossamer_cluster::diagnosis::diagnose;
+use gossamer_registry::Outage;
 use http::StatusCode;
 use serde_json::{Value, json};
 
 use super::Admin;
+use crate::chain::Chain;
 use crate::doctor::consult;
 use crate::http::problem::Problem;
 
@@ -16,11 +19,28 @@ pub(super) async fn examine(State(admin): State<Arc<Admin>>) -> Result<Json<Valu
     let examiner = admin.examiner_slot.examiner().ok_or_else(|| {
         Problem::new(StatusCode::SERVICE_UNAVAILABLE, "this core has not joined the cluster yet")
     })?;
-    let observations = consult(&admin.cluster, examiner).await;
+    let (observations, mut findings) = tokio::join!(consult(&admin.cluster, examiner), storage(&admin));
+    findings.extend(diagnose(&observations).iter().map(|finding| json!(finding)));
     Ok(Json(json!({
-        "findings": diagnose(&observations),
+        "findings": findings,
         "heard": observations.reports.len(),
         "unheard": observations.unheard,
         "observations": observations,
     })))
+}
+
+/// What is wrong with this core's catalog and bucket, in the form of the cluster's findings.
+async fn storage(admin: &Admin) -> Vec<Value> {
+    let registry = &admin.gateway.registry;
+    let (catalog, bucket) = tokio::join!(registry.probe_catalog(), registry.probe_bucket(Duration::ZERO));
+    let errors =
+        [("catalog-unavailable", catalog.err()), ("bucket-unavailable", bucket.and_then(Result::err))];
+    let findings = errors.into_iter().filter_map(|(cause, error)| {
+        let error = error?;
+        let evidence = error.outage().map_or(Chain(&error), |outage| Chain(outage)).to_string();
+        let advice = error.outage().map_or("Look at the log of this core.", Outage::advice);
+        let nodes = [admin.cluster.node()];
+        Some(json!({ "cause": cause, "confidence": 100, "nodes": nodes, "evidence": [evidence], "advice": advice }))
+    });
+    findings.collect()
 }

@@ -119,5 +119,5 @@ impl Interests {
 /// The registry failed. The reason is logged here.
 fn failed(error: &gossamer_registry::Error) -> Problem {
     error!(error = %Chain(error), "Cannot read or change the event log");
-    Problem::new(StatusCode::INTERNAL_SERVER_ERROR, "the event log is unavailable at the moment")
+    Problem::of_registry(error, "the event log is unavailable at the moment")
 }

@@ -62,5 +62,7 @@ fn failed(error: &Error) -> Problem {
         let reason = "the catalog's disk is full and has no reserve left; free some space on it";
         return Problem::new(StatusCode::INSUFFICIENT_STORAGE, reason);
     }
-    Problem::new(StatusCode::SERVICE_UNAVAILABLE, "garbage collection failed; see the log of this core")
+    Problem::unavailable(error).unwrap_or_else(|| {
+        Problem::new(StatusCode::SERVICE_UNAVAILABLE, "garbage collection failed; see the log of this core")
+    })
 }

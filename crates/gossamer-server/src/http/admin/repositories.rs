@@ -53,7 +53,7 @@ async fn remove(
         }
         Err(error) => {
             error!(%repository, error = %Chain(&error), "Cannot delete a repository");
-            Problem::new(StatusCode::INTERNAL_SERVER_ERROR, "cannot delete the repository").into_response()
+            Problem::of_registry(&error, "cannot delete the repository").into_response()
         }
     }
 }

@@ -8,7 +8,7 @@ use axum::response::{IntoResponse, Response};
 use gossamer_oci::{
     ErrorBody, ErrorCode, InvalidDigest, InvalidManifest, InvalidReference, InvalidRepositoryName, InvalidTag,
 };
-use gossamer_registry::Error;
+use gossamer_registry::{Error, Outage};
 use http::header::{ALLOW, RANGE, RETRY_AFTER, WWW_AUTHENTICATE};
 use http::{HeaderName, HeaderValue, StatusCode};
 
@@ -21,7 +21,7 @@ use crate::http::problem::CHALLENGE;
 /// `Retry-After` of a 429, in seconds: uploads take minutes, not moments.
 const RETRY_AFTER_SECONDS: HeaderValue = HeaderValue::from_static("30");
 
-/// `Retry-After` while writes wait for the registry to be moved, in seconds: this does not take long.
+/// `Retry-After` in an outage and while the registry is being moved, in seconds.
 const SOON_SECONDS: HeaderValue = HeaderValue::from_static("5");
 
 /// Why a request failed.
@@ -144,6 +144,11 @@ impl From<InvalidReference> for Failure {
 
 impl IntoResponse for Failure {
     fn into_response(self) -> Response {
+        if let Self::Registry(error) = &self
+            && let Some(outage) = error.outage()
+        {
+            return unavailable(outage);
+        }
         let ErrorResponse { status, code, header } = self.response();
         if status.is_server_error() {
             tracing::error!(error = %Chain(&self), %status, "Registry request failed");
@@ -167,6 +172,14 @@ impl ErrorResponse {
 
 fn response(status: StatusCode, code: ErrorCode) -> ErrorResponse {
     ErrorResponse { status, code: Some(code), header: None }
+}
+
+/// The specification has no code for an outage. Docker's registry uses this one, so clients know it and retry.
+fn unavailable(outage: &Outage) -> Response {
+    let status = StatusCode::SERVICE_UNAVAILABLE;
+    tracing::error!(error = %Chain(outage), %status, "Registry request failed");
+    let body = serde_json::json!({ "errors": [{ "code": "UNAVAILABLE", "message": outage.to_string() }] });
+    (status, [(RETRY_AFTER, SOON_SECONDS)], Json(body)).into_response()
 }
 
 fn our_fault(status: StatusCode) -> ErrorResponse {
@@ -202,8 +215,7 @@ fn of_registry(error: &Error) -> ErrorResponse {
         Error::Fenced { present, .. } => response(StatusCode::PRECONDITION_FAILED, ErrorCode::Denied)
             .with(headers::GOSSAMER_FENCE, headers::value(present)),
         Error::StorageFull => response(StatusCode::INSUFFICIENT_STORAGE, ErrorCode::Denied),
-        Error::ReadOnly => response(StatusCode::SERVICE_UNAVAILABLE, ErrorCode::Denied),
-        Error::Busy | Error::Moved(_) => {
+        Error::ReadOnly | Error::Busy | Error::Moved(_) => {
             response(StatusCode::SERVICE_UNAVAILABLE, ErrorCode::Denied).with(RETRY_AFTER, SOON_SECONDS)
         }
         Error::Closed => our_fault(StatusCode::SERVICE_UNAVAILABLE),
