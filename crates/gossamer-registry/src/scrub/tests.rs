@@ -48,10 +48,10 @@ async fn is_known(fixture: &Fixture, digest: &Digest) -> bool {
 }
 
 #[tokio::test]
-async fn a_read_that_finds_a_blob_missing_lets_a_push_repair_it() {
+async fn a_read_that_finds_a_blob_missing_or_short_lets_a_push_repair_it() {
     let (fixture, content) = (Fixture::new().await, vec![7; 100_000]);
     let digest = fixture.blob("a", &content).await;
-    for left in [None] {
+    for left in [None, Some(90_000), Some(0)] {
         let path = fixture.path_of(&digest).await;
         left.map_or_else(|| fs::remove_file(&path), |left| fs::write(&path, &content[..left])).unwrap();
         let blob = fixture.registry.blob(&name("a"), &digest).await.unwrap();
