@@ -120,6 +120,30 @@ const PURE: &[&str] = &[
 /// Words that must not occur in a pure file.
 const IMPURE: &[&str] = &["tokio", "Instant::now", "SystemTime::now", "now_utc", "std::net::Tcp", "std::fs"];
 
+/// The files that may rename, and what: things that are not written in one piece.
+const RENAMERS: &[(&str, &str)] = &[
+    ("gossamer-agent/src/control.rs", "a socket"),
+    ("gossamer-install/src/store.rs", "downloads, directories and links"),
+    ("gossamer-registry/src/blobs", "uploads and blobs"),
+    ("gossamer-server/src/decisions/log/sink.rs", "a rotated log"),
+];
+
+#[test]
+fn only_one_crate_writes_files_atomically() {
+    let crates = root().join("crates");
+    for file in rust_files(&crates) {
+        let name = file.strip_prefix(&crates).unwrap().to_str().unwrap();
+        let is_exempt = name.starts_with("gossamer-disk/")
+            || name.contains("tests")
+            || RENAMERS.iter().any(|(place, _)| name.starts_with(place));
+        let text = fs::read_to_string(&file).unwrap();
+        let renames = ["fs::rename", "renameat", ".persist(", ".persist_noclobber("]
+            .iter()
+            .any(|call| text.contains(call));
+        assert!(is_exempt || !renames, "{name} renames a file: use gossamer_disk::replace");
+    }
+}
+
 #[test]
 fn crates_depend_only_on_those_below_them() {
     let mut seen = BTreeSet::new();

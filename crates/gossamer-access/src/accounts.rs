@@ -8,11 +8,17 @@ use std::collections::HashSet;
 use std::fmt;
 use std::str::FromStr;
 
+use gossamer_disk::{Format, NewerFormat};
 use serde::Serialize;
 
 pub use file::{AccountsFile, AccountsFileError};
 
 use crate::password::{HashedPassword, InvalidHash};
+
+const FORMAT: Format = Format::new("the accounts file", 1);
+
+/// What precedes the version. It is a comment, so that other programs skip it.
+const FORMAT_LINE: &str = "# gossamer-format:";
 
 /// Maximum length of the name of a user or group.
 const NAME_BYTES_MAX: usize = 128;
@@ -72,6 +78,12 @@ pub enum Reason {
     Repeated,
     #[error("more than {GROUPS_MAX} groups")]
     Groups,
+}
+
+/// Refuses a newer file, whose lines may restrict an account in ways that this program would overlook.
+pub(crate) fn check_format(content: &[u8]) -> Result<u32, NewerFormat> {
+    let version = |line: &str| line.strip_prefix(FORMAT_LINE)?.trim().parse().ok();
+    FORMAT.check(String::from_utf8_lossy(content).trim_start_matches('\u{feff}').lines().find_map(version))
 }
 
 // === impl Name ===

@@ -142,7 +142,8 @@ impl KnownUser {
 // === impl AccountIndex ===
 
 impl AccountIndex {
-    fn parse(content: &[u8]) -> Result<Self, InvalidAccounts> {
+    fn parse(content: &[u8]) -> Result<Self, Box<dyn std::error::Error + Send + Sync>> {
+        crate::accounts::check_format(content)?;
         let accounts = Accounts::parse(content)?;
         // The stand-in costs as much as most accounts do, which usually all have the same cost.
         let mut costs: HashMap<String, (usize, HashedPassword)> = HashMap::new();

@@ -286,7 +286,7 @@ fn take(data: &Path) -> Result<std::fs::File, StartError> {
     places::passable(data).map_err(at)?;
     let lock = std::fs::File::create(data.join("lock")).map_err(at)?;
     match lock.try_lock() {
-        Ok(()) => Ok(lock),
+        Ok(()) => places::FORMAT.open_directory(data).map(|()| lock).map_err(at),
         Err(std::fs::TryLockError::WouldBlock) => Err(StartError::InUse(data.to_owned())),
         Err(std::fs::TryLockError::Error(source)) => Err(at(source)),
     }

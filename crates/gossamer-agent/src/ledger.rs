@@ -1,12 +1,13 @@
 //! The runs on disk, from which a restarted agent finds the processes of the previous one.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File};
-use std::io::{self, Write as _};
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use gossamer_disk::{Readers, ReplaceOptions};
 use gossamer_drivers::Handle;
 use gossamer_oci::PluginName;
 use serde::de::DeserializeOwned;
@@ -67,7 +68,7 @@ const HOMES: &str = "homes";
 
 impl Ledger {
     pub(crate) fn open(directory: PathBuf) -> io::Result<(Self, SavedState)> {
-        let stopped = read(&directory.join(STOPPED)).unwrap_or_default();
+        let stopped = read_stopped(&directory.join(STOPPED))?;
         let homes: Vec<_> = read(&directory.join(HOMES)).unwrap_or_default();
         let last = fs::read_to_string(directory.join(LAST)).ok().and_then(|text| text.trim().parse().ok());
         let noted = last.map(RunId).unwrap_or_default();
@@ -102,7 +103,7 @@ impl Ledger {
     /// Writes a record atomically. It is not synced, because a crash of the machine ends the run, too.
     pub(crate) fn keep(&self, record: &Record) -> io::Result<()> {
         self.keep_last(record.run)?;
-        self.replace(&name(record.run), &serde_json::to_vec_pretty(record)?)
+        self.replace_unsynced(&name(record.run), &serde_json::to_vec_pretty(record)?)
     }
 
     fn keep_last(&self, run: RunId) -> io::Result<()> {
@@ -110,7 +111,7 @@ impl Ledger {
         on_disk(|| {
             let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
             if *last < run {
-                self.replace(LAST, run.to_string().as_bytes())?;
+                self.replace_unsynced(LAST, run.to_string().as_bytes())?;
                 *last = run;
             }
             Ok(())
@@ -122,11 +123,12 @@ impl Ledger {
     }
 
     fn replace(&self, name: &str, content: &[u8]) -> io::Result<()> {
+        on_disk(|| gossamer_disk::replace(&self.directory.join(name), content, Readers::ByUmask))
+    }
+
+    fn replace_unsynced(&self, name: &str, content: &[u8]) -> io::Result<()> {
         on_disk(|| {
-            // Runs of several seats may be written at the same time.
-            let draft = self.directory.join(format!("{name}.{:?}.new", std::thread::current().id()));
-            File::create(&draft)?.write_all(content)?;
-            fs::rename(draft, self.directory.join(name))
+            ReplaceOptions::new(Readers::ByUmask).unsynced().replace(&self.directory.join(name), content)
         })
     }
 }
@@ -141,6 +143,17 @@ fn on_disk<T>(work: impl FnOnce() -> T) -> T {
 
 fn name(run: RunId) -> String {
     format!("{run}.json")
+}
+
+/// A damaged file is an error, because an empty list would start what an operator has stopped.
+fn read_stopped(path: &Path) -> io::Result<BTreeSet<SeatName>> {
+    match read(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(BTreeSet::new()),
+        stopped => stopped.map_err(|error| {
+            let remedy = "removing it starts the processes that were stopped";
+            io::Error::new(error.kind(), format!("cannot read {}: {error}; {remedy}", path.display()))
+        }),
+    }
 }
 
 fn read<T: DeserializeOwned>(path: &Path) -> io::Result<T> {

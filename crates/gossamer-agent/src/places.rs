@@ -5,6 +5,11 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::Path;
 
+use gossamer_disk::Format;
+
+/// Covers the ledger and the layout. Tasks and the homes of plugins have their own versions.
+pub(crate) const FORMAT: Format = Format::new("the agent's data directory", 1);
+
 /// Creates a directory that only the agent's user can access.
 pub(crate) fn private(path: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(path)

@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use gossamer_disk::{Readers, ReplaceOptions};
 use gossamer_wire::NodeId;
 use tokio::sync::watch;
 use tracing::warn;
@@ -67,9 +68,8 @@ async fn closed(addresses: &watch::Receiver<Arc<Addresses>>) {
 /// returns on another port, all others write at once, and a node that finds an empty file is no worse off than a new
 /// one.
 fn store(directory: &Path, addresses: &Addresses) -> io::Result<()> {
-    let draft = directory.join(format!("{FILE}.new"));
-    fs::write(&draft, serde_json::to_vec_pretty(addresses)?)?;
-    fs::rename(&draft, directory.join(FILE))
+    let content = serde_json::to_vec_pretty(addresses)?;
+    ReplaceOptions::new(Readers::ByUmask).unsynced().replace(&directory.join(FILE), &content)
 }
 
 #[cfg(test)]

@@ -3,5 +3,5 @@
 mod atomic;
 mod format;
 
-pub use atomic::{Readers, replace, sync_directory};
+pub use atomic::{Readers, ReplaceOptions, replace, sync_directory};
 pub use format::{Format, NewerFormat};

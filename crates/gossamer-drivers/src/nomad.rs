@@ -161,6 +161,7 @@ impl Driver for Nomad {
 
     async fn recover(&self, handle: &Handle) -> Result<(), Error> {
         let Ok(claim) = self.supervisor.tasks.claim(&handle.task) else { return Ok(()) };
+        crate::executor::record::check_format(&handle.directory)?;
         let entry =
             TaskEntry::find(&handle.directory).map_err(|_| Error::UnknownTask(handle.task.clone()))?;
         if !entry.has_ended() {

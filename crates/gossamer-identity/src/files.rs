@@ -1,11 +1,15 @@
-//! Small files that must be complete or absent: written to a temporary file next to them, synced, then renamed.
+//! The small files of an identity directory, and who may read them.
 
-use std::fs::{self, DirBuilder, File, Permissions};
-use std::io::{self, Write};
+use std::fs::{self, DirBuilder};
+use std::io;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::Path;
 
-use tempfile::NamedTempFile;
+use gossamer_disk::Format;
+pub(crate) use gossamer_disk::{Readers, replace};
+
+/// Covers keys, certificates, the token ledger and the evictions. Checked with the keys, which are read first.
+pub(crate) const FORMAT: Format = Format::new("the identity directory", 1);
 
 /// Only the node's user may list, read or write.
 const DIRECTORY_MODE: u32 = 0o700;
@@ -13,31 +17,9 @@ const DIRECTORY_MODE: u32 = 0o700;
 /// The permission bits that give other users access to a file.
 const OTHERS: u32 = 0o077;
 
-/// Who may read a file. Only its owner may write it.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Readers {
-    Owner,
-    Everybody,
-}
-
 /// Creates `directory` and its parents, inaccessible to other users.
 pub(crate) fn create_directory(directory: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(DIRECTORY_MODE).create(directory)
-}
-
-/// Replaces the file at `path`. After a crash it holds all of the old content or all of the new.
-pub(crate) fn replace(path: &Path, content: &[u8], readers: Readers) -> io::Result<()> {
-    let directory = path.parent().ok_or(io::ErrorKind::InvalidInput)?;
-    let mut file = NamedTempFile::new_in(directory)?;
-    let mode = match readers {
-        Readers::Owner => 0o600,
-        Readers::Everybody => 0o644,
-    };
-    file.as_file().set_permissions(Permissions::from_mode(mode))?;
-    file.write_all(content)?;
-    file.as_file().sync_all()?;
-    file.persist(path).map_err(|refused| refused.error)?;
-    File::open(directory)?.sync_all()
 }
 
 /// The content of the file, `None` if there is no such file.

@@ -122,7 +122,7 @@ pub(crate) fn signing_request(pair: &KeyPair) -> Result<Vec<u8>, KeyError> {
 /// The P-256 pair in this file, `None` if there is no such file.
 pub(crate) fn load_pair(directory: &Path, file: &str) -> Result<Option<KeyPair>, KeyError> {
     let path = directory.join(file);
-    let content = match files::read_private(&path) {
+    let content = match files::FORMAT.check_directory(directory).and_then(|_| files::read_private(&path)) {
         Ok(Some(content)) => content,
         Ok(None) => return Ok(None),
         Err(source) => return Err(KeyError::File { path, source }),

@@ -2,19 +2,20 @@
 
 use std::collections::BTreeMap;
 
+use gossamer_disk::Format;
 use gossamer_oci::{Algorithm, Digest, PluginName};
 use serde::{Deserialize, Serialize};
 
 use crate::plan::Wanted;
 use crate::{Platform, Release, Version};
 
-/// The only format so far.
-const FORMAT: u32 = 1;
+const FORMAT: Format = Format::new("the lock", 1);
 
 /// What is installed, pinned by digest.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Lock {
+    #[serde(default = "first_format")]
     pub(crate) format: u32,
     pub plugins: BTreeMap<PluginName, LockedPlugin>,
 }
@@ -46,9 +47,13 @@ pub struct Pin {
 
 // === impl Lock ===
 
+fn first_format() -> u32 {
+    1
+}
+
 impl Default for Lock {
     fn default() -> Self {
-        Self { format: FORMAT, plugins: BTreeMap::new() }
+        Self { format: FORMAT.version(), plugins: BTreeMap::new() }
     }
 }
 
@@ -59,10 +64,7 @@ impl Lock {
     ///
     /// The reason why this program cannot use it, as text.
     pub fn parse(text: &[u8]) -> Result<Self, String> {
-        let lock: Self = serde_json::from_slice(text).map_err(|error| error.to_string())?;
-        if lock.format != FORMAT {
-            return Err(format!("its format is {}, and this program supports only {FORMAT}", lock.format));
-        }
+        let lock: Self = FORMAT.from_json(text).map_err(|error| error.to_string())?;
         let mut pins = lock.plugins.values().flat_map(|plugin| plugin.artifacts.values());
         if pins.any(|pin| pin.digest.algorithm() != Algorithm::Sha256) {
             return Err("its digests must be SHA-256".to_owned());

@@ -14,11 +14,14 @@ use std::io::{self, Read as _};
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
+use gossamer_disk::{Format, Readers};
 use gossamer_oci::{Algorithm, Digest, Hasher, PluginName};
 use rustix::fs::{CWD, RenameFlags, renameat_with, syncfs};
 use tempfile::TempDir;
 
 use crate::{Error, Lock, Release};
+
+const FORMAT: Format = Format::new("the directory of installed plugins", 1);
 
 /// The link to the release that runs.
 const CURRENT: &str = "current";
@@ -61,6 +64,7 @@ pub(crate) struct Held {
 
 impl Store {
     pub fn at(root: &Path) -> Result<Self, Error> {
+        FORMAT.check_directory(&root.join(PRIVATE)).map_err(Error::files("use", root))?;
         Ok(Self { root: std::path::absolute(root).map_err(Error::files("find", root))? })
     }
 
@@ -104,6 +108,7 @@ impl Store {
             wait();
             file.lock().map_err(Error::files("lock", &path))?;
         }
+        FORMAT.open_directory(&self.root.join(PRIVATE)).map_err(Error::files("use", &self.root))?;
         let staging = self.private("staging");
         for left in fs::read_dir(&staging).map_err(Error::files("read", &staging))?.flatten() {
             fs::remove_dir_all(left.path()).map_err(Error::files("remove", &left.path()))?;
@@ -226,7 +231,7 @@ fn names(directory: &Path) -> Result<Vec<String>, Error> {
 }
 
 fn sync(directory: &Path) -> Result<(), Error> {
-    File::open(directory).and_then(|file| file.sync_all()).map_err(Error::files("sync", directory))
+    gossamer_disk::sync_directory(directory).map_err(Error::files("sync", directory))
 }
 
 /// The digest of a file, and its size.
@@ -264,20 +269,6 @@ impl Lock {
         if fs::read_to_string(path).is_ok_and(|present| present == text) {
             return Ok(());
         }
-        let directory = path.parent().filter(|directory| !directory.as_os_str().is_empty());
-        let directory = directory.unwrap_or(Path::new("."));
-        let write = || {
-            let mut file = tempfile::Builder::new().permissions(readable()).tempfile_in(directory)?;
-            io::Write::write_all(&mut file, text.as_bytes())?;
-            file.as_file().sync_all()?;
-            file.persist(path).map_err(|error| error.error)
-        };
-        write().map_err(Error::files("write", path))?;
-        sync(directory)
+        gossamer_disk::replace(path, text.as_bytes(), Readers::ByUmask).map_err(Error::files("write", path))
     }
-}
-
-/// Other users may read a lock; temporary files are private otherwise.
-fn readable() -> fs::Permissions {
-    std::os::unix::fs::PermissionsExt::from_mode(0o644)
 }

@@ -8,7 +8,7 @@ use std::str::FromStr;
 
 use gossamer_sdk::beskar::logs;
 use gossamer_sdk::in_step::{InStep, TAGS_MAX};
-use gossamer_sdk::{Digest, Tag};
+use gossamer_sdk::{Digest, Migration, Schema, Tag};
 use rusqlite::{Connection, OptionalExtension, Row, named_params, params};
 use time::OffsetDateTime;
 
@@ -16,7 +16,9 @@ use crate::catchup::KnownFiles;
 use crate::event::{Change, File};
 use crate::repository::Repository;
 
-const SCHEMA: &str = "
+const SCHEMA: Schema = Schema::new("static", &[Migration::Sql(TABLES)]);
+
+const TABLES: &str = "
     CREATE TABLE IF NOT EXISTS files (
         repository TEXT NOT NULL,
         tag        TEXT NOT NULL,
@@ -53,7 +55,7 @@ pub(crate) struct Correction {
 }
 
 pub(crate) fn create(connection: &Connection) -> rusqlite::Result<()> {
-    connection.execute_batch(SCHEMA)?;
+    SCHEMA.migrate(connection)?;
     logs::create(connection)?;
     InStep::<KnownFiles>::create(connection)
 }

@@ -14,7 +14,7 @@ use std::str::FromStr;
 
 use gossamer_sdk::beskar::logs;
 use gossamer_sdk::in_step::{InStep, TAGS_MAX};
-use gossamer_sdk::{Digest, Tag};
+use gossamer_sdk::{Digest, Migration, Schema, Tag};
 use rusqlite::types::Type;
 use rusqlite::{Connection, OptionalExtension as _, Row, params};
 use sha2::{Digest as _, Sha256};
@@ -24,7 +24,9 @@ use crate::catchup::KnownContent;
 use crate::event::Gone;
 use crate::repository::{Part, Repository};
 
-const SCHEMA: &str = "
+const SCHEMA: Schema = Schema::new("yum", &[Migration::Code(first_version)]);
+
+const TABLES: &str = "
     CREATE TABLE IF NOT EXISTS repositories (
         name      TEXT PRIMARY KEY,
         changes   INTEGER NOT NULL,  -- counts changes that the metadata must include
@@ -103,10 +105,14 @@ const SCHEMA: &str = "
     CREATE INDEX IF NOT EXISTS mirrors_by_next ON mirrors (next);
 ";
 
-pub(crate) fn create(connection: &Connection) -> rusqlite::Result<()> {
-    connection.execute_batch(SCHEMA)?;
+fn first_version(connection: &Connection) -> rusqlite::Result<()> {
+    connection.execute_batch(TABLES)?;
     connection.execute_batch(&chunks::index())?;
-    mirrors::upgrade(connection)?;
+    mirrors::upgrade(connection)
+}
+
+pub(crate) fn create(connection: &Connection) -> rusqlite::Result<()> {
+    SCHEMA.migrate(connection)?;
     logs::create(connection)?;
     InStep::<KnownContent>::create(connection)
 }

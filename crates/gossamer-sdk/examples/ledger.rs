@@ -6,7 +6,13 @@ use std::sync::Arc;
 
 use gossamer_sdk::axum::extract::{Path, State};
 use gossamer_sdk::axum::{Router, http::StatusCode, routing::get};
-use gossamer_sdk::{Action, Context, Effect, Event, Plugin, PluginError, Retry};
+use gossamer_sdk::{Action, Context, Effect, Event, Migration, Plugin, PluginError, Retry, Schema};
+
+/// To change the tables, append a migration.
+const SCHEMA: Schema = Schema::new(
+    "ledger",
+    &[Migration::Sql("CREATE TABLE IF NOT EXISTS pushes (repository TEXT, tag TEXT, digest TEXT)")],
+);
 
 struct Ledger {
     context: Context,
@@ -18,8 +24,7 @@ impl Plugin for Ledger {
     const MEDIA_TYPES: &'static [&'static str] = &["application/vnd.ledger.v1+json"];
 
     async fn start(context: Context) -> Result<Self, PluginError> {
-        let schema = "CREATE TABLE IF NOT EXISTS pushes (repository TEXT, tag TEXT, digest TEXT)";
-        context.database.write(|tables| tables.execute_batch(schema)).await?;
+        context.database.migrate(SCHEMA).await?;
         Ok(Self { context })
     }
 

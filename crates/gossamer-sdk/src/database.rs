@@ -7,6 +7,8 @@ use std::time::Duration;
 use rusqlite::{Connection, OpenFlags};
 use tokio::sync::{Semaphore, oneshot};
 
+use crate::Schema;
+
 mod writer;
 
 #[cfg(test)]
@@ -76,6 +78,14 @@ impl Database {
             readers: Semaphore::new(READERS_MAX),
         };
         Ok(Self { shared: Arc::new(shared) })
+    }
+
+    /// Runs the migrations of `schema` that have not run yet: all of them, or none if one fails.
+    ///
+    /// # Errors
+    /// Also if a newer release of the plugin has migrated the tables further.
+    pub async fn migrate(&self, schema: Schema) -> Result<(), DatabaseError> {
+        self.write(move |connection| schema.migrate(connection)).await
     }
 
     /// Runs `work` on the writer, in a transaction shared with others. Returns when it is on disk.

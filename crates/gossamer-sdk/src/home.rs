@@ -1,15 +1,19 @@
 //! The data directory of a plugin process: its lock, its generation and the paths in it.
 
 use std::fs::{self, File, TryLockError};
-use std::io::{self, Write as _};
+use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::path::{Path, PathBuf};
 
+use gossamer_disk::{Format, Readers};
 use gossamer_identity::JoinToken;
 use gossamer_oci::PluginName;
 use gossamer_wire::Generation;
 
 use crate::Options;
+
+/// Covers the layout, the generation and the remembered members.
+const FORMAT: Format = Format::new("the plugin's data directory", 1);
 
 /// Locked by the process that uses the directory. The kernel releases the lock however the process ends.
 const LOCK: &str = "lock";
@@ -61,7 +65,7 @@ impl Home {
         let path = directory.join(LOCK);
         let lock = File::create(&path).map_err(at(&path))?;
         match lock.try_lock() {
-            Ok(()) => {}
+            Ok(()) => FORMAT.open_directory(&directory).map_err(at(&directory))?,
             Err(TryLockError::WouldBlock) => return Err(HomeError::InUse(directory)),
             Err(TryLockError::Error(source)) => return Err(HomeError::File { path, source }),
         }
@@ -157,18 +161,9 @@ fn read(path: &Path) -> Result<Option<String>, HomeError> {
     }
 }
 
-/// Writes a file atomically: to a temporary file, synced, then renamed.
 fn replace(directory: &Path, name: &str, text: &str) -> Result<(), HomeError> {
     let path = directory.join(name);
-    let draft = path.with_extension("new");
-    let write = || {
-        let mut file = File::create(&draft)?;
-        file.write_all(text.as_bytes())?;
-        file.sync_all()?;
-        fs::rename(&draft, &path)?;
-        File::open(directory)?.sync_all()
-    };
-    write().map_err(at(&path))
+    gossamer_disk::replace(&path, text.as_bytes(), Readers::ByUmask).map_err(at(&path))
 }
 
 fn at(path: &Path) -> impl FnOnce(io::Error) -> HomeError {

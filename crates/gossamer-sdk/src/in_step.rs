@@ -15,7 +15,7 @@ use tokio::time::timeout;
 use tracing::{info, warn};
 
 use crate::beskar::ApiError;
-use crate::{Chain, Context, DatabaseError, Epoch, PluginError, TagEntry, Tenure};
+use crate::{Chain, Context, DatabaseError, Epoch, Migration, PluginError, Schema, TagEntry, Tenure};
 
 /// How long a request waits for the comparison of its repository, which continues without it. Most take milliseconds.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -30,7 +30,9 @@ const LOOKS_MAX: usize = 5;
 /// again.
 const REMEMBERED_MAX: usize = 10_000;
 
-const SCHEMA: &str = "
+const SCHEMA: Schema = Schema::new("sdk.in_step", &[Migration::Sql(TABLES)]);
+
+const TABLES: &str = "
     CREATE TABLE IF NOT EXISTS compared (
         repository TEXT PRIMARY KEY,
         tenure     TEXT NOT NULL      -- in which it was last compared
@@ -101,7 +103,7 @@ impl<K: Knowledge> InStep<K> {
 
     /// Creates the table of comparisons if it does not exist.
     pub fn create(connection: &Connection) -> rusqlite::Result<()> {
-        connection.execute_batch(SCHEMA)
+        SCHEMA.migrate(connection)
     }
 
     /// Makes sure that the state is complete, for a request, which does not wait long. If the registry cannot be

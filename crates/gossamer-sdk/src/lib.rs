@@ -27,6 +27,7 @@ pub mod renewing;
 mod request_counter;
 mod routing;
 mod runner;
+mod schema;
 mod service;
 mod standing;
 pub mod testing;
@@ -50,8 +51,10 @@ pub use notify::{tell_ready, tell_status};
 pub use options::{InvalidOptions, Options};
 pub use plugin::{Effect, Handlers, Plugin, PluginError, Retry};
 pub use runner::{Ending, RunError, main, main_with, run, run_declared, run_until};
+pub use schema::{Migration, Schema};
 
 // The types in the trait's signatures: plugin authors need them and depend on this crate alone.
+pub use gossamer_disk::{Format, NewerFormat};
 pub use gossamer_events::delivery::{FailurePolicy, GivenUp};
 pub use gossamer_events::{Action, Event, LogId, Occasion, Origin, Position, Sequence};
 pub use gossamer_oci::{

@@ -73,7 +73,7 @@ impl Config {
         keep: Option<NonZeroUsize>,
         on_progress: &ProgressCallback,
     ) -> Result<BackupReport, Error> {
-        let layout = Layout::at(&self.data);
+        let layout = Layout::at(&self.data).map_err(BackupError::at(&self.data))?;
         let core = self.core(&layout)?.ok_or_else(|| Error::NoCore(self.data.clone()))?;
         let files = read_state(&layout).map_err(BackupError::at(&self.data))?;
         Ok(self.stores(&layout).back_up(directory, (&core, &files), keep, on_progress)?)
@@ -81,7 +81,7 @@ impl Config {
 
     /// Hashes all that the registry of this core has. The core may run.
     pub fn verify(&self, on_progress: &ProgressCallback) -> Result<VerifyReport, Error> {
-        let layout = Layout::at(&self.data);
+        let layout = Layout::at(&self.data).map_err(BackupError::at(&self.data))?;
         self.core(&layout)?.ok_or_else(|| Error::NoCore(self.data.clone()))?;
         Ok(self.stores(&layout).verify(on_progress)?)
     }

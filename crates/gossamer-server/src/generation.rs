@@ -1,9 +1,10 @@
 //! Counts the runs of this core.
 
-use std::fs::{self, File};
-use std::io::{self, Write as _};
+use std::fs;
+use std::io;
 use std::path::Path;
 
+use gossamer_disk::Readers;
 use gossamer_wire::Generation;
 
 /// Returns the number of this run, one more than the last one. It is on disk when this returns.
@@ -17,11 +18,7 @@ pub(crate) fn begin(path: &Path) -> io::Result<Generation> {
         Err(error) => return Err(error),
     };
     let generation = last.next();
-    let partial = path.with_extension("partial");
-    let mut file = File::create(&partial)?;
-    writeln!(file, "{generation}")?;
-    file.sync_all()?;
-    fs::rename(partial, path)?;
+    gossamer_disk::replace(path, format!("{generation}\n").as_bytes(), Readers::ByUmask)?;
     Ok(generation)
 }
 

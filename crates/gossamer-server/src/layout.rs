@@ -5,6 +5,11 @@ use std::io;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
+use gossamer_disk::Format;
+
+/// Covers the layout and every file without a version of its own.
+const FORMAT: Format = Format::new("the core's data directory", 1);
+
 /// Only the core's own user has access, because the directory contains keys and tokens.
 const MODE: u32 = 0o700;
 
@@ -17,20 +22,23 @@ pub(crate) struct Layout {
 // === impl Layout ===
 
 impl Layout {
-    /// Creates the directory if it is missing, accessible to its owner only.
+    /// Creates the directory if it is missing, accessible to its owner only. Refuses that of a newer release.
     pub(crate) fn open(root: &Path) -> io::Result<Self> {
         DirBuilder::new().recursive(true).mode(MODE).create(root)?;
-        Ok(Self::at(root))
+        FORMAT.open_directory(root)?;
+        Ok(Self { root: root.to_owned() })
     }
 
     /// Creates nothing.
-    pub(crate) fn at(root: &Path) -> Self {
-        Self { root: root.to_owned() }
+    pub(crate) fn at(root: &Path) -> io::Result<Self> {
+        FORMAT.check_directory(root)?;
+        Ok(Self { root: root.to_owned() })
     }
 
     /// What a backup has besides the identity and the registry.
     pub(crate) fn state(&self) -> Vec<PathBuf> {
         let paths = [
+            Self::format,
             Self::cluster,
             Self::cluster_port,
             Self::announcements,
@@ -43,6 +51,11 @@ impl Layout {
 
     pub(crate) fn root(&self) -> &Path {
         &self.root
+    }
+
+    /// The version of [`FORMAT`].
+    fn format(&self) -> PathBuf {
+        self.root.join("format")
     }
 
     /// CA key and certificate, node key and chain, token ledger.

@@ -1,14 +1,16 @@
 //! Changes an accounts file: one change at a time, completely or not at all, and readable only by its owner.
 
-use std::fs::{self, File, OpenOptions, Permissions};
-use std::io::{self, Write as _};
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, chown};
-use std::path::{Path, PathBuf};
+use std::fs::{self, File, OpenOptions};
+use std::io;
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::PathBuf;
 
-use super::{Accounts, InvalidAccounts};
+use gossamer_disk::{Readers, ReplaceOptions};
 
-/// Only the owner may read and write the file, because the passwords behind the hashes can be guessed.
-const MODE: u32 = 0o600;
+use super::{Accounts, InvalidAccounts, check_format};
+
+/// Whoever can open the lock can hold up every change.
+const LOCK_MODE: u32 = 0o600;
 
 /// An accounts file, for programs that change it.
 #[derive(Clone, Debug)]
@@ -38,7 +40,7 @@ impl AccountsFile {
     /// Reads the accounts. Returns none if the file does not exist.
     pub fn read(&self) -> Result<Accounts, AccountsFileError> {
         let path = self.path.clone();
-        match fs::read(&path) {
+        match fs::read(&path).and_then(|content| Ok(check_format(&content).map(|_| content)?)) {
             Ok(content) => {
                 Accounts::parse(&content).map_err(|source| AccountsFileError::Parse { path, source })
             }
@@ -66,27 +68,13 @@ impl AccountsFile {
         let mut name = self.path.file_name().unwrap_or_default().to_owned();
         name.push(".lock");
         let lock = self.path.with_file_name(name);
-        let file = OpenOptions::new().create(true).append(true).mode(MODE).open(lock)?;
+        let file = OpenOptions::new().create(true).append(true).mode(LOCK_MODE).open(lock)?;
         file.lock()?;
         Ok(file)
     }
 
     fn write(&self, content: &str) -> io::Result<()> {
-        let directory = match self.path.parent() {
-            Some(parent) if !parent.as_os_str().is_empty() => parent,
-            Some(_) | None => Path::new("."),
-        };
-        let mut file = tempfile::NamedTempFile::new_in(directory)?;
-        file.as_file().set_permissions(Permissions::from_mode(MODE))?;
         // Root may change the file on behalf of the user that the core runs as, so the owner is preserved.
-        let owner = fs::metadata(&self.path).or_else(|_| fs::metadata(directory))?;
-        let ours = file.as_file().metadata()?;
-        if (owner.uid(), owner.gid()) != (ours.uid(), ours.gid()) {
-            chown(file.path(), Some(owner.uid()), Some(owner.gid()))?;
-        }
-        file.write_all(content.as_bytes())?;
-        file.as_file().sync_all()?;
-        file.persist(&self.path)?;
-        File::open(directory)?.sync_all()
+        ReplaceOptions::new(Readers::Owner).keep_owner().replace(&self.path, content.as_bytes())
     }
 }

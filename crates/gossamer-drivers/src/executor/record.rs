@@ -1,11 +1,12 @@
 //! The messages and files that driver and executor exchange.
 
 use std::ffi::{OsStr, OsString};
-use std::fs::{self, File};
-use std::io::{self, Write};
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use gossamer_disk::{Format, Readers, ReplaceOptions};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
@@ -106,6 +107,8 @@ pub(crate) struct Ending {
     pub(crate) at: OffsetDateTime,
 }
 
+const FORMAT: Format = Format::new("the task's directory", 1);
+
 pub(crate) const RECORD: &str = "task.json";
 pub(crate) const ENDING: &str = "exit.json";
 /// The process that manages the task. Each process that recovers the task overwrites it.
@@ -117,6 +120,11 @@ pub(crate) const NOTHING: &str = "/dev/null";
 /// Returns the directory for the driver's own records of the task in `directory`.
 pub(crate) fn state(directory: &Path) -> PathBuf {
     directory.join("driver")
+}
+
+/// Refuses a task that a newer program started. It is not reported as unknown, because it may well be running.
+pub(crate) fn check_format(directory: &Path) -> Result<(), Error> {
+    FORMAT.check_directory(&state(directory)).map(drop).map_err(Error::failed("recover the task"))
 }
 
 // === impl Order ===
@@ -161,12 +169,12 @@ impl Order {
     }
 }
 
-/// Writes `value` atomically: a reader sees all of it or nothing.
+/// Writes `value` atomically: a reader sees all of it or nothing. It is not synced, because a crash of the machine ends
+/// the task, too.
 pub(crate) fn write(directory: &Path, name: &str, value: &impl Serialize) -> io::Result<()> {
-    let draft = directory.join(format!("{name}.new"));
-    let mut file = File::create(&draft)?;
-    file.write_all(&serde_json::to_vec(value)?)?;
-    fs::rename(draft, directory.join(name))
+    ReplaceOptions::new(Readers::ByUmask)
+        .unsynced()
+        .replace(&directory.join(name), &serde_json::to_vec(value)?)
 }
 
 pub(crate) fn read<T: DeserializeOwned>(directory: &Path, name: &str) -> io::Result<T> {

@@ -46,6 +46,7 @@ impl Running {
 
     /// Returns the task in `directory`, whether it runs or has ended.
     pub(crate) fn find(task: &TaskId, directory: &Path) -> Result<Self, Error> {
+        record::check_format(directory)?;
         let state = record::state(directory);
         let record: Record = record::read(&state, RECORD).map_err(|_| Error::UnknownTask(task.clone()))?;
         own(&state).map_err(Error::failed("write into the task's directory"))?;

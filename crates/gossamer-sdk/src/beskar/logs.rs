@@ -6,12 +6,14 @@ use serde_json::{Value, json};
 use time::OffsetDateTime;
 
 use super::{Answer, ApiError, Page, written};
-use crate::Database;
+use crate::{Database, Migration, Schema};
 
 /// Entries kept per repository; the oldest are deleted first.
 const ENTRIES_MAX: i64 = 1000;
 
-const SCHEMA: &str = "
+const SCHEMA: Schema = Schema::new("sdk.logs", &[Migration::Sql(TABLES)]);
+
+const TABLES: &str = "
     CREATE TABLE IF NOT EXISTS logs (
         entry      INTEGER PRIMARY KEY,
         repository TEXT NOT NULL,
@@ -29,7 +31,7 @@ struct Entry {
 
 /// Creates the table if it does not exist.
 pub fn create(connection: &Connection) -> rusqlite::Result<()> {
-    connection.execute_batch(SCHEMA)
+    SCHEMA.migrate(connection)
 }
 
 pub fn add(

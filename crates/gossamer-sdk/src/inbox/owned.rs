@@ -11,8 +11,8 @@ use rusqlite::{Connection, OptionalExtension, params};
 use tokio::time::{Instant, timeout};
 
 use super::Inbox;
-use crate::client;
 use crate::database::DatabaseError;
+use crate::{Migration, Schema, client};
 
 /// How long delivered events may take to be handled once this instance learns that it is no longer the owner. The rest
 /// is handed back. Well below the time that a core waits for the answer.
@@ -26,7 +26,9 @@ const LOOK_EVERY: Duration = Duration::from_millis(50);
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Tenure(String);
 
-const SCHEMA: &str = "
+const SCHEMA: Schema = Schema::new("sdk.owned", &[Migration::Sql(TABLES)]);
+
+const TABLES: &str = "
     CREATE TABLE IF NOT EXISTS inbox_owned (
         log      TEXT NOT NULL,
         key      TEXT NOT NULL,
@@ -47,7 +49,7 @@ const RESUME: &str = "
 
 /// Runs inside a transaction, after the table of events was created.
 pub(super) fn create(connection: &Connection) -> rusqlite::Result<()> {
-    connection.execute_batch(SCHEMA)?;
+    SCHEMA.migrate(connection)?;
     connection.execute_batch(RESUME)
 }
 

@@ -6,13 +6,16 @@ use gossamer_oci::{Digest, RepositoryName};
 use rusqlite::{Connection, OptionalExtension, params};
 
 use super::owned;
+use crate::{Migration, Schema};
 
 /// A handled event keeps its row, without the bytes, until this many more events have been handled, so that a second
 /// delivery is recognised. Counted in the order of handling, because a repository may lag far behind the end of the
 /// log. A redriven event that is older is handled again.
 pub(super) const REMEMBERED_MAX: i64 = 65_536;
 
-const SCHEMA: &str = "
+const SCHEMA: Schema = Schema::new("sdk.inbox", &[Migration::Code(first_version)]);
+
+const TABLES: &str = "
     CREATE TABLE IF NOT EXISTS inbox_events (
         log         TEXT NOT NULL,
         sequence    INTEGER NOT NULL,
@@ -89,6 +92,14 @@ pub(super) enum Outcome {
 
 /// Runs inside a transaction.
 pub(super) fn create(connection: &Connection) -> rusqlite::Result<()> {
+    SCHEMA.migrate(connection)?;
+    // The last run had no confirmation that the log keeps them.
+    connection.execute_batch("UPDATE inbox_events SET handed_back = 0 WHERE handed_back = 1")?;
+    owned::create(connection)
+}
+
+/// Creates the table, or completes one from before schemas had versions.
+fn first_version(connection: &Connection) -> rusqlite::Result<()> {
     let columns =
         "SELECT count(*), count(*) FILTER (WHERE name = 'log') FROM pragma_table_info('inbox_events')";
     let read = |row: &rusqlite::Row<'_>| Ok((row.get::<_, i64>(0)?, row.get::<_, i64>(1)?));
@@ -96,7 +107,7 @@ pub(super) fn create(connection: &Connection) -> rusqlite::Result<()> {
     if is_old {
         connection.execute_batch(UPGRADE)?;
     }
-    connection.execute_batch(SCHEMA)?;
+    connection.execute_batch(TABLES)?;
     if is_old {
         connection.execute_batch(UPGRADED)?;
     }
@@ -106,10 +117,7 @@ pub(super) fn create(connection: &Connection) -> rusqlite::Result<()> {
             connection.execute_batch(upgrade)?;
         }
     }
-    connection.execute_batch(INDEXES)?;
-    // The last run had no confirmation that the log keeps them.
-    connection.execute_batch("UPDATE inbox_events SET handed_back = 0 WHERE handed_back = 1")?;
-    owned::create(connection)
+    connection.execute_batch(INDEXES)
 }
 
 /// Stores an event, unless it is stored already.

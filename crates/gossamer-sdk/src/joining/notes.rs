@@ -1,10 +1,11 @@
 //! What a node stores beside its certificates: which cores issue the next one, and which token is not burnt yet.
 
-use std::fs::{self, File};
-use std::io::{self, Write as _};
+use std::fs;
+use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use gossamer_disk::Readers;
 use gossamer_identity::TokenId;
 
 use super::JoinError;
@@ -69,17 +70,9 @@ impl Notes {
         }
     }
 
-    /// Atomically: written to a temporary file, synced, then renamed.
     fn replace(&self, name: &str, text: &str) -> Result<(), JoinError> {
         let path = self.directory.join(name);
-        let draft = path.with_extension("new");
-        let write = || {
-            let mut file = File::create(&draft)?;
-            file.write_all(text.as_bytes())?;
-            file.sync_all()?;
-            fs::rename(&draft, &path)?;
-            File::open(&self.directory)?.sync_all()
-        };
-        write().map_err(|source| JoinError::Notes { path: path.clone(), source })
+        gossamer_disk::replace(&path, text.as_bytes(), Readers::ByUmask)
+            .map_err(|source| JoinError::Notes { path, source })
     }
 }

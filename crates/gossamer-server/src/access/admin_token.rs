@@ -1,11 +1,11 @@
 //! The administrator's token: created at the first start, and kept in a file that only its owner can read.
 
 use std::fmt;
-use std::fs::{self, OpenOptions};
-use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 
+use gossamer_disk::Readers;
 use gossamer_oci::Digest;
 
 /// Random bytes in a new token: as hard to guess as a 256-bit key.
@@ -60,12 +60,8 @@ impl AdminToken {
 
     fn create(path: &Path) -> Result<Self, AdminTokenError> {
         let text = crate::random::hex(TOKEN_BYTES).ok_or(AdminTokenError::NoRandomness)?;
-        let write = || -> io::Result<()> {
-            let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
-            writeln!(file, "{text}")?;
-            file.sync_all()
-        };
-        write().map_err(|error| AdminTokenError::Write(path.to_owned(), error))?;
+        gossamer_disk::replace(path, format!("{text}\n").as_bytes(), Readers::Owner)
+            .map_err(|error| AdminTokenError::Write(path.to_owned(), error))?;
         Ok(Self::of(&text))
     }
 }

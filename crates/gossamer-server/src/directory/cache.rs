@@ -5,11 +5,12 @@ mod keeper;
 mod tests;
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
-use std::io::{self, Write as _};
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use gossamer_disk::Readers;
 use gossamer_oci::{Algorithm, Digest, Hasher};
 use gossamer_wire::Announcement;
 use tracing::warn;
@@ -76,7 +77,7 @@ impl Cache {
             }
             let head = head(kept);
             let seal = self.seal.of(&head, &content);
-            write(&path, &[seal.as_bytes(), &head, &content].concat())?;
+            gossamer_disk::replace(&path, &[seal.as_bytes(), &head, &content].concat(), Readers::ByUmask)?;
         }
         for entry in fs::read_dir(&self.directory)? {
             let path = entry?.path();
@@ -84,7 +85,7 @@ impl Cache {
                 fs::remove_file(&path)?;
             }
         }
-        File::open(&self.directory)?.sync_all()
+        gossamer_disk::sync_directory(&self.directory)
     }
 
     fn read(&self, path: &Path) -> Result<Kept, String> {
@@ -126,14 +127,6 @@ fn head(kept: &Kept) -> Vec<u8> {
     let reason = if length == 0 { "" } else { reason };
     let since = kept.since.as_millis().to_be_bytes();
     [since.as_slice(), &[part], &length.to_be_bytes(), reason.as_bytes()].concat()
-}
-
-fn write(path: &Path, content: &[u8]) -> io::Result<()> {
-    let partial = path.with_extension("partial");
-    let mut file = File::create(&partial)?;
-    file.write_all(content)?;
-    file.sync_all()?;
-    fs::rename(partial, path)
 }
 
 // === impl Seal ===

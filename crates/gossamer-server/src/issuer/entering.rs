@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use gossamer_cluster::{Patience, Refusal, Round, Strangers, StrangersError};
+use gossamer_disk::Readers;
 use gossamer_identity::{
     Authority, AuthorityError, AuthorityKey, CredentialsError, Identity, InvalidJoinToken, JoinToken,
     KeyError, NodeKey, NotAdmitted, admit,
@@ -105,7 +106,8 @@ pub async fn enter(directory: &Path, mesh: &MeshName, token: &JoinToken) -> Resu
     let cores: String = token.cores().iter().map(|core| format!("{core}\n")).collect();
     let stored = blocking(move || {
         let path = at.join(CORES_FILE);
-        fs::write(&path, cores).map_err(|source| EnterError::File { path, source })?;
+        gossamer_disk::replace(&path, cores.as_bytes(), Readers::ByUmask)
+            .map_err(|source| EnterError::File { path, source })?;
         joined.store(&at)?;
         authority.install(&mesh, certificates, joined.roots())?;
         Ok(())

@@ -4,6 +4,7 @@ use std::fs;
 use std::net::{SocketAddr, UdpSocket};
 use std::path::Path;
 
+use gossamer_disk::Readers;
 use tracing::warn;
 
 /// Returns `address`. If its port is 0, uses the port of the last run if that is free.
@@ -18,7 +19,7 @@ pub(super) fn again(path: &Path, address: SocketAddr) -> SocketAddr {
 
 /// Stores the port for the next run. Without it, the cluster finds the next run only through this core's seeds.
 pub(super) fn keep(path: &Path, port: u16) {
-    if let Err(error) = fs::write(path, format!("{port}\n")) {
+    if let Err(error) = gossamer_disk::replace(path, format!("{port}\n").as_bytes(), Readers::ByUmask) {
         warn!(%error, path = %path.display(), "Cannot store the cluster's port");
     }
 }

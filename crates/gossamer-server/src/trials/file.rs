@@ -1,10 +1,11 @@
 //! The plans on disk: one JSON file, replaced as a whole.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
-use std::io::{self, Write as _};
+use std::fs;
+use std::io;
 use std::path::Path;
 
+use gossamer_disk::Readers;
 use gossamer_oci::PluginName;
 use gossamer_policy::rollout::Plan;
 use gossamer_wire::NodeId;
@@ -60,13 +61,5 @@ pub(super) fn store(path: &Path, plans: &PlanTable) -> io::Result<()> {
         (plugin, Entry::Stamped(Stamped { generation: *generation, by: *by, plan }))
     });
     let entries: BTreeMap<_, _> = entries.collect();
-    let partial = path.with_extension("partial");
-    let mut file = File::create(&partial)?;
-    file.write_all(&serde_json::to_vec_pretty(&entries)?)?;
-    file.sync_all()?;
-    fs::rename(&partial, path)?;
-    match path.parent() {
-        Some(directory) => File::open(directory)?.sync_all(),
-        None => Ok(()),
-    }
+    gossamer_disk::replace(path, &serde_json::to_vec_pretty(&entries)?, Readers::ByUmask)
 }
