@@ -32,6 +32,8 @@ pub(crate) enum ApiError {
     /// The log has the reason.
     #[error("the upstream index cannot be reached, or did not send what it announced")]
     Upstream,
+    #[error("cannot read the stored upstream, so nothing is fetched until it is set again: {0}")]
+    UnreadableSetting(String),
     #[error("internal error")]
     Internal(#[source] Box<dyn std::error::Error + Send + Sync>),
 }
@@ -53,7 +55,7 @@ impl ApiError {
             Self::Unavailable(_) => StatusCode::SERVICE_UNAVAILABLE,
             Self::Busy => StatusCode::SERVICE_UNAVAILABLE,
             Self::Upstream => StatusCode::BAD_GATEWAY,
-            Self::Internal(_) => StatusCode::INTERNAL_SERVER_ERROR,
+            Self::UnreadableSetting(_) | Self::Internal(_) => StatusCode::INTERNAL_SERVER_ERROR,
         }
     }
 }

@@ -90,7 +90,8 @@ fn put(event: &Event, part: Part, tag: &Tag) -> Change {
     let read = manifest.and_then(|manifest| match part {
         Part::Packages => package(&manifest, event.digest, tag, event.time).map(Change::Package),
         Part::Repodata if tag.as_str() == PROPERTIES_TAG => {
-            Ok(Change::Properties(event.digest, Box::new(Properties::of(&manifest))))
+            let properties = Properties::of(event.digest, &manifest).map_err(|error| error.to_string())?;
+            Ok(Change::Properties(event.digest, Box::new(properties)))
         }
         Part::Repodata => extra(&manifest, event.digest, tag, event.time).map(Change::Extra),
     });

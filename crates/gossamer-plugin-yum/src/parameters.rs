@@ -18,6 +18,7 @@ pub(crate) struct Parameters {
     properties: Option<PropertiesChange>,
     mirror_url: Option<String>,
     wait: Option<bool>,
+    force: Option<bool>,
 }
 
 // === impl Parameters ===
@@ -44,6 +45,11 @@ impl Parameters {
 
     pub(crate) fn properties(&self) -> Result<PropertiesChange, ApiError> {
         self.properties.clone().ok_or_else(|| ApiError::InvalidArgument("properties is missing".to_owned()))
+    }
+
+    /// Whether a change of properties may cost packages, or properties that cannot be read.
+    pub(crate) fn force(&self) -> bool {
+        self.force.unwrap_or_default()
     }
 
     /// An upstream for a single sync. It may contain a password.

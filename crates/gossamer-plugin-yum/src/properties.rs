@@ -8,7 +8,7 @@ use std::sync::Arc;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use gossamer_sdk::beskar::ApiError;
-use gossamer_sdk::{ClientError, Context, Digest, Image, Manifest, Present, Reference, Tag, Tagged};
+use gossamer_sdk::{ClientError, Context, Digest, Format, Image, Manifest, Present, Reference, Tag, Tagged};
 use serde::{Deserialize, Deserializer, Serialize};
 use url::Url;
 
@@ -25,6 +25,9 @@ pub(crate) const PROPERTIES_TAG: &str = "properties";
 /// The annotation of the manifest that holds the properties, as JSON.
 const ANNOTATION: &str = "dev.gossamer.yum.properties";
 
+/// The first release ignores the version, so a later format also needs another tag while that release may run.
+const FORMAT: Format = Format::new("the document", 1);
+
 /// URLs per mirror. A list of mirrors counts as one.
 const URLS_MAX: usize = 32;
 
@@ -33,8 +36,11 @@ const SYNC_EVERY_MIN: u64 = 60;
 
 /// The properties of a repository.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
+#[serde(default, deny_unknown_fields)]
 pub(crate) struct Properties {
+    /// Not written while it is 1.
+    #[serde(skip_serializing)]
+    pub(crate) format: Option<u32>,
     /// Whether its content comes from an upstream, and only from there.
     pub(crate) mirror: bool,
     /// The upstream: base URLs or lists of mirrors, tried in any order.
@@ -64,6 +70,36 @@ pub(crate) struct PropertiesChange {
     compression: Option<Codec>,
 }
 
+/// Why the properties of a repository are not known. The defaults are no substitute: they accept unsigned packages.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum PropertiesError {
+    #[error(transparent)]
+    Registry(#[from] ClientError),
+    #[error(
+        "cannot read the repository's properties, so nothing in it changes: {reason}. To replace them, run \
+         `gossamer yum settings` with --force and with --key or --no-key (in the API: force and gpg_key)"
+    )]
+    Unreadable { manifest: Digest, reason: String },
+}
+
+impl From<PropertiesError> for ApiError {
+    fn from(error: PropertiesError) -> Self {
+        match error {
+            PropertiesError::Registry(error) => error.into(),
+            PropertiesError::Unreadable { .. } => Self::FailedPrecondition(error.to_string()),
+        }
+    }
+}
+
+// === impl PropertiesChange ===
+
+impl PropertiesChange {
+    /// Whether it says which keys packages must be signed with, be it none.
+    pub(crate) fn sets_keys(&self) -> bool {
+        self.gpg_key.is_some()
+    }
+}
+
 // === impl Properties ===
 
 impl Properties {
@@ -71,15 +107,17 @@ impl Properties {
     pub(crate) async fn read(
         context: &Context,
         repository: &Repository,
-    ) -> Result<Option<(Digest, Self)>, ClientError> {
+    ) -> Result<Option<(Digest, Self)>, PropertiesError> {
         let found = context.registry.manifest(repository.repodata(), &Reference::Tag(tag()?)).await?;
-        Ok(found.map(|(digest, manifest)| (digest, Self::of(&manifest))))
+        found.map(|(digest, manifest)| Ok((digest, Self::of(digest, &manifest)?))).transpose()
     }
 
-    /// The properties in a manifest; the defaults if it holds none.
-    pub(crate) fn of(manifest: &Manifest) -> Self {
+    /// The properties in the manifest with this digest.
+    pub(crate) fn of(digest: Digest, manifest: &Manifest) -> Result<Self, PropertiesError> {
+        let unreadable = |reason| PropertiesError::Unreadable { manifest: digest, reason };
         let text = manifest.annotations().get(ANNOTATION);
-        text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
+        let text = text.ok_or_else(|| unreadable(format!("the annotation {ANNOTATION} is missing")))?;
+        FORMAT.from_json(text.as_bytes()).map_err(|error| unreadable(error.to_string()))
     }
 
     /// Stores the properties if `present` is still the current manifest.
@@ -162,10 +200,10 @@ fn even_null<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Option
 pub(crate) async fn keys(
     context: &Context,
     repository: &Repository,
-) -> Result<Option<Arc<Keyring>>, ClientError> {
+) -> Result<Option<Arc<Keyring>>, PropertiesError> {
     let found = Properties::read(context, repository).await?;
     let properties = found.map(|(_, properties)| properties).unwrap_or_default();
-    properties.keys().map_err(|_| ClientError::Nonsense("the keys of the repository are invalid"))
+    properties.keys().map_err(|_| ClientError::Nonsense("the keys of the repository are invalid").into())
 }
 
 /// Parses a URL to mirror from.

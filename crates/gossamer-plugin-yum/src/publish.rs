@@ -20,7 +20,7 @@ use crate::event::REPOMD_TAG;
 use crate::metadata::List;
 use crate::openpgp::{SignError, SigningKeys};
 use crate::plugin::REPOMD_CONFIG_TYPE;
-use crate::properties::Properties;
+use crate::properties::{Properties, PropertiesError};
 use crate::repomd::{self, Documents, Record};
 use crate::repository::Repository;
 use crate::table::chunks::{self, ChunkVersion};
@@ -37,6 +37,8 @@ const PIECES_MAX: usize = 16;
 pub(crate) enum PublishError {
     #[error("the registry did not accept the metadata")]
     Registry(#[from] ClientError),
+    #[error(transparent)]
+    Properties(#[from] PropertiesError),
     #[error("the plugin's database failed")]
     Database(#[from] DatabaseError),
     #[error("cannot compress the metadata")]

@@ -170,6 +170,9 @@ definitions:
     properties:
       repository: {type: string}
       properties: {$ref: "#/definitions/Properties"}
+      force:
+        type: boolean
+        description: lets a repository with packages become a mirror; with gpg_key, replaces unreadable properties
   PropertiesResponse:
     type: object
     properties:

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use axum::body::to_bytes;
-use gossamer_sdk::{ClientError, Deleted, Descriptor, Digest, Image, Present, Reference, Tag};
+use gossamer_sdk::{ClientError, Deleted, Descriptor, Digest, Format, Image, Present, Reference, Tag};
 use reqwest::Method;
 use serde::{Deserialize, Serialize};
 use tracing::info;
@@ -17,6 +17,8 @@ use crate::names::Repository;
 const TAG: &str = "upstream";
 const SETTING_TYPE: &str = "application/vnd.gossamer.pypi.upstream.v1+json";
 
+const FORMAT: Format = Format::new("the document", 1);
+
 /// Longest document, in bytes.
 const BYTES_MAX: usize = 8 * 1024;
 
@@ -26,6 +28,9 @@ const BYTES_MAX: usize = 8 * 1024;
 pub(crate) struct Document {
     /// The URL of the index, up to and including `simple/`.
     url: Url,
+    /// Not written while it is 1: the first release refuses unknown keys.
+    #[serde(default, skip_serializing)]
+    format: Option<u32>,
 }
 
 /// The upstream index of a repository.
@@ -44,13 +49,13 @@ impl Upstreams {
         let none = || ApiError::NotFound(format!("an upstream of {repository}"));
         let reference = Reference::Tag(tag()?);
         let found = self.registry.manifest(repository.whole(), &reference).await?;
-        let layer = found.and_then(|(_, manifest)| {
-            manifest.layers().iter().find(|layer| layer.media_type == SETTING_TYPE).map(|layer| layer.digest)
-        });
-        let digest = layer.ok_or_else(none)?;
-        let content = self.registry.blob(repository.whole(), &digest).await?.ok_or_else(none)?;
+        let (_, manifest) = found.ok_or_else(none)?;
+        let missing = || ApiError::UnreadableSetting(format!("it has no layer of the type {SETTING_TYPE}"));
+        let layer = manifest.layers().iter().find(|layer| layer.media_type == SETTING_TYPE);
+        let digest = layer.ok_or_else(missing)?.digest;
+        let content = self.registry.blob(repository.whole(), &digest).await?.ok_or_else(missing)?;
         let content = to_bytes(content, BYTES_MAX).await.map_err(ApiError::internal)?;
-        let document = serde_json::from_slice(&content).map_err(ApiError::internal)?;
+        let document = Document::parse(&content).map_err(ApiError::UnreadableSetting)?;
         Ok(Setting { document, digest })
     }
 
@@ -92,7 +97,8 @@ fn tag() -> Result<Tag, ClientError> {
 
 impl Document {
     pub(super) fn parse(text: &[u8]) -> Result<Self, String> {
-        let Self { mut url } =
+        FORMAT.check_json(text).map_err(|newer| newer.to_string())?;
+        let Self { mut url, format } =
             serde_json::from_slice(text).map_err(|error| format!("expected {{\"url\": …}}: {error}"))?;
         if !matches!(url.scheme(), "http" | "https") || !url.has_host() {
             return Err("an upstream's url must begin with https:// or http:// and name a host".to_owned());
@@ -106,7 +112,7 @@ impl Document {
         if !url.path().ends_with('/') {
             url.set_path(&format!("{}/", url.path()));
         }
-        Ok(Self { url })
+        Ok(Self { url, format })
     }
 
     /// The URL of a project's page at the upstream.

@@ -65,3 +65,11 @@ fn an_upstream_is_a_plain_url() {
     }
     assert!(Document::parse(b"{}").is_err());
 }
+
+#[test]
+fn a_setting_is_written_without_a_version_and_a_newer_one_is_refused() {
+    let parse = |text: &str| super::setting::Document::parse(text.as_bytes());
+    let first = parse(r#"{"format": 1, "url": "https://index.example/"}"#).unwrap();
+    assert_eq!(serde_json::to_string(&first).unwrap(), r#"{"url":"https://index.example/"}"#);
+    assert!(parse(r#"{"urls": [], "format": 2}"#).unwrap_err().contains("format version 2"));
+}

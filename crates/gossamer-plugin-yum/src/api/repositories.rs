@@ -1,14 +1,14 @@
 //! The properties of repositories, and the syncs of mirrors.
 
 use axum::extract::State;
+use gossamer_sdk::Present;
 use gossamer_sdk::beskar::{Answer, ApiError, Said};
-use gossamer_sdk::{Digest, Present};
 use serde_json::json;
 
 use super::{Plugin, Request};
 use crate::answer::SyncStatus;
 use crate::plugin::Yum;
-use crate::properties::Properties;
+use crate::properties::{Properties, PropertiesError};
 use crate::repository::Repository;
 use crate::table::mirrors::LastSync;
 
@@ -24,16 +24,30 @@ pub(super) async fn create(State(plugin): Plugin, Said(parameters, _): Request) 
 pub(super) async fn read(State(plugin): Plugin, Said(parameters, _): Request) -> Result<Answer, ApiError> {
     let repository = parameters.repository()?;
     let found = plugin.properties(&repository).await?;
-    let (_, properties) = found.ok_or_else(|| ApiError::NotFound(repository.to_string()))?;
+    let properties = found.ok_or_else(|| ApiError::NotFound(repository.to_string()))?;
     Ok(Answer(json!({ "properties": properties })))
 }
 
 pub(super) async fn change(State(plugin): Plugin, Said(parameters, _): Request) -> Result<Answer, ApiError> {
     let (repository, change) = (parameters.repository()?, parameters.properties()?);
-    let found = plugin.properties(&repository).await?;
-    let (manifest, properties) = found.ok_or_else(|| ApiError::NotFound(repository.to_string()))?;
-    let present = manifest.map_or(Present::Nothing, Present::Only);
-    plugin.set_properties(&repository, &properties.changed(change)?, present).await
+    let (present, old) = match Properties::read(&plugin.context, &repository).await {
+        Ok(Some((manifest, properties))) => (Present::Only(manifest), properties),
+        Ok(None) if plugin.has_packages(&repository).await? => (Present::Nothing, Properties::default()),
+        Ok(None) => return Err(ApiError::NotFound(repository.to_string())),
+        // Force alone must not turn signature checks off.
+        Err(PropertiesError::Unreadable { manifest, .. }) if parameters.force() && change.sets_keys() => {
+            (Present::Only(manifest), Properties::default())
+        }
+        Err(error) => return Err(error.into()),
+    };
+    let (was_hosted, new) = (!old.mirror, old.changed(change)?);
+    if was_hosted && new.mirror && !parameters.force() && plugin.has_packages(&repository).await? {
+        return Err(ApiError::FailedPrecondition(format!(
+            "{repository} has packages, and a mirror deletes all that its upstream lacks: mirror into another \
+             repository, or accept that with --force (in the API: force)"
+        )));
+    }
+    plugin.set_properties(&repository, &new, present).await
 }
 
 pub(super) async fn sync(State(plugin): Plugin, Said(parameters, _): Request) -> Result<Answer, ApiError> {
@@ -65,22 +79,19 @@ pub(super) async fn sync_status(
 }
 
 impl Yum {
-    /// The properties of a repository, with their manifest if they were ever set. None if there is no such repository.
-    async fn properties(
-        &self,
-        repository: &Repository,
-    ) -> Result<Option<(Option<Digest>, Properties)>, ApiError> {
-        if let Some((manifest, properties)) = Properties::read(&self.context, repository).await? {
-            return Ok(Some((Some(manifest), properties)));
+    /// The properties of a repository. None if there is no such repository.
+    async fn properties(&self, repository: &Repository) -> Result<Option<Properties>, ApiError> {
+        if let Some((_, properties)) = Properties::read(&self.context, repository).await? {
+            return Ok(Some(properties));
         }
         // Pushing creates a repository, too.
         let exists = self.has_packages(repository).await?;
-        Ok(exists.then(|| (None, Properties::default())))
+        Ok(exists.then(Properties::default))
     }
 
     async fn ensure_mirror(&self, repository: &Repository) -> Result<(), ApiError> {
         match self.properties(repository).await? {
-            Some((_, properties)) if properties.mirror => Ok(()),
+            Some(properties) if properties.mirror => Ok(()),
             Some(_) => Err(ApiError::FailedPrecondition(format!("{repository} is not a mirror"))),
             None => Err(ApiError::NotFound(repository.to_string())),
         }

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use gossamer_sdk::{ClientError, Context, Image, Present, Reference, Tag};
+use gossamer_sdk::beskar::ApiError;
+use gossamer_sdk::{ClientError, Context, Format, Image, Present, Reference, Tag};
 
 use crate::publish;
 use crate::repository::Repository;
@@ -17,17 +18,21 @@ const SYNC_CONFIG_TYPE: &str = "application/vnd.gossamer.yum.sync.v1+json";
 /// The annotation of the manifest that holds the state, as JSON.
 const ANNOTATION: &str = "dev.gossamer.yum.sync";
 
+const FORMAT: Format = Format::new("the record of the last sync", 1);
+
 // === impl LastSync ===
 
 impl LastSync {
     /// The last sync of a repository, by whichever instance; none if there was none.
-    pub(super) async fn read(
-        context: &Context,
-        repository: &Repository,
-    ) -> Result<Option<Self>, ClientError> {
+    pub(super) async fn read(context: &Context, repository: &Repository) -> Result<Option<Self>, ApiError> {
         let found = context.registry.manifest(repository.repodata(), &Reference::Tag(tag()?)).await?;
         let text = found.as_ref().and_then(|(_, manifest)| manifest.annotations().get(ANNOTATION));
-        Ok(text.and_then(|text| serde_json::from_str(text).ok()))
+        let Some(text) = text else { return Ok(None) };
+        FORMAT
+            .check_json(text.as_bytes())
+            .map_err(|newer| ApiError::FailedPrecondition(newer.to_string()))?;
+        // Losing a damaged record costs no more than an early sync.
+        Ok(serde_json::from_str(text).ok())
     }
 
     pub(super) async fn write(&self, context: &Context, repository: &Repository) -> Result<(), ClientError> {

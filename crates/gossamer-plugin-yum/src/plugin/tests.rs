@@ -50,6 +50,11 @@ impl Plugin {
         self.ask(Method::DELETE, "/artifacts/yum/api/v1/repository", body.to_string()).await.0
     }
 
+    async fn set(&self, method: Method, properties: Value, force: bool) -> StatusCode {
+        let body = json!({ "repository": EPEL, "properties": properties, "force": force });
+        self.ask(method, "/artifacts/yum/api/v1/repository", body.to_string()).await.0
+    }
+
     async fn put(&self, name: &str) {
         let path = format!("/{EPEL}/repo/{name}-1-1.x86_64.rpm");
         let put = self.ask(Method::PUT, &path, rpm(name, "1"));
@@ -177,4 +182,49 @@ async fn a_new_owner_knows_how_the_last_sync_ended() {
     let new = Plugin::start_at(old.registry.clone()).await;
     new.process.own(EPEL, 2).await;
     assert_eq!(new.ask(Method::GET, &path, "").await, (StatusCode::OK, known));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_repository_with_packages_becomes_a_mirror_only_by_force() {
+    let plugin = Plugin::start().await;
+    let mirror = |is_mirror| json!({ "mirror": is_mirror });
+    // First without stored properties, then as a former mirror.
+    for name in ["a", "b"] {
+        plugin.put(name).await;
+        assert_eq!(plugin.set(Method::POST, mirror(true), false).await, StatusCode::CONFLICT);
+        assert_eq!(plugin.set(Method::PUT, mirror(true), false).await, StatusCode::BAD_REQUEST);
+        plugin.put("still-hosted").await;
+        assert_eq!(plugin.set(Method::PUT, mirror(true), true).await, StatusCode::OK);
+        assert_eq!(plugin.set(Method::PUT, mirror(true), false).await, StatusCode::OK);
+        assert_eq!(plugin.set(Method::PUT, mirror(false), false).await, StatusCode::OK);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unreadable_properties_accept_no_package_until_they_are_replaced() {
+    let plugin = Plugin::start().await;
+    let (registry, repository) = (plugin.registry.client(), EPEL.parse::<Repository>().unwrap());
+    for (text, reason) in [
+        (None, "is missing"),
+        (Some("{"), "EOF"),
+        (Some("[]"), "JSON object"),
+        (Some(r#"{"compression": "xz"}"#), "xz"),
+        (Some(r#"{"gpg_keys": ["a"]}"#), "gpg_keys"),
+        (Some(r#"{"gpg_key": [], "format": 2}"#), "format version 2"),
+    ] {
+        let annotation = text.map(|text| ("dev.gossamer.yum.properties".to_owned(), text.to_owned()));
+        let config_media_type = super::PROPERTIES_CONFIG_TYPE.parse().unwrap();
+        let image =
+            Image { config_media_type, layers: Vec::new(), annotations: annotation.into_iter().collect() };
+        let tag = "properties".parse().unwrap();
+        registry.put_image(repository.repodata(), &tag, &image, Present::Anything).await.unwrap();
+        let path = format!("/{EPEL}/repo/a-1-1.x86_64.rpm");
+        let (status, answer) = plugin.ask(Method::PUT, &path, rpm("a", "1")).await;
+        assert_eq!(status, StatusCode::BAD_REQUEST, "{text:?}");
+        assert!(answer.to_string().contains(reason), "{answer}");
+    }
+    assert_eq!(plugin.set(Method::PUT, json!({ "gpg_key": "" }), false).await, StatusCode::BAD_REQUEST);
+    assert_eq!(plugin.set(Method::PUT, json!({}), true).await, StatusCode::BAD_REQUEST);
+    assert_eq!(plugin.set(Method::PUT, json!({ "gpg_key": "" }), true).await, StatusCode::OK);
+    plugin.put("a").await;
 }

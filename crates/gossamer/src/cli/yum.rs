@@ -35,6 +35,9 @@ pub(crate) struct YumMirror {
     pub urls: Vec<String>,
     #[command(flatten)]
     pub options: MirrorOptions,
+    /// Proceed even if the repository has uploaded packages. The first sync deletes those that the upstream lacks.
+    #[arg(long)]
+    pub force: bool,
 }
 
 /// Settings that matter most for mirrors.
@@ -74,6 +77,9 @@ pub(crate) struct YumSettings {
     /// Stop mirroring. The packages stay, and others can be uploaded.
     #[arg(long)]
     pub no_mirror: bool,
+    /// Replace stored settings that cannot be read, starting from the defaults. Needs `--key` or `--no-key`.
+    #[arg(long)]
+    pub force: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

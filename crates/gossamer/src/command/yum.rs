@@ -84,14 +84,14 @@ fn full(repository: &str) -> String {
 }
 
 async fn mirror(options: YumMirror, api: &Api, output: Output) -> anyhow::Result<()> {
-    let YumMirror { repository, urls, options } = options;
+    let YumMirror { repository, urls, options, force } = options;
     let repository = full(&repository);
     let mut properties = changes(options)?;
     properties.insert("mirror".to_owned(), json!(true));
     properties.insert("mirror_urls".to_owned(), json!(urls));
     let is_scheduled =
         properties.get("sync_every_seconds").and_then(Value::as_u64).is_some_and(|every| every > 0);
-    let body = change(api, &repository, properties).await?;
+    let body = change(api, &repository, properties, force).await?;
     match output {
         Output::Text if is_scheduled => {
             println!("{repository} is a mirror, and syncs by itself. See `gossamer yum status {repository}`.")
@@ -106,7 +106,7 @@ async fn mirror(options: YumMirror, api: &Api, output: Output) -> anyhow::Result
 
 /// Changes the given settings, then shows all of them.
 async fn settings(options: YumSettings, api: &Api, output: Output) -> anyhow::Result<()> {
-    let YumSettings { repository, options, no_key, compression, no_mirror } = options;
+    let YumSettings { repository, options, no_key, compression, no_mirror, force } = options;
     let repository = full(&repository);
     let mut properties = changes(options)?;
     if no_key {
@@ -123,7 +123,7 @@ async fn settings(options: YumSettings, api: &Api, output: Output) -> anyhow::Re
         properties.insert("mirror".to_owned(), false.into());
     }
     if !properties.is_empty() {
-        change(api, &repository, properties).await?;
+        change(api, &repository, properties, force).await?;
     }
     let answer: Value = api.send(known(api, &repository)).await?.json().await?;
     let properties = answer.get("properties").unwrap_or(&Value::Null);
@@ -157,11 +157,20 @@ fn changes(options: MirrorOptions) -> anyhow::Result<Map<String, Value>> {
 }
 
 /// Changes the properties of a repository, which is created if it does not exist. Returns what was sent.
-async fn change(api: &Api, repository: &str, properties: Map<String, Value>) -> anyhow::Result<Value> {
-    let body = json!({ "repository": repository, "properties": properties });
+async fn change(
+    api: &Api,
+    repository: &str,
+    properties: Map<String, Value>,
+    force: bool,
+) -> anyhow::Result<Value> {
+    let mut body = json!({ "repository": repository, "properties": properties });
+    if force && let Some(body) = body.as_object_mut() {
+        body.insert("force".to_owned(), true.into());
+    }
     let method = match api.send(known(api, repository)).await {
         Ok(_) => Method::PUT,
         Err(error) if is_missing(&error) => Method::POST,
+        Err(_) if force => Method::PUT, // the stored ones may be unreadable
         Err(error) => return Err(error),
     };
     api.send(api.request(method, REPOSITORY).json(&body)).await?;
