@@ -13,6 +13,7 @@ mod bridge;
 mod clients;
 mod collection;
 mod command_line;
+mod compat;
 mod conformance;
 mod cores;
 mod crash;

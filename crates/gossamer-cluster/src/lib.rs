@@ -7,6 +7,9 @@ mod config;
 pub mod diagnosis;
 mod error;
 mod examiner;
+#[cfg(test)]
+#[path = "../../../tests/compat/golden.rs"]
+mod golden;
 pub mod membership;
 mod meter;
 mod rendezvous;

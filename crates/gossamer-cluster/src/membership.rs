@@ -9,6 +9,8 @@ mod crowd;
 mod digests;
 mod ended_runs;
 mod exchange;
+#[cfg(test)]
+mod golden_tests;
 mod greeter;
 mod health;
 mod judging;

@@ -6,6 +6,8 @@ pub(crate) mod call_client;
 mod call_server;
 pub(crate) mod farewell;
 mod frame;
+#[cfg(test)]
+mod golden_tests;
 pub(crate) mod quic;
 mod transport;
 

@@ -1,6 +1,7 @@
 //! The protocols of the QUIC endpoint, under the names that TLS negotiates.
 //!
-//! The number is the version of the whole protocol: an incompatible change gets the next one.
+//! The number is the version of the whole protocol: a change is additive, or gets the next number and is offered beside
+//! the old one. `tests/compat` has the bytes that each stands for.
 
 /// Membership: SWIM packets as datagrams, and letters, with which members compare what they know, as streams.
 pub const GOSSIP: &[u8] = b"gossamer-gossip/1";

@@ -46,4 +46,9 @@ pub use standing::Standing;
 pub use trust::{Eviction, Trust};
 
 #[cfg(test)]
+#[path = "../../../tests/compat/golden.rs"]
+mod golden;
+#[cfg(test)]
+mod golden_tests;
+#[cfg(test)]
 mod tests;

@@ -263,7 +263,7 @@ impl Rumour {
         postcard::to_extend(accusation, vec![KIND_ACCUSATION]).map(Bytes::from)
     }
 
-    fn decode(bytes: &[u8]) -> Result<Self, InvalidRumour> {
+    pub(super) fn decode(bytes: &[u8]) -> Result<Self, InvalidRumour> {
         if bytes.len() > RECORD_BYTES_MAX + 1 {
             return Err(InvalidRumour::TooLong(bytes.len()));
         }

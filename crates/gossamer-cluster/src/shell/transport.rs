@@ -43,10 +43,10 @@ const LETTERS_MAX: usize = 256;
 const LETTER_MAX: Duration = Duration::from_secs(10);
 
 /// The first byte of a stream says what it carries.
-const KIND_PACKET: u8 = 0;
-const KIND_LETTER: u8 = 1;
+pub(super) const KIND_PACKET: u8 = 0;
+pub(super) const KIND_LETTER: u8 = 1;
 /// The run of this node that follows as a number is over. A receiver that has read it closes the connection.
-const KIND_FAREWELL: u8 = 2;
+pub(super) const KIND_FAREWELL: u8 = 2;
 
 /// Something to send to one peer.
 #[derive(Clone, Debug)]

@@ -1,0 +1,270 @@
+//! Every message, with every field set, has the bytes that the release gave it.
+
+use std::fmt::Debug;
+use std::num::NonZeroU32;
+use std::str::FromStr;
+use std::time::Duration;
+
+use gossamer_events::delivery::{FailurePolicy, GivenUp, Parking, Progress};
+use gossamer_events::{Action, Event, Lane, LetterCause, LogId, Occasion, Origin, Sequence};
+use gossamer_oci::Digest;
+use time::OffsetDateTime;
+
+use crate::batch::{Delivery, GivenUpEvent, HandedBack, OwnershipChange, Verdict};
+use crate::golden::Golden;
+use crate::*;
+
+const GOLDEN: Golden = Golden("messages");
+const NODE: NodeId = NodeId::from_bytes(*b"0123456789abcdef");
+
+/// For the types that have `encode` and `decode`.
+macro_rules! check {
+    ($kind:ident { $($fields:tt)* }) => {
+        check!(stringify!($kind), $kind, $kind { $($fields)* })
+    };
+    ($name:expr, $kind:ident, $value:expr) => {
+        GOLDEN.message(&$name, $value, $kind::encode, |bytes| $kind::decode(bytes).unwrap())
+    };
+}
+
+fn parse<T: FromStr<Err: Debug>>(text: &str) -> T {
+    text.parse().unwrap()
+}
+
+fn digest(number: u8) -> Digest {
+    Digest::sha256(&[number])
+}
+
+fn log() -> LogId {
+    LogId::from_bytes(*b"fedcba9876543210")
+}
+
+#[test]
+fn protocols_methods_and_paths_keep_their_names() {
+    use method::*;
+    GOLDEN.bytes("alpn", [alpn::GOSSIP, alpn::CALL, alpn::JOIN].join(&b' '));
+    let calls = [PULL, RENEW, ROUTES, DELIVERY, TRUST, DELEGATE, DIAGNOSE, STANDING, ENROL, PROCESSES];
+    GOLDEN.bytes("methods.call", calls.join(" "));
+    GOLDEN.bytes("methods.join", [JOIN, CONFIRM, REATTEST].join(" "));
+    let paths = [batch::BATCH_PATH, batch::OWNERSHIP_PATH, batch::GIVEN_UP_PATH, contents::CONTENTS_PATH];
+    GOLDEN.bytes("paths", paths.join(" "));
+}
+
+#[test]
+fn what_nodes_announce_keeps_its_bytes() {
+    for (name, role) in [("core", Role::Core), ("plugin", Role::Plugin(parse("yum"))), ("agent", Role::Agent)]
+    {
+        let record = Record {
+            node: NODE,
+            revision: 300,
+            generation: Generation::new(2),
+            role,
+            version: Some(parse("1.2.3-rc.4")),
+            service: Some(parse("[2001:db8::1]:5001")),
+            announcement: Some(digest(1)),
+            route_table: Some(digest(2)),
+            leaving: true,
+        };
+        check!(format!("Record.{name}"), Record, record);
+    }
+    let policy = Policy { module: "package router".into(), data: "{}".into() };
+    GOLDEN.bytes("Policy.digest", policy.digest().as_bytes());
+    for (protocol, then) in [(EventProtocol::Single, GivenUp::Park), (EventProtocol::Batches, GivenUp::Hold)]
+    {
+        let failure = Some(FailurePolicy {
+            backoff_min: Duration::from_millis(3),
+            backoff_max: Duration::from_secs(4),
+            attempts_max: NonZeroU32::new(5),
+            then,
+        });
+        let announcement = Announcement {
+            node: NODE,
+            generation: Generation::new(2),
+            plugin: parse("yum"),
+            version: parse("1.2.3"),
+            media_types: vec![parse("application/x")],
+            kinds: vec!["task".into()],
+            service: parse("192.0.2.1:5001"),
+            policy: policy.clone(),
+            events: EventsWanted { protocol, repositories: vec![parse("a/**")], backfill: true, failure },
+        };
+        check!(format!("Announcement.{protocol:?}"), Announcement, announcement);
+    }
+    check!(PullRequest { digest: digest(1) });
+    check!(PullResponse { announcement: Some("announcement".into()) });
+    check!("PullResponse.none", PullResponse, PullResponse { announcement: None });
+    check!("Standing.undecided", Standing, Standing::Undecided);
+    check!("Standing.admitted", Standing, Standing::Admitted);
+    check!("Standing.refused", Standing, Standing::Refused { reason: "reason".into() });
+}
+
+#[test]
+fn what_cores_tell_each_other_keeps_its_bytes() {
+    let route = PluginRoute {
+        plugin: parse("a"),
+        version: parse("1.2.3"),
+        policy: digest(2),
+        media_types: vec![parse("application/x")],
+        instances: 3,
+    };
+    check!(Routes {
+        digest: digest(1),
+        plugins: vec![route],
+        last_good: vec![LastGood { plugin: parse("b"), announcement: digest(3), since_ms: 4 }],
+        claims: vec![MediaTypeClaim { plugin: parse("c"), media_type: parse("application/y"), since_ms: 5 }],
+        plans: vec![VersionPlan { plugin: parse("d"), generation: 6, by: NODE, plan: "{}".into() }]
+    });
+    let lane = Lane { subscriber: parse("sink:ci"), repository: parse("a/b") };
+    check!(DeliveryRequest { log: log(), give_up: Some(lane.clone()) });
+    let progress = Progress {
+        subscriber: parse("yum"),
+        attached: true,
+        low: Sequence::new(8),
+        lag: 2,
+        lanes: 3,
+        held: 4,
+        in_flight: 5,
+        waiting: 6,
+        holding: 7,
+    };
+    let (sequence, cause) = (Sequence::new(9), LetterCause::Delivery);
+    let parking = Parking { lane, sequence, attempts: 10, cause, reason: "reason".into() };
+    check!(DeliveryResponse { progress: vec![progress], held: vec![parking] });
+}
+
+#[test]
+fn joining_keeps_its_bytes() {
+    check!(JoinRequest {
+        token_id: "id".into(),
+        secret: "secret".into(),
+        csr: "csr".into(),
+        authority_csr: Some("authority".into())
+    });
+    check!(JoinResponse {
+        chain: vec!["leaf".into(), "issuer".into()],
+        roots: vec!["root".into()],
+        mesh: parse("home"),
+        cores: vec![parse("192.0.2.1:5002")],
+        authority: vec!["authority".into()]
+    });
+    check!(JoinConfirm { token_id: "id".into(), secret: "secret".into(), certificate_digest: digest(1) });
+    check!(JoinConfirmed {});
+    check!(RenewRequest { csr: "csr".into() });
+    check!(ReattestRequest {
+        csr: "csr".into(),
+        chain: vec!["leaf".into()],
+        authority_csr: Some("authority".into())
+    });
+    check!(Trust { roots: digest(1), evictions: vec![Eviction { node: NODE, until: 1_800_000_000 }] });
+}
+
+#[test]
+fn what_agents_send_keeps_its_bytes() {
+    let driver = DriverReport {
+        name: "exec".into(),
+        health: "healthy".into(),
+        description: "description".into(),
+        attributes: [("key".into(), "value".into())].into(),
+    };
+    check!(AgentAnnouncement { kinds: vec!["driver".into()], drivers: vec![driver] });
+    check!(EnrolRequest { plugin: parse("yum"), media_types: vec!["application/*".into()] });
+    check!(EnrolResponse { token: "token".into() });
+    let process = Process {
+        name: "name".into(),
+        instance: 1,
+        state: "running".into(),
+        reason: Some("reason".into()),
+        failures: 2,
+        driver: "exec".into(),
+        plugin: Some(parse("yum")),
+        node: Some(NODE),
+        pid: Some(3),
+        running: Duration::from_secs(4),
+        memory_bytes: 5,
+        cpu_percent: 6.5,
+    };
+    check!(Processes { processes: vec![process] });
+}
+
+#[test]
+fn events_keep_their_bytes() {
+    let (user, plugin) =
+        (Origin::External { principal: "user/ann".into() }, Origin::Plugin { name: parse("yum") });
+    for (action, origin, occasion) in [
+        (Action::ManifestPut, &user, Occasion::Live),
+        (Action::ManifestDelete, &plugin, Occasion::Live),
+        (Action::TagPut, &user, Occasion::Backfill),
+        (Action::TagDelete, &user, Occasion::Again { order: 9 }),
+        (Action::RepositoryDelete, &plugin, Occasion::Live),
+    ] {
+        let event = Event {
+            sequence: Sequence::new(300),
+            repository: parse("a/b"),
+            digest: digest(1),
+            tag: Some(parse("v1")),
+            media_type: Some(parse("application/x")),
+            payload: "{}".into(),
+            action,
+            origin: origin.clone(),
+            time: OffsetDateTime::UNIX_EPOCH + Duration::new(1_800_000_000, 7),
+            traceparent: Some("trace".into()),
+            occasion,
+        };
+        GOLDEN.message(
+            &format!("Event.{action:?}"),
+            (log(), event),
+            |(log, event)| event::encode(*log, event),
+            |bytes| event::decode(bytes).unwrap(),
+        );
+    }
+}
+
+#[test]
+fn deliveries_keep_their_bytes() {
+    let deliveries = vec![Delivery { event: "event".into(), fence: 3 }];
+    GOLDEN.message("Batch", deliveries, |all| batch::encode(all), |bytes| batch::decode(bytes).unwrap());
+    let verdicts = vec![
+        Verdict::Stored,
+        Verdict::Retry { reason: "full".into() },
+        Verdict::Refused { reason: "invalid".into() },
+        Verdict::Disowned,
+    ];
+    GOLDEN.message(
+        "Verdicts",
+        verdicts,
+        |all| batch::encode_verdicts(all),
+        |bytes| batch::decode_verdicts(bytes).unwrap(),
+    );
+    check!(OwnershipChange {
+        log: log(),
+        start: vec![("a".into(), 1)],
+        stop: vec![("b".into(), 2)],
+        kept: Sequence::new(3)
+    });
+    check!(HandedBack { events: vec![(parse("a/b"), Sequence::new(4))] });
+    check!(GivenUpEvent {
+        log: log(),
+        repository: parse("a/b"),
+        sequence: Sequence::new(5),
+        attempts: 6,
+        reason: "reason".into()
+    });
+    let tagged = contents::Tagged {
+        tag: parse("v1"),
+        digest: digest(1),
+        media_type: parse("application/x"),
+        manifest: "{}".into(),
+    };
+    GOLDEN.message(
+        "Contents",
+        vec![tagged],
+        |all| contents::encode(all),
+        |bytes| contents::decode(bytes).unwrap(),
+    );
+    GOLDEN.message(
+        "Contents.digests",
+        vec![(parse("v1"), digest(1))],
+        |all| contents::encode_digests(all),
+        |bytes| contents::decode_digests(bytes).unwrap(),
+    );
+}

@@ -1,0 +1,213 @@
+# shellcheck shell=bash
+# Shared by `record` and `rolling`: the released program, a scratch directory, and servers on a loopback address.
+
+set -euo pipefail
+shopt -s inherit_errexit
+
+release=0.1.0
+commit=c51f357
+repository=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+target=$(realpath -m "${CARGO_TARGET_DIR:-$repository/target}")
+# An address of this run alone, so that its ports can be fixed.
+host=127.$((64 + ($$ >> 16))).$(($$ >> 8 & 255)).$(($$ & 255))
+declare -A pids=()
+export no_proxy='*' NO_PROXY='*'
+
+fail() {
+    echo "FAILED: $*" >&2
+    exit 1
+}
+
+need() {
+    local program
+    for program in curl jq pg_config weed rpmbuild zip "$@"; do
+        command -v "$program" >/dev/null || fail "$program is not installed"
+    done
+}
+
+# Prints the path of the released program, which is built once unless GOSSAMER_RELEASED names it.
+released_program() {
+    local source=$target/released-$release
+    if [ -z "${GOSSAMER_RELEASED:-}" ]; then
+        mkdir -p "$source"
+        git -C "$repository" archive "$commit" | tar -xC "$source"
+        cargo build --locked --manifest-path "$source/Cargo.toml" --target-dir "$source/target" >&2
+    fi
+    realpath -e "${GOSSAMER_RELEASED:-$source/target/debug/gossamer}"
+}
+
+enter_scratch() {
+    scratch=$(mktemp -d)
+    chmod 755 "$scratch"
+    cd "$scratch"
+    mkdir logs
+    trap clean_up EXIT
+    trap "exit 1" INT TERM
+}
+
+clean_up() {
+    local status=$?
+    set +e
+    { kill -KILL "${pids[@]}"; wait; } 2>/dev/null
+    [ ! -d "$scratch/pg" ] || postgres pg_ctl -D "$scratch/pg/data" -m immediate stop >/dev/null
+    if [ $status = 0 ]; then rm -rf "$scratch"; else echo "The logs are in $scratch/logs." >&2; fi
+}
+
+# start NAME COMMAND...
+start() {
+    "${@:2}" >>"$scratch/logs/$1" 2>&1 &
+    pids[$1]=$!
+}
+
+# finish NAME: waits for a process to exit without an error.
+finish() {
+    wait "${pids[$1]}" || fail "$1 exited with $?"
+    unset "pids[$1]"
+}
+
+stop() {
+    kill "${pids[$1]}"
+    finish "$1"
+}
+
+eventually() {
+    local deadline=$((SECONDS + 180))
+    until "$@" >"$scratch/logs/last-attempt" 2>&1; do
+        [ $SECONDS -lt $deadline ] || fail "timed out: $*: $(cat "$scratch/logs/last-attempt")"
+        sleep 1
+    done
+}
+
+http() { curl --silent --show-error --fail-with-body --globoff --max-time 120 "$@"; }
+
+# holds URL FILTER: whether the JSON at the URL satisfies a jq filter.
+holds() { http "$1" | jq -e "$2"; }
+
+sha256() { sha256sum | cut -d' ' -f1; }
+
+# === stores ===
+
+postgres() {
+    local as=()
+    [ "$(id -u)" != 0 ] || as=(setpriv --reuid=nobody --regid="$(id -g nobody)" --clear-groups)
+    "${as[@]}" "$(pg_config --bindir)/$1" "${@:2}"
+}
+
+# Starts PostgreSQL and SeaweedFS. Sets `database` and `bucket`, their URLs.
+start_stores() {
+    mkdir -m 777 pg weed
+    postgres initdb --no-sync -A trust -U gossamer -E UTF8 --locale=C -D pg/data >/dev/null
+    postgres pg_ctl -D pg/data -l pg/log -w -o "-h $host -p 7432 -k '' -c fsync=off" start >/dev/null
+    database="postgresql://gossamer@$host:7432/postgres?sslmode=disable"
+    # SeaweedFS names sockets in /tmp after its ports, so these differ between runs, too.
+    local port=$((8000 + $$ % 250 * 8))
+    # Requests are not signed, because `record` sets the clock of the core back.
+    echo '{"identities":[{"name":"anonymous","actions":["Admin","Read","Write","List"]}]}' >weed/s3.json
+    start weed weed -logtostderr server -dir="$scratch/weed" -ip="$host" -ip.bind="$host" \
+        -master.telemetry=false -master.peers=none -master.volumeSizeLimitMB=64 -volume.max=30 \
+        -s3.config="$scratch/weed/s3.json" \
+        -s3 -s3.port=$port -s3.port.grpc=$((port + 1)) -s3.port.iceberg=0 -s3.localSocket="$scratch/weed/s3" \
+        -master.port=$((port + 2)) -master.port.grpc=$((port + 3)) \
+        -volume.port=$((port + 4)) -volume.port.grpc=$((port + 5)) \
+        -filer.port=$((port + 6)) -filer.port.grpc=$((port + 7)) -filer.localSocket="$scratch/weed/filer"
+    bucket=http://$host:$port/artifacts
+    eventually has_bucket
+    eventually http -X PUT -H 'Content-Type: text/plain' -d ready "$bucket/probe"
+}
+
+has_bucket() { http --head "$bucket" || http -X PUT "$bucket"; }
+
+stores_config() {
+    cat <<END
+[registry.postgres]
+url = "$database"
+[registry.objects]
+url = "s3://artifacts/mesh"
+[registry.objects.options]
+endpoint = "${bucket%/*}"
+allow_http = "true"
+region = "us-east-1"
+access_key_id = "compat"
+secret_access_key = "compat"
+skip_signature = "true"
+END
+}
+
+# === nodes ===
+
+core_url() { echo "http://$host:70${1}0"; }
+
+# core_config NUMBER
+core_config() {
+    cat <<END
+mesh = "compat"
+data = "core-$1"
+listen = "$host:70${1}0"
+mesh_listen = "$host:70${1}1"
+cluster.listen = "$host:70${1}2"
+access.mode = "open"
+END
+}
+
+# start_core PROGRAM NUMBER
+start_core() {
+    start "core-$2" "$1" core --config "core-$2.toml" --join-file "core-$2.token"
+    eventually http "$(core_url "$2")/readyz"
+}
+
+# start_plugin PROGRAM PLUGIN NUMBER. Only its first start has a token.
+start_plugin() {
+    local name=$2-$3 address
+    address=$host:$((next_port++))
+    [ -d "$name" ] || "$1" token create --plugin "$2" --media-types 'application/vnd.*' >"$name.token" 2>/dev/null
+    start "$name" env GOSSAMER_LISTEN="$address" GOSSAMER_BIND="$address" GOSSAMER_EGRESS_ALLOW="$host" \
+        "$1" plugin run "$2" --data "$name" --join-file "$name.token"
+    eventually holds "$GOSSAMER_ADDRESS/api/v1/plugins" \
+        "any(.plugins[].instances[]; .service == \"$address\" and .state == \"admitted\")"
+    rm -f "$name.token"
+}
+next_port=7100
+GOSSAMER_ADDRESS=$(core_url 1)
+export GOSSAMER_ADDRESS
+
+# === artifacts ===
+
+# push_blob URL MEDIA_TYPE TEXT, where the URL is that of a repository. Prints the descriptor.
+push_blob() {
+    local digest
+    digest=sha256:$(printf %s "$3" | sha256)
+    http -H 'Content-Type: application/octet-stream' --data-binary "$3" "$1/blobs/uploads/?digest=$digest" >&2 &&
+        echo "{\"mediaType\":\"$2\",\"digest\":\"$digest\",\"size\":${#3}}"
+}
+
+manifest_type=application/vnd.oci.image.manifest.v1+json
+
+# push_image URL TAG TEXT [MORE_JSON]
+push_image() {
+    local blob
+    blob=$(push_blob "$1" application/vnd.compat "$3") &&
+        http -X PUT -H "Content-Type: $manifest_type" "$1/manifests/$2" \
+            -d "{\"schemaVersion\":2,\"mediaType\":\"$manifest_type\",\"config\":$blob,\"layers\":[$blob]${4:-}}"
+}
+
+# make_rpm NAME: writes noarch/NAME-1-1.noarch.rpm in the scratch directory.
+make_rpm() {
+    printf '%s\n' "Name: $1" 'Version: 1' 'Release: 1' 'Summary: sample' 'License: MIT' 'BuildArch: noarch' \
+        %description %files >"$scratch/sample.spec"
+    rpmbuild --quiet -bb -D "_topdir $scratch/rpm" -D "_dbpath $scratch/rpm/db" -D "_rpmdir $scratch" \
+        -D '_buildhost compat' "$scratch/sample.spec"
+}
+
+# push_wheel URL VERSION
+push_wheel() {
+    local info=sample-$2.dist-info wheel=$scratch/wheels/sample-$2-py3-none-any.whl
+    mkdir -p "$scratch/wheels/$info"
+    (
+        cd "$scratch/wheels"
+        printf '%s\n' 'Metadata-Version: 2.1' 'Name: sample' "Version: $2" 'Requires-Python: >=3.9' >"$info/METADATA"
+        printf '%s\n' 'Wheel-Version: 1.0' 'Root-Is-Purelib: true' 'Tag: py3-none-any' >"$info/WHEEL"
+        printf '%s,,\n' "$info/"{METADATA,WHEEL,RECORD} >"$info/RECORD"
+        zip -qX "$wheel" "$info"/*
+    )
+    http -F :action=file_upload -F name=sample -F "version=$2" -F "content=@$wheel" "$1/"
+}

@@ -1,0 +1,141 @@
+//! An archive of `tests/compat`, unpacked, and the current program running in it.
+
+use std::fs::{self, File};
+use std::net::Ipv4Addr;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use flate2::read::GzDecoder;
+use gossamer_tests::process::Process;
+use gossamer_tests::{oci, tool};
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::PROGRAMS;
+
+const RELEASE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/compat/0.1.0");
+const PATIENCE: Duration = Duration::from_secs(120);
+
+pub(super) struct Recording {
+    name: &'static str,
+    directory: TempDir,
+    /// Nodes remember each other's ports, so each test has a loopback address of its own instead.
+    host: Ipv4Addr,
+}
+
+impl Recording {
+    pub(super) fn unpack(name: &'static str) -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        let archive = File::open(format!("{RELEASE}/{name}.tar.gz")).unwrap();
+        tar::Archive::new(GzDecoder::new(archive)).unpack(directory.path()).unwrap();
+        let host = Ipv4Addr::new(127, rand::random_range(128..255), rand::random(), rand::random());
+        for file in files(directory.path()) {
+            let Ok(text) = fs::read_to_string(&file) else { continue };
+            let root = directory.path().to_str().unwrap();
+            let filled = text.replace("@HOST@", &host.to_string()).replace("@ROOT@", root);
+            if filled != text {
+                fs::write(file, filled).unwrap();
+            }
+        }
+        Self { name, directory, host }
+    }
+
+    pub(super) fn path(&self, name: &str) -> PathBuf {
+        self.directory.path().join(name)
+    }
+
+    pub(super) fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.path(name)).unwrap()
+    }
+
+    pub(super) fn write(&self, name: &str, text: &str) {
+        fs::write(self.path(name), text).unwrap();
+    }
+
+    pub(super) fn url(&self, path: &str) -> String {
+        format!("http://{}:7010{path}", self.host)
+    }
+
+    fn command(&self, arguments: &str) -> Command {
+        let mut command = Command::new(PROGRAMS.gossamer);
+        command.args(arguments.split(' ')).current_dir(&self.directory).env("GOSSAMER_ADDRESS", self.url(""));
+        command
+    }
+
+    pub(super) fn run(&self, arguments: &str) -> String {
+        tool::run(&mut self.command(arguments))
+    }
+
+    /// What a command prints as JSON; null if it fails.
+    pub(super) fn json(&self, arguments: &str) -> Value {
+        let output = tool::output(self.command(arguments).args(["--output", "json"]));
+        serde_json::from_slice(&output.stdout).unwrap_or_default()
+    }
+
+    pub(super) fn start(&self, arguments: &str) -> Process {
+        Process::start(&mut self.command(arguments), &self.path(&format!("{}.log", rand::random::<u32>())))
+    }
+
+    /// Starts the core with these lines at the top of its recorded configuration.
+    pub(super) fn start_core(&self, settings: &str) -> Process {
+        self.write("core.toml", &format!("{settings}{}", self.read("core-1.toml")));
+        let mut command = self.command("core --config core.toml --output json");
+        Process::start_and_read_line(&mut command, &self.path("core.log")).0
+    }
+
+    /// Starts a plugin in its recorded home, with a token because its certificate has expired.
+    pub(super) fn start_plugin(&self, name: &str) -> Process {
+        let token = self.run(&format!("token create --plugin {name} --media-types application/vnd.*"));
+        self.write(&format!("{name}.token"), &token);
+        self.start(&format!("plugin run {name} --data {name}-1 --join-file {name}.token"))
+    }
+
+    /// Asks the core everything that the release was asked.
+    pub(super) async fn assert_same_answers(&self) {
+        let answers = fs::read_to_string(format!("{RELEASE}/{}.jsonl", self.name)).unwrap();
+        assert!(answers.lines().count() > 50);
+        let client = reqwest::Client::new();
+        for line in answers.lines() {
+            let recorded: Value = serde_json::from_str(line).unwrap();
+            let (path, hash) = (recorded["path"].as_str().unwrap(), recorded["sha256"].as_str());
+            let accept = if hash.is_some() { "*/*" } else { "application/json" };
+            let answer = client.get(self.url(path)).header("accept", accept).send().await.unwrap();
+            let (status, body) = (answer.status(), answer.bytes().await.unwrap());
+            assert_eq!(status, 200, "{path}: {body:?}");
+            match hash {
+                Some(hash) => assert_eq!(oci::digest(&body), format!("sha256:{hash}"), "{path}"),
+                None => assert_extends(&serde_json::from_slice(&body).unwrap(), &recorded["json"], path),
+            }
+        }
+    }
+}
+
+/// Equal, except that objects may have gained keys.
+fn assert_extends(now: &Value, then: &Value, place: &str) {
+    match (now, then) {
+        (Value::Object(now), Value::Object(then)) => {
+            for (key, then) in then {
+                let now = now.get(key).unwrap_or_else(|| panic!("{place} has lost {key}"));
+                assert_extends(now, then, &format!("{place} {key}"));
+            }
+        }
+        (Value::Array(now), Value::Array(then)) if now.len() == then.len() => {
+            now.iter().zip(then).for_each(|(now, then)| assert_extends(now, then, place));
+        }
+        _ => assert_eq!(now, then, "{place}"),
+    }
+}
+
+pub(super) fn files(place: &Path) -> Vec<PathBuf> {
+    let Ok(entries) = fs::read_dir(place) else { return vec![place.to_owned()] };
+    entries.flat_map(|entry| files(&entry.unwrap().path())).collect()
+}
+
+pub(super) async fn until(what: &str, mut condition: impl AsyncFnMut() -> bool) {
+    let deadline = Instant::now() + PATIENCE;
+    while !condition().await {
+        assert!(Instant::now() < deadline, "timed out: {what}");
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+}
