@@ -2,7 +2,8 @@
 
 use std::error::Error;
 
-const FILES: [&str; 3] = ["proto/mesh.proto", "proto/join.proto", "proto/event.proto"];
+const FILES: [&str; 4] =
+    ["proto/mesh.proto", "proto/join.proto", "proto/event.proto", "proto/handshake.proto"];
 
 fn main() -> Result<(), Box<dyn Error>> {
     for file in FILES {

@@ -43,6 +43,7 @@ mod ownership;
 mod plugin_kit;
 mod policies;
 mod pypi;
+mod recovery;
 mod registry;
 mod rotation;
 mod services;

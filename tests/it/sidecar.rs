@@ -20,7 +20,7 @@ use crate::forwarding::Load;
 use crate::units::example;
 
 /// Starts the sidecar of an example, whose plugin has the same name, and waits until it is routed to.
-async fn start(mesh: &mut TestMesh, name: &str, instance: &str) {
+pub(crate) async fn start(mesh: &mut TestMesh, name: &str, instance: &str) {
     spawn(mesh, name, instance, &[]).await;
     mesh.eventually(&format!("/artifacts/{name}/"), StatusCode::OK).await;
     let node = mesh.node_of(instance).await;
@@ -42,7 +42,7 @@ async fn text(mesh: &TestMesh, path: &str) -> String {
     mesh.get(path).await.text().await.unwrap()
 }
 
-fn note(content: &str) -> Artifact {
+pub(crate) fn note(content: &str) -> Artifact {
     Artifact {
         config_type: "application/vnd.notes.v1+json",
         layer_type: "text/plain",

@@ -209,5 +209,5 @@ fn plugin_proxy(
         let envelope = Envelope { mesh, mode: at.mode, manifest_bytes_max: at.manifest_bytes_max };
         (at, envelope)
     });
-    Ok(PluginProxy { client, events })
+    Ok(PluginProxy { client, inbox: context.inbox.clone(), events })
 }

@@ -1,6 +1,7 @@
 //! The handle on a node's place in its cluster, and how the node joins.
 
 use std::sync::Arc;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
 use gossamer_identity::Identity;
@@ -20,6 +21,9 @@ use crate::{
     sightings::{SIGHTINGS_MAX, Sightings},
     view::{Member, View},
 };
+
+/// A run begins below this revision: half of what members believe of a node that they only hear about.
+const FIRST_REVISIONS: u64 = 1 << 31;
 
 /// A node's place in its cluster. Cheap to clone.
 ///
@@ -49,13 +53,14 @@ impl Config {
     pub async fn join(
         self,
         identity: Identity,
-        record: Record,
+        mut record: Record,
         calls: impl Calls,
     ) -> Result<Cluster, StartError> {
         self.tuning.check()?;
         if record.node != identity.node() {
             return Err(StartError::ForeignRecord);
         }
+        record.revision = record.revision.max(first_revision());
         check_length(&record)?;
         let remembered = cache::load(&self.directory).map_err(StartError::Directory)?;
         let endpoint = quic::bind(self.bind, &identity)?;
@@ -179,8 +184,15 @@ impl Cluster {
     }
 }
 
+/// A node whose disk was restored repeats a generation. If it repeated the revisions too, members would take its record
+/// for the one that they have, such as its last farewell. The clock need not be right: a lower revision is outbid.
+fn first_revision() -> u64 {
+    let millis = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
+    u64::try_from(millis).unwrap_or_default() % FIRST_REVISIONS
+}
+
 fn check_length(record: &Record) -> Result<(), PublishError> {
-    let bytes = record.encode().len();
+    let bytes = Record { revision: record.revision.max(FIRST_REVISIONS), ..record.clone() }.encode().len();
     if bytes > RECORD_BYTES_MAX { Err(PublishError::TooLong { bytes }) } else { Ok(()) }
 }
 

@@ -9,8 +9,10 @@ pub mod owners;
 mod ownership;
 mod pattern;
 mod position;
+pub mod recovery;
 mod sequence;
 mod subscriber_name;
+mod timeline;
 
 pub use event::{Action, Event, Head, Occasion, Origin};
 pub use lane::Lane;
@@ -21,3 +23,4 @@ pub use pattern::{InvalidRepositoryPattern, RepositoryPattern};
 pub use position::{InvalidLogId, LogId, Position};
 pub use sequence::Sequence;
 pub use subscriber_name::{InvalidSubscriberName, SubscriberName};
+pub use timeline::{EventId, History, InvalidEventId, Span, TimelineId};

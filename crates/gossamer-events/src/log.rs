@@ -6,7 +6,10 @@ use std::time::Duration;
 
 use gossamer_oci::RepositoryName;
 
-use crate::{DeadLetter, Event, Head, Holding, Lane, LogId, Owner, Ownership, Sequence, SubscriberName};
+use crate::{
+    DeadLetter, Event, Head, History, Holding, Lane, LogId, Owner, Ownership, Sequence, SubscriberName,
+    TimelineId,
+};
 
 /// The durable log of events, and how far each subscriber has come in it.
 ///
@@ -157,6 +160,52 @@ pub trait EventLog: Send + Sync + 'static {
         owner: Owner,
         fence: u64,
     ) -> impl Future<Output = Result<Ownership, Self::Error>> + Send;
+
+    // === Going back in time. The defaults are those of a store that never does. ===
+
+    /// Like [`EventLog::event`], with the timeline of the event.
+    fn event_with_timeline(
+        &self,
+        repository: &RepositoryName,
+        sequence: Sequence,
+    ) -> impl Future<Output = Result<(Found, TimelineId), Self::Error>> + Send {
+        async move { Ok((self.event(repository, sequence).await?, TimelineId::first_of(self.id()))) }
+    }
+
+    /// All timelines, including those of trimmed events; `None` if the store keeps none.
+    fn history(&self) -> impl Future<Output = Result<Option<History>, Self::Error>> + Send {
+        async { Ok(None) }
+    }
+
+    /// The highest [receipt](crate::recovery) that was kept for an instance, or 0.
+    fn receipt(
+        &self,
+        _subscriber: &SubscriberName,
+        _instance: Owner,
+    ) -> impl Future<Output = Result<u64, Self::Error>> + Send {
+        async { Ok(0) }
+    }
+
+    /// Keeps a receipt, at least as durably as any later write.
+    fn keep_receipt(
+        &self,
+        _subscriber: &SubscriberName,
+        _instance: Owner,
+        _receipt: u64,
+    ) -> impl Future<Output = Result<(), Self::Error>> + Send {
+        async { Ok(()) }
+    }
+
+    /// Completes when the store may have gone back since this call, as in a failover. All that was read from it is then
+    /// void, and it refuses to record deliveries until [`EventLog::resume`].
+    fn interrupted(&self) -> impl Future<Output = ()> + Send {
+        std::future::pending()
+    }
+
+    /// Ends an interruption. The caller has dropped all that it had read, and every write that it had begun.
+    fn resume(&self) -> impl Future<Output = Result<(), Self::Error>> + Send {
+        async { Ok(()) }
+    }
 }
 
 /// What the log has of one event.

@@ -378,7 +378,7 @@ impl Change {
                 | Self::EndUpload { .. }
                 | Self::TouchBlob { .. }
                 | Self::Scrubbed { .. }
-                | Self::Events(EventChange::TakeTurns { .. })
+                | Self::Events(EventChange::TakeTurns { .. } | EventChange::KeepReceipt { .. })
         )
     }
 }

@@ -4,8 +4,8 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use gossamer_events::{
-    Backfill, Cursors, DeadLetter, EventLog, Found, Head, Holding, Lane, LetterCause, LetterState, LogId,
-    Owner, Ownership, Sequence, SubscriberName, Wish,
+    Backfill, Cursors, DeadLetter, EventId, EventLog, Found, Head, History, Holding, Lane, LetterCause,
+    LetterState, LogId, Owner, Ownership, Sequence, SubscriberName, TimelineId, Wish,
 };
 use gossamer_oci::RepositoryName;
 use metrics::counter;
@@ -151,6 +151,46 @@ impl EventLog for Registry {
         let applied = self.change(EventChange::Claim { holding: holding.clone(), owner, fence }).await?;
         applied.ownership.ok_or(Error::Closed)
     }
+
+    async fn event_with_timeline(
+        &self,
+        repository: &RepositoryName,
+        sequence: Sequence,
+    ) -> Result<(Found, TimelineId), Error> {
+        let repository = repository.clone();
+        let read = self.query(move |catalog| catalog.event_with_timeline(&repository, sequence)).await?;
+        if let (Found::Damaged { reason }, _) = &read {
+            self.report_damage(sequence, reason).await;
+        }
+        Ok(read)
+    }
+
+    async fn history(&self) -> Result<Option<History>, Error> {
+        self.query(|catalog| catalog.history()).await.map(Some)
+    }
+
+    async fn receipt(&self, subscriber: &SubscriberName, instance: Owner) -> Result<u64, Error> {
+        let subscriber = subscriber.clone();
+        self.query(move |catalog| catalog.receipt(&subscriber, instance)).await
+    }
+
+    async fn keep_receipt(
+        &self,
+        subscriber: &SubscriberName,
+        instance: Owner,
+        receipt: u64,
+    ) -> Result<(), Error> {
+        let (subscriber, at) = (subscriber.clone(), OffsetDateTime::now_utc());
+        self.change(EventChange::KeepReceipt { subscriber, instance, receipt, at }).await.map(drop)
+    }
+
+    fn interrupted(&self) -> impl Future<Output = ()> + Send {
+        self.inner.catalog.interrupted()
+    }
+
+    async fn resume(&self) -> Result<(), Error> {
+        self.change(EventChange::Resume).await.map(drop)
+    }
 }
 
 /// Operations for operators.
@@ -169,6 +209,15 @@ impl Registry {
             }
         }
         Ok(Listing::cut(found, limit))
+    }
+
+    /// The ID of the event at this sequence; without one, of the newest event.
+    pub async fn event_id(&self, sequence: Option<Sequence>) -> Result<EventId, Error> {
+        self.query(move |catalog| {
+            let sequence = sequence.map_or_else(|| catalog.newest(), Ok)?;
+            Ok(EventId::new(catalog.timeline(sequence)?, sequence))
+        })
+        .await
     }
 
     /// Letters by subscriber and sequence, parked or due.

@@ -22,6 +22,7 @@ mod contents;
 mod image;
 mod mesh;
 mod push;
+mod recording;
 mod transport;
 
 pub use contents::TagEntry;

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use crate::seen::Unsaved;
 use rusqlite::{Connection, OpenFlags};
 use tokio::sync::{Semaphore, oneshot};
 
@@ -41,6 +42,7 @@ struct Shared {
     writer: writer::Writer,
     idle: Mutex<Vec<Connection>>,
     readers: Semaphore,
+    seen: Unsaved,
 }
 
 /// Why a database operation failed. Nothing was written unless the variant says otherwise.
@@ -76,6 +78,7 @@ impl Database {
             writer,
             idle: Mutex::new(Vec::new()),
             readers: Semaphore::new(READERS_MAX),
+            seen: Unsaved::default(),
         };
         Ok(Self { shared: Arc::new(shared) })
     }
@@ -97,8 +100,20 @@ impl Database {
         T: Send + 'static,
     {
         let (reply, answer) = oneshot::channel();
+        let seen = self.shared.seen.get();
+        let work = move |connection: &Connection| {
+            seen.save(connection)?;
+            Ok((work(connection)?, seen))
+        };
         self.shared.writer.submit(work, reply).await?;
-        answer.await.map_err(|_| DatabaseError::Closed)?
+        let (value, seen) = answer.await.map_err(|_| DatabaseError::Closed)??;
+        self.shared.seen.saved(&seen);
+        Ok(value)
+    }
+
+    /// What is saved together with the next write.
+    pub(crate) fn seen(&self) -> Unsaved {
+        self.shared.seen.clone()
     }
 
     /// Runs `work` on one snapshot of the committed data, concurrently with the writer.

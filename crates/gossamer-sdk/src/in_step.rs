@@ -1,4 +1,4 @@
-//! Catches up with the registry after events may have gone to another instance.
+//! Catches up with the registry after events may have gone to another instance, or either side went back in time.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::Debug;
@@ -83,7 +83,7 @@ type Comparison = Shared<oneshot::Receiver<bool>>;
 #[derive(Debug, Default)]
 struct State {
     /// Repositories that another instance owns, with the set of instances at the time of the comparison.
-    others: HashMap<String, Epoch>,
+    others: HashMap<String, (Epoch, Option<Tenure>)>,
     running: HashMap<String, Comparison>,
 }
 
@@ -91,7 +91,8 @@ struct State {
 #[derive(Clone, Debug)]
 enum Standing {
     Owner(Tenure),
-    Other(Epoch),
+    /// Also of an owner that no core has confirmed. Valid in this run only.
+    Other((Epoch, Option<Tenure>)),
 }
 
 // === impl InStep ===
@@ -124,10 +125,7 @@ impl<K: Knowledge> InStep<K> {
     /// set of instances has changed.
     pub async fn reach(&self, repositories: &[&RepositoryName]) -> Result<bool, DatabaseError> {
         let Some(first) = repositories.first() else { return Ok(true) };
-        let standing = match self.context.inbox.tenure(first).await? {
-            Some(tenure) => Standing::Owner(tenure),
-            None => Standing::Other(self.context.instances.epoch()),
-        };
+        let standing = self.standing(first).await?;
         let key = owner_key(first);
         // The running comparison may have begun before this instance became the owner.
         while !self.holds(key, &standing).await? {
@@ -136,6 +134,19 @@ impl<K: Knowledge> InStep<K> {
             }
         }
         Ok(true)
+    }
+
+    /// What an earlier run has compared counts only once a core has confirmed that this disk is no older copy.
+    async fn standing(&self, repository: &RepositoryName) -> Result<Standing, DatabaseError> {
+        let Context { inbox, instances, .. } = &self.context;
+        let is_confirmed = !instances.is_in_mesh()
+            || inbox.is_confirmed()
+            || (inbox.owns(repository).await? && inbox.until_confirmed().await);
+        Ok(match inbox.tenure(repository).await? {
+            Some(tenure) if is_confirmed => Standing::Owner(tenure),
+            Some(tenure) => Standing::Other((instances.epoch(), Some(tenure))),
+            None => Standing::Other((instances.epoch(), None)),
+        })
     }
 
     async fn holds(&self, key: &str, standing: &Standing) -> Result<bool, DatabaseError> {

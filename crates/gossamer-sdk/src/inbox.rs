@@ -6,9 +6,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use gossamer_events::{Event, LogId, Position, owner_key};
+use gossamer_events::{Event, EventId, LogId, Position, owner_key};
 use gossamer_oci::{Digest, RepositoryName};
 use gossamer_wire::batch::Verdict;
+use gossamer_wire::handshake::split_timeline;
 use metrics::{counter, gauge};
 use rusqlite::Connection;
 use tokio::sync::{broadcast, mpsc};
@@ -16,16 +17,18 @@ use tokio::time::Instant;
 use tokio_util::task::TaskTracker;
 use tracing::error;
 
-use crate::Effect;
 use crate::database::{Database, DatabaseError};
+use crate::{Effect, seen};
 
 mod lanes;
 mod owned;
+mod recovery;
 mod schedule;
 mod table;
 
 pub(crate) use lanes::{Failures, Handler, Lanes, Report};
 pub use owned::Tenure;
+use recovery::Handshakes;
 
 #[cfg(test)]
 mod tests;
@@ -53,6 +56,7 @@ pub struct Inbox {
     settled: broadcast::Sender<(Position, table::Outcome)>,
     pending: Arc<AtomicU64>,
     storing: TaskTracker,
+    handshakes: Arc<Handshakes>,
 }
 
 /// An event of a batch, decoded and in its original bytes.
@@ -91,12 +95,24 @@ pub enum WaitError {
 
 impl Incoming {
     /// None if this instance does not own the repository under that fence.
-    fn store(&self, connection: &Connection) -> rusqlite::Result<Option<table::Stored>> {
+    fn store(
+        &self,
+        connection: &Connection,
+        handshakes: &Handshakes,
+    ) -> rusqlite::Result<Option<table::Stored>> {
         let Self { position, repository, fence, encoded } = self;
         if !owned::is_owned(connection, position.log, owner_key(repository), *fence)? {
             return Ok(None);
         }
-        let fingerprint = Digest::sha256(encoded);
+        let (event, timeline) = split_timeline(encoded).unwrap_or((encoded, None));
+        if let Some(timeline) = timeline {
+            // The core has had its handshake with another run, which a restored instance can be mistaken for.
+            if !handshakes.is_confirmed(position.log) {
+                return Ok(None);
+            }
+            seen::add(connection, position.log, EventId::new(timeline, position.sequence).into())?;
+        }
+        let fingerprint = Digest::sha256(event);
         table::insert(connection, *position, repository, &fingerprint, encoded).map(Some)
     }
 }
@@ -116,6 +132,7 @@ impl Inbox {
             settled,
             pending: Arc::new(AtomicU64::new(pending)),
             storing: TaskTracker::new(),
+            handshakes: Arc::new(Handshakes::new()),
         };
         inbox.gauge();
         Ok((inbox, arrived))
@@ -143,8 +160,12 @@ impl Inbox {
         self.storing.spawn(storing).await.unwrap_or(Err(DatabaseError::Closed.into()))
     }
 
-    /// Stores those events of a batch whose repositories this instance owns. Returns one verdict per event, in order.
-    pub(crate) async fn enqueue_batch(&self, batch: Vec<Incoming>) -> Result<Vec<Verdict>, EnqueueError> {
+    /// Stores those events of a batch whose repositories this instance owns. Returns one verdict per event, in order,
+    /// and the receipt.
+    pub(crate) async fn enqueue_batch(
+        &self,
+        batch: Vec<Incoming>,
+    ) -> Result<(Vec<Verdict>, u64), EnqueueError> {
         if self.pending.load(Ordering::Relaxed) >= PENDING_MAX {
             return Err(EnqueueError::Full);
         }
@@ -152,10 +173,16 @@ impl Inbox {
         Ok(storing.unwrap_or(Err(DatabaseError::Closed))?)
     }
 
-    async fn store_batch(self, batch: Vec<Incoming>) -> Result<Vec<Verdict>, DatabaseError> {
+    async fn store_batch(self, batch: Vec<Incoming>) -> Result<(Vec<Verdict>, u64), DatabaseError> {
         let repositories: Vec<_> = batch.iter().map(|one| one.repository.clone()).collect();
-        let store = move |c: &Connection| batch.iter().map(|one| one.store(c)).collect::<Result<Vec<_>, _>>();
-        let stored: Vec<Option<table::Stored>> = self.database.write(store).await?;
+        let handshakes = Arc::clone(&self.handshakes);
+        let store = move |c: &Connection| {
+            let stored = batch.iter().map(|one| one.store(c, &handshakes)).collect::<Result<Vec<_>, _>>()?;
+            // A batch comes from one core, and so from one log.
+            let counted = batch.first().filter(|_| stored.iter().any(Option::is_some));
+            Ok((stored, counted.map_or(Ok(0), |one| recovery::count_batch(c, one.position.log))?))
+        };
+        let (stored, receipt) = self.database.write(store).await?;
         let mut verdicts = Vec::with_capacity(stored.len());
         for (stored, repository) in stored.into_iter().zip(repositories) {
             verdicts.push(if stored.is_some() { Verdict::Stored } else { Verdict::Disowned });
@@ -170,7 +197,7 @@ impl Inbox {
             self.arrivals.send(repository).await.ok();
         }
         self.gauge();
-        Ok(verdicts)
+        Ok((verdicts, receipt))
     }
 
     async fn store(
@@ -255,19 +282,25 @@ impl Inbox {
         self.database.read(move |c| table::next(c, &repository)).await
     }
 
-    /// Commits an effect together with the outcome of its event.
+    /// Commits an effect together with the outcome of its event, unless a recovery has begun since it was read.
     async fn settle(
         &self,
-        event: Position,
+        (event, recoveries): (Position, u64),
         outcome: table::Outcome,
         mut effect: Effect,
     ) -> Result<(), DatabaseError> {
         let committed = effect.take_committed();
+        let handshakes = Arc::clone(&self.handshakes);
         let settle = move |c: &_| {
+            if handshakes.recoveries() != recoveries {
+                return Ok(false);
+            }
             effect.apply(c)?;
-            table::settle(c, event, outcome)
+            table::settle(c, event, outcome).map(|()| true)
         };
-        self.database.write(settle).await?;
+        if !self.database.write(settle).await? {
+            return Ok(());
+        }
         if let Some(committed) = committed
             && catch_unwind(AssertUnwindSafe(committed)).is_err()
         {

@@ -28,6 +28,7 @@ mod request_counter;
 mod routing;
 mod runner;
 mod schema;
+mod seen;
 mod service;
 mod standing;
 pub mod testing;
@@ -56,7 +57,7 @@ pub use schema::{Migration, Schema};
 // The types in the trait's signatures: plugin authors need them and depend on this crate alone.
 pub use gossamer_disk::{Format, NewerFormat};
 pub use gossamer_events::delivery::{FailurePolicy, GivenUp};
-pub use gossamer_events::{Action, Event, LogId, Occasion, Origin, Position, Sequence};
+pub use gossamer_events::{Action, Event, LogId, Occasion, Origin, Position, Sequence, TimelineId};
 pub use gossamer_oci::{
     Descriptor, Digest, InvalidManifest, InvalidMediaType, Manifest, MediaType, Reference, RepositoryName,
     Tag,

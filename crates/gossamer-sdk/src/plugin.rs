@@ -62,6 +62,9 @@ pub trait Plugin: Send + Sync + Sized + 'static {
     /// From now on this instance owns the repositories of this key and receives their events. The key is the name of
     /// the repository without its last component below `artifacts/{NAME}/`. Called before the first event. Writes to
     /// the registry in here and in `on_stop` are made as the owner.
+    ///
+    /// Called again, without `on_stop`, when the registry or this instance went back in time: what the plugin knows
+    /// about the key may then differ from the registry.
     fn on_start(&self, key: &str) -> impl Future<Output = ()> + Send {
         let _ = key;
         async {}

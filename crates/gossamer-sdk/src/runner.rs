@@ -277,14 +277,15 @@ impl JoinedNode {
         let database = Database::open(&home.database())?;
         let (inbox, arrivals) = Inbox::open(database.clone()).await?;
         // 6. The plugin itself.
-        let registry = RegistryClient::of_mesh(cluster.clone(), &identity, background.clone());
+        let registry = RegistryClient::of_mesh(cluster.clone(), &identity, background.clone())
+            .recording(database.seen());
         let context = Context {
             node: announcement.node,
             mesh: id.mesh,
             registry: registry.clone(),
             inbox: inbox.clone(),
             database: database.clone(),
-            instances: Instances::of(cluster.clone(), id.role.clone()),
+            instances: Instances::of(cluster.clone(), id.role.clone(), inbox.clone()),
             directory: home.plugin()?,
             background: Background::default(),
         };

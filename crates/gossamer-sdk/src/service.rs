@@ -10,10 +10,11 @@ use axum::response::{IntoResponse as _, Response};
 use axum::routing::{get, post};
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use gossamer_events::Position;
+use gossamer_events::{LogId, Position};
 use gossamer_wire::batch::{
     self, BATCH_PATH, Delivery, HandedBack, OWNERSHIP_PATH, OwnershipChange, Verdict,
 };
+use gossamer_wire::handshake::{Answer, Step, with_receipt};
 use tracing::{info, warn};
 
 use crate::inbox::{EnqueueError, Incoming};
@@ -85,27 +86,58 @@ async fn receive_batch(State(inbox): State<Inbox>, body: Body) -> Response {
             Err(error) => *place = Some(Verdict::Refused { reason: error.to_string() }),
         }
     }
-    let mut stored = match inbox.enqueue_batch(incoming).await {
-        Ok(verdicts) => verdicts.into_iter(),
+    let (mut stored, receipt) = match inbox.enqueue_batch(incoming).await {
+        Ok((verdicts, receipt)) => (verdicts.into_iter(), receipt),
         Err(error) => return enqueue_failed(&error),
     };
     let verdicts: Vec<_> = verdicts.into_iter().filter_map(|known| known.or_else(|| stored.next())).collect();
-    batch::encode_verdicts(&verdicts).into_response()
+    with_receipt(&batch::encode_verdicts(&verdicts), receipt).into_response()
 }
 
-/// Handles START and STOP. The answer to a STOP means that none of its events is still being handled.
+/// Handles START, STOP and the handshake. The answer to a STOP means that none of its events is still being handled.
 async fn change(State((inbox, on_change)): State<(Inbox, OnChange)>, body: Bytes) -> Response {
-    let change = match OwnershipChange::decode(&body) {
-        Ok(change) => change,
-        Err(error) => return (StatusCode::BAD_REQUEST, format!("{error}\n")).into_response(),
+    let answer = match (Step::decode(&body), OwnershipChange::decode(&body)) {
+        (Ok(Some((log, step))), _) => {
+            let answer = handshake(&inbox, &on_change, log, step).await;
+            answer.map(|answer| answer.map(Answer::encode).unwrap_or_default())
+        }
+        (Ok(None), Ok(change)) => apply(&inbox, &on_change, change).await.map(|back| back.encode()),
+        (Err(error), _) | (_, Err(error)) => {
+            return (StatusCode::BAD_REQUEST, format!("{error}\n")).into_response();
+        }
     };
-    match apply(&inbox, &on_change, change).await {
-        Ok(back) => back.encode().into_response(),
+    match answer {
+        Ok(answer) => answer.into_response(),
         Err(error) => {
             warn!(error = &error as &dyn std::error::Error, "Cannot record what this instance owns");
             StatusCode::INTERNAL_SERVER_ERROR.into_response()
         }
     }
+}
+
+/// None for a step that this release does not know.
+async fn handshake(
+    inbox: &Inbox,
+    on_change: &OnChange,
+    log: LogId,
+    step: Step,
+) -> Result<Option<Answer>, DatabaseError> {
+    Ok(Some(match step {
+        Step::Status => Answer::Status(inbox.status(log).await?),
+        Step::Confirm(finding) => inbox.confirm(log, finding).await.map(|()| Answer::Done)?,
+        Step::Offer(events) => Answer::Missing(inbox.missing(log, events).await?),
+        Step::Holdings { after, through, owned } => {
+            let differences = inbox.compare_owned(log, (after, through), owned).await?;
+            for key in differences.unstopped {
+                info!(key, "This instance no longer owns a key");
+                client::fenced(inbox.fences(&key).await?, on_change(key.clone(), false)).await;
+                inbox.release(log, key).await?;
+            }
+            Answer::Unstarted(differences.unstarted)
+        }
+        Step::Finish => inbox.finish_recovery(log).await.map(|()| Answer::Done)?,
+        _ => return Ok(None),
+    }))
 }
 
 async fn apply(

@@ -13,6 +13,7 @@ pub mod health;
 pub mod metrics;
 pub mod problem;
 pub mod ranges;
+mod seen;
 pub mod token;
 pub mod v2;
 
@@ -54,9 +55,11 @@ pub fn mesh(state: AppState) -> Router {
     let AppState { v2, gateway, admin: _, health } = state;
     let given_up = given_up::router(v2.registry.clone());
     let contents = contents::router(&v2);
+    let seen = from_fn_with_state(v2.registry.clone(), seen::name);
     v2::router(v2)
+        .merge(contents)
+        .layer(seen)
         .merge(artifacts::router(gateway))
         .merge(given_up)
-        .merge(contents)
         .merge(health::router(health))
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use gossamer_events::delivery::{Failure, FailurePolicy};
-use gossamer_events::{Event, Head, LogId, SubscriberName};
+use gossamer_events::{Event, Head, LogId, SubscriberName, TimelineId};
 use gossamer_sinks::{DeliveryError, Filter, OpenError, Sink};
 use gossamer_wire::MeshName;
 use metrics::counter;
@@ -84,8 +84,17 @@ impl<S: Sink> Subscriber for SinkSubscriber<S> {
     }
 
     fn deliver(&self, log: LogId, event: Arc<Event>) -> BoxFuture<'static, Result<(), Failure>> {
+        self.deliver_in(log, TimelineId::first_of(log), event)
+    }
+
+    fn deliver_in(
+        &self,
+        log: LogId,
+        timeline: TimelineId,
+        event: Arc<Event>,
+    ) -> BoxFuture<'static, Result<(), Failure>> {
         let (sink, name) = (Arc::clone(&self.sink), self.name.clone());
-        async move { judge(&name, sink.deliver(log, &event).await) }.boxed()
+        async move { judge(&name, sink.deliver_in(log, timeline, &event).await) }.boxed()
     }
 }
 

@@ -12,7 +12,7 @@
 //! | `traceparent` | from the request that made the change, if it had one (the Distributed Tracing extension) |
 
 use bytes::Bytes;
-use gossamer_events::{Action, Event, LogId, Occasion, Origin};
+use gossamer_events::{Action, Event, EventId, LogId, Occasion, Origin, TimelineId};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use time::format_description::well_known::Rfc3339;
@@ -104,20 +104,36 @@ const TYPE_PREFIX: &str = "io.github.gossamer-mesh.";
 const STRUCTURED: &str = "application/cloudevents+json; charset=utf-8";
 const JSON: &str = "application/json";
 
-/// The id that lets a receiver tell a redelivery, which it should drop, from a new event.
+/// The id that lets a receiver tell a redelivery, which it should drop, from a new event, for an event in the first
+/// timeline of its log.
 pub fn id(log: LogId, event: &Event) -> String {
+    id_in(TimelineId::first_of(log), event)
+}
+
+fn id_in(timeline: TimelineId, event: &Event) -> String {
+    let id = EventId::new(timeline, event.sequence);
     match event.occasion {
-        Occasion::Live | Occasion::Backfill => format!("{log}-{}", event.sequence),
-        Occasion::Again { order } => format!("{log}-{}-again-{order}", event.sequence),
+        Occasion::Live | Occasion::Backfill => id.to_string(),
+        Occasion::Again { order } => format!("{id}-again-{order}"),
     }
 }
 
 // === impl Envelope ===
 
 impl Envelope {
-    /// Converts the event to the message that is sent.
+    /// Like [`wrap_in`](Self::wrap_in), for an event in the first timeline of its log.
     pub fn wrap(&self, log: LogId, event: &Event) -> Result<Message, serde_json::Error> {
-        let attributes = self.attributes(log, event);
+        self.wrap_in(log, TimelineId::first_of(log), event)
+    }
+
+    /// Converts the event to the message that is sent.
+    pub fn wrap_in(
+        &self,
+        log: LogId,
+        timeline: TimelineId,
+        event: &Event,
+    ) -> Result<Message, serde_json::Error> {
+        let attributes = self.attributes(timeline, event);
         let data = self.data(log, event, &attributes)?;
         let id = attributes.id.clone();
         Ok(match self.mode {
@@ -132,7 +148,7 @@ impl Envelope {
         })
     }
 
-    fn attributes(&self, log: LogId, event: &Event) -> Attributes {
+    fn attributes(&self, timeline: TimelineId, event: &Event) -> Attributes {
         let subject = match event.action {
             Action::ManifestPut | Action::ManifestDelete => Some(event.digest.to_string()),
             Action::TagPut | Action::TagDelete => event.tag.as_ref().map(ToString::to_string),
@@ -140,7 +156,7 @@ impl Envelope {
         };
         Attributes {
             specversion: "1.0",
-            id: id(log, event),
+            id: id_in(timeline, event),
             source: format!("gossamer://{}/{}", self.mesh, event.repository),
             kind: format!("{TYPE_PREFIX}{}", event.action),
             subject,

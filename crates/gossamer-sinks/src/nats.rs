@@ -12,7 +12,7 @@ use async_nats::connection::State;
 use async_nats::jetstream::context::{Context, PublishError, PublishErrorKind};
 use async_nats::jetstream::{self, ErrorCode, message::PublishMessage};
 use async_nats::{Client, ConnectOptions};
-use gossamer_events::{Event, LogId};
+use gossamer_events::{Event, LogId, TimelineId};
 use tokio::sync::OnceCell;
 use tracing::{info, warn};
 
@@ -149,13 +149,17 @@ impl Nats {
 
 impl Sink for Nats {
     async fn deliver(&self, log: LogId, event: &Event) -> Result<(), DeliveryError> {
+        self.deliver_in(log, TimelineId::first_of(log), event).await
+    }
+
+    async fn deliver_in(&self, log: LogId, timeline: TimelineId, event: &Event) -> Result<(), DeliveryError> {
         let Connection { client, context } =
             self.connection.get_or_try_init(|| self.config.connect()).await?;
         if client.connection_state() != State::Connected {
             return Err(DeliveryError::Unreachable { reason: "not connected to any NATS server".to_owned() });
         }
-        let message = self.envelope.wrap(log, event).map_err(|error| DeliveryError::Refused {
-            reason: format!("cannot write the event as JSON: {error}"),
+        let message = self.envelope.wrap_in(log, timeline, event).map_err(|error| {
+            DeliveryError::Refused { reason: format!("cannot write the event as JSON: {error}") }
         })?;
         let subject = self.config.subject.subject(&self.envelope.mesh, event);
         let mut publish = PublishMessage::build().message_id(&message.id).payload(message.body);

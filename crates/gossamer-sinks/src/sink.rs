@@ -4,7 +4,7 @@ use std::future::Future;
 use std::path::PathBuf;
 
 use gossamer_egress::Forbidden;
-use gossamer_events::{Event, LogId};
+use gossamer_events::{Event, LogId, TimelineId};
 
 use crate::SinkName;
 
@@ -15,6 +15,16 @@ pub trait Sink: Send + Sync + 'static {
     /// The same event may be delivered again after any result; the receiver recognises it by its id, which stays the
     /// same. Returns within the sink's own timeout.
     fn deliver(&self, log: LogId, event: &Event) -> impl Future<Output = Result<(), DeliveryError>> + Send;
+
+    /// Like [`deliver`](Self::deliver), with the timeline, which keeps ids unique when the log goes back in time.
+    fn deliver_in(
+        &self,
+        log: LogId,
+        _timeline: TimelineId,
+        event: &Event,
+    ) -> impl Future<Output = Result<(), DeliveryError>> + Send {
+        self.deliver(log, event)
+    }
 }
 
 /// Why an event was not delivered, grouped by what to do next. Reasons are one line, for operators.

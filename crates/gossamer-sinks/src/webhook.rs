@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use gossamer_egress::{Forbidden, Guard, GuardedResolver};
-use gossamer_events::{Event, LogId};
+use gossamer_events::{Event, LogId, TimelineId};
 use http::StatusCode;
 use reqwest::{Certificate, Client, Response, redirect};
 use time::OffsetDateTime;
@@ -132,11 +132,15 @@ impl Webhook {
 
 impl Sink for Webhook {
     async fn deliver(&self, log: LogId, event: &Event) -> Result<(), DeliveryError> {
+        self.deliver_in(log, TimelineId::first_of(log), event).await
+    }
+
+    async fn deliver_in(&self, log: LogId, timeline: TimelineId, event: &Event) -> Result<(), DeliveryError> {
         if let Some(address) = self.config.literal() {
             self.guard.check(address).map_err(|forbidden| unreachable(&forbidden))?;
         }
-        let message = self.envelope.wrap(log, event).map_err(|error| DeliveryError::Refused {
-            reason: format!("cannot write the event as JSON: {error}"),
+        let message = self.envelope.wrap_in(log, timeline, event).map_err(|error| {
+            DeliveryError::Refused { reason: format!("cannot write the event as JSON: {error}") }
         })?;
         let timestamp = OffsetDateTime::now_utc().unix_timestamp();
         let signature = self.secrets().await?.sign(&message.id, timestamp, &message.body);

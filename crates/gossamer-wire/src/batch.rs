@@ -27,7 +27,7 @@ pub const HOLDINGS_MAX: usize = 256;
 /// Events that one STOP hands back at most. The rest comes with the next STOP, which confirms that these are kept.
 pub const BACK_MAX: usize = 4_096;
 
-const KEY_BYTES_MAX: usize = 255;
+pub(crate) const KEY_BYTES_MAX: usize = 255;
 
 /// One event on its way to an owner.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -217,6 +217,6 @@ impl GivenUpEvent {
     }
 }
 
-fn log_from_wire(bytes: &[u8]) -> Result<LogId, InvalidMessage> {
+pub(crate) fn log_from_wire(bytes: &[u8]) -> Result<LogId, InvalidMessage> {
     LogId::try_from(bytes).map_err(|error| invalid("log", error))
 }

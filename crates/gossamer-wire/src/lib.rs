@@ -12,6 +12,7 @@ mod error;
 pub mod event;
 mod events_wanted;
 mod generation;
+pub mod handshake;
 mod join;
 mod mesh_name;
 pub mod method;

@@ -8,8 +8,8 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
 use futures::StreamExt as _;
-use gossamer_events::{Event, LogId};
-use gossamer_sdk::{Chain, Effect, Handlers, Retry};
+use gossamer_events::{Event, LogId, Position};
+use gossamer_sdk::{Chain, Effect, Handlers, Inbox, Retry};
 use gossamer_sinks::envelope::Envelope;
 use http::{Request, StatusCode, header};
 use hyper_util::client::legacy;
@@ -28,6 +28,7 @@ const RETRY_AFTER_SECONDS: &str = "1";
 #[derive(Debug)]
 pub(super) struct PluginProxy {
     pub(super) client: ProgramClient,
+    pub(super) inbox: Inbox,
     /// `None` if the program wants no events. Each then counts as accepted.
     pub(super) events: Option<(EventsAt, Envelope)>,
 }
@@ -39,7 +40,10 @@ impl Handlers for PluginProxy {
 
     async fn on_event(&self, log: LogId, event: &Event) -> Result<Effect, Retry> {
         let Some((at, envelope)) = &self.events else { return Ok(Effect::none()) };
-        let message = envelope.wrap(log, event).map_err(Retry::never)?;
+        let timeline = self.inbox.timeline(Position { log, sequence: event.sequence }).await;
+        let timeline =
+            timeline.map_err(Retry::later)?.ok_or_else(|| Retry::later("the log has lost the event"))?;
+        let message = envelope.wrap_in(log, timeline, event).map_err(Retry::never)?;
         let mut request = Request::post(at.path.as_str());
         for (name, value) in message.headers {
             request = request.header(name, value);

@@ -11,9 +11,10 @@
 
 use std::ops::RangeInclusive;
 
+use futures::future::BoxFuture;
 use gossamer_events::{
-    Backfill, Cursors, DeadLetter, Event, Found, Head, Holding, Lane, Owner, Ownership, Sequence,
-    SubscriberName, Wish,
+    Backfill, Cursors, DeadLetter, Event, Found, Head, History, Holding, Lane, Owner, Ownership, Sequence,
+    SubscriberName, TimelineId, Wish,
 };
 use gossamer_oci::RepositoryName;
 use time::OffsetDateTime;
@@ -71,6 +72,25 @@ pub(crate) trait EventCatalog: Send + Sync + 'static {
     fn gaps(&self, limit: usize) -> Result<Vec<Gap>, Error>;
 
     fn damage(&self, limit: usize) -> Result<Vec<Damage>, Error>;
+
+    /// Like [`EventCatalog::event`], with its timeline. Fails while delivery is interrupted.
+    fn event_with_timeline(
+        &self,
+        repository: &RepositoryName,
+        sequence: Sequence,
+    ) -> Result<(Found, TimelineId), Error>;
+
+    fn timeline(&self, sequence: Sequence) -> Result<TimelineId, Error>;
+
+    /// The last assigned sequence.
+    fn newest(&self) -> Result<Sequence, Error>;
+
+    fn history(&self) -> Result<History, Error>;
+
+    fn receipt(&self, subscriber: &SubscriberName, instance: Owner) -> Result<u64, Error>;
+
+    /// See [`EventLog::interrupted`](gossamer_events::EventLog::interrupted). Does not block.
+    fn interrupted(&self) -> BoxFuture<'static, ()>;
 }
 
 /// Changes. Each is atomic, and durable once it is answered.
@@ -137,6 +157,15 @@ pub(crate) enum EventChange {
         subscriber: SubscriberName,
     },
     Damaged(Damage),
+    /// Never lowers a receipt.
+    KeepReceipt {
+        subscriber: SubscriberName,
+        instance: Owner,
+        receipt: u64,
+        at: OffsetDateTime,
+    },
+    /// Ends an interruption of delivery. A change, so that it stays behind those that have to be refused.
+    Resume,
 }
 
 /// Selects events, in order of their sequence.

@@ -22,7 +22,7 @@ struct Table {
 /// Each table follows those that it refers to. Omitted on purpose: `blobs`, which records where this store has its
 /// content; `uploads` with their parts, which have to start again; `removals` and `leases`, which belong to the store
 /// and its cores, as do `orphans`, `collected` and `confirmations`.
-const TABLES: [Table; 15] = [
+const TABLES: [Table; 17] = [
     Table {
         name: "repositories",
         columns: &["id", "name", "active", "bytes", "manifests", "tags"],
@@ -85,6 +85,12 @@ const TABLES: [Table; 15] = [
         key: "subscriber",
     },
     Table { name: "owners", columns: &["subscriber", "key", "owner", "fence"], key: "subscriber, key" },
+    Table { name: "timelines", columns: &["first", "id"], key: "first" },
+    Table {
+        name: "receipts",
+        columns: &["subscriber", "instance", "receipt", "at"],
+        key: "subscriber, instance",
+    },
     Table { name: "gaps", columns: &["id", "subscriber", "first", "last", "events", "at"], key: "id" },
     Table { name: "damage", columns: &["sequence", "reason", "found"], key: "sequence" },
 ];

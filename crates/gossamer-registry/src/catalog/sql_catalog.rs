@@ -30,12 +30,14 @@ use crate::{Error, Listing};
 mod apply;
 mod collection;
 pub(super) mod column;
+mod continuity;
 mod events;
 pub(super) mod fault;
 mod read;
 mod readers;
 mod writer;
 
+use continuity::Continuity;
 use fault::Fault;
 use readers::Readers;
 use writer::{Job, Message, Totals, Writer};
@@ -49,6 +51,7 @@ pub(crate) struct SqlCatalog {
     writer: Mutex<Option<JoinHandle<Totals>>>,
     readers: Arc<Readers>,
     log: LogId,
+    continuity: Continuity,
     head: watch::Receiver<Sequence>,
 }
 
@@ -59,28 +62,31 @@ impl SqlCatalog {
     /// quotas.
     pub(crate) fn open(path: &Path, index: Arc<Index>, quotas: Vec<Quota>) -> Result<Self, Error> {
         let mut connection = connect(path)?;
+        let continuity = Continuity::of_file(migrate::version(&connection.connection)? == 0);
         migrate::migrate(&mut connection.connection)?;
         checkpoint::in_background(&mut connection, connect(path)?)?;
         let reader = || -> Result<Box<dyn Database>, Error> {
             Ok(Box::new(connect(path)?.read_only().map_err(Fault::from)?))
         };
-        Self::start(Box::new(connection), reader, (index, quotas), |_| ())
+        Self::start((Box::new(connection), continuity), reader, (index, quotas), |_| ())
     }
 
     /// Connects to the shared catalog and starts this core's writer.
     pub(crate) fn connect(shared: &SharedCatalog, quotas: Vec<Quota>) -> Result<Self, Error> {
         let postgres = connect_postgres(shared)?;
         let writer = postgres.connection(Role::Writer);
+        let is_new = postgres::version(&*writer).map_err(Fault::from)? == 0;
         postgres::migrate(&*postgres.connection(Role::Migrator))?;
+        let continuity = Continuity::of_shared(&*writer, is_new).map_err(Fault::from)?;
         let listener = postgres.clone();
         let reader = || Ok(postgres.connection(Role::Reader));
         // This writer does not see the changes of other cores.
         let index = Arc::new(Index::new(0));
-        Self::start(writer, reader, (index, quotas), |head| listener.listen(head))
+        Self::start((writer, continuity), reader, (index, quotas), |head| listener.listen(head))
     }
 
     fn start(
-        connection: Box<dyn Database>,
+        (connection, continuity): (Box<dyn Database>, Continuity),
         reader: impl Fn() -> Result<Box<dyn Database>, Error>,
         (index, quotas): (Arc<Index>, Vec<Quota>),
         listen: impl FnOnce(watch::Sender<Sequence>),
@@ -92,9 +98,16 @@ impl SqlCatalog {
         let (head, head_seen) = watch::channel(newest);
         listen(head.clone());
         let (messages, queue) = mpsc::channel(QUEUE_MAX);
-        let writer = Writer { connection, index, quotas, head, totals: Totals::default() };
+        let writer = Writer {
+            connection,
+            index,
+            quotas,
+            head,
+            continuity: continuity.clone(),
+            totals: Totals::default(),
+        };
         let thread = thread::Builder::new().name("catalog".into()).spawn(move || writer.run(queue))?;
-        Ok(Self { messages, writer: Mutex::new(Some(thread)), readers, log, head: head_seen })
+        Ok(Self { messages, writer: Mutex::new(Some(thread)), readers, log, continuity, head: head_seen })
     }
 
     /// Lets the writer finish the accepted changes, and returns its totals; `None` if it was already stopped.

@@ -144,21 +144,26 @@ impl Work {
 
     /// Handles the next event of a lane; false if there is none.
     async fn run_next(&self, repository: &RepositoryName, attempts: u32) -> Result<bool, Retry> {
+        let recoveries = self.inbox.recoveries();
         let next = self.inbox.next(repository).await.map_err(Retry::later)?;
-        let Some(table::Pending { position, encoded, fences }) = next else { return Ok(false) };
+        let Some(table::Pending { position, encoded, fences, is_rerun }) = next else { return Ok(false) };
         let (log, event) = gossamer_wire::event::decode(&encoded).map_err(Retry::never)?;
         let handling = client::fenced(fences, async { (self.handler)(log, Arc::new(event)).await });
         let effect = AssertUnwindSafe(handling).catch_unwind().await;
         let effect =
             effect.unwrap_or_else(|_| Err(Retry::later(format_args!("handling {position} panicked"))));
+        if self.inbox.recoveries() != recoveries {
+            return Ok(true); // the event, or what its handler read and wrote, may be lost
+        }
         let (outcome, effect) = match effect {
+            Ok(_) if is_rerun => (table::Outcome::Handled, Effect::none()),
             Ok(effect) => (table::Outcome::Handled, effect),
             Err(retry) => {
                 self.given_up(repository, position, (attempts, retry)).await?;
                 (table::Outcome::GivenUp, Effect::none())
             }
         };
-        self.inbox.settle(position, outcome, effect).await.map_err(Retry::later)?;
+        self.inbox.settle((position, recoveries), outcome, effect).await.map_err(Retry::later)?;
         Ok(true)
     }
 

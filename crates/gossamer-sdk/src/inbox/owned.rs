@@ -1,5 +1,6 @@
 //! Which repositories this instance owns, and what happens to their events when ownership ends.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -21,8 +22,20 @@ const DRAIN_MAX: Duration = Duration::from_secs(5);
 /// Longest interval between two checks.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
+/// A fence with which the registry refuses every write.
+const NO_FENCE: i64 = i64::MAX;
+
+/// Where the ownerships of this instance differ from those in the log.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct Differences {
+    /// It owns these, but not under that fence, as far as it knows.
+    pub(crate) unstarted: Vec<(String, u64)>,
+    /// It does not own these, and no STOP will come.
+    pub(crate) unstopped: Vec<String>,
+}
+
 /// A period during which this instance owns a repository, from START to STOP. Equal values mean the same period, even
-/// after a restart.
+/// after a restart. A new one begins when the registry or this instance went back in time.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Tenure(String);
 
@@ -33,7 +46,7 @@ const TABLES: &str = "
         log      TEXT NOT NULL,
         key      TEXT NOT NULL,
         fence    INTEGER NOT NULL,
-        stopping INTEGER NOT NULL,      -- 1: takes nothing new; 2: no longer owned, some events were handed back; 3: as 1, before a restart
+        stopping INTEGER NOT NULL,      -- 1: takes nothing new; 2: no longer owned, some events were handed back; 3: as 1, before a restart; 4: revoked
         PRIMARY KEY (log, key)
     ) STRICT, WITHOUT ROWID;
     CREATE INDEX IF NOT EXISTS inbox_owned_by_key ON inbox_owned (key);
@@ -91,7 +104,7 @@ fn start(
     fence: u64,
 ) -> rusqlite::Result<(bool, Vec<RepositoryName>)> {
     let log = log.to_string();
-    let known = "SELECT fence FROM inbox_owned WHERE log = ?1 AND key = ?2 AND stopping <> 2";
+    let known = "SELECT fence FROM inbox_owned WHERE log = ?1 AND key = ?2 AND stopping NOT IN (2, 4)";
     let known: Option<i64> =
         connection.prepare_cached(known)?.query_row([log.as_str(), key], |row| row.get(0)).optional()?;
     let put = "INSERT OR REPLACE INTO inbox_owned (log, key, fence, stopping) VALUES (?1, ?2, ?3, 0)";
@@ -161,6 +174,67 @@ fn is_handing_over(connection: &Connection) -> rusqlite::Result<bool> {
     connection.prepare_cached(select)?.exists([])
 }
 
+/// Ends every tenure. The next START is a new one, whatever its fence.
+pub(super) fn revoke_all(connection: &Connection, log: LogId) -> rusqlite::Result<()> {
+    // Keys that it has owned before may come back with the fence that they had then.
+    count_revocation(connection, "")?;
+    connection
+        .execute("UPDATE inbox_owned SET stopping = 4 WHERE log = ?1 AND stopping <> 2", [log.to_string()])
+        .map(drop)
+}
+
+/// The empty key stands for all.
+fn count_revocation(connection: &Connection, key: &str) -> rusqlite::Result<()> {
+    let count = "INSERT INTO inbox_revoked (key, times) VALUES (?1, 1)
+        ON CONFLICT (key) DO UPDATE SET times = times + 1";
+    connection.prepare_cached(count)?.execute([key]).map(drop)
+}
+
+/// Revokes the ownerships in a range of keys that the log does not have.
+fn compare(
+    connection: &Connection,
+    log: LogId,
+    (after, through): (&str, Option<&str>),
+    mut owned: BTreeMap<String, u64>,
+) -> rusqlite::Result<Differences> {
+    let select = "SELECT key, fence, stopping = 4 FROM inbox_owned
+        WHERE log = ?1 AND key > ?2 AND key <= coalesce(?3, char(1114111)) AND stopping <> 2";
+    let mut statement = connection.prepare_cached(select)?;
+    let known = statement.query_map(params![log.to_string(), after, through], |row| row.try_into())?;
+    let mut unstopped = Vec::new();
+    for (key, fence, is_revoked) in known.collect::<Result<Vec<(String, i64, bool)>, _>>()? {
+        let present = owned.get(&key).map(|fence| fence.cast_signed());
+        if present == Some(fence) && !is_revoked {
+            owned.remove(&key);
+            continue;
+        }
+        if !is_revoked {
+            count_revocation(connection, &key)?;
+        }
+        let revoke = "UPDATE inbox_owned SET stopping = 4, fence = ?3 WHERE log = ?1 AND key = ?2";
+        connection.prepare_cached(revoke)?.execute(params![
+            log.to_string(),
+            key,
+            present.unwrap_or(NO_FENCE)
+        ])?;
+        // What an instance has lost to another while it was down usually comes back at once.
+        if present.is_none() && is_revoked {
+            unstopped.push(key);
+        }
+    }
+    Ok(Differences { unstarted: owned.into_iter().collect(), unstopped })
+}
+
+fn tenure(connection: &Connection, key: &str) -> rusqlite::Result<Option<Tenure>> {
+    // Not if the last run ended during a STOP: then another instance may have received events since.
+    let select = "SELECT log, fence FROM inbox_owned WHERE key = ?1 AND stopping < 2 ORDER BY log";
+    let fences = written(connection, select, key)?;
+    let select = "SELECT sum(times) FROM inbox_revoked WHERE key IN ('', ?1)";
+    let revoked: Option<i64> = connection.prepare_cached(select)?.query_row([key], |row| row.get(0))?;
+    let revoked = revoked.map(|times| format!(" #{times}")).unwrap_or_default();
+    Ok((!fences.is_empty()).then(|| Tenure(fences + &revoked)))
+}
+
 // === impl Tenure ===
 
 impl Tenure {
@@ -185,10 +259,7 @@ impl Inbox {
     /// state with the registry ([`crate::RegistryClient::contents`]) need not do so again until it changes.
     pub async fn tenure(&self, repository: &RepositoryName) -> Result<Option<Tenure>, DatabaseError> {
         let key = owner_key(repository).to_owned();
-        // Not if the last run ended during a STOP: then another instance may have received events since.
-        let select = "SELECT log, fence FROM inbox_owned WHERE key = ?1 AND stopping < 2 ORDER BY log";
-        let fences = self.database.read(move |c| written(c, select, &key)).await?;
-        Ok((!fences.is_empty()).then_some(Tenure(fences)))
+        self.database.read(move |c| tenure(c, &key)).await
     }
 
     /// Runs `work` as a handler of the repository's events would run: its writes to the registry are refused once
@@ -212,6 +283,24 @@ impl Inbox {
     /// inbox cannot be read, so that nothing waits for it.
     pub(crate) async fn is_handing_over(&self) -> bool {
         self.database.read(is_handing_over).await.unwrap_or_default()
+    }
+
+    /// Compares a range of keys with all that the log says this instance owns there.
+    pub(crate) async fn compare_owned(
+        &self,
+        log: LogId,
+        (after, through): (String, Option<String>),
+        owned: Vec<(String, u64)>,
+    ) -> Result<Differences, DatabaseError> {
+        self.database
+            .write(move |c| compare(c, log, (&after, through.as_deref()), owned.into_iter().collect()))
+            .await
+    }
+
+    /// Records that the plugin knows that it does not own a key that was revoked.
+    pub(crate) async fn release(&self, log: LogId, key: String) -> Result<(), DatabaseError> {
+        let release = "UPDATE inbox_owned SET stopping = 2 WHERE log = ?1 AND key = ?2 AND stopping = 4";
+        self.database.write(move |c| c.execute(release, [log.to_string(), key]).map(drop)).await
     }
 
     /// Records that this instance owns `key` from now on. Returns whether that is new.

@@ -5,7 +5,7 @@ use gossamer_events::{LogId, Position, Sequence, owner_key};
 use gossamer_oci::{Digest, RepositoryName};
 use rusqlite::{Connection, OptionalExtension, params};
 
-use super::owned;
+use super::{owned, recovery};
 use crate::{Migration, Schema};
 
 /// A handled event keeps its row, without the bytes, until this many more events have been handled, so that a second
@@ -69,6 +69,8 @@ pub(super) struct Pending {
     pub(super) encoded: Bytes,
     /// The fences under which this instance owns the repository, for the handler's writes.
     pub(super) fences: String,
+    /// Its effect was committed when it was handled before.
+    pub(super) is_rerun: bool,
 }
 
 /// What storing an event changed.
@@ -93,6 +95,7 @@ pub(super) enum Outcome {
 /// Runs inside a transaction.
 pub(super) fn create(connection: &Connection) -> rusqlite::Result<()> {
     SCHEMA.migrate(connection)?;
+    recovery::SCHEMA.migrate(connection)?;
     // The last run had no confirmation that the log keeps them.
     connection.execute_batch("UPDATE inbox_events SET handed_back = 0 WHERE handed_back = 1")?;
     owned::create(connection)
@@ -130,15 +133,29 @@ pub(super) fn insert(
     fingerprint: &Digest,
     encoded: &Bytes,
 ) -> rusqlite::Result<Stored> {
-    let select = "SELECT fingerprint, event IS NOT NULL FROM inbox_events
+    let select = "SELECT fingerprint, event IS NOT NULL, rerun FROM inbox_events
         WHERE log = ?1 AND sequence = ?2";
-    let read = |row: &rusqlite::Row<'_>| Ok((row.get::<_, String>(0)?, row.get::<_, bool>(1)?));
+    let read = |row: &rusqlite::Row<'_>| {
+        Ok((row.get::<_, String>(0)?, row.get::<_, bool>(1)?, row.get::<_, bool>(2)?))
+    };
     let known = connection.prepare_cached(select)?.query_row(key(position), read).optional()?;
     let fingerprint = fingerprint.to_string();
     let stored = match known {
-        Some((known, _)) if known == fingerprint => return Ok(Stored::Known),
-        Some((_, true)) => Stored::Replaced,
-        Some((_, false)) | None => Stored::New,
+        Some((_, false, true)) => {
+            let rerun = "UPDATE inbox_events SET event = ?3, fingerprint = ?4, handled = NULL
+                WHERE log = ?1 AND sequence = ?2";
+            let (log, sequence) = key(position);
+            connection.prepare_cached(rerun)?.execute(params![
+                log,
+                sequence,
+                encoded.as_ref(),
+                fingerprint
+            ])?;
+            return Ok(Stored::New);
+        }
+        Some((known, ..)) if known == fingerprint => return Ok(Stored::Known),
+        Some((_, true, _)) => Stored::Replaced,
+        Some((_, false, _)) | None => Stored::New,
     };
     let upsert = "INSERT OR REPLACE INTO inbox_events (log, sequence, repository, fingerprint, event, key)
         VALUES (?1, ?2, ?3, ?4, ?5, ?6)";
@@ -171,13 +188,13 @@ pub(super) fn next(
     connection: &Connection,
     repository: &RepositoryName,
 ) -> rusqlite::Result<Option<Pending>> {
-    let select = "SELECT log, sequence, event FROM inbox_events
+    let select = "SELECT log, sequence, event, rerun FROM inbox_events
         WHERE repository = ?1 AND event IS NOT NULL AND handed_back = 0 ORDER BY sequence, log LIMIT 1";
     let read = |row: &rusqlite::Row<'_>| {
         let log: LogId = row.get::<_, String>(0)?.parse().map_err(|error| mistyped(Box::new(error)))?;
         let sequence = Sequence::new(row.get::<_, i64>(1)?.cast_unsigned());
         let (position, encoded) = (Position { log, sequence }, row.get::<_, Vec<u8>>(2)?.into());
-        Ok(Pending { position, encoded, fences: String::new() })
+        Ok(Pending { position, encoded, fences: String::new(), is_rerun: row.get(3)? })
     };
     let next = connection.prepare_cached(select)?.query_row([repository.as_str()], read).optional()?;
     let Some(next) = next else { return Ok(None) };
@@ -197,7 +214,8 @@ pub(super) fn outcome(connection: &Connection, position: Position) -> rusqlite::
 /// handed back.
 pub(super) fn settle(connection: &Connection, position: Position, outcome: Outcome) -> rusqlite::Result<()> {
     let mark = "UPDATE inbox_events SET event = NULL, given_up = ?3, handled = 1 + coalesce(
-            (SELECT handled FROM inbox_events WHERE handled IS NOT NULL ORDER BY handled DESC LIMIT 1), 0)
+            (SELECT handled FROM inbox_events WHERE handled IS NOT NULL ORDER BY handled DESC LIMIT 1), 0),
+            rerun = 0, written = coalesce((SELECT written FROM inbox_logs WHERE log = ?1), 0)
         WHERE log = ?1 AND sequence = ?2 AND handed_back = 0 RETURNING handled";
     let (log, sequence) = key(position);
     let row = (log, sequence, outcome == Outcome::GivenUp);

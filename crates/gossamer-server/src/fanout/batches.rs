@@ -9,7 +9,9 @@ use gossamer_wire::batch::{BATCH_BYTES_MAX, BATCH_EVENTS_MAX, Delivery, Verdict}
 use tokio::sync::oneshot;
 use tokio_util::task::TaskTracker;
 
+use super::destinations::seat;
 use super::metrics;
+use super::receipts::Receipts;
 use super::transport::Transport;
 use crate::directory::Instance;
 
@@ -23,6 +25,7 @@ pub(super) struct Batches<T> {
     transport: T,
     queues: Arc<Mutex<HashMap<NodeId, Queue>>>,
     tasks: TaskTracker,
+    receipts: Arc<Receipts>,
 }
 
 /// The deliveries that wait for one instance.
@@ -41,14 +44,19 @@ struct Waiting {
 
 impl<T: Clone> Clone for Batches<T> {
     fn clone(&self) -> Self {
-        let Self { transport, queues, tasks } = self;
-        Self { transport: transport.clone(), queues: Arc::clone(queues), tasks: tasks.clone() }
+        let Self { transport, queues, tasks, receipts } = self;
+        Self {
+            transport: transport.clone(),
+            queues: Arc::clone(queues),
+            tasks: tasks.clone(),
+            receipts: Arc::clone(receipts),
+        }
     }
 }
 
 impl<T: Transport> Batches<T> {
-    pub(super) fn new(transport: T) -> Self {
-        Self { transport, queues: Arc::default(), tasks: TaskTracker::new() }
+    pub(super) fn new(transport: T, receipts: Arc<Receipts>) -> Self {
+        Self { transport, queues: Arc::default(), tasks: TaskTracker::new(), receipts }
     }
 
     /// Sends the delivery together with others that are ready.
@@ -77,8 +85,9 @@ impl<T: Transport> Batches<T> {
             metrics::batch(&to.plugin, batch.len());
             let (deliveries, answers): (Vec<_>, Vec<_>) =
                 batch.into_iter().map(|Waiting { delivery, answer }| (delivery, answer)).unzip();
-            match self.transport.post_batch(&to, deliveries).await {
-                Ok(verdicts) => {
+            match self.transport.post_batch_for_receipt(&to, deliveries).await {
+                Ok((verdicts, receipt)) => {
+                    self.receipts.received((&to.plugin).into(), seat(&to).owner, receipt);
                     for (answer, verdict) in answers.into_iter().zip(verdicts) {
                         drop(answer.send(Ok(verdict))); // the caller may be gone
                     }

@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 use std::future::Future;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use gossamer_events::delivery::{Delivery, Failure, FailurePolicy, Input, Output, Parking, RoutedHead};
+use gossamer_events::delivery::{self, Delivery, Failure, FailurePolicy, Input, Output, Parking, RoutedHead};
 use gossamer_events::owners::{self, Owners, Seats as _};
 use gossamer_events::{EventLog, Head, Holding, Lane, Owner, Sequence, SubscriberName};
 use rand::rngs::SmallRng;
@@ -15,7 +16,6 @@ use tokio::time::{Instant, Interval, MissedTickBehavior, interval, sleep_until};
 use tokio_util::sync::CancellationToken;
 use tracing::{error, warn};
 
-use super::batches::Batches;
 use super::destinations::{Destinations, Present};
 use super::job::{JobContext, JobResult, PendingDelivery, StopOutcome};
 use super::transport::Transport;
@@ -23,6 +23,7 @@ use super::turns::{self, Turns};
 use super::{Config, Order, State, Subscriber, metrics};
 use crate::directory::Instance;
 
+mod handshakes;
 mod subscribers;
 
 /// How often the state of delivery is published, which walks over every lane.
@@ -47,6 +48,7 @@ const HELD_SHOWN_MAX: usize = 1_000;
 pub struct Dispatcher<L, D, T> {
     core: Delivery<SmallRng>,
     owners: Owners,
+    delivery: delivery::Config,
     context: JobContext<L, T>,
     head: watch::Receiver<Sequence>,
     destinations: watch::Receiver<Arc<D>>,
@@ -96,6 +98,9 @@ struct Known {
     is_attached: bool,
     /// Empty for a sink, which is always available.
     instances: Vec<Instance>,
+    handshakes: BTreeMap<Owner, handshakes::Handshake>,
+    /// A handshake may have made events due that the delivery core does not know of.
+    has_recovered: bool,
     policy: FailurePolicy,
 }
 
@@ -147,10 +152,10 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
             interval.set_missed_tick_behavior(MissedTickBehavior::Delay);
             interval
         };
-        let batches = Batches::new(transport.clone());
         Self {
             policy: delivery.policy(),
-            core: Delivery::new(delivery, rand::make_rng()),
+            core: Delivery::new(delivery.clone(), rand::make_rng()),
+            delivery,
             owners: Owners::new(HOLDINGS_KEPT),
             head,
             destinations,
@@ -176,22 +181,26 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
             orders,
             grace,
             stopping: Stopping::No,
-            context: JobContext { log: Arc::new(log), transport, batches },
+            context: JobContext::new(Arc::new(log), transport),
         }
     }
 
     /// Delivers until `closing` is cancelled. Then waits for what is in flight, for as long as the grace period lasts,
     /// and records all progress.
     pub async fn run(mut self, closing: CancellationToken) {
-        self.head.mark_changed();
-        self.destinations.mark_changed();
-        let sinks: Vec<_> = self.sinks.values().map(|sink| (sink.name(), sink.policy())).collect();
-        for (name, policy) in sinks {
-            self.introduce(name, Vec::new(), policy);
-        }
+        let log = Arc::clone(&self.context.log);
+        let mut interrupted = pin!(log.interrupted());
+        self.begin();
         while self.stopping != Stopping::Stopped {
             let trigger = tokio::select! {
                 () = closing.cancelled(), if self.stopping == Stopping::No => Trigger::Closing,
+                () = &mut interrupted => {
+                    if closing.is_cancelled() || closing.run_until_cancelled(self.resume()).await.is_none() {
+                        return;
+                    }
+                    interrupted.set(log.interrupted());
+                    continue;
+                }
                 () = grace_over(self.stopping) => Trigger::GraceOver,
                 Ok(()) = self.destinations.changed() => Trigger::Destinations,
                 Ok(()) = self.head.changed() => Trigger::Appended,
@@ -207,6 +216,15 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
         }
         if let Some(turns) = self.turns {
             self.context.end_turns(turns.held()).await;
+        }
+    }
+
+    fn begin(&mut self) {
+        self.head.mark_changed();
+        self.destinations.mark_changed();
+        let sinks: Vec<_> = self.sinks.values().map(|sink| (sink.name(), sink.policy())).collect();
+        for (name, policy) in sinks {
+            self.introduce(name, Vec::new(), policy);
         }
     }
 
@@ -243,6 +261,8 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
             }
             Trigger::Remind => {
                 self.remind = None;
+                let subscribers: Vec<_> = self.subscribers.keys().cloned().collect();
+                subscribers.iter().for_each(|subscriber| self.begin_handshakes(subscriber));
                 self.inputs.push_back(CoreInput::Owners(owners::Input::Changed));
             }
             Trigger::Ask => self.ask_for_turns(),
@@ -340,6 +360,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
     }
 
     fn perform_ownership(&mut self, output: owners::Output) {
+        let Some((output, knows_timelines)) = self.after_handshake(output) else { return };
         let (context, current) = (self.context.clone(), Arc::clone(&self.current));
         let failed = |holding: &Holding| {
             JobResult::Owners(owners::Input::Failed {
@@ -368,8 +389,8 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
                 };
                 let (result, is_letter) = (Err(broken_off()), delivery.is_letter);
                 let broken_off =
-                    JobResult::Delivered { lane, sequence, is_letter, result, is_disowned: false };
-                self.send(broken_off, context.deliver(delivery, (seat, fence), current));
+                    JobResult::Delivered { lane, sequence, is_letter, result, disowned_by: None };
+                self.send(broken_off, context.deliver(delivery, (seat, fence), knows_timelines, current));
             }
             owners::Output::Return { lane, sequence } => {
                 if self.asked.remove(&lane).is_some() {
@@ -388,8 +409,17 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
     }
 
     fn send(&mut self, broken_off: JobResult, job: impl Future<Output = JobResult> + Send + 'static) {
+        self.spawn(broken_off, job);
+    }
+
+    fn spawn(
+        &mut self,
+        broken_off: JobResult,
+        job: impl Future<Output = JobResult> + Send + 'static,
+    ) -> AbortHandle {
         let handle = self.jobs.spawn(job);
-        self.awaited.insert(handle.id(), Job { broken_off, handle });
+        self.awaited.insert(handle.id(), Job { broken_off, handle: handle.clone() });
+        handle
     }
 
     // === Results of jobs ===
@@ -399,6 +429,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
         let Some(Job { broken_off, .. }) = self.awaited.remove(&id) else { return };
         let done = match done {
             Ok((_, done)) => done,
+            Err(failure) if failure.is_cancelled() => broken_off,
             Err(failure) => {
                 error!(%failure, "A step of the delivery failed");
                 broken_off
@@ -422,8 +453,8 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
                 let heads = self.route(heads);
                 self.enqueue(Input::Loaded { lane, heads });
             }
-            JobResult::Delivered { lane, sequence, is_letter, result, is_disowned } => {
-                self.delivered((lane, sequence, is_letter), result, is_disowned);
+            JobResult::Delivered { lane, sequence, is_letter, result, disowned_by } => {
+                self.delivered((lane, sequence, is_letter), result, disowned_by);
             }
             JobResult::Stopped { holding, lanes, end } => {
                 lanes.into_iter().for_each(|lane| self.enqueue(Input::RedrivenIn { lane }));
@@ -431,6 +462,9 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
             }
             JobResult::Surveyed { subscriber, found, next } => {
                 self.surveyed(subscriber, found, next);
+            }
+            JobResult::Handshake { subscriber, owner, outcome } => {
+                self.handshake_ended(subscriber, owner, outcome)
             }
             JobResult::NotStarted { subscriber } => self.start(subscriber),
             JobResult::Unknown { subscriber } => self.wait_for(&subscriber),
@@ -472,14 +506,15 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
         &mut self,
         (lane, sequence, is_letter): (Lane, Sequence, bool),
         result: Result<(), Failure>,
-        is_disowned: bool,
+        disowned_by: Option<Owner>,
     ) {
         if is_letter && result.is_ok() {
             self.unsettled.insert(lane.clone());
         } else {
             self.inputs.push_back(CoreInput::Owners(owners::Input::Done { lane: lane.clone() }));
         }
-        if is_disowned {
+        if let Some(owner) = disowned_by {
+            self.repeat_handshake(&lane.subscriber, owner);
             // The instance is told again that it is the owner, and the event is sent again at once.
             self.inputs.push_back(CoreInput::Owners(owners::Input::Disowned { lane: lane.clone() }));
             return self.enqueue(Input::Returned { lane, sequence });

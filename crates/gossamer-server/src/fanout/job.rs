@@ -9,19 +9,21 @@ use gossamer_events::delivery::{Failure, Input, Parking};
 use gossamer_events::owners::{self, Seat};
 use gossamer_events::{
     Backfill, Cursors, DeadLetter, Event, EventLog, Found, Head, Holding, Lane, LetterCause, LetterState,
-    Occasion, Ownership, Sequence, SubscriberName, Wish,
+    Occasion, Owner, Ownership, Sequence, SubscriberName, TimelineId, Wish,
 };
 use gossamer_oci::RepositoryName;
 use gossamer_wire::EventProtocol;
 use gossamer_wire::batch::{Delivery, Verdict};
+use gossamer_wire::handshake::with_timeline;
 use time::OffsetDateTime;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{debug, info, warn};
 
 use super::batches::Batches;
 use super::destinations::Destinations;
+use super::receipts::Receipts;
 use super::transport::Transport;
-use super::{Subscriber, handover, metrics, turns};
+use super::{Subscriber, handover, handshake, metrics, turns};
 use crate::chain::Chain;
 
 /// The pause before a subscriber's cursors are read again.
@@ -65,8 +67,14 @@ pub(super) enum JobResult {
         sequence: Sequence,
         is_letter: bool,
         result: Result<(), Failure>,
-        /// Whether the instance does not know that it is the owner.
-        is_disowned: bool,
+        /// The instance, if it does not know that it is the owner.
+        disowned_by: Option<Owner>,
+    },
+    /// The handshake with an instance has ended.
+    Handshake {
+        subscriber: SubscriberName,
+        owner: Owner,
+        outcome: handshake::Outcome,
     },
     /// An owner was told to stop; events in these lanes are due again.
     Stopped {
@@ -105,6 +113,7 @@ pub(super) struct JobContext<L, T> {
     pub(super) log: Arc<L>,
     pub(super) transport: T,
     pub(super) batches: Batches<T>,
+    pub(super) receipts: Arc<Receipts>,
 }
 
 /// One delivery, as the core wants it.
@@ -127,6 +136,7 @@ impl JobResult {
             Self::Started { subscriber, .. }
             | Self::NotStarted { subscriber }
             | Self::Unknown { subscriber }
+            | Self::Handshake { subscriber, .. }
             | Self::Surveyed { subscriber, .. } => Some(subscriber),
             Self::Loaded { lane, .. } | Self::Delivered { lane, .. } => Some(&lane.subscriber),
             Self::Stopped { holding, .. } => Some(&holding.subscriber),
@@ -139,12 +149,22 @@ impl JobResult {
 
 impl<L, T: Clone> Clone for JobContext<L, T> {
     fn clone(&self) -> Self {
-        let Self { log, transport, batches } = self;
-        Self { log: Arc::clone(log), transport: transport.clone(), batches: batches.clone() }
+        let Self { log, transport, batches, receipts } = self;
+        Self {
+            log: Arc::clone(log),
+            transport: transport.clone(),
+            batches: batches.clone(),
+            receipts: Arc::clone(receipts),
+        }
     }
 }
 
 impl<L: EventLog, T: Transport> JobContext<L, T> {
+    pub(super) fn new(log: Arc<L>, transport: T) -> Self {
+        let receipts = Arc::<Receipts>::default();
+        Self { log, batches: Batches::new(transport.clone(), Arc::clone(&receipts)), transport, receipts }
+    }
+
     /// Reads how far the subscriber has come, and retries until the log answers. With `backfill`, a new subscriber
     /// first receives those existing events that it selects. A new subscriber without an instance is not started.
     pub(super) async fn start(
@@ -286,36 +306,40 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
         self,
         delivery: PendingDelivery,
         (seat, fence): (Seat, u64),
+        knows_timelines: bool,
         destinations: Arc<impl Destinations>,
     ) -> JobResult {
         let began = Instant::now();
-        let mut is_disowned = false;
-        let posted = self.post(&delivery, (seat, fence), &*destinations).await;
+        let mut disowned_by = None;
+        let posted = self.post(&delivery, (seat, fence), knows_timelines, &*destinations).await;
         let result = posted.and_then(|verdict| match verdict {
             Verdict::Stored => Ok(()),
             Verdict::Retry { reason } => Err(Failure::Retry { reason }),
             Verdict::Refused { reason } => Err(Failure::Refused { reason }),
             Verdict::Disowned => {
-                is_disowned = true;
+                disowned_by = Some(seat.owner);
                 Err(Failure::Unreachable)
             }
         });
         let PendingDelivery { lane, sequence, attempt, is_letter } = delivery;
         ended(&lane, (sequence, attempt), began, &result);
-        JobResult::Delivered { lane, sequence, is_letter, result, is_disowned }
+        JobResult::Delivered { lane, sequence, is_letter, result, disowned_by }
     }
 
     async fn post(
         &self,
         delivery: &PendingDelivery,
         (seat, fence): (Seat, u64),
+        knows_timelines: bool,
         destinations: &impl Destinations,
     ) -> Result<Verdict, Failure> {
         let lane = &delivery.lane;
         let holding = Holding::of(lane.subscriber.clone(), &lane.repository);
         let owner = handover::instance(&holding, seat, destinations).ok_or(Failure::Unreachable)?;
-        let event = self.read(delivery).await?;
+        let (event, timeline) = self.read(delivery).await?;
         let encoded = gossamer_wire::event::encode(self.log.id(), &event);
+        // Other inboxes would not recognise an event that they have received without its timeline.
+        let encoded = if knows_timelines { with_timeline(&encoded, timeline) } else { encoded };
         let verdict = match destinations.protocol(&owner) {
             EventProtocol::Single => self.transport.post(&owner, encoded).await.map(|()| Verdict::Stored)?,
             EventProtocol::Batches => {
@@ -323,6 +347,7 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
             }
         };
         if verdict == Verdict::Stored {
+            self.receipts.delivered(lane.subscriber.clone(), event.sequence);
             metrics::arrived(&lane.subscriber, &event);
         }
         Ok(verdict)
@@ -332,9 +357,9 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
     pub(super) async fn hand_to(self, delivery: PendingDelivery, sink: Arc<dyn Subscriber>) -> JobResult {
         let began = Instant::now();
         let result = match self.read(&delivery).await {
-            Ok(event) => {
+            Ok((event, timeline)) => {
                 let event = Arc::new(event);
-                let result = sink.deliver(self.log.id(), Arc::clone(&event)).await;
+                let result = sink.deliver_in(self.log.id(), timeline, Arc::clone(&event)).await;
                 if result.is_ok() {
                     metrics::arrived(&delivery.lane.subscriber, &event);
                 }
@@ -350,14 +375,17 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
         })
     }
 
-    async fn read(&self, delivery: &PendingDelivery) -> Result<Event, Failure> {
+    async fn read(&self, delivery: &PendingDelivery) -> Result<(Event, TimelineId), Failure> {
         let PendingDelivery { lane, sequence, is_letter, .. } = delivery;
         let failed = |error: &L::Error| {
             warn_log(error, format_args!("read event {sequence} of {lane}"));
             Failure::Unreachable
         };
-        let found = self.log.event(&lane.repository, *sequence).await.map_err(|error| failed(&error))?;
+        let read = self.log.event_with_timeline(&lane.repository, *sequence).await;
+        let (found, timeline) = read.map_err(|error| failed(&error))?;
         let mut event = match found {
+            // The letter is about an event that the log has lost.
+            Found::Whole(event) if event.repository != lane.repository => return Err(Failure::Gone),
             Found::Whole(event) => *event,
             Found::Damaged { reason } => return Err(Failure::Damaged { reason }),
             Found::Gone => return Err(Failure::Gone),
@@ -367,11 +395,20 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
             let letter = due.into_iter().find(|letter| letter.sequence == *sequence).ok_or(Failure::Gone)?;
             event.occasion = occasion(&letter);
         }
-        Ok(event)
+        Ok((event, timeline))
+    }
+
+    /// Records that events were delivered, after the receipts for them.
+    async fn record<F>(&self, subscriber: &SubscriberName, write: impl FnOnce() -> F) -> Result<(), L::Error>
+    where
+        F: Future<Output = Result<(), L::Error>>,
+    {
+        self.receipts.keep(&*self.log, subscriber).await?;
+        write().await
     }
 
     pub(super) async fn settle(self, lane: Lane, sequence: Sequence) -> JobResult {
-        JobResult::Input(match self.log.settle(&lane, sequence).await {
+        JobResult::Input(match self.record(&lane.subscriber, || self.log.settle(&lane, sequence)).await {
             Ok(()) => Input::Settled { lane, sequence },
             Err(error) => {
                 warn_log(&error, format_args!("remove the letter of event {sequence} of {lane}"));
@@ -384,7 +421,7 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
         let Parking { lane, sequence, attempts, cause, reason } = parking;
         let (state, since) = (LetterState::Parked, OffsetDateTime::now_utc());
         let letter = DeadLetter { lane, sequence, state, cause, attempts, reason, since };
-        let parked = self.log.park(&letter).await;
+        let parked = self.record(&letter.lane.subscriber, || self.log.park(&letter)).await;
         let DeadLetter { lane, reason, .. } = letter;
         JobResult::Input(match parked {
             Ok(()) => {
@@ -401,7 +438,7 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
     }
 
     pub(super) async fn commit(self, lane: Lane, cursor: Sequence) -> JobResult {
-        JobResult::Input(match self.log.commit(&lane, cursor).await {
+        JobResult::Input(match self.record(&lane.subscriber, || self.log.commit(&lane, cursor)).await {
             Ok(()) => Input::Committed { lane },
             Err(error) => {
                 warn_log(&error, format_args!("write the cursor of {lane}"));
@@ -411,7 +448,7 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
     }
 
     pub(super) async fn commit_low(self, subscriber: SubscriberName, low: Sequence) -> JobResult {
-        JobResult::Input(match self.log.commit_low(&subscriber, low).await {
+        JobResult::Input(match self.record(&subscriber, || self.log.commit_low(&subscriber, low)).await {
             Ok(()) => Input::CommittedLow { subscriber },
             Err(error) => {
                 warn_log(&error, format_args!("write the low-water mark of {subscriber}"));

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use gossamer_events::delivery::{Failure, FailurePolicy};
-use gossamer_events::{Event, Head, LogId, SubscriberName};
+use gossamer_events::{Event, Head, LogId, SubscriberName, TimelineId};
 
 /// A receiver of events that is not a plugin. Its lanes, cursors, letters and backoff work as for plugins, but it has
 /// neither owner nor instances, and is always available.
@@ -27,4 +27,14 @@ pub trait Subscriber: Send + Sync + 'static {
     /// Returns once the subscriber has the event and will not lose it. Called for one event at a time per repository,
     /// and must return in bounded time. Delivering an event twice must have the same effect as delivering it once.
     fn deliver(&self, log: LogId, event: Arc<Event>) -> BoxFuture<'static, Result<(), Failure>>;
+
+    /// Like [`deliver`](Self::deliver), with the timeline, which keeps ids unique when the log goes back in time.
+    fn deliver_in(
+        &self,
+        log: LogId,
+        _timeline: TimelineId,
+        event: Arc<Event>,
+    ) -> BoxFuture<'static, Result<(), Failure>> {
+        self.deliver(log, event)
+    }
 }

@@ -4,9 +4,11 @@ use std::future::Future;
 use std::time::Duration;
 
 use bytes::Bytes;
+use gossamer_events::LogId;
 use gossamer_events::delivery::Failure;
 use gossamer_wire::InvalidMessage;
 use gossamer_wire::batch::{self, Delivery, HandedBack, OwnershipChange, Verdict};
+use gossamer_wire::handshake::{self, Answer, Step};
 use http::header::CONTENT_TYPE;
 use http::{HeaderValue, Method, Request, StatusCode, Uri};
 use tokio::time::timeout;
@@ -43,6 +45,25 @@ pub trait Transport: Clone + Send + Sync + 'static {
         to: &Instance,
         change: OwnershipChange,
     ) -> impl Future<Output = Result<HandedBack, Failure>> + Send;
+
+    /// As [`post_batch`](Self::post_batch), with the instance's [receipt](gossamer_events::recovery), or 0.
+    fn post_batch_for_receipt(
+        &self,
+        to: &Instance,
+        deliveries: Vec<Delivery>,
+    ) -> impl Future<Output = Result<(Vec<Verdict>, u64), Failure>> + Send {
+        async move { Ok((self.post_batch(to, deliveries).await?, 0)) }
+    }
+
+    /// Sends one step of the handshake. `None` if the instance knows no handshake.
+    fn handshake(
+        &self,
+        _to: &Instance,
+        _log: LogId,
+        _step: Step,
+    ) -> impl Future<Output = Result<Option<Answer>, Failure>> + Send {
+        async { Ok(None) }
+    }
 }
 
 impl Transport for Pool {
@@ -51,10 +72,18 @@ impl Transport for Pool {
     }
 
     async fn post_batch(&self, to: &Instance, deliveries: Vec<Delivery>) -> Result<Vec<Verdict>, Failure> {
+        self.post_batch_for_receipt(to, deliveries).await.map(|(verdicts, _)| verdicts)
+    }
+
+    async fn post_batch_for_receipt(
+        &self,
+        to: &Instance,
+        deliveries: Vec<Delivery>,
+    ) -> Result<(Vec<Verdict>, u64), Failure> {
         let answer = ask(self, to, batch::BATCH_PATH, batch::encode(&deliveries)).await?;
         let verdicts = batch::decode_verdicts(&answer).map_err(nonsense)?;
         if verdicts.len() == deliveries.len() {
-            Ok(verdicts)
+            Ok((verdicts, handshake::receipt(&answer).map_err(nonsense)?))
         } else {
             Err(Failure::Retry { reason: "the plugin did not answer for every event".into() })
         }
@@ -63,6 +92,10 @@ impl Transport for Pool {
     async fn change_ownership(&self, to: &Instance, change: OwnershipChange) -> Result<HandedBack, Failure> {
         let answer = ask(self, to, batch::OWNERSHIP_PATH, change.encode()).await?;
         HandedBack::decode(&answer).map_err(nonsense)
+    }
+
+    async fn handshake(&self, to: &Instance, log: LogId, step: Step) -> Result<Option<Answer>, Failure> {
+        Answer::decode(&ask(self, to, batch::OWNERSHIP_PATH, step.encode(log)).await?).map_err(nonsense)
     }
 }
 

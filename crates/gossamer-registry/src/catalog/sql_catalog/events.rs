@@ -2,8 +2,10 @@
 
 use std::ops::RangeInclusive;
 
+use futures::future::BoxFuture;
 use gossamer_events::{
-    Backfill, Cursors, DeadLetter, Found, Head, Holding, Lane, Ownership, Sequence, SubscriberName,
+    Backfill, Cursors, DeadLetter, Found, Head, History, Holding, Lane, Owner, Ownership, Sequence,
+    SubscriberName, TimelineId,
 };
 use gossamer_oci::RepositoryName;
 
@@ -97,5 +99,37 @@ impl EventCatalog for SqlCatalog {
 
     fn damage(&self, limit: usize) -> Result<Vec<Damage>, Error> {
         self.readers.with(|connection| read::damages(connection, limit))
+    }
+
+    fn event_with_timeline(
+        &self,
+        repository: &RepositoryName,
+        sequence: Sequence,
+    ) -> Result<(Found, TimelineId), Error> {
+        self.readers.with(|connection| {
+            let found = read::one(connection, repository, sequence)?;
+            let timeline = read::timeline(connection, self.log, sequence)?;
+            self.continuity.check(connection).map(|()| (found, timeline))
+        })
+    }
+
+    fn timeline(&self, sequence: Sequence) -> Result<TimelineId, Error> {
+        self.readers.with(|connection| read::timeline(connection, self.log, sequence))
+    }
+
+    fn newest(&self) -> Result<Sequence, Error> {
+        self.readers.with(read::newest)
+    }
+
+    fn history(&self) -> Result<History, Error> {
+        self.readers.with(|connection| read::history(connection, self.log))
+    }
+
+    fn receipt(&self, subscriber: &SubscriberName, instance: Owner) -> Result<u64, Error> {
+        self.readers.with(|connection| read::receipt(connection, subscriber, instance))
+    }
+
+    fn interrupted(&self) -> BoxFuture<'static, ()> {
+        Box::pin(self.continuity.interrupted())
     }
 }

@@ -17,12 +17,14 @@ use crate::uploads::{Upload, UploadId};
 mod collect;
 mod events;
 mod letters;
+mod timelines;
 
 pub(super) use collect::{UNREFERENCED, inventory, is_needed, unlinked_blobs, unreferenced_contents};
 pub(super) use events::{NO_LETTERS, damages, extent, gaps, heads, list, one, trimmable};
 pub(super) use letters::{
     backfill, backfill_heads, cursors, due, due_lanes, letter_counts, letters, low_water_marks, owner, owners,
 };
+pub(super) use timelines::{history, receipt, timeline};
 
 /// The maximum size of the descriptors on one page of referrers, unless the first one alone is larger. A page is an
 /// image index, and clients accept no larger ones.

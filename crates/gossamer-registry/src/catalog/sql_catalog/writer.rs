@@ -10,6 +10,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tracing::error;
 
 use super::apply::{Effects, apply};
+use super::continuity::{Continuity, begin_timeline};
 use super::fault::Fault;
 use super::read;
 use crate::Error;
@@ -42,6 +43,7 @@ pub(super) struct Writer {
     pub(super) index: Arc<Index>,
     pub(super) quotas: Vec<Quota>,
     pub(super) head: watch::Sender<Sequence>,
+    pub(super) continuity: Continuity,
     pub(super) totals: Totals,
 }
 
@@ -140,6 +142,7 @@ impl Writer {
             self.connection.roll_back()?;
             return Ok(changes.iter().map(|_| state.check().map(|()| Applied::default())).collect());
         }
+        let timeline_first = self.continuity.enter(&*self.connection, &self.head)?;
         let mut effects = HashMap::new();
         let mut results = Vec::with_capacity(changes.len());
         for change in changes {
@@ -147,11 +150,19 @@ impl Writer {
             results.push(self.attempt(change, &mut effects)?);
         }
         step("commit.commit")?;
-        self.index.begin(effects.keys());
         let newest = results.iter().flatten().filter_map(|applied| applied.sequence).max();
+        // A run without events leaves no timeline behind.
+        let timeline_first = timeline_first.filter(|_| newest.is_some());
+        if let Some(first) = timeline_first {
+            begin_timeline(&*self.connection, first)?;
+        }
+        self.index.begin(effects.keys());
         let committed = self.connection.commit(newest);
         self.index.finish(effects, committed.is_ok());
         committed?;
+        if timeline_first.is_some() {
+            self.continuity.timeline_begun();
+        }
         step("commit.committed")?;
         self.totals.commits += 1;
         self.totals.changes += changes.len() as u64;
@@ -190,6 +201,7 @@ impl Writer {
 
     /// Applies the change, unless it exceeds a quota.
     fn apply(&self, change: &Change, effects: &mut Effects) -> Result<Applied, Fault> {
+        self.continuity.admit(change)?;
         let connection = &*self.connection;
         let mut used = Vec::new();
         if let Some(repository) = change.grows() {

@@ -7,7 +7,7 @@ use crate::catalog::sql_catalog::fault::Fault;
 use crate::catalog::{binding, sql};
 
 /// The migration from each version to the next. Append only; never edit a released one.
-const STEPS: [&str; 9] = [
+const STEPS: [&str; 10] = [
     include_str!("schema.sql"),
     include_str!("log_id.sql"),
     include_str!("events.sql"),
@@ -17,6 +17,7 @@ const STEPS: [&str; 9] = [
     include_str!("../contents.sql"),
     include_str!("../binding.sql"),
     include_str!("deletion.sql"),
+    include_str!("timelines.sql"),
 ];
 
 /// The version that this program requires.

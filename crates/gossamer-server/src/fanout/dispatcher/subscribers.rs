@@ -50,7 +50,15 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
         instances: Vec<Instance>,
         policy: FailurePolicy,
     ) {
-        let known = Known { is_started: false, is_awaited: false, is_attached: false, instances, policy };
+        let known = Known {
+            is_started: false,
+            is_awaited: false,
+            is_attached: false,
+            instances,
+            handshakes: BTreeMap::new(),
+            has_recovered: false,
+            policy,
+        };
         self.subscribers.insert(name.clone(), known);
         match self.turns {
             Some(_) => self.ask.reset_immediately(),
@@ -139,6 +147,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
             return;
         };
         known.is_attached = may_deliver;
+        self.begin_handshakes(subscriber);
         let subscriber = subscriber.clone();
         self.enqueue(if may_deliver {
             Input::Attached { subscriber }
@@ -220,9 +229,10 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
     }
 
     /// Stops delivering to the subscriber. Jobs in progress end by themselves; their results are ignored.
-    fn end(&mut self, subscriber: SubscriberName) {
+    pub(super) fn end(&mut self, subscriber: SubscriberName) {
         let Some(known) = self.subscribers.get_mut(&subscriber) else { return };
         (known.is_started, known.is_awaited) = (false, false);
+        known.handshakes.clear();
         self.asked.retain(|lane, _| lane.subscriber != subscriber);
         self.unsettled.retain(|lane| lane.subscriber != subscriber);
         self.held.retain(|lane, _| lane.subscriber != subscriber);
@@ -232,8 +242,8 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
             if job.broken_off.subscriber() != Some(&subscriber) {
                 return true;
             }
-            if matches!(job.broken_off, JobResult::NotStarted { .. }) {
-                job.handle.abort(); // it would retry until the log answers
+            if matches!(job.broken_off, JobResult::NotStarted { .. } | JobResult::Handshake { .. }) {
+                job.handle.abort(); // it could go on for long
             }
             is_surveying &= !matches!(job.broken_off, JobResult::Surveyed { .. });
             false

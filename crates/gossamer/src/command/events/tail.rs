@@ -1,4 +1,4 @@
-//! `gossamer events tail`: prints events as they are committed, even across restarts of the core.
+//! `gossamer events tail`: prints events as they are committed, even across restarts and restores of the core.
 
 use std::io::{self, Write as _};
 use std::time::Duration;
@@ -21,6 +21,10 @@ const PAUSE_MAX: Duration = Duration::from_secs(5);
 /// The header with the start of the stream, so that nothing is missed if the stream breaks before its first event.
 const BEGINS: &str = "gossamer-events-after";
 
+/// The header with the last event of each timeline, from which the core sees where to continue after a restore.
+const SEEN: &str = "gossamer-events-seen";
+const SEEN_MAX: usize = 64;
+
 /// The longest line. An event without its manifest has a few kilobytes.
 const LINE_BYTES_MAX: usize = 1 << 20;
 
@@ -37,12 +41,14 @@ struct Tail {
     output: Output,
     /// The last event that was printed, or the start of the first stream.
     after: Option<u64>,
+    /// The IDs for [`SEEN`], the oldest first.
+    seen: Vec<String>,
     printed: u64,
 }
 
 pub(super) async fn run(options: EventsTail, api: &Api, output: Output) -> anyhow::Result<()> {
     let after = options.after;
-    let mut tail = Tail { options, output, after, printed: 0 };
+    let mut tail = Tail { options, output, after, seen: Vec::new(), printed: 0 };
     // Only the first connection may fail. Later failures are retried.
     let mut stream = Some(tail.open(api).await?);
     let mut pause = PAUSE_MIN;
@@ -72,9 +78,13 @@ impl Tail {
             (None, Some(since)) => query.push(("since", since.clone())),
             (None, None) => {}
         }
-        let answer = api.send(api.request(Method::GET, "/api/v1/events/tail").query(&query)).await?;
-        let begins = answer.headers().get(BEGINS).and_then(|value| value.to_str().ok()?.parse().ok());
-        self.after = self.after.or(begins);
+        let request = api.request(Method::GET, "/api/v1/events/tail").query(&query);
+        let answer = api.send(request.header(SEEN, self.seen.join(","))).await?;
+        let header = |name| answer.headers().get(name).and_then(|value| value.to_str().ok());
+        if let Some(begins) = header(BEGINS).and_then(|text| text.parse().ok()) {
+            self.continue_after(begins);
+        }
+        self.seen = header(SEEN).unwrap_or_default().split_terminator(',').map(str::to_owned).collect();
         Ok(answer)
     }
 
@@ -97,6 +107,31 @@ impl Tail {
         Ok(End::Broken)
     }
 
+    fn continue_after(&mut self, sequence: u64) {
+        if self.after.is_some_and(|after| after > sequence) {
+            eprintln!("gossamer: the registry went back in time; continuing after event {sequence}");
+            // The lost ones would make the core go back again at the next connection.
+            self.seen
+                .retain(|id| id.split_once('-').and_then(|(_, last)| last.parse().ok()) <= Some(sequence));
+        }
+        self.after = Some(sequence);
+    }
+
+    /// Records an event as printed.
+    fn pass(&mut self, event: &Value) {
+        if let Some(sequence) = event.get("sequence").and_then(Value::as_u64) {
+            self.continue_after(sequence.saturating_sub(1));
+            self.after = Some(sequence);
+        }
+        if let Some(id) = event.get("id").and_then(Value::as_str)
+            && let Some((timeline, _)) = id.split_once('-')
+        {
+            self.seen.retain(|known| !known.starts_with(timeline));
+            self.seen.push(id.to_owned());
+            self.seen.drain(..self.seen.len().saturating_sub(SEEN_MAX));
+        }
+    }
+
     /// Prints one event. Returns whether to continue.
     fn print(&mut self, event: &Value) -> anyhow::Result<bool> {
         let line = match self.output {
@@ -112,7 +147,7 @@ impl Tail {
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => return Ok(false),
             Err(error) => return Err(error.into()),
         }
-        self.after = event.get("sequence").and_then(Value::as_u64).or(self.after);
+        self.pass(event);
         self.printed += 1;
         Ok(self.options.count.is_none_or(|count| self.printed < count))
     }

@@ -55,6 +55,10 @@ pub(super) fn apply(connection: &Connection, change: &EventChange) -> Result<App
         EventChange::Trim { through, limit, gaps } => return trim(connection, *through, *limit, gaps),
         EventChange::Forget { subscriber } => forget(connection, subscriber)?,
         EventChange::Damaged(damage) => note_damage(connection, damage)?,
+        EventChange::KeepReceipt { subscriber, instance, receipt, at } => {
+            owners::keep_receipt(connection, (subscriber, *instance), *receipt, *at)?;
+        }
+        EventChange::Resume => {}
     }
     Ok(Applied::default())
 }
@@ -193,6 +197,7 @@ fn forget(connection: &Connection, subscriber: &SubscriberName) -> sql::Result<(
         "DELETE FROM lane_cursors WHERE plugin = ?1",
         "DELETE FROM letters WHERE subscriber = ?1",
         "DELETE FROM backfills WHERE subscriber = ?1",
+        "DELETE FROM receipts WHERE subscriber = ?1",
         // If the plugin comes back, its instances must not take an old fence for a current one.
         "UPDATE owners SET fence = fence + 1 WHERE subscriber = ?1",
     ] {

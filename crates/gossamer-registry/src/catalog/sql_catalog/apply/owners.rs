@@ -1,14 +1,18 @@
 //! Ownership, and the check that prevents former owners from writing.
 
-use gossamer_events::{Holding, Origin, Owner, Ownership, owner_key};
+use gossamer_events::{Holding, Origin, Owner, Ownership, SubscriberName, owner_key};
 use gossamer_oci::RepositoryName;
+use time::{Duration, OffsetDateTime};
 
 use crate::Error;
 use crate::catalog::Stamp;
 use crate::catalog::sql::{self, Connection, Optional, params};
-use crate::catalog::sql_catalog::column::{signed, unsigned};
+use crate::catalog::sql_catalog::column::{microseconds, signed, unsigned};
 use crate::catalog::sql_catalog::fault::Fault;
 use crate::catalog::sql_catalog::read;
+
+/// How long the receipt of an instance that owns nothing is kept. Whatever it comes to own, it compares anyway.
+const RECEIPTS_KEPT: Duration = Duration::days(7);
 
 /// Refuses a plugin's write if its fence is not the repository's current one.
 pub(super) fn check(
@@ -47,4 +51,24 @@ pub(super) fn claim(
     let (subscriber, key) = (holding.subscriber.as_str(), &holding.key);
     connection.prepare_cached(sql)?.execute(params![subscriber, key, owner.to_string(), signed(fence)])?;
     Ok(Ownership { holding: holding.clone(), owner, fence })
+}
+
+pub(super) fn keep_receipt(
+    connection: &Connection,
+    (subscriber, instance): (&SubscriberName, Owner),
+    receipt: u64,
+    at: OffsetDateTime,
+) -> sql::Result<()> {
+    let (subscriber, instance) = (subscriber.as_str(), instance.to_string());
+    let row = params![subscriber, instance, signed(receipt), microseconds(at)];
+    let sql = "UPDATE receipts SET receipt = CASE WHEN receipt < ?3 THEN ?3 ELSE receipt END, at = ?4
+        WHERE subscriber = ?1 AND instance = ?2";
+    if connection.prepare_cached(sql)?.execute(row)? > 0 {
+        return Ok(());
+    }
+    let sql = "DELETE FROM receipts WHERE subscriber = ?1 AND at < ?2
+        AND instance NOT IN (SELECT owner FROM owners WHERE subscriber = ?1)";
+    connection.prepare_cached(sql)?.execute(params![subscriber, microseconds(at - RECEIPTS_KEPT)])?;
+    let sql = "INSERT INTO receipts (subscriber, instance, receipt, at) VALUES (?1, ?2, ?3, ?4)";
+    connection.prepare_cached(sql)?.execute(row).map(drop)
 }

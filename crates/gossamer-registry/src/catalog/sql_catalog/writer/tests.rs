@@ -5,7 +5,7 @@ use std::sync::Arc;
 use gossamer_events::Sequence;
 use tokio::sync::{oneshot, watch};
 
-use super::{Job, Totals, Writer};
+use super::{Continuity, Job, Totals, Writer};
 use crate::Error;
 use crate::catalog::sqlite::{connect, migrate::migrate};
 use crate::catalog::{Applied, Change};
@@ -20,7 +20,17 @@ fn writer(directory: &tempfile::TempDir) -> (Writer, watch::Receiver<Sequence>) 
     let (head, seen) = watch::channel(Sequence::ZERO);
     let index = Arc::new(Index::new(1 << 20));
     let (connection, quotas) = (Box::new(connection), Vec::new());
-    (Writer { connection, index, quotas, head, totals: Totals::default() }, seen)
+    (
+        Writer {
+            connection,
+            index,
+            quotas,
+            head,
+            continuity: Continuity::of_file(true),
+            totals: Totals::default(),
+        },
+        seen,
+    )
 }
 
 fn jobs(changes: impl IntoIterator<Item = Change>) -> (Vec<Job>, Vec<Answer>) {

@@ -10,9 +10,9 @@ use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::response::{IntoResponse, Response};
 use futures::stream::unfold;
-use gossamer_events::{Sequence, SubscriberName};
+use gossamer_events::{EventId, EventLog as _, History, Sequence, Span, SubscriberName};
 use gossamer_registry::EventsFilter;
-use http::{StatusCode, header};
+use http::{HeaderMap, StatusCode, header};
 use metrics::{counter, gauge};
 use serde::Deserialize;
 use time::OffsetDateTime;
@@ -27,6 +27,13 @@ use crate::http::problem::Problem;
 
 /// Where the stream begins. If it breaks before its first event, the reader can continue from there.
 const BEGINS: &str = "gossamer-events-after";
+
+/// The ID of the last event of each timeline, up to where the stream begins. A reader that continues sends them back,
+/// with those that it has read since, so that it misses nothing if the log went back in time.
+const SEEN: &str = "gossamer-events-seen";
+
+/// Timelines in that header. If the log goes back further, the stream continues from its beginning.
+const SEEN_MAX: usize = 32;
 
 /// How often an empty line is sent to show that the connection is alive.
 const HEARTBEAT: Duration = Duration::from_secs(10);
@@ -50,6 +57,8 @@ pub(super) struct Wanted {
 struct Tail {
     admin: Arc<Admin>,
     filter: EventsFilter,
+    /// What the stream has passed.
+    seen: History,
     subscriber: Option<SubscriberName>,
     head: watch::Receiver<Sequence>,
     leaving: Arc<AtomicBool>,
@@ -62,6 +71,7 @@ struct Open(#[expect(dead_code, reason = "released on drop")] OwnedSemaphorePerm
 
 pub(super) async fn tail(
     State(admin): State<Arc<Admin>>,
+    headers: HeaderMap,
     wanted: Result<Query<Wanted>, QueryRejection>,
 ) -> Result<Response, Problem> {
     let Query(Wanted { subscriber, repository, after, since }) =
@@ -73,12 +83,16 @@ pub(super) async fn tail(
         (None, Some(moment)) => before(&admin, moment).await?,
         (None, None) => *head.borrow(),
     };
+    let history = history(&admin).await?;
+    let after = history.resume_after(&seen(&headers)?).unwrap_or(after);
+    let seen = history.through(after, SEEN_MAX);
+    let ends: Vec<_> = seen.spans().iter().map(|span| span.end().to_string()).collect();
     let mut filter = EventsFilter { from: Some(after), ..EventsFilter::default() };
     if let Some(repository) = repository {
         repository.narrow(&mut filter);
     }
     let leaving = Arc::clone(&admin.events.leaving);
-    let tail = Tail { admin, filter, subscriber, head, leaving, spoken: Instant::now(), _open: open };
+    let tail = Tail { admin, filter, seen, subscriber, head, leaving, spoken: Instant::now(), _open: open };
     let lines = unfold(tail, |mut tail| async move {
         let lines = tail.next().await?;
         Some((Ok::<_, Infallible>(lines), tail))
@@ -87,8 +101,19 @@ pub(super) async fn tail(
         (header::CONTENT_TYPE.as_str(), "application/x-ndjson".to_owned()),
         (header::CACHE_CONTROL.as_str(), "no-store".to_owned()),
         (BEGINS, after.get().to_string()),
+        (SEEN, ends.join(",")),
     ];
     Ok((headers, Body::from_stream(lines)).into_response())
+}
+
+fn seen(headers: &HeaderMap) -> Result<History, Problem> {
+    let text = headers.get(SEEN).map(|text| String::from_utf8_lossy(text.as_bytes())).unwrap_or_default();
+    let ids = text.split_terminator(',').map(|id| id.trim().parse::<EventId>().map(Span::from));
+    ids.collect::<Result<_, _>>().map_err(|error| bad(format!("{SEEN}: {error}")))
+}
+
+async fn history(admin: &Admin) -> Result<History, Problem> {
+    Ok(admin.gateway.registry.history().await.map_err(|error| failed(&error))?.unwrap_or_default())
 }
 
 /// The sequence before the first event at or after the given time.
@@ -110,16 +135,21 @@ impl Tail {
             let before = self.filter.from;
             let read =
                 listing::page(&self.admin, self.filter.clone(), self.subscriber.as_ref(), READ_MAX).await;
-            let Ok(page) = read else {
+            let (Ok(page), Ok(history)) = (read, history(&self.admin).await) else {
                 warn!("Ended an event stream: cannot read the log");
                 return None;
             };
+            if let Some(after) = history.resume_after(&self.seen) {
+                (self.filter.from, self.seen) = (Some(after), history.through(after, SEEN_MAX));
+                continue;
+            }
             let last = page.events.last().map(|event| event.sequence);
             // Skipping events that are not for this reader is progress too.
             self.filter.from = page.next.or(last).or(before);
+            self.seen = history.through(self.filter.from.unwrap_or_default(), SEEN_MAX);
             if !page.events.is_empty() {
                 self.spoken = Instant::now();
-                return Some(lines(&page));
+                return Some(lines(&page, &history));
             }
             if page.next.is_some() {
                 continue;
@@ -136,10 +166,14 @@ impl Tail {
     }
 }
 
-fn lines(page: &listing::Page) -> Bytes {
+fn lines(page: &listing::Page, history: &History) -> Bytes {
     let mut text = String::new();
     for event in &page.events {
-        text.push_str(&listed(event).to_string());
+        let mut line = listed(event);
+        if let Some((fields, id)) = line.as_object_mut().zip(history.event(event.sequence)) {
+            fields.insert("id".to_owned(), id.to_string().into());
+        }
+        text.push_str(&line.to_string());
         text.push('\n');
     }
     text.into()
