@@ -2,6 +2,7 @@
 
 mod agent;
 mod announcing;
+pub mod boxed;
 pub mod bridge;
 mod config;
 mod control;

@@ -11,9 +11,9 @@ use crate::exit::{Class, Failure};
 
 /// `gossamer plugin run NAME` and `gossamer dev --plugins NAME` accept these, and cores run their policies in process.
 const PLUGINS: &[Bundled] = &[
-    Bundled::new::<Static>(), // files by name
-    Bundled::new::<Yum>(),    // RPM repositories
-    Bundled::new::<Pypi>(),   // Python packages
+    Bundled::new::<Static>(gossamer_plugin_static::main_with), // files by name
+    Bundled::new::<Yum>(gossamer_plugin_yum::main_with),       // RPM repositories
+    Bundled::new::<Pypi>(gossamer_plugin_pypi::main_with),     // Python packages
 ];
 
 /// A plugin that this program can run.
@@ -43,7 +43,7 @@ pub(crate) fn policies() -> impl Iterator<Item = Digest> {
 // === impl Bundled ===
 
 impl Bundled {
-    const fn new<P: Plugin>() -> Self {
-        Self { name: P::NAME, main: gossamer_sdk::main_with::<P>, policy: P::policy }
+    const fn new<P: Plugin>(main: fn(Options) -> ExitCode) -> Self {
+        Self { name: P::NAME, main, policy: P::policy }
     }
 }

@@ -67,7 +67,7 @@ pub(crate) async fn core(listen: std::net::SocketAddr, data: &Path) -> anyhow::R
     config.policies.trusted.extend(bundled::policies());
     config.listen = listen;
     config.access.mode = gossamer_server::access::Mode::Open;
-    config.start().await.map_err(|error| {
+    config.start_joining(None, gossamer_server::OwnRegistry::Refuse).await.map_err(|error| {
         let failure = Failure::new(Class::Failed, format!("cannot start the core on {listen}"));
         let is_taken = matches!(error, StartError::Listen { .. });
         let advice = "Choose another address with --listen.";

@@ -5,6 +5,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use futures::future::LocalBoxFuture;
 use gossamer_cluster::{Cluster, Examiner, ExaminerSlot};
 use gossamer_identity::Identity;
 use gossamer_policy::Policies;
@@ -71,15 +72,21 @@ impl Config {
 
     /// Like [`start`](Self::start), with a token with which an additional core joins the mesh at its first start.
     pub async fn start_with(self, token: Option<&str>) -> Result<Server, StartError> {
-        self.start_joining(token, OwnRegistry::Allow).await
+        self.start_in_order(token, OwnRegistry::Allow).await
     }
 
     /// Like [`start_with`](Self::start_with), and can refuse to join with a registry that is not the mesh's.
-    pub async fn start_joining(
-        mut self,
+    /// Boxed, so that the core is compiled in this crate, and optimised even if its caller is not.
+    #[inline(never)]
+    pub fn start_joining(
+        self,
         token: Option<&str>,
         own: OwnRegistry,
-    ) -> Result<Server, StartError> {
+    ) -> LocalBoxFuture<'_, Result<Server, StartError>> {
+        Box::pin(self.start_in_order(token, own))
+    }
+
+    async fn start_in_order(mut self, token: Option<&str>, own: OwnRegistry) -> Result<Server, StartError> {
         self.access.check(self.listen)?;
         let front = self.tls.open()?.map_or(ListenerKind::Public, |tls| ListenerKind::Secured(Arc::new(tls)));
         http::metrics::install();

@@ -9,7 +9,7 @@ use std::io::Write as _;
 use std::process::ExitCode;
 
 use anyhow::Context;
-use gossamer_agent::{Agent, Config, Tools};
+use gossamer_agent::{Config, Tools};
 use gossamer_sdk::return_freed_memory;
 use serde_json::{Value, json};
 use tokio::signal::unix::{SignalKind, signal};
@@ -50,7 +50,7 @@ async fn run_agent(config: std::path::PathBuf, output: Output) -> anyhow::Result
     // Handled from now on, so that no signal is missed while processes start.
     let mut hangup = signal(SignalKind::hangup())?;
     let mut stop = std::pin::pin!(stop_signal()?);
-    let agent = Agent::start(config, tools).await.context("the agent cannot start")?;
+    let agent = gossamer_agent::boxed::start_agent(config, tools).await.context("the agent cannot start")?;
     match output {
         Output::Text => println!("agent ready"),
         Output::Json => print::json_line(&json!({ "ready": true }))?,

@@ -22,7 +22,7 @@ pub(super) async fn run(options: Sidecar, attach: Option<String>) -> anyhow::Res
     let tools =
         Tools { driver: drivers.get(plugin.manifest.driver_name())?.clone(), secrets: config.secrets };
     let options = Options::from_environment()?.with(join_file, data);
-    match plugin.run(options, tools, stop_signal()?).await {
+    match gossamer_agent::boxed::run_sidecar(plugin, options, tools, Box::pin(stop_signal()?)).await {
         // The supervisor decides by the exit code whether to restart them.
         Err(SidecarError::Ended(end)) => {
             eprintln!("gossamer: the program {}", end.reason);
