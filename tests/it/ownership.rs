@@ -89,8 +89,8 @@ async fn a_bucket_serves_only_its_own_catalog_with_or_without_a_marker() {
 
     // A core that loses its store while it runs deletes nothing there.
     second.run(&["adopt", "store"]);
-    let refused = gossamer_tests::tool::output(&mut first.command(&["gc"]));
-    assert!(String::from_utf8_lossy(&refused.stderr).contains("belongs to another catalog"), "{refused:?}");
+    first.fails(&["gc"], 5, "belongs to another catalog");
+    assert_eq!(first.get("/readyz").await, None);
 }
 
 #[tokio::test(flavor = "multi_thread")]

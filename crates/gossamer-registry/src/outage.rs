@@ -34,6 +34,8 @@ pub(crate) enum Reason {
     Full,
     Overloaded,
     Failing,
+    /// Also of files.
+    Unowned,
 }
 
 // === impl Outage ===
@@ -45,6 +47,11 @@ impl Outage {
 
     pub(crate) fn bucket(reason: Reason, cause: impl Into<Cause>) -> Self {
         Self { service: Service::Bucket, reason, cause: cause.into().into() }
+    }
+
+    /// The marker of the store no longer names this catalog.
+    pub(crate) fn store(cause: Error) -> Self {
+        Self::bucket(Reason::Unowned, cause)
     }
 
     pub(crate) fn reason(&self) -> Reason {
@@ -69,6 +76,9 @@ impl Outage {
             (_, Reason::NoPrimary) => "Start the primary, or promote a standby of registry.postgres.url.",
             (Service::Database, Reason::ReadOnly) => "Turn default_transaction_read_only off.",
             (_, Reason::Blocked) => "Unless a migration is running, end the backend that holds the lock.",
+            (_, Reason::Unowned) => {
+                "Restart this core, which compares store and catalog and names the remedy."
+            }
             (_, Reason::Full) => "Add space, or raise the quota.",
             (_, Reason::Overloaded | Reason::Failing) => "Look at the server's log and its limits.",
         }
@@ -90,6 +100,9 @@ impl fmt::Display for Outage {
             Reason::NoPrimary => "has no primary",
             Reason::ReadOnly => "refuses writes",
             Reason::Blocked => "is blocked by a transaction that does not end",
+            Reason::Unowned => {
+                return f.write_str("the store has lost its marker or belongs to another catalog");
+            }
             Reason::Full => "is full",
             Reason::Overloaded => "is overloaded",
             Reason::Failing => "answers with errors",

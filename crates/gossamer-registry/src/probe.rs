@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures::TryFutureExt as _;
 use tokio::time::timeout;
 
 use crate::outage::{Outage, Reason};
@@ -20,10 +21,11 @@ impl Registry {
         probed.map_err(|_| Outage::database(Reason::Unresponsive, unanswered()))?
     }
 
-    /// Checks that the bucket can be read and written; `None` if blobs are files. Stores charge for writes, so a
+    /// Checks that the bucket is this catalog's and can be written; `None` if blobs are files. Stores charge for writes, so a
     /// successful one is trusted for `write_holds`, unless a request has failed since.
     pub async fn probe_bucket(&self, write_holds: Duration) -> Option<Result<(), Error>> {
-        let probed = timeout(PROBE_MAX, self.inner.objects.as_ref()?.probe(write_holds)).await;
+        let objects = self.inner.objects.as_ref()?;
+        let probed = timeout(PROBE_MAX, self.check_store().and_then(|()| objects.probe(write_holds))).await;
         Some(probed.unwrap_or_else(|_| Err(Outage::bucket(Reason::Unresponsive, unanswered()).into())))
     }
 }

@@ -17,6 +17,7 @@ use crate::catalog::{Catalog, Change, UploadRow};
 use crate::collection::{BlobRequests, CollectionPolicy, Guards};
 use crate::config::Limits;
 use crate::index::Index;
+use crate::outage::Outage;
 use crate::quota::Quota;
 use crate::store::Store;
 use crate::uploads::sessions::Sessions;
@@ -88,8 +89,12 @@ impl Registry {
     }
 
     /// Fails if the store is no longer this catalog's: another has taken it over, or its disk is gone.
-    pub async fn check_store(&self) -> Result<(), Error> {
-        self.inner.store.check_marker(&self.inner.catalog_id).await
+    pub(crate) async fn check_store(&self) -> Result<(), Error> {
+        self.inner
+            .store
+            .check_marker(&self.inner.catalog_id)
+            .await
+            .map_err(|error| if error.outage().is_some() { error } else { Outage::store(error).into() })
     }
 
     /// Completes accepted changes, refuses further ones ([`Error::Closed`]), and closes the catalog. Call it after the

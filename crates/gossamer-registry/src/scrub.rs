@@ -129,6 +129,7 @@ impl Registry {
         bytes_per_second: u64,
         until: impl Fn() -> bool + Send,
     ) -> Result<ScrubReport, Error> {
+        self.check_store().await?;
         let (mut found, before) = (ScrubReport::default(), OffsetDateTime::now_utc() - age);
         let mut after = String::new();
         while !until()

@@ -8,7 +8,7 @@ use gossamer_disk::{Format, NewerFormat, Readers};
 use gossamer_oci::Digest;
 use serde::Deserialize;
 
-use crate::blobs::files::Files;
+use crate::blobs::files::{Files, digest_of, present};
 use crate::blobs::objects::Objects;
 use crate::catalog::{Binding, StoredBlob};
 use crate::registry::blocking;
@@ -22,7 +22,7 @@ pub use claim::{Adoption, CatalogMesh};
 pub(crate) use ownership::Mismatch;
 
 /// At the top of the directory or the prefix, where collection does not look.
-pub(crate) const MARKER: &str = "store.json";
+const MARKER: &str = "store.json";
 
 const FORMAT: Format = Format::new("the store", 1);
 
@@ -74,7 +74,7 @@ impl Store {
         let path = self.directory.join(MARKER);
         let content = match &self.objects {
             Some(objects) => objects.read_small(MARKER).await?,
-            None => blocking::run(move || Ok(if_found(fs::read(path))?)).await?,
+            None => blocking::run(move || Ok(present(fs::read(path))?)).await?,
         };
         let marker = content.map(|content| FORMAT.from_json(&content)).transpose();
         marker.map_err(|error| {
@@ -117,7 +117,7 @@ impl Store {
             (Some(objects), Some(location)) => objects.size(location).await?,
             (Some(_), None) => None,
             (None, _) => {
-                blocking::run(move || Ok(if_found(fs::metadata(path))?.map(|file| file.len()))).await?
+                blocking::run(move || Ok(present(fs::metadata(path))?.map(|file| file.len()))).await?
             }
         };
         Ok(size == Some(stored.size))
@@ -137,7 +137,7 @@ impl Store {
     /// The digests of up to `limit` stored blobs.
     async fn sample(&self, limit: usize) -> Result<Vec<Digest>, Error> {
         if let Some(objects) = &self.objects {
-            let blobs = objects.list().try_filter_map(|object| future::ok(digest_at(&object.location)));
+            let blobs = objects.list().try_filter_map(|object| future::ok(digest_of(&object.location)));
             return blobs.take(limit).try_collect().await;
         }
         let files = self.files.clone();
@@ -152,19 +152,5 @@ impl Store {
             Ok(found)
         })
         .await
-    }
-}
-
-/// The inverse of [`Objects::location`].
-fn digest_at(location: &str) -> Option<Digest> {
-    let mut parts = location.split('/');
-    let (algorithm, hex) = (parts.nth(1)?, parts.nth(1)?);
-    format!("{algorithm}:{hex}").parse().ok()
-}
-
-fn if_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
-    match result {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        result => result.map(Some),
     }
 }

@@ -184,7 +184,7 @@ pub(crate) fn digest_of(location: &str) -> Option<Digest> {
     }
 }
 
-fn present<T>(found: io::Result<T>) -> io::Result<Option<T>> {
+pub(crate) fn present<T>(found: io::Result<T>) -> io::Result<Option<T>> {
     match found {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         found => found.map(Some),

@@ -55,6 +55,7 @@ impl Registry {
 
     /// Like [`Registry::collect`], with options and details. Nothing was removed if [`Collection::needs_force`] is set.
     pub async fn collect_with(&self, options: CollectionOptions) -> Result<Collection, Error> {
+        self.check_store().await?;
         let mut policy = Arc::clone(&self.inner.collection);
         if let Some(seconds) = options.grace_seconds {
             Arc::make_mut(&mut policy).grace_seconds = seconds.into();

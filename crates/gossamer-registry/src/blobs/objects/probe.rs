@@ -1,9 +1,8 @@
-//! Checks that the bucket can be read and written.
+//! Checks that the bucket can be written.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use futures::TryStreamExt;
 use object_store::{ObjectStoreExt, PutPayload};
 use tokio::time::Instant;
 use tracing::warn;
@@ -12,7 +11,6 @@ use super::failure::reason;
 use super::{Objects, failed};
 use crate::Error;
 use crate::outage::{Outage, Reason, describe};
-use crate::store::MARKER;
 
 /// Written and removed. All cores use one name, so that nothing piles up where removals fail.
 const PROBE: &str = "ready.probe";
@@ -33,11 +31,6 @@ impl LastWrite {
 
 impl Objects {
     pub(crate) async fn probe(&self, write_holds: Duration) -> Result<(), Error> {
-        match self.read(MARKER, None).await {
-            Ok(mut content) => while content.try_next().await?.is_some() {},
-            Err(object_store::Error::NotFound { .. }) => {}
-            Err(error) => return Err(failed(error)),
-        }
         if self.last_write.lock().is_some_and(|at| at.elapsed() < write_holds) {
             return Ok(());
         }
