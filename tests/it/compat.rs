@@ -26,11 +26,44 @@ async fn a_released_mesh_on_sqlite_and_files_opens_whole() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_released_mesh_on_postgresql_and_a_bucket_opens_whole() {
     let Some(postgres) = Postgres::shared() else { return };
+    let (mesh, _, _s3, stores) = on_postgres(postgres);
+    opens_whole(&mesh, &stores).await;
+}
+
+/// The recording, with the URL of its database, its bucket, and the settings for both.
+fn on_postgres(postgres: &Postgres) -> (Recording, String, S3, String) {
     let (mesh, database, s3) = (Recording::unpack("postgres"), postgres.database(), S3::start());
     postgres.ask(&database, &format!("\\i {}", mesh.path("catalog.sql").display()));
     fs::rename(mesh.path("bucket/mesh"), s3.bucket().join("mesh")).unwrap();
     let stores = crate::stores::shared(&database, &s3).replacen('{', &format!("{{ {KEEP_UPLOADS},"), 1);
-    opens_whole(&mesh, &stores).await;
+    (mesh, database, s3, stores)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_released_core_is_backed_up_whole_without_being_migrated() {
+    let mesh = Recording::unpack("sqlite");
+    restores_whole(&mesh, "").await;
+    let catalog = rusqlite::Connection::open(mesh.path("original/registry/catalog.db")).unwrap();
+    assert_eq!(catalog.query_row("PRAGMA user_version", [], |row| row.get::<_, i64>(0)).unwrap(), 7);
+
+    let Some(postgres) = Postgres::shared() else { return };
+    let (mesh, database, _s3, stores) = on_postgres(postgres);
+    restores_whole(&mesh, &stores).await;
+    assert_eq!(postgres.ask(&database, "SELECT max(version) FROM schema_version"), "4");
+}
+
+async fn restores_whole(mesh: &Recording, settings: &str) {
+    mesh.write("original.toml", &format!("{settings}{}", mesh.read("core-1.toml")));
+    mesh.run("backup backups --config original.toml");
+    fs::rename(mesh.path("core-1"), mesh.path("original")).unwrap();
+    mesh.run("restore backups --config core-1.toml");
+    let _core = mesh.start_core("");
+    let _plugins = ["static", "yum", "pypi"].map(|name| mesh.start_plugin(name));
+    until("the plugins are back", async || {
+        mesh.json("mesh plugins").to_string().matches("\"admitted\"").count() == 3
+    })
+    .await;
+    mesh.assert_same_answers().await;
 }
 
 async fn opens_whole(mesh: &Recording, settings: &str) {
