@@ -268,3 +268,26 @@ fn deliveries_keep_their_bytes() {
         |bytes| contents::decode_digests(bytes).unwrap(),
     );
 }
+
+#[test]
+fn the_handshake_keeps_its_bytes() {
+    use gossamer_events::recovery::Status;
+    use gossamer_events::{History, TimelineId};
+    use handshake::{Answer, Step};
+    let mut status = Status::default();
+    status.seen = History::of_log(log(), &[], Sequence::new(9));
+    (status.receipt, status.newest, status.is_recovering) = (3, Sequence::new(8), true);
+    let finding = status.compare(&History::of_log(log(), &[], Sequence::new(4)), 7);
+    let (events, owned) = (vec![(parse("a/b"), Sequence::new(2))], vec![("b".to_owned(), 5)]);
+    let holdings = Step::Holdings { after: "a".into(), through: Some("c".into()), owned: owned.clone() };
+    let steps = [Step::Status, Step::Confirm(finding), Step::Offer(events.clone()), holdings, Step::Finish];
+    for (number, step) in steps.into_iter().enumerate() {
+        GOLDEN.bytes(&format!("HandshakeRequest.{number}"), step.encode(log()));
+    }
+    let answers = [Answer::Status(status), Answer::Done, Answer::Missing(events), Answer::Unstarted(owned)];
+    for (number, answer) in answers.into_iter().enumerate() {
+        GOLDEN.bytes(&format!("HandshakeResponse.{number}"), answer.encode());
+    }
+    GOLDEN.bytes("EventTimeline", handshake::with_timeline(&[], TimelineId::first_of(log())));
+    GOLDEN.bytes("Receipt", handshake::with_receipt(&[], 7));
+}
