@@ -142,6 +142,20 @@ async fn restarts_of_receiver_and_core_lose_no_event() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn doctor_names_a_sink_for_as_long_as_it_is_away() {
+    let mut receiver = Receiver::start().await;
+    let (_kept, secret) = secret();
+    let mesh = TestMesh::start_with(PROGRAMS, &webhook(&receiver.url(), &secret, LOOPBACK)).await;
+    let is_named = async || mesh.api("/api/v1/doctor").await["findings"][0]["cause"] == "sink-unavailable";
+    receiver.stop().await;
+    push_some(&mesh, &["team/a"], 0..1).await;
+    mesh.until("the outage is named", async || is_named().await).await;
+    receiver.resume().await;
+    mesh.until("the outage is over", async || !is_named().await).await;
+    assert_eq!(receiver.taken()[0].place(), ("team/a".to_owned(), 1));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_webhook_cannot_reach_this_machine_unless_configured() {
     let receiver = Receiver::start().await;
     let (_kept, secret) = secret();

@@ -1,6 +1,7 @@
 //! Sinks outside the mesh as subscribers: which events they receive, and how.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
@@ -15,7 +16,13 @@ use crate::fanout::Subscriber;
 
 /// Every configured sink. Cheap to clone.
 #[derive(Clone, Default)]
-pub struct Sinks(Arc<[Arc<dyn Subscriber>]>);
+pub struct Sinks {
+    subscribers: Arc<[Arc<dyn Subscriber>]>,
+    outages: Outages,
+}
+
+/// The sinks whose last delivery has to be repeated, with the reason.
+type Outages = Arc<Mutex<BTreeMap<SubscriberName, String>>>;
 
 /// One sink, with its own lanes.
 struct SinkSubscriber<S> {
@@ -24,6 +31,7 @@ struct SinkSubscriber<S> {
     policy: FailurePolicy,
     backfill: bool,
     sink: Arc<S>,
+    outages: Outages,
 }
 
 // === impl Sinks ===
@@ -31,36 +39,54 @@ struct SinkSubscriber<S> {
 impl Sinks {
     /// Checks what can be checked without a connection. Blocks while it reads the files that sinks need.
     pub fn open(config: gossamer_sinks::Config, mesh: &MeshName) -> Result<Self, OpenError> {
-        let mesh = mesh.to_string();
+        let (mesh, outages) = (mesh.to_string(), Outages::default());
         let mut subscribers: Vec<Arc<dyn Subscriber>> = Vec::new();
         for webhook in config.webhooks {
             let (name, filter, policy) =
                 (webhook.name.subscriber(), webhook.filter(), webhook.retry.policy());
             let backfill = webhook.backfill;
             let sink = Arc::new(webhook.open(&mesh)?);
-            subscribers.push(Arc::new(SinkSubscriber { name, filter, policy, backfill, sink }));
+            subscribers.push(Arc::new(SinkSubscriber {
+                name,
+                filter,
+                policy,
+                backfill,
+                sink,
+                outages: Arc::clone(&outages),
+            }));
         }
         for nats in config.nats {
             let (name, filter, policy) = (nats.name.subscriber(), nats.filter(), nats.retry.policy());
             let backfill = nats.backfill;
             let sink = Arc::new(nats.open(&mesh)?);
-            subscribers.push(Arc::new(SinkSubscriber { name, filter, policy, backfill, sink }));
+            subscribers.push(Arc::new(SinkSubscriber {
+                name,
+                filter,
+                policy,
+                backfill,
+                sink,
+                outages: Arc::clone(&outages),
+            }));
         }
-        Ok(Self(subscribers.into()))
+        Ok(Self { subscribers: subscribers.into(), outages })
     }
 
     /// Returns all sinks, for the dispatcher.
     pub fn subscribers(&self) -> Vec<Arc<dyn Subscriber>> {
-        self.0.to_vec()
+        self.subscribers.to_vec()
+    }
+
+    pub(crate) fn outages(&self) -> BTreeMap<SubscriberName, String> {
+        self.outages.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     pub fn names(&self) -> impl Iterator<Item = SubscriberName> + '_ {
-        self.0.iter().map(|subscriber| subscriber.name())
+        self.subscribers.iter().map(|subscriber| subscriber.name())
     }
 
     /// Whether this sink exists and the event is for it.
     pub fn wants(&self, name: &SubscriberName, head: &Head) -> bool {
-        self.0.iter().any(|subscriber| subscriber.name() == *name && subscriber.wants(head))
+        self.subscribers.iter().any(|subscriber| subscriber.name() == *name && subscriber.wants(head))
     }
 }
 
@@ -94,7 +120,19 @@ impl<S: Sink> Subscriber for SinkSubscriber<S> {
         event: Arc<Event>,
     ) -> BoxFuture<'static, Result<(), Failure>> {
         let (sink, name) = (Arc::clone(&self.sink), self.name.clone());
-        async move { judge(&name, sink.deliver_in(log, timeline, &event).await) }.boxed()
+        let outages = Arc::clone(&self.outages);
+        async move {
+            let delivered = sink.deliver_in(log, timeline, &event).await;
+            let mut outages = outages.lock().unwrap_or_else(PoisonError::into_inner);
+            match &delivered {
+                Ok(()) | Err(DeliveryError::Refused { .. }) => outages.remove(&name),
+                Err(DeliveryError::Unreachable { reason } | DeliveryError::Later { reason }) => {
+                    outages.insert(name.clone(), reason.clone())
+                }
+            };
+            judge(&name, delivered)
+        }
+        .boxed()
     }
 }
 

@@ -20,6 +20,10 @@ pub(super) async fn examine(State(admin): State<Arc<Admin>>) -> Result<Json<Valu
         Problem::new(StatusCode::SERVICE_UNAVAILABLE, "this core has not joined the cluster yet")
     })?;
     let (observations, mut findings) = tokio::join!(consult(&admin.cluster, examiner), storage(&admin));
+    findings.extend(admin.events.sinks.outages().into_iter().map(|(sink, reason)| {
+        let advice = "Check that the receiver runs, and its address and credentials. Events wait meanwhile.";
+        finding(&admin, "sink-unavailable", &format!("{sink}: {reason}"), advice)
+    }));
     findings.extend(diagnose(&observations).iter().map(|finding| json!(finding)));
     Ok(Json(json!({
         "findings": findings,
@@ -29,7 +33,7 @@ pub(super) async fn examine(State(admin): State<Arc<Admin>>) -> Result<Json<Valu
     })))
 }
 
-/// What is wrong with this core's catalog and bucket, in the form of the cluster's findings.
+/// What is wrong with this core's catalog and bucket.
 async fn storage(admin: &Admin) -> Vec<Value> {
     let registry = &admin.gateway.registry;
     let (catalog, bucket) = tokio::join!(registry.probe_catalog(), registry.probe_bucket(Duration::ZERO));
@@ -39,8 +43,13 @@ async fn storage(admin: &Admin) -> Vec<Value> {
         let error = error?;
         let evidence = error.outage().map_or(Chain(&error), |outage| Chain(outage)).to_string();
         let advice = error.outage().map_or("Look at the log of this core.", Outage::advice);
-        let nodes = [admin.cluster.node()];
-        Some(json!({ "cause": cause, "confidence": 100, "nodes": nodes, "evidence": [evidence], "advice": advice }))
+        Some(finding(admin, cause, &evidence, advice))
     });
     findings.collect()
+}
+
+/// A fault of this core, in the form of the cluster's findings.
+fn finding(admin: &Admin, cause: &str, evidence: &str, advice: &str) -> Value {
+    let nodes = [admin.cluster.node()];
+    json!({ "cause": cause, "confidence": 100, "nodes": nodes, "evidence": [evidence], "advice": advice })
 }

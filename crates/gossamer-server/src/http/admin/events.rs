@@ -49,7 +49,7 @@ const TAILS_MAX: usize = 64;
 /// What this part of the admin API needs besides the registry and the directory.
 pub struct Events {
     fanout: Fanout,
-    sinks: Sinks,
+    pub(super) sinks: Sinks,
     /// Set while the core is stopping, which ends the streams.
     leaving: Arc<AtomicBool>,
     tails: Arc<Semaphore>,
