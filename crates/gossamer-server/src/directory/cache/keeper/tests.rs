@@ -12,8 +12,8 @@ use super::*;
 async fn while_a_write_hangs_nobody_waits_and_the_latest_is_written_next() {
     let directory = tempfile::tempdir().unwrap();
     let name = |kept: &Kept| Digest::sha256(&kept.announcement.encode()).hex();
-    // Opening a pipe for writing blocks until it is opened for reading.
-    let pipe = directory.path().join(name(&kept("yum"))).with_extension("partial");
+    // The cache first reads the file that it is to write. With a pipe, that blocks until it is opened for writing.
+    let pipe = directory.path().join(name(&kept("yum")));
     assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
 
     let keeper = Keeper::new(cache(directory.path()));
@@ -22,7 +22,7 @@ async fn while_a_write_hangs_nobody_waits_and_the_latest_is_written_next() {
     keeper.keep(vec![kept("static")]);
     keeper.keep(vec![kept("pypi")]);
 
-    spawn_blocking(move || fs::read(pipe)).await.unwrap().unwrap();
+    spawn_blocking(move || fs::write(pipe, "")).await.unwrap().unwrap();
     let names = || fs::read_dir(directory.path()).unwrap().map(|entry| entry.unwrap().file_name());
     let written = async {
         while !names().eq([name(&kept("pypi")).as_str()]) {
