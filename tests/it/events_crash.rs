@@ -21,6 +21,9 @@ use crate::sinks::lane;
 /// Total number of pushes. GOSSAMER_PUSHES overrides it.
 const PUSHES: usize = 2_000;
 
+/// Three kills in a row may interrupt the same delivery, which would rightly make it a dead letter.
+const SETTINGS: &[(&str, &str)] = &[("RECORDER_NEVER_GIVES_UP", "1")];
+
 const PUSHERS: usize = 8;
 
 /// Number of tags that a client moves, in turn.
@@ -114,7 +117,7 @@ async fn strike(mesh: &mut TestMesh, rng: &mut SmallRng) -> usize {
     }
     if recording {
         mesh.process("recorder-1").kill();
-        let command = recorder(mesh, "recorder-1", &[]);
+        let command = recorder(mesh, "recorder-1", SETTINGS);
         mesh.spawn_plugin(command, "recorder-1", "");
     }
     if serving {
@@ -189,7 +192,7 @@ async fn every_acknowledged_push_takes_effect_once_and_in_order_while_all_proces
     let mut rng = SmallRng::seed_from_u64(seed);
     let mut mesh = core().await;
     mesh.start_plugin("static", "static-1").await;
-    events_owners::join(&mut mesh, "recorder-1", &[]).await;
+    events_owners::join(&mut mesh, "recorder-1", SETTINGS).await;
     let (left, began) = (Arc::new(AtomicUsize::new(pushes)), Instant::now());
     let mut pushing = Vec::new();
     for number in 0..PUSHERS {

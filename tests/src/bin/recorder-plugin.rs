@@ -4,7 +4,8 @@
 //!
 //! It fails to handle events whose tag begins with `bad` as long as the file in `RECORDER_CURE` does not exist:
 //! permanently if `RECORDER_FAILS` is `never`, otherwise until the file exists. With `RECORDER_BACKFILL` it requests a
-//! backfill. Handling an event takes `RECORDER_TAKES` milliseconds.
+//! backfill. Handling an event takes `RECORDER_TAKES` milliseconds. An event has three attempts, or any number with
+//! `RECORDER_NEVER_GIVES_UP`.
 
 use std::fs::File;
 use std::io::Write as _;
@@ -43,7 +44,8 @@ impl<const BACKFILL: bool> Plugin for Recorder<BACKFILL> {
         FailurePolicy {
             backoff_min: Duration::from_millis(20),
             backoff_max: Duration::from_millis(200),
-            attempts_max: NonZeroU32::new(3),
+            attempts_max: NonZeroU32::new(3)
+                .filter(|_| std::env::var_os("RECORDER_NEVER_GIVES_UP").is_none()),
             then: if hold { GivenUp::Hold } else { GivenUp::Park },
         }
     }
