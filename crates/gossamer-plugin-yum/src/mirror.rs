@@ -269,7 +269,11 @@ impl Mirrors {
         self.resolve(repository).await?;
         let name = repository.clone();
         let last = self.context.database.read(move |c| mirrors::last(c, &name)).await?;
-        let last = last.unwrap_or_default();
+        // A new owner may be asked before `on_start` has told it to look.
+        let last = match last.filter(|last| last.started.is_some() || last.ended.is_some()) {
+            Some(last) => last,
+            None => LastSync::read(&self.context, repository).await?.unwrap_or_default(),
+        };
         if let Some(RunningSync { started, progress, .. }) = self.running(repository) {
             let [total, synced] =
                 [&progress.total, &progress.synced].map(|count| count.load(Ordering::Relaxed));
