@@ -41,7 +41,9 @@ async fn two_hundred_renewals_and_a_new_root_under_load_fail_no_request() {
     let begun = Instant::now();
     let before = renewals(&mesh).await;
     let mut rotated = false;
-    while renewals(&mesh).await - before < RENEWALS && begun.elapsed() < LOAD_MAX {
+    let is_enough =
+        async || renewals(&mesh).await - before >= RENEWALS && load.answered.load(Ordering::Relaxed) > 200;
+    while !is_enough().await && begun.elapsed() < LOAD_MAX {
         if !rotated && renewals(&mesh).await - before > RENEWALS / 2.0 {
             let answer = mesh.request(Method::POST, "/api/v1/ca/rotate").send().await.unwrap();
             assert_eq!(answer.status(), StatusCode::OK, "{}", answer.text().await.unwrap());
