@@ -148,6 +148,8 @@ async fn a_released_agent_keeps_its_runs_its_homes_and_what_was_stopped() {
     assert_eq!([&stopped["process"], &stopped["state"]], ["stopped"; 2]);
     assert!(agent.stop().success());
 
+    host.write("agent/runs/homes", "[[");
+    assert_refuses(host.start("agent --config agent.toml"), "may start processes without their state");
     host.write("agent/runs/stopped", "[{");
     assert_refuses(host.start("agent --config agent.toml"), "starts the processes that were stopped");
 }

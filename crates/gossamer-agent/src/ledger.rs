@@ -68,8 +68,8 @@ const HOMES: &str = "homes";
 
 impl Ledger {
     pub(crate) fn open(directory: PathBuf) -> io::Result<(Self, SavedState)> {
-        let stopped = read_stopped(&directory.join(STOPPED))?;
-        let homes: Vec<_> = read(&directory.join(HOMES)).unwrap_or_default();
+        let stopped = read_list(&directory.join(STOPPED), "starts the processes that were stopped")?;
+        let homes: Vec<_> = read_list(&directory.join(HOMES), "may start processes without their state")?;
         let last = fs::read_to_string(directory.join(LAST)).ok().and_then(|text| text.trim().parse().ok());
         let noted = last.map(RunId).unwrap_or_default();
         let mut records: Vec<Record> = Vec::new();
@@ -145,13 +145,15 @@ fn name(run: RunId) -> String {
     format!("{run}.json")
 }
 
-/// A damaged file is an error, because an empty list would start what an operator has stopped.
-fn read_stopped(path: &Path) -> io::Result<BTreeSet<SeatName>> {
+/// A missing list is empty. A damaged one is an error, because taking it for empty has this `effect`.
+fn read_list<T: DeserializeOwned + Default>(path: &Path, effect: &str) -> io::Result<T> {
     match read(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(BTreeSet::new()),
-        stopped => stopped.map_err(|error| {
-            let remedy = "removing it starts the processes that were stopped";
-            io::Error::new(error.kind(), format!("cannot read {}: {error}; {remedy}", path.display()))
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(T::default()),
+        list => list.map_err(|error| {
+            io::Error::new(
+                error.kind(),
+                format!("cannot read {}: {error}; removing it {effect}", path.display()),
+            )
         }),
     }
 }
