@@ -125,6 +125,17 @@ impl Engine {
         Ok((Output::read(&value)?, explanation))
     }
 
+    /// Evaluates the output rule like [`Self::evaluate`], and returns its value as [`tagged`] JSON.
+    pub(crate) fn tagged(
+        &mut self,
+        input: &str,
+        host: Box<dyn Host>,
+    ) -> Result<Option<serde_json::Value>, EvalError> {
+        let entry = self.prepared.entry.clone();
+        let value = self.run(input, host, |engine| engine.eval_rule(entry).map_err(Failure::of))?;
+        Ok((value != Value::Undefined).then(|| tagged(&value)))
+    }
+
     fn run<T>(
         &mut self,
         input: &str,
@@ -222,6 +233,24 @@ fn shown(value: &Value) -> serde_json::Value {
         return serde_json::Value::String(format!("({} bytes)", text.len()));
     }
     serde_json::from_str(&text).unwrap_or(serde_json::Value::Null)
+}
+
+/// JSON that keeps sets, keys that are not strings, and all digits.
+fn tagged(value: &Value) -> serde_json::Value {
+    use serde_json::json;
+    match value {
+        Value::Null => json!(null),
+        Value::Bool(value) => json!(value),
+        Value::Number(number) => json!({"number": number.format_decimal()}),
+        Value::String(text) => json!(**text),
+        Value::Array(items) => items.iter().map(tagged).collect(),
+        Value::Set(items) => json!({"set": items.iter().map(tagged).collect::<Vec<_>>()}),
+        Value::Object(fields) => {
+            let pairs = fields.iter().map(|(key, value)| [tagged(key), tagged(value)]);
+            json!({"object": pairs.collect::<Vec<_>>()})
+        }
+        Value::Undefined => json!({"undefined": true}),
+    }
 }
 
 fn lines(engine: &regorus::Engine) -> Vec<SourceLine> {

@@ -115,6 +115,18 @@ impl Suite {
         })
     }
 
+    /// The value of the output rule, whatever its form, or `None` if it is undefined. For comparisons with OPA.
+    ///
+    /// What JSON cannot tell apart is tagged: `{"number": "1"}`, `{"set": [..]}` and `{"object": [[key, value], ..]}`.
+    pub fn value(&self, input: &Input) -> Result<Option<serde_json::Value>, SuiteError> {
+        with_stack(|| {
+            let prepared = self.prepare()?;
+            let shown = prepared.facts().reads.project(input);
+            let host = Recorder::new(Arc::new(self.fixtures.clone()), self.fixtures.body());
+            Engine::new(Arc::new(prepared)).tagged(&shown, Box::new(host)).map_err(SuiteError::Undecided)
+        })
+    }
+
     fn prepare(&self) -> Result<Prepared, SuiteError> {
         let module = self.modules.first().map(|(_, text)| text.as_str()).unwrap_or_default();
         let source = PolicySource::new(Digest::sha256(module.as_bytes()), module, self.data.clone());

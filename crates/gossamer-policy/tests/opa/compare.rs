@@ -1,0 +1,100 @@
+//! Puts cases to both sides, classes the results, and fails on a difference.
+
+use gossamer_policy::suite::{Fixtures, Suite, SuiteError};
+
+use crate::answer::Answer;
+use crate::case::Case;
+use crate::oracle::{Oracle, Verdict, report};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Class {
+    /// The same value, or undefined on both sides.
+    Same,
+    /// Both refuse the policy, or both fail to evaluate it.
+    SameError,
+    /// Only OPA's type checker refuses the policy, and without it OPA answers the same.
+    SameUnchecked,
+    /// OPA has no answer: it panics, or fails on a policy that its type checker refuses.
+    Unanswered,
+    /// OPA answers, and Gossamer does not admit the policy.
+    Refused,
+    Different,
+}
+
+/// Fails if an answer differs, or if more than `refused_max` cases that OPA answers are refused at admission.
+pub(crate) fn compare(title: &str, cases: &[Case], refused_max: usize) {
+    let Some(mut oracle) = Oracle::start() else { return };
+    let mut classes = Vec::new();
+    for case in cases {
+        let (ours, theirs) = (ours(case), oracle.ask(case, false));
+        let mut class = class(&ours, &theirs);
+        // Whether OPA meets an error in a body that cannot change the result depends on its optimisations.
+        if class == Class::Different && matches!(ours, Answer::Failed(_)) {
+            class = self::class(&ours, &oracle.ask(case, true));
+        }
+        if class == Class::Different
+            || (class == Class::Refused && std::env::var_os("GOSSAMER_REFUSALS").is_some())
+        {
+            let text = case.modules.concat();
+            let text = text.strip_prefix("package p\n").unwrap_or(&text);
+            println!(
+                "{class:?}: {}\n{text}    OPA:      {}\n    Gossamer: {ours}",
+                case.origin, theirs.answer
+            );
+        }
+        classes.push(class);
+    }
+    let count = |class: Class| classes.iter().filter(|other| **other == class).count();
+    let (refused, different) = (count(Class::Refused), count(Class::Different));
+    let answered = count(Class::Same) + count(Class::SameUnchecked);
+    report(&format!(
+        "{title}: {} cases, {} same, {} same error, {} same without OPA's type checker, {} unanswered by OPA, \
+         {refused} refused at admission, {different} different",
+        cases.len(),
+        count(Class::Same),
+        count(Class::SameError),
+        count(Class::SameUnchecked),
+        count(Class::Unanswered),
+    ));
+    assert_eq!(different, 0, "{title}: answers differ from OPA's");
+    assert!(refused <= refused_max, "{title}: {refused} cases are refused, more than {refused_max}");
+    assert!(answered * 3 > cases.len(), "{title}: most cases end in an error, which shows little");
+}
+
+fn class(ours: &Answer, theirs: &Verdict) -> Class {
+    let is_error = matches!(ours, Answer::Refused(_) | Answer::Failed(_));
+    match (ours, &theirs.answer) {
+        (Answer::Panicked(_), _) => Class::Different,
+        (Answer::Refused(_), _) if theirs.is_ill_typed => Class::SameError,
+        (_, answer) if answer.agrees_with(ours) && is_error => Class::SameError,
+        (_, answer) if answer.agrees_with(ours) && theirs.is_ill_typed => Class::SameUnchecked,
+        (_, answer) if answer.agrees_with(ours) => Class::Same,
+        (_, Answer::Panicked(_)) => Class::Unanswered,
+        (_, Answer::Failed(_)) if theirs.is_ill_typed => Class::Unanswered,
+        (Answer::Refused(_), _) => Class::Refused,
+        _ => Class::Different,
+    }
+}
+
+/// The checks of admission, the projection of the input, and the engine.
+fn ours(case: &Case) -> Answer {
+    let modules = (0..).zip(&case.modules).map(|(number, text)| (format!("{number}.rego"), text.clone()));
+    let suite = Suite { modules: modules.collect(), data: case.data.clone(), fixtures: Fixtures::default() };
+    match suite.value(&case.input()) {
+        Ok(Some(value)) => Answer::Value(value),
+        Ok(None) => Answer::Undefined,
+        Err(SuiteError::Refused(why)) => Answer::Refused(why.to_string()),
+        Err(SuiteError::Undecided(why)) if !why.to_string().contains("panicked") => {
+            Answer::Failed(why.to_string())
+        }
+        Err(other) => Answer::Panicked(format!("{other:?}")),
+    }
+}
+
+/// For trying cases without adding them: `GOSSAMER_CASE_DIRECTORY=/absolute/path`, with `--ignored`.
+#[test]
+#[ignore = "needs GOSSAMER_CASE_DIRECTORY"]
+fn cases_from_a_directory_are_answered_as_in_opa() {
+    let directory = std::env::var("GOSSAMER_CASE_DIRECTORY").unwrap();
+    compare(&directory, &crate::case::written(&directory), 0);
+}
