@@ -17,11 +17,10 @@ use crate::facts::{Facts, RuleSpan};
 use crate::output::Output;
 use crate::{EvalError, Explanation, PolicySource, Refused, RuleOutcome, SourceLine, checks};
 
+pub(crate) mod builtins;
 mod conditions;
 pub(crate) mod functions;
-mod growth;
 mod host;
-mod patterns;
 pub(crate) mod suite;
 
 pub(crate) use host::Host;

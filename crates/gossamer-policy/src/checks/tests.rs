@@ -158,12 +158,3 @@ fn a_module_has_a_bounded_number_of_rules() {
     let rules: String = (0..RULES_MAX).map(|number| format!("r{number} := 1\n")).collect();
     assert!(matches!(router(&format!("output := {{}}\n{rules}")), Err(Refused::TooManyRules { .. })));
 }
-
-#[test]
-fn the_list_of_builtins_is_sorted_and_known_to_the_interpreter() {
-    assert!(functions::plain().is_sorted());
-    for name in functions::plain() {
-        assert!(*name == "print" || regorus::unstable::BUILTINS.contains_key(name), "{name}");
-        assert!(functions::is_allowed(name));
-    }
-}

@@ -4,12 +4,10 @@
 
 use std::collections::BTreeMap;
 
-use gossamer_oci::{Digest, Reference};
-use md5::{Digest as _, Md5};
+use gossamer_oci::Reference;
 use regorus::Value;
 
-use super::Host;
-use super::growth::BOUNDED;
+use super::{Host, builtins};
 use crate::{Answer, ArtifactReference, EvalError, Lookup, Selector};
 
 /// One of Gossamer's own functions. A wrong argument makes the call undefined, as with any builtin; an error ends the
@@ -24,113 +22,17 @@ pub(super) const OURS: &[(&str, u8, Function)] = &[
     ("oci.manifest", 1, manifest),
     ("oci.tags", 1, tags),
     (REQUEST_BODY, 0, body),
-    ("crypto.md5", 1, md5),
-    ("crypto.sha256", 1, sha256),
-    ("strings.count", 2, count),
 ];
 
-/// Builtins of the interpreter that are used unchanged: their output is at most slightly larger than their input.
-const PLAIN: &[&str] = &[
-    "abs",
-    "array.reverse",
-    "array.slice",
-    "base64.decode",
-    "base64.encode",
-    "base64.is_valid",
-    "base64url.decode",
-    "base64url.encode",
-    "base64url.encode_no_pad",
-    "bits.and",
-    "bits.negate",
-    "bits.or",
-    "bits.rsh",
-    "bits.xor",
-    "ceil",
-    "contains",
-    "count",
-    "endswith",
-    "floor",
-    "format_int",
-    "glob.match",
-    "glob.quote_meta",
-    "graph.reachable",
-    "hex.decode",
-    "hex.encode",
-    "indexof",
-    "indexof_n",
-    "intersection",
-    "is_array",
-    "is_boolean",
-    "is_null",
-    "is_number",
-    "is_object",
-    "is_set",
-    "is_string",
-    "json.filter",
-    "json.is_valid",
-    "json.marshal",
-    "json.remove",
-    "json.unmarshal",
-    "lower",
-    "max",
-    "min",
-    "net.cidr_contains",
-    "net.cidr_is_valid",
-    "object.filter",
-    "object.get",
-    "object.keys",
-    "object.remove",
-    "object.subset",
-    "object.union",
-    "object.union_n",
-    "print",
-    "product",
-    "regex.find_all_string_submatch_n",
-    "regex.find_n",
-    "regex.is_valid",
-    "regex.match",
-    "regex.split",
-    "regex.template_match",
-    "round",
-    "semver.compare",
-    "semver.is_valid",
-    "sort",
-    "startswith",
-    "strings.any_prefix_match",
-    "strings.any_suffix_match",
-    "strings.reverse",
-    "substring",
-    "sum",
-    "to_number",
-    "trace",
-    "trim",
-    "trim_left",
-    "trim_prefix",
-    "trim_right",
-    "trim_space",
-    "trim_suffix",
-    "type_name",
-    "union",
-    "units.parse",
-    "units.parse_bytes",
-    "upper",
-    "urlquery.decode",
-    "urlquery.decode_object",
-    "urlquery.encode",
-    "urlquery.encode_object",
-    "walk",
-];
-
-#[cfg(test)]
-pub(crate) fn plain() -> &'static [&'static str] {
-    PLAIN
-}
+/// Builtins that the interpreter evaluates itself, because they are more than functions: `print` takes undefined
+/// arguments, and `walk` iterates.
+const INTERPRETED: [&str; 2] = ["print", "walk"];
 
 /// Whether a policy may call the function of this name.
 pub(crate) fn is_allowed(name: &str) -> bool {
-    PLAIN.binary_search(&name).is_ok()
+    builtins::named(name).is_some()
+        || INTERPRETED.contains(&name)
         || OURS.iter().any(|(ours, _, _)| *ours == name)
-        || BOUNDED.iter().any(|(bounded, _, _)| *bounded == name)
 }
 
 // === the registry ===
@@ -205,23 +107,4 @@ fn body(host: &mut dyn Host, _: &[Value]) -> Result<Value, EvalError> {
         Some(text) => Value::from_json_str(&text)
             .map_err(|error| EvalError::BodyInvalid(super::shorten(error.to_string()))),
     }
-}
-
-// === hashes and texts ===
-
-/// `crypto.md5(text)` in lower-case hex, from which the tags of files are derived.
-fn md5(_: &mut dyn Host, arguments: &[Value]) -> Result<Value, EvalError> {
-    let [Value::String(text)] = arguments else { return Ok(Value::Undefined) };
-    Ok(Value::from(hex::encode(Md5::digest(text.as_bytes()))))
-}
-
-fn sha256(_: &mut dyn Host, arguments: &[Value]) -> Result<Value, EvalError> {
-    let [Value::String(text)] = arguments else { return Ok(Value::Undefined) };
-    Ok(Value::from(Digest::sha256(text.as_bytes()).hex()))
-}
-
-/// `strings.count(text, part)`, counting as OPA does. The interpreter's own version panics on an empty part.
-fn count(_: &mut dyn Host, arguments: &[Value]) -> Result<Value, EvalError> {
-    let [Value::String(text), Value::String(part)] = arguments else { return Ok(Value::Undefined) };
-    Ok(Value::from(text.matches(&**part).count()))
 }

@@ -4,9 +4,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use regorus::Value;
 
+use super::builtins::{self, Builtin, Context};
 use super::functions::{self, Function};
-use super::growth;
-use super::patterns::{self, Matcher, Patterns};
 use crate::{Answer, EvalError, Lookup};
 
 /// Answers a running policy's lookups.
@@ -20,8 +19,7 @@ pub(crate) trait Host: Send {
 #[derive(Clone, Default)]
 pub(super) struct Session {
     state: Arc<Mutex<State>>,
-    /// Kept between evaluations.
-    patterns: Arc<Mutex<Patterns>>,
+    context: Arc<Mutex<Context>>,
 }
 
 #[derive(Default)]
@@ -29,8 +27,6 @@ struct State {
     host: Option<Box<dyn Host>>,
     /// The failure of a function. It ends the evaluation, whatever the interpreter makes of the error.
     failure: Option<EvalError>,
-    /// Bytes that the functions in `growth` may still produce.
-    growth_left: usize,
 }
 
 // === impl Session ===
@@ -47,26 +43,20 @@ impl Session {
                 .add_extension(name.to_owned(), arguments, Box::new(call))
                 .map_err(|error| unusable(error.to_string()))?;
         }
-        let originals = growth::Originals::new()?;
-        for &(name, arguments, estimate) in growth::BOUNDED {
-            let (session, originals) = (self.clone(), originals.clone());
-            let call = move |values: Vec<Value>| Ok(session.grow(name, estimate, &originals, &values)?);
-            engine
-                .add_extension(name.to_owned(), arguments, Box::new(call))
-                .map_err(|error| unusable(error.to_string()))?;
-        }
-        for &(name, arguments, matcher) in patterns::MATCHERS {
+        for builtin in builtins::all() {
             let session = self.clone();
-            let call = move |values: Vec<Value>| Ok(session.find(matcher, &values)?);
+            let call = move |values: Vec<Value>| Ok(session.compute(builtin, &values)?);
+            let arguments = u8::try_from(builtin.parameters.len()).unwrap_or(u8::MAX);
             engine
-                .add_extension(name.to_owned(), arguments, Box::new(call))
+                .add_extension(builtin.name.to_owned(), arguments, Box::new(call))
                 .map_err(|error| unusable(error.to_string()))?;
         }
         Ok(engine)
     }
 
     pub(super) fn open(&self, host: Box<dyn Host>) {
-        *self.state() = State { host: Some(host), failure: None, growth_left: growth::EVALUATION_BYTES_MAX };
+        *self.state() = State { host: Some(host), failure: None };
+        self.context().begin_evaluation();
     }
 
     /// Releases the host. Returns the failure, if there was one.
@@ -93,27 +83,13 @@ impl Session {
         state.noted(outcome)
     }
 
-    fn grow(
-        &self,
-        name: &str,
-        estimate: growth::Estimate,
-        originals: &growth::Originals,
-        arguments: &[Value],
-    ) -> Result<Value, EvalError> {
-        let mut state = self.state();
-        let Some(bytes) = estimate(arguments) else { return Ok(Value::Undefined) };
-        let outcome = if bytes > growth::CALL_BYTES_MAX || bytes > state.growth_left {
-            Err(EvalError::Exceeded(format!("{name} would produce about {bytes} bytes")))
-        } else {
-            state.growth_left -= bytes;
-            Ok(originals.call(name, arguments))
-        };
-        state.noted(outcome)
+    fn compute(&self, builtin: &Builtin, arguments: &[Value]) -> Result<Value, EvalError> {
+        let outcome = builtin.call(&mut self.context(), arguments);
+        if outcome.is_err() { self.state().noted(outcome) } else { outcome }
     }
 
-    fn find(&self, matcher: Matcher, arguments: &[Value]) -> Result<Value, EvalError> {
-        let outcome = matcher(&mut self.patterns.lock().unwrap_or_else(PoisonError::into_inner), arguments);
-        if outcome.is_err() { self.state().noted(outcome) } else { outcome }
+    fn context(&self) -> MutexGuard<'_, Context> {
+        self.context.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

@@ -74,13 +74,7 @@ odd(n) if even(n - 1)
 #[tokio::test]
 async fn functions_outside_the_list_are_refused() {
     let policies = policies().await;
-    let calls = [
-        "http.send({})",
-        "opa.runtime()",
-        "time.now_ns()",
-        "rand.intn(\"x\", 3)",
-        "net.cidr_expand(\"::/0\")",
-    ];
+    let calls = ["http.send({})", "opa.runtime()", "time.now_ns()", "rand.intn(\"x\", 3)"];
     for place in PLACES {
         for call in calls {
             let module = format!("package router\noutput := {{\"found\": {call} != 1}}\n");
@@ -172,6 +166,8 @@ async fn functions_that_grow_are_bounded() {
     let single = [
         "numbers.range(1, 300000000)",
         "numbers.range_step(1, 9000000000, 2)",
+        "net.cidr_expand(\"::/0\")",
+        "bits.lsh(1, 9000000000)",
         "sprintf(\"%0900000000d\", [1])",
         "sprintf(\"%.99999f\", [1])",
         "replace(concat(\"\", [\"a\" | some _ in numbers.range(1, 9000)]), \"\", sprintf(\"%900d\", [1]))",
@@ -207,14 +203,7 @@ async fn the_same_bounds_hold_in_this_process() {
 #[tokio::test]
 async fn arguments_that_would_break_a_builtin_are_undefined() {
     let (policies, registry) = (policies().await, Arc::new(Registry::default()));
-    let odd = [
-        "sprintf(\"%½d\", [1])",
-        "numbers.range_step(1, 10, 0)",
-        "sprintf(\"%d\", 1)",
-        "concat(\",\", [1])",
-        "bits.lsh(1, 9000000000)",
-        "crypto.md5(1)",
-    ];
+    let odd = ["numbers.range_step(1, 10, 0)", "sprintf(\"%d\", 1)", "concat(\",\", [1])", "crypto.md5(1)"];
     for what in odd {
         for place in PLACES {
             let module = format!(

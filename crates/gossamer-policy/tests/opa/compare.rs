@@ -18,10 +18,13 @@ enum Class {
     Unanswered,
     /// OPA answers, and Gossamer does not admit the policy.
     Refused,
+    /// OPA answers, and a builtin ends the evaluation because it does not support an argument or a result.
+    Unsupported,
     Different,
 }
 
-/// Fails if an answer differs, or if more than `refused_max` cases that OPA answers are refused at admission.
+/// Fails if an answer differs, or if more than `refused_max` cases that OPA answers are refused at admission
+/// or not supported.
 pub(crate) fn compare(title: &str, cases: &[Case], refused_max: usize) {
     let Some(mut oracle) = Oracle::start() else { return };
     let mut classes = Vec::new();
@@ -33,7 +36,8 @@ pub(crate) fn compare(title: &str, cases: &[Case], refused_max: usize) {
             class = self::class(&ours, &oracle.ask(case, true));
         }
         if class == Class::Different
-            || (class == Class::Refused && std::env::var_os("GOSSAMER_REFUSALS").is_some())
+            || (matches!(class, Class::Refused | Class::Unsupported)
+                && std::env::var_os("GOSSAMER_REFUSALS").is_some())
         {
             let text = case.modules.concat();
             let text = text.strip_prefix("package p\n").unwrap_or(&text);
@@ -46,10 +50,11 @@ pub(crate) fn compare(title: &str, cases: &[Case], refused_max: usize) {
     }
     let count = |class: Class| classes.iter().filter(|other| **other == class).count();
     let (refused, different) = (count(Class::Refused), count(Class::Different));
+    let unsupported = count(Class::Unsupported);
     let answered = count(Class::Same) + count(Class::SameUnchecked);
     report(&format!(
         "{title}: {} cases, {} same, {} same error, {} same without OPA's type checker, {} unanswered by OPA, \
-         {refused} refused at admission, {different} different",
+         {refused} refused at admission, {unsupported} not supported, {different} different",
         cases.len(),
         count(Class::Same),
         count(Class::SameError),
@@ -57,7 +62,7 @@ pub(crate) fn compare(title: &str, cases: &[Case], refused_max: usize) {
         count(Class::Unanswered),
     ));
     assert_eq!(different, 0, "{title}: answers differ from OPA's");
-    assert!(refused <= refused_max, "{title}: {refused} cases are refused, more than {refused_max}");
+    assert!(refused + unsupported <= refused_max, "{title}: more than {refused_max} cases get no answer");
     assert!(answered * 3 > cases.len(), "{title}: most cases end in an error, which shows little");
 }
 
@@ -72,12 +77,13 @@ fn class(ours: &Answer, theirs: &Verdict) -> Class {
         (_, Answer::Panicked(_)) => Class::Unanswered,
         (_, Answer::Failed(_)) if theirs.is_ill_typed => Class::Unanswered,
         (Answer::Refused(_), _) => Class::Refused,
+        (Answer::Failed(why), _) if why.contains(" does not support ") => Class::Unsupported,
         _ => Class::Different,
     }
 }
 
 /// The checks of admission, the projection of the input, and the engine.
-fn ours(case: &Case) -> Answer {
+pub(crate) fn ours(case: &Case) -> Answer {
     let modules = (0..).zip(&case.modules).map(|(number, text)| (format!("{number}.rego"), text.clone()));
     let suite = Suite { modules: modules.collect(), data: case.data.clone(), fixtures: Fixtures::default() };
     match suite.value(&case.input()) {

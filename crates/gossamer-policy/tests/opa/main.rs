@@ -6,6 +6,8 @@
 #[cfg(test)]
 mod answer;
 #[cfg(test)]
+mod builtins;
+#[cfg(test)]
 mod case;
 #[cfg(test)]
 mod compare;
