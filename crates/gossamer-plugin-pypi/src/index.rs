@@ -45,7 +45,10 @@ const ATTEMPTS_MAX: u32 = 20;
 /// The index of every repository.
 #[derive(Debug)]
 pub(crate) struct Index {
+    /// With the plugin's own rights: pages follow the files, whatever the user who changed a file may do to others.
     registry: RegistryClient,
+    /// For what a user asks for.
+    for_user: RegistryClient,
     /// One writer at a time per project; conflicts with other processes are detected by the version that was read.
     projects: KeyedState<Mutex<()>>,
     roots: KeyedState<Root>,
@@ -78,7 +81,12 @@ type Read<T> = Option<(Digest, Option<T>)>;
 
 impl Index {
     pub(crate) fn new(registry: RegistryClient) -> Self {
-        Self { registry, projects: KeyedState::default(), roots: KeyedState::default() }
+        Self {
+            registry: registry.as_plugin(),
+            for_user: registry,
+            projects: KeyedState::default(),
+            roots: KeyedState::default(),
+        }
     }
 
     /// Updates the project's page and the list of projects.
@@ -99,12 +107,12 @@ impl Index {
         self.list(place, is_there).await?;
         let page = self.registry.manifest(place.registry(), &Reference::Tag(page_tag()?)).await?;
         let (Some((page, _)), false) = (page, is_there) else { return Ok(is_there) };
-        Ok(matches!(self.registry.delete_manifest(place.registry(), &page).await?, Deleted::Now(_)))
+        Ok(matches!(self.for_user.delete_manifest(place.registry(), &page).await?, Deleted::Now(_)))
     }
 
     /// Whether a name is taken locally: it has files, or had some and was not released.
     pub(crate) async fn has(&self, place: &Place) -> Result<bool, IndexError> {
-        Ok(self.registry.manifest(place.registry(), &Reference::Tag(page_tag()?)).await?.is_some())
+        Ok(self.for_user.manifest(place.registry(), &Reference::Tag(page_tag()?)).await?.is_some())
     }
 
     /// The files on a project's page.

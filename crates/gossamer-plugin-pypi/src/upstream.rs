@@ -37,7 +37,10 @@ const METADATA: &str = ".metadata";
 /// The upstreams of all repositories.
 #[derive(Debug)]
 pub(crate) struct Upstreams {
+    /// With the plugin's own rights: whoever may pull a page or a file causes it to be kept.
     registry: RegistryClient,
+    /// For the settings, which users read and change.
+    for_user: RegistryClient,
     client: Client,
     /// For files being downloaded.
     directory: PathBuf,
@@ -61,7 +64,8 @@ pub(crate) enum OpenError {
 impl Upstreams {
     pub(crate) fn open(context: &Context) -> Result<Self, OpenError> {
         Ok(Self {
-            registry: context.registry.clone(),
+            registry: context.registry.as_plugin(),
+            for_user: context.registry.clone(),
             client: Client::new(Guard::from_env()?)?,
             directory: context.directory.clone(),
             page_cache: KeyedState::default(),

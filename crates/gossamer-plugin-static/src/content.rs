@@ -9,14 +9,13 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse as _, Redirect, Response};
 use axum::routing::{get, put};
 use gossamer_sdk::beskar::{Answer, ApiError};
-use gossamer_sdk::{Artifact, ClientError, Digest, MediaType, Present, Pushed, RegistryClient, Tag};
+use gossamer_sdk::{Artifact, Conditions, Digest, MediaType, Present, Pushed, RegistryClient, Tag};
 use serde::Deserialize;
 use serde_json::json;
 use time::OffsetDateTime;
 
 use crate::answer::RepositoryFile;
-use crate::conditions::Conditions;
-use crate::event::File;
+use crate::event::{self, File};
 use crate::listing;
 use crate::plugin::{CONFIG_TYPE, FILE_TYPE, Static};
 use crate::repository::{FileName, Repository};
@@ -61,7 +60,7 @@ async fn put_file(
     let expected = expected.map_err(|error| ApiError::InvalidArgument(error.to_string()))?;
     let registry = &plugin.context.registry;
     // Checked before the content is read, so that a client with `Expect: 100-continue` need not send it in vain.
-    let present = plugin.present(&repository, &tag, &Conditions::of(&headers)).await?;
+    let present = present(registry, (&repository, &tag), &headers).await?;
     let pushed = match (present, expected) {
         (Present::Anything, None) => registry.push_artifact(&artifact, body).await?,
         (present, expected) => push_if(registry, &artifact, body, (present, expected)).await?,
@@ -96,20 +95,9 @@ async fn push_if(
     if let Some(expected) = expected.filter(|expected| *expected != layer) {
         return Err(ApiError::InvalidArgument(format!("the content hashes to {layer}, not to {expected}")));
     }
-    let image = artifact.image(layer, size);
-    match registry.put_image(repository, tag, &image, present).await {
-        Ok(tagged) => Ok(Pushed { manifest: tagged.manifest, layer, size, event: tagged.event }),
-        Err(ClientError::Conflict { .. }) => {
-            // It may be our own change whose answer was lost.
-            let manifest = Digest::sha256(&image.manifest());
-            let found = registry.manifest(repository, &tag.clone().into()).await?;
-            match found {
-                Some((digest, _)) if digest == manifest => Ok(Pushed { manifest, layer, size, event: None }),
-                Some(_) | None => Err(ApiError::PreconditionFailed),
-            }
-        }
-        Err(error) => Err(error.into()),
-    }
+    let tagged = registry.put_image_if(repository, tag, &artifact.image(layer, size), present).await?;
+    let tagged = tagged.ok_or(ApiError::PreconditionFailed)?;
+    Ok(Pushed { manifest: tagged.manifest, layer, size, event: tagged.event })
 }
 
 async fn delete_file(
@@ -119,12 +107,22 @@ async fn delete_file(
 ) -> Result<StatusCode, ApiError> {
     let (repository, name) = file_path(&path)?;
     let tag = tag(&name)?;
-    let present = plugin.present(&repository, &tag, &Conditions::of(&headers)).await?;
+    let present = present(&plugin.context.registry, (&repository, &tag), &headers).await?;
     if plugin.remove_tag(&repository, tag, present).await? {
         Ok(StatusCode::NO_CONTENT)
     } else {
         Err(ApiError::NotFound(format!("file {:?}", name.as_str())))
     }
+}
+
+/// What the tag must point at, by the conditions in the headers.
+async fn present(
+    registry: &RegistryClient,
+    (repository, tag): (&Repository, &Tag),
+    headers: &HeaderMap,
+) -> Result<Present, ApiError> {
+    let content = |manifest: &_| Some(event::file_layer(manifest)?.digest);
+    Conditions::of(headers).present(registry, (repository.files(), tag), content).await
 }
 
 /// The repository and the file in `{repository}/file/{name}`.

@@ -3,7 +3,6 @@
 mod answer;
 mod api;
 mod catchup;
-mod conditions;
 mod content;
 mod event;
 mod listing;

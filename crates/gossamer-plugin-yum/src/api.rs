@@ -9,6 +9,7 @@ use axum::extract::State;
 use axum::http::header;
 use axum::response::IntoResponse;
 use axum::routing::get;
+use gossamer_sdk::Present;
 use gossamer_sdk::beskar::{Answer, ApiError, Said, logs};
 use serde_json::json;
 
@@ -87,7 +88,7 @@ async fn delete_package(State(plugin): Plugin, Said(parameters, _): Request) -> 
     let name = repository.clone();
     let found = plugin.context.database.read(move |c| packages::by_id(c, &name, &id)).await?;
     let found = found.ok_or_else(|| ApiError::NotFound(format!("package {}", id.hex())))?;
-    plugin.remove_tag(&repository, found.pushed.tag).await?;
+    plugin.remove_tag(&repository, found.pushed.tag, Present::Anything).await?;
     Ok(Answer(json!({})))
 }
 
@@ -99,7 +100,11 @@ async fn delete_package_by_tag(
     let missing = || ApiError::NotFound(format!("tag {tag}"));
     plugin.may_change(&repository).await?;
     let parsed = tag.parse().map_err(|_| missing())?;
-    if plugin.remove_tag(&repository, parsed).await? { Ok(Answer(json!({}))) } else { Err(missing()) }
+    if plugin.remove_tag(&repository, parsed, Present::Anything).await? {
+        Ok(Answer(json!({})))
+    } else {
+        Err(missing())
+    }
 }
 
 async fn list_packages(State(plugin): Plugin, Said(parameters, page): Request) -> Result<Answer, ApiError> {

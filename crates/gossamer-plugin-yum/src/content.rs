@@ -12,7 +12,7 @@ use axum::response::{IntoResponse as _, Response};
 use axum::routing::put;
 use futures::StreamExt as _;
 use gossamer_sdk::beskar::{Answer, ApiError};
-use gossamer_sdk::{Descriptor, Digest, Image, InvalidMediaType, Present};
+use gossamer_sdk::{Conditions, Descriptor, Digest, Image, InvalidMediaType, Manifest, Present, Tag};
 use serde_json::json;
 use time::OffsetDateTime;
 
@@ -48,12 +48,14 @@ struct InspectionState {
 async fn put_package(
     State(plugin): Plugin,
     Path(path): Path<String>,
+    headers: HeaderMap,
     body: Body,
 ) -> Result<Response, ApiError> {
     let (repository, file) = package_path(&path)?;
     let tag = file.tag().ok_or_else(|| ApiError::InvalidArgument("no tag for this name".to_owned()))?;
     let keys = plugin.may_change(&repository).await?;
     let (registry, packages) = (&plugin.context.registry, repository.packages());
+    let present = plugin.present(&repository, &tag, &headers).await?;
     let inspector = UploadInspector::default();
     let (id, size) = match registry.push_blob(packages, inspector.inspect(body)).await {
         Ok(pushed) => pushed,
@@ -66,7 +68,8 @@ async fn put_package(
         let pushed = Pushed { tag: tag.clone(), manifest, id, size, file: file.clone(), time };
         about = intake::describe(&plugin.context, &repository, pushed, keys).await?.package.about;
     }
-    let tagged = registry.put_image(packages, &tag, &image, Present::Anything).await?;
+    let tagged =
+        registry.put_image_if(packages, &tag, &image, present).await?.ok_or(ApiError::PreconditionFailed)?;
     // It is durable in any case; after this wait, clients can find it.
     plugin.until_visible(&repository, tagged.event).await.ok();
     let time = OffsetDateTime::now_utc();
@@ -92,15 +95,37 @@ pub(crate) fn image(file: &FileName, id: Digest, size: u64) -> Result<Image, Inv
     Ok(Image { config_media_type, layers: vec![layer], annotations: BTreeMap::new() })
 }
 
-async fn delete_package(State(plugin): Plugin, Path(path): Path<String>) -> Result<StatusCode, ApiError> {
+async fn delete_package(
+    State(plugin): Plugin,
+    Path(path): Path<String>,
+    headers: HeaderMap,
+) -> Result<StatusCode, ApiError> {
     let (repository, file) = package_path(&path)?;
     let missing = || ApiError::NotFound(format!("package {file}"));
     let tag = file.tag().ok_or_else(missing)?;
     plugin.may_change(&repository).await?;
-    if plugin.remove_tag(&repository, tag).await? { Ok(StatusCode::NO_CONTENT) } else { Err(missing()) }
+    let present = plugin.present(&repository, &tag, &headers).await?;
+    if plugin.remove_tag(&repository, tag, present).await? {
+        Ok(StatusCode::NO_CONTENT)
+    } else {
+        Err(missing())
+    }
 }
 
 impl Yum {
+    /// What the tag must point at, by the conditions in the headers.
+    async fn present(
+        &self,
+        repository: &Repository,
+        tag: &Tag,
+        headers: &HeaderMap,
+    ) -> Result<Present, ApiError> {
+        let content = |manifest: &Manifest| {
+            manifest.layers().iter().find(|layer| layer.media_type == RPM_TYPE).map(|layer| layer.digest)
+        };
+        Conditions::of(headers).present(&self.context.registry, (repository.packages(), tag), content).await
+    }
+
     /// Rejects changes to a mirror. Returns the keys with which packages must be signed, if there are any.
     pub(crate) async fn may_change(&self, repository: &Repository) -> Result<Option<Arc<Keyring>>, ApiError> {
         let found = Properties::read(&self.context, repository).await?;
@@ -113,14 +138,16 @@ impl Yum {
     }
 }
 
-/// The repository and the file in `{repository}/repo/{directories}/{file}`. As in the policy, the repository is the
-/// longest possible match, and the directories are ignored.
+/// The repository and the file in `{repository}/repo/{directories}/{file}`. The directories are ignored.
+///
+/// The repository is the longest match of the policy's pattern, which the core has authorised. If that is no valid
+/// repository, a shorter match must not take its place.
 fn package_path(path: &str) -> Result<(Repository, FileName), ApiError> {
-    let repository = path.rmatch_indices(SEPARATOR).find_map(|(end, _)| {
-        let (repository, _) = path.split_at_checked(end)?;
-        Repository::from_path(repository).ok()
-    });
-    let repository = repository.ok_or_else(|| ApiError::NotFound(path.to_owned()))?;
+    let is_word =
+        |word: &str| !word.is_empty() && word.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9'));
+    let mut names = path.rmatch_indices(SEPARATOR).filter_map(|(end, _)| path.get(..end));
+    let name = names.find(|name| name.split(['/', '.', '_', '-']).all(is_word));
+    let repository = Repository::from_path(name.ok_or_else(|| ApiError::NotFound(path.to_owned()))?)?;
     let (_, file) = path.rsplit_once('/').unwrap_or(("", path));
     Ok((repository, file.parse()?))
 }
@@ -154,5 +181,28 @@ impl UploadInspector {
         let read = tokio::task::spawn_blocking(move || Ok(About::of(&state.inspection.read()?))).await;
         let read = read.map_err(ApiError::internal)?;
         read.map_err(|error: NotAnRpm| ApiError::InvalidArgument(error.to_string()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_path_names_the_repository_that_the_policy_finds_or_none() {
+        let too_long = format!("prod/repo/{}/testing/repo/a.rpm", "x".repeat(218));
+        let rows = [
+            ("prod/repo/a.rpm", Some("prod")),
+            ("prod/repo/Packages/repo/a.rpm", Some("prod")),
+            ("prod/repo/x--y/repo/a.rpm", Some("prod")),
+            ("prod/repo/repo/a.rpm", Some("prod/repo")),
+            ("prod/repo/x/testing/repo/a.rpm", Some("prod/repo/x/testing")),
+            (&too_long, None),
+            ("api/repo/a.rpm", None),
+        ];
+        for (path, expected) in rows {
+            let found = package_path(path).ok();
+            assert_eq!(found.as_ref().map(|(repository, _)| repository.path()), expected, "{path}");
+        }
     }
 }

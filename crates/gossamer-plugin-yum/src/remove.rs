@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use gossamer_sdk::beskar::{ApiError, logs};
-use gossamer_sdk::{Deleted, Position, Reference, RepositoryName, Tag};
+use gossamer_sdk::{Deleted, Position, Present, Reference, RepositoryName, Tag};
 
 use crate::event::Gone;
 use crate::plugin::Yum;
@@ -14,11 +14,19 @@ use crate::table;
 const VISIBLE_MAX: Duration = Duration::from_secs(30);
 
 impl Yum {
-    /// Permanently removes the package at `tag`; false if there is none.
-    pub(crate) async fn remove_tag(&self, repository: &Repository, tag: Tag) -> Result<bool, ApiError> {
+    /// Permanently removes the package at `tag` if it is the expected one; false if there is none.
+    pub(crate) async fn remove_tag(
+        &self,
+        repository: &Repository,
+        tag: Tag,
+        present: Present,
+    ) -> Result<bool, ApiError> {
         let (registry, packages) = (&self.context.registry, repository.packages());
         let found = registry.manifest(packages, &Reference::Tag(tag)).await?;
         let Some((manifest, _)) = found else { return Ok(false) };
+        if !present.is(Some(manifest)) {
+            return Err(ApiError::PreconditionFailed);
+        }
         let deleted = registry.delete_manifest(packages, &manifest).await?;
         self.until_known(repository, (Part::Packages, packages), deleted, Gone::Manifest(manifest)).await?;
         let is_gone = self.publisher.until_visible(repository, VISIBLE_MAX).await?;

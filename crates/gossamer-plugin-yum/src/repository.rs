@@ -44,7 +44,7 @@ pub(crate) enum Part {
 /// The text is not `artifacts/yum/` followed by a valid name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "a repository is {PREFIX} followed by lower-case words joined by one of / . _ -; {RESERVED:?} is reserved"
+    "a repository is {PREFIX} followed by lower-case words joined by one of / . _ -, at most 246 bytes in all; {RESERVED:?} is reserved"
 )]
 pub(crate) struct InvalidRepository;
 

@@ -18,6 +18,8 @@ use serde::Deserialize;
 use tokio_util::task::TaskTracker;
 use tracing::debug;
 
+use crate::Delegation;
+
 mod contents;
 mod image;
 mod mesh;
@@ -65,6 +67,8 @@ const MANIFEST_TYPES: &str = "application/vnd.oci.image.manifest.v1+json, applic
 #[derive(Clone)]
 pub struct RegistryClient {
     transport: Arc<dyn Transport>,
+    /// Whether requests are made for the user whose request is being answered.
+    is_for_user: bool,
 }
 
 /// One file as an OCI artifact: a manifest with an empty config and one titled layer.
@@ -197,12 +201,20 @@ fn with_fence(request: http::request::Builder) -> http::request::Builder {
 impl RegistryClient {
     /// The registry of the mesh, through any of its cores.
     pub(crate) fn of_mesh(cluster: Cluster, identity: &Identity, tasks: TaskTracker) -> Self {
-        Self { transport: Arc::new(mesh::Mesh::new(cluster, identity, tasks)) }
+        Self { transport: Arc::new(mesh::Mesh::new(cluster, identity, tasks)), is_for_user: true }
     }
 
     /// A registry in this process: `router` answers `/v2`. For tests of plugins.
     pub fn in_process(registry: Router) -> Self {
-        Self { transport: Arc::new(InProcess::new(registry)) }
+        Self { transport: Arc::new(InProcess::new(registry)), is_for_user: true }
+    }
+
+    /// A client with the plugin's own rights, also while a user's request is being answered.
+    ///
+    /// Use it for what the plugin derives and no user chooses: index pages, metadata, caches, its own settings. A user who
+    /// may only create files must be able to cause a new index, but not to replace a file.
+    pub fn as_plugin(&self) -> Self {
+        Self { is_for_user: false, ..self.clone() }
     }
 
     /// Streams `content` into the registry as one artifact and tags it. `Ok` means that it is durable.
@@ -392,12 +404,18 @@ impl RegistryClient {
         Err(ClientError::Unreachable(last))
     }
 
+    async fn send(&self, core: NodeId, mut request: Request<Body>) -> Result<Response<Body>, TransportError> {
+        let delegation = if self.is_for_user { Delegation::current() } else { Delegation::default() };
+        delegation.attach(request.headers_mut());
+        self.transport.send(core, request).await.inspect(|answer| delegation.observe(answer.headers()))
+    }
+
     async fn send_in_time(
         &self,
         core: NodeId,
         request: Request<Body>,
     ) -> Result<Response<Body>, TransportError> {
-        let answer = tokio::time::timeout(ANSWER_MAX, self.transport.send(core, request)).await;
+        let answer = tokio::time::timeout(ANSWER_MAX, self.send(core, request)).await;
         answer.unwrap_or(Err(TransportError::Silent))
     }
 }

@@ -6,7 +6,7 @@ use gossamer_wire::{MeshName, NodeId};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use crate::{Database, Inbox, Instances, RegistryClient};
+use crate::{Database, Delegation, Inbox, Instances, RegistryClient};
 
 /// What a plugin receives when it starts. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -14,7 +14,8 @@ pub struct Context {
     /// The id of this instance, which lasts as long as its data directory.
     pub node: NodeId,
     pub mesh: MeshName,
-    /// A client of the mesh's registry, authenticated as this plugin.
+    /// A client of the mesh's registry, authenticated as this plugin. While it answers a request, it may do only what the
+    /// user may; see [`RegistryClient::as_plugin`].
     pub registry: RegistryClient,
     /// The inbox, to wait for an event that the plugin has caused.
     pub inbox: Inbox,
@@ -40,9 +41,9 @@ impl Context {
     /// Runs `work` in the background, such as a schedule or a long synchronisation.
     ///
     /// When the plugin stops, it keeps running until the last requests and handlers have finished; then it is dropped
-    /// at its next await.
+    /// at its next await. Work that a request starts keeps to the rights of its user ([`Delegation`]).
     pub fn spawn(&self, work: impl Future<Output = ()> + Send + 'static) {
-        let ending = self.background.ending.clone();
+        let (ending, work) = (self.background.ending.clone(), Delegation::current().scope(work));
         self.background.tasks.spawn(async move { ending.run_until_cancelled(work).await });
     }
 }

@@ -15,7 +15,9 @@ use tokio::time::timeout;
 use tracing::{info, warn};
 
 use crate::beskar::ApiError;
-use crate::{Chain, Context, DatabaseError, Epoch, Migration, PluginError, Schema, TagEntry, Tenure};
+use crate::{
+    Chain, Context, DatabaseError, Delegation, Epoch, Migration, PluginError, Schema, TagEntry, Tenure,
+};
 
 /// How long a request waits for the comparison of its repository, which continues without it. Most take milliseconds.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -171,14 +173,16 @@ impl<K: Knowledge> InStep<K> {
         state.running.insert(key.to_owned(), end.clone());
         let (this, key) = (self.clone(), key.to_owned());
         let repositories: Vec<_> = repositories.iter().map(|name| (*name).clone()).collect();
-        self.context.spawn(async move {
+        let comparing = async move {
             let caught_up = this.catch_up(&key, &repositories, standing).await;
             if let Err(error) = &caught_up {
                 warn!(repository = key, error = %Chain(error.as_ref()), "Cannot catch up with the registry");
             }
             this.state().running.remove(&key);
             done.send(caught_up.unwrap_or(false)).ok(); // there may be no caller left
-        });
+        };
+        // The comparison serves all users, whoever has caused it.
+        self.context.spawn(Delegation::default().scope(comparing));
         end
     }
 

@@ -3,9 +3,11 @@
 mod announcing;
 pub mod beskar;
 mod client;
+mod conditions;
 mod context;
 mod database;
 mod declaration;
+mod delegation;
 mod farewell;
 mod following;
 mod forwarding;
@@ -37,9 +39,11 @@ pub mod trusting;
 pub use client::{
     Artifact, ClientError, Deleted, Image, Present, Pushed, RegistryClient, TagEntry, Tagged, TransportError,
 };
+pub use conditions::Conditions;
 pub use context::Context;
 pub use database::{Database, DatabaseError};
 pub use declaration::{Declaration, InvalidDeclaration};
+pub use delegation::Delegation;
 pub use farewell::{FarewellError, farewell};
 pub use following::FOLLOW_PARENT;
 pub use home::HomeError;

@@ -6,6 +6,7 @@ use axum::Router;
 use axum::body::Body;
 use axum::extract::State;
 use axum::http::{StatusCode, header};
+use axum::middleware::from_fn;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{get, post};
 use bytes::Bytes;
@@ -18,7 +19,7 @@ use gossamer_wire::handshake::{Answer, Step, with_receipt};
 use tracing::{info, warn};
 
 use crate::inbox::{EnqueueError, Incoming};
-use crate::{DatabaseError, Inbox, client};
+use crate::{DatabaseError, Inbox, client, delegation};
 
 /// Where cores post events.
 pub(crate) const EVENTS_PATH: &str = "/gossamer/v1/events";
@@ -34,6 +35,7 @@ pub(crate) fn router(inbox: Inbox, on_change: OnChange, plugin: Router) -> Route
     let owned = Router::new().route(OWNERSHIP_PATH, post(change)).with_state((inbox.clone(), on_change));
     let events = Router::new().route(EVENTS_PATH, post(receive)).route(BATCH_PATH, post(receive_batch));
     let events = events.with_state(inbox).merge(owned);
+    let plugin = plugin.layer(from_fn(delegation::serve));
     Router::new().route("/livez", get(|| async { "ok\n" })).merge(events).fallback_service(plugin)
 }
 

@@ -48,12 +48,12 @@ impl Upstreams {
     pub(crate) async fn setting(&self, repository: &Repository) -> Result<Setting, ApiError> {
         let none = || ApiError::NotFound(format!("an upstream of {repository}"));
         let reference = Reference::Tag(tag()?);
-        let found = self.registry.manifest(repository.whole(), &reference).await?;
+        let found = self.for_user.manifest(repository.whole(), &reference).await?;
         let (_, manifest) = found.ok_or_else(none)?;
         let missing = || ApiError::UnreadableSetting(format!("it has no layer of the type {SETTING_TYPE}"));
         let layer = manifest.layers().iter().find(|layer| layer.media_type == SETTING_TYPE);
         let digest = layer.ok_or_else(missing)?.digest;
-        let content = self.registry.blob(repository.whole(), &digest).await?.ok_or_else(missing)?;
+        let content = self.for_user.blob(repository.whole(), &digest).await?.ok_or_else(missing)?;
         let content = to_bytes(content, BYTES_MAX).await.map_err(ApiError::internal)?;
         let document = Document::parse(&content).map_err(ApiError::UnreadableSetting)?;
         Ok(Setting { document, digest })
@@ -66,7 +66,7 @@ impl Upstreams {
         request.map(drop).map_err(|error| ApiError::Invalid(error.to_string()))?;
         let content = serde_json::to_vec(&document).map_err(ApiError::internal)?;
         let size = content.len() as u64;
-        let digest = self.registry.put_blob(repository.whole(), content.into()).await?;
+        let digest = self.for_user.put_blob(repository.whole(), content.into()).await?;
         let media_type = SETTING_TYPE.parse().map_err(ApiError::internal)?;
         let annotations = BTreeMap::new();
         let image = Image {
@@ -74,16 +74,16 @@ impl Upstreams {
             layers: vec![Descriptor { media_type, digest, size, artifact_type: None, annotations }],
             annotations: BTreeMap::new(),
         };
-        self.registry.put_image(repository.whole(), &tag()?, &image, Present::Anything).await?;
+        self.for_user.put_image(repository.whole(), &tag()?, &image, Present::Anything).await?;
         info!(%repository, upstream = %document.url, "The upstream index of a repository was set");
         Ok(())
     }
 
     /// Returns whether there was one.
     pub(crate) async fn unset(&self, repository: &Repository) -> Result<bool, ApiError> {
-        let found = self.registry.manifest(repository.whole(), &Reference::Tag(tag()?)).await?;
+        let found = self.for_user.manifest(repository.whole(), &Reference::Tag(tag()?)).await?;
         let Some((digest, _)) = found else { return Ok(false) };
-        let deleted = self.registry.delete_manifest(repository.whole(), &digest).await?;
+        let deleted = self.for_user.delete_manifest(repository.whole(), &digest).await?;
         info!(%repository, "The upstream index of a repository was removed");
         Ok(matches!(deleted, Deleted::Now(_)))
     }

@@ -110,6 +110,26 @@ impl RegistryClient {
         self.set_tag(repository, tag, image, present).await
     }
 
+    /// Like [`put_image`](Self::put_image), for the [`Conditions`](crate::Conditions) of a request. None if they no
+    /// longer hold.
+    pub async fn put_image_if(
+        &self,
+        repository: &RepositoryName,
+        tag: &Tag,
+        image: &Image,
+        present: Present,
+    ) -> Result<Option<Tagged>, ClientError> {
+        match self.put_image(repository, tag, image, present).await {
+            Err(ClientError::Conflict { .. }) => {
+                // It may be our own change whose answer was lost.
+                let manifest = Digest::sha256(&image.manifest());
+                let found = self.manifest(repository, &tag.clone().into()).await?;
+                Ok(found.filter(|(digest, _)| *digest == manifest).map(|_| Tagged { manifest, event: None }))
+            }
+            put => put.map(Some),
+        }
+    }
+
     /// Like [`put_image`](Self::put_image), for a config that exists already.
     pub(super) async fn set_tag(
         &self,

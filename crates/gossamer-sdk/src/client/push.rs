@@ -129,7 +129,7 @@ impl RegistryClient {
             .header(CONTENT_TYPE, media_type::OCTET_STREAM)
             .body(Body::from_stream(metered));
         // No deadline here: the content arrives as slowly as its sender likes, and pings detect a dead core.
-        let answer = match self.transport.send(core, built(request)?).await {
+        let answer = match self.send(core, built(request)?).await {
             Ok(answer) => expect(answer, StatusCode::ACCEPTED).await?,
             Err(error) => {
                 self.cancel(core, &place).await;
@@ -149,7 +149,7 @@ impl RegistryClient {
             .header(CONTENT_LENGTH, 0)
             .body(Body::empty());
         // No deadline here either: a bucket may take minutes to copy the content, and the core limits that.
-        let answer = self.transport.send(core, built(request)?).await.map_err(ClientError::Lost)?;
+        let answer = self.send(core, built(request)?).await.map_err(ClientError::Lost)?;
         expect(answer, StatusCode::CREATED).await.map(drop)
     }
 

@@ -1,16 +1,14 @@
 //! Conditional requests: `If-Match` and `If-None-Match` against the current file (RFC 9110, section 13).
 
 use axum::http::{HeaderMap, HeaderName, header};
-use gossamer_sdk::beskar::ApiError;
-use gossamer_sdk::{Digest, Present, Tag};
+use gossamer_oci::{Digest, Manifest, RepositoryName, Tag};
 
-use crate::event;
-use crate::plugin::Static;
-use crate::repository::Repository;
+use crate::beskar::ApiError;
+use crate::{Present, RegistryClient};
 
 /// The conditions that a request sets for the file that it changes.
 #[derive(Debug, Default)]
-pub(crate) struct Conditions {
+pub struct Conditions {
     matches: Option<Etags>,
     matches_none: Option<Etags>,
 }
@@ -25,11 +23,30 @@ enum Etags {
 // === impl Conditions ===
 
 impl Conditions {
-    pub(crate) fn of(headers: &HeaderMap) -> Self {
+    /// The conditions in a request's headers.
+    pub fn of(headers: &HeaderMap) -> Self {
         Self {
             matches: Etags::of(headers, &header::IF_MATCH),
             matches_none: Etags::of(headers, &header::IF_NONE_MATCH),
         }
+    }
+
+    /// What the tag must still point at when the request is carried out, if the conditions hold now. `content` finds the
+    /// digest of the file in its manifest.
+    pub async fn present(
+        &self,
+        registry: &RegistryClient,
+        (repository, tag): (&RepositoryName, &Tag),
+        content: impl FnOnce(&Manifest) -> Option<Digest>,
+    ) -> Result<Present, ApiError> {
+        if self.are_none() {
+            return Ok(Present::Anything);
+        }
+        let found = registry.manifest(repository, &tag.clone().into()).await?;
+        if !self.hold(found.as_ref().and_then(|(_, manifest)| content(manifest))) {
+            return Err(ApiError::PreconditionFailed);
+        }
+        Ok(found.map_or(Present::Nothing, |(manifest, _)| Present::Only(manifest)))
     }
 
     fn are_none(&self) -> bool {
@@ -67,26 +84,6 @@ impl Etags {
             Self::Any => content.is_some(),
             Self::These(digests) => content.is_some_and(|content| digests.contains(&content)),
         }
-    }
-}
-
-impl Static {
-    /// What the tag must still point at when the request is carried out, if the conditions hold now.
-    pub(crate) async fn present(
-        &self,
-        repository: &Repository,
-        tag: &Tag,
-        conditions: &Conditions,
-    ) -> Result<Present, ApiError> {
-        if conditions.are_none() {
-            return Ok(Present::Anything);
-        }
-        let found = self.context.registry.manifest(repository.files(), &tag.clone().into()).await?;
-        let content = found.as_ref().and_then(|(_, manifest)| Some(event::file_layer(manifest)?.digest));
-        if !conditions.hold(content) {
-            return Err(ApiError::PreconditionFailed);
-        }
-        Ok(found.map_or(Present::Nothing, |(manifest, _)| Present::Only(manifest)))
     }
 }
 
