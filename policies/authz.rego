@@ -7,7 +7,8 @@
 # input.access.action     pull; push (content without a tag, a plugin's management API); create (a new tag);
 #                         update (a tag moves to another manifest); delete; list; administer
 # input.access.repository undefined for the mesh as a whole: the catalog, the admin API, and pull of /v2/ itself
-# input.access.tag        for create, update, and delete of a tag
+# input.access.tag        for create, update, and delete of a tag. Undefined for these where a request to a plugin, such
+#                         as a sync of a mirror, may change any tag of the repository
 # data.open               true only in `gossamer dev` and with access.mode = "open", on loopback
 # data.anonymous_pull     access.anonymous_pull
 # data.rules              access.rules: [{principals, repositories, actions}]
@@ -39,6 +40,7 @@ allow if principal.kind == "admin"
 # Anonymous clients may do what this rule allows, and what access.rules grant to `anonymous` by name.
 allow if {
 	action == "pull"
+	input.access.repository
 	data.anonymous_pull == true
 }
 
@@ -86,6 +88,14 @@ is_meant(rule) if {
 }
 
 is_meant(rule) if {
+	some pattern in rule.principals
+	startswith(pattern, "group/")
+	contains(pattern, "*")
+	some group in principal.groups
+	glob.match(pattern, ["/"], concat("/", ["group", group]))
+}
+
+is_meant(rule) if {
 	"authenticated" in rule.principals
 	is_user
 }
@@ -108,10 +118,18 @@ is_there(rule) if {
 
 # The mesh as a whole has no name. Anonymous clients are always challenged there, even if everything is public: clients
 # send a request to `/v2/` to find out whether to log in.
-is_there(_) if {
+is_there(rule) if {
 	not input.access.repository
 	principal.kind != "anonymous"
+	reaches_mesh(rule)
 }
+
+reaches_mesh(_) if action != "administer"
+
+# The admin API reaches every repository, so a rule for some of them does not open it.
+reaches_mesh(rule) if count(rule.repositories) == 0
+
+reaches_mesh(rule) if "**" in rule.repositories
 
 # The actions that a grant implies. Tags need content, so setting them implies pushing it; the catalog lists only what
 # may be pulled, so pulling implies listing.

@@ -1,6 +1,8 @@
 //! Access control with the real binary: passwords, the core's own tokens, and the decisions of the policy.
 
 mod issuer;
+mod public;
+mod rights;
 mod stage;
 mod tls;
 

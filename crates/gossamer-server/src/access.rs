@@ -5,7 +5,11 @@ mod authz;
 mod base64;
 mod config;
 mod credentials;
+pub(crate) mod deferred;
+mod delegation;
+mod lint;
 mod memo;
+mod missing;
 mod principal;
 #[cfg(test)]
 mod tests;
@@ -19,21 +23,24 @@ use gossamer_access::scope::Scope;
 use gossamer_access::token::{self, Claims, Use};
 use gossamer_access::{KnownUser, Logins, TooBusy, WatchError};
 use gossamer_identity::Identity;
-use gossamer_oci::{RepositoryName, Tag};
+use gossamer_oci::{PluginName, RepositoryName, Tag};
 use gossamer_policy::{Policies, Policy, Trail};
 use metrics::counter;
 use serde::Serialize;
 use time::OffsetDateTime;
-use tracing::debug;
+use tracing::{debug, warn};
 
 pub use admin_token::{AdminToken, AdminTokenError};
 pub use authz::AuthzError;
 pub use config::{Config, Mode, Rule, RuleAction, TokensConfig};
 pub use credentials::Credentials;
+pub(crate) use delegation::Delegation;
+pub(crate) use missing::Missing;
 pub use principal::{Holder, InvalidPrincipal, Principal, Scoped, User, UserKind};
 pub use tokens::{IssueError, Issued, Tokens};
 
 use authz::{Authz, Question};
+use delegation::LargeUsers;
 use memo::Memo;
 use tokens::Bearer;
 
@@ -111,6 +118,28 @@ pub struct Access {
     logins: Option<Logins>,
     issuers: Issuers,
     tokens: Option<Tokens>,
+    large_users: LargeUsers,
+    /// Whether the core is private, and its configuration lets anonymous clients into some repository.
+    is_partly_public: bool,
+    has_own_policy: bool,
+    mistakes: Vec<String>,
+}
+
+// === impl Action ===
+
+impl Action {
+    /// The name of the right, as in `access.rules`.
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Pull => "pull",
+            Self::Push => "push",
+            Self::Create => "create",
+            Self::Update => "update",
+            Self::Delete => "delete",
+            Self::List => "list",
+            Self::Administer => "administer",
+        }
+    }
 }
 
 // === impl Access ===
@@ -120,13 +149,23 @@ impl Access {
     pub fn new(policies: Policies, config: &Config, proofs: Proofs) -> Result<Self, AccessError> {
         let authz = Authz::new(policies, config)?;
         let Proofs { admin, identity } = proofs;
+        let mistakes = lint::mistakes(config);
+        for mistake in &mistakes {
+            warn!(mistake, "An access rule does not do what it seems to");
+        }
+        let is_partly_public = config.is_partly_public();
+        let identity = identity.filter(|_| config.tokens.realm.is_some() || is_partly_public);
         Ok(Self {
             authz,
             memo: Memo::default(),
             admin,
             logins: config.accounts.clone().map(Logins::open).transpose()?,
             issuers: Issuers::new(config.issuers.clone())?,
-            tokens: identity.and_then(|identity| Tokens::new(&config.tokens, identity)),
+            tokens: identity.map(|identity| Tokens::new(&config.tokens, identity)),
+            large_users: LargeUsers::default(),
+            is_partly_public,
+            has_own_policy: config.policy.is_some(),
+            mistakes,
         })
     }
 
@@ -150,6 +189,10 @@ impl Access {
     /// Whether `principal` may perform `action` on the mesh as a whole: list the catalog, use the
     /// admin API.
     pub fn allows_everywhere(&self, principal: &Principal, action: Action) -> bool {
+        // Clients learn from `/v2/` whether to log in, and many never send their credentials if it lets them in without.
+        if action == Action::Pull && self.is_partly_public && principal.is_anonymous() {
+            return matches!(principal, Principal::Scoped(_));
+        }
         self.answer(principal, Question::of(principal, action, None))
     }
 
@@ -163,6 +206,12 @@ impl Access {
         self.authz.trail(&Question::of(principal, action, repository)).await
     }
 
+    /// Like [`trail`](Self::trail), for the very question that was refused.
+    pub(crate) async fn trail_of(&self, missing: &Missing) -> Option<Arc<Trail>> {
+        let question = Question::of(&missing.principal, missing.action, missing.repository.as_ref());
+        self.authz.trail(&Question { tag: missing.tag.as_ref(), ..question }).await
+    }
+
     /// The access policy.
     pub fn policy(&self) -> &Arc<Policy> {
         self.authz.policy()
@@ -170,7 +219,26 @@ impl Access {
 
     /// The token server, if one is configured.
     pub fn tokens(&self) -> Option<&Tokens> {
+        self.tokens.as_ref().filter(|tokens| !tokens.realm().is_empty())
+    }
+
+    /// The token server, also if it has no realm and is only there for clients that pull public content with a token.
+    pub(crate) fn token_server(&self) -> Option<&Tokens> {
         self.tokens.as_ref()
+    }
+
+    pub(crate) fn is_partly_public(&self) -> bool {
+        self.is_partly_public
+    }
+
+    /// Whether the policy is the operator's. The one that ships with the core treats all tags alike.
+    pub(crate) fn has_own_policy(&self) -> bool {
+        self.has_own_policy
+    }
+
+    /// The rules that do not do what they seem to, one sentence each.
+    pub(crate) fn mistakes(&self) -> &[String] {
+        &self.mistakes
     }
 
     fn answer(&self, principal: &Principal, question: Question<'_>) -> bool {
@@ -191,6 +259,10 @@ impl Access {
         match credentials {
             Credentials::Bearer(token) if self.admin.is(&token) => Ok(lasting(Principal::Admin)),
             Credentials::Bearer(token) => self.bearer(&token).await,
+            // This is how podman and skopeo answer a basic challenge if they have no credentials.
+            Credentials::Basic { name, password } if name.is_empty() && password.is_empty() => {
+                Ok(lasting(Principal::Anonymous))
+            }
             Credentials::Basic { name, password } => self.log_in(&name, &password).await,
         }
     }
@@ -326,6 +398,11 @@ impl Access {
         let holder = self.holder(&claims).map_err(|reason| refused(reason.word()))?;
         Ok(holder.principal())
     }
+}
+
+/// The name that stands for a plugin as a whole. A plugin's name is always a valid component of a repository's.
+pub(crate) fn namespace(plugin: &PluginName) -> Option<RepositoryName> {
+    format!("artifacts/{plugin}").parse().ok()
 }
 
 fn user(known: &KnownUser) -> Arc<User> {

@@ -131,9 +131,9 @@ impl Gateway {
                 blob::answer(&self.registry, answers, record, &head, blob).await
             }
             Decision::Redirect { location } => redirect(&location),
-            Decision::Forward { key: _ } => {
+            Decision::Forward { key } => {
                 let request = Request::from_parts(head, body.into_inner());
-                forward::forward(&self.proxy, record, (&plugin, instances), request).await
+                self.forward(record, (&plugin, key.as_deref(), instances), request).await
             }
             Decision::Deny { status, reason } => {
                 Err(Problem::new(StatusCode::from_u16(status).unwrap_or(StatusCode::FORBIDDEN), reason))
@@ -165,6 +165,8 @@ impl Gateway {
         let refused = failed.and_then(|_| access::check_plugin(&self.access, &head, &plugin).err());
         let (route, decision, trail) = refused.map_or(settled, Err)?;
         access::check_decision(&self.access, &head, &plugin, &trail).inspect_err(|_| record.refused())?;
+        let checked = self.check_overwrite((&route, &trail), (&mut head, &mut body), record.is_dry_run());
+        checked.await.inspect_err(|_| record.refused())?;
         let instances = match &decision {
             Decision::Forward { key } => replicas::ranked(&snapshot, &route, key.as_deref(), record.id()),
             Decision::Blob { .. }

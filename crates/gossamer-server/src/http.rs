@@ -7,6 +7,7 @@ mod author;
 mod challenge;
 pub mod content;
 mod contents;
+pub(crate) mod delegated;
 mod denied;
 mod given_up;
 pub mod health;
@@ -56,8 +57,10 @@ pub fn mesh(state: AppState) -> Router {
     let given_up = given_up::router(v2.registry.clone());
     let contents = contents::router(&v2);
     let seen = from_fn_with_state(v2.registry.clone(), seen::name);
+    let delegated = from_fn_with_state(Arc::clone(&v2.access), delegated::read);
     v2::router(v2)
         .merge(contents)
+        .layer(delegated)
         .layer(seen)
         .merge(artifacts::router(gateway))
         .merge(given_up)

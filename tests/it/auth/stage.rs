@@ -22,6 +22,9 @@ pub(super) const ADMIN: &str = "the-administrator-of-the-test";
 /// A directory with an accounts file.
 pub(super) struct Stage {
     directory: TempDir,
+    /// The process in whose network namespace cores run, if not in the test's.
+    network: Option<u32>,
+    log_filter: &'static str,
 }
 
 /// A running core.
@@ -34,7 +37,16 @@ pub(super) struct Core {
 
 impl Stage {
     pub(super) fn new() -> Self {
-        Self { directory: tempfile::tempdir().unwrap() }
+        Self { directory: tempfile::tempdir().unwrap(), network: None, log_filter: "trace" }
+    }
+
+    /// For tests with many requests, which do not read the log.
+    pub(super) fn quiet() -> Self {
+        Self { log_filter: "warn", ..Self::new() }
+    }
+
+    pub(super) fn start_cores_in_network_of(&mut self, process: u32) {
+        self.network = Some(process);
     }
 
     pub(super) fn path(&self, name: &str) -> PathBuf {
@@ -132,9 +144,15 @@ impl Stage {
              [cluster]\nlisten = \"127.0.0.1:0\"\n{seeds}\n[access]\naccounts = {accounts:?}\n{access}\n{tables}\n"
         );
         std::fs::write(&config, text).unwrap();
-        let mut command = Command::new(crate::PROGRAMS.gossamer);
-        command.args(["core", "--output", "json", "--config"]).arg(&config).env("GOSSAMER_LOG", "trace");
-        command.env("RUST_LOG", "trace");
+        let mut command = Command::new(self.network.map_or(crate::PROGRAMS.gossamer, |_| "nsenter"));
+        if let Some(process) = self.network {
+            command.arg(format!("--net=/proc/{process}/ns/net")).arg(crate::PROGRAMS.gossamer);
+        }
+        command
+            .args(["core", "--output", "json", "--config"])
+            .arg(&config)
+            .env("GOSSAMER_LOG", self.log_filter);
+        command.env("RUST_LOG", self.log_filter);
         if let Some((token, _)) = join {
             command.env("GOSSAMER_JOIN", token).arg("--own-registry");
         }

@@ -1,7 +1,7 @@
 //! A plugin for the tests. Its policy comes from the file in `GUEST_POLICY`. It echoes requests, or misbehaves as the
 //! last segment of the path says. Below `measured/` it answers only with the length of a request's body. With
 //! `GUEST_TWIN` it is another plugin, `twin`, that claims the same media type; with `GUEST_VERSION=2.0.0` it is a later
-//! version of itself.
+//! version of itself. With `?do=` it passes the request on to the registry, and checks nothing.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -11,14 +11,25 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::body::{Body, Bytes};
-use axum::extract::Request;
+use axum::extract::{Query, Request, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use gossamer_sdk::{Context, Plugin, PluginError};
+use gossamer_sdk::{Artifact, Context, Plugin, PluginError, RegistryClient, RepositoryName, Tag};
 use gossamer_wire::Policy;
+use serde::Deserialize;
 use serde_json::json;
 
-struct Guest<const TWIN: bool, const LATER: bool>;
+struct Guest<const TWIN: bool, const LATER: bool>(Context);
+
+/// What to ask of the registry.
+#[derive(Deserialize)]
+struct Order {
+    r#do: String,
+    r#in: Option<RepositoryName>,
+    tag: Option<Tag>,
+    /// `own` for the plugin's own rights, `spawn` for a background task.
+    how: Option<String>,
+}
 
 /// The longest body that is echoed.
 const BODY_BYTES_MAX: usize = 1 << 20;
@@ -36,16 +47,19 @@ impl<const TWIN: bool, const LATER: bool> Plugin for Guest<TWIN, LATER> {
         Policy { module, data: "{}".to_owned() }
     }
 
-    async fn start(_: Context) -> Result<Self, PluginError> {
-        Ok(Self)
+    async fn start(context: Context) -> Result<Self, PluginError> {
+        Ok(Self(context))
     }
 
     fn router(self: Arc<Self>) -> Router {
-        Router::new().fallback(answer)
+        Router::new().fallback(answer).with_state(self.0.clone())
     }
 }
 
-async fn answer(request: Request) -> Response {
+async fn answer(State(context): State<Context>, request: Request) -> Response {
+    if let Ok(Query(order)) = Query::<Order>::try_from_uri(request.uri()) {
+        return obey(&context, order, request.into_body()).await.into_response();
+    }
     if request.uri().path().contains("/measured/") {
         return measure(request).await;
     }
@@ -56,6 +70,38 @@ async fn answer(request: Request) -> Response {
         Some("fail") => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
         Some(_) | None => echo(request).await.into_response(),
     }
+}
+
+async fn obey(context: &Context, order: Order, body: Body) -> StatusCode {
+    let (how, registry) = (order.how.clone().unwrap_or_default(), &context.registry);
+    let work = carry_out(if how == "own" { registry.as_plugin() } else { registry.clone() }, order, body);
+    let work = async { work.await.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR) };
+    if how != "spawn" {
+        return work.await;
+    }
+    let (done, status) = tokio::sync::oneshot::channel();
+    context.spawn(async { done.send(work.await).unwrap_or_default() });
+    status.await.unwrap()
+}
+
+async fn carry_out(registry: RegistryClient, order: Order, body: Body) -> Result<StatusCode, PluginError> {
+    let Order { r#do: verb, r#in: repository, tag, how: _ } = order;
+    match (verb.as_str(), repository, tag) {
+        ("put", Some(repository), Some(tag)) => {
+            let (config_media_type, layer_media_type) = ("text/plain".parse()?, "text/plain".parse()?);
+            let file =
+                Artifact { repository, title: tag.to_string(), tag, config_media_type, layer_media_type };
+            registry.push_artifact(&file, body).await?;
+        }
+        ("delete", Some(repository), Some(tag)) => {
+            let (digest, _) = registry.manifest(&repository, &tag.into()).await?.ok_or("no such tag")?;
+            registry.delete_manifest(&repository, &digest).await?;
+        }
+        ("drop", Some(repository), _) => registry.delete_repository(&repository).await.map(drop)?,
+        ("list", Some(repository), _) => registry.contents(&repository, None).await.map(drop)?,
+        _ => return Ok(StatusCode::PRECONDITION_FAILED),
+    }
+    Ok(StatusCode::OK)
 }
 
 /// An answer that never ends: one `drop` after each `pause`.

@@ -43,7 +43,7 @@ pub struct Config {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Rule {
-    /// Names of principals, which may contain `*` and `**`; `group/<name>` for a group; `authenticated` for everyone
+    /// Names of principals, or `group/<name>` for a group, which may contain `*` and `**`; `authenticated` for everyone
     /// with a name.
     pub principals: Vec<String>,
     /// `*` matches anything within one component, `**` matches anything.
@@ -66,6 +66,7 @@ pub enum RuleAction {
     Delete,
     /// List the names of repositories.
     List,
+    /// Use the admin API. In a rule with repositories other than `**`, only the calls about those.
     Administer,
     #[serde(rename = "*")]
     All,
@@ -75,7 +76,8 @@ pub enum RuleAction {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct TokensConfig {
-    /// The URL at which clients reach `/token`. Without it, no tokens are issued and clients send passwords.
+    /// The URL at which clients reach `/token`. Without it, clients send passwords; only Docker gets tokens, and only
+    /// where it needs them to pull public content.
     pub realm: Option<Url>,
     /// The audience of the tokens; defaults to the name of the mesh. Must be the same on all cores behind one host
     /// name.
@@ -95,6 +97,11 @@ impl Config {
             Mode::Open if !listen.ip().is_loopback() => Err(AccessError::OpenToTheWorld(listen)),
             Mode::Open | Mode::Private => Ok(()),
         }
+    }
+
+    pub(super) fn is_partly_public(&self) -> bool {
+        let mut principals = self.rules.iter().flat_map(|rule| &rule.principals);
+        self.mode == Mode::Private && (self.anonymous_pull || principals.any(|name| name == "anonymous"))
     }
 }
 

@@ -233,3 +233,37 @@ is_frozen if {
     assert!(!access.allows(&user("alice", &[]), Action::Pull, &app));
     assert!(!access.allows(&Principal::Admin, Action::Pull, &app));
 }
+
+#[tokio::test]
+async fn names_of_groups_are_patterns_too() {
+    let rules = vec![
+        rule(&["group/dev-*"], &["a"], &[RuleAction::Pull]),
+        rule(&["group/*"], &["b"], &[RuleAction::Pull]),
+        rule(&["group/idp/**"], &["c"], &[RuleAction::Pull]),
+        rule(&["*/dev-web"], &["d"], &[RuleAction::Pull]),
+    ];
+    let access = crate::testing::access(&Config { rules, ..Config::default() }).await;
+    for (groups, expected) in [(&["dev-web"][..], "ab"), (&["dev"], "b"), (&["idp/dev-a/b"], "c"), (&[], "")]
+    {
+        let ann = user("ann", groups);
+        let allowed = ["a", "b", "c", "d"]
+            .into_iter()
+            .filter(|name| access.allows(&ann, Action::Pull, &repository(name)));
+        assert_eq!(allowed.collect::<String>(), expected, "{groups:?}");
+    }
+}
+
+#[tokio::test]
+async fn only_a_rule_for_all_repositories_opens_the_admin_api() {
+    for (repositories, is_global) in
+        [(&[][..], true), (&["**"], true), (&["a", "**"], true), (&["team/**"], false), (&["*"], false)]
+    {
+        let rules = vec![rule(&["user/lead"], repositories, &[RuleAction::All, RuleAction::Administer])];
+        let access = crate::testing::access(&Config { rules, ..Config::default() }).await;
+        assert_eq!(
+            access.allows_everywhere(&user("lead", &[]), Action::Administer),
+            is_global,
+            "{repositories:?}"
+        );
+    }
+}

@@ -73,17 +73,16 @@ pub enum IssueError {
 // === impl Tokens ===
 
 impl Tokens {
-    /// Returns `None` if the configuration does not name the URL of the token server.
-    pub(super) fn new(config: &TokensConfig, identity: Identity) -> Option<Self> {
-        let realm = config.realm.as_ref()?.to_string();
+    pub(super) fn new(config: &TokensConfig, identity: Identity) -> Self {
+        let realm = config.realm.as_ref().map(ToString::to_string).unwrap_or_default();
         let mesh = identity.id().mesh.to_string();
         let service = config.service.clone().unwrap_or_else(|| mesh.clone());
         let issuer = format!("gossamer:{mesh}");
         let TokensConfig { seconds, refresh_seconds, .. } = *config;
-        Some(Self { identity, issuer, service, realm, seconds, refresh_seconds, verified: Mutex::default() })
+        Self { identity, issuer, service, realm, seconds, refresh_seconds, verified: Mutex::default() }
     }
 
-    /// The URL of the token server.
+    /// The URL of the token server. Empty if none is configured.
     pub fn realm(&self) -> &str {
         &self.realm
     }

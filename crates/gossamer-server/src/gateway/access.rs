@@ -1,13 +1,17 @@
 //! Authorises a routed request, once the plugin's policy has decided which repository it is about.
 
+mod overwrite;
+
 use gossamer_oci::{PluginName, RepositoryName};
 use gossamer_policy::{Decision, Trail};
 use http::request::Parts;
 use http::{Method, StatusCode};
 use url::Url;
 
-use crate::access::{Access, Action, Principal};
+use crate::access::{self, Access, Action, Missing, Principal};
 use crate::http::problem::Problem;
+
+pub(super) use overwrite::Proviso;
 
 /// Checks that the client has the rights that the policy's decision requires.
 ///
@@ -20,27 +24,32 @@ pub(super) fn check_decision(
     plugin: &PluginName,
     trail: &Trail,
 ) -> Result<(), Problem> {
-    let (action, repository) = match &trail.decision {
-        Decision::Blob { repository, .. } => (Action::Pull, Some(repository.clone())),
-        Decision::Forward { key } => (action(head), key.as_ref().and_then(|key| key.parse().ok())),
+    let (actions, repository) = match &trail.decision {
+        Decision::Blob { repository, .. } => (&[Action::Pull][..], Some(repository.clone())),
+        Decision::Forward { key } => (actions(head), key.as_ref().and_then(|key| key.parse().ok())),
         Decision::Redirect { location } if trail.looked_into().is_none() && leads_back(location) => {
             return Ok(());
         }
         Decision::Redirect { .. } | Decision::Deny { .. } | Decision::NotFound { .. } => {
-            (action(head), trail.looked_into().cloned())
+            (actions(head), trail.looked_into().cloned())
         }
     };
     if repository.as_ref().and_then(RepositoryName::plugin).as_ref() != Some(plugin) {
         check_plugin(access, head, plugin)?;
     }
-    repository.map_or(Ok(()), |repository| check(access, head, action, &repository))
+    repository.map_or(Ok(()), |repository| check(access, head, actions, &repository))
 }
 
 /// Checks for rights on the plugin as a whole, represented by its namespace `artifacts/<plugin>`.
 pub(super) fn check_plugin(access: &Access, head: &Parts, plugin: &PluginName) -> Result<(), Problem> {
-    // A plugin's name is always a valid component of a repository name.
-    let namespace = format!("artifacts/{plugin}").parse().map_err(|_| internal())?;
-    check(access, head, action(head), &namespace)
+    check(access, head, actions(head), &authorised(plugin, None)?)
+}
+
+/// What a request that is forwarded with this key is authorised for: one of the plugin's repositories, or all.
+pub(super) fn authorised(plugin: &PluginName, key: Option<&str>) -> Result<RepositoryName, Problem> {
+    let named = key.and_then(|key| key.parse::<RepositoryName>().ok());
+    let own = named.filter(|name| name.plugin().as_ref() == Some(plugin));
+    own.or_else(|| access::namespace(plugin)).ok_or_else(internal)
 }
 
 /// Whether a redirect leads back to this server, which authorises the client again when it follows.
@@ -48,29 +57,49 @@ fn leads_back(location: &str) -> bool {
     !location.starts_with("//") && Url::parse(location) == Err(url::ParseError::RelativeUrlWithoutBase)
 }
 
-fn check(access: &Access, head: &Parts, action: Action, repository: &RepositoryName) -> Result<(), Problem> {
-    let principal = head.extensions.get::<Principal>().ok_or_else(internal)?;
-    if access.allows(principal, action, repository) {
-        return Ok(());
-    }
-    let verb = match action {
-        Action::Pull => "pull from",
-        Action::Push | Action::Create | Action::Update => "push to",
-        Action::Delete => "delete from",
-        Action::List => "list",
-        Action::Administer => "administer",
-    };
-    Err(Problem::refused(principal.is_anonymous(), &format!("{verb} {repository}")))
+fn check(
+    access: &Access,
+    head: &Parts,
+    actions: &[Action],
+    repository: &RepositoryName,
+) -> Result<(), Problem> {
+    let principal = principal(head)?;
+    let is_allowed = |action| access.allows(principal, action, repository);
+    Missing::among(principal, (actions, repository), is_allowed).map_err(|missing| refusal(&missing))
 }
 
-/// The action that a request needs. Reading a file is a pull. The management API requires push, whatever the method,
-/// because some of its calls change state with a GET.
-fn action(head: &Parts) -> Action {
+pub(super) fn principal(head: &Parts) -> Result<&Principal, Problem> {
+    head.extensions.get().ok_or_else(internal)
+}
+
+fn refusal(missing: &Missing) -> Problem {
+    Problem::lacking(&missing.principal, missing)
+}
+
+/// The rights that a request needs, as far as its method and path show.
+///
+/// The management API requires push even to read, because some of its calls change state with a GET. A PUT elsewhere
+/// may create or update: see [`overwrite`].
+fn actions(head: &Parts) -> &'static [Action] {
+    let is_management = is_management(head.uri.path());
     match head.method {
-        Method::DELETE => Action::Delete,
-        Method::GET | Method::HEAD | Method::OPTIONS if !is_management(head.uri.path()) => Action::Pull,
-        _ => Action::Push,
+        Method::DELETE => &[Action::Delete],
+        _ if is_management && is_sync(head.uri.path()) => {
+            &[Action::Push, Action::Create, Action::Update, Action::Delete]
+        }
+        Method::GET | Method::HEAD | Method::OPTIONS if is_management => &[Action::Push, Action::Pull],
+        Method::GET | Method::HEAD | Method::OPTIONS => &[Action::Pull],
+        Method::PUT if is_management => &[Action::Push, Action::Update],
+        Method::PATCH => &[Action::Push, Action::Update],
+        _ => &[Action::Push],
     }
+}
+
+/// Whether this is a call of Beskar's API that replaces a repository's content with that of an upstream.
+fn is_sync(path: &str) -> bool {
+    let path = percent_encoding::percent_decode_str(path).decode_utf8_lossy();
+    let mut segments = path.split('/').filter(|segment| !segment.is_empty()).skip(4);
+    segments.next() == Some("repository") && matches!(segments.next(), Some("sync" | "sync:url"))
 }
 
 /// Whether the path is below `/artifacts/<plugin>/api/` and not the API's documentation. The path is decoded in the

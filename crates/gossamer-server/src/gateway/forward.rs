@@ -3,15 +3,18 @@
 use axum::body::Body;
 use gossamer_oci::PluginName;
 use http::uri::{Authority, Scheme};
-use http::{Method, Request, Response, StatusCode, Uri, Version, header};
+use http::{HeaderValue, Method, Request, Response, StatusCode, Uri, Version, header};
 
-use super::access::is_management;
+use super::Gateway;
+use super::access::{self, Proviso, is_management};
 use super::input::host;
 use super::record_builder::RecordBuilder;
 use super::replicas::{self, Candidate};
+use crate::access::Delegation;
 use crate::chain::Chain;
 use crate::decisions::{Replica, Verdict};
 use crate::directory::Instance;
+use crate::http::delegated::{DELEGATION, REFUSAL, decode_refusal};
 use crate::http::problem::Problem;
 use crate::listeners::Secured;
 use crate::proxy::headers::{
@@ -19,16 +22,41 @@ use crate::proxy::headers::{
 };
 use crate::proxy::{Failed, Pass, Pool, Reached, SendError, Standing};
 
+impl Gateway {
+    /// Forwards a request that is authorised for `key`, with the delegation for its user. If it fails for a right that the
+    /// user lacks, the answer is the same refusal that the gateway gives, whatever the plugin has made of it.
+    pub(super) async fn forward(
+        &self,
+        record: &mut RecordBuilder,
+        (plugin, key, instances): (&PluginName, Option<&str>, Vec<Instance>),
+        request: Request<Body>,
+    ) -> Result<Response<Body>, Problem> {
+        let (mut head, body) = request.into_parts();
+        let principal = access::principal(&head)?.clone();
+        let proviso = head.extensions.remove::<Proviso>();
+        let delegation = Delegation::new(&principal, access::authorised(plugin, key)?).encode(&self.access);
+        let delegation = HeaderValue::try_from(delegation).map_err(|_| {
+            Problem::new(StatusCode::INTERNAL_SERVER_ERROR, "cannot name the user to the plugin")
+        })?;
+        let mut request = for_plugin(Request::from_parts(head, body), record)?;
+        request.headers_mut().insert(DELEGATION, delegation);
+        let mut answered = send(&self.proxy, record, (plugin, instances), request).await;
+        let status = answered.as_ref().ok().map(Response::status);
+        let reported = answered.as_mut().ok().and_then(|response| response.headers_mut().remove(REFUSAL));
+        let reported = reported.map(|missing| Problem::lacking(&principal, decode_refusal(&missing)));
+        proviso.and_then(|proviso| proviso.refusal(status)).or(reported).map_or(answered, Err)
+    }
+}
+
 /// Tries `instances` in order, starting with those known to respond. A request is sent to the next instance if it was
 /// certainly not processed, or if processing it twice is harmless, its body is still available and the plugin's retry
 /// budget allows it.
-pub(super) async fn forward(
+async fn send(
     proxy: &Pool,
     record: &mut RecordBuilder,
     (plugin, instances): (&PluginName, Vec<Instance>),
     request: Request<Body>,
 ) -> Result<Response<Body>, Problem> {
-    let request = for_plugin(request, record)?;
     let pass = match proxy.enter(plugin).await {
         Ok(pass) if is_management(request.uri().path()) => pass.for_management(),
         Ok(pass) => pass,
@@ -121,7 +149,7 @@ fn may_repeat<B>(request: &Request<B>) -> bool {
     }
 }
 
-/// What [`forward`] would record if the first instance took the request.
+/// What [`send`] would record if the first instance took the request.
 pub(super) fn expected(proxy: &Pool, instances: Vec<Instance>) -> Vec<Replica> {
     let candidates = replicas::candidates(instances, |instance| proxy.standing(instance));
     let mut replicas: Vec<Replica> = candidates.iter().map(waiting).collect();

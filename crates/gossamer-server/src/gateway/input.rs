@@ -30,7 +30,7 @@ pub fn input(method: &str, uri: &Uri, headers: &HeaderMap, principal: &Principal
 }
 
 /// The requested host and port.
-pub(super) fn host<'a>(uri: &'a Uri, headers: &'a HeaderMap) -> Option<&'a str> {
+pub(crate) fn host<'a>(uri: &'a Uri, headers: &'a HeaderMap) -> Option<&'a str> {
     uri.authority().map(http::uri::Authority::as_str).or_else(|| text(headers, &header::HOST))
 }
 

@@ -15,7 +15,7 @@ use tokio::time::timeout;
 
 use super::body::RequestBody;
 use super::record_builder::RecordBuilder;
-use super::{Gateway, access, decide, forward, input, replicas, rewrite};
+use super::{Gateway, access, decide, input, replicas, rewrite};
 use crate::access::{Action, Principal};
 use crate::http::problem::DECISION;
 
@@ -84,7 +84,7 @@ impl Gateway {
         access::check_decision(&self.access, &head, &route.plugin, &trail).ok()?;
         let instances = replicas::ranked(&snapshot, &route, key.as_deref(), record.id());
         let request = Request::from_parts(head, body.into_inner());
-        let answering = forward::forward(&self.proxy, &mut record, (&route.plugin, instances), request);
+        let answering = self.forward(&mut record, (&route.plugin, key.as_deref(), instances), request);
         let answered = match claimed {
             Some(_) => timeout(KNOWN_TAG_MAX, answering).await.ok(),
             None => Some(answering.await),

@@ -24,10 +24,11 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 use gossamer_cluster::{Cluster, ExaminerSlot};
 use http::StatusCode;
+use percent_encoding::percent_decode_str;
 use serde_json::{Value, json};
 
 use super::problem::Problem;
-use crate::access::{Action, Principal};
+use crate::access::{Access, Action, Missing, Principal};
 use crate::agents::Agents;
 use crate::decisions::Refusal;
 use crate::gateway::Gateway;
@@ -72,13 +73,29 @@ pub fn router(admin: Arc<Admin>) -> Router {
 
 async fn administer(State(admin): State<Arc<Admin>>, request: Request, next: Next) -> Response {
     let principal = request.extensions().get::<Principal>().cloned().unwrap_or(Principal::Anonymous);
-    if admin.gateway.access.allows_everywhere(&principal, Action::Administer) {
+    let Err(missing) = check(&admin.gateway.access, &principal, request.uri().path()) else {
         return next.run(request).await;
-    }
-    let problem = Problem::refused(principal.is_anonymous(), "administer this mesh");
+    };
+    let problem = Problem::lacking(&principal, missing);
     let refusal = Refusal { principal: principal.name(), status: problem.status(), detail: problem.detail() };
     let id = admin.gateway.decisions.refuse(&request, refusal);
     problem.decided(id.as_str()).into_response()
+}
+
+/// A call about one repository, which deletes it, is also open to those who administer that repository and may delete
+/// in it. Every other call shows or changes the mesh as a whole.
+fn check(access: &Access, principal: &Principal, path: &str) -> Result<(), Box<Missing>> {
+    if access.allows_everywhere(principal, Action::Administer) {
+        return Ok(());
+    }
+    let name =
+        path.strip_prefix("/api/v1/repositories/").map(|name| percent_decode_str(name).decode_utf8_lossy());
+    let Some(repository) = name.and_then(|name| name.parse().ok()).filter(|_| !principal.is_anonymous())
+    else {
+        return Err(Box::new(Missing::new(principal, Action::Administer, None)));
+    };
+    let is_allowed = |action| access.allows(principal, action, &repository);
+    Missing::among(principal, (&[Action::Administer, Action::Delete], &repository), is_allowed)
 }
 
 async fn version() -> Json<Value> {

@@ -10,7 +10,7 @@ use gossamer_oci::{ErrorBody, ErrorCode};
 use http::header::{self, HeaderValue};
 use http::{HeaderMap, StatusCode};
 
-use super::challenge::Needed;
+use super::challenge::{Challenge, Needed};
 use super::denied::Denials;
 use super::problem::{CHALLENGE, DECISION, Problem};
 use crate::access::{Access, Authenticated, AuthenticationError, Principal};
@@ -26,6 +26,7 @@ pub struct Until(pub u64);
 /// request is.
 pub async fn authenticate(State(gateway): State<Arc<Gateway>>, mut request: Request, next: Next) -> Response {
     let needed = Needed::of(request.method(), request.uri());
+    let challenge = needed.as_ref().and_then(|needed| needed.challenge(&gateway.access, &request));
     let certified = request.extensions().get::<Principal>().cloned();
     let was_scoped = match who(&gateway.access, request.headers(), certified).await {
         Ok(Authenticated { principal, until }) => {
@@ -38,7 +39,7 @@ pub async fn authenticate(State(gateway): State<Arc<Gateway>>, mut request: Requ
         }
         Err(error) => {
             let mut response = refusal(&gateway.decisions, &request, error);
-            demand(&gateway.access, needed.as_ref(), false, &mut response);
+            demand(challenge, false, &mut response);
             return response;
         }
     };
@@ -49,7 +50,7 @@ pub async fn authenticate(State(gateway): State<Arc<Gateway>>, mut request: Requ
     if let Some(asked) = asked {
         denials.settle(&gateway, asked, &mut response).await;
     }
-    demand(&gateway.access, needed.as_ref(), was_scoped, &mut response);
+    demand(challenge, was_scoped, &mut response);
     response
 }
 
@@ -75,11 +76,9 @@ fn only_authorization(headers: &HeaderMap) -> Result<Option<&str>, Authenticatio
 }
 
 /// Adds the URL of the token server to refusals of the registry's API.
-fn demand(access: &Access, needed: Option<&Needed>, was_scoped: bool, response: &mut Response) {
-    if response.status() == StatusCode::UNAUTHORIZED
-        && let (Some(needed), Some(tokens)) = (needed, access.tokens())
-    {
-        needed.demand(tokens, was_scoped, response.headers_mut());
+fn demand(challenge: Option<Challenge<'_>>, was_scoped: bool, response: &mut Response) {
+    if let Some(challenge) = challenge.filter(|_| response.status() == StatusCode::UNAUTHORIZED) {
+        challenge.demand(was_scoped, response.headers_mut());
     }
 }
 

@@ -14,9 +14,10 @@ use serde::Deserialize;
 use tracing::error;
 
 use super::author;
+use super::delegated::{Delegated, REFUSAL, encode_refusal};
 use super::v2::V2;
 use super::v2::headers::GOSSAMER_FENCE;
-use crate::access::{Access, Action, Principal};
+use crate::access::{Access, Action, Missing, Principal};
 use crate::chain::Chain;
 use crate::http::problem::Problem;
 
@@ -48,6 +49,7 @@ pub(crate) fn router(v2: &V2) -> Router {
 async fn page(
     State(Shared { registry, access, .. }): State<Shared>,
     principal: Option<Extension<Principal>>,
+    delegated: Option<Extension<Delegated>>,
     Path(repository): Path<String>,
     Query(Place { after, digests }): Query<Place>,
 ) -> Response {
@@ -55,6 +57,9 @@ async fn page(
         Ok(repository) => repository,
         Err(refusal) => return refusal.into_response(),
     };
+    if let Some(Err(missing)) = delegated.map(|delegated| delegated.check(Action::Pull, &repository, None)) {
+        return refused(&missing);
+    }
     let page = Page { after, limit: Some(TAGGED_MAX) };
     let encoded = if digests {
         registry.tag_digests(&repository, &page).await.map(|tags| contents::encode_digests(&tags))
@@ -82,6 +87,7 @@ async fn read(registry: &Registry, repository: &RepositoryName, page: &Page) -> 
 async fn remove(
     State(Shared { registry, access, deletes }): State<Shared>,
     principal: Option<Extension<Principal>>,
+    delegated: Option<Extension<Delegated>>,
     Path(repository): Path<String>,
     headers: HeaderMap,
 ) -> Response {
@@ -92,6 +98,13 @@ async fn remove(
         Ok(repository) => repository,
         Err(refusal) => return refusal.into_response(),
     };
+    if let Some(delegated) = delegated {
+        match missing_to_delete((&registry, &access), &delegated, &repository).await {
+            Ok(None) => {}
+            Ok(Some(missing)) => return refused(&missing),
+            Err(error) => return failed(&repository, &error),
+        }
+    }
     let log = registry.log();
     let author = author::of(principal.as_deref().unwrap_or(&Principal::Anonymous), &headers, log);
     match registry.delete_repository(&repository, author).await {
@@ -102,6 +115,30 @@ async fn remove(
         }
         Err(error) => failed(&repository, &error),
     }
+}
+
+/// Deleting a repository for a user takes the right to delete each of its tags, as it would through `/v2`.
+async fn missing_to_delete(
+    (registry, access): (&Registry, &Access),
+    delegated: &Delegated,
+    repository: &RepositoryName,
+) -> Result<Option<Box<Missing>>, Error> {
+    let check = |tag: Option<&_>| delegated.check(Action::Delete, repository, tag).err();
+    let mut page = Page { after: None, limit: (!access.has_own_policy()).then_some(1) };
+    let mut missing = check(None);
+    while missing.is_none() {
+        let tags = registry.tags(repository, &page).await?;
+        missing = tags.items.iter().find_map(|tag| check(Some(tag)));
+        if !tags.more || !access.has_own_policy() {
+            break;
+        }
+        page.after = tags.items.last().map(ToString::to_string);
+    }
+    Ok(missing)
+}
+
+fn refused(missing: &Missing) -> Response {
+    (StatusCode::FORBIDDEN, [(REFUSAL, encode_refusal(missing))], format!("{missing}\n")).into_response()
 }
 
 fn allowed(

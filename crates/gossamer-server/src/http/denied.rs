@@ -3,47 +3,35 @@
 use std::sync::{Arc, OnceLock};
 
 use axum::response::Response;
-use gossamer_oci::RepositoryName;
 use http::{HeaderValue, StatusCode};
 
 use super::problem::DECISION;
-use crate::access::{Action, Principal};
+use crate::access::Missing;
 use crate::decisions::{Refusal, Request};
 use crate::gateway::Gateway;
 
 /// In the extensions of a request: the refusal, if there was one.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Denials(Arc<OnceLock<Denied>>);
-
-/// An access check that failed.
-#[derive(Clone, Debug)]
-struct Denied {
-    principal: Principal,
-    action: Action,
-    repository: Option<RepositoryName>,
-}
+pub(super) struct Denials(Arc<OnceLock<Missing>>);
 
 // === impl Denials ===
 
 impl Denials {
     /// If a request is refused several times, only the first refusal is kept.
-    pub(super) fn note(&self, principal: &Principal, action: Action, repository: Option<&RepositoryName>) {
-        let (principal, repository) = (principal.clone(), repository.cloned());
-        drop(self.0.set(Denied { principal, action, repository }));
+    pub(super) fn note(&self, missing: &Missing) {
+        self.0.get_or_init(|| missing.clone());
     }
 
     /// If the response is a refusal that was noted, records the decision and adds its id to the response.
     pub(super) async fn settle(&self, gateway: &Gateway, request: Request, response: &mut Response) {
         let status = response.status();
         let is_refusal = matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN);
-        let Some(denied) = self.0.get().filter(|_| is_refusal) else { return };
-        let Denied { principal, action, repository } = denied;
+        let Some(missing) = self.0.get().filter(|_| is_refusal) else { return };
+        let Missing { principal, action, repository, .. } = missing;
         let is_in_scope = principal.is_in_scope(*action, repository.as_ref());
-        let trail =
-            gateway.access.trail(principal, *action, repository.as_ref()).await.filter(|_| is_in_scope);
-        let detail =
-            if is_in_scope { "the access policy does not allow it" } else { "the token does not cover this" };
-        let refusal = Refusal { principal: principal.name(), status, detail };
+        let trail = gateway.access.trail_of(missing).await.filter(|_| is_in_scope);
+        let detail = if is_in_scope { missing.to_string() } else { format!("the token of {missing}") };
+        let refusal = Refusal { principal: principal.name(), status, detail: &detail };
         gateway.decisions.remember(gateway.access.policy());
         let id = gateway.decisions.refuse_by(request, &refusal, trail);
         if let Ok(id) = HeaderValue::from_str(id.as_str()) {

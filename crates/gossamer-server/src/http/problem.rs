@@ -9,6 +9,8 @@ use http::header::{self, HeaderValue};
 use http::{HeaderName, StatusCode};
 use serde::Serialize;
 
+use crate::access::Principal;
+
 /// The id of the routing decision, which `explain` accepts.
 pub const DECISION: HeaderName = HeaderName::from_static("gossamer-decision");
 
@@ -72,6 +74,15 @@ impl Problem {
             Self::new(StatusCode::UNAUTHORIZED, format!("credentials are required to {what}"))
         } else {
             Self::new(StatusCode::FORBIDDEN, format!("these credentials do not allow you to {what}"))
+        }
+    }
+
+    /// Like [`refused`](Self::refused), with a sentence that names the missing right.
+    pub(crate) fn lacking(principal: &Principal, missing: impl std::fmt::Display) -> Self {
+        if principal.is_anonymous() {
+            Self::new(StatusCode::UNAUTHORIZED, format!("credentials are required: {missing}"))
+        } else {
+            Self::new(StatusCode::FORBIDDEN, missing.to_string())
         }
     }
 }

@@ -23,12 +23,12 @@ use url::form_urlencoded;
 
 use super::authenticate::Until;
 use super::problem::CHALLENGE;
-use crate::access::{Access, Authenticated, AuthenticationError, Issued, Principal};
+use crate::access::{Access, Action, Authenticated, AuthenticationError, Issued, Principal};
 
 /// A form with a refresh token has about 5 KiB.
 const FORM_BYTES_MAX: usize = 32 << 10;
 
-/// Serves `/token`. Answers 404 if the configuration has no realm.
+/// Serves `/token`. Answers 404 if the configuration has no realm and nothing is public.
 pub fn router(access: Arc<Access>) -> Router {
     Router::new().route("/token", get(by_query).post(by_form)).with_state(access)
 }
@@ -79,7 +79,7 @@ async fn by_form(State(access): State<Arc<Access>>, request: Request) -> Respons
 }
 
 async fn form(access: &Access, request: Request) -> Result<Value, Refusal> {
-    if access.tokens().is_none() {
+    if access.token_server().is_none() {
         return Err(Refusal::Absent);
     }
     if !is_form(request.headers()) {
@@ -112,7 +112,7 @@ fn give(
     asked: Asked,
     offline: bool,
 ) -> Result<Value, Refusal> {
-    let tokens = access.tokens().ok_or(Refusal::Absent)?;
+    let tokens = access.token_server().ok_or(Refusal::Absent)?;
     if asked.service.as_deref().is_some_and(|service| service != tokens.service()) {
         return Err(Refusal::Malformed("invalid_request"));
     }
@@ -120,7 +120,7 @@ fn give(
     let scopes = scopes.map_err(|_| Refusal::Malformed("invalid_scope"))?;
     let Authenticated { principal, until } = authenticated;
     let granted = access.granted(principal, scopes);
-    let may_enter = || access.allows_everywhere(principal, crate::access::Action::Pull);
+    let may_enter = || access.is_partly_public() || access.allows_everywhere(principal, Action::Pull);
     if principal.is_anonymous() && granted.is_empty() && (!asked.scopes.is_empty() || !may_enter()) {
         return Err(Refusal::Unknown);
     }

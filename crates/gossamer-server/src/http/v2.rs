@@ -14,8 +14,9 @@ use gossamer_registry::Registry;
 use http::request::Parts;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 
+use super::delegated::Delegated;
 use super::denied::Denials;
-use crate::access::{Access, Action, Principal};
+use crate::access::{Access, Action, Missing, Principal};
 
 mod blobs;
 mod body;
@@ -91,6 +92,8 @@ struct Call<'a> {
     state: &'a Shared,
     parts: &'a Parts,
     principal: &'a Principal,
+    /// If the principal is a plugin that acts for a user. Then both need the right.
+    delegated: Option<&'a Delegated>,
     query: Query<'a>,
 }
 
@@ -109,8 +112,8 @@ async fn answer(state: &Shared, parts: &Parts, body: RequestBody) -> Result<Resp
     let path = route::decode(parts.uri.path())?;
     let route = Route::parse(&path).map_err(|failure| of_read(&parts.method, failure))?;
     let query = Query::parse(parts.uri.query().unwrap_or_default())?;
-    let principal = parts.extensions.get().ok_or(Failure::Unauthorized)?;
-    let call = Call { state, parts, principal, query };
+    let principal = parts.extensions.get().ok_or(Failure::Unauthorized(None))?;
+    let call = Call { state, parts, principal, delegated: parts.extensions.get(), query };
     match route {
         Route::Base => base(&call),
         Route::Catalog => listings::catalog(&call).await,
@@ -129,7 +132,7 @@ fn of_read(method: &Method, failure: Failure) -> Failure {
     if let (Failure::Tag(reason), true) = (&failure, reads) { Failure::NoSuchTag(*reason) } else { failure }
 }
 
-/// Confirms that this is a registry. Asks for credentials if nothing can be pulled without them.
+/// Confirms that this is a registry. Asks for credentials unless everything is allowed without them.
 fn base(call: &Call<'_>) -> Result<Response, Failure> {
     call.only_read()?;
     call.require_everywhere(Action::Pull)?;
@@ -191,36 +194,67 @@ impl Call<'_> {
     }
 
     fn allows(&self, action: Action, repository: &RepositoryName) -> bool {
-        self.state.guard.allows(self.principal, action, Some(repository))
+        self.check(action, repository, None).is_ok()
     }
 
-    /// Fails unless the principal may do `action` in `repository`, whether or not the repository exists.
+    /// Whether the request may do `action` in `repository`, whether or not the repository exists.
+    fn check(
+        &self,
+        action: Action,
+        repository: &RepositoryName,
+        tag: Option<&Tag>,
+    ) -> Result<(), Box<Missing>> {
+        let guard = &self.state.guard;
+        let is_allowed = tag.map_or_else(
+            || guard.allows(self.principal, action, Some(repository)),
+            |tag| guard.allows_tag(self.principal, action, (repository, tag)),
+        );
+        if !is_allowed {
+            return Err(Box::new(Missing::new(self.principal, action, Some(repository)).for_tag(tag)));
+        }
+        self.delegated.map_or(Ok(()), |delegated| delegated.check(action, repository, tag))
+    }
+
     fn require(&self, action: Action, repository: &RepositoryName) -> Result<(), Failure> {
-        if self.allows(action, repository) { Ok(()) } else { Err(self.refusal(action, Some(repository))) }
+        self.check(action, repository, None).map_err(|missing| self.refusal(missing))
     }
 
-    fn allows_tag(&self, action: Action, repository: &RepositoryName, tag: &Tag) -> bool {
-        self.state.guard.allows_tag(self.principal, action, (repository, tag))
+    /// Like `allows`, regardless of the scopes of the principal's token.
+    fn holder_may(&self, action: Action, repository: &RepositoryName) -> bool {
+        self.state.guard.allows(&self.principal.holder(), action, Some(repository))
+            && self.delegated.is_none_or(|delegated| delegated.check(action, repository, None).is_ok())
     }
 
-    /// Whether the principal may know that the repository exists, regardless of the scopes of its token.
+    /// Whether the client may know that the repository exists.
     fn sees(&self, repository: &RepositoryName) -> bool {
-        self.state.guard.allows(&self.principal.holder(), Action::Pull, Some(repository))
+        self.holder_may(Action::Pull, repository)
     }
 
     fn require_everywhere(&self, action: Action) -> Result<(), Failure> {
         let allowed = self.state.guard.allows(self.principal, action, None);
-        if allowed { Ok(()) } else { Err(self.refusal(action, None)) }
+        if allowed { Ok(()) } else { Err(self.refusal(Box::new(Missing::new(self.principal, action, None)))) }
     }
 
     /// Asks for other credentials if the client sent none or its token does not cover the action. Otherwise denies
     /// access.
-    fn refusal(&self, action: Action, repository: Option<&RepositoryName>) -> Failure {
+    fn refusal(&self, missing: Box<Missing>) -> Failure {
         if let Some(denials) = self.parts.extensions.get::<Denials>() {
-            denials.note(self.principal, action, repository);
+            denials.note(&missing);
         }
-        let may_try_again = self.principal.is_anonymous() || !self.principal.is_in_scope(action, repository);
-        if may_try_again { Failure::Unauthorized } else { Failure::Denied }
+        let (principal, action, repository) =
+            (&missing.principal, missing.action, missing.repository.as_ref());
+        if principal != self.principal {
+            return Failure::Denied { missing, is_for_user: self.delegated.is_some() };
+        }
+        if principal.is_anonymous() {
+            return Failure::Unauthorized(repository.is_some().then_some(missing));
+        }
+        if principal.is_in_scope(action, repository) {
+            return Failure::Denied { missing, is_for_user: false };
+        }
+        // The token server leaves out what the holder may not do, so another token may not help.
+        let holder_lacks = !self.state.guard.allows(&principal.holder(), action, repository);
+        Failure::Unauthorized(holder_lacks.then_some(missing))
     }
 }
 

@@ -16,11 +16,12 @@ const HOP_BY_HOP: [HeaderName; 7] = [
 ];
 
 /// Credentials, which plugins must not see, and headers that only the core may set.
-const NOT_FOR_PLUGINS: [HeaderName; 8] = [
+const NOT_FOR_PLUGINS: [HeaderName; 9] = [
     header::AUTHORIZATION,
     header::COOKIE,
     header::PROXY_AUTHORIZATION,
     header::EXPECT,
+    crate::http::delegated::DELEGATION,
     FORWARDED,
     X_FORWARDED_FOR,
     X_FORWARDED_HOST,

@@ -24,6 +24,14 @@ pub(super) async fn examine(State(admin): State<Arc<Admin>>) -> Result<Json<Valu
         let advice = "Check that the receiver runs, and its address and credentials. Events wait meanwhile.";
         finding(&admin, "sink-unavailable", &format!("{sink}: {reason}"), advice)
     }));
+    findings.extend(admin.gateway.access.mistakes().iter().map(|mistake| {
+        finding(
+            &admin,
+            "access-rule",
+            mistake,
+            "Correct the rule in the configuration, and restart the core.",
+        )
+    }));
     findings.extend(diagnose(&observations).iter().map(|finding| json!(finding)));
     Ok(Json(json!({
         "findings": findings,

@@ -15,7 +15,10 @@ use http::{HeaderName, HeaderValue, StatusCode};
 use super::headers;
 use super::manifests::TAGS_MAX;
 use super::uploads::received;
+use crate::access::Missing;
+use crate::access::deferred::InvalidRequirement;
 use crate::chain::Chain;
+use crate::http::delegated::{REFUSAL, encode_refusal};
 use crate::http::problem::CHALLENGE;
 
 /// `Retry-After` of a 429, in seconds: uploads take minutes, not moments.
@@ -31,10 +34,13 @@ pub(super) enum Failure {
     NotFound,
     #[error("method not allowed; allowed: {allow}")]
     MethodNotAllowed { allow: &'static str },
-    #[error("credentials are required")]
-    Unauthorized,
-    #[error("access is denied")]
-    Denied,
+    #[error("credentials are required{}", .0.as_ref().map(|missing| format!(": {missing}")).unwrap_or_default())]
+    Unauthorized(Option<Box<Missing>>),
+    /// `is_for_user` if it is not the client that lacks the right, but the user for whom it acts.
+    #[error("{missing}")]
+    Denied { missing: Box<Missing>, is_for_user: bool },
+    #[error(transparent)]
+    Requirement(#[from] InvalidRequirement),
     #[error(transparent)]
     Name(#[from] InvalidRepositoryName),
     #[error(transparent)]
@@ -82,15 +88,20 @@ impl Failure {
                 response(StatusCode::METHOD_NOT_ALLOWED, ErrorCode::Unsupported)
                     .with(ALLOW, HeaderValue::from_static(allow))
             }
-            Self::Unauthorized => {
+            Self::Unauthorized(_) => {
                 response(StatusCode::UNAUTHORIZED, ErrorCode::Unauthorized).with(WWW_AUTHENTICATE, CHALLENGE)
             }
-            Self::Denied => response(StatusCode::FORBIDDEN, ErrorCode::Denied),
+            Self::Denied { is_for_user: false, .. } => response(StatusCode::FORBIDDEN, ErrorCode::Denied),
+            Self::Denied { missing, is_for_user: true } => {
+                response(StatusCode::FORBIDDEN, ErrorCode::Denied).with(REFUSAL, encode_refusal(missing))
+            }
             Self::Name(_) | Self::NameTooLong { .. } => {
                 response(StatusCode::BAD_REQUEST, ErrorCode::NameInvalid)
             }
             Self::Digest(_) | Self::NoDigest => response(StatusCode::BAD_REQUEST, ErrorCode::DigestInvalid),
-            Self::Tag(_) | Self::ContentType => response(StatusCode::BAD_REQUEST, ErrorCode::ManifestInvalid),
+            Self::Tag(_) | Self::ContentType | Self::Requirement(_) => {
+                response(StatusCode::BAD_REQUEST, ErrorCode::ManifestInvalid)
+            }
             Self::NoSuchTag(_) => response(StatusCode::NOT_FOUND, ErrorCode::ManifestUnknown),
             Self::Parameter(_) => response(StatusCode::BAD_REQUEST, ErrorCode::Unsupported),
             Self::TooManyTags => response(StatusCode::URI_TOO_LONG, ErrorCode::ManifestInvalid),
@@ -111,8 +122,9 @@ impl Failure {
             },
             Self::NotFound
             | Self::MethodNotAllowed { .. }
-            | Self::Unauthorized
-            | Self::Denied
+            | Self::Unauthorized(_)
+            | Self::Denied { .. }
+            | Self::Requirement(_)
             | Self::Name(_)
             | Self::Digest(_)
             | Self::Tag(_)

@@ -2,8 +2,8 @@
 
 use axum::response::{IntoResponse, Response};
 use gossamer_events::Sequence;
-use gossamer_oci::{MediaType, Reference, RepositoryName, Tag};
-use gossamer_registry::{Author, PutManifest, Stored};
+use gossamer_oci::{Manifest, MediaType, Reference, RepositoryName, Tag};
+use gossamer_registry::{Author, Error, PutManifest, Stored};
 use http::header::{CONTENT_LENGTH, CONTENT_TYPE, LOCATION};
 use http::{HeaderMap, Method, StatusCode};
 
@@ -11,7 +11,7 @@ use super::body::RequestBody;
 use super::error::Failure;
 use super::headers::{DOCKER_CONTENT_DIGEST, OCI_SUBJECT, OCI_TAG, value};
 use super::{Call, conditions};
-use crate::access::Action;
+use crate::access::{Action, Missing, deferred};
 use crate::http::{author, content};
 
 /// The maximum number of tags in one push by digest. The specification requires at least 10. Each is a row of the
@@ -67,6 +67,7 @@ async fn put(
         return Err(Failure::ManifestTooLarge { limit });
     }
     let content = body.collect(limit).await?;
+    require_deferred(call, (&repository, &all), (&content, content_type.as_ref()))?;
     let name = repository.clone();
     let put = PutManifest {
         repository,
@@ -78,7 +79,7 @@ async fn put(
         content,
         author: author(call),
     };
-    let stored = call.registry().put_manifest(put).await?;
+    let stored = call.registry().put_manifest(put).await.map_err(|error| not_stored(call, &name, error))?;
     let mut response = created(&name, &stored, &tags);
     name_event(response.headers_mut(), call, stored.sequence);
     Ok(response)
@@ -98,8 +99,8 @@ async fn require_delete(
             call.registry().tags_of(repository, digest).await?
         }
     };
-    let are_allowed = tags.iter().all(|tag| call.allows_tag(Action::Delete, repository, tag));
-    if are_allowed { Ok(()) } else { Err(call.refusal(Action::Delete, Some(repository))) }
+    let check = |tag| call.check(Action::Delete, repository, Some(tag));
+    tags.iter().try_for_each(check).map_err(|missing| call.refusal(missing))
 }
 
 /// Returns the tags that the client may create but not move; the registry enforces this in the transaction. If the
@@ -107,20 +108,47 @@ async fn require_delete(
 async fn kept(call: &Call<'_>, repository: &RepositoryName, tags: &[Tag]) -> Result<Vec<Tag>, Failure> {
     let mut kept = Vec::new();
     for tag in tags {
-        let create = call.allows_tag(Action::Create, repository, tag);
-        match (create, call.allows_tag(Action::Update, repository, tag)) {
-            (true, true) => {}
-            (true, false) => kept.push(tag.clone()),
-            (false, true) => {
+        let check = |action| call.check(action, repository, Some(tag));
+        match (check(Action::Create), check(Action::Update)) {
+            (Ok(()), Ok(())) => {}
+            (Ok(()), Err(_)) => kept.push(tag.clone()),
+            (Err(missing), Ok(())) => {
                 let reference = Reference::Tag(tag.clone());
                 if call.registry().manifest(repository, &reference).await.is_err() {
-                    return Err(call.refusal(Action::Create, Some(repository)));
+                    return Err(call.refusal(missing));
                 }
             }
-            (false, false) => return Err(call.refusal(Action::Create, Some(repository))),
+            (Err(missing), Err(_)) => return Err(call.refusal(missing)),
         }
     }
     Ok(kept)
+}
+
+/// Names the missing right if a tag was kept.
+fn not_stored(call: &Call<'_>, repository: &RepositoryName, error: Error) -> Failure {
+    let Error::TagKept(tag) = &error else { return error.into() };
+    let missing = call.check(Action::Update, repository, Some(tag)).err();
+    missing.map_or_else(|| error.into(), |missing| call.refusal(missing))
+}
+
+/// Checks the rights for what a plugin will do later because of this manifest. No challenge can name them, since they
+/// depend on the body, so they count whatever the scopes of the client's token are.
+fn require_deferred(
+    call: &Call<'_>,
+    (repository, tags): (&RepositoryName, &[Tag]),
+    (content, content_type): (&[u8], Option<&MediaType>),
+) -> Result<(), Failure> {
+    // The registry refuses what cannot be parsed.
+    let manifest = repository.plugin().and_then(|_| Manifest::parse(content, content_type).ok());
+    let Some(manifest) = manifest else { return Ok(()) };
+    let user = call.delegated.map_or_else(|| call.principal.holder(), |delegated| delegated.user().clone());
+    for (affected, actions) in deferred::required(repository, tags, &manifest)? {
+        let checked =
+            Missing::among(&user, (&actions, &affected), |action| call.holder_may(action, &affected));
+        let purpose = "store settings by which a plugin changes it later, such as those of a mirror";
+        checked.map_err(|missing| call.refusal(Box::new(missing.needed_to(purpose))))?;
+    }
+    Ok(())
 }
 
 /// Adds the event's sequence to the response, if the request changed anything.

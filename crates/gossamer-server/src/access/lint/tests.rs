@@ -1,0 +1,64 @@
+//! Tests of which rules are reported.
+
+use super::*;
+
+const SOURCES: &str = r#"accounts = "accounts"
+issuers = [{ name = "github", issuer = "https://issuer.test", audience = ["a"] }]"#;
+
+fn reported(sources: &str, (principal, repositories, actions): (&str, &[&str], &[&str])) -> String {
+    let rule =
+        format!("{{ principals = [{principal:?}], repositories = {repositories:?}, actions = {actions:?} }}");
+    mistakes(&toml::from_str(&format!("{sources}\nrules = [{rule}]")).unwrap()).join("\n")
+}
+
+#[test]
+fn principals_that_can_never_match_are_reported() {
+    let of = |sources, principal| reported(sources, (principal, &["**"], &["pull"]));
+    let right = "anonymous authenticated admin core user/ann user/ci-* user/* user/** group/dev group/dev-* group/** \
+                 group/github/ops group/*/ops group/certificate/build oidc/github/repo:a/b oidc/github/** oidc/*/x \
+                 oidc/** certificate/spiffe://a/b plugin/yum plugin/* ** */ci us*/ann";
+    for principal in right.split(' ') {
+        assert_eq!(of(SOURCES, principal), "", "{principal}");
+    }
+    let wrong = "ann * users/ann User/ann user:ann user/ user/a/b user/a? group/ group/gitlab/ops oidc/github oidc/* \
+                 oidc/gitlab/x plugin/Yum Anonymous anon* team/**";
+    for principal in wrong.split(' ') {
+        assert!(of(SOURCES, principal).contains(&format!("{principal:?} can never match")), "{principal}");
+    }
+    for (principal, cause) in [("user/ann", "accounts"), ("group/dev", "accounts"), ("oidc/**", "issuers")] {
+        assert!(of("", principal).contains(&format!("access.{cause}")), "{principal}");
+    }
+}
+
+#[test]
+fn repositories_that_can_never_match_are_reported() {
+    let of = |pattern| reported(SOURCES, ("user/ann", &[pattern], &["pull"]));
+    for pattern in ["a", "**", "team-**", "team/*/ci", "a/**/b/**", "*.*", "v?", "{a,b}/*", "a__b"] {
+        assert_eq!(of(pattern), "", "{pattern}");
+    }
+    for pattern in ["", "Team/*", "/team/**", "team/", "team//*", "team/app:*", "r.test:5000/**", "a, b"] {
+        assert!(of(pattern).contains("can never match"), "{pattern}");
+    }
+}
+
+#[test]
+fn rights_that_do_not_apply_as_written_are_reported() {
+    let rows: [(&str, &[&str], &[&str], &str); 6] = [
+        ("user/ann", &[], &["administer", "list"], ""),
+        ("user/ann", &["**"], &["administer", "*"], ""),
+        (
+            "user/ann",
+            &["team/**"],
+            &["administer"],
+            "rule 1 of access.rules: `administer` with `repositories`",
+        ),
+        ("user/ann", &[], &["pull"], "without repositories"),
+        ("user/ann", &["a"], &[], "grants nothing"),
+        ("anonymous", &["**"], &["pull", "list"], "never gets"),
+    ];
+    for (principal, repositories, actions, expected) in rows {
+        let said = reported(SOURCES, (principal, repositories, actions));
+        assert!(said.contains(expected) && said.is_empty() == expected.is_empty(), "{actions:?}: {said}");
+    }
+    assert_eq!(reported("policy = \"own.rego\"", ("anything", &["Anywhere"], &["pull"])), "");
+}

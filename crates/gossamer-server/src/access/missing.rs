@@ -1,0 +1,73 @@
+//! The rights that a principal lacks for a request, in the words of `access.rules`.
+
+use std::fmt;
+
+use gossamer_oci::{RepositoryName, Tag};
+
+use super::{Action, Principal};
+
+/// Why a request is refused. Its text names the principal, the rights and the repository.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Missing {
+    pub(crate) principal: Principal,
+    pub(crate) action: Action,
+    /// Further rights that are missing in the same repository.
+    pub(crate) further: Vec<Action>,
+    /// `None` stands for the mesh as a whole.
+    pub(crate) repository: Option<RepositoryName>,
+    pub(crate) tag: Option<Tag>,
+    /// What the rights are needed for, where the request does not show it.
+    pub(crate) purpose: Option<String>,
+}
+
+// === impl Missing ===
+
+impl Missing {
+    pub(crate) fn new(principal: &Principal, action: Action, repository: Option<&RepositoryName>) -> Self {
+        let (principal, repository) = (principal.clone(), repository.cloned());
+        Self { principal, action, further: Vec::new(), repository, tag: None, purpose: None }
+    }
+
+    /// Fails with all of `needed` that are not allowed, so that one refusal is enough to write the rule.
+    pub(crate) fn among(
+        principal: &Principal,
+        (needed, repository): (&[Action], &RepositoryName),
+        is_allowed: impl Fn(Action) -> bool,
+    ) -> Result<(), Box<Self>> {
+        let mut lacking = needed.iter().copied().filter(|action| !is_allowed(*action));
+        let Some(action) = lacking.next() else { return Ok(()) };
+        // A rule that grants `push` grants these two.
+        let is_included =
+            |next: &Action| action == Action::Push && [Action::Create, Action::Update].contains(next);
+        let further = lacking.filter(|next| !is_included(next)).collect();
+        Err(Box::new(Self { further, ..Self::new(principal, action, Some(repository)) }))
+    }
+
+    pub(crate) fn for_tag(self, tag: Option<&Tag>) -> Self {
+        Self { tag: tag.cloned(), ..self }
+    }
+
+    pub(crate) fn needed_to(self, purpose: impl Into<String>) -> Self {
+        Self { purpose: Some(purpose.into()), ..self }
+    }
+}
+
+impl fmt::Display for Missing {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { principal, action, further, repository, tag, purpose } = self;
+        let plural = if further.is_empty() { "" } else { "s" };
+        write!(f, "{} lacks the right{plural} `{}`", principal.name(), action.word())?;
+        for (place, action) in further.iter().enumerate() {
+            let joint = if place + 1 == further.len() { " and" } else { "," };
+            write!(f, "{joint} `{}`", action.word())?;
+        }
+        match repository {
+            Some(repository) => write!(f, " on {repository}")?,
+            None => f.write_str(" on the mesh as a whole")?,
+        }
+        if let Some(tag) = tag {
+            write!(f, " for the tag {tag}")?;
+        }
+        purpose.as_ref().map_or(Ok(()), |purpose| write!(f, ", needed to {purpose}"))
+    }
+}

@@ -1,0 +1,66 @@
+//! Requests that a plugin makes for a user: reads the delegation, and marks the refusals that the user should see.
+
+use std::sync::Arc;
+
+use axum::extract::{Request, State};
+use axum::middleware::Next;
+use axum::response::{IntoResponse as _, Response};
+use gossamer_oci::{RepositoryName, Tag};
+use http::{HeaderName, HeaderValue, StatusCode};
+use percent_encoding::{AsciiSet, CONTROLS, percent_decode, utf8_percent_encode};
+
+use super::problem::Problem;
+use crate::access::{Access, Action, Delegation, Missing, Principal};
+
+/// From the gateway to a plugin, and from there back to the registry: the user for whom the plugin acts.
+pub(crate) const DELEGATION: HeaderName = HeaderName::from_static("gossamer-delegation");
+
+/// From the registry to a plugin, and from there back to the gateway: the right that the user lacks.
+pub(crate) const REFUSAL: HeaderName = HeaderName::from_static("gossamer-refusal");
+
+/// In the extensions of a request that a plugin makes for a user.
+#[derive(Clone, Debug)]
+pub(super) struct Delegated {
+    access: Arc<Access>,
+    delegation: Arc<Delegation>,
+}
+
+/// Puts [`Delegated`] into the extensions. A header that cannot be read must not leave the plugin its own rights.
+pub(super) async fn read(State(access): State<Arc<Access>>, mut request: Request, next: Next) -> Response {
+    if let Some(text) = request.headers().get(DELEGATION) {
+        let Some(delegation) = Delegation::decode(&access, text.as_bytes()) else {
+            let detail = "this core does not know the user for whom the plugin acts";
+            return Problem::new(StatusCode::SERVICE_UNAVAILABLE, detail).into_response();
+        };
+        request.extensions_mut().insert(Delegated { access, delegation: Arc::new(delegation) });
+    }
+    next.run(request).await
+}
+
+// === impl Delegated ===
+
+impl Delegated {
+    pub(super) fn user(&self) -> &Principal {
+        self.delegation.user()
+    }
+
+    pub(super) fn check(
+        &self,
+        action: Action,
+        repository: &RepositoryName,
+        tag: Option<&Tag>,
+    ) -> Result<(), Box<Missing>> {
+        self.delegation.check(&self.access, action, (repository, tag))
+    }
+}
+
+/// The value of [`REFUSAL`].
+pub(super) fn encode_refusal(missing: &Missing) -> HeaderValue {
+    const ESCAPED: &AsciiSet = &CONTROLS.add(b'%');
+    let text = utf8_percent_encode(&missing.to_string(), ESCAPED).to_string();
+    HeaderValue::try_from(text).unwrap_or(HeaderValue::from_static("a right is missing"))
+}
+
+pub(crate) fn decode_refusal(value: &HeaderValue) -> String {
+    percent_decode(value.as_bytes()).decode_utf8_lossy().into_owned()
+}
