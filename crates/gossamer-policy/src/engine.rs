@@ -1,33 +1,30 @@
-//! Runs one policy on regorus' interpreter: parsed and checked once, evaluated many times, never by two threads at
+//! Runs one policy on regorus' interpreter: compiled and checked once, evaluated many times, never by two threads at
 //! once.
-//!
-//! This is the interpreter, not the register VM: in 0.14.1 the VM does not continue with an `else` after a body that
-//! iterates or meets something undefined, and every router has such bodies.
 
-use std::num::NonZeroU32;
+use std::num::{NonZeroU32, NonZeroUsize};
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use regorus::utils::limits::ExecutionTimerConfig;
-use regorus::{LimitError, Value};
+use regorus::{LimitError, PolicyLengthConfig, Value};
 
 use crate::evaluation::Evaluated;
-use crate::facts::{Facts, RuleSpan};
+use crate::facts::Facts;
+use crate::language::{self, Program, Purpose};
 use crate::output::Output;
-use crate::{EvalError, Explanation, PolicySource, Refused, RuleOutcome, SourceLine, checks};
+use crate::{EvalError, PolicySource, Refused, checks};
 
 pub(crate) mod builtins;
-mod conditions;
+mod explain;
 pub(crate) mod functions;
 mod host;
+mod runtime;
 pub(crate) mod suite;
 
 pub(crate) use host::Host;
 use host::Session;
-
-/// The file name of the module in messages.
-const FILE: &str = "router.rego";
+use runtime::{Runtime, Trace};
 
 /// Units of work between two checks of the clock: about 20 microseconds, so that most routers need none.
 const CHECK_INTERVAL: NonZeroU32 = NonZeroU32::MIN.saturating_add(1023);
@@ -38,90 +35,106 @@ const MESSAGE_BYTES_MAX: usize = 2000;
 /// Maximum size of a rule's value in an explanation, in bytes of JSON.
 const SHOWN_BYTES_MAX: usize = 4096;
 
-/// A parsed and checked policy, ready for use by engines.
+/// A compiled and checked policy, ready for use by engines.
 pub(crate) struct Prepared {
-    pristine: regorus::Engine,
+    loaded: Arc<Loaded>,
+    /// Compiled when the first explanation is asked for.
+    traced: OnceLock<Result<Arc<Loaded>, Refused>>,
     facts: Facts,
-    entry: String,
-    /// Whether the module is Rego v0.
-    v0: bool,
+    text: String,
+    limit: Duration,
 }
 
-/// Evaluates one policy. After a failure it starts over from the pristine copy, because the interpreter keeps state.
+/// A program in an interpreter that has never run.
+struct Loaded {
+    pristine: regorus::Engine,
+    program: Program,
+    data: Value,
+    constants: Value,
+}
+
+/// Evaluates one policy.
 pub(crate) struct Engine {
     prepared: Arc<Prepared>,
+    machine: Machine,
+}
+
+/// Runs one program. After a failure it starts over from the pristine copy, because the interpreter keeps state.
+struct Machine {
+    loaded: Arc<Loaded>,
     session: Session,
+    runtime: Runtime,
     running: Option<regorus::Engine>,
 }
 
 // === impl Prepared ===
 
 impl Prepared {
-    /// Parses the source as Rego v1, else as v0, checks it, and plans the evaluation. Runs nothing of the policy.
+    /// Compiles and checks the source, and plans the evaluation. Runs nothing of the policy.
     ///
     /// An evaluation that takes longer than `limit` fails with `EvalError::Exceeded`.
     pub(crate) fn new(source: &PolicySource, limit: Duration) -> Result<Self, Refused> {
-        let (mut engine, v0) = match parse(source, false) {
-            Ok(engine) => (engine, false),
-            Err(as_v1) => {
-                let engine = parse(source, true).map_err(|as_v0| {
-                    Refused::Syntax(shorten(format!("as Rego v1: {as_v1}; as Rego v0: {as_v0}")))
-                })?;
-                (engine, true)
-            }
-        };
-        let module = engine.get_modules().first().cloned();
-        let module = module.ok_or_else(|| Refused::Syntax("the module is empty".to_owned()))?;
-        let facts = checks::check(&module, source.data())?;
-        engine.set_execution_timer_config(ExecutionTimerConfig { limit, check_interval: CHECK_INTERVAL });
-        let unplanned = |error: String| Refused::Syntax(shorten(error));
-        engine.add_data(Value::from(source.data().clone())).map_err(|error| unplanned(error.to_string()))?;
-        let entry = facts.entry();
-        let compiled = engine.compile_with_entrypoint(&entry.as_str().into());
-        compiled.map_err(|error| unplanned(error.to_string()))?;
-        Ok(Self { pristine: engine, facts, entry, v0 })
+        let text = source.module().to_owned();
+        let loaded =
+            Arc::new(Loaded::new(&text, Value::from(source.data().clone()), Purpose::Decide, limit)?);
+        let facts = checks::facts(&loaded.program, source.data());
+        Ok(Self { loaded, traced: OnceLock::new(), facts, text, limit })
     }
 
     pub(crate) fn facts(&self) -> &Facts {
         &self.facts
     }
+
+    fn traced(&self) -> Result<Arc<Loaded>, EvalError> {
+        let load =
+            || Loaded::new(&self.text, self.loaded.data.clone(), Purpose::Explain, self.limit).map(Arc::new);
+        self.traced.get_or_init(load).clone().map_err(|refused| EvalError::Policy(refused.to_string()))
+    }
 }
 
-/// Errors of builtins become undefined, as in OPA. Beskar's routers rely on that.
-fn parse(source: &PolicySource, v0: bool) -> Result<regorus::Engine, String> {
-    let mut engine = regorus::Engine::new();
-    engine.set_rego_v0(v0);
-    engine.set_strict_builtin_errors(false);
-    engine.set_gather_prints(true);
-    let parsed = engine.add_policy(FILE.to_owned(), source.module().to_owned());
-    parsed.map(|_| engine).map_err(|error| error.to_string())
+impl Loaded {
+    fn new(text: &str, data: Value, purpose: Purpose, limit: Duration) -> Result<Self, Refused> {
+        let mut program = language::compile(text, &data, purpose)?;
+        let mut engine = regorus::Engine::new();
+        // The compiler has its own limits.
+        let (max_col, max_file_bytes, max_lines) = (NonZeroU32::MAX, NonZeroUsize::MAX, NonZeroUsize::MAX);
+        engine.set_policy_length_config(PolicyLengthConfig { max_col, max_file_bytes, max_lines });
+        engine.set_execution_timer_config(ExecutionTimerConfig { limit, check_interval: CHECK_INTERVAL });
+        let unloaded = |error: String| {
+            let cause = error.rsplit_once("error: ").map_or(error.as_str(), |(_, cause)| cause);
+            Refused::Syntax(shorten(format!("the interpreter cannot load it: {cause}")))
+        };
+        let added = engine.add_policy("compiled".to_owned(), std::mem::take(&mut program.text));
+        added.map_err(|error| unloaded(error.to_string()))?;
+        engine
+            .compile_with_entrypoint(&program.entry.as_str().into())
+            .map_err(|error| unloaded(error.to_string()))?;
+        let constants = std::mem::take(&mut program.constants).into();
+        Ok(Self { pristine: engine, program, data, constants })
+    }
 }
 
 // === impl Engine ===
 
 impl Engine {
     pub(crate) fn new(prepared: Arc<Prepared>) -> Self {
-        Self { prepared, session: Session::default(), running: None }
+        Self { machine: Machine::new(Arc::clone(&prepared.loaded)), prepared }
     }
 
     /// Evaluates the policy's output for `input`, a JSON text. `host` answers the policy's lookups.
-    ///
-    /// An explanation costs several evaluations.
     pub(crate) fn evaluate(
         &mut self,
         input: &str,
         host: Box<dyn Host>,
         explain: bool,
     ) -> Result<Evaluated, EvalError> {
-        let (prepared, session) = (Arc::clone(&self.prepared), self.session.clone());
-        let (value, explanation) = self.run(input, host, |engine| {
-            if explain {
-                return observe(engine, &prepared, &session).map(|(value, seen)| (value, Some(seen)));
-            }
-            let value = engine.eval_rule(prepared.entry.clone()).map_err(Failure::of)?;
-            Ok((value, None))
-        })?;
-        Ok((Output::read(&value)?, explanation))
+        if !explain {
+            return Ok((Output::read(&self.value(input, host)?)?, None));
+        }
+        let traced = self.prepared.traced()?;
+        let (value, trace) =
+            Machine::new(Arc::clone(&traced)).run(&traced.program.entry, Self::input(input)?, host);
+        Ok((Output::read(&value?)?, Some(explain::explain(&self.prepared.text, &traced.program, &trace))))
     }
 
     /// Evaluates the output rule like [`Self::evaluate`], and returns its value as [`tagged`] JSON.
@@ -130,37 +143,58 @@ impl Engine {
         input: &str,
         host: Box<dyn Host>,
     ) -> Result<Option<serde_json::Value>, EvalError> {
-        let entry = self.prepared.entry.clone();
-        let value = self.run(input, host, |engine| engine.eval_rule(entry).map_err(Failure::of))?;
+        let value = self.value(input, host)?;
         Ok((value != Value::Undefined).then(|| tagged(&value)))
     }
 
-    fn run<T>(
-        &mut self,
-        input: &str,
-        host: Box<dyn Host>,
-        work: impl FnOnce(&mut regorus::Engine) -> Result<T, Failure>,
-    ) -> Result<T, EvalError> {
-        let input = Value::from_json_str(input).map_err(|error| EvalError::Policy(error.to_string()))?;
-        let mut engine = match self.running.take() {
-            Some(engine) => engine,
-            None => self.session.equip(self.prepared.pristine.clone())?,
+    fn value(&mut self, input: &str, host: Box<dyn Host>) -> Result<Value, EvalError> {
+        let value = self.machine.run(&self.prepared.loaded.program.entry, Self::input(input)?, host).0;
+        value.map_err(|error| relocated(&self.prepared.text, error))
+    }
+
+    fn input(json: &str) -> Result<Value, EvalError> {
+        Value::from_json_str(json).map_err(|error| EvalError::Policy(error.to_string()))
+    }
+}
+
+/// Makes an error that starts with a line name the file of that line.
+fn relocated(text: &str, error: EvalError) -> EvalError {
+    let EvalError::Policy(message) = &error else { return error };
+    let parts = message.strip_prefix("line ").and_then(|rest| rest.split_once(':'));
+    let placed = parts.and_then(|(line, what)| {
+        Some(format!("{}:{what}", language::files::place(text, line.parse().ok()?)))
+    });
+    placed.map_or(error, EvalError::Policy)
+}
+
+// === impl Machine ===
+
+impl Machine {
+    fn new(loaded: Arc<Loaded>) -> Self {
+        Self { loaded, session: Session::default(), runtime: Runtime::default(), running: None }
+    }
+
+    fn run(&mut self, entry: &str, input: Value, host: Box<dyn Host>) -> (Result<Value, EvalError>, Trace) {
+        let equip = || self.runtime.equip(self.session.equip(self.loaded.pristine.clone())?);
+        let mut engine = match self.running.take().map_or_else(equip, Ok) {
+            Ok(engine) => engine,
+            Err(error) => return (Err(error), Trace::default()),
         };
-        engine.set_input(input);
+        engine.set_input(runtime::environment(input, &self.loaded.data, &self.loaded.constants));
         self.session.open(host);
-        let outcome = catch_unwind(AssertUnwindSafe(|| work(&mut engine)));
-        if let Some(failure) = self.session.close() {
-            return Err(failure);
-        }
-        match outcome {
-            Ok(Ok(value)) => {
-                drop(engine.take_prints());
+        let outcome =
+            catch_unwind(AssertUnwindSafe(|| engine.eval_rule(entry.to_owned()).map_err(Failure::of)));
+        let mut trace = self.runtime.take();
+        let value = match (self.session.close().or(trace.failure.take()), outcome) {
+            (Some(failure), _) => Err(failure),
+            (None, Ok(Ok(value))) => {
                 self.running = Some(engine);
                 Ok(value)
             }
-            Ok(Err(failure)) => Err(failure.into()),
-            Err(_) => Err(EvalError::Policy("the interpreter panicked".to_owned())),
-        }
+            (None, Ok(Err(failure))) => Err(failure.into()),
+            (None, Err(_)) => Err(EvalError::Policy("the interpreter panicked".to_owned())),
+        };
+        (value, trace)
     }
 }
 
@@ -193,39 +227,6 @@ impl From<Failure> for EvalError {
     }
 }
 
-fn observe(
-    engine: &mut regorus::Engine,
-    prepared: &Prepared,
-    session: &Session,
-) -> Result<(Value, Explanation), Failure> {
-    engine.set_enable_coverage(true);
-    let value = engine.eval_rule(prepared.entry.clone()).map_err(Failure::of)?;
-    let lines = lines(engine);
-    engine.set_enable_coverage(false);
-    let mut prints = engine.take_prints().unwrap_or_default();
-    prints.truncate(Explanation::PRINTS_MAX);
-    let prints = prints.into_iter().map(shorten).collect();
-    if session.has_failed() {
-        return Ok((value, Explanation { rules: Vec::new(), bodies: Vec::new(), lines, prints }));
-    }
-    // Rules that the decision did not need may make lookups that it did not make. Only those rules fail then.
-    let outcomes = prepared.facts.rules.iter().map(|rule| {
-        let outcome = outcome(engine, &prepared.facts, rule);
-        drop(session.take_failure());
-        outcome
-    });
-    let rules = outcomes.collect();
-    let bodies = conditions::examine(engine, prepared, session);
-    Ok((value, Explanation { rules, bodies, lines, prints }))
-}
-
-fn outcome(engine: &mut regorus::Engine, facts: &Facts, rule: &RuleSpan) -> RuleOutcome {
-    let RuleSpan { name, line } = rule.clone();
-    let value = engine.eval_rule(format!("data.{}.{name}", facts.package));
-    let value = value.ok().filter(|value| *value != Value::Undefined).map(|value| shown(&value));
-    RuleOutcome { name, line, value }
-}
-
 fn shown(value: &Value) -> serde_json::Value {
     let text = value.to_json_str().unwrap_or_default();
     if text.len() > SHOWN_BYTES_MAX {
@@ -250,21 +251,6 @@ fn tagged(value: &Value) -> serde_json::Value {
         }
         Value::Undefined => json!({"undefined": true}),
     }
-}
-
-fn lines(engine: &regorus::Engine) -> Vec<SourceLine> {
-    let report = engine.get_coverage_report().unwrap_or_default();
-    let Some(file) = report.files.first() else { return Vec::new() };
-    let known = |number: u32| file.covered.contains(&number) || file.not_covered.contains(&number);
-    let numbered = (1..).zip(file.code.lines());
-    numbered
-        .filter(|(number, _)| known(*number))
-        .map(|(number, text)| SourceLine {
-            number,
-            text: text.to_owned(),
-            reached: file.covered.contains(&number),
-        })
-        .collect()
 }
 
 /// Shortens a message to a useful length.

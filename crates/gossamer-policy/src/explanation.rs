@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 /// How a policy reached its decision.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Explanation {
-    /// Every rule that is not a function, in the order of the module.
+    /// The rules that the decision evaluated, except functions, in the order of the module.
     pub rules: Vec<RuleOutcome>,
     /// The bodies of those rules, with the first condition of each that did not hold.
     pub bodies: Vec<BodyOutcome>,
@@ -47,11 +47,11 @@ pub enum BodyVerdict {
         line: u32,
         condition: String,
     },
-    /// The body belongs to an `else` after the body at line `held`, which held.
+    /// The body was not needed, because the body at line `held` held.
     NotReached {
         held: u32,
     },
-    /// The result cannot be determined, for instance because it needs a lookup that the decision did not make.
+    /// The result cannot be determined. Only cores of earlier versions say this.
     Unknown {
         because: String,
     },

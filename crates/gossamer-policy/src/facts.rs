@@ -16,17 +16,8 @@ pub(crate) struct Facts {
     pub(crate) reads_body: bool,
     /// The length of the longest chain of rules that depend on each other: how deep an evaluation goes on its stack.
     pub(crate) depth: usize,
-    pub(crate) rules: Vec<RuleSpan>,
     /// Texts in the module and in its data, from which requests can be made that the policy distinguishes.
     pub(crate) literals: Vec<String>,
-}
-
-/// Where a rule that is not a function first appears.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct RuleSpan {
-    /// Its dotted path inside the package.
-    pub(crate) name: String,
-    pub(crate) line: u32,
 }
 
 /// The input fields that a policy reads. It sees no others, so its decision depends on these alone.
@@ -65,15 +56,6 @@ const FIELDS: [Field; 9] = [
     Field::Principal,
     Field::Query,
 ];
-
-// === impl Facts ===
-
-impl Facts {
-    /// The rule that is evaluated: `data.router.output` for a router.
-    pub(crate) fn entry(&self) -> String {
-        format!("data.{}.output", self.package)
-    }
-}
 
 // === impl Reads ===
 

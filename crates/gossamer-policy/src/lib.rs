@@ -11,8 +11,10 @@ mod evaluation;
 mod evaluator;
 mod explanation;
 mod facts;
+mod files;
 mod headers;
 mod input;
+mod language;
 mod lookups;
 mod memo;
 mod meter;
@@ -35,6 +37,7 @@ pub use difference::{Difference, RuleDifference};
 pub use error::{EvalError, Refused, StartError};
 pub use evaluator::evaluator_main;
 pub use explanation::{BodyOutcome, BodyVerdict, Explanation, RuleOutcome, SourceLine};
+pub use files::{ReadError, read_policy, rego_files};
 pub use headers::Headers;
 pub use input::{BODY_BYTES_MAX, Body, Input};
 pub use lookups::{

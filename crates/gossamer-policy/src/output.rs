@@ -47,6 +47,14 @@ impl Output {
         Ok(output)
     }
 
+    /// Whether a key has a meaning: whether some value of it changes the output.
+    pub(crate) fn has_key(key: &str) -> bool {
+        [Value::from("text"), Value::from(true), Value::from(u32::from(DENIED))].iter().any(|value| {
+            let mut output = Self::default();
+            output.set(key, value).is_err() || output != Self::default()
+        })
+    }
+
     fn set(&mut self, key: &str, value: &Value) -> Result<(), EvalError> {
         let text = match key {
             "repository" => &mut self.repository,

@@ -10,7 +10,10 @@ use std::time::Duration;
 use gossamer_oci::Digest;
 use serde::Serialize;
 
-use crate::engine::{self, Engine, Prepared};
+use crate::engine::suite::{Ran, Tests};
+use crate::engine::{Engine, Host, Prepared};
+use crate::facts::Reads;
+use crate::language::files;
 use crate::recorder::Recorder;
 use crate::{Answer, Decision, EvalError, Explanation, Input, Lookup, PolicySource, Refused};
 
@@ -25,7 +28,8 @@ const STACK_BYTES: usize = 64 * 1024 * 1024;
 /// A policy with its tests.
 #[derive(Clone, Debug)]
 pub struct Suite {
-    /// Name and text of each module, the policy first.
+    /// Name and text of each file, one of the policy first. A later one is not part of the policy if it has tests or
+    /// its name ends in `_test.rego`.
     pub modules: Vec<(String, String)>,
     /// The data document.
     pub data: serde_json::Value,
@@ -84,16 +88,19 @@ pub enum SuiteError {
 
 impl Suite {
     /// Checks the policy as a core would, without trying it on requests, then runs every rule whose name begins with
-    /// `test_`. A test passes if its rule is true.
+    /// `test_`. A test passes if its rule is true. Each of [`Self::unknown_keys`] follows as a failed test.
     pub fn run(&self) -> Result<Vec<TestOutcome>, SuiteError> {
         with_stack(|| {
             self.prepare()?;
-            let host = || -> Box<dyn engine::Host> {
-                Box::new(Recorder::new(Arc::new(self.fixtures.clone()), self.fixtures.body()))
-            };
-            let ran = engine::suite::run(&self.modules, &self.data, TEST_MAX, host);
-            Ok(ran.map_err(SuiteError::Syntax)?.into_iter().map(|ran| self.outcome(ran)).collect())
+            let (text, mut tests) = self.tests(&self.modules)?;
+            let ran = tests.run(|| self.host());
+            Ok(ran.into_iter().map(|ran| outcome(&text, ran)).chain(unknown_keys(&text, &tests)).collect())
         })
+    }
+
+    /// A failed outcome for each key that the output is written with and that means nothing to a core.
+    pub fn unknown_keys(&self) -> Result<Vec<TestOutcome>, SuiteError> {
+        with_stack(|| self.tests(self.policy()).map(|(text, tests)| unknown_keys(&text, &tests)))
     }
 
     /// Decides one request. If the input has no body, the fixtures provide it.
@@ -122,28 +129,75 @@ impl Suite {
         with_stack(|| {
             let prepared = self.prepare()?;
             let shown = prepared.facts().reads.project(input);
-            let host = Recorder::new(Arc::new(self.fixtures.clone()), self.fixtures.body());
-            Engine::new(Arc::new(prepared)).tagged(&shown, Box::new(host)).map_err(SuiteError::Undecided)
+            Engine::new(Arc::new(prepared)).tagged(&shown, self.host()).map_err(SuiteError::Undecided)
         })
     }
 
+    /// Like [`Self::value`], but as in a test: without the checks of admission, so that `with` may replace functions.
+    pub fn value_in_test(&self, input: &Input) -> Result<Option<serde_json::Value>, SuiteError> {
+        with_stack(|| {
+            let tests =
+                Tests::new(joined(&self.modules)?, &self.data, TEST_MAX).map_err(SuiteError::Refused)?;
+            tests.tagged(&Reads::everything().project(input), self.host()).map_err(SuiteError::Undecided)
+        })
+    }
+
+    fn policy(&self) -> Vec<&(String, String)> {
+        let is_test = |(name, text): &(String, String)| {
+            name.ends_with(crate::files::TESTS) || text.lines().any(|line| line.starts_with("test_"))
+        };
+        self.modules
+            .iter()
+            .take(1)
+            .chain(self.modules.iter().skip(1).filter(|module| !is_test(module)))
+            .collect()
+    }
+
     fn prepare(&self) -> Result<Prepared, SuiteError> {
-        let module = self.modules.first().map(|(_, text)| text.as_str()).unwrap_or_default();
-        let source = PolicySource::new(Digest::sha256(module.as_bytes()), module, self.data.clone());
+        let text = match self.policy().as_slice() {
+            [(_, only)] => only.clone(),
+            several => joined(several.iter().copied())?,
+        };
+        let source = PolicySource::new(Digest::sha256(text.as_bytes()), text, self.data.clone());
         let source = source.map_err(|error| SuiteError::Refused(error.into()))?;
         Prepared::new(&source, TEST_MAX).map_err(SuiteError::Refused)
     }
 
-    fn outcome(&self, ran: engine::suite::Ran) -> TestOutcome {
-        let engine::suite::Ran { found, held, prints } = ran;
-        let (verdict, error) = match held {
-            Ok(true) => (Verdict::Passed, None),
-            Ok(false) => (Verdict::Failed, None),
-            Err(error) => (Verdict::Broken, Some(error.to_string())),
-        };
-        let file = self.modules.get(found.module).map(|(name, _)| name.clone()).unwrap_or_default();
-        TestOutcome { test: found.path, file, line: found.line, verdict, error, prints }
+    fn tests<'a>(
+        &self,
+        modules: impl IntoIterator<Item = &'a (String, String)>,
+    ) -> Result<(String, Tests), SuiteError> {
+        let text = joined(modules)?;
+        let tests = Tests::new(text.clone(), &self.data, TEST_MAX);
+        Ok((text, tests.map_err(|refused| SuiteError::Syntax(refused.to_string()))?))
     }
+
+    fn host(&self) -> Box<dyn Host> {
+        Box::new(Recorder::new(Arc::new(self.fixtures.clone()), self.fixtures.body()))
+    }
+}
+
+fn joined<'a>(modules: impl IntoIterator<Item = &'a (String, String)>) -> Result<String, SuiteError> {
+    files::join(modules).map_err(|name| SuiteError::Syntax(format!("{name} does not start with `package`")))
+}
+
+fn outcome(text: &str, Ran { name, line, held, prints }: Ran) -> TestOutcome {
+    let (verdict, error) = match held {
+        Ok(true) => (Verdict::Passed, None),
+        Ok(false) => (Verdict::Failed, None),
+        Err(error) => (Verdict::Broken, Some(error.to_string())),
+    };
+    let (file, line) = files::locate(text, line).unwrap_or(("", line));
+    TestOutcome { test: name, file: file.to_owned(), line, verdict, error, prints }
+}
+
+fn unknown_keys(text: &str, tests: &Tests) -> Vec<TestOutcome> {
+    let (name, keys) = tests.unknown_keys();
+    let failure = |(key, line)| TestOutcome {
+        error: Some(format!("the output has the key {key}, which a core ignores: correct or remove it")),
+        ..outcome(text, Ran { name: name.clone(), line, held: Ok(false), prints: Vec::new() })
+    };
+    keys.into_iter().map(failure).collect()
 }
 
 fn with_stack<T: Send>(work: impl FnOnce() -> Result<T, SuiteError> + Send) -> Result<T, SuiteError> {

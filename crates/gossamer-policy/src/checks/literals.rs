@@ -2,9 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use regorus::unstable::Module;
-
-use super::syntax::{self, Seen};
+use regorus::Value;
 
 /// Maximum number of literals that are kept. A router has a dozen patterns.
 const LITERALS_MAX: usize = 128;
@@ -13,14 +11,17 @@ const LITERALS_MAX: usize = 128;
 const LITERAL_BYTES_MAX: usize = 256;
 
 /// Returns the literals that could be paths or patterns of paths, in order.
-pub(super) fn of(module: &Module, data: &serde_json::Value) -> Vec<String> {
+pub(super) fn of(written: &[Value], data: &serde_json::Value) -> Vec<String> {
     let mut literals = BTreeSet::new();
-    for rule in &module.policy {
-        syntax::visit(rule, &mut |seen| {
-            if let Seen::Text(text) = seen {
-                note(text, &mut literals);
-            }
-        });
+    let mut waiting: Vec<&Value> = written.iter().rev().collect();
+    while let Some(value) = waiting.pop() {
+        match value {
+            Value::String(text) => note(text, &mut literals),
+            Value::Array(items) => waiting.extend(items.iter()),
+            Value::Set(members) => waiting.extend(members.iter()),
+            Value::Object(fields) => waiting.extend(fields.keys().chain(fields.values())),
+            Value::Null | Value::Bool(_) | Value::Number(_) | Value::Undefined => {}
+        }
     }
     walk(data, &mut literals);
     literals.into_iter().collect()

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use super::*;
 use crate::engine::Prepared;
-use crate::{Input, PolicySource};
+use crate::facts::Reads;
+use crate::language::RULES_MAX;
+use crate::{Input, PolicySource, Refused};
 
 fn check_module(module: &str) -> Result<Facts, Refused> {
     let digest = gossamer_oci::Digest::sha256(module.as_bytes());
@@ -61,7 +63,18 @@ fn imported_input_is_read() {
     let facts = check_module("package router\nimport input.path as p\noutput := {\"x\": p}").unwrap();
     assert_eq!(facts.reads.project(&input()), r#"{"path":"/p"}"#);
     let facts = check_module("package router\nimport input as i\noutput := {\"x\": i.path}").unwrap();
+    assert_eq!(facts.reads.project(&input()), r#"{"path":"/p"}"#);
+    let facts = check_module("package router\nimport input as i\noutput := {\"x\": i}").unwrap();
     assert_eq!(facts.reads, Reads::everything());
+}
+
+#[test]
+fn a_computed_step_into_data_reads_its_key_and_what_the_rules_there_read() {
+    let rules = "output := {\"x\": data.routes[input.method].to}\npackage routes.GET\nto := input.headers.a";
+    assert_eq!(shown(rules), r#"{"headers":{"a":"1"},"method":"GET"}"#);
+    assert_eq!(router(rules).unwrap().depth, 2);
+    let back = format!("{rules}\npackage routes.PUT\nto := data.router.output");
+    assert!(matches!(router(&back), Err(Refused::Recursive { .. })));
 }
 
 #[test]
@@ -126,7 +139,7 @@ fn recursion_hides_nowhere() {
 }
 
 #[test]
-fn with_may_replace_input_and_plain_data_only() {
+fn with_replaces_no_function_and_hides_no_recursion() {
     assert!(router("output := {\"x\": y}\ny if input.path == \"/\" with input.path as \"/\"").is_ok());
     assert!(router("output := {\"x\": y}\ny if data.z == 1 with data.z as 1").is_ok());
     for target in ["count", "f", "data.router.f", "data", "data.router"] {

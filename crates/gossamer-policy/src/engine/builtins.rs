@@ -34,7 +34,7 @@ mod unicode;
 mod units;
 mod urls;
 mod uuid;
-mod values;
+pub(super) mod values;
 mod x509;
 mod yaml;
 
@@ -103,6 +103,11 @@ pub(crate) fn named(name: &str) -> Option<&'static Builtin> {
     static BY_NAME: LazyLock<BTreeMap<&str, &Builtin>> =
         LazyLock::new(|| all().map(|builtin| (builtin.name, builtin)).collect());
     BY_NAME.get(name).copied()
+}
+
+/// A number as OPA would show it. `None` for other values.
+pub(crate) fn spelling(value: &Value) -> Option<String> {
+    numbers::spelling(value).ok()
 }
 
 const fn builtin(name: &'static str, parameters: &'static [Type], function: Function) -> Builtin {

@@ -24,15 +24,10 @@ pub(super) const OURS: &[(&str, u8, Function)] = &[
     (REQUEST_BODY, 0, body),
 ];
 
-/// Builtins that the interpreter evaluates itself, because they are more than functions: `print` takes undefined
-/// arguments, and `walk` iterates.
-const INTERPRETED: [&str; 2] = ["print", "walk"];
-
-/// Whether a policy may call the function of this name.
-pub(crate) fn is_allowed(name: &str) -> bool {
-    builtins::named(name).is_some()
-        || INTERPRETED.contains(&name)
-        || OURS.iter().any(|(ours, _, _)| *ours == name)
+/// The number of arguments of the function of this name, if a policy may call it. The compiler knows `print` and `walk`.
+pub(crate) fn arity(name: &str) -> Option<usize> {
+    let ours = || OURS.iter().find(|(ours, _, _)| *ours == name).map(|(_, arity, _)| usize::from(*arity));
+    builtins::named(name).map(|builtin| builtin.parameters.len()).or_else(ours)
 }
 
 // === the registry ===

@@ -64,16 +64,6 @@ impl Session {
         std::mem::take(&mut *self.state()).failure
     }
 
-    /// Whether a function has failed.
-    pub(super) fn has_failed(&self) -> bool {
-        self.state().failure.is_some()
-    }
-
-    /// Clears the failure, so that the evaluation can continue. Returns it, if there was one.
-    pub(super) fn take_failure(&self) -> Option<EvalError> {
-        self.state().failure.take()
-    }
-
     fn call(&self, function: Function, arguments: &[Value]) -> Result<Value, EvalError> {
         let mut state = self.state();
         let Some(host) = state.host.as_mut() else {

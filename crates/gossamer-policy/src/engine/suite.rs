@@ -1,80 +1,82 @@
-//! Runs rules named `test_…` one by one, on a separate interpreter.
+//! Runs rules named `test_…` one by one, and finds the keys of the output that mean nothing.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use regorus::Value;
-use regorus::utils::limits::ExecutionTimerConfig;
 
-use super::{CHECK_INTERVAL, Failure, Host, Session, shorten};
-use crate::EvalError;
-use crate::checks::tests_of;
-
-/// A rule that is a test.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Found {
-    /// The index of its module.
-    pub(crate) module: usize,
-    /// Dotted path, starting with `data`.
-    pub(crate) path: String,
-    pub(crate) line: u32,
-}
+use super::{Engine, Host, Loaded, Machine, explain, relocated, tagged};
+use crate::language::Purpose;
+use crate::output::Output;
+use crate::{EvalError, Refused};
 
 /// The result of one test.
 #[derive(Debug)]
 pub(crate) struct Ran {
-    pub(crate) found: Found,
+    /// Dotted path, starting with `data`.
+    pub(crate) name: String,
+    pub(crate) line: u32,
     /// Whether the rule held; an error if it could not be evaluated.
     pub(crate) held: Result<bool, EvalError>,
     pub(crate) prints: Vec<String>,
 }
 
-/// Runs every test of `modules`, each a name and a text, over one data document. Each test has its own host.
-pub(crate) fn run(
-    modules: &[(String, String)],
-    data: &serde_json::Value,
-    limit: Duration,
-    host: impl Fn() -> Box<dyn Host>,
-) -> Result<Vec<Ran>, String> {
-    let mut pristine = regorus::Engine::new();
-    pristine.set_strict_builtin_errors(false);
-    pristine.set_gather_prints(true);
-    for (name, text) in modules {
-        add(&mut pristine, name, text)?;
+/// A policy with its tests.
+pub(crate) struct Tests {
+    text: String,
+    loaded: Arc<Loaded>,
+    /// The keys that the output is written with or had in a test, each with its line.
+    keys: Vec<(Value, u32)>,
+}
+
+impl Tests {
+    pub(crate) fn new(text: String, data: &serde_json::Value, limit: Duration) -> Result<Self, Refused> {
+        let loaded = Arc::new(Loaded::new(&text, Value::from(data.clone()), Purpose::Test, limit)?);
+        Ok(Self { text, keys: loaded.program.output_keys.clone(), loaded })
     }
-    pristine.add_data(Value::from(data.clone())).map_err(|error| error.to_string())?;
-    pristine.set_execution_timer_config(ExecutionTimerConfig { limit, check_interval: CHECK_INTERVAL });
-    let parsed = pristine.get_modules().iter().enumerate();
-    let found = parsed.flat_map(|(module, parsed)| {
-        tests_of(parsed).into_iter().map(move |(path, line)| Found { module, path, line })
-    });
-    Ok(found.collect::<Vec<_>>().into_iter().map(|found| one(&pristine, found, host())).collect())
-}
 
-fn one(pristine: &regorus::Engine, found: Found, host: Box<dyn Host>) -> Ran {
-    let session = Session::default();
-    let mut engine = match session.equip(pristine.clone()) {
-        Ok(engine) => engine,
-        Err(error) => return Ran { found, held: Err(error), prints: Vec::new() },
-    };
-    session.open(host);
-    let value = engine.eval_rule(found.path.clone());
-    let held = match session.close() {
-        Some(failure) => Err(failure),
-        None => {
-            value.map(|value| value == Value::Bool(true)).map_err(|error| EvalError::from(Failure::of(error)))
+    /// Runs every test, each with its own host.
+    pub(crate) fn run(&mut self, host: impl Fn() -> Box<dyn Host>) -> Vec<Ran> {
+        let (program, mut all) = (&self.loaded.program, Vec::new());
+        let mut machine = Machine::new(Arc::clone(&self.loaded));
+        for test in &program.tests {
+            let (name, line) = (test.name.clone(), test.line);
+            let Some(entry) = &test.entry else {
+                let why = "a test cannot have variables in its name: use `every` in its body".to_owned();
+                all.push(Ran { name, line, held: Err(EvalError::Policy(why)), prints: Vec::new() });
+                continue;
+            };
+            let (value, trace) = machine.run(entry, Value::Undefined, host());
+            for (rule, value) in
+                trace.notes.iter().filter_map(|(rule, value)| program.rules.get(*rule).zip(value.as_ref()))
+            {
+                let fields = value.as_object().into_iter().filter(|_| rule.name == "output");
+                self.keys.extend(fields.flat_map(|fields| fields.keys()).map(|key| (key.clone(), rule.line)));
+            }
+            let held =
+                value.map(|value| value == Value::Bool(true)).map_err(|error| relocated(&self.text, error));
+            all.push(Ran { name, line, held, prints: explain::prints(&self.text, &trace) });
         }
-    };
-    let prints = engine.take_prints().unwrap_or_default().into_iter().map(shorten).collect();
-    Ran { found, held, prints }
-}
+        all
+    }
 
-/// Parses each file as Rego v1, else as v0, regardless of the other files.
-fn add(engine: &mut regorus::Engine, name: &str, text: &str) -> Result<(), String> {
-    engine.set_rego_v0(false);
-    let Err(as_v1) = engine.add_policy(name.to_owned(), text.to_owned()) else { return Ok(()) };
-    engine.set_rego_v0(true);
-    let as_v0 = engine.add_policy(name.to_owned(), text.to_owned());
-    as_v0
-        .map(drop)
-        .map_err(|as_v0| shorten(format!("cannot parse {name}: as Rego v1: {as_v1}; as Rego v0: {as_v0}")))
+    /// The name of the output rule, and its keys that a core ignores, each with the line where it is first seen.
+    pub(crate) fn unknown_keys(&self) -> (String, BTreeMap<String, u32>) {
+        let unknown =
+            self.keys.iter().rev().filter(|(key, _)| !key.as_string().is_ok_and(|key| Output::has_key(key)));
+        let name = format!("data.{}.output", self.loaded.program.package);
+        (name, unknown.map(|(key, line)| (key.to_string(), *line)).collect())
+    }
+
+    /// Like [`Engine::tagged`], but `with` may replace functions.
+    pub(crate) fn tagged(
+        &self,
+        input: &str,
+        host: Box<dyn Host>,
+    ) -> Result<Option<serde_json::Value>, EvalError> {
+        let mut machine = Machine::new(Arc::clone(&self.loaded));
+        let value = machine.run(&self.loaded.program.entry, Engine::input(input)?, host).0?;
+        Ok((value != Value::Undefined).then(|| tagged(&value)))
+    }
 }

@@ -150,7 +150,7 @@ f(x) := x
     assert_eq!(output.decide(&[]).unwrap(), Decision::Forward { key: None });
     let held =
         |name: &str| explanation.rules.iter().find(|rule| rule.name == name).map(|rule| rule.value.is_some());
-    assert_eq!((held("a"), held("b"), held("f")), (Some(true), Some(false), None));
+    assert_eq!((held("a"), held("b"), held("f")), (Some(true), None, None), "the decision did not need b");
     assert!(explanation.prints.iter().any(|line| line.ends_with("path is /a")), "{:?}", explanation.prints);
     let reached =
         |number: u32| explanation.lines.iter().find(|line| line.number == number).map(|line| line.reached);

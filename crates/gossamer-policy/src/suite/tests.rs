@@ -72,3 +72,72 @@ fn what_a_core_would_refuse_is_refused_here() {
     assert!(suite(STATIC, "package x\ntest_y {").run().is_err());
     assert!(Fixtures::parse("{\"manifests\": {\"no-tag\": {}}}").is_err());
 }
+
+fn run(files: &[(&str, &str)]) -> Vec<String> {
+    let modules = files.iter().map(|(name, text)| ((*name).to_owned(), (*text).to_owned())).collect();
+    let outcomes =
+        Suite { modules, data: serde_json::json!({}), fixtures: Fixtures::default() }.run().unwrap();
+    let line = |TestOutcome { test, file, line, verdict, error, prints }: TestOutcome| {
+        format!("{verdict:?} {test} {file}:{line} {}{}", error.unwrap_or_default(), prints.concat())
+            .trim_end()
+            .to_owned()
+    };
+    outcomes.into_iter().map(line).collect()
+}
+
+#[test]
+fn tests_of_one_name_do_not_hide_each_other() {
+    let policy = ("r.rego", "package router\noutput := {\"found\": true}");
+    let one = ("a_test.rego", "package router\ntest_found if output.found\ntest_found if not output.found");
+    let other = (
+        "b_test.rego",
+        "package router\ntest_found { print(output); false }\ntest_each[x] = true { x := 1 }",
+    );
+    let expected = [
+        "Passed data.router.test_found a_test.rego:2",
+        "Failed data.router.test_found#01 a_test.rego:3",
+        "Failed data.router.test_found#02 b_test.rego:2 b_test.rego:2: {\"found\":true}",
+        "Broken data.router.test_each b_test.rego:3 the policy failed: a test cannot have variables in its name: use `every` in its body",
+    ];
+    assert_eq!(run(&[policy, one, other]), expected);
+}
+
+#[test]
+fn misspelt_keys_of_the_output_fail_whether_or_not_a_test_reaches_them() {
+    let policy = r#"package router
+default output := {"found": false, "reasn": "none"}
+output := data.lib.forward("r") if input.path == "/a"
+output := answer if {
+    input.path == "/b"
+    answer := {lower("STATE"): 404, "status": 404, "action": "deny", "digest": {"inner": 1}}
+}"#;
+    let library =
+        "package lib\nforward(name) := {\"found\": true, \"repositry\": name}\nother := {\"aside\": 1}";
+    let tests = "package router\ntest_b if output.status == 404 with input.path as \"/b\"";
+    let said = run(&[("r.rego", policy), ("lib.rego", library), ("r_test.rego", tests)]);
+    let failed = |place: &str, key: &str| {
+        format!(
+            "Failed data.router.output {place} the output has the key \"{key}\", which a core ignores: correct or remove it"
+        )
+    };
+    let passed = "Passed data.router.test_b r_test.rego:2".to_owned();
+    assert_eq!(
+        said,
+        [passed, failed("r.rego:2", "reasn"), failed("lib.rego:2", "repositry"), failed("r.rego:2", "state")]
+    );
+}
+
+#[test]
+fn a_test_replaces_a_lookup() {
+    let policy =
+        "package router\noutput := {\"found\": \"v1\" in oci.tags(\"a\"), \"reason\": request.body()}";
+    let tests = r#"package router
+tags(_) := ["v1"]
+test_found if output == {"found": true, "reason": "r"} with oci.tags as tags with request.body as "r"
+test_missing if not output.found"#;
+    let said = run(&[("r.rego", policy), ("r_test.rego", tests)]);
+    assert_eq!(
+        said,
+        ["Passed data.router.test_found r_test.rego:3", "Passed data.router.test_missing r_test.rego:4"]
+    );
+}

@@ -7,6 +7,8 @@ mod compared;
 #[cfg(test)]
 mod hostile;
 #[cfg(test)]
+mod modules;
+#[cfg(test)]
 mod overlaps;
 #[cfg(test)]
 mod pypi;

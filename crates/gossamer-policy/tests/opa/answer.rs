@@ -58,19 +58,18 @@ fn canonical(value: &Value) -> Value {
     }
 }
 
-/// An integer with all its digits, a fraction as the nearest double: Gossamer's fractions have no more.
+/// A number with all its digits. Only a fraction that is longer than 15 digits is cut: Gossamer shows a nearby double.
 fn number(text: &str) -> String {
     let (mantissa, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
     let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
-    let all = format!("{}{fraction}", whole.trim_start_matches('-'));
+    let all = format!("{}{fraction}", whole.trim_start_matches(['-', '+']));
     let digits = all.trim_matches('0');
     let zeros = all.len() - all.trim_end_matches('0').len();
     let exponent = exponent.parse::<i64>().unwrap_or(0) + zeros as i64 - fraction.len() as i64;
     let sign = if text.starts_with('-') { "-" } else { "" };
     match text.parse::<f64>() {
         Ok(_) if digits.is_empty() => "0".to_owned(),
-        Ok(nearest) if exponent < 0 && nearest.fract() == 0.0 => number(&format!("{nearest}")),
-        Ok(nearest) if exponent < 0 => format!("{nearest:e}"),
+        Ok(nearest) if exponent < 0 && digits.len() > 15 => format!("about {nearest:.11e}"),
         Ok(_) | Err(_) => format!("{sign}{digits}e{exponent}"),
     }
 }

@@ -3,7 +3,7 @@
 //! - `*.terms`: one term per line, the value of `output`.
 //! - `*.bodies`: one body per line; `output` is true if it holds.
 //! - `*.policies`: a line `--- name` starts a case. Lines `data: JSON` and `access: JSON` set `data` and
-//!   `input.access`. The rest is Rego, in `package p` unless it starts with a package. Each package is a module.
+//!   `input.access`, and `in a test` lets `with` replace functions. The rest is Rego, in `package p` unless it starts with a package. Each package is a module.
 //!
 //! In the first two, empty lines and lines that start with `#` are skipped.
 
@@ -22,6 +22,7 @@ pub(crate) struct Case {
     pub(crate) data: Value,
     /// `input.access`, the part of the input that can be any JSON.
     pub(crate) access: Value,
+    pub(crate) is_in_test: bool,
 }
 
 /// A value of each type. Cases find them in `data` and in `input.access`, where OPA's type checker does not know them.
@@ -47,13 +48,20 @@ impl Case {
 
     /// One case in the form of a `*.policies` file.
     pub(crate) fn policy(origin: impl Into<String>, text: &str) -> Self {
-        let mut case =
-            Self { origin: origin.into(), modules: Vec::new(), data: samples(), access: samples() };
+        let mut case = Self {
+            origin: origin.into(),
+            modules: Vec::new(),
+            data: samples(),
+            access: samples(),
+            is_in_test: false,
+        };
         for line in text.split_terminator('\n') {
             if let Some(data) = line.strip_prefix("data: ") {
                 case.data = serde_json::from_str(data).unwrap();
             } else if let Some(access) = line.strip_prefix("access: ") {
                 case.access = serde_json::from_str(access).unwrap();
+            } else if line == "in a test" {
+                case.is_in_test = true;
             } else if line.starts_with("package ") {
                 case.modules.push(format!("{line}\n"));
             } else if let Some(module) = case.modules.last_mut() {
@@ -69,6 +77,7 @@ impl Case {
         let mut input = Input::new("GET", "/artifacts/files/a/b.txt");
         input.set_headers([("accept", "text/plain"), ("x-team", "blue")]);
         input.query.insert("tag".to_owned(), vec!["v1".to_owned(), "v2".to_owned()]);
+        input.media_type = "text/plain".parse().ok();
         input.principal = "anonymous".into();
         input.access = Some(self.access.clone());
         input

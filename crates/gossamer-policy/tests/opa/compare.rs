@@ -14,12 +14,14 @@ enum Class {
     SameError,
     /// Only OPA's type checker refuses the policy, and without it OPA answers the same.
     SameUnchecked,
-    /// OPA has no answer: it panics, or fails on a policy that its type checker refuses.
+    /// OPA has no answer: it panics, fails on a policy that its type checker refuses, or objects to an unused variable.
     Unanswered,
     /// OPA answers, and Gossamer does not admit the policy.
     Refused,
     /// OPA answers, and a builtin ends the evaluation because it does not support an argument or a result.
     Unsupported,
+    /// The evaluation fails on a conflict that OPA has too, but skips because it cannot change the result.
+    Skipped,
     Different,
 }
 
@@ -31,9 +33,12 @@ pub(crate) fn compare(title: &str, cases: &[Case], refused_max: usize) {
     for case in cases {
         let (ours, theirs) = (ours(case), oracle.ask(case, false));
         let mut class = class(&ours, &theirs);
-        // Whether OPA meets an error in a body that cannot change the result depends on its optimisations.
-        if class == Class::Different && matches!(ours, Answer::Failed(_)) {
-            class = self::class(&ours, &oracle.ask(case, true));
+        let is_conflict = matches!(&ours, Answer::Failed(why) if why.contains(" has two "));
+        if class == Class::Different
+            && is_conflict
+            && matches!(oracle.ask(case, true).answer, Answer::Failed(_))
+        {
+            class = Class::Skipped;
         }
         if class == Class::Different
             || (matches!(class, Class::Refused | Class::Unsupported)
@@ -50,11 +55,12 @@ pub(crate) fn compare(title: &str, cases: &[Case], refused_max: usize) {
     }
     let count = |class: Class| classes.iter().filter(|other| **other == class).count();
     let (refused, different) = (count(Class::Refused), count(Class::Different));
-    let unsupported = count(Class::Unsupported);
+    let (unsupported, skipped) = (count(Class::Unsupported), count(Class::Skipped));
     let answered = count(Class::Same) + count(Class::SameUnchecked);
     report(&format!(
         "{title}: {} cases, {} same, {} same error, {} same without OPA's type checker, {} unanswered by OPA, \
-         {refused} refused at admission, {unsupported} not supported, {different} different",
+         {refused} refused at admission, {unsupported} not supported, {skipped} failed on a conflict that OPA skips, \
+         {different} different",
         cases.len(),
         count(Class::Same),
         count(Class::SameError),
@@ -63,6 +69,7 @@ pub(crate) fn compare(title: &str, cases: &[Case], refused_max: usize) {
     ));
     assert_eq!(different, 0, "{title}: answers differ from OPA's");
     assert!(refused + unsupported <= refused_max, "{title}: more than {refused_max} cases get no answer");
+    assert!(skipped * 100 <= cases.len(), "{title}: {skipped} cases fail on a conflict that OPA skips");
     assert!(answered * 3 > cases.len(), "{title}: most cases end in an error, which shows little");
 }
 
@@ -75,6 +82,7 @@ fn class(ours: &Answer, theirs: &Verdict) -> Class {
         (_, answer) if answer.agrees_with(ours) && theirs.is_ill_typed => Class::SameUnchecked,
         (_, answer) if answer.agrees_with(ours) => Class::Same,
         (_, Answer::Panicked(_)) => Class::Unanswered,
+        (_, Answer::Refused(why)) if is_only_unused(why) => Class::Unanswered,
         (_, Answer::Failed(_)) if theirs.is_ill_typed => Class::Unanswered,
         (Answer::Refused(_), _) => Class::Refused,
         (Answer::Failed(why), _) if why.contains(" does not support ") => Class::Unsupported,
@@ -82,15 +90,24 @@ fn class(ours: &Answer, theirs: &Verdict) -> Class {
     }
 }
 
+/// Gossamer admits a variable that is declared and not used, as it always has.
+fn is_only_unused(why: &str) -> bool {
+    let mut errors = why.split("rego_").skip(1).peekable();
+    errors.peek().is_some() && errors.all(|error| error.contains("declared var") && error.contains(" unused"))
+}
+
 /// The checks of admission, the projection of the input, and the engine.
 pub(crate) fn ours(case: &Case) -> Answer {
     let modules = (0..).zip(&case.modules).map(|(number, text)| (format!("{number}.rego"), text.clone()));
     let suite = Suite { modules: modules.collect(), data: case.data.clone(), fixtures: Fixtures::default() };
-    match suite.value(&case.input()) {
+    let evaluate = if case.is_in_test { Suite::value_in_test } else { Suite::value };
+    match evaluate(&suite, &case.input()) {
         Ok(Some(value)) => Answer::Value(value),
         Ok(None) => Answer::Undefined,
         Err(SuiteError::Refused(why)) => Answer::Refused(why.to_string()),
-        Err(SuiteError::Undecided(why)) if !why.to_string().contains("panicked") => {
+        Err(SuiteError::Undecided(why))
+            if !["panicked", "--> compiled"].iter().any(|sign| why.to_string().contains(sign)) =>
+        {
             Answer::Failed(why.to_string())
         }
         Err(other) => Answer::Panicked(format!("{other:?}")),

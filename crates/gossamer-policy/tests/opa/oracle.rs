@@ -52,10 +52,11 @@ impl Oracle {
         Some(Self { child, answers })
     }
 
-    /// With `exhaustive`, OPA uses neither its rule index nor early exit.
+    /// With `exhaustive`, OPA evaluates all of `data`, without its rule index and without early exit.
     pub(crate) fn ask(&mut self, case: &Case, exhaustive: bool) -> Verdict {
+        let query = if exhaustive { "data".to_owned() } else { case.query() };
         let question = json!({
-            "modules": case.modules, "data": case.data, "input": case.input(), "query": case.query(),
+            "modules": case.modules, "data": case.data, "input": case.input(), "query": query,
             "exhaustive": exhaustive,
         });
         self.child.stdin.as_mut().unwrap().write_all(format!("{question}\n").as_bytes()).unwrap();

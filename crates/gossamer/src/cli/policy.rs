@@ -95,8 +95,9 @@ pub(crate) struct PolicyCanary {
 
 #[derive(Debug, Args)]
 pub(crate) struct PolicyTest {
-    /// A policy, or a directory with one. Tests are the rules `test_…` of the `…_test.rego` files beside it.
-    pub path: PathBuf,
+    /// The files of a policy, or its directory. Tests are the rules `test_…` of the `…_test.rego` files beside them.
+    #[arg(required = true, value_name = "PATH")]
+    pub paths: Vec<PathBuf>,
     /// The data document. Default: `<policy>.json` or `data.json` beside the policy.
     #[arg(long)]
     pub data: Option<PathBuf>,

@@ -4,6 +4,7 @@
 
 use regorus::Value;
 
+use super::numbers::long::Long;
 use super::{Outcome, Stop};
 
 /// Maximum output of one call, in bytes: as much as the largest manifest.
@@ -28,6 +29,7 @@ pub(super) struct Budget {
     call_bytes: usize,
     evaluation_bytes: usize,
     steps: usize,
+    pub(super) long: Long,
 }
 
 impl Budget {

@@ -10,6 +10,7 @@ use super::{Budget, Builtin, Call, OrUndefined, Outcome, Stop, builtin, collecti
 
 pub(super) mod digits;
 pub(super) mod exact;
+pub(super) mod long;
 
 use exact::{Fraction, PRECISION};
 
@@ -150,13 +151,14 @@ fn format_int(call: &mut Call<'_>) -> Outcome {
 // === arithmetic ===
 
 /// A result of floating-point arithmetic, as OPA prints it.
-fn of_float(exact: &Fraction, bits: u64) -> Outcome {
-    of_text(&exact.clone().bounded()?.shortest(bits))
+fn of_float(budget: &mut Budget, exact: &Fraction, bits: u64) -> Outcome {
+    budget.elements(1)?;
+    budget.long.keep(exact.clone().bounded()?.shortest(bits))
 }
 
 /// An operand, counted: arithmetic on long numbers is slow.
 fn operand(budget: &mut Budget, value: &Value) -> Outcome<Fraction> {
-    let exact = fraction(value)?;
+    let exact = budget.long.digits(value).map_or_else(|| fraction(value), Fraction::parse)?;
     budget.steps(exact.length() + 256, exact.length() / 64 + 1)?;
     Ok(exact)
 }
@@ -181,12 +183,16 @@ fn arithmetic(
     if left.integer().is_some() && right.integer().is_some() {
         return of_integer(&operation(&left, &right).truncated());
     }
-    of_float(&operation(&left.rounded(PRECISION), &right.rounded(PRECISION)), PRECISION)
+    of_float(call.budget, &operation(&left.rounded(PRECISION), &right.rounded(PRECISION)), PRECISION)
 }
 
 fn divide(call: &mut Call<'_>) -> Outcome {
     let (left, right) = operands(call)?;
-    of_float(&left.rounded(PRECISION).times(&right.rounded(PRECISION).inverse().or_undefined()?), PRECISION)
+    of_float(
+        call.budget,
+        &left.rounded(PRECISION).times(&right.rounded(PRECISION).inverse().or_undefined()?),
+        PRECISION,
+    )
 }
 
 fn remainder(call: &mut Call<'_>) -> Outcome {
@@ -223,7 +229,7 @@ fn fold(
     for item in items {
         result = operation(&result, &item.rounded(PRECISION)).rounded(bits).bounded()?;
     }
-    of_float(&result, bits)
+    of_float(call.budget, &result, bits)
 }
 
 /// The only argument, as OPA's floating-point number.
@@ -237,7 +243,7 @@ fn abs(call: &mut Call<'_>) -> Outcome {
         return Ok(small.unsigned_abs().into());
     }
     let number = rounded(call)?;
-    of_float(&if number.sign() == Sign::Minus { number.negated() } else { number }, PRECISION)
+    of_float(call.budget, &if number.sign() == Sign::Minus { number.negated() } else { number }, PRECISION)
 }
 
 /// The next integer in a direction.

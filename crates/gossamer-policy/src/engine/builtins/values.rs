@@ -37,14 +37,14 @@ pub(super) fn elements(value: &Value) -> Outcome<Vec<&Value>> {
     array(value).map(|items| items.iter().collect()).or_else(|_| set(value).map(members))
 }
 
-pub(super) fn members(set: &Set) -> Vec<&Value> {
+pub(in crate::engine) fn members(set: &Set) -> Vec<&Value> {
     let mut items: Vec<_> = set.iter().collect();
     items.sort_by(|left, right| compare(left, right));
     items
 }
 
 /// The keys and values of an object in OPA's order.
-pub(super) fn entries(object: &Object) -> Vec<(&Value, &Value)> {
+pub(in crate::engine) fn entries(object: &Object) -> Vec<(&Value, &Value)> {
     let mut entries: Vec<_> = object.iter().collect();
     entries.sort_by(|left, right| compare(left.0, right.0));
     entries

@@ -1,10 +1,11 @@
 //! `gossamer policy test`: runs a policy's tests, or evaluates one request, without a core.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, ensure};
 use gossamer_policy::Input;
 use gossamer_policy::suite::{DryRun, Fixtures, Suite, TestOutcome, Verdict};
 use percent_encoding::percent_decode_str;
@@ -18,11 +19,14 @@ const TESTS: &str = "_test.rego";
 
 /// Runs the tests, or evaluates one request. Fails if a test does not pass.
 pub(in crate::command) fn run(options: PolicyTest, output: Output) -> anyhow::Result<ExitCode> {
-    let PolicyTest { path, data, fixtures, request } = options;
-    let suite = read(&path, data, fixtures)?;
+    let PolicyTest { paths, data, fixtures, request } = options;
+    let suite = read(&paths, data, fixtures)?;
     match request {
         Some(request) => {
             let run = suite.dry_run(input(&request)?)?;
+            for unknown in suite.unknown_keys()? {
+                eprintln!("{}", line(&unknown));
+            }
             match output {
                 Output::Json => print::json(&run)?,
                 Output::Text => print!("{}", decided(&run)),
@@ -31,11 +35,8 @@ pub(in crate::command) fn run(options: PolicyTest, output: Output) -> anyhow::Re
         }
         None => {
             let outcomes = suite.run()?;
-            ensure!(
-                !outcomes.is_empty(),
-                "found no test_… rule in a …{TESTS} file next to {}",
-                path.display()
-            );
+            let first = suite.modules.first().map_or("", |(name, _)| name.as_str());
+            ensure!(!outcomes.is_empty(), "found no test_… rule in a …{TESTS} file next to {first}");
             report(&outcomes, output)
         }
     }
@@ -95,10 +96,14 @@ fn input(request: &str) -> anyhow::Result<Input> {
 }
 
 /// Reads the policy and its tests; the policy comes first.
-fn read(path: &Path, data: Option<PathBuf>, fixtures: Option<PathBuf>) -> anyhow::Result<Suite> {
-    let (policy, tests) = modules(path)?;
-    let beside = |name: &str| Some(policy.with_file_name(name)).filter(|path| path.exists());
-    let data = data.or_else(|| Some(policy.with_extension("json")).filter(|path| path.exists()));
+fn read(paths: &[PathBuf], data: Option<PathBuf>, fixtures: Option<PathBuf>) -> anyhow::Result<Suite> {
+    let (tests, policies): (Vec<PathBuf>, Vec<PathBuf>) =
+        files(paths)?.into_iter().partition(|path| path.to_string_lossy().ends_with(TESTS));
+    ensure!(!policies.is_empty(), "found no .rego file that is not a test: give the path of the policy");
+    let beside =
+        |name: &str| policies.iter().map(|policy| policy.with_file_name(name)).find(|path| path.exists());
+    let data = data
+        .or_else(|| policies.iter().map(|policy| policy.with_extension("json")).find(|path| path.exists()));
     let data = match data.or_else(|| beside("data.json")) {
         Some(path) => {
             serde_json::from_str(&text(&path)?).with_context(|| format!("{} is not JSON", path.display()))?
@@ -109,34 +114,26 @@ fn read(path: &Path, data: Option<PathBuf>, fixtures: Option<PathBuf>) -> anyhow
         Some(path) => Fixtures::parse(&text(&path)?).with_context(|| format!("in {}", path.display()))?,
         None => Fixtures::default(),
     };
-    let files = std::iter::once(&policy).chain(&tests);
+    let files = policies.iter().chain(&tests);
     let modules = files.map(|path| Ok((path.display().to_string(), text(path)?)));
     Ok(Suite { modules: modules.collect::<anyhow::Result<_>>()?, data, fixtures })
 }
 
-fn modules(path: &Path) -> anyhow::Result<(PathBuf, Vec<PathBuf>)> {
-    if !path.is_dir() {
-        let tests = PathBuf::from(path.to_string_lossy().replace(".rego", TESTS));
-        return Ok((path.to_owned(), Some(tests).filter(|tests| tests.exists()).into_iter().collect()));
-    }
-    let entries = fs::read_dir(path).with_context(|| format!("cannot read {}", path.display()))?;
-    let mut files: Vec<PathBuf> = entries
-        .filter_map(|entry| entry.ok().map(|entry| entry.path()))
-        .filter(|path| path.extension().is_some_and(|extension| extension == "rego"))
-        .collect();
-    files.sort();
-    let is_test = |path: &PathBuf| path.to_string_lossy().ends_with(TESTS);
-    let (tests, policies): (Vec<PathBuf>, Vec<PathBuf>) = files.into_iter().partition(is_test);
-    match <[PathBuf; 1]>::try_from(policies) {
-        Ok([policy]) => Ok((policy, tests)),
-        Err(policies) => {
-            bail!(
-                "{} has {} policies instead of one: give the path of the one to test",
-                path.display(),
-                policies.len()
-            )
+/// The files of each directory, and each other file with the tests of its name. Each is listed once.
+fn files(paths: &[PathBuf]) -> anyhow::Result<Vec<PathBuf>> {
+    let mut files = Vec::new();
+    for path in paths {
+        if path.is_dir() {
+            files.extend(gossamer_policy::rego_files(path)?);
+        } else {
+            let tests = PathBuf::from(format!("{}{TESTS}", path.with_extension("").display()));
+            files.push(path.clone());
+            files.extend(tests.exists().then_some(tests));
         }
     }
+    let mut seen = BTreeSet::new();
+    files.retain(|file| seen.insert(file.canonicalize().unwrap_or_else(|_| file.clone())));
+    Ok(files)
 }
 
 fn text(path: &Path) -> anyhow::Result<String> {

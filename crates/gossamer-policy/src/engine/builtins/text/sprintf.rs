@@ -52,7 +52,10 @@ fn operand<'a>(budget: &mut Budget, value: &'a Value) -> Outcome<Operand<'a>> {
     }
     if let Value::Number(number) = value {
         return match (numbers::float(value), number.as_i64()) {
-            (Some(float), _) => Ok(Operand::Float(float)),
+            (Some(float), _) => {
+                let exact = budget.long.digits(value).and_then(|digits| digits.parse().ok());
+                Ok(Operand::Float(exact.unwrap_or(float)))
+            }
             (None, Some(integer)) => Ok(Operand::Integer(integer)),
             (None, None) => numbers::whole(value).map(Operand::Big),
         };

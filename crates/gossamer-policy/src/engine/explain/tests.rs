@@ -1,4 +1,4 @@
-//! Checks that the first failed condition is reported, in both versions of the language.
+//! Checks which rules an explanation has, and that it names the first failed condition of each body.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,14 +7,18 @@ use gossamer_oci::Digest;
 
 use crate::engine::{Engine, Prepared};
 use crate::recorder::{Recorded, Recorder};
-use crate::{Body, BodyOutcome, BodyVerdict, PolicySource};
+use crate::{Body, BodyOutcome, BodyVerdict, Explanation, PolicySource};
 
 fn bodies(module: &str, input: &str) -> Vec<BodyOutcome> {
+    explained(module, input).bodies
+}
+
+fn explained(module: &str, input: &str) -> Explanation {
     let source = PolicySource::parse(Digest::sha256(module.as_bytes()), module, "{\"n\": 3}").unwrap();
     let prepared = Prepared::new(&source, Duration::from_secs(10)).unwrap();
     let host = Recorder::new(Arc::new(Recorded(Arc::new([]))), Body::Absent);
     let (_, explanation) = Engine::new(Arc::new(prepared)).evaluate(input, Box::new(host), true).unwrap();
-    explanation.unwrap().bodies
+    explanation.unwrap()
 }
 
 fn failed(line: u32, condition: &str) -> BodyVerdict {
@@ -66,7 +70,7 @@ fn a_value_that_is_undefined_counts_as_a_condition() {
 }
 
 #[test]
-fn rego_v0_is_probed_as_rego_v0() {
+fn rego_v0_is_explained_too() {
     let module = r#"package router
 import future.keywords.in
 default output = {"found": false}
@@ -85,17 +89,29 @@ output = obj {
 }
 
 #[test]
-fn a_condition_that_asks_what_was_not_asked_is_unknown() {
+fn only_rules_that_the_decision_evaluated_are_listed() {
     let module = r#"package router
-import rego.v1
 default output := {"found": false}
-output := {"found": true} if input.path == "/"
-aside if {
-	input.path == "/no"
-	oci.blob_digest("r:t", "mediatype", "x") != ""
-}
+output := {"found": true} if { not closed; count(names) > 0 }
+output := {"found": true} if later
+closed if input.path == "/closed"
+names contains "a"
+names contains input.path
+later := true
+aside := oci.blob_digest("r:t", "mediatype", "x")
 "#;
-    let said = bodies(module, r#"{"path": "/no"}"#);
-    assert_eq!(said[0].verdict, failed(4, "input.path == \"/\""));
-    assert!(matches!(&said[1].verdict, BodyVerdict::Unknown { because } if because.contains("record")));
+    let said = explained(module, r#"{"path": "/"}"#);
+    let rules: Vec<_> =
+        said.rules.iter().map(|rule| (rule.name.as_str(), rule.line, rule.value.clone())).collect();
+    let (output, names) = (serde_json::json!({"found": true}), serde_json::json!(["/", "a"]));
+    assert_eq!(rules, [("output", 2, Some(output)), ("closed", 5, None), ("names", 6, Some(names))]);
+    let bodies: Vec<_> = said.bodies.iter().map(|body| (body.line, body.verdict.clone())).collect();
+    let closed = failed(5, "input.path == \"/closed\"");
+    assert_eq!(bodies, [(3, BodyVerdict::Held), (4, BodyVerdict::NotReached { held: 3 }), (5, closed)]);
+}
+
+#[test]
+fn conditions_count_in_the_order_of_their_evaluation() {
+    let module = "package router\ndefault output := {}\noutput := {} if {\n\tx > 5\n\tx = data.n\n}\n";
+    assert_eq!(bodies(module, "{}")[0].verdict, failed(4, "x > 5"));
 }
