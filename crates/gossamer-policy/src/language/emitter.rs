@@ -135,7 +135,7 @@ impl Emitter<'_> {
         if self.explained.is_some() {
             self.write(&format!("t{index}"), alternatives);
             let mut block = Block::default();
-            let value = self.optional(&mut block, &format!("t{index}"));
+            let value = self.optional(&format!("t{index}"));
             let value = self.define(&mut block, &format!("g_note({index}, {value})"));
             self.write(&format!("r{index}"), vec![(block, value)]);
         } else {
@@ -167,11 +167,9 @@ impl Emitter<'_> {
                 alternatives.extend(self.alternatives(unit, rule)?);
             }
         } else {
-            let (mut block, mut lists) = (Block::default(), Vec::new());
-            for rule in rules {
-                lists.push(self.values(&mut block, unit, rule, arity)?);
-            }
-            alternatives.push(self.only(block, unit, &lists));
+            let lists =
+                rules.iter().map(|rule| self.values(unit, rule, arity)).collect::<Emitted<Vec<_>>>()?;
+            alternatives.push(self.only(unit, &lists));
         }
         for rule in defaults {
             alternatives.extend(self.alternatives(unit, rule)?);
@@ -180,14 +178,14 @@ impl Emitter<'_> {
     }
 
     /// The array of the values of one definition among several.
-    fn values(&mut self, block: &mut Block, unit: &Unit, rule: &Rule, arity: usize) -> Emitted<String> {
+    fn values(&mut self, unit: &Unit, rule: &Rule, arity: usize) -> Emitted<String> {
         if let [branch] = rule.branches.as_slice() {
             let (inner, value) = self.branch(rule, branch)?;
-            return Ok(self.collect(block, inner, &value.concat()));
+            return Ok(inner.solutions(&value.concat()));
         }
         let (head, alternatives) = (signature(&self.name('h'), arity), self.alternatives(unit, rule)?);
         self.write(&head, alternatives);
-        Ok(self.optional(block, &head))
+        Ok(self.optional(&head))
     }
 
     /// One for each branch of a definition.
@@ -197,15 +195,14 @@ impl Emitter<'_> {
             if !inner.iterates || branch.head.iter().all(|term| term.constant().is_some()) {
                 return Ok((inner, value.concat()));
             }
-            let mut block = Block::default();
-            let values = self.collect(&mut block, inner, &value.concat());
-            Ok(self.only(block, unit, &[values]))
+            Ok(self.only(unit, &[inner.solutions(&value.concat())]))
         };
         rule.branches.iter().map(alternative).collect()
     }
 
     /// The one value that is in the arrays `lists`. Two are a conflict.
-    fn only(&mut self, mut block: Block, unit: &Unit, lists: &[String]) -> Alternative {
+    fn only(&mut self, unit: &Unit, lists: &[String]) -> Alternative {
+        let mut block = Block::default();
         let name = self.constant(&ast::shown(&unit.path).into());
         let value =
             self.define(&mut block, &format!("g_only({}, {name}, [{}])", unit.line, lists.join(", ")));

@@ -14,7 +14,7 @@ enum Class {
     SameError,
     /// Only OPA's type checker refuses the policy, and without it OPA answers the same.
     SameUnchecked,
-    /// OPA has no answer: it panics, fails on a policy that its type checker refuses, or objects to an unused variable.
+    /// OPA has no answer: it breaks, fails on a policy that its type checker refuses, or objects to an unused variable.
     Unanswered,
     /// OPA answers, and Gossamer does not admit the policy.
     Refused,
@@ -82,6 +82,7 @@ fn class(ours: &Answer, theirs: &Verdict) -> Class {
         (_, answer) if answer.agrees_with(ours) && theirs.is_ill_typed => Class::SameUnchecked,
         (_, answer) if answer.agrees_with(ours) => Class::Same,
         (_, Answer::Panicked(_)) => Class::Unanswered,
+        (_, Answer::Failed(why)) if why.contains("eval_internal_error") => Class::Unanswered,
         (_, Answer::Refused(why)) if is_only_unused(why) => Class::Unanswered,
         (_, Answer::Failed(_)) if theirs.is_ill_typed => Class::Unanswered,
         (Answer::Refused(_), _) => Class::Refused,

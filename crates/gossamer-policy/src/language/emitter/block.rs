@@ -37,6 +37,11 @@ impl Block {
         (self.length == 1 && !self.has_variables).then_some(&self.text)
     }
 
+    /// The expression of the array of `element` for each solution.
+    pub(super) fn solutions(self, element: &str) -> String {
+        format!("[{element} |\n{}]", self.finish())
+    }
+
     pub(super) fn finish(self) -> String {
         if self.is_empty() { "true".to_owned() } else { self.text }
     }
@@ -74,16 +79,16 @@ impl Emitter<'_> {
         variable
     }
 
-    /// The array of `element` for each solution of `inner`.
+    /// A variable with [`Block::solutions`]. Planning a body takes time by the square of its variables.
     pub(super) fn collect(&mut self, block: &mut Block, inner: Block, element: &str) -> String {
-        self.define(block, &format!("[{element} |\n{}]", inner.finish()))
+        self.define(block, &inner.solutions(element))
     }
 
-    /// An array with the value of the expression, or an empty one if it is undefined.
-    pub(super) fn optional(&mut self, block: &mut Block, expression: &str) -> String {
+    /// The expression of an array with the value of the expression, or an empty one if it is undefined.
+    pub(super) fn optional(&mut self, expression: &str) -> String {
         let mut inner = Block::default();
         let value = self.define(&mut inner, expression);
-        self.collect(block, inner, &value)
+        inner.solutions(&value)
     }
 
     /// Goes on only if `inner` has a solution, or only if it has none.

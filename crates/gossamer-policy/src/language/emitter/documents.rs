@@ -111,7 +111,7 @@ impl Emitter<'_> {
                 unit.is_computed().into(),
             ];
             let facts = self.constant(&Vec::<Value>::into(facts));
-            lists.push(self.collect(block, inner, &format!("[{facts}, {rows}]")));
+            lists.push(inner.solutions(&format!("[{facts}, {rows}]")));
         }
         let outline = self.constant(outline);
         self.define(block, &format!("g_build(input, {outline}, [{}])", lists.join(", ")))
