@@ -1,6 +1,8 @@
 //! The policy crate as its callers see it, evaluator children included.
 
 #[cfg(test)]
+mod builtins;
+#[cfg(test)]
 mod bundled;
 #[cfg(test)]
 mod compared;

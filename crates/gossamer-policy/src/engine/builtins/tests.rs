@@ -43,6 +43,7 @@ fn what_is_far_too_large_ends_the_evaluation() {
         ("regex.match", json!(["a{1000}b{1000}".repeat(2000), "a"])),
         ("regex.match", json!(["a{1,1000}".repeat(12), long])),
         ("regex.match", json!([r"\pL".repeat(10_000), "a"])),
+        ("regex.find_n", json!(["(a?)".repeat(5000), "a", 1])),
         ("regex.replace", json!([long, "", long])),
         ("regex.find_all_string_submatch_n", json!(["(((((a)))))", long, -1])),
         ("glob.match", json!(["*a".repeat(10_000), null, long])),

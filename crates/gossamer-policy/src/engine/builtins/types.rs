@@ -2,7 +2,7 @@
 
 use regorus::Value;
 
-use super::values::{array_of, set_of};
+use super::values::{self, array_of, set_of};
 use super::{Builtin, Call, Outcome, builtin, require};
 
 /// What OPA declares for a parameter: the kinds of value, and the kinds of their elements.
@@ -72,13 +72,21 @@ impl Type {
         self.kinds & Self::of_value(value).kinds != 0
     }
 
-    /// The type of the elements of an array or a set.
-    pub(crate) fn element(self) -> Self {
-        Self { kinds: self.elements, elements: u8::MAX }
+    /// What is wanted instead of a literal, if OPA's type checker refuses it. In a set, one fitting element is enough.
+    pub(crate) fn mismatch(self, literal: &Value) -> Option<String> {
+        if !self.admits(literal) {
+            return Some(self.name());
+        }
+        let element = Self { kinds: self.elements, elements: u8::MAX };
+        let fits = |item: &Value| element.admits(item);
+        let array_fits = values::array(literal).map_or(true, |items| items.iter().all(fits));
+        let set_fits = values::set(literal).map_or(true, |items| items.is_empty() || items.iter().any(fits));
+        (!(array_fits && set_fits))
+            .then(|| format!("{} of {}", Self::of_value(literal).name(), element.name()))
     }
 
     /// For example "array or set".
-    pub(crate) fn name(self) -> String {
+    fn name(self) -> String {
         let named = NAMES.iter().zip(0..).filter(|(_, index)| self.kinds & (1u8 << index) != 0);
         named.map(|(name, _)| *name).collect::<Vec<_>>().join(" or ")
     }

@@ -64,7 +64,14 @@ pub(super) fn of(name: &str, index: usize, random: &mut Random) -> String {
                 + &joined(random, URL_PARTS, 5)
         }
         ("urlquery", ..) => joined(random, URL_PARTS, 6),
-        ("semver", ..) => each(
+        _ => literal(name, index, random),
+    }
+}
+
+/// Versions, quantities, identifiers and times, or else plain text.
+fn literal(name: &str, index: usize, random: &mut Random) -> String {
+    match (name.split('.').next().unwrap(), name) {
+        ("semver", _) => each(
             random,
             &[
                 "1 1 1 v1 0 01 9223372036854775808",
@@ -73,18 +80,18 @@ pub(super) fn of(name: &str, index: usize, random: &mut Random) -> String {
                 "   +b +01 +",
             ],
         ),
-        ("units", ..) => each(
+        ("units", _) => each(
             random,
             &[
                 "1 10 1.5 0.1 .5 5. -2 +3 1e3 1E-2 1e 123456789012345678901 1.2.3 \"7\" ",
                 "  k K Ki KiB kb m M Mi mi G gi T Pi E Ei e b ␣k x",
             ],
         ),
-        ("to_number", ..) => each(
+        ("to_number", _) => each(
             random,
             &["   - + ␣", "0 1 007 1.5 .5 5. 1e3 1E-2 1e400 0x10 1_ Inf nan 12345678901234567890123 "],
         ),
-        (_, "uuid.parse", _) => each(
+        (_, "uuid.parse") => each(
             random,
             &[
                 "    { urn:uuid: URN:UUID:",
@@ -96,7 +103,7 @@ pub(super) fn of(name: &str, index: usize, random: &mut Random) -> String {
                 "    }",
             ],
         ),
-        (_, "time.parse_duration_ns", _) => {
+        (_, "time.parse_duration_ns") => {
             word(random, "   - +")
                 + &(0..random.below(3))
                     .map(|_| {
@@ -110,7 +117,7 @@ pub(super) fn of(name: &str, index: usize, random: &mut Random) -> String {
                     })
                     .collect::<String>()
         }
-        (_, "time.parse_rfc3339_ns", _) => each(
+        (_, "time.parse_rfc3339_ns") => each(
             random,
             &[
                 "2024 2023 1970 1677 2262 0001",

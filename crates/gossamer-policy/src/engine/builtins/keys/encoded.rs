@@ -90,7 +90,12 @@ pub(crate) fn sec1(bytes: &[u8], named: Option<Element<'_>>) -> Outcome<Key> {
     let mut fields = Reader(bytes).any()?.open(SEQUENCE)?;
     require(fields.next(INTEGER)?.small()? == 1)?;
     let mut scalar = BigUint::from_bytes_be(fields.next(OCTETS)?.content).to_bytes_le();
-    let curve = curve(named.map_or_else(|| fields.any()?.open(EXPLICIT)?.any(), Ok)?)?;
+    let inner = fields.optional(EXPLICIT)?.map(|name| der::only(name.content)).transpose()?;
+    let public = fields.optional(EXPLICIT + 1)?.map(|point| Reader(point.content).next(BITS)?.bits());
+    if !fields.0.is_empty() || public.is_some_and(|public| public.is_err()) {
+        return Err(Stop::Unsupported("an EC key with a malformed public key or further fields"));
+    }
+    let curve = curve(named.or(inner).or_undefined()?)?;
     require(scalar.len() <= curve.bytes())?;
     scalar.resize(curve.bytes(), 0);
     scalar.reverse();

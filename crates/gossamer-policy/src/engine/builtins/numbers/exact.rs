@@ -11,10 +11,14 @@ use crate::engine::builtins::{OrUndefined, Outcome, Stop, require};
 /// Bits in the mantissa of OPA's floating-point numbers.
 pub(crate) const PRECISION: u64 = 64;
 
-/// Maximum number of digits in a number, and maximum size of its exponent. Arithmetic on more is slow.
+/// Maximum size of a written exponent: more than a 64-bit float has. Else a short text could take long to read.
+const EXPONENT_MAX: u64 = 400;
+
+/// Maximum number of digits in a number. Arithmetic on more is slow.
 const DIGITS_MAX: usize = 5000;
 
-pub(crate) const TOO_LARGE: Stop = Stop::Unsupported("a number of more than 5000 digits");
+pub(crate) const TOO_LARGE: Stop =
+    Stop::Unsupported("a number of more than 5000 digits, or with an exponent beyond 400");
 
 /// A numerator over a positive denominator, not reduced.
 #[derive(Clone)]
@@ -42,6 +46,9 @@ impl Fraction {
         let digits = [whole, fraction].concat();
         require(!digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit()))?;
         let exponent = exponent.parse::<i64>().or_undefined()?;
+        if exponent.unsigned_abs() > EXPONENT_MAX {
+            return Err(TOO_LARGE);
+        }
         let scale = exponent.saturating_sub(i64::try_from(fraction.len()).or_undefined()?);
         let power = u32::try_from(scale.unsigned_abs()).ok().filter(|power| *power as usize <= DIGITS_MAX);
         let power = BigInt::from(10).pow(power.filter(|_| digits.len() <= DIGITS_MAX).ok_or(TOO_LARGE)?);

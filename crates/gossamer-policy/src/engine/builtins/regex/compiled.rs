@@ -17,8 +17,8 @@ use crate::engine::builtins::{Budget, Outcome, Stop, unicode};
 /// Maximum number of expressions that an engine keeps. A router has a handful.
 const KEPT_MAX: usize = 128;
 
-/// Maximum size of the compiled expressions that an engine keeps, in bytes.
-const KEPT_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// Maximum size of the compiled expressions that an engine keeps, each times the number of its groups, in bytes.
+const KEPT_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 /// Maximum size of an expression that is compiled for all characters, in bytes. It takes about 10 ms to compile.
 const GENERAL_BYTES_MAX: usize = 512 * 1024;
@@ -29,7 +29,10 @@ const SPECIAL_BYTES_MAX: usize = 2 * 1024 * 1024;
 /// Maximum memory of the states that one expression builds while it runs, in bytes.
 const STATES_BYTES_MAX: usize = 128 * 1024;
 
-const TOO_LARGE: Stop = Stop::Exceeded("a regular expression of more than 2 MiB, compiled");
+/// Maximum size of an expression times the number of its groups, in bytes. A search may keep every group for every state.
+const GROUPED_BYTES_MAX: usize = 16 * 1024 * 1024;
+
+const TOO_LARGE: Stop = Stop::Exceeded("a regular expression that is too large, or has too many groups");
 
 /// Expressions by their text, or why they cannot be used.
 #[derive(Default)]
@@ -89,8 +92,10 @@ impl Patterns {
             if self.count() >= KEPT_MAX || self.bytes > KEPT_BYTES_MAX {
                 *self = Self::default();
             }
-            self.bytes +=
-                pattern.len() + compiled.as_ref().map_or(0, |compiled| compiled.regex.memory_usage());
+            self.bytes += pattern.len()
+                + compiled
+                    .as_ref()
+                    .map_or(0, |compiled| compiled.regex.memory_usage() * (compiled.names.len() + 1));
             self.table(ascii).insert(pattern.to_owned(), compiled);
         }
         self.table(ascii).get_mut(pattern).ok_or(TOO_LARGE)?.as_mut().map_err(|stop| *stop)
@@ -110,6 +115,7 @@ impl Patterns {
 impl Compiled {
     fn new(pattern: &str, alphabet: &ClassUnicode, bytes_max: usize) -> Outcome<Self> {
         let Parsed { hir, names, positions } = syntax::parse(pattern, alphabet)?;
+        let bytes_max = bytes_max.min(GROUPED_BYTES_MAX / (names.len() + 1));
         let config = Regex::config().nfa_size_limit(Some(bytes_max)).hybrid_cache_capacity(STATES_BYTES_MAX);
         let regex = Regex::builder().configure(config).build_from_hir(&hir).map_err(|_| TOO_LARGE)?;
         Ok(Self { cache: regex.create_cache(), captures: regex.create_captures(), regex, names, positions })

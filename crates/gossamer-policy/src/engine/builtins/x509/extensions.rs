@@ -106,19 +106,7 @@ fn derived(extension: &Extension<'_>) -> Outcome<Option<Fields>> {
         [2, 5, 29, 30] => constraints(inside()?, extension.critical)?,
         [2, 5, 29, 31] => vec![("CRLDistributionPoints", list(distribution_points(inside()?)?))],
         [2, 5, 29, 32] => policies(inside()?)?,
-        [2, 5, 29, 33] => {
-            let mapping = |pair: Element<'_>| {
-                let mut pair = pair.open(SEQUENCE)?;
-                Ok(object_of([
-                    ("IssuerDomainPolicy", dotted(&policy(pair.any()?)?)),
-                    ("SubjectDomainPolicy", dotted(&policy(pair.any()?)?)),
-                ]))
-            };
-            vec![(
-                "PolicyMappings",
-                list(inside()?.rest()?.into_iter().map(mapping).collect::<Outcome<Vec<_>>>()?),
-            )]
-        }
+        [2, 5, 29, 33] => vec![("PolicyMappings", mappings(inside()?)?)],
         [2, 5, 29, 35] => never_critical().and(Ok(vec![(
             "AuthorityKeyId",
             inside()?.optional(IMPLICIT)?.map_or(Value::Null, |id| bytes(id.content)),
@@ -204,6 +192,15 @@ fn policies(listed: Reader<'_>) -> Outcome<Fields> {
         ("Policies", list(all.iter().map(|arcs| dotted(arcs)))),
         ("PolicyIdentifiers", array_of(all.into_iter().map(array_of))),
     ])
+}
+
+fn mappings(listed: Reader<'_>) -> Outcome {
+    let mapping = |pair: Element<'_>| {
+        let mut pair = pair.open(SEQUENCE)?;
+        let (issuer, subject) = (policy(pair.any()?)?, policy(pair.any()?)?);
+        Ok(object_of([("IssuerDomainPolicy", dotted(&issuer)), ("SubjectDomainPolicy", dotted(&subject))]))
+    };
+    listed.rest()?.into_iter().map(mapping).collect::<Outcome<Vec<_>>>().map(list)
 }
 
 /// Go has numbers for the purposes that it knows.

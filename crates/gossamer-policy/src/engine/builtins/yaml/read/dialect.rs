@@ -38,34 +38,34 @@ fn is_shared(kind: &ErrorKind) -> bool {
     use ErrorKind as E;
     matches!(
         kind,
-        E::UnknownAnchor { .. }
-            | E::ExpectedNodeContent { .. }
-            | E::ExpectedBlockMappingKey { .. }
-            | E::ExpectedFlowMappingSeparator { .. }
-            | E::ExpectedFlowSequenceSeparator { .. }
-            | E::ExpectedBlockSequenceEntry { .. }
-            | E::ExpectedDocumentStart { .. }
-            | E::SimpleKeyExpected { .. }
-            | E::InvalidSimpleKey { .. }
-            | E::InvalidIndentation { .. }
+        E::UnknownAnchor
+            | E::ExpectedNodeContent
+            | E::ExpectedBlockMappingKey
+            | E::ExpectedFlowMappingSeparator
+            | E::ExpectedFlowSequenceSeparator
+            | E::ExpectedBlockSequenceEntry
+            | E::ExpectedDocumentStart
+            | E::SimpleKeyExpected
+            | E::InvalidSimpleKey
+            | E::InvalidIndentation
             | E::UnexpectedCharacter { .. }
-            | E::TabInBlockIndentation { .. }
-            | E::TabInPlainScalar { .. }
-            | E::CommentInterceptedScalar { .. }
-            | E::MissingAnchorOrAliasName { .. }
-            | E::MisplacedFlowCollectionEnd { .. }
+            | E::TabInBlockIndentation
+            | E::TabInPlainScalar
+            | E::CommentInterceptedScalar
+            | E::MissingAnchorOrAliasName
+            | E::MisplacedFlowCollectionEnd
             | E::MismatchedFlowCollectionEnd { .. }
             | E::UnclosedFlowCollection { .. }
-            | E::BlockEntryInFlowCollection { .. }
-            | E::BlockSequenceEntryNotAllowed { .. }
-            | E::ZeroBlockScalarIndent { .. }
-            | E::UnclosedQuotedScalar { .. }
-            | E::DocumentIndicatorInQuotedScalar { .. }
-            | E::InvalidTrailingSingleQuotedScalar { .. }
-            | E::InvalidTrailingDoubleQuotedScalar { .. }
-            | E::MappingKeyNotAllowed { .. }
-            | E::InvalidColonPlacement { .. }
-            | E::MappingValueNotAllowed { .. }
+            | E::BlockEntryInFlowCollection
+            | E::BlockSequenceEntryNotAllowed
+            | E::ZeroBlockScalarIndent
+            | E::UnclosedQuotedScalar
+            | E::DocumentIndicatorInQuotedScalar
+            | E::InvalidTrailingSingleQuotedScalar
+            | E::InvalidTrailingDoubleQuotedScalar
+            | E::MappingKeyNotAllowed
+            | E::InvalidColonPlacement
+            | E::MappingValueNotAllowed
     )
 }
 
@@ -100,8 +100,17 @@ fn are_plain(text: &str, tokens: &[(Span, TokenType<'_>)]) -> bool {
                 !(value.contains('?') || value.starts_with([':', '|', '>']) || touches)
             }
             (_, TokenType::Scalar { style: ScalarStyle::DoubleQuoted { .. }, value, .. }) => {
-                !(written.contains("\\u") && value.contains(|c| c > '\u{ffff}'))
+                let surrogates = written.contains("\\u") && value.contains(|c| c > '\u{ffff}');
+                !(surrogates || written.replace("\\\\", "").contains("\\/"))
             }
+            (
+                _,
+                TokenType::Scalar {
+                    style: ScalarStyle::Literal { .. } | ScalarStyle::Folded { .. },
+                    value,
+                    ..
+                },
+            ) => !value.trim_start_matches('\n').starts_with('\t'),
             _ => true,
         }
     })
