@@ -10,7 +10,7 @@ use super::ast::{
 };
 use super::{Purpose, refuse};
 use crate::Refused;
-use crate::engine::functions;
+use crate::engine::{builtins, functions};
 
 /// Builtins that Rego v1 no longer has.
 const DEPRECATED: [&str; 11] = [
@@ -307,6 +307,17 @@ impl Resolver {
 
 // === functions ===
 
+/// A literal of the wrong type would make the call undefined every time, and `not` of it true. OPA refuses it too.
+fn check_literals(name: &str, call: &Call) -> Result<(), Refused> {
+    let parameters = builtins::named(name).map_or(&[][..], |builtin| builtin.parameters);
+    for (number, (parameter, argument)) in (1..).zip(parameters.iter().zip(&call.arguments)) {
+        if let Some(wanted) = argument.constant().and_then(|literal| parameter.mismatch(literal)) {
+            return Err(refuse(call.line, format!("argument {number} of {name} must be of type {wanted}")));
+        }
+    }
+    Ok(())
+}
+
 impl Resolver {
     /// The function of this name, and its arity.
     fn function(&self, name: &[String]) -> Option<(Function, usize)> {
@@ -344,6 +355,10 @@ impl Resolver {
             }
             if !is_print && given != call.arity && !(is_statement && given == call.arity + 1) {
                 return Err(refuse(line, format!("{name} takes {} arguments, not {given}", call.arity)));
+            }
+            // OPA lets such mistakes pass in some nested bodies.
+            if call.function.is(&name) && self.scopes.len() == 1 {
+                check_literals(&name, call)?;
             }
         }
         if call.function.is(builtin::PRINT) || call.function.is(builtin::TEMPLATE) {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use gossamer_policy::{EvalError, Input};
+use gossamer_policy::{EvalError, Input, Refused};
 use serde_json::json;
 
 use crate::support::{PLACES, Registry, decide, forward, policies, source};
@@ -46,7 +46,7 @@ claims := io.jwt.decode_verify(token, {"cert": data.public})[2]"#;
 async fn what_is_not_supported_fails_under_negation_too_and_is_no_strike() {
     let (policies, registry) = (policies().await, Arc::new(Registry::default()));
     let module =
-        router("\"open\"").trim_end().to_owned() + " if not urlquery.decode(input.path) == \"/closed\"\n";
+        router("\"open\"").trim_end().to_owned() + " if not urlquery.decode(input.path) == \"/closed\"\ndefault output := {\"found\": false}\n";
     for place in PLACES {
         let policy = place.take(&policies, &source(&module, "")).await.unwrap();
         for _ in 0..10 {
@@ -58,5 +58,18 @@ async fn what_is_not_supported_fails_under_negation_too_and_is_no_strike() {
         }
         let (decision, _) = decide(&policies, &policy, Input::new("GET", "/a"), &registry).await.unwrap();
         assert_eq!(decision, forward("open"), "{place:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_literal_of_the_wrong_type_is_refused_with_its_line() {
+    let policies = policies().await;
+    for (call, what) in [
+        ("trim_prefix(input.path, 1)", "argument 2 of trim_prefix must be of type string"),
+        (r#"concat("/", ["a", 1])"#, "argument 2 of concat must be of type array of string"),
+        (r#"glob.match("*", "/", input.path)"#, "argument 2 of glob.match must be of type null or array"),
+    ] {
+        let refused = policies.admit(&source(&router(call), "")).await.unwrap_err();
+        assert_eq!(refused, Refused::Construct { what: what.to_owned(), line: 3 });
     }
 }

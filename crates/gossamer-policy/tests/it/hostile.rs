@@ -203,7 +203,12 @@ async fn the_same_bounds_hold_in_this_process() {
 #[tokio::test]
 async fn arguments_that_would_break_a_builtin_are_undefined() {
     let (policies, registry) = (policies().await, Arc::new(Registry::default()));
-    let odd = ["numbers.range_step(1, 10, 0)", "sprintf(\"%d\", 1)", "concat(\",\", [1])", "crypto.md5(1)"];
+    let odd = [
+        "numbers.range_step(1, 10, 0)",
+        "sprintf(\"%d\", count(input.path))",
+        "concat(\",\", [count(input.path)])",
+        "crypto.md5(count(input.path))",
+    ];
     for what in odd {
         for place in PLACES {
             let module = format!(

@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 use super::texts;
 use crate::random::Random;
 
-/// Whose type OPA's type checker does not know. The first is undefined.
-const SURPRISES: [&str; 12] = [
+/// Values whose type OPA's type checker does not know, of which the first is undefined, and literals that it may refuse.
+const SURPRISES: [&str; 16] = [
     "data.missing",
     "data.nil",
     "data.yes",
@@ -19,6 +19,10 @@ const SURPRISES: [&str; 12] = [
     "data.texts",
     "data.map",
     "input.access.deep",
+    "null",
+    "7",
+    "[\"a\", 1]",
+    "{\"a\", 1}",
 ];
 
 const NUMBERS: &str = "0 0 1 1 2 2 3 4 8 10 16 -1 -1 -2 -7 65 255 1000 128512 1.0 2.0 0.5 -0.5 1.5 2.5 -2.5 0.1 0.2 0.3 1.1 \
