@@ -45,8 +45,8 @@ claims := io.jwt.decode_verify(token, {"cert": data.public})[2]"#;
 #[tokio::test]
 async fn what_is_not_supported_fails_under_negation_too_and_is_no_strike() {
     let (policies, registry) = (policies().await, Arc::new(Registry::default()));
-    let module =
-        router("\"open\"").trim_end().to_owned() + " if not urlquery.decode(input.path) == \"/closed\"\ndefault output := {\"found\": false}\n";
+    let module = router("\"open\"").trim_end().to_owned()
+        + " if not urlquery.decode(input.path) == \"/closed\"\ndefault output := {\"found\": false}\n";
     for place in PLACES {
         let policy = place.take(&policies, &source(&module, "")).await.unwrap();
         for _ in 0..10 {

@@ -4,7 +4,7 @@ use regorus::Value;
 
 use super::types::{ARRAY, NUMBER, STRING, Type};
 use super::values::{self, array_of};
-use super::{Builtin, Call, OrUndefined, Outcome, Stop, builtin};
+use super::{Builtin, Call, OrUndefined, Outcome, Stop, builtin, numbers};
 
 mod calendar;
 mod duration;
@@ -44,7 +44,8 @@ impl<'a> Time<'a> {
     fn of(value: &'a Value) -> Outcome<Self> {
         let parts = values::array(value).unwrap_or(std::slice::from_ref(value));
         let text = |index: usize| parts.get(index).map_or(Ok(""), values::text);
-        let (nanoseconds, layout) = (values::integer(parts.first().or_undefined()?)?, text(2)?);
+        let nanoseconds = i64::try_from(numbers::whole(parts.first().or_undefined()?)?).or_undefined()?;
+        let layout = text(2)?;
         Ok(Self { nanoseconds, zone: Zone::named(text(1)?)?, layout })
     }
 }

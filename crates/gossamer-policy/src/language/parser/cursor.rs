@@ -152,7 +152,11 @@ impl<'a> Cursor<'a> {
             kept.is_ok_and(|kept| kept.trim_matches('0') == written.trim_matches('0'))
         };
         let too_long = || start.error(format!("the number {text:.40} has more digits than can be kept"));
-        value.and_then(Result::ok).filter(is_exact).ok_or_else(too_long)
+        let value = value.and_then(Result::ok).filter(is_exact).ok_or_else(too_long)?;
+        // `sprintf` takes a number with an exponent for a float. Up to 2^53, a float is as good as the integer.
+        let small =
+            value.as_i64().ok().filter(|integer| exponent.is_some() && integer.unsigned_abs() < 1 << 53);
+        Ok(small.map_or(value, |integer| Value::from(integer as f64)))
     }
 
     /// Takes text up to the closing `quote`, or up to a `{` in a template. Leaves that character.
