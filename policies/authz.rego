@@ -95,6 +95,13 @@ is_meant(rule) if {
 	glob.match(pattern, ["/"], concat("/", ["group", group]))
 }
 
+# Clients that have logged in always send their credentials, and must not lose what is public by that.
+is_meant(rule) if {
+	"anonymous" in rule.principals
+	action == "pull"
+	is_user
+}
+
 is_meant(rule) if {
 	"authenticated" in rule.principals
 	is_user

@@ -147,9 +147,19 @@ impl Action {
 impl Access {
     /// Loads the policy and the accounts.
     pub fn new(policies: Policies, config: &Config, proofs: Proofs) -> Result<Self, AccessError> {
+        Self::for_listener(policies, config, proofs, true)
+    }
+
+    /// Like [`new`](Self::new), knowing whether the listener accepts client certificates.
+    pub(crate) fn for_listener(
+        policies: Policies,
+        config: &Config,
+        proofs: Proofs,
+        accepts_certificates: bool,
+    ) -> Result<Self, AccessError> {
         let authz = Authz::new(policies, config)?;
         let Proofs { admin, identity } = proofs;
-        let mistakes = lint::mistakes(config);
+        let mistakes = lint::mistakes(config, accepts_certificates);
         for mistake in &mistakes {
             warn!(mistake, "An access rule does not do what it seems to");
         }

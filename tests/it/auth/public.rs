@@ -53,6 +53,7 @@ impl Client<'_> {
 
     fn check(&self, stage: &Stage) {
         stage.add_user("pat", PASSWORD, &[]);
+        stage.add_user("kim", PASSWORD, &[]); // whom no rule names
         for (is_by_rule, has_realm) in [(false, false), (false, true), (true, false), (true, true)] {
             let access = match is_by_rule {
                 true => format!("rules = [{WRITER}, {PUBLIC}]"),
@@ -80,6 +81,8 @@ impl Client<'_> {
             run("nobody", self.pull, "public/a").expect(&what);
             is_refused(run("nobody", self.push, "public/b"));
             if is_by_rule {
+                run("kim", &format!("{} -u kim -p {PASSWORD} HOST", self.login), "").expect(&what);
+                run("kim", self.pull, "public/a").expect(&what);
                 run("pat", self.push, "private/a").expect(&what);
                 is_refused(run("nobody", self.pull, "private/a"));
                 run("pat", self.pull, "private/a").expect(&what);

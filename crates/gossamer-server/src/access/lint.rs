@@ -14,9 +14,13 @@ const SINGLE: [&str; 4] = ["anonymous", "authenticated", "admin", "core"];
 const SPECIAL: [char; 5] = ['*', '?', '[', '{', '\\'];
 
 /// One sentence for each mistake in `access.rules`.
-pub(super) fn mistakes(config: &Config) -> Vec<String> {
+pub(super) fn mistakes(config: &Config, accepts_certificates: bool) -> Vec<String> {
     let numbered = config.rules.iter().zip(1_usize..).flat_map(|(rule, number)| {
-        let found = if config.policy.is_some() { under_own_policy(rule) } else { of_rule(config, rule) };
+        let found = if config.policy.is_some() {
+            under_own_policy(rule)
+        } else {
+            of_rule(config, accepts_certificates, rule)
+        };
         found.into_iter().map(move |mistake| format!("rule {number} of access.rules: {mistake}"))
     });
     numbered.collect()
@@ -28,9 +32,15 @@ fn under_own_policy(rule: &Rule) -> Vec<String> {
     Vec::from_iter(is_limited_admin(rule).then(|| text.to_owned()))
 }
 
-fn of_rule(config: &Config, rule: &Rule) -> Vec<String> {
+fn of_rule(config: &Config, accepts_certificates: bool, rule: &Rule) -> Vec<String> {
     let principals = rule.principals.iter().filter_map(|pattern| {
-        Some(format!("the principal {pattern:?} can never match: {}", why_nobody(config, pattern)?))
+        let is_certificate = pattern.strip_prefix("group/").unwrap_or(pattern).starts_with("certificate/");
+        let unaccepted =
+            (is_certificate && !accepts_certificates).then(|| "tls.client_authorities is not set".to_owned());
+        Some(format!(
+            "the principal {pattern:?} can never match: {}",
+            unaccepted.or_else(|| why_nobody(config, pattern))?
+        ))
     });
     let repositories = rule.repositories.iter().filter(|pattern| is_nowhere(pattern)).map(|pattern| {
         format!(

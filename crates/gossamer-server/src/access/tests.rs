@@ -159,6 +159,7 @@ async fn rules_grant_what_they_say_and_no_more() {
         (&robot, Action::Update, "team/app/ci", false),
         (&robot, Action::Pull, "team/app/ci", false),
         (&Principal::Anonymous, Action::Pull, "public/x/y", true),
+        (&eve, Action::Pull, "public/x/y", true),
         (&Principal::Anonymous, Action::Pull, "library/alpine", false),
         (&Principal::Anonymous, Action::Push, "public/x", false),
         (&"oidc/github/someone".parse().unwrap(), Action::Delete, "team/app", true),

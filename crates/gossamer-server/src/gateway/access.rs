@@ -3,15 +3,19 @@
 mod overwrite;
 
 use gossamer_oci::{PluginName, RepositoryName};
-use gossamer_policy::{Decision, Trail};
+use gossamer_policy::{Body, Decision, Trail};
 use http::request::Parts;
 use http::{Method, StatusCode};
+use serde_json::Value;
 use url::Url;
 
 use crate::access::{self, Access, Action, Missing, Principal};
 use crate::http::problem::Problem;
 
 pub(super) use overwrite::Proviso;
+
+/// The rights for a mirror, whose syncs replace a repository's content with that of an upstream.
+const MIRROR: &[Action] = &[Action::Push, Action::Create, Action::Update, Action::Delete];
 
 /// Checks that the client has the rights that the policy's decision requires.
 ///
@@ -26,7 +30,10 @@ pub(super) fn check_decision(
 ) -> Result<(), Problem> {
     let (actions, repository) = match &trail.decision {
         Decision::Blob { repository, .. } => (&[Action::Pull][..], Some(repository.clone())),
-        Decision::Forward { key } => (actions(head), key.as_ref().and_then(|key| key.parse().ok())),
+        Decision::Forward { key } => {
+            let actions = if sets_up_mirror(head, &trail.input.body) { MIRROR } else { actions(head) };
+            (actions, key.as_ref().and_then(|key| key.parse().ok()))
+        }
         Decision::Redirect { location } if trail.looked_into().is_none() && leads_back(location) => {
             return Ok(());
         }
@@ -84,9 +91,7 @@ fn actions(head: &Parts) -> &'static [Action] {
     let is_management = is_management(head.uri.path());
     match head.method {
         Method::DELETE => &[Action::Delete],
-        _ if is_management && is_sync(head.uri.path()) => {
-            &[Action::Push, Action::Create, Action::Update, Action::Delete]
-        }
+        _ if is_call(head, "repository/sync") || is_call(head, "repository/sync:url") => MIRROR,
         Method::GET | Method::HEAD | Method::OPTIONS if is_management => &[Action::Push, Action::Pull],
         Method::GET | Method::HEAD | Method::OPTIONS => &[Action::Pull],
         Method::PUT if is_management => &[Action::Push, Action::Update],
@@ -95,11 +100,30 @@ fn actions(head: &Parts) -> &'static [Action] {
     }
 }
 
-/// Whether this is a call of Beskar's API that replaces a repository's content with that of an upstream.
-fn is_sync(path: &str) -> bool {
-    let path = percent_encoding::percent_decode_str(path).decode_utf8_lossy();
-    let mut segments = path.split('/').filter(|segment| !segment.is_empty()).skip(4);
-    segments.next() == Some("repository") && matches!(segments.next(), Some("sync" | "sync:url"))
+/// Whether the request is this call of Beskar's API, whatever its version.
+fn is_call(head: &Parts, call: &str) -> bool {
+    let path = percent_encoding::percent_decode_str(head.uri.path()).decode_utf8_lossy();
+    let segments = path.split('/').filter(|segment| !segment.is_empty()).skip(4);
+    segments.eq(call.split('/')) && is_management(head.uri.path())
+}
+
+/// Whether a call of Beskar's API may make a repository a mirror, or change what or when it syncs. The registry checks
+/// that too, but only for plugins that send the delegation back.
+fn sets_up_mirror(head: &Parts, body: &Body) -> bool {
+    let (&Method::POST | &Method::PUT, Body::Whole(body)) = (&head.method, body) else { return false };
+    if !is_call(head, "repository") {
+        return false;
+    }
+    let body: Value = serde_json::from_slice(body).unwrap_or_default();
+    match body.get("properties") {
+        None | Some(Value::Null) => false,
+        Some(Value::Object(properties)) => {
+            let is_set = |key| properties.get(key).is_some_and(|value| !value.is_null());
+            properties.get("mirror") != Some(&Value::Bool(false))
+                && ["mirror", "mirror_urls", "sync_every_seconds"].into_iter().any(is_set)
+        }
+        Some(_) => true, // serde reads a struct from an array, too
+    }
 }
 
 /// Whether the path is below `/artifacts/<plugin>/api/` and not the API's documentation. The path is decoded in the

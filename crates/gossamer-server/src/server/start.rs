@@ -201,7 +201,9 @@ impl Config {
             evaluator::config(self.policies.clone()).map_err(StartError::Evaluator)?.start().await?;
         let sinks = self.sinks().await?;
         let proofs = Proofs { admin, identity: Some(identity.clone()) };
-        let access = Arc::new(Access::new(policies.clone(), &self.access, proofs)?);
+        let accepts_certificates = self.tls.client_authorities.is_some();
+        let access =
+            Arc::new(Access::for_listener(policies.clone(), &self.access, proofs, accepts_certificates)?);
         let decisions = Decisions::open(&self.decisions).map_err(|source| {
             let path = self.decisions.log.file.clone().unwrap_or_default();
             StartError::Data { path, source }

@@ -15,6 +15,8 @@ output := {
     input.method == "GET"
     parts[5] == "served"
     digest := oci.blob_digest(sprintf("%s/files:%s", [repository, parts[6]]), "mediatype", "text/plain")
+} else := {"action": "forward", "repository": request.body().repository} if {
+    parts[3] == "api"
 } else := {"action": "forward", "repository": repository}
 "#;
 
@@ -77,6 +79,13 @@ async fn the_gateway_keeps_create_from_update_for_a_plugin_that_sends_nothing_ba
         (call("PATCH /{r}/x", ""), "update"),
     ];
     mesh.check("guest", &[put("a", "old")], &routes).await;
+
+    let mirror = r#"{"repository": "{r}", "properties": {"mirror": true}}"#;
+    let routes = [
+        (call("POST /artifacts/guest/api/v1/repository", mirror), "create update delete"),
+        (call("GET /artifacts/guest/api/v1/repository/sync", mirror), "create update delete"),
+    ];
+    mesh.check("guest", &[], &routes).await;
 
     // Where the policy does not show what exists, the request becomes conditional.
     for (user, expected) in

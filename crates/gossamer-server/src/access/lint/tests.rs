@@ -8,7 +8,8 @@ issuers = [{ name = "github", issuer = "https://issuer.test", audience = ["a"] }
 fn reported(sources: &str, (principal, repositories, actions): (&str, &[&str], &[&str])) -> String {
     let rule =
         format!("{{ principals = [{principal:?}], repositories = {repositories:?}, actions = {actions:?} }}");
-    mistakes(&toml::from_str(&format!("{sources}\nrules = [{rule}]")).unwrap()).join("\n")
+    mistakes(&toml::from_str(&format!("{sources}\nrules = [{rule}]")).unwrap(), !sources.is_empty())
+        .join("\n")
 }
 
 #[test]
@@ -24,6 +25,9 @@ fn principals_that_can_never_match_are_reported() {
                  oidc/gitlab/x plugin/Yum Anonymous anon* team/**";
     for principal in wrong.split(' ') {
         assert!(of(SOURCES, principal).contains(&format!("{principal:?} can never match")), "{principal}");
+    }
+    for principal in ["certificate/robot", "group/certificate/build"] {
+        assert!(of("", principal).contains("tls.client_authorities"), "{principal}");
     }
     for (principal, cause) in [("user/ann", "accounts"), ("group/dev", "accounts"), ("oidc/**", "issuers")] {
         assert!(of("", principal).contains(&format!("access.{cause}")), "{principal}");

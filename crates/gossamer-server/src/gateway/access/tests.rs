@@ -87,3 +87,33 @@ async fn rights_on_one_repository_are_enough_for_that_one_only() {
         assert_eq!(checked.is_ok(), expected, "{method} {path} {:?}", trail.decision);
     }
 }
+
+#[test]
+fn calls_that_sync_or_set_up_a_mirror_are_known_in_every_spelling() {
+    let head = |method: &str, call: &str| {
+        let request = Request::builder().method(method).uri(format!("/artifacts/yum/{call}"));
+        request.body(()).unwrap().into_parts().0
+    };
+    for call in ["api/v1/repository/sync", "api/v1/repository/sync%3Aurl", "api//v1/repository/%73ync/"] {
+        assert_eq!(actions(&head("GET", call)), MIRROR, "{call}");
+    }
+    for call in ["api/v1/repository/sync:status", "a/b/repository/sync"] {
+        assert_ne!(actions(&head("GET", call)), MIRROR, "{call}");
+    }
+    let rows = [
+        (r#"{"mirror": true}"#, true),
+        (r#"{"mirror_urls": ["https://a.test/"]}"#, true),
+        (r#"{"mirror": null, "sync_every_seconds": 60}"#, true),
+        ("[true]", true),
+        (r#"{"mirror": false, "mirror_urls": []}"#, false),
+        (r#"{"mirror": null, "gpg_key": ""}"#, false),
+        ("null", false),
+    ];
+    for (properties, expected) in rows {
+        let body = Body::Whole(format!("{{\"properties\": {properties}}}").into());
+        for method in ["POST", "PUT"] {
+            assert_eq!(sets_up_mirror(&head(method, "api/v1/repository"), &body), expected, "{properties}");
+            assert!(!sets_up_mirror(&head(method, "api/v1/other"), &body));
+        }
+    }
+}
