@@ -13,7 +13,8 @@ fn needs(repository: &str, tag: &str, (key, value): (&str, &str)) -> Result<Stri
         "schemaVersion": 2, "mediaType": gossamer_oci::media_type::IMAGE_MANIFEST, "config": config, "layers": [],
         "annotations": { key: value },
     });
-    let manifest = Manifest::parse(manifest.to_string().as_bytes(), None).unwrap();
+    let content_type = gossamer_oci::media_type::IMAGE_MANIFEST.parse().unwrap();
+    let manifest = Manifest::parse(manifest.to_string().as_bytes(), Some(&content_type)).unwrap();
     let all = required(&repository.parse().unwrap(), &[tag.parse().unwrap()], &manifest)?;
     Ok(all.iter().map(|(repository, actions)| format!("{repository}{actions:?}")).collect())
 }
