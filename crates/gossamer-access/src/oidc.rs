@@ -1,18 +1,22 @@
 //! Verifies tokens of other issuers: OpenID Connect, and any other issuer that publishes its keys as a JWK set.
 
+mod claims;
 mod config;
 mod fetch;
 mod keys;
 
+use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 pub use config::{Algorithm, InvalidIssuer, Issuer};
 pub use fetch::{FetchError, Source};
 pub use keys::Keys;
 
 use crate::jws::{self, Refused, Unverified};
+use claims::find;
 
 /// Maximum length of a subject, in bytes.
 const SUBJECT_BYTES_MAX: usize = 256;
@@ -44,6 +48,15 @@ pub struct Issuers {
 impl Issuers {
     /// Fails if the configuration is invalid. Does not contact any issuer yet.
     pub fn new(issuers: Vec<Issuer>) -> Result<Self, InvalidIssuer> {
+        Self::with_token_files(issuers, &BTreeMap::new())
+    }
+
+    /// Like [`Issuers::new`]. `token_files` has, by the name of an issuer, the file with the bearer token that the
+    /// issuer demands for its keys.
+    pub fn with_token_files(
+        issuers: Vec<Issuer>,
+        token_files: &BTreeMap<String, PathBuf>,
+    ) -> Result<Self, InvalidIssuer> {
         for (index, issuer) in issuers.iter().enumerate() {
             issuer.check()?;
             let others = issuers.iter().take(index);
@@ -51,7 +64,10 @@ impl Issuers {
                 return Err(InvalidIssuer::Repeated(issuer.name.clone()));
             }
         }
-        let sources = issuers.into_iter().map(|issuer| Source::new(issuer).map(Arc::new));
+        let sources = issuers.into_iter().map(|issuer| {
+            let token_file = token_files.get(&issuer.name).cloned();
+            Source::new(issuer, token_file).map(Arc::new)
+        });
         Ok(Self { sources: sources.collect::<Result<_, _>>()? })
     }
 
@@ -91,7 +107,7 @@ pub fn verify(token: &Unverified<'_>, issuer: &Issuer, keys: &Keys, now: u64) ->
     jws::check_audience(&claims, &issuer.audience)?;
     let expires = jws::check_times(&claims, now, issuer.leeway_seconds)?;
     for (claim, expected) in &issuer.require {
-        if find(&claims, claim).and_then(Value::as_str) != Some(expected) {
+        if find(&claims, claim).and_then(claims::scalar).as_ref() != Some(expected) {
             return Err(Refused::Claim("require"));
         }
     }
@@ -111,15 +127,6 @@ fn key_id<'a>(token: &'a Unverified<'_>) -> Result<Option<&'a str>, Refused> {
         None if token.has_header("kid") => Err(Refused::Header("kid")),
         kid => Ok(kid),
     }
-}
-
-/// Returns the claim with this name, or else the one at the end of this dotted path, such as `realm_access.roles`.
-fn find<'a>(claims: &'a Map<String, Value>, path: &str) -> Option<&'a Value> {
-    if let Some(value) = claims.get(path) {
-        return Some(value);
-    }
-    let (first, rest) = path.split_once('.')?;
-    find(claims.get(first)?.as_object()?, rest)
 }
 
 /// Reads one group, a list of groups, or none.

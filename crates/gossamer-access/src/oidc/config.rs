@@ -30,7 +30,8 @@ pub struct Issuer {
     pub issuer: String,
     /// The claim `aud` must name at least one of these.
     pub audience: Vec<String>,
-    /// The URL of the keys. If absent, it is taken from `<issuer>/.well-known/openid-configuration`.
+    /// The `https:` or `file:` URL of the keys. If absent, it is taken from
+    /// `<issuer>/.well-known/openid-configuration`.
     #[serde(default)]
     pub jwks: Option<Url>,
     /// PEM file of the certificate authorities for the issuer's host, instead of the system's.
@@ -47,8 +48,8 @@ pub struct Issuer {
     /// The claim that names the groups, a text or a list. Dots lead into nested objects.
     #[serde(default)]
     pub groups_claim: Option<String>,
-    /// Claims that must have exactly these values.
-    #[serde(default)]
+    /// Claims that must have exactly these values, by dotted path. Booleans and numbers are compared as text.
+    #[serde(default, deserialize_with = "super::claims::required")]
     pub require: BTreeMap<String, String>,
     /// How long keys are used before they are fetched again.
     #[serde(default = "default_refresh_seconds")]
@@ -67,7 +68,7 @@ pub enum InvalidIssuer {
     Name(String),
     #[error("issuer {0:?}: at least one audience and one algorithm are needed")]
     Empty(String),
-    #[error("issuer {name:?}: {url} is not an https URL")]
+    #[error("issuer {name:?}: {url} is not an https URL; for keys in a file, set jwks = \"file:///PATH\"")]
     NotHttps { name: String, url: String },
     #[error("issuer {name:?}: cannot use {path}")]
     Authorities { name: String, path: PathBuf, source: Box<dyn std::error::Error + Send + Sync> },
@@ -91,10 +92,15 @@ impl Issuer {
             Some(jwks) => jwks.as_str(),
             None => &self.issuer,
         };
-        if url.parse().is_ok_and(|url| is_safe(&url)) {
+        if self.key_file().is_some() || url.parse().is_ok_and(|url| is_safe(&url)) {
             return Ok(());
         }
         Err(InvalidIssuer::NotHttps { name: name.clone(), url: url.to_owned() })
+    }
+
+    /// The file with the keys, if they are in one.
+    pub(super) fn key_file(&self) -> Option<PathBuf> {
+        self.jwks.as_ref().filter(|url| url.scheme() == "file")?.to_file_path().ok()
     }
 
     pub(super) fn allows(&self, algorithm: jsonwebtoken::Algorithm) -> bool {

@@ -1,12 +1,14 @@
 //! Fetches an issuer's keys when they are needed: cached, limited in size and time, and no more often than configured.
 
+use std::io::{self, Read as _};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
 use futures::StreamExt as _;
 use metrics::counter;
-use reqwest::redirect;
+use reqwest::{RequestBuilder, redirect};
 use serde_json::Value;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -28,12 +30,21 @@ const STALE_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 /// One issuer and its known keys.
 #[derive(Debug)]
 pub struct Source {
+    fetcher: Arc<Fetcher>,
+    /// The time of the last fetch. The holder of the lock is the one that fetches.
+    asked: Arc<Mutex<Option<Instant>>>,
+}
+
+#[derive(Debug)]
+struct Fetcher {
     issuer: Issuer,
     client: reqwest::Client,
+    /// Read for every fetch, because platforms replace such tokens every hour.
+    token_file: Option<PathBuf>,
     current: ArcSwapOption<Fetched>,
-    /// The time of the last fetch. The holder of the lock is the one that fetches.
-    asked: Mutex<Option<Instant>>,
 }
+
+type Cause = Box<dyn std::error::Error + Send + Sync>;
 
 #[derive(Debug)]
 struct Fetched {
@@ -61,8 +72,22 @@ pub enum FetchError {
 // === impl Source ===
 
 impl Source {
-    pub(super) fn new(issuer: Issuer) -> Result<Self, InvalidIssuer> {
+    pub(super) fn new(issuer: Issuer, token_file: Option<PathBuf>) -> Result<Self, InvalidIssuer> {
         let name = issuer.name.clone();
+        let unusable = |path: &Path, source: Cause| InvalidIssuer::Authorities {
+            name: name.clone(),
+            path: path.to_owned(),
+            source,
+        };
+        if let Some(path) = issuer.key_file() {
+            read_keys(&path).map_err(|source| unusable(&path, source))?;
+            if let Some(unused) = token_file.as_ref().or(issuer.ca.as_ref()) {
+                return Err(unusable(unused, "keys in a file need neither ca nor token_file".into()));
+            }
+        }
+        if let Some(path) = &token_file {
+            read_token(path).map_err(|source| unusable(path, source))?;
+        }
         // No redirects: only the configuration and the issuer determine where the keys are.
         let mut builder = reqwest::Client::builder()
             .https_only(true)
@@ -71,39 +96,50 @@ impl Source {
             .timeout(TIMEOUT)
             .no_proxy();
         if let Some(path) = &issuer.ca {
-            let failed =
-                |source| InvalidIssuer::Authorities { name: name.clone(), path: path.clone(), source };
-            let pem = std::fs::read(path).map_err(|error| failed(error.into()))?;
-            let roots = reqwest::Certificate::from_pem_bundle(&pem).map_err(|error| failed(error.into()))?;
+            let pem = std::fs::read(path).map_err(|error| unusable(path, error.into()))?;
+            let roots =
+                reqwest::Certificate::from_pem_bundle(&pem).map_err(|error| unusable(path, error.into()))?;
             builder = builder.tls_certs_only(roots);
         }
         let client = builder.build().map_err(|source| InvalidIssuer::Client { name, source })?;
-        Ok(Self { issuer, client, current: ArcSwapOption::empty(), asked: Mutex::new(None) })
+        let fetcher = Fetcher { issuer, client, token_file, current: ArcSwapOption::empty() };
+        Ok(Self { fetcher: Arc::new(fetcher), asked: Arc::default() })
     }
 
     pub fn issuer(&self) -> &Issuer {
-        &self.issuer
+        &self.fetcher.issuer
     }
 
     /// Returns keys that can be used for a token that names the key `id`, or `None` if there are none and the issuer
     /// does not respond.
     pub async fn keys(&self, id: Option<&str>) -> Option<Arc<Keys>> {
-        if let Some(fresh) = self.fresh(id) {
+        if let Some(fresh) = self.fetcher.fresh(id) {
             return Some(fresh);
         }
-        let mut asked = self.asked.lock().await;
-        if let Some(fresh) = self.fresh(id) {
+        let mut asked = Arc::clone(&self.asked).lock_owned().await;
+        if let Some(fresh) = self.fetcher.fresh(id) {
             return Some(fresh); // another caller fetched them in the meantime
         }
-        let pause = Duration::from_secs(self.issuer.refresh_seconds_min.max(1));
+        let pause = Duration::from_secs(self.issuer().refresh_seconds_min.max(1));
         if asked.is_none_or(|asked| asked.elapsed() >= pause) {
             *asked = Some(Instant::now());
-            self.ask().await;
+            let fetcher = Arc::clone(&self.fetcher);
+            // If the fetch ended with a client that hangs up, everybody would be refused until the pause is over.
+            #[expect(clippy::disallowed_methods, reason = "it ends within its timeout, and stores nothing")]
+            let fetch = tokio::spawn(async move {
+                fetcher.ask().await;
+                drop(asked);
+            });
+            fetch.await.ok()?;
         }
-        let current = self.current.load_full()?;
+        let current = self.fetcher.current.load_full()?;
         (current.at.elapsed() < STALE_MAX).then(|| Arc::clone(&current.keys))
     }
+}
 
+// === impl Fetcher ===
+
+impl Fetcher {
     /// Returns the known keys, if they are recent enough and include the key `id`.
     fn fresh(&self, id: Option<&str>) -> Option<Arc<Keys>> {
         let current = self.current.load_full()?;
@@ -120,7 +156,7 @@ impl Source {
                 "fetched"
             }
             Err(error) => {
-                let cause = std::error::Error::source(&error).map(ToString::to_string).unwrap_or_default();
+                let cause = error.source().map(ToString::to_string).unwrap_or_default();
                 warn!(issuer = name, %error, cause, "Cannot fetch the keys of an issuer");
                 "failed"
             }
@@ -129,21 +165,28 @@ impl Source {
             .increment(1);
     }
 
-    async fn fetch(&self) -> Result<Keys, FetchError> {
+    async fn fetch(&self) -> Result<Keys, Cause> {
+        if let Some(path) = self.issuer.key_file() {
+            return in_file(path, read_keys).await;
+        }
+        let token = match self.token_file.clone() {
+            Some(path) => Some(in_file(path, read_token).await?),
+            None => None,
+        };
         let url = match &self.issuer.jwks {
             Some(url) => url.clone(),
-            None => self.discover().await?,
+            None => self.discover(token.as_deref()).await?,
         };
-        let body = self.get(&url).await?;
-        Keys::parse(&body).filter(|keys| !keys.is_empty()).ok_or(FetchError::Malformed(url))
+        let body = self.get(&url, token.as_deref()).await?;
+        Ok(Keys::parse(&body).filter(|keys| !keys.is_empty()).ok_or(FetchError::Malformed(url))?)
     }
 
     /// Returns the URL where the issuer publishes its keys (OpenID Connect Discovery 1.0 section 4).
-    async fn discover(&self) -> Result<Url, FetchError> {
+    async fn discover(&self, token: Option<&str>) -> Result<Url, FetchError> {
         let text = format!("{}/.well-known/openid-configuration", self.issuer.issuer.trim_end_matches('/'));
         let url: Url = text.parse().map_err(|_| FetchError::NotHttps(text))?;
-        let document: Value =
-            serde_json::from_slice(&self.get(&url).await?).map_err(|_| FetchError::Discovery(url.clone()))?;
+        let document: Value = serde_json::from_slice(&self.get(&url, token).await?)
+            .map_err(|_| FetchError::Discovery(url.clone()))?;
         let field = |name| document.get(name).and_then(Value::as_str);
         if field("issuer") != Some(self.issuer.issuer.as_str()) {
             return Err(FetchError::Discovery(url));
@@ -153,10 +196,11 @@ impl Source {
         keys_url.ok_or_else(|| FetchError::NotHttps(keys.to_owned()))
     }
 
-    async fn get(&self, url: &Url) -> Result<Vec<u8>, FetchError> {
+    async fn get(&self, url: &Url, token: Option<&str>) -> Result<Vec<u8>, FetchError> {
         let failed =
             |source: reqwest::Error| FetchError::Request { url: url.clone(), source: source.without_url() };
-        let response = self.client.get(url.clone()).send().await.map_err(failed)?;
+        let request = token.into_iter().fold(self.client.get(url.clone()), RequestBuilder::bearer_auth);
+        let response = request.send().await.map_err(failed)?;
         if !response.status().is_success() {
             return Err(FetchError::Status { url: url.clone(), status: response.status() });
         }
@@ -169,4 +213,33 @@ impl Source {
         }
         Ok(body)
     }
+}
+
+// === files ===
+
+async fn in_file<T: Send + 'static>(path: PathBuf, read: fn(&Path) -> Result<T, Cause>) -> Result<T, Cause> {
+    let named = move || read(&path).map_err(|error| format!("cannot use {}: {error}", path.display()).into());
+    tokio::task::spawn_blocking(named).await?
+}
+
+fn read_keys(path: &Path) -> Result<Keys, Cause> {
+    let keys = Keys::parse(read_text(path)?.as_bytes()).filter(|keys| !keys.is_empty());
+    Ok(keys.ok_or("it is not a JWK set with a public key for signatures")?)
+}
+
+fn read_token(path: &Path) -> Result<String, Cause> {
+    let text = read_text(path)?;
+    let token = text.trim_start_matches('\u{feff}').trim();
+    if token.is_empty() || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
+        return Err("it must contain one token and nothing else".into());
+    }
+    Ok(token.to_owned())
+}
+
+fn read_text(path: &Path) -> io::Result<String> {
+    let text = io::read_to_string(std::fs::File::open(path)?.take(BYTES_MAX as u64 + 1))?;
+    if text.len() > BYTES_MAX {
+        return Err(io::Error::other(format!("it has more than {BYTES_MAX} bytes")));
+    }
+    Ok(text)
 }

@@ -1,6 +1,8 @@
 //! The keys that an issuer publishes (RFC 7517): those that can verify, each with the algorithms that it may be used
 //! with.
 
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use jsonwebtoken::jwk::{AlgorithmParameters, EllipticCurve, Jwk, PublicKeyUse};
 use jsonwebtoken::{Algorithm, DecodingKey};
 use serde_json::Value;
@@ -29,6 +31,7 @@ impl Keys {
     /// Parses a JWK set. Keys for other purposes, of unknown kinds and symmetric ones are left out. Returns `None` if
     /// it is not a set.
     pub fn parse(json: &[u8]) -> Option<Self> {
+        let json = json.strip_prefix("\u{feff}".as_bytes()).unwrap_or(json);
         let set: Value = serde_json::from_slice(json).ok()?;
         let keys = set.get("keys")?.as_array()?;
         Some(Self { keys: keys.iter().take(KEYS_MAX).filter_map(Key::parse).collect() })
@@ -56,7 +59,7 @@ impl Keys {
 impl Key {
     fn parse(value: &Value) -> Option<Self> {
         let stated = value.get("alg").and_then(Value::as_str);
-        let jwk: Jwk = serde_json::from_value(value.clone()).ok()?;
+        let jwk: Jwk = serde_json::from_value(canonical(value.clone())?).ok()?;
         if !matches!(jwk.common.public_key_use, None | Some(PublicKeyUse::Signature)) {
             return None;
         }
@@ -68,6 +71,28 @@ impl Key {
         let key = DecodingKey::from_jwk(&jwk).ok()?;
         (!algorithms.is_empty()).then_some(Self { id: jwk.common.key_id, algorithms, key })
     }
+}
+
+/// Writes the numbers of a key as RFC 7518 requires. Real issuers also publish them with `=`, in the standard alphabet
+/// of base64, with a zero byte for the sign, or without the leading zeros of a coordinate.
+fn canonical(mut key: Value) -> Option<Value> {
+    let width = match key.get("crv").and_then(Value::as_str) {
+        Some("P-256") => Some(32),
+        Some("P-384") => Some(48),
+        Some(_) => None, // a string of bytes, not a number
+        None => Some(0),
+    };
+    for name in ["n", "e", "x", "y"] {
+        let Some(Value::String(text)) = key.get_mut(name) else { continue };
+        let plain = text.trim_end_matches('=').replace('+', "-").replace('/', "_");
+        let mut bytes = URL_SAFE_NO_PAD.decode(plain).ok()?;
+        if let Some(width) = width {
+            let digits: Vec<u8> = bytes.into_iter().skip_while(|byte| *byte == 0).collect();
+            bytes = [vec![0; usize::saturating_sub(width, digits.len())], digits].concat();
+        }
+        *text = URL_SAFE_NO_PAD.encode(bytes);
+    }
+    Some(key)
 }
 
 /// The algorithms that a key of this kind may be used with, so that a token cannot choose another one.

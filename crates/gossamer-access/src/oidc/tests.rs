@@ -314,3 +314,53 @@ fn keys_come_over_https_or_not_at_all() {
         json!({ "name": "x", "issuer": "https://i.test", "audience": ["a"], "algorithms": ["HS256"] });
     assert!(serde_json::from_value::<Issuer>(symmetric).is_err());
 }
+
+fn requiring(require: &Value) -> Result<Issuer, serde_json::Error> {
+    serde_json::from_value(
+        json!({ "name": "t", "issuer": ISSUER, "audience": ["registry"], "require": require }),
+    )
+}
+
+#[test]
+fn required_claims_may_be_nested_boolean_or_numbers() {
+    let mut fixture = Fixture::new();
+    let more = json!({
+        "kubernetes.io": { "namespace": "ci", "serviceaccount": { "name": "builder" } },
+        "email_verified": true, "protected": "true", "project": 42, "teams": ["a"],
+    });
+    let token = fixture.token(&header(), &with(claims(), &more));
+    for (require, holds) in [
+        (json!({ "kubernetes.io": { "serviceaccount": { "name": "builder" }, "namespace": "ci" } }), true),
+        (json!({ "kubernetes.io.namespace": "ci" }), true),
+        (json!({ "kubernetes": { "io": { "namespace": "ci" } } }), true),
+        (json!({ "email_verified": true, "protected": true, "project": 42 }), true),
+        (json!({ "email_verified": "true", "project": "42" }), true),
+        (json!({ "kubernetes.io": { "serviceaccount": { "name": "builder" }, "namespace": "prod" } }), false),
+        (json!({ "email_verified": false }), false),
+        (json!({ "absent": false }), false),
+        (json!({ "project": 4 }), false),
+        (json!({ "teams": "a" }), false),
+    ] {
+        fixture.issuer = requiring(&require).unwrap();
+        let expected = if holds { Ok(()) } else { Err(Refused::Claim("require")) };
+        assert_eq!(fixture.verify(&token).map(drop), expected, "{require}");
+    }
+    for require in [json!({ "a": ["x"] }), json!({ "a": {} }), json!({ "a.b": 1, "a": { "b": 2 } })] {
+        assert!(requiring(&require).unwrap_err().to_string().contains("the required claim a"), "{require}");
+    }
+}
+
+#[test]
+fn the_numbers_of_a_key_may_be_padded() {
+    use base64::engine::general_purpose::{STANDARD, URL_SAFE};
+    let mut fixture = Fixture::new();
+    let (token, point) = (fixture.token(&header(), &claims()), fixture.one.der_bytes().to_vec());
+    let forms: [fn(&[u8]) -> String; 3] =
+        [|bytes| URL_SAFE.encode(bytes), |bytes| STANDARD.encode(bytes), |bytes| b64([&[0], bytes].concat())];
+    for form in forms {
+        let key =
+            with(p256(&fixture.one, "one"), &json!({ "x": form(&point[1..33]), "y": form(&point[33..]) }));
+        fixture.keys = Keys::parse(format!("\u{feff}{}", json!({ "keys": [key] })).as_bytes()).unwrap();
+        assert!(fixture.verify(&token).is_ok(), "{key}");
+    }
+}
