@@ -24,6 +24,7 @@ use tokio_util::sync::CancellationToken;
 use crate::decisions::Record;
 use crate::directory::{Active, Route, Snapshot};
 
+pub(crate) use difference::Change;
 pub use difference::{Differences, Noted};
 pub use plans::{AskError, Plans};
 pub use shadow::Shadows;

@@ -1,9 +1,9 @@
-//! What shadows decided differently, grouped by the rules that differed. Bounded.
+//! What shadows decided differently, grouped by outcome and by the rules that differed. Bounded.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use gossamer_oci::PluginName;
-use gossamer_policy::Difference;
+use gossamer_policy::{Decision, Difference};
 use semver::Version;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -11,8 +11,7 @@ use serde_json::{Value, json};
 /// How many pairs of versions are remembered; those with the fewest requests are dropped first.
 const PAIRS_MAX: usize = 32;
 
-/// How many sets of rules are distinguished for one pair. A policy that differs in more ways is an entirely different
-/// one.
+/// How many sets of rules are distinguished for one change of outcome, so that harmless ones never displace a denial.
 const GROUPS_MAX: usize = 64;
 
 /// The versions that were compared.
@@ -37,7 +36,27 @@ struct Notes {
     different: u64,
     /// Different, but beyond the sets that are distinguished.
     others: u64,
-    groups: BTreeMap<BTreeSet<String>, Noted>,
+    groups: BTreeMap<Change, BTreeMap<BTreeSet<String>, Noted>>,
+}
+
+/// How the outcome of a request would change. The gravest comes first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Change {
+    /// Whether the outcome is the same, and only its details differ.
+    is_detail: bool,
+    to: Outcome,
+    from: Outcome,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+enum Outcome {
+    Deny,
+    Failure,
+    NotFound,
+    Redirect,
+    Blob,
+    Forward,
 }
 
 /// Requests for which the same rules differed.
@@ -59,14 +78,15 @@ impl Differences {
         let Some(witness) = difference else { return };
         notes.different += 1;
         let rules = witness.rules.iter().map(|rule| rule.rule.clone()).collect();
-        if notes.groups.len() >= GROUPS_MAX && !notes.groups.contains_key(&rules) {
+        let groups = notes.groups.entry(Change::of(&witness)).or_default();
+        if groups.len() >= GROUPS_MAX && !groups.contains_key(&rules) {
             notes.others += 1;
             return;
         }
-        notes.groups.entry(rules).or_insert(Noted { count: 0, witness }).count += 1;
+        groups.entry(rules).or_insert(Noted { count: 0, witness }).count += 1;
     }
 
-    /// Returns what the admin API shows, the most frequent differences first.
+    /// Returns what the admin API shows, denials first, and of one outcome the most frequent.
     pub(super) fn show(&self, plugin: &PluginName) -> Value {
         let pairs = self.pairs.iter().filter(|(pair, _)| pair.plugin == *plugin);
         pairs.map(|(pair, notes)| show(pair, notes)).collect()
@@ -83,13 +103,32 @@ impl Differences {
     }
 }
 
+// === impl Change ===
+
+impl Change {
+    pub(crate) fn of(difference: &Difference) -> Self {
+        let outcome = |decision: &Decision| match decision {
+            Decision::Deny { .. } => Outcome::Deny,
+            Decision::NotFound { .. } => Outcome::NotFound,
+            Decision::Redirect { .. } => Outcome::Redirect,
+            Decision::Blob { .. } => Outcome::Blob,
+            Decision::Forward { .. } => Outcome::Forward,
+        };
+        let (from, to) =
+            (outcome(&difference.ours), difference.theirs.as_ref().map_or(Outcome::Failure, outcome));
+        Self { is_detail: from == to, to, from }
+    }
+}
+
 fn show(pair: &Pair, notes: &Notes) -> Value {
-    let mut groups: Vec<_> = notes.groups.iter().collect();
-    groups.sort_by_key(|(_, noted)| std::cmp::Reverse(noted.count));
-    let groups: Vec<Value> = groups
-        .into_iter()
-        .map(|(rules, noted)| json!({ "rules": rules, "count": noted.count, "witness": noted.witness }))
-        .collect();
+    let mut groups = Vec::new();
+    for (Change { from, to, .. }, by_rules) in &notes.groups {
+        let mut by_rules: Vec<_> = by_rules.iter().collect();
+        by_rules.sort_by_key(|(_, noted)| std::cmp::Reverse(noted.count));
+        groups.extend(by_rules.into_iter().map(|(rules, Noted { count, witness })| {
+            json!({ "from": from, "to": to, "rules": rules, "count": count, "witness": witness })
+        }));
+    }
     json!({
         "active": pair.ours.to_string(),
         "shadow": pair.theirs.to_string(),

@@ -163,4 +163,13 @@ fn differences_are_gathered_by_rule_and_bounded() {
     let shown = differences.show(&yum());
     assert_eq!(shown[0]["differences"].as_array().unwrap().len(), 64);
     assert_eq!(shown[0]["others"], 1000 - 63);
+
+    // Rare, late, and by the same rule as many harmless ones.
+    let denial = Ok(Decision::Deny { status: 403, reason: String::new() });
+    for theirs in [Ok(Decision::Forward { key: None }), Err("broken".to_owned()), denial] {
+        differences.note(pair.clone(), Some(Difference { theirs, ..different("file") }));
+    }
+    let shown = differences.show(&yum());
+    let outcomes: Vec<_> = (0..4).map(|at| shown[0]["differences"][at]["to"].as_str().unwrap()).collect();
+    assert_eq!(outcomes, ["deny", "failure", "forward", "not_found"]);
 }

@@ -20,7 +20,7 @@ use super::conflicts::with_summaries;
 use crate::chain::Chain;
 use crate::directory::{Active, Held, Plugin, Shelved};
 use crate::http::problem::Problem;
-use crate::trials::AskError;
+use crate::trials::{AskError, Change};
 
 /// Recent requests with which two versions are compared.
 const COMPARED_MAX: usize = 256;
@@ -158,17 +158,20 @@ async fn diff(
             .ok_or_else(|| Problem::new(StatusCode::NOT_FOUND, format!("no version of {name} is active")))?,
     };
     let to = version(&to)?;
-    let (compared, differences) = compare(&admin, name, from, to).await;
+    let (compared, mut differences) = compare(&admin, name, from, to).await;
+    let different = differences.len();
+    differences.truncate(SHOWN_MAX);
     Ok(Json(json!({
         "name": name,
         "from": source(from),
         "to": source(to),
         "requests": compared,
+        "different": different,
         "differences": differences,
     })))
 }
 
-/// Decides recent requests again with both versions.
+/// Decides recent requests again with both versions. Denials come first.
 async fn compare(admin: &Admin, name: &PluginName, from: &Active, to: &Active) -> (usize, Vec<Difference>) {
     let gateway = &admin.gateway;
     let (mut compared, mut differences) = (0, Vec::new());
@@ -183,10 +186,8 @@ async fn compare(admin: &Admin, name: &PluginName, from: &Active, to: &Active) -
         {
             differences.push(difference);
         }
-        if differences.len() >= SHOWN_MAX {
-            break;
-        }
     }
+    differences.sort_by_key(Change::of);
     (compared, differences)
 }
 

@@ -57,7 +57,9 @@ pub(super) fn plugin(answer: &Value) -> String {
             text(pair, "requests")
         );
         for group in items(pair, "differences") {
-            let _ = writeln!(page, "    {} times:", text(group, "count"));
+            let (from, to) = (text(group, "from"), text(group, "to"));
+            let change = if from == to { String::new() } else { format!(" {to} instead of {from}") };
+            let _ = writeln!(page, "    {} times{change}:", text(group, "count"));
             difference(group.get("witness").unwrap_or(&Value::Null), &mut page);
         }
     }
@@ -121,7 +123,8 @@ pub(super) fn diff(answer: &Value) -> String {
         page.push_str("the data documents differ\n");
     }
     let differences: Vec<&Value> = items(answer, "differences").collect();
-    let _ = writeln!(page, "{} of {} recent requests differ", differences.len(), text(answer, "requests"));
+    let different = answer.get("different").map_or_else(|| differences.len().to_string(), Value::to_string);
+    let _ = writeln!(page, "{different} of {} recent requests differ", text(answer, "requests"));
     differences.into_iter().for_each(|one| difference(one, &mut page));
     page
 }
