@@ -22,9 +22,12 @@ use semver::Version;
 
 use crate::discovery::Found;
 use crate::restarts::{GivenUp, RETRY_POLICY, RunOutcome, Stop, now, run_with_restarts};
-use crate::sidecar::FORWARD;
 use crate::supervision::{End, EndKind};
 use calls::Callable;
+
+/// Sends everything below `/artifacts/NAME/` to any instance.
+const FORWARD: &str =
+    "package router\n\noutput := {\"repository\": \"\", \"redirect_url\": \"\", \"found\": true}\n";
 
 /// How often the health of the program is checked.
 const PING_EVERY: Duration = Duration::from_secs(10);

@@ -30,8 +30,7 @@ use crate::restarts::{GivenUp, RETRY_POLICY, RunOutcome, Stop, now, run_with_res
 use crate::supervision::{End, RetryPolicy, RunId};
 pub use address::{Address, InvalidAddress};
 use client::ProgramClient;
-pub(crate) use mesh_config::FORWARD;
-pub use mesh_config::{EventsAt, InvalidMeshConfig, MeshConfig, MeshDocument};
+pub use mesh_config::{EventsAt, InvalidMeshConfig, MeshConfig, MeshDocument, default_policy};
 use proxy::PluginProxy;
 pub(crate) use running::passed_as;
 use running::{Launch, Running};

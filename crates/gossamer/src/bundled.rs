@@ -35,9 +35,10 @@ pub(crate) fn find(name: &str) -> Result<&'static Bundled, Failure> {
     PLUGINS.iter().find(|plugin| plugin.name == name).ok_or_else(unknown)
 }
 
-/// The policies of the bundled plugins. They ship with this program, so they are as trusted as the program itself.
+/// The policies of the bundled plugins and of sidecars. They ship with this program, so they are as trusted as it is.
 pub(crate) fn policies() -> impl Iterator<Item = Digest> {
-    PLUGINS.iter().map(|plugin| (plugin.policy)().digest())
+    let policies = PLUGINS.iter().map(|plugin| (plugin.policy)());
+    policies.chain([gossamer_agent::sidecar::default_policy()]).map(|policy| policy.digest())
 }
 
 // === impl Bundled ===

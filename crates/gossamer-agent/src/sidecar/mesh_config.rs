@@ -118,9 +118,10 @@ fn manifest_bytes_max() -> usize {
     256 * 1024
 }
 
-/// Sends everything below `/artifacts/NAME/` to any instance.
-pub(crate) const FORWARD: &str =
-    "package router\n\noutput := {\"repository\": \"\", \"redirect_url\": \"\", \"found\": true}\n";
+/// The policy of a program whose manifest names none. It is the same for all, so that cores can trust it.
+pub fn default_policy() -> Policy {
+    Policy { module: include_str!("../../../../policies/sidecar.rego").to_owned(), data: "{}".to_owned() }
+}
 
 // === impl MeshConfig ===
 
@@ -170,7 +171,11 @@ fn read_policy(
         Some(path) => read(key, &directory.join(path)),
         None => Ok(otherwise.to_owned()),
     };
-    Ok(Policy { module: text("policy", module, FORWARD)?, data: text("policy_data", data, "{}")? })
+    let default = default_policy();
+    Ok(Policy {
+        module: text("policy", module, &default.module)?,
+        data: text("policy_data", data, &default.data)?,
+    })
 }
 
 fn read(key: &'static str, path: &Path) -> Result<String, InvalidMeshConfig> {
