@@ -1,5 +1,6 @@
 //! The only integration test binary. Each module covers one topic, and test names are sentences.
 
+mod admission;
 mod agent;
 mod agreement;
 mod any_core;
@@ -19,6 +20,7 @@ mod cores;
 mod crash;
 mod doctor;
 mod drivers;
+mod dry_runs;
 mod events;
 mod events_cli;
 mod events_crash;
@@ -31,6 +33,7 @@ mod faults;
 mod files;
 mod forwarding;
 mod goplugin;
+mod governed;
 mod identity;
 mod install;
 mod isolation;

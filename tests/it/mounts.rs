@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::PROGRAMS;
 
 /// The media type that the guest claims.
-const GUEST_TYPE: &str = "application/vnd.guest.file.v1.config+json";
+pub const GUEST_TYPE: &str = "application/vnd.guest.file.v1.config+json";
 
 /// Forwards every request, including reads of the registry's own paths.
 pub const EVERYTHING: &str = r#"
@@ -218,4 +218,56 @@ async fn the_registry_answers_where_the_claimants_policy_does_not_forward() {
     mesh.push("team/app", "v1", &claimed("x")).await;
     let manifest: Value = mesh.get("/v2/team/app/manifests/v1").await.json().await.unwrap();
     assert_eq!(manifest["schemaVersion"], 2);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_policy_that_forwards_whatever_it_does_not_know_has_not_asked_for_the_registrys_paths() {
+    let mut mesh = crate::core().await;
+    mesh.push("team/app", "v1", &claimed("x")).await;
+    let (found, forward) = (r#"{"repository": "", "found": true}"#, r#"{"action": "forward"}"#);
+    let deny = r#"output := {"action": "deny"} if"#;
+    let rows = [
+        (format!("output := {found}"), false),
+        (format!("default output := {forward}"), false),
+        (format!("default output := {found}\n{deny} input.path == \"/artifacts/guest/secret\""), false),
+        (format!("{deny} {{ input.method == \"DELETE\" }} else := {forward}"), false),
+        (r#"output := {"found": true, "repository": concat("/", array.slice(split(input.path, "/"), 2, 4))}"#.into(), false),
+        (format!("output := {forward}"), true),
+        (format!("default output := {{}}\noutput := {found} if startswith(input.path, \"/v2/team/\")"), true),
+    ];
+    for (number, (rules, asks)) in rows.into_iter().enumerate() {
+        let instance = format!("guest-{number}");
+        mesh.start_guest(&instance, "guest", &format!("package router\nimport rego.v1\n{rules}\n")).await;
+        mesh.until("the guest is routed to", async || mesh.instances("guest").await.len() == 1).await;
+        let answer: Value = mesh.get("/v2/team/app/manifests/v1").await.json().await.unwrap();
+        assert_eq!((answer["uri"].is_string(), answer["schemaVersion"] == 2), (asks, !asks), "{rules}");
+        mesh.process(&instance).stop();
+        mesh.until("the guest is gone", async || mesh.instances("guest").await.is_empty()).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_is_stored_or_forwarded_is_no_page_of_this_origin() {
+    let mesh = guest("", EVERYTHING).await.plugin("static").await;
+    let page = "<script>alert(1)</script>";
+    mesh.put("/artifacts/static/docs/file/a.html", page).await;
+    mesh.push("team/app", "claimed", &claimed(page)).await;
+    let digest = mesh.push("team/app", "plain", &Artifact::file("f", page)).await;
+    for (path, varies) in [
+        ("/artifacts/static/docs/file/a.html".to_owned(), false),
+        ("/artifacts/static/docs/file/".to_owned(), false),
+        ("/artifacts/guest/x".to_owned(), false),
+        ("/artifacts/-/team/app/manifests/claimed".to_owned(), true),
+        ("/v2/team/app/manifests/claimed".to_owned(), true),
+        (format!("/v2/team/app/manifests/{digest}"), false),
+        (format!("/v2/team/app/blobs/{}", gossamer_tests::oci::digest(page.as_bytes())), false),
+    ] {
+        let answer = mesh.get(&path).await;
+        let all = |name| {
+            answer.headers().get_all(name).iter().map(|value| value.to_str().unwrap()).collect::<Vec<_>>()
+        };
+        assert_eq!(all("x-content-type-options"), ["nosniff"], "{path}");
+        assert!(all("content-security-policy").contains(&"sandbox allow-downloads"), "{path}");
+        assert_eq!(all("vary").contains(&"accept, content-type"), varies, "{path}");
+    }
 }

@@ -15,9 +15,9 @@ use reqwest::{Body, Client, Method, StatusCode};
 use serde_json::{Value, json};
 use tokio::sync::mpsc;
 
-use crate::core;
 use crate::forwarding::Load;
 use crate::units::example;
+use crate::{core, governed};
 
 /// Starts the sidecar of an example, whose plugin has the same name, and waits until it is routed to.
 pub(crate) async fn start(mesh: &mut TestMesh, name: &str, instance: &str) {
@@ -225,4 +225,28 @@ fn kubernetes_accepts_the_example_pod() {
     let read: Value = serde_json::from_str(&tool::run(&mut read)).unwrap();
     let sidecar = &read["spec"]["template"]["spec"]["initContainers"][0];
     assert_eq!((&sidecar["args"][0], &sidecar["restartPolicy"]), (&json!("sidecar"), &json!("Always")));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_a_policy_rights_count_per_repository_and_manifests_stay_the_registrys() {
+    if tool::find("python3").is_none() {
+        return;
+    }
+    let rules = r#"{ principals = ["user/ann"], repositories = ["artifacts/notes/my--book/**"], actions = ["*"] },
+        { principals = ["user/sam"], repositories = ["artifacts/notes/api/**"], actions = ["*"] }"#;
+    let mut mesh = governed::start(rules, None).await;
+    start(&mut mesh, "notes", "notes-1").await;
+    for (user, path, status) in [
+        ("ann", "my--book", 200),
+        ("ann", "my--book/page", 200),
+        ("ann", "my--book2/page", 403),
+        ("ann", "other/my--book", 403),
+        ("ann", "", 403),
+        ("sam", "api/v1/anything", 403),
+    ] {
+        let request = governed::request(&mesh, user, Method::GET, &format!("/artifacts/notes/{path}"));
+        assert_eq!(request.send().await.unwrap().status(), status, "{user}: {path}");
+    }
+    mesh.push("team/minutes", "v1", &note("text")).await;
+    assert_eq!(text(&mesh, "/v2/team/minutes/manifests/v1").await, note("text").manifest().to_string());
 }

@@ -24,6 +24,7 @@ use crate::{
     PolicySource, Refused, StartError, Trail, clock,
 };
 
+mod opt_in;
 mod trial;
 
 /// The only package that an announced policy may have.

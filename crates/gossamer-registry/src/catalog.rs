@@ -114,6 +114,14 @@ pub(crate) trait Catalog: EventCatalog + CollectionCatalog {
     /// The tags that point at the manifest.
     fn tags_of(&self, repository: &RepositoryName, digest: &Digest) -> Result<Vec<Tag>, Error>;
 
+    /// At most `limit` manifests that list this one.
+    fn parents(
+        &self,
+        repository: &RepositoryName,
+        digest: &Digest,
+        limit: usize,
+    ) -> Result<Vec<Digest>, Error>;
+
     fn repositories(&self, after: &str, limit: usize) -> Result<Vec<RepositoryName>, Error>;
 
     fn referrers(&self, query: &ReferrersQuery<'_>) -> Result<Listing<Descriptor>, Error>;

@@ -56,6 +56,17 @@ impl Registry {
         self.query(move |catalog| catalog.tags_of(&repository, &digest)).await
     }
 
+    /// At most `limit` manifests of `repository` that name `digest`: the indexes of a manifest, or the images of a blob.
+    pub async fn parents(
+        &self,
+        repository: &RepositoryName,
+        digest: &Digest,
+        limit: usize,
+    ) -> Result<Vec<Digest>, Error> {
+        let (repository, digest) = (repository.clone(), *digest);
+        self.query(move |catalog| catalog.parents(&repository, &digest, limit)).await
+    }
+
     /// All repositories that were pushed to. The caller leaves out those that it may not show.
     pub async fn repositories(&self, page: &Page) -> Result<Listing<RepositoryName>, Error> {
         let limit = page.limit(self.inner.limits.page_max);

@@ -179,6 +179,20 @@ impl Access {
         })
     }
 
+    /// Fetches the keys of issuers with the bearer tokens in these files, by the name of the issuer.
+    pub(crate) fn with_token_files(
+        self,
+        config: &Config,
+        files: &std::collections::BTreeMap<String, std::path::PathBuf>,
+    ) -> Result<Self, AccessError> {
+        Ok(Self { issuers: Issuers::with_token_files(config.issuers.clone(), files)?, ..self })
+    }
+
+    /// The principal of an account, with its groups.
+    pub(crate) fn account(&self, name: &str) -> Option<Principal> {
+        Some(Principal::User(user(&self.logins.as_ref()?.find(name)?)))
+    }
+
     /// Whether `principal` may perform `action` in `repository`.
     pub fn allows(&self, principal: &Principal, action: Action, repository: &RepositoryName) -> bool {
         self.answer(principal, Question::of(principal, action, Some(repository)))

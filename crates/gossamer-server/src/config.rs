@@ -1,5 +1,6 @@
 //! The configuration of a core, `config/core.toml`, key by key.
 
+mod file;
 #[cfg(test)]
 mod tests;
 
@@ -18,6 +19,8 @@ use crate::directory::Conflicts;
 use crate::http::v2;
 use crate::issuer::{Lifetimes, OverlapTooShort};
 use crate::{access, decisions, listeners, proxy};
+
+pub use file::{Additions, ConfigFile};
 
 /// The configuration of a core. Every table except the top level may be omitted.
 #[derive(Clone, Debug, Deserialize)]
@@ -175,6 +178,17 @@ pub enum ConfigError {
     Parse { path: PathBuf, source: toml::de::Error },
 }
 
+fn read<T>(path: &Path, parse: fn(&str) -> Result<T, toml::de::Error>) -> Result<T, ConfigError> {
+    let text = std::fs::read_to_string(path)
+        .map_err(|source| ConfigError::Read { path: path.to_owned(), source })?;
+    parse(&text).map_err(|source| ConfigError::Parse { path: path.to_owned(), source })
+}
+
+fn quoting(text: &str, mut error: toml::de::Error) -> toml::de::Error {
+    error.set_input(Some(&text.split('\n').map(without_secrets).collect::<Vec<_>>().join("\n")));
+    error
+}
+
 /// An error quotes its line, which may hold a password or a key. Keeps the length, so that positions still fit.
 fn without_secrets(line: &str) -> String {
     let may_be_secret = ["@", "password", "secret", "_key", "token"].iter().any(|word| line.contains(word));
@@ -215,19 +229,14 @@ impl Config {
         }
     }
 
-    /// Reads a TOML file.
+    /// Reads a TOML file. The keys of [`Additions`] are refused: [`ConfigFile`] reads those, too.
     pub fn read(path: &Path) -> Result<Self, ConfigError> {
-        let text = std::fs::read_to_string(path)
-            .map_err(|source| ConfigError::Read { path: path.to_owned(), source })?;
-        Self::parse(&text).map_err(|source| ConfigError::Parse { path: path.to_owned(), source })
+        read(path, Self::parse)
     }
 
     /// Reads TOML.
     pub fn parse(text: &str) -> Result<Self, toml::de::Error> {
-        toml::from_str(text).map_err(|mut error| {
-            error.set_input(Some(&text.split('\n').map(without_secrets).collect::<Vec<_>>().join("\n")));
-            error
-        })
+        toml::from_str(text).map_err(|error| quoting(text, error))
     }
 
     /// Returns how long the certificates of this core are valid, and how long two roots are trusted side by side.

@@ -1,6 +1,8 @@
 //! Routes an artifact request: selects a plugin, evaluates its policy and answers accordingly.
 
+mod accept;
 mod access;
+mod admitted;
 mod blob;
 mod body;
 mod canary;
@@ -17,7 +19,7 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::response::IntoResponse as _;
 use gossamer_oci::PluginName;
-use gossamer_policy::{Decision, Lookups, Policies};
+use gossamer_policy::{Decision, Lookups, Policies, Selected};
 use gossamer_registry::Registry;
 use http::header::{self, HeaderMap, HeaderValue};
 use http::request::Parts;
@@ -26,9 +28,10 @@ use tracing::warn;
 
 use crate::access::{Access, Principal};
 use crate::config::BlobAnswers;
-use crate::decisions::{Decisions, Record};
+use crate::decisions::{Decisions, Record, Verdict};
 use crate::directory::{Directory, Instance};
 use crate::http::problem::{DECISION, Problem};
+use crate::http::sandbox;
 use crate::proxy::Pool;
 use crate::trials::Trials;
 
@@ -66,16 +69,26 @@ impl Gateway {
     /// Answers one request, even if it fails, and records why it was answered that way.
     pub async fn serve(&self, request: Request<Body>) -> Response<Body> {
         let mut record = RecordBuilder::open(&request);
-        let mut response = match self.answer(&mut record, request).await {
+        let response = match self.answer(&mut record, request).await {
             Ok(response) => response,
             Err(problem) => {
                 record.answered(&problem);
                 problem.decided(record.id()).into_response()
             }
         };
+        self.finish(record, response)
+    }
+
+    /// Adds the headers that every routed answer has, and keeps its record.
+    fn finish(&self, record: RecordBuilder, mut response: Response<Body>) -> Response<Body> {
+        let headers = response.headers_mut();
         if let Ok(id) = HeaderValue::from_str(record.id()) {
-            response.headers_mut().insert(DECISION, id);
+            headers.insert(DECISION, id);
         }
+        if record.is_by_media_type() {
+            headers.append(header::VARY, HeaderValue::from_static("accept, content-type"));
+        }
+        sandbox::apply(headers);
         let is_counted = record.is_counted();
         let record = record.close(response.status());
         if record.status.is_server_error() {
@@ -103,16 +116,9 @@ impl Gateway {
     /// Decides one request without answering it. Nothing is sent or recorded.
     pub async fn dry_run(&self, request: Request<Body>) -> Record {
         let mut record = RecordBuilder::open(&request).for_dry_run();
-        let status = match self.consider(&mut record, request).await {
-            Ok((_, Considered { decision, instances, .. })) => {
-                record.asked(forward::expected(&self.proxy, instances));
-                expected_status(&decision)
-            }
-            Err(problem) => {
-                record.answered(&problem);
-                problem.status()
-            }
-        };
+        let status = self.answer(&mut record, request).await.map(|response| response.status());
+        let status =
+            status.inspect_err(|problem| record.answered(problem)).unwrap_or_else(|problem| problem.status());
         record.close_quietly(status)
     }
 
@@ -131,6 +137,7 @@ impl Gateway {
                 blob::answer(&self.registry, answers, record, &head, blob).await
             }
             Decision::Redirect { location } => redirect(&location),
+            Decision::Forward { key: _ } if record.is_dry_run() => self.foresee(record, instances),
             Decision::Forward { key } => {
                 let request = Request::from_parts(head, body.into_inner());
                 self.forward(record, (&plugin, key.as_deref(), instances), request).await
@@ -140,6 +147,20 @@ impl Gateway {
             }
             Decision::NotFound { reason } => Err(Problem::new(StatusCode::NOT_FOUND, reason)),
         }
+    }
+
+    /// What forwarding would come to if the first instance answered with 200.
+    fn foresee(
+        &self,
+        record: &mut RecordBuilder,
+        instances: Vec<Instance>,
+    ) -> Result<Response<Body>, Problem> {
+        let replicas = forward::expected(&self.proxy, instances);
+        let is_taken = replicas.iter().any(|replica| matches!(replica.verdict, Verdict::Chosen { .. }));
+        record.asked(replicas);
+        let nobody =
+            || Problem::new(StatusCode::SERVICE_UNAVAILABLE, "no instance of the plugin can take it");
+        is_taken.then(Response::default).ok_or_else(nobody)
     }
 
     /// Does everything up to the answer: selects the plugin, evaluates its policy and ranks the instances.
@@ -153,8 +174,11 @@ impl Gateway {
         let mut body = RequestBody::new(body);
         let principal = head.extensions.get::<Principal>().unwrap_or(&Principal::Anonymous);
         let mut input = input::input(head.method.as_str(), &head.uri, &head.headers, principal)?;
-        rewrite::resolve_media_type(&self.registry, &mut input).await?;
+        rewrite::resolve_media_type(self, principal, &mut input).await?;
         let route = decide::select(&snapshot, record, &input)?;
+        if route.by == Selected::MediaType {
+            record.by_media_type();
+        }
         rewrite::rewrite_path(&snapshot, &route, &mut input, &mut head)?;
         let plugin = route.plugin.clone();
         let settled = self.settle(record, &snapshot, route, (&head, input, &mut body)).await;
@@ -167,6 +191,7 @@ impl Gateway {
         access::check_decision(&self.access, &head, &plugin, &trail).inspect_err(|_| record.refused())?;
         let checked = self.check_overwrite((&route, &trail), (&mut head, &mut body), record.is_dry_run());
         checked.await.inspect_err(|_| record.refused())?;
+        admitted::check_blob(&self.registry, record, &head, &trail).await?;
         let instances = match &decision {
             Decision::Forward { key } => replicas::ranked(&snapshot, &route, key.as_deref(), record.id()),
             Decision::Blob { .. }
@@ -175,16 +200,6 @@ impl Gateway {
             | Decision::NotFound { .. } => Vec::new(),
         };
         Ok((head, Considered { plugin: route.plugin, decision, instances, body }))
-    }
-}
-
-/// The status of the answer if nothing goes wrong.
-fn expected_status(decision: &Decision) -> StatusCode {
-    match decision {
-        Decision::Blob { .. } | Decision::Forward { .. } => StatusCode::OK,
-        Decision::Redirect { .. } => StatusCode::TEMPORARY_REDIRECT,
-        Decision::Deny { status, .. } => StatusCode::from_u16(*status).unwrap_or(StatusCode::FORBIDDEN),
-        Decision::NotFound { .. } => StatusCode::NOT_FOUND,
     }
 }
 

@@ -14,18 +14,24 @@ pub mod health;
 pub mod metrics;
 pub mod problem;
 pub mod ranges;
+pub(crate) mod sandbox;
 mod seen;
 pub mod token;
 pub mod v2;
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::middleware::from_fn_with_state;
 use axum::routing::get;
+use axum::{Extension, Router};
 
+use crate::admission::Admission;
 use crate::gateway::Gateway;
 use crate::health::Health;
+
+/// In the extensions of a request that `explain` made up: it must change nothing, and is not recorded.
+#[derive(Clone, Copy, Debug)]
+struct DryRun;
 
 /// What both listeners share.
 #[derive(Clone)]
@@ -34,6 +40,15 @@ pub struct AppState {
     pub gateway: Arc<Gateway>,
     pub admin: Arc<admin::Admin>,
     pub health: Health,
+}
+
+/// The routers for clients and for nodes, both under the admission policy if there is one.
+pub(crate) fn routers(state: AppState, admission: Option<&Admission>) -> (Router, Router) {
+    let admitting = |router: Router| match admission {
+        Some(admission) => router.layer(Extension(admission.clone())),
+        None => router,
+    };
+    (admitting(public(state.clone())), admitting(mesh(state)))
 }
 
 /// The router for clients: everything.

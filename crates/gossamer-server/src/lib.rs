@@ -1,6 +1,7 @@
 #![doc = include_str!("../README.md")]
 
 pub mod access;
+pub mod admission;
 pub mod agents;
 pub mod backup;
 mod binding;
@@ -32,6 +33,6 @@ mod testing;
 pub mod trials;
 
 pub use binding::OwnRegistry;
-pub use config::{Config, ConfigError};
+pub use config::{Config, ConfigError, ConfigFile};
 pub use evaluator::{EVALUATOR_COMMAND, evaluator};
 pub use server::{Addresses, Server, StartError};

@@ -338,6 +338,19 @@ pub(crate) struct Explain {
     /// Explain why the request does not reach this plugin: the first condition that failed.
     #[arg(long, value_name = "PLUGIN")]
     pub why_not: Option<String>,
+    /// A header of the request, as for curl. May be repeated.
+    #[arg(short = 'H', long = "header", value_name = "NAME: VALUE", requires = "url")]
+    pub headers: Vec<String>,
+    /// Who sends the request: an account, `anonymous`, `admin`, `oidc/ISSUER/SUBJECT`, `certificate/NAME` or
+    /// `plugin/NAME`. By default you.
+    #[arg(short, long, requires = "url")]
+    pub user: Option<String>,
+    /// A group of a user who has no account, such as `ISSUER/GROUP`. May be repeated.
+    #[arg(long = "group", value_name = "GROUP", requires = "user")]
+    pub groups: Vec<String>,
+    /// The body of the request, or `@FILE`: a management call's JSON, or a manifest.
+    #[arg(short, long, requires = "url")]
+    pub data: Option<String>,
     /// A decision's id (the `Gossamer-Decision` header), or an HTTP method.
     pub subject: String,
     /// The URL or path to explain, after a method.

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use gossamer_tests::oci::digest;
+use gossamer_tests::private_core::PrivateCore;
 use gossamer_tests::tool;
 use jsonwebtoken::{Algorithm, EncodingKey};
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair, PublicKeyData as _};
@@ -75,6 +76,10 @@ struct Publisher {
     url: String,
     keys: Arc<Mutex<Value>>,
     asked: Arc<Mutex<usize>>,
+    /// A line that requests must contain to be answered.
+    demands: Arc<Mutex<String>>,
+    /// Keys are sent only while nobody else holds this.
+    gate: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl Publisher {
@@ -98,7 +103,9 @@ impl Publisher {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("https://localhost:{}", listener.local_addr().unwrap().port());
         let (keys, asked) = (Arc::new(Mutex::new(json!({ "keys": [] }))), Arc::new(Mutex::new(0)));
-        let this = Self { url, keys: Arc::clone(&keys), asked: Arc::clone(&asked) };
+        let (demands, gate) = (Arc::default(), Arc::default());
+        let this = Self { url, keys: Arc::clone(&keys), asked: Arc::clone(&asked), demands, gate };
+        let (demands, gate) = (Arc::clone(&this.demands), Arc::clone(&this.gate));
         let discovery = json!({ "issuer": this.url, "jwks_uri": format!("{}/keys", this.url) });
         let acceptor = TlsAcceptor::from(Arc::new(config));
         tokio::spawn(async move {
@@ -107,8 +114,11 @@ impl Publisher {
                 let mut request = vec![0; 4096];
                 let read = stream.read(&mut request).await.unwrap_or(0);
                 let request = String::from_utf8_lossy(&request[..read]).into_owned();
-                let body = if request.starts_with("GET /keys ") {
+                let body = if !request.contains(&*demands.lock().unwrap()) {
+                    continue;
+                } else if request.starts_with("GET /keys ") {
                     *asked.lock().unwrap() += 1;
+                    drop(gate.lock().await);
                     keys.lock().unwrap().to_string()
                 } else if request.starts_with("GET /.well-known/openid-configuration ") {
                     discovery.to_string()
@@ -224,4 +234,88 @@ async fn tokens_of_an_issuer_are_accepted_as_configured() {
     let mut command = Command::new(skopeo);
     command.args(["list-tags", "--tls-verify=false", "--creds", &format!("jwt:{next}"), &remote]);
     assert!(tool::run(&mut command).contains("\"1\""));
+}
+
+/// The settings of an issuer whose users may pull everything.
+fn issuer(url: &str, more: &str) -> String {
+    format!(
+        "[[access.rules]]\nprincipals = [\"authenticated\"]\nrepositories = [\"**\"]\nactions = [\"pull\"]\n\
+         [[access.issuers]]\nname = \"ci\"\nissuer = {url:?}\naudience = [\"registry\"]\n{more}\n"
+    )
+}
+
+/// The `Authorization` of a service account of Kubernetes.
+fn service_account(key: &Key, url: &str, namespace: &str) -> String {
+    let claims = json!({
+        "iss": url, "aud": ["registry"], "sub": format!("system:serviceaccount:{namespace}:builder"),
+        "exp": now() + 600, "kubernetes.io": { "namespace": namespace }, "bound": true,
+    });
+    bearer(&key.sign(&json!({ "alg": "ES256", "kid": key.name }), &claims))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn keys_come_from_a_file_and_required_claims_may_be_nested() {
+    let (stage, url) = (Stage::new(), "kubernetes/serviceaccount");
+    let (one, two) = (Key::generate("one"), Key::generate("two"));
+    let write = |key: &Key| std::fs::write(stage.path("keys"), json!({ "keys": [key.jwk()] }).to_string());
+    write(&one).unwrap();
+    let more = format!(
+        "jwks = \"file://{}\"\nrefresh_seconds_min = 1\n\
+         require = {{ \"kubernetes.io\" = {{ namespace = \"ci\" }}, bound = true }}",
+        stage.path("keys").display()
+    );
+    let core = stage.start_with("", &issuer(url, &more));
+    let status =
+        async |key, namespace| core.get_as("/v2/", &service_account(key, url, namespace)).await.status();
+
+    assert_eq!(status(&one, "ci").await, StatusCode::OK);
+    assert_eq!(status(&one, "other").await, StatusCode::UNAUTHORIZED);
+    write(&two).unwrap();
+    stage.eventually("the file is read again", async || status(&two, "ci").await == StatusCode::OK).await;
+    assert_eq!(status(&one, "ci").await, StatusCode::UNAUTHORIZED);
+}
+
+#[test]
+fn a_core_does_not_start_with_files_of_an_issuer_that_it_cannot_use() {
+    let mut core = PrivateCore::new(crate::PROGRAMS.gossamer, "");
+    std::fs::write(core.path("keys"), "{\"keys\": []}").unwrap();
+    for (more, cause) in [
+        (format!("jwks = \"file://{}\"", core.path("keys").display()), "not a JWK set"),
+        ("token_file = \"absent\"".to_owned(), "cannot use absent"),
+        ("token_fiel = \"keys\"".to_owned(), "token_fiel"),
+    ] {
+        let issuer = format!("name = \"ci\", issuer = \"https://localhost:1\", audience = [\"a\"], {more}");
+        core.configure(&format!("access.issuers = [{{ {issuer} }}]\n"));
+        core.refuses(cause);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn keys_are_fetched_with_a_token_and_although_the_first_client_hangs_up() {
+    let stage = Stage::new();
+    let (publisher, key) = (Publisher::start(&stage).await, Key::generate("one"));
+    publisher.publish(&[&key]);
+    *publisher.demands.lock().unwrap() = "authorization: Bearer the-second-token\r\n".to_owned();
+    std::fs::write(stage.path("token"), "the-first-token\n").unwrap();
+    let more = format!(
+        "ca = {:?}\ntoken_file = {:?}\nrefresh_seconds_min = 3600",
+        stage.path("ca.pem"),
+        stage.path("token")
+    );
+    let core = stage.start_with("", &issuer(&publisher.url, &more));
+    std::fs::write(stage.path("token"), "the-second-token\r\n").unwrap();
+    let authorization = service_account(&key, &publisher.url, "ci");
+
+    let closed = publisher.gate.lock().await;
+    let mut impatient = tokio::net::TcpStream::connect(core.address()).await.unwrap();
+    let request = format!("GET /v2/ HTTP/1.1\r\nhost: core\r\nauthorization: {authorization}\r\n\r\n");
+    impatient.write_all(request.as_bytes()).await.unwrap();
+    stage.eventually("the keys are being fetched", async || publisher.asked() == 1).await;
+    impatient.shutdown().await.unwrap();
+    assert_eq!(impatient.read(&mut [0]).await.unwrap_or(0), 0, "the core has dropped the request");
+    drop(closed);
+
+    assert_eq!(core.get_as("/v2/", &authorization).await.status(), StatusCode::OK);
+    assert_eq!(publisher.asked(), 1);
+    core.said_nothing_of(&["the-first-token", "the-second-token"]);
 }

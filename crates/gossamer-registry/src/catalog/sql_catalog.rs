@@ -225,6 +225,15 @@ impl Catalog for SqlCatalog {
         self.readers.with(|connection| read::tags_of(connection, repository, digest))
     }
 
+    fn parents(
+        &self,
+        repository: &RepositoryName,
+        digest: &Digest,
+        limit: usize,
+    ) -> Result<Vec<Digest>, Error> {
+        self.readers.with(|connection| read::parents(connection, repository, digest, limit))
+    }
+
     fn repositories(&self, after: &str, limit: usize) -> Result<Vec<RepositoryName>, Error> {
         self.readers.with(|connection| read::repositories(connection, after, limit))
     }

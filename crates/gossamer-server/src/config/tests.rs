@@ -32,8 +32,9 @@ fn the_commented_settings_can_be_parsed() {
     let (before, rest) = settings.split_once("# [[access.issuers]]").unwrap();
     let (issuer, after) = rest.split_once("\n\n").unwrap();
     let (others, issuer) = (before.replace("issuers = []", ""), issuer.replace("\n# ", "\n"));
-    let config = Config::parse(&format!("{others}[[access.issuers]]{issuer}\n\n{after}")).unwrap();
-    assert_eq!(config.access.issuers.len(), 1);
+    let file = ConfigFile::parse(&format!("{others}[[access.issuers]]{issuer}\n\n{after}")).unwrap();
+    assert_eq!(file.config.access.issuers.len(), 1);
+    assert_eq!(file.additions.issuer_token_files.keys().collect::<Vec<_>>(), ["github"]);
 
     let settings = format!("{before}\n\n{after}");
     let lines: Vec<&str> = settings.lines().collect();
@@ -47,7 +48,7 @@ fn the_commented_settings_can_be_parsed() {
         if changed[number - 1].starts_with(&format!("{key} = ")) {
             changed[number - 1] = "";
         }
-        let config = Config::parse(&changed.join("\n"));
+        let config = ConfigFile::parse(&changed.join("\n"));
         assert!(config.is_ok(), "{setting}: {config:?}");
         parsed += 1;
     }
@@ -58,6 +59,18 @@ fn the_commented_settings_can_be_parsed() {
 fn an_unknown_key_is_an_error_that_names_it() {
     let error = Config::parse("mesh = \"m\"\ndata = \"d\"\n[gateway]\nbodyLimit = 1").unwrap_err();
     assert!(error.to_string().contains("bodyLimit"), "{error}");
+}
+
+#[test]
+fn additions_are_read_as_strictly_as_other_keys_and_never_ignored() {
+    let text = |table: &str| format!("\u{feff}mesh = \"m\"\r\ndata = \"d\"\r\n[admission]\r\n{table}");
+    let admission = ConfigFile::parse(&text("policy = \"a.rego\"")).unwrap().additions.admission.unwrap();
+    assert_eq!(admission.policy, Path::new("a.rego"));
+    for (table, says) in [("polcy = \"a.rego\"", "line 4"), ("data = \"a.json\"", "missing field `policy`")] {
+        let error = ConfigFile::parse(&text(table)).unwrap_err().to_string();
+        assert!(error.contains(says), "{error}");
+    }
+    assert!(Config::parse(&text("policy = \"a.rego\"")).is_err());
 }
 
 /// The leaf fields in a pretty `Debug` rendering: those whose value is on the same line.

@@ -215,7 +215,9 @@ fn weigh(input: &Input) -> usize {
         Body::Whole(bytes) => bytes.len(),
         Body::Absent | Body::Unread | Body::TooLarge => 0,
     };
-    headers + query + body + input.path.len()
+    // A tree of JSON takes several times the bytes of its text.
+    let access = input.access.as_ref().map_or(0, |access| 4 * access.to_string().len());
+    headers + query + body + access + input.path.len()
 }
 
 fn as_text<S: Serializer>(method: &Method, serializer: S) -> Result<S::Ok, S::Error> {

@@ -5,12 +5,12 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use gossamer_oci::MediaType;
 use gossamer_policy::Input;
 use http::header::{self, HeaderMap};
 use http::{StatusCode, Uri};
 use percent_encoding::percent_decode_str;
 
+use super::accept;
 use crate::access::Principal;
 use crate::http::problem::Problem;
 
@@ -20,7 +20,8 @@ pub fn input(method: &str, uri: &Uri, headers: &HeaderMap, principal: &Principal
     input.query = query(uri.query().unwrap_or_default());
     input.host = host(uri, headers).map(without_port).unwrap_or_default().to_ascii_lowercase();
     input.media_type = text(headers, &header::CONTENT_TYPE).and_then(|value| value.parse().ok());
-    input.accept = accept(headers);
+    input.accept =
+        accept::preferred(headers.get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok()));
     input.principal = principal.name();
     let readable = |(name, value): (&header::HeaderName, &header::HeaderValue)| {
         Some((name.as_str().to_owned(), value.to_str().ok()?.to_owned()))
@@ -54,12 +55,6 @@ fn query(raw: &str) -> BTreeMap<String, Vec<String>> {
         query.entry(name.into_owned()).or_default().push(value.into_owned());
     }
     query
-}
-
-fn accept(headers: &HeaderMap) -> Vec<MediaType> {
-    let values = headers.get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());
-    let ranges = values.flat_map(|value| value.split(','));
-    ranges.filter(|range| !range.contains('*')).filter_map(|range| range.trim().parse().ok()).collect()
 }
 
 /// `host` without `:port`.

@@ -1,23 +1,25 @@
 //! Offers reads of the registry to the plugin that claims the manifest's media type.
 //!
 //! The registry answers `/v2` by itself, whatever plugins there are. A plugin can add to it but take nothing away: it
-//! is asked only if its policy decides to forward this very path, and only its successful answers count.
+//! is asked only if its policy asks for this very path, and only its successful answers count.
 
 use std::time::Duration;
 
 use axum::body::Body;
-use gossamer_oci::{MediaType, Reference};
+use gossamer_oci::{MediaType, PluginName, Reference, RepositoryName};
 use gossamer_policy::{Decision, Selected};
-use http::header::HeaderValue;
+use gossamer_registry::Error;
 use http::request::Parts;
-use http::{Method, Request, Response};
+use http::{Method, Request, Response, StatusCode};
 use tokio::time::timeout;
 
 use super::body::RequestBody;
 use super::record_builder::RecordBuilder;
 use super::{Gateway, access, decide, input, replicas, rewrite};
 use crate::access::{Action, Principal};
-use crate::http::problem::DECISION;
+use crate::admission::{Admission, Question};
+use crate::decisions::Record;
+use crate::directory::Instance;
 
 /// How long a plugin may take to answer for a tag that the registry already has: long enough to check an upstream for a
 /// newer manifest, and short enough that clients do not give up.
@@ -30,6 +32,22 @@ pub enum Offer {
     /// The registry has to answer.
     Declined(Request<Body>),
 }
+
+/// Why the registry answers, as the end of a sentence.
+pub(crate) type Declined = &'static str;
+
+/// A request that a plugin's policy has asked for.
+struct Wanted {
+    plugin: PluginName,
+    key: Option<String>,
+    instances: Vec<Instance>,
+    record: RecordBuilder,
+    /// Whether the registry has the tag.
+    is_known: bool,
+}
+
+const UNCLAIMED: Declined = "no single plugin claims its media type";
+const NO_RIGHT: Declined = "the user may not pull it through the plugin";
 
 impl Gateway {
     /// Offers a GET or HEAD of `/v2/<name>/manifests/<reference>`. Any other request is declined without being
@@ -49,62 +67,95 @@ impl Gateway {
         }
     }
 
-    async fn taken(&self, head: &Parts) -> Option<Response<Body>> {
-        let (repository, reference) = rewrite::parse_manifest_path(head.uri.path().strip_prefix("/v2/")?)?;
-        let principal = head.extensions.get::<Principal>()?;
-        if !self.access.allows(principal, Action::Pull, &repository) {
-            return None;
-        }
-        let claimed = match (self.registry.manifest(&repository, &reference).await, &reference) {
-            (Ok(_), Reference::Digest(_)) => return None,
-            (Ok(found), Reference::Tag(_)) => Some(found.manifest.event_media_type()?.clone()),
-            (Err(_), _) => None,
-        };
-        self.ask(head.clone(), claimed).await
+    /// The record of the request if a plugin would be asked. Nothing is sent or recorded.
+    pub(crate) async fn dry_offer(&self, head: &Parts) -> Result<Record, Declined> {
+        let Wanted { instances, mut record, .. } = self.wanted(head, RecordBuilder::for_dry_run).await?;
+        self.foresee(&mut record, instances).map_err(|_| "no instance of the plugin can take it")?;
+        Ok(record.close_quietly(StatusCode::OK))
     }
 
-    /// Evaluates the policy of the only claimant, and forwards the request if the policy decides to.
-    async fn ask(&self, head: Parts, claimed: Option<MediaType>) -> Option<Response<Body>> {
-        let snapshot = self.directory.snapshot();
-        let request = Request::from_parts(head, Body::empty());
-        let mut record = RecordBuilder::open(&request);
-        let (head, body) = request.into_parts();
-        let principal = head.extensions.get::<Principal>()?;
-        let mut input = input::input(head.method.as_str(), &head.uri, &head.headers, principal).ok()?;
-        input.media_type = claimed.clone().or(input.media_type);
-        let route = decide::select(&snapshot, &mut record, &input).ok()?;
-        let is_claimed = claimed.as_ref().is_none_or(|claimed| snapshot.claims(&route.plugin, claimed));
-        if route.by != Selected::MediaType || !is_claimed {
-            return None;
-        }
-        let mut body = RequestBody::new(body);
-        let (route, decision, trail) =
-            self.settle(&mut record, &snapshot, route, (&head, input, &mut body)).await.ok()?;
-        let Decision::Forward { key } = &decision else { return None };
-        access::check_decision(&self.access, &head, &route.plugin, &trail).ok()?;
-        let instances = replicas::ranked(&snapshot, &route, key.as_deref(), record.id());
-        let request = Request::from_parts(head, body.into_inner());
-        let answering = self.forward(&mut record, (&route.plugin, key.as_deref(), instances), request);
-        let answered = match claimed {
-            Some(_) => timeout(KNOWN_TAG_MAX, answering).await.ok(),
-            None => Some(answering.await),
-        };
+    async fn taken(&self, head: &Parts) -> Option<Response<Body>> {
+        let Wanted { plugin, key, instances, mut record, is_known } =
+            self.wanted(head, |record| record).await.ok()?;
+        let request = Request::from_parts(head.clone(), Body::empty());
+        let answering = self.forward(&mut record, (&plugin, key.as_deref(), instances), request);
+        let answered =
+            if is_known { timeout(KNOWN_TAG_MAX, answering).await.ok() } else { Some(answering.await) };
         let taken = answered
             .and_then(Result::ok)
             .filter(|response| response.status().is_success() || response.status().is_redirection());
         let outcome = if taken.is_some() { "taken" } else { "declined" };
-        let labels = [("plugin", route.plugin.to_string()), ("outcome", outcome.to_owned())];
+        let labels = [("plugin", plugin.to_string()), ("outcome", outcome.to_owned())];
         metrics::counter!("gossamer_gateway_offers_total", &labels).increment(1);
-        let mut response = taken?;
-        if let Ok(id) = HeaderValue::from_str(record.id()) {
-            response.headers_mut().insert(DECISION, id);
-        }
-        let is_counted = record.is_counted();
-        let record = record.close(response.status());
-        if is_counted {
-            self.trials.answered(&record);
-        }
-        self.decisions.keep(record);
-        Some(response)
+        Some(self.finish(record, taken?))
     }
+
+    /// Evaluates the policy of the only claimant.
+    async fn wanted(
+        &self,
+        head: &Parts,
+        mode: fn(RecordBuilder) -> RecordBuilder,
+    ) -> Result<Wanted, Declined> {
+        let principal = head.extensions.get::<Principal>().ok_or(NO_RIGHT)?;
+        let claimed = self.offered(head, principal).await?;
+        let snapshot = self.directory.snapshot();
+        let mut record = mode(RecordBuilder::open(&Request::from_parts(head.clone(), Body::empty())));
+        let input = input::input(head.method.as_str(), &head.uri, &head.headers, principal);
+        let mut input = input.map_err(|_| "its path is not valid")?;
+        input.media_type = claimed.clone().or(input.media_type);
+        let route = decide::select(&snapshot, &mut record, &input).map_err(|_| UNCLAIMED)?;
+        let is_claimed = claimed.as_ref().is_none_or(|claimed| snapshot.claims(&route.plugin, claimed));
+        if route.by != Selected::MediaType || !is_claimed {
+            return Err(UNCLAIMED);
+        }
+        record.by_media_type();
+        let mut body = RequestBody::new(Body::empty());
+        let settled = self.settle(&mut record, &snapshot, route, (head, input, &mut body)).await;
+        let (route, decision, trail) =
+            settled.map_err(|_| "the policy of the plugin for its media type failed")?;
+        let is_asked_for = self.policies.asks_for_registry_path(&route.policy, &trail, &self.lookups).await;
+        let (Decision::Forward { key }, true) = (&decision, is_asked_for) else {
+            return Err("the policy of the plugin for its media type does not ask for this path");
+        };
+        access::check_decision(&self.access, head, &route.plugin, &trail).map_err(|_| NO_RIGHT)?;
+        self.admits(head).await?;
+        let instances = replicas::ranked(&snapshot, &route, key.as_deref(), record.id());
+        Ok(Wanted { plugin: route.plugin, key: key.clone(), instances, record, is_known: claimed.is_some() })
+    }
+
+    /// Fails if no plugin may answer the request. Returns the type of the manifest, if the registry has one.
+    async fn offered(&self, head: &Parts, principal: &Principal) -> Result<Option<MediaType>, Declined> {
+        let (repository, reference) = manifest_read(head).ok_or("plugins answer only reads of manifests")?;
+        if !self.access.allows(principal, Action::Pull, &repository) {
+            return Err(NO_RIGHT);
+        }
+        match (self.registry.manifest(&repository, &reference).await, &reference) {
+            (Ok(_), Reference::Digest(_)) => Err("it has the digest"),
+            (Ok(found), Reference::Tag(_)) => {
+                found.manifest.event_media_type().cloned().map(Some).ok_or(UNCLAIMED)
+            }
+            (Err(_), _) => Ok(None),
+        }
+    }
+
+    /// A plugin does not answer for a manifest that the registry would refuse to serve.
+    async fn admits(&self, head: &Parts) -> Result<(), Declined> {
+        let Some(admission) = Admission::of(head, Action::Pull) else { return Ok(()) };
+        let refused = "the admission policy does not admit it";
+        let (repository, reference) = manifest_read(head).ok_or(refused)?;
+        let manifest = match self.registry.manifest(&repository, &reference).await {
+            Ok(manifest) => manifest,
+            Err(Error::NameUnknown(_) | Error::ManifestUnknown(_)) => return Ok(()),
+            Err(_) => return Err(refused),
+        };
+        let tags = reference.tag().map(std::slice::from_ref).unwrap_or_default();
+        let question = Question { action: Action::Pull, repository: &repository, tags, manifest: &manifest };
+        admission.check(head, question).await.map_err(|_| refused)
+    }
+}
+
+fn manifest_read(head: &Parts) -> Option<(RepositoryName, Reference)> {
+    let path =
+        head.uri.path().strip_prefix("/v2/").filter(|_| matches!(head.method, Method::GET | Method::HEAD))?;
+    rewrite::parse_manifest_path(path)
 }

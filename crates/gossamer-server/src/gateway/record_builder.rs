@@ -9,6 +9,7 @@ use http::{Request, StatusCode};
 use tokio::time::Instant;
 
 use crate::access::Principal;
+use crate::admission::Refusal;
 use crate::decisions::{self, Chosen, Decided, Record, Replica};
 use crate::http::problem::Problem;
 use crate::listeners::ClientAddress;
@@ -19,6 +20,7 @@ pub(super) struct RecordBuilder {
     is_refused: bool,
     is_counted: bool,
     is_dry_run: bool,
+    is_by_media_type: bool,
     opened: Instant,
 }
 
@@ -35,7 +37,14 @@ impl RecordBuilder {
             principal: extensions.get::<Principal>().map(Principal::name).unwrap_or_default(),
             client: extensions.get::<ClientAddress>().map(|client| client.0),
         });
-        Self { record, is_refused: false, is_counted: false, is_dry_run: false, opened: Instant::now() }
+        Self {
+            record,
+            is_refused: false,
+            is_counted: false,
+            is_dry_run: false,
+            is_by_media_type: false,
+            opened: Instant::now(),
+        }
     }
 
     /// The record of a request that no client made.
@@ -72,6 +81,23 @@ impl RecordBuilder {
     /// Notes that the client lacks the rights for what was decided.
     pub(super) fn refused(&mut self) {
         self.is_refused = true;
+    }
+
+    /// Explains the request by the admission policy instead of the router. Returns the error for the client.
+    pub(super) fn not_admitted(&mut self, refusal: Refusal) -> Problem {
+        self.is_refused = true;
+        self.is_counted = false; // it says nothing about the plugin's version
+        refusal.note(&mut self.record);
+        refusal.problem
+    }
+
+    /// Notes that a media type selected the plugin, so that the answer depends on the request's headers.
+    pub(super) fn by_media_type(&mut self) {
+        self.is_by_media_type = true;
+    }
+
+    pub(super) fn is_by_media_type(&self) -> bool {
+        self.is_by_media_type
     }
 
     /// Notes that the request counts when versions of the plugin are compared.

@@ -8,12 +8,12 @@ mod tests;
 
 use gossamer_oci::{Reference, RepositoryName};
 use gossamer_policy::{Input, Selected};
-use gossamer_registry::Registry;
 use http::request::Parts;
 use http::uri::PathAndQuery;
 use http::{StatusCode, Uri};
 
-use super::input;
+use super::{Gateway, input};
+use crate::access::{Action, Principal};
 use crate::directory::{Route, Snapshot};
 use crate::http::problem::Problem;
 
@@ -21,13 +21,20 @@ use crate::http::problem::Problem;
 const BY_MEDIA_TYPE: &str = "/artifacts/-";
 
 /// For `/artifacts/-/<repository>/manifests/<reference>`, the type of the named manifest takes precedence over the
-/// request's own.
-pub(super) async fn resolve_media_type(registry: &Registry, input: &mut Input) -> Result<(), Problem> {
+/// request's own. For a client that may not pull it, it is as if the manifest did not exist.
+pub(super) async fn resolve_media_type(
+    gateway: &Gateway,
+    principal: &Principal,
+    input: &mut Input,
+) -> Result<(), Problem> {
     let Some(rest) = input.path.strip_prefix(BY_MEDIA_TYPE).and_then(|rest| rest.strip_prefix('/')) else {
         return Ok(());
     };
     let Some((repository, reference)) = parse_manifest_path(rest) else { return Ok(()) };
-    match registry.manifest(&repository, &reference).await {
+    if !gateway.access.allows(principal, Action::Pull, &repository) {
+        return Ok(());
+    }
+    match gateway.registry.manifest(&repository, &reference).await {
         Ok(found) => {
             input.media_type = found.manifest.event_media_type().cloned().or(input.media_type.take())
         }

@@ -3,6 +3,7 @@
 mod ca;
 mod conflicts;
 mod doctor;
+mod dry_run;
 pub mod events;
 mod explain;
 mod gc;
@@ -77,6 +78,9 @@ async fn administer(State(admin): State<Arc<Admin>>, request: Request, next: Nex
         return next.run(request).await;
     };
     let problem = Problem::lacking(&principal, missing);
+    if request.extensions().get::<super::DryRun>().is_some() {
+        return problem.into_response();
+    }
     let refusal = Refusal { principal: principal.name(), status: problem.status(), detail: problem.detail() };
     let id = admin.gateway.decisions.refuse(&request, refusal);
     problem.decided(id.as_str()).into_response()

@@ -22,6 +22,12 @@ impl Denials {
         self.0.get_or_init(|| missing.clone());
     }
 
+    /// The decision of the access policy, if a refusal was noted.
+    pub(super) async fn trail(&self, gateway: &Gateway) -> Option<Arc<gossamer_policy::Trail>> {
+        let Denied { principal, action, repository } = self.0.get()?;
+        gateway.access.trail(principal, *action, repository.as_ref()).await
+    }
+
     /// If the response is a refusal that was noted, records the decision and adds its id to the response.
     pub(super) async fn settle(&self, gateway: &Gateway, request: Request, response: &mut Response) {
         let status = response.status();

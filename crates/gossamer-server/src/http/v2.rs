@@ -16,12 +16,15 @@ use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 
 use super::delegated::Delegated;
 use super::denied::Denials;
+use super::{DryRun, sandbox};
 use crate::access::{Access, Action, Missing, Principal};
 
+mod admitted;
 mod blobs;
 mod body;
 mod chunk;
 mod conditions;
+mod dry_run;
 mod error;
 pub(crate) mod headers;
 mod listings;
@@ -105,6 +108,7 @@ async fn serve(State(state): State<Shared>, request: Request) -> Response {
     let mut response = answer.unwrap_or_else(Failure::into_response);
     let (name, value) = API_VERSION;
     response.headers_mut().insert(name, value);
+    sandbox::apply(response.headers_mut());
     response
 }
 
@@ -114,6 +118,9 @@ async fn answer(state: &Shared, parts: &Parts, body: RequestBody) -> Result<Resp
     let query = Query::parse(parts.uri.query().unwrap_or_default())?;
     let principal = parts.extensions.get().ok_or(Failure::Unauthorized(None))?;
     let call = Call { state, parts, principal, delegated: parts.extensions.get(), query };
+    if call.is_dry_run() && !parts.method.is_safe() {
+        return dry_run::write(&call, route, body).await;
+    }
     match route {
         Route::Base => base(&call),
         Route::Catalog => listings::catalog(&call).await,
@@ -172,6 +179,10 @@ impl Call<'_> {
 
     fn registry(&self) -> &Registry {
         &self.state.registry
+    }
+
+    fn is_dry_run(&self) -> bool {
+        self.parts.extensions.get::<DryRun>().is_some()
     }
 
     /// Refuses every method but `GET` and `HEAD`.

@@ -10,7 +10,7 @@ use gossamer_cluster::{Cluster, Examiner, ExaminerSlot};
 use gossamer_identity::Identity;
 use gossamer_policy::Policies;
 use gossamer_registry::Registry;
-use gossamer_wire::{Record, Role};
+use gossamer_wire::{Generation, Record, Role};
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use tokio_util::sync::CancellationToken;
@@ -18,11 +18,12 @@ use tokio_util::task::TaskTracker;
 use tracing::info;
 
 use super::{Addresses, Background, Server, StartError, port};
-use crate::access::{Access, AdminToken, Proofs};
+use crate::access::{Access, AccessError, AdminToken, Proofs};
+use crate::admission::Admission;
 use crate::agents::Agents;
 use crate::binding::OwnRegistry;
 use crate::calls::CoreCalls;
-use crate::config::Config;
+use crate::config::{Additions, Config, ConfigFile};
 use crate::decisions::{self, Decisions};
 use crate::directory::{self, Directory, Rules, Seal};
 use crate::fanout::{Fanout, retention};
@@ -54,6 +55,7 @@ struct LocalState {
     registry: Registry,
     sinks: Sinks,
     access: Arc<Access>,
+    admission: Option<Admission>,
     decisions: Arc<Decisions>,
     /// Set once the core has joined the cluster.
     directory: Arc<OnceLock<Directory>>,
@@ -61,6 +63,19 @@ struct LocalState {
     fanout: Arc<OnceLock<Fanout>>,
     /// Active once the core has joined the cluster.
     examiner_slot: ExaminerSlot,
+}
+
+impl ConfigFile {
+    /// Like [`Config::start_joining`]. Boxed, so that the core is compiled in this crate, and optimised even if its
+    /// caller is not.
+    #[inline(never)]
+    pub fn start(
+        self,
+        token: Option<&str>,
+        own: OwnRegistry,
+    ) -> LocalBoxFuture<'_, Result<Server, StartError>> {
+        Box::pin(self.config.start_in_order(token, own, self.additions))
+    }
 }
 
 impl Config {
@@ -72,21 +87,24 @@ impl Config {
 
     /// Like [`start`](Self::start), with a token with which an additional core joins the mesh at its first start.
     pub async fn start_with(self, token: Option<&str>) -> Result<Server, StartError> {
-        self.start_in_order(token, OwnRegistry::Allow).await
+        self.start_in_order(token, OwnRegistry::Allow, Additions::default()).await
     }
 
     /// Like [`start_with`](Self::start_with), and can refuse to join with a registry that is not the mesh's.
-    /// Boxed, so that the core is compiled in this crate, and optimised even if its caller is not.
-    #[inline(never)]
     pub fn start_joining(
         self,
         token: Option<&str>,
         own: OwnRegistry,
     ) -> LocalBoxFuture<'_, Result<Server, StartError>> {
-        Box::pin(self.start_in_order(token, own))
+        ConfigFile::from(self).start(token, own)
     }
 
-    async fn start_in_order(mut self, token: Option<&str>, own: OwnRegistry) -> Result<Server, StartError> {
+    async fn start_in_order(
+        mut self,
+        token: Option<&str>,
+        own: OwnRegistry,
+        additions: Additions,
+    ) -> Result<Server, StartError> {
         self.access.check(self.listen)?;
         let front = self.tls.open()?.map_or(ListenerKind::Public, |tls| ListenerKind::Secured(Arc::new(tls)));
         http::metrics::install();
@@ -94,7 +112,7 @@ impl Config {
         let grace = self.grace();
         let registry = self.open_registry().await?;
         self.enter(token, own).await?;
-        let local = self.open_local(registry).await?;
+        let local = self.open_local(registry, additions).await?;
         let public = listen(self.listen, &self).await?;
         let mesh = listen(self.mesh_listen, &self).await?;
         let cluster = self.join(&local).await?;
@@ -135,9 +153,9 @@ impl Config {
             Addresses { http: public.address(), mesh: mesh.address(), cluster: cluster.local_addr() };
         let (accepting, connections) = (CancellationToken::new(), TaskTracker::new());
         let kind = ListenerKind::Mesh(local.identity.clone());
-        let serve = public.serve(front, http::public(state.clone()), connections.clone(), accepting.clone());
-        connections.spawn(serve);
-        connections.spawn(mesh.serve(kind, http::mesh(state), connections.clone(), accepting.clone()));
+        let (for_clients, for_nodes) = http::routers(state, local.admission.as_ref());
+        connections.spawn(public.serve(front, for_clients, connections.clone(), accepting.clone()));
+        connections.spawn(mesh.serve(kind, for_nodes, connections.clone(), accepting.clone()));
         let service = self.mesh_service(addresses);
         presence.change(|record| record.service = Some(service));
         info!(http = %addresses.http, mesh = %addresses.mesh, cluster = %addresses.cluster, "Core is ready");
@@ -182,7 +200,8 @@ impl Config {
     }
 
     /// Opens everything that is local to this core.
-    async fn open_local(&self, registry: Registry) -> Result<LocalState, StartError> {
+    async fn open_local(&self, registry: Registry, additions: Additions) -> Result<LocalState, StartError> {
+        let Additions { admission, issuer_token_files } = additions;
         let (data, mesh) = (self.data.clone(), self.mesh.clone());
         let lifetimes = self.lifetimes()?;
         let opened = spawn_blocking(move || {
@@ -191,8 +210,7 @@ impl Config {
             let issuer = Issuer::open(&layout.identity(), &mesh, lifetimes)?;
             let generation = generation::begin(&layout.generation()).map_err(failed)?;
             let identity = issuer.own_identity()?;
-            let admin = AdminToken::load_or_create(&layout.admin_token())
-                .map_err(crate::access::AccessError::from)?;
+            let admin = AdminToken::load_or_create(&layout.admin_token()).map_err(AccessError::from)?;
             Ok::<_, StartError>((layout, generation, issuer, identity, admin))
         });
         let (layout, generation, issuer, identity, admin) =
@@ -202,24 +220,16 @@ impl Config {
         let sinks = self.sinks().await?;
         let proofs = Proofs { admin, identity: Some(identity.clone()) };
         let accepts_certificates = self.tls.client_authorities.is_some();
-        let access =
-            Arc::new(Access::for_listener(policies.clone(), &self.access, proofs, accepts_certificates)?);
+        let access = Access::for_listener(policies.clone(), &self.access, proofs, accepts_certificates)?;
+        let access = Arc::new(access.with_token_files(&self.access, &issuer_token_files)?);
         let decisions = Decisions::open(&self.decisions).map_err(|source| {
             let path = self.decisions.log.file.clone().unwrap_or_default();
             StartError::Data { path, source }
         })?;
         let decisions = Arc::new(decisions);
-        let record = Record {
-            node: identity.node(),
-            revision: 0,
-            generation,
-            role: Role::Core,
-            version: env!("CARGO_PKG_VERSION").parse().ok(),
-            service: None,
-            announcement: None,
-            route_table: None,
-            leaving: false,
-        };
+        let admission = admission.map(|config| config.open(&policies, &registry, &decisions));
+        let admission = admission.transpose().map_err(AccessError::from)?;
+        let record = first_record(&identity, generation);
         let (directory, fanout, examiner_slot) = (Arc::default(), Arc::default(), ExaminerSlot::default());
         Ok(LocalState {
             layout,
@@ -230,6 +240,7 @@ impl Config {
             registry,
             sinks,
             access,
+            admission,
             decisions,
             directory,
             fanout,
@@ -370,6 +381,21 @@ impl Config {
             None if bound.ip().is_unspecified() => SocketAddr::new(addresses.cluster.ip(), bound.port()),
             None => bound,
         }
+    }
+}
+
+/// What a core gossips of itself before it serves.
+fn first_record(identity: &Identity, generation: Generation) -> Record {
+    Record {
+        node: identity.node(),
+        revision: 0,
+        generation,
+        role: Role::Core,
+        version: env!("CARGO_PKG_VERSION").parse().ok(),
+        service: None,
+        announcement: None,
+        route_table: None,
+        leaving: false,
     }
 }
 

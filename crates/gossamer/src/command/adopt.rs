@@ -1,7 +1,7 @@
 //! `gossamer adopt`: overrules a core's refusal of its store or its catalog.
 
 use anyhow::Context as _;
-use gossamer_server::Config;
+use gossamer_server::ConfigFile;
 use serde_json::json;
 
 use crate::cli::{Adopt, Output};
@@ -11,7 +11,7 @@ pub(super) async fn run(command: Adopt, output: Output) -> anyhow::Result<()> {
     logging::start("warn");
     let (json, text) = match command {
         Adopt::Store(target) => {
-            let config = Config::read(&target.config)?;
+            let config = ConfigFile::read(&target.config)?.config;
             eprintln!("Looking for each blob of the catalog");
             let adopted = config.adopt_store().await.context("the store was not adopted")?;
             let mut text = format!("The store {} now belongs to this catalog.", adopted.store);
@@ -22,8 +22,11 @@ pub(super) async fn run(command: Adopt, output: Output) -> anyhow::Result<()> {
             (json!(adopted), text)
         }
         Adopt::Catalog(target) => {
-            let mesh =
-                Config::read(&target.config)?.adopt_catalog().await.context("the catalog was not adopted")?;
+            let mesh = ConfigFile::read(&target.config)?
+                .config
+                .adopt_catalog()
+                .await
+                .context("the catalog was not adopted")?;
             (json!({ "mesh": mesh }), format!("The catalog now belongs to the mesh {mesh}."))
         }
     };

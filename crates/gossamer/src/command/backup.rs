@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::Context as _;
-use gossamer_server::Config;
+use gossamer_server::ConfigFile;
 use gossamer_server::backup::{ProgressCallback, Scope, Snapshot, SnapshotInfo, snapshots};
 use indicatif::HumanBytes;
 use serde_json::json;
@@ -19,7 +19,7 @@ const PUSH_AGAIN: &str = "Push them again. `gossamer verify --config FILE` names
 pub(super) async fn back_up(options: Backup, output: Output) -> anyhow::Result<()> {
     let Backup { directory, config, keep, list: only_list } = options;
     let Some(config) = config.filter(|_| !only_list) else { return list(&directory, output) };
-    let config = Config::read(&config)?;
+    let config = ConfigFile::read(&config)?.config;
     let report = with_progress(move |progress| Ok(config.back_up(&directory, keep, &progress)?));
     let report = report.await.context("the backup did not finish")?;
     if output == Output::Json {
@@ -45,7 +45,7 @@ pub(super) async fn back_up(options: Backup, output: Output) -> anyhow::Result<(
 
 pub(super) async fn restore(options: Restore, output: Output) -> anyhow::Result<()> {
     let Restore { directory, config: path, snapshot, reuse_store, identity_only } = options;
-    let config = Config::read(&path)?;
+    let config = ConfigFile::read(&path)?.config;
     let scope = match (identity_only, reuse_store) {
         (true, _) => Scope::Identity,
         (false, true) => Scope::ReusingStore,
@@ -73,7 +73,7 @@ pub(super) async fn restore(options: Restore, output: Output) -> anyhow::Result<
 pub(super) async fn verify(options: Verify, output: Output) -> anyhow::Result<()> {
     let Verify { directory, snapshot, config } = options;
     let report = with_progress(move |progress| match config {
-        Some(config) => Ok(Config::read(&config)?.verify(&progress)?),
+        Some(config) => Ok(ConfigFile::read(&config)?.config.verify(&progress)?),
         None => Ok(Snapshot::open(&directory.unwrap_or_default(), snapshot)?.verify(&progress)?),
     });
     let report = report.await.context("cannot verify")?;

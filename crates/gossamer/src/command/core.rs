@@ -1,7 +1,7 @@
 //! `gossamer core`: runs a core node in this process.
 
 use anyhow::Context;
-use gossamer_server::{Config, OwnRegistry};
+use gossamer_server::{ConfigFile, OwnRegistry};
 use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -10,13 +10,14 @@ use crate::{bundled, logging, print};
 
 pub(super) async fn run(options: Core, output: Output) -> anyhow::Result<()> {
     logging::start("info");
-    let mut config = Config::read(&options.config)?;
-    config.join_file = options.join_file.or(config.join_file);
+    let mut file = ConfigFile::read(&options.config)?;
+    let config = &mut file.config;
+    config.join_file = options.join_file.or(config.join_file.take());
     config.policies.trusted.extend(bundled::policies());
     let scheme = if config.tls.certificate.is_some() { "https" } else { "http" };
     let token = std::env::var("GOSSAMER_JOIN").ok().filter(|token| !token.is_empty());
     let own = if options.own_registry { OwnRegistry::Allow } else { OwnRegistry::Refuse };
-    let server = config.start_joining(token.as_deref(), own).await.context("cannot start the core")?;
+    let server = file.start(token.as_deref(), own).await.context("cannot start the core")?;
     // Signals are handled before the core reports that it is ready.
     let stopped = stop_signal()?;
     let addresses = server.addresses();

@@ -1,5 +1,6 @@
 //! `gossamer explain`: explains how a request is routed.
 
+use anyhow::{Context as _, ensure};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 
@@ -20,24 +21,57 @@ pub(super) async fn run(options: Explain, api: &Api, output: Output) -> anyhow::
     }
 }
 
-fn path(options: &Explain) -> Result<String, Failure> {
-    let Explain { why_not, subject, url } = options;
-    let encoded = |text: &str| utf8_percent_encode(text, NON_ALPHANUMERIC).to_string();
+/// The most that fits into the target of a request when every byte is escaped.
+const DATA_BYTES_MAX: usize = 8 << 10;
+
+fn path(options: &Explain) -> anyhow::Result<String> {
+    let Explain { why_not, headers, user, groups, data, subject, url } = options;
     let is_id = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_hexdigit());
-    let why_not = |sign: char| {
-        let plugin = why_not.as_ref().map(|plugin| format!("{sign}why_not={}", encoded(plugin)));
-        plugin.unwrap_or_default()
-    };
+    let lines = |lines: &[String]| (!lines.is_empty()).then(|| lines.join("\n"));
+    let parameters = [
+        ("method", url.as_ref().map(|_| subject.to_ascii_uppercase())),
+        ("url", url.clone()),
+        ("principal", user.as_deref().map(principal)),
+        ("groups", lines(groups)),
+        ("headers", lines(headers)),
+        ("body", data.as_deref().map(body).transpose()?),
+        ("why_not", why_not.clone()),
+    ];
+    let given = parameters.into_iter().filter_map(|(name, value)| {
+        Some(format!("{name}={}", utf8_percent_encode(&value?, NON_ALPHANUMERIC)))
+    });
+    let query = given.collect::<Vec<_>>().join("&");
     match url {
-        Some(url) => Ok(format!(
-            "/api/v1/explain?method={}&url={}{}",
-            encoded(&subject.to_ascii_uppercase()),
-            encoded(url),
-            why_not('&')
-        )),
-        None if is_id(subject) => Ok(format!("/api/v1/decisions/{subject}{}", why_not('?'))),
+        Some(_) => Ok(format!("/api/v1/explain?{query}")),
+        None if is_id(subject) => Ok(format!("/api/v1/decisions/{subject}?{query}")),
         None => Err(Failure::new(Class::Failed, format!("{subject:?} is not the id of a decision"))
-            .advise("Give the value of a Gossamer-Decision header, or a method and a URL: explain GET /artifacts/static/docs/file/x")),
+            .advise("Give the value of a Gossamer-Decision header, or a method and a URL: explain GET /artifacts/static/docs/file/x").into()),
+    }
+}
+
+/// A plain name is that of an account.
+fn principal(user: &str) -> String {
+    let is_whole = user.contains('/') || ["anonymous", "admin", "core"].contains(&user);
+    // People write NAME:PASSWORD for curl. The password must not end up in a URL.
+    if is_whole { user.to_owned() } else { format!("user/{}", user.split(':').next().unwrap_or_default()) }
+}
+
+fn body(data: &str) -> anyhow::Result<String> {
+    let read = |path| std::fs::read_to_string(path).with_context(|| format!("cannot read {path} as text"));
+    let body = data.strip_prefix('@').map_or_else(|| Ok(data.to_owned()), read)?;
+    ensure!(
+        body.len() <= DATA_BYTES_MAX,
+        "the body has more than {DATA_BYTES_MAX} bytes: send the request, and explain its id"
+    );
+    Ok(body)
+}
+
+/// The status, unless it is a plugin's answer to a request that was never sent.
+fn status(record: &Value) -> String {
+    let is_open = record.get("handler").is_some() && text(record, "/decision/action") == "forward";
+    match text(record, "/status") {
+        status if is_open && status == "200" => String::new(),
+        status => status,
     }
 }
 
@@ -46,6 +80,10 @@ fn describe(record: &Value) -> String {
     let mut page = Page::default();
     page.head(&format!("{} {}", text(record, "/method"), text(record, "/target")));
     page.why_not(record.get("why_not"));
+    page.field("user", &text(record, "/principal"));
+    page.field("status", &status(record));
+    page.field("handler", &text(record, "/handler").replace("admin_api", "admin API"));
+    page.field("denied by", &text(record, "/denied_by/policy"));
     page.field("decision", &sentence(record.get("decision")));
     page.field("replay", &replay(record));
     page.field("message", &text(record, "/detail"));

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use gossamer_server::Config;
+use gossamer_server::ConfigFile;
 use indicatif::HumanBytes;
 
 use super::stages;
@@ -14,7 +14,7 @@ use crate::{logging, print};
 pub(super) async fn run(options: Migrate, output: Output) -> anyhow::Result<()> {
     logging::start("warn");
     let Migrate { from, to } = options;
-    let (source, target) = (Config::read(&from)?, Config::read(&to)?);
+    let (source, target) = (ConfigFile::read(&from)?.config, ConfigFile::read(&to)?.config);
     let moved = source.relocate(&target, stages::show()).await;
     let moved = moved.map_err(|error| {
         let failure = Failure::new(Class::Failed, "the registry was not moved").advise(error.advice());

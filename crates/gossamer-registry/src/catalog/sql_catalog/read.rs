@@ -220,6 +220,22 @@ pub(super) fn tags_of(
     connection.prepare_cached(sql)?.query_map(parameters, |row| parsed(row, "name"))?.collect()
 }
 
+pub(super) fn parents(
+    connection: &Connection,
+    repository: &RepositoryName,
+    digest: &Digest,
+    entries: usize,
+) -> sql::Result<Vec<Digest>> {
+    let sql = "SELECT m.manifest FROM repositories r JOIN manifest_references m ON m.repository = r.id
+        WHERE r.name = ?1 AND m.target = ?2 ORDER BY m.manifest LIMIT ?3";
+    connection
+        .prepare_cached(sql)?
+        .query_map(params![repository.as_str(), digest.to_string(), limit(entries)], |row| {
+            parsed(row, "manifest")
+        })?
+        .collect()
+}
+
 pub(super) fn repositories(
     connection: &Connection,
     after: &str,

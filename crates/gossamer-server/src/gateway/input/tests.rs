@@ -1,5 +1,7 @@
 //! Tests of the input of policies.
 
+use gossamer_oci::MediaType;
+
 use super::*;
 
 fn see(target: &str, pairs: &[(&str, &str)]) -> Result<Input, Problem> {
@@ -52,6 +54,6 @@ fn credentials_are_not_seen_and_types_are_parsed() {
     assert_eq!(input.media_type.unwrap().as_str(), "application/json");
     assert_eq!(
         input.accept.iter().map(MediaType::as_str).collect::<Vec<_>>(),
-        ["application/json", "text/plain"]
+        ["text/plain", "application/json"]
     );
 }

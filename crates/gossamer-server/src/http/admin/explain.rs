@@ -2,17 +2,20 @@
 
 use std::sync::Arc;
 
+use axum::body::Body;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
 use gossamer_oci::PluginName;
-use gossamer_policy::{Attempt, Explanation, Input, Request, Trail, WhyNot};
+use gossamer_policy::{Attempt, Explanation, Input, Policy, Request, Trail, WhyNot};
 use http::{HeaderMap, StatusCode, Uri};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
+use super::dry_run::{self, Handler};
 use super::{Admin, why_not};
-use crate::access::Principal;
+use crate::access::{Access, Principal, User, UserKind};
+use crate::admission::Admission;
 use crate::chain::Chain;
 use crate::decisions::{DecisionId, Record};
 use crate::directory::media_types;
@@ -27,8 +30,16 @@ pub(super) struct Question {
     method: String,
     /// A path with its query, or a complete URL, whose host is then used.
     url: String,
-    /// The principal of the request: `anonymous`, `admin` or `plugin/<name>`. Defaults to the caller.
+    /// The principal of the request, such as `anonymous` or `user/ann`. Defaults to the caller.
     principal: Option<String>,
+    /// The groups of a user without an account, one per line.
+    #[serde(default)]
+    groups: String,
+    /// `Name: value`, one per line.
+    #[serde(default)]
+    headers: String,
+    #[serde(default)]
+    body: String,
     /// A plugin that does not get the request, to explain why.
     why_not: Option<PluginName>,
 }
@@ -48,36 +59,77 @@ fn get() -> String {
 pub(super) async fn explain(
     State(admin): State<Arc<Admin>>,
     Extension(asker): Extension<Principal>,
+    admission: Option<Extension<Admission>>,
     question: Result<Query<Question>, QueryRejection>,
 ) -> Result<Json<Value>, Problem> {
     let Query(question) = question.map_err(|rejection| malformed(&rejection))?;
-    let Question { method, url, principal, why_not } = question;
-    let principal = match principal {
-        Some(name) => name.parse().map_err(|_| {
-            Problem::new(
-                StatusCode::BAD_REQUEST,
-                format!("{name:?} is not anonymous, admin or plugin/<name>"),
-            )
-        })?,
-        None => asker,
-    };
-    let uri: Uri = url
-        .parse()
-        .map_err(|error| Problem::new(StatusCode::BAD_REQUEST, format!("{url:?} is not a URL: {error}")))?;
-    let mut request = http::Request::builder()
-        .method(method.as_str())
-        .uri(uri)
-        .body(axum::body::Body::empty())
-        .map_err(|error| Problem::new(StatusCode::BAD_REQUEST, error.to_string()))?;
+    let admission = admission.map(|Extension(admission)| admission);
+    let mut request = question.request()?;
+    let (principal, is_known) = question.principal(&admin.gateway.access, asker)?;
     request.extensions_mut().insert(principal);
-    let record = admin.gateway.dry_run(request).await;
-    shown(&admin.gateway, &record, why_not.as_ref()).await.map(Json)
+    if let Some(admission) = &admission {
+        request.extensions_mut().insert(admission.clone());
+    }
+    let (handler, record) = if is_known {
+        dry_run::run(&admin, request).await
+    } else {
+        let (status, detail) = (StatusCode::UNAUTHORIZED, Some("there is no such account".to_owned()));
+        (Handler::Core, Record { status, detail, ..dry_run::begin(&request) })
+    };
+    let mut shown = shown(&admin.gateway, admission.as_ref(), &record, question.why_not.as_ref()).await?;
+    shown.as_object_mut().map(|fields| fields.insert("handler".to_owned(), json!(handler)));
+    Ok(Json(shown))
+}
+
+// === impl Question ===
+
+impl Question {
+    fn request(&self) -> Result<http::Request<Body>, Problem> {
+        let Self { method, url, headers, body, .. } = self;
+        let uri: Uri = url.parse().map_err(|error| invalid(format!("{url:?} is not a URL: {error}")))?;
+        let mut request = http::Request::builder().method(method.as_str()).uri(uri);
+        for line in headers.lines() {
+            let (name, value) =
+                line.split_once(':').ok_or_else(|| invalid("a header must be NAME: VALUE"))?;
+            if name.trim().eq_ignore_ascii_case("authorization") {
+                return Err(invalid("name the user instead of giving credentials"));
+            }
+            request = request.header(name.trim(), value.trim());
+        }
+        request.body(Body::from(body.clone())).map_err(|error| invalid(error.to_string()))
+    }
+
+    /// The principal with its groups, and whether it could log in.
+    fn principal(&self, access: &Access, asker: Principal) -> Result<(Principal, bool), Problem> {
+        let named = self
+            .principal
+            .as_ref()
+            .map(|name| name.parse().map_err(|error| invalid(format!("{name:?}: {error}"))));
+        let groups: Vec<String> = self.groups.lines().map(str::to_owned).collect();
+        match named.transpose()? {
+            Some(Principal::User(user)) if user.kind != UserKind::Password => {
+                Ok((Principal::User(Arc::new(User { groups, ..User::clone(&user) })), true))
+            }
+            _ if !groups.is_empty() => {
+                Err(invalid("groups can be given only for oidc/… and certificate/… users"))
+            }
+            Some(Principal::User(user)) => {
+                Ok(access.account(&user.name).map_or((Principal::User(user), false), |known| (known, true)))
+            }
+            named => Ok((named.unwrap_or(asker), true)),
+        }
+    }
+}
+
+fn invalid(detail: impl Into<String>) -> Problem {
+    Problem::new(StatusCode::BAD_REQUEST, detail)
 }
 
 /// A recent decision of this core, by id.
 pub(super) async fn decision(
     State(admin): State<Arc<Admin>>,
     Path(id): Path<String>,
+    admission: Option<Extension<Admission>>,
     question: Result<Query<WhyNotQuestion>, QueryRejection>,
 ) -> Result<Json<Value>, Problem> {
     let Query(WhyNotQuestion { why_not }) = question.map_err(|rejection| malformed(&rejection))?;
@@ -89,7 +141,7 @@ pub(super) async fn decision(
             format!("decision {id} is not known to this core, or is no longer kept"),
         )
     })?;
-    shown(&admin.gateway, &record, why_not.as_ref()).await.map(Json)
+    shown(&admin.gateway, admission.as_deref(), &record, why_not.as_ref()).await.map(Json)
 }
 
 fn malformed(rejection: &QueryRejection) -> Problem {
@@ -98,11 +150,17 @@ fn malformed(rejection: &QueryRejection) -> Problem {
 
 /// Describes a record. The decision is replayed in the policy that made it, active or not, with the rules that held. If
 /// `plugin` is given, the description says why that plugin did not get the request.
-async fn shown(gateway: &Gateway, record: &Record, plugin: Option<&PluginName>) -> Result<Value, Problem> {
+async fn shown(
+    gateway: &Gateway,
+    admission: Option<&Admission>,
+    record: &Record,
+    plugin: Option<&PluginName>,
+) -> Result<Value, Problem> {
+    let admission = admission.map(Admission::policy);
     let mut shown = serde_json::to_value(record)
         .map_err(|_| Problem::new(StatusCode::INTERNAL_SERVER_ERROR, "cannot write the decision as JSON"))?;
     let explained = match &record.trail {
-        Some(trail) => Some(replayed(gateway, trail).await),
+        Some(trail) => Some(replayed(gateway, admission, trail).await),
         None => None,
     };
     let Value::Object(fields) = &mut shown else { return Ok(shown) };
@@ -120,9 +178,12 @@ async fn shown(gateway: &Gateway, record: &Record, plugin: Option<&PluginName>) 
         match explanation {
             Ok(explanation) => {
                 insert(fields, &explanation);
-                if record.trail.as_ref().is_some_and(|trail| trail.policy == gateway.access.policy().digest())
-                {
-                    fields.insert("denied_by".to_owned(), denied_by(record, &explanation));
+                let decided = record.trail.as_ref().map(|trail| trail.policy);
+                let ours = [("authz", Some(gateway.access.policy())), ("admission", admission)];
+                let is_it =
+                    |(_, policy): &(_, Option<&Arc<Policy>>)| policy.map(|policy| policy.digest()) == decided;
+                if let Some((name, _)) = ours.into_iter().find(is_it) {
+                    fields.insert("denied_by".to_owned(), denied_by(name, record, &explanation));
                 }
             }
             Err(reason) => drop(fields.insert("rules_unknown".to_owned(), Value::String(reason))),
@@ -132,8 +193,13 @@ async fn shown(gateway: &Gateway, record: &Record, plugin: Option<&PluginName>) 
 }
 
 /// Repeats the decision from its record alone. Returns the result and what the policy did.
-async fn replayed(gateway: &Gateway, trail: &Trail) -> (Value, Result<Explanation, String>) {
-    let of_access = Some(gateway.access.policy()).filter(|policy| policy.digest() == trail.policy);
+async fn replayed(
+    gateway: &Gateway,
+    admission: Option<&Arc<Policy>>,
+    trail: &Trail,
+) -> (Value, Result<Explanation, String>) {
+    let mut ours = admission.into_iter().chain([gateway.access.policy()]);
+    let of_access = ours.find(|policy| policy.digest() == trail.policy);
     let active = gateway.directory.snapshot().policy(trail.policy).or_else(|| of_access.cloned());
     let is_active = active.is_some();
     let Some(policy) = active.or_else(|| gateway.decisions.policy(trail.policy)) else {
@@ -150,15 +216,15 @@ async fn replayed(gateway: &Gateway, trail: &Trail) -> (Value, Result<Explanatio
     (replay, explanation.map_err(|error| Chain(&error).to_string()))
 }
 
-/// The access rule that refused the request, and the allowing rules that did not hold.
-fn denied_by(record: &Record, explanation: &Explanation) -> Value {
+/// The rule of the core's own policy that refused the request, and the allowing rules that did not hold.
+fn denied_by(policy: &str, record: &Record, explanation: &Explanation) -> Value {
     let held = |name: &str| {
         let rule = explanation.rules.iter().find(|rule| rule.name == name)?;
         rule.value.as_ref().map(|_| rule.line)
     };
     let allows = explanation.bodies.iter().filter(|body| body.rule == "allow");
     json!({
-        "policy": "authz",
+        "policy": policy,
         "rule": "output",
         "line": held("output"),
         "allow": held("allow").is_some(),

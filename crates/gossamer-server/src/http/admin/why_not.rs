@@ -113,6 +113,10 @@ fn selected(table: &RouteTable, record: &Record, plugin: &PluginName) -> Conditi
     let Some(input) = asked(record) else {
         return Condition { name: "request", outcome: Err("the request names no path".to_owned()) };
     };
+    if record.routes.is_none() && input.path.starts_with("/v2/") {
+        let because = record.detail.clone().unwrap_or_else(|| "the registry answers".to_owned());
+        return Condition { name: "selected", outcome: Err(because) };
+    }
     let media_types = media_types(&input);
     let request = Request { path: &input.path, host: &input.host, media_types: &media_types };
     let others = table.why_not(&request);

@@ -2,6 +2,7 @@
 //! revealed to the client.
 
 use std::error::Error as _;
+use std::sync::Arc;
 
 use axum::Json;
 use axum::response::{IntoResponse, Response};
@@ -17,9 +18,11 @@ use super::manifests::TAGS_MAX;
 use super::uploads::received;
 use crate::access::Missing;
 use crate::access::deferred::InvalidRequirement;
+use crate::admission::Refusal;
 use crate::chain::Chain;
+use crate::decisions::DecisionId;
 use crate::http::delegated::{REFUSAL, encode_refusal};
-use crate::http::problem::CHALLENGE;
+use crate::http::problem::{CHALLENGE, DECISION};
 
 /// `Retry-After` of a 429, in seconds: uploads take minutes, not moments.
 const RETRY_AFTER_SECONDS: HeaderValue = HeaderValue::from_static("30");
@@ -41,6 +44,9 @@ pub(super) enum Failure {
     Denied { missing: Box<Missing>, is_for_user: bool },
     #[error(transparent)]
     Requirement(#[from] InvalidRequirement),
+    /// Clients show the message and no header, so the message has the id, too.
+    #[error("{}{}", refusal.problem.detail(), id.map(|id| format!(" (decision {id})")).unwrap_or_default())]
+    NotAdmitted { refusal: Arc<Refusal>, id: Option<DecisionId> },
     #[error(transparent)]
     Name(#[from] InvalidRepositoryName),
     #[error(transparent)]
@@ -95,6 +101,10 @@ impl Failure {
             Self::Denied { missing, is_for_user: true } => {
                 response(StatusCode::FORBIDDEN, ErrorCode::Denied).with(REFUSAL, encode_refusal(missing))
             }
+            Self::NotAdmitted { refusal, id } => ErrorResponse {
+                header: id.map(|id| (DECISION, headers::value(id))),
+                ..response(refusal.problem.status(), ErrorCode::Denied)
+            },
             Self::Name(_) | Self::NameTooLong { .. } => {
                 response(StatusCode::BAD_REQUEST, ErrorCode::NameInvalid)
             }
@@ -125,6 +135,7 @@ impl Failure {
             | Self::Unauthorized(_)
             | Self::Denied { .. }
             | Self::Requirement(_)
+            | Self::NotAdmitted { .. }
             | Self::Name(_)
             | Self::Digest(_)
             | Self::Tag(_)
@@ -170,6 +181,9 @@ impl IntoResponse for Failure {
             None => (status, Json(ErrorBody { errors: Vec::new() })).into_response(),
         };
         response.headers_mut().extend(header);
+        if let Self::NotAdmitted { refusal, id: None } = self {
+            response.extensions_mut().insert(refusal); // for `explain`
+        }
         response
     }
 }

@@ -10,7 +10,7 @@ use http::{HeaderMap, Method, StatusCode};
 use super::body::RequestBody;
 use super::error::Failure;
 use super::headers::{DOCKER_CONTENT_DIGEST, OCI_SUBJECT, OCI_TAG, value};
-use super::{Call, conditions};
+use super::{Call, admitted, conditions};
 use crate::access::{Action, Missing, deferred};
 use crate::http::{author, content};
 
@@ -28,12 +28,10 @@ pub(super) async fn answer(
         Method::GET | Method::HEAD => {
             call.require(Action::Pull, &repository)?;
             let manifest = call.registry().manifest(&repository, &reference).await?;
+            admitted::pull(call, &repository, &reference, &manifest).await?;
             Ok(content::manifest(call.method(), call.headers(), &manifest))
         }
-        Method::PUT => {
-            call.require(Action::Push, &repository)?;
-            put(call, repository, reference, body).await
-        }
+        Method::PUT => put(call, checked(call, repository, reference, body).await?).await,
         Method::DELETE => {
             call.require_deletes("GET, HEAD, PUT")?;
             require_delete(call, &repository, &reference).await?;
@@ -51,12 +49,22 @@ pub(super) async fn answer(
     }
 }
 
-async fn put(
+async fn put(call: &Call<'_>, put: PutManifest) -> Result<Response, Failure> {
+    let (repository, tags) = (put.repository.clone(), put.tags.clone());
+    let stored = call.registry().put_manifest(put).await.map_err(|error| not_stored(call, &repository, error))?;
+    let mut response = created(&repository, &stored, &tags);
+    name_event(response.headers_mut(), call, stored.sequence);
+    Ok(response)
+}
+
+/// Reads a push, and checks everything that the registry does not check itself.
+pub(super) async fn checked(
     call: &Call<'_>,
     repository: RepositoryName,
     reference: Reference,
     body: RequestBody,
-) -> Result<Response, Failure> {
+) -> Result<PutManifest, Failure> {
+    call.require(Action::Push, &repository)?;
     call.require_name(&repository)?;
     let content_type = content_type(call.headers())?;
     let tags = tags(call, &reference)?;
@@ -68,26 +76,23 @@ async fn put(
     }
     let content = body.collect(limit).await?;
     require_deferred(call, (&repository, &all), (&content, content_type.as_ref()))?;
-    let name = repository.clone();
     let put = PutManifest {
         repository,
         reference,
-        tags: tags.clone(),
+        tags,
         content_type,
         condition: conditions::of(call.headers()),
         kept,
         content,
         author: author(call),
     };
-    let stored = call.registry().put_manifest(put).await.map_err(|error| not_stored(call, &name, error))?;
-    let mut response = created(&name, &stored, &tags);
-    name_event(response.headers_mut(), call, stored.sequence);
-    Ok(response)
+    admitted::push(call, &put).await?;
+    Ok(put)
 }
 
 /// The policy can protect single tags. Deleting a manifest also deletes every tag that points at it, so all are
 /// checked.
-async fn require_delete(
+pub(super) async fn require_delete(
     call: &Call<'_>,
     repository: &RepositoryName,
     reference: &Reference,
@@ -125,7 +130,7 @@ async fn kept(call: &Call<'_>, repository: &RepositoryName, tags: &[Tag]) -> Res
 }
 
 /// Names the missing right if a tag was kept.
-fn not_stored(call: &Call<'_>, repository: &RepositoryName, error: Error) -> Failure {
+pub(super) fn not_stored(call: &Call<'_>, repository: &RepositoryName, error: Error) -> Failure {
     let Error::TagKept(tag) = &error else { return error.into() };
     let missing = call.check(Action::Update, repository, Some(tag)).err();
     missing.map_or_else(|| error.into(), |missing| call.refusal(missing))

@@ -80,7 +80,7 @@ pub(super) async fn answer(
 
 /// Identifies the upload together with the requesting principal. The registry checks that the same principal started
 /// it.
-fn own(call: &Call<'_>, repository: RepositoryName, id: UploadId) -> Result<Upload, Failure> {
+pub(super) fn own(call: &Call<'_>, repository: RepositoryName, id: UploadId) -> Result<Upload, Failure> {
     call.require(Action::Push, &repository)?;
     Ok(Upload { id, repository, principal: call.principal.name().into_owned() })
 }
