@@ -47,6 +47,8 @@ struct Shared {
 
 /// What a client with the rights for it wants to do.
 pub(crate) struct Question<'a> {
+    /// The user, also if a plugin acts for them.
+    pub(crate) principal: &'a Principal,
     /// `Pull` or `Push`.
     pub(crate) action: Action,
     pub(crate) repository: &'a RepositoryName,
@@ -109,9 +111,8 @@ impl Admission {
 
     /// Fails unless the policy admits the artifact under every tag.
     pub(crate) async fn check(&self, head: &Parts, question: Question<'_>) -> Result<(), Refusal> {
-        let Question { action, repository, tags, manifest } = question;
+        let Question { principal, action, repository, tags, manifest } = question;
         let artifact = artifact::describe(&self.0.registry, repository, manifest).await?;
-        let principal = head.extensions.get::<Principal>().unwrap_or(&Principal::Anonymous);
         let untagged = tags.is_empty().then_some(None);
         let tags: Vec<Option<&Tag>> = tags.iter().map(Some).chain(untagged).collect();
         for tag in tags {
@@ -156,11 +157,11 @@ impl Admission {
     }
 
     /// Records the refusal of a request that has no other record.
-    pub(crate) fn keep(&self, head: &Parts, refusal: &Refusal) -> DecisionId {
+    pub(crate) fn keep(&self, head: &Parts, principal: &Principal, refusal: &Refusal) -> DecisionId {
         let mut record = Record::begin(decisions::Request {
             method: head.method.clone(),
             target: head.uri.path_and_query().map(ToString::to_string).unwrap_or_default(),
-            principal: head.extensions.get().map(Principal::name).unwrap_or_default(),
+            principal: principal.name(),
             client: head.extensions.get::<ClientAddress>().map(|client| client.0),
         });
         refusal.note(&mut record);

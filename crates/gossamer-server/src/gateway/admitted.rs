@@ -20,6 +20,7 @@ pub(super) async fn check_blob(
 ) -> Result<(), Problem> {
     let Some(admission) = Admission::of(head, Action::Pull) else { return Ok(()) };
     let Decision::Blob { repository, digest, .. } = &trail.decision else { return Ok(()) };
+    let principal = super::access::principal(head)?;
     for (reference, tag) in sources(trail, repository, digest) {
         let manifest = registry.manifest(repository, &reference).await.map_err(|error| {
             let is_gone = matches!(error, Error::NameUnknown(_) | Error::ManifestUnknown(_));
@@ -32,8 +33,13 @@ pub(super) async fn check_blob(
             }
             continue;
         }
-        let question =
-            Question { action: Action::Pull, repository, tags: tag.as_slice(), manifest: &manifest };
+        let question = Question {
+            principal,
+            action: Action::Pull,
+            repository,
+            tags: tag.as_slice(),
+            manifest: &manifest,
+        };
         admission.check(head, question).await.map_err(|refusal| record.not_admitted(refusal))?;
     }
     Ok(())

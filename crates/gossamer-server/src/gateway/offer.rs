@@ -118,7 +118,7 @@ impl Gateway {
             return Err("the policy of the plugin for its media type does not ask for this path");
         };
         access::check_decision(&self.access, head, &route.plugin, &trail).map_err(|_| NO_RIGHT)?;
-        self.admits(head).await?;
+        self.admits(head, principal).await?;
         let instances = replicas::ranked(&snapshot, &route, key.as_deref(), record.id());
         Ok(Wanted { plugin: route.plugin, key: key.clone(), instances, record, is_known: claimed.is_some() })
     }
@@ -139,7 +139,7 @@ impl Gateway {
     }
 
     /// A plugin does not answer for a manifest that the registry would refuse to serve.
-    async fn admits(&self, head: &Parts) -> Result<(), Declined> {
+    async fn admits(&self, head: &Parts, principal: &Principal) -> Result<(), Declined> {
         let Some(admission) = Admission::of(head, Action::Pull) else { return Ok(()) };
         let refused = "the admission policy does not admit it";
         let (repository, reference) = manifest_read(head).ok_or(refused)?;
@@ -149,7 +149,8 @@ impl Gateway {
             Err(_) => return Err(refused),
         };
         let tags = reference.tag().map(std::slice::from_ref).unwrap_or_default();
-        let question = Question { action: Action::Pull, repository: &repository, tags, manifest: &manifest };
+        let question =
+            Question { principal, action: Action::Pull, repository: &repository, tags, manifest: &manifest };
         admission.check(head, question).await.map_err(|_| refused)
     }
 }

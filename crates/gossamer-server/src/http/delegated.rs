@@ -55,7 +55,7 @@ impl Delegated {
 }
 
 /// The value of [`REFUSAL`].
-pub(super) fn encode_refusal(missing: &Missing) -> HeaderValue {
+pub(super) fn encode_refusal(missing: &impl std::fmt::Display) -> HeaderValue {
     const ESCAPED: &AsciiSet = &CONTROLS.add(b'%');
     let text = utf8_percent_encode(&missing.to_string(), ESCAPED).to_string();
     HeaderValue::try_from(text).unwrap_or(HeaderValue::from_static("a right is missing"))

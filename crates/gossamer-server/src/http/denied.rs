@@ -3,6 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 use axum::response::Response;
+use gossamer_policy::Trail;
 use http::{HeaderValue, StatusCode};
 
 use super::problem::DECISION;
@@ -23,9 +24,8 @@ impl Denials {
     }
 
     /// The decision of the access policy, if a refusal was noted.
-    pub(super) async fn trail(&self, gateway: &Gateway) -> Option<Arc<gossamer_policy::Trail>> {
-        let Denied { principal, action, repository } = self.0.get()?;
-        gateway.access.trail(principal, *action, repository.as_ref()).await
+    pub(super) async fn trail(&self, gateway: &Gateway) -> Option<Arc<Trail>> {
+        gateway.access.trail_of(self.0.get()?).await
     }
 
     /// If the response is a refusal that was noted, records the decision and adds its id to the response.

@@ -9,6 +9,7 @@ use super::Call;
 use super::error::Failure;
 use crate::access::Action;
 use crate::admission::{Admission, Question};
+use crate::http::delegated::Delegated;
 
 pub(super) async fn pull(
     call: &Call<'_>,
@@ -18,7 +19,12 @@ pub(super) async fn pull(
 ) -> Result<(), Failure> {
     let Some(admission) = Admission::of(call.parts, Action::Pull) else { return Ok(()) };
     let tags = reference.tag().map(std::slice::from_ref).unwrap_or_default();
-    check(call, admission, Question { action: Action::Pull, repository, tags, manifest }).await
+    check(
+        call,
+        admission,
+        Question { principal: call.principal, action: Action::Pull, repository, tags, manifest },
+    )
+    .await
 }
 
 pub(super) async fn push(call: &Call<'_>, put: &PutManifest) -> Result<(), Failure> {
@@ -27,7 +33,9 @@ pub(super) async fn push(call: &Call<'_>, put: &PutManifest) -> Result<(), Failu
     let Ok(manifest) = Manifest::parse(&put.content, put.content_type.as_ref()) else { return Ok(()) };
     let manifest = &StoredManifest { digest: digest(put), content: put.content.clone(), manifest };
     let tags: Vec<_> = put.reference.tag().into_iter().chain(&put.tags).cloned().collect();
-    let question = Question { action: Action::Push, repository: &put.repository, tags: &tags, manifest };
+    let principal = call.delegated.map_or(call.principal, Delegated::user);
+    let question =
+        Question { principal, action: Action::Push, repository: &put.repository, tags: &tags, manifest };
     check(call, admission, question).await
 }
 
@@ -37,8 +45,9 @@ pub(super) fn digest(put: &PutManifest) -> Digest {
 }
 
 async fn check(call: &Call<'_>, admission: &Admission, question: Question<'_>) -> Result<(), Failure> {
+    let principal = question.principal;
     admission.check(call.parts, question).await.map_err(|refusal| {
-        let id = (!call.is_dry_run()).then(|| admission.keep(call.parts, &refusal));
-        Failure::NotAdmitted { refusal: Arc::new(refusal), id }
+        let id = (!call.is_dry_run()).then(|| admission.keep(call.parts, principal, &refusal));
+        Failure::NotAdmitted { refusal: Arc::new(refusal), id, is_for_user: call.delegated.is_some() }
     })
 }

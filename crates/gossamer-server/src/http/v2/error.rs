@@ -46,7 +46,7 @@ pub(super) enum Failure {
     Requirement(#[from] InvalidRequirement),
     /// Clients show the message and no header, so the message has the id, too.
     #[error("{}{}", refusal.problem.detail(), id.map(|id| format!(" (decision {id})")).unwrap_or_default())]
-    NotAdmitted { refusal: Arc<Refusal>, id: Option<DecisionId> },
+    NotAdmitted { refusal: Arc<Refusal>, id: Option<DecisionId>, is_for_user: bool },
     #[error(transparent)]
     Name(#[from] InvalidRepositoryName),
     #[error(transparent)]
@@ -101,7 +101,7 @@ impl Failure {
             Self::Denied { missing, is_for_user: true } => {
                 response(StatusCode::FORBIDDEN, ErrorCode::Denied).with(REFUSAL, encode_refusal(missing))
             }
-            Self::NotAdmitted { refusal, id } => ErrorResponse {
+            Self::NotAdmitted { refusal, id, .. } => ErrorResponse {
                 header: id.map(|id| (DECISION, headers::value(id))),
                 ..response(refusal.problem.status(), ErrorCode::Denied)
             },
@@ -181,7 +181,10 @@ impl IntoResponse for Failure {
             None => (status, Json(ErrorBody { errors: Vec::new() })).into_response(),
         };
         response.headers_mut().extend(header);
-        if let Self::NotAdmitted { refusal, id: None } = self {
+        if matches!(self, Self::NotAdmitted { is_for_user: true, .. }) && status.is_client_error() {
+            response.headers_mut().insert(REFUSAL, encode_refusal(&self));
+        }
+        if let Self::NotAdmitted { refusal, id: None, .. } = self {
             response.extensions_mut().insert(refusal); // for `explain`
         }
         response

@@ -51,7 +51,8 @@ pub(super) async fn answer(
 
 async fn put(call: &Call<'_>, put: PutManifest) -> Result<Response, Failure> {
     let (repository, tags) = (put.repository.clone(), put.tags.clone());
-    let stored = call.registry().put_manifest(put).await.map_err(|error| not_stored(call, &repository, error))?;
+    let stored =
+        call.registry().put_manifest(put).await.map_err(|error| not_stored(call, &repository, error))?;
     let mut response = created(&repository, &stored, &tags);
     name_event(response.headers_mut(), call, stored.sequence);
     Ok(response)
