@@ -200,6 +200,14 @@ async fn a_core_starts_only_with_a_policy_that_it_can_use() {
     std::fs::write(core.path("a.json"), "\u{feff}{\"action\": \"forward\"}\r\n").unwrap();
     core.start();
     core.push("1").await;
+
+    // Both of the operator's policies may be directories.
+    std::fs::create_dir_all(core.path("rego/lib")).unwrap();
+    std::fs::write(core.path("rego/main.rego"), "package site\noutput := data.site.lib.yes").unwrap();
+    std::fs::write(core.path("rego/lib/yes.rego"), "package site.lib\nyes := {\"action\": \"forward\"}")
+        .unwrap();
+    core.configure("admission.policy = \"rego\"\naccess.policy = \"rego\"\n");
+    core.start();
     assert_eq!(core.pull_all().await, ["1"]);
     core.run(&["backup", "copy"]);
 }

@@ -27,7 +27,7 @@ pub struct Input {
     pub host: String,
     /// The `Content-Type` of the request.
     pub media_type: Option<MediaType>,
-    /// The media types that the client accepts, in order. Ranges such as `*/*` are left out.
+    /// The media types that the client accepts, the preferred one first. Ranges such as `*/*` are left out.
     pub accept: Vec<MediaType>,
     /// Who made the request: `anonymous`, `admin` or `plugin/<name>`.
     pub principal: Cow<'static, str>,

@@ -32,6 +32,7 @@ use tracing::{debug, warn};
 
 pub use admin_token::{AdminToken, AdminTokenError};
 pub use authz::AuthzError;
+pub(crate) use authz::read_policy;
 pub use config::{Config, Mode, Rule, RuleAction, TokensConfig};
 pub use credentials::Credentials;
 pub(crate) use delegation::Delegation;

@@ -15,7 +15,7 @@ use serde::Deserialize;
 use serde_json::json;
 use tracing::error;
 
-use crate::access::{Action, AuthzError, Principal};
+use crate::access::{Action, AuthzError, Principal, read_policy};
 use crate::chain::Chain;
 use crate::decisions::{self, Decided, DecisionId, Decisions, Record};
 use crate::http::problem::Problem;
@@ -75,7 +75,7 @@ impl Config {
         decisions: &Arc<Decisions>,
     ) -> Result<Admission, AuthzError> {
         let unusable = |path: &Path, source| AuthzError::Read { path: path.to_owned(), source };
-        let module = std::fs::read_to_string(&self.policy).map_err(|error| unusable(&self.policy, error))?;
+        let module = read_policy(&self.policy)?;
         let data =
             self.data.iter().map(|path| std::fs::read_to_string(path).map_err(|error| unusable(path, error)));
         let data = data.collect::<Result<String, _>>()?.trim_start_matches('\u{feff}').to_owned();

@@ -1,13 +1,14 @@
 //! Evaluates `authz.rego`, one question at a time.
 
-use std::path::PathBuf;
+use std::io;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use futures::executor::block_on;
 use gossamer_oci::{RepositoryName, Tag};
 use gossamer_policy::{
     Answer, Decision, Input, InvalidSource, Lookup, LookupError, Lookups, Policies, Policy, PolicySource,
-    Refused, Trail,
+    ReadError, Refused, Trail,
 };
 use serde_json::{Map, Value, json};
 use tracing::error;
@@ -30,7 +31,7 @@ pub(super) struct Question<'a> {
 #[derive(Debug, thiserror::Error)]
 pub enum AuthzError {
     #[error("cannot read {path}")]
-    Read { path: PathBuf, source: std::io::Error },
+    Read { path: PathBuf, source: io::Error },
     #[error(transparent)]
     Source(#[from] InvalidSource),
     #[error(transparent)]
@@ -47,6 +48,16 @@ pub(super) struct Authz {
 /// The access policy makes no lookups in the registry.
 struct NoLookups;
 
+/// Reads an operator's policy: a file, or a directory of files.
+pub(crate) fn read_policy(path: &Path) -> Result<String, AuthzError> {
+    gossamer_policy::read_policy(path).map_err(|error| {
+        if let ReadError::Unreadable { path, source } = error {
+            return AuthzError::Read { path, source };
+        }
+        AuthzError::Read { path: path.to_owned(), source: io::Error::other(error) }
+    })
+}
+
 // === impl Authz ===
 
 impl Authz {
@@ -57,8 +68,7 @@ impl Authz {
             "rules": config.rules,
         });
         let module = match &config.policy {
-            Some(path) => std::fs::read_to_string(path)
-                .map_err(|source| AuthzError::Read { path: path.clone(), source })?,
+            Some(path) => read_policy(path)?,
             None => MODULE.to_owned(),
         };
         let digest = gossamer_wire::Policy { module: module.clone(), data: data.to_string() }.digest();
