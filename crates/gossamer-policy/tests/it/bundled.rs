@@ -159,7 +159,7 @@ async fn nothing_that_changes_state_is_anonymous() {
     // The request, then the expected status for: anonymous with public pulling, anonymous without, a plugin named yum,
     // admin.
     let rows = [
-        ("pull", 0, 401, 0, 0),
+        ("pull", 401, 401, 0, 0), // `/v2/` itself, where clients find out whether to log in
         ("pull artifacts/yum/epel/packages", 0, 401, 0, 0),
         ("pull library/alpine", 0, 401, 0, 0),
         ("list", 401, 401, 0, 0),
