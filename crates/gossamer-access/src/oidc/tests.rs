@@ -296,17 +296,19 @@ fn required_claims_must_have_their_text() {
 }
 
 #[test]
-fn keys_come_over_https_or_not_at_all() {
+fn keys_come_over_https_or_from_a_local_file() {
     let issuer = |change: Value| {
         let base = json!({ "name": "x", "issuer": "https://issuer.test", "audience": ["a"] });
         Issuers::new(vec![serde_json::from_value(with(base, &change)).unwrap()])
     };
     assert!(issuer(json!({})).is_ok());
     for url in
-        ["http://issuer.test/keys", "http://127.0.0.1/keys", "file:///etc/passwd", "https://u:p@issuer.test/"]
+        ["http://issuer.test/keys", "http://127.0.0.1/keys", "file://host/keys", "https://u:p@issuer.test/"]
     {
         assert!(matches!(issuer(json!({ "jwks": url })), Err(InvalidIssuer::NotHttps { .. })), "{url}");
     }
+    let no_keys = issuer(json!({ "jwks": "file:///dev/null" }));
+    assert!(matches!(no_keys, Err(InvalidIssuer::Authorities { .. })));
     assert!(matches!(issuer(json!({ "issuer": "issuer" })), Err(InvalidIssuer::NotHttps { .. })));
     assert!(matches!(issuer(json!({ "audience": [] })), Err(InvalidIssuer::Empty(_))));
     assert!(matches!(issuer(json!({ "name": "a/b" })), Err(InvalidIssuer::Name(_))));
