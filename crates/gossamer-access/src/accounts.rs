@@ -121,6 +121,8 @@ impl Accounts {
     /// account because of a typo.
     pub fn parse(content: &[u8]) -> Result<Self, InvalidAccounts> {
         let (mut accounts, mut names) = (Self::default(), HashSet::new());
+        let text = gossamer_disk::text::decode(content);
+        let content = text.as_ref().map_or(content, String::as_bytes);
         for (number, line) in content.split(|byte| *byte == b'\n').enumerate() {
             let invalid = |reason| InvalidAccounts { line: number + 1, reason };
             let line = Line::parse(line).map_err(invalid)?;

@@ -179,7 +179,7 @@ fn seconds(claims: &Map<String, Value>, claim: &'static str) -> Result<Option<u6
 }
 
 /// Whether `aud`, a text or a list of texts, names one of `audiences`.
-pub(crate) fn check_audience(claims: &Map<String, Value>, audiences: &[String]) -> Result<(), Refused> {
+pub fn check_audience(claims: &Map<String, Value>, audiences: &[String]) -> Result<(), Refused> {
     let is_ours =
         |value: &Value| value.as_str().is_some_and(|text| audiences.iter().any(|ours| ours == text));
     let meant = match claims.get("aud") {

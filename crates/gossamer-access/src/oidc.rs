@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
+pub use claims::Required;
 pub use config::{Algorithm, InvalidIssuer, Issuer};
 pub use fetch::{FetchError, Source};
 pub use keys::Keys;
@@ -57,8 +58,27 @@ impl Issuers {
         issuers: Vec<Issuer>,
         token_files: &BTreeMap<String, PathBuf>,
     ) -> Result<Self, InvalidIssuer> {
+        Self::checked(issuers, token_files, Issuer::check)
+    }
+
+    /// Like [`Issuers::with_token_files`], for schedulers. Their keys may also come over plain HTTP from this machine.
+    pub fn of_workloads(
+        issuers: Vec<Issuer>,
+        token_files: &BTreeMap<String, PathBuf>,
+    ) -> Result<Self, InvalidIssuer> {
+        Self::checked(issuers, token_files, |issuer| match issuer.check() {
+            Err(InvalidIssuer::NotHttps { .. }) if issuer.is_plain_on_loopback() => Ok(()),
+            checked => checked,
+        })
+    }
+
+    fn checked(
+        issuers: Vec<Issuer>,
+        token_files: &BTreeMap<String, PathBuf>,
+        check: fn(&Issuer) -> Result<(), InvalidIssuer>,
+    ) -> Result<Self, InvalidIssuer> {
         for (index, issuer) in issuers.iter().enumerate() {
-            issuer.check()?;
+            check(issuer)?;
             let others = issuers.iter().take(index);
             if others.clone().any(|other| other.name == issuer.name || other.issuer == issuer.issuer) {
                 return Err(InvalidIssuer::Repeated(issuer.name.clone()));

@@ -127,7 +127,8 @@ fn content(path: &Path) -> io::Result<Vec<u8>> {
     if content.len() as u64 > BYTES_MAX {
         return Err(io::Error::new(io::ErrorKind::FileTooLarge, "the file is too large"));
     }
-    Ok(content)
+    // What is not text is left to the parser, which can name the line.
+    Ok(gossamer_disk::text::decode(&content).map_or(content, String::into_bytes))
 }
 
 fn fingerprint(path: &Path) -> Option<Fingerprint> {

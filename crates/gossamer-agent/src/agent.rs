@@ -174,7 +174,9 @@ impl Agent {
         let (commands, asked) = mpsc::channel(WAITING_MAX);
         let (tell, news) = mpsc::channel(WAITING_MAX);
         let mesh_data = data.join("mesh");
-        let mesh = Mesh::new(config.join_file.is_some() || mesh::node(&mesh_data).is_some());
+        let is_workload =
+            gossamer_node::Deployment::from_environment().map_or(true, |given| given.workload.is_some());
+        let mesh = Mesh::new(config.join_file.is_some() || is_workload || mesh::node(&mesh_data).is_some());
         let context = RunContext {
             ledger,
             mesh: mesh.clone(),

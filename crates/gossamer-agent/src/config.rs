@@ -28,6 +28,7 @@ pub struct Config {
     pub control: Option<PathBuf>,
     /// The address for Prometheus metrics of the processes' resource usage, open to anyone who can connect. Disabled if
     /// absent.
+    #[serde(default, deserialize_with = "resolved")]
     pub metrics_listen: Option<SocketAddr>,
     /// The file with the agent's join token, which is needed only once.
     pub join_file: Option<PathBuf>,
@@ -111,6 +112,10 @@ const PAUSE_MIN: Duration = Duration::from_millis(500);
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 const STEADY_AFTER: Duration = Duration::from_secs(60);
 
+fn resolved<'de, D: serde::Deserializer<'de>>(text: D) -> Result<Option<SocketAddr>, D::Error> {
+    gossamer_node::Address::deserialize(text)?.resolve_first().map(Some).map_err(serde::de::Error::custom)
+}
+
 fn survive_seconds() -> u64 {
     120
 }
@@ -144,7 +149,7 @@ fn failures_max() -> NonZeroU32 {
 impl Config {
     /// Reads the configuration in `path`. Paths in it are relative to it.
     pub fn read(path: &Path) -> Result<Self, InvalidConfig> {
-        let text = std::fs::read_to_string(path)
+        let text = gossamer_disk::text::read(path)
             .map_err(|source| InvalidConfig::File { path: path.to_owned(), source })?;
         let toml =
             |error: toml::de::Error| InvalidConfig::Toml { path: path.to_owned(), reason: error.to_string() };

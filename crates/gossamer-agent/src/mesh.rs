@@ -45,7 +45,7 @@ struct RequestHandler {
 // === impl Mesh ===
 
 impl Mesh {
-    /// `is_wanted` is true if the agent has joined before or has a token.
+    /// `is_wanted` is true if the agent has joined before, has a token, or is a workload.
     pub(crate) fn new(is_wanted: bool) -> Self {
         Self { is_wanted, ..Self::default() }
     }
@@ -62,7 +62,8 @@ impl Mesh {
         commands: mpsc::Sender<Command>,
         drivers: Drivers,
     ) {
-        let options = Options { join_file, ..Options::default() };
+        let Options { bind, health, .. } = Options::from_environment().unwrap_or_default(); // checked at the start
+        let options = Options { join_file, bind, health, ..Options::default() };
         match Member::join(&data, &options, RequestHandler { commands }).await {
             Ok(member) => {
                 info!(node = %member.identity.node(), "The agent has joined the mesh");
@@ -83,7 +84,7 @@ impl Mesh {
             return Ok(None); // the process has its own token, or reports what is missing
         }
         let token = self.enrol(claim).await?;
-        // A node that has a certificate ignores its token.
+        // A node of 0.1.0 that has a certificate ignores its token.
         Identity::forget(&data.join("identity")).map_err(|error| Chain(&error).to_string())?;
         Ok(Some(token))
     }
@@ -145,6 +146,14 @@ impl Mesh {
         let Some(Member { cluster, .. }) = self.member.get() else { return Vec::new() };
         cluster.view().having(&Role::Core).map(|core| core.address).collect()
     }
+}
+
+/// Where others reach this machine, if the agent was told. That holds for its processes too.
+pub(crate) fn advertised_host() -> Option<String> {
+    Some(match gossamer_node::Deployment::from_environment().ok()?.advertise? {
+        gossamer_node::Address::Ip(address) => address.ip().to_string(),
+        gossamer_node::Address::Name { host, .. } => host,
+    })
 }
 
 /// The ID of the node that is stored in `data`.

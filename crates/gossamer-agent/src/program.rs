@@ -4,7 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use gossamer_drivers::Manifest;
-use gossamer_drivers::manifest::InvalidManifest;
+use gossamer_drivers::manifest::{InvalidManifest, Node, Problem};
 use serde_json::Value;
 use tracing::warn;
 
@@ -40,16 +40,23 @@ pub enum InvalidProgram {
 impl Program {
     /// Reads the manifest at `path`. Files that it names and the program's working directory are relative to it.
     pub fn read(path: &Path) -> Result<Self, InvalidProgram> {
-        let text = std::fs::read_to_string(path);
+        let text = gossamer_disk::text::read(path);
         Self::parse(path, text.map_err(|source| InvalidProgram::File { path: path.to_owned(), source })?)
     }
 
-    /// Parses the text of the manifest at `path`.
-    pub(crate) fn parse(path: &Path, text: String) -> Result<Self, InvalidProgram> {
+    /// Parses the text of the manifest at `path`: YAML if its name says so, else JSON.
+    pub fn parse(path: &Path, text: String) -> Result<Self, InvalidProgram> {
         let at = || path.to_owned();
         let file = |source| InvalidProgram::File { path: at(), source };
-        let mut document: Value =
-            serde_json::from_str(&text).map_err(|source| InvalidProgram::Json { path: at(), source })?;
+        let mut document: Value = if path.extension().is_some_and(|end| end == "yaml" || end == "yml") {
+            let invalid =
+                |reason| InvalidManifest { problems: vec![Problem { path: String::new(), reason }] };
+            let node = Node::from_yaml(&text)
+                .map_err(|why| InvalidProgram::Manifest { path: at(), source: invalid(why) });
+            node?.into_json()
+        } else {
+            serde_json::from_str(&text).map_err(|source| InvalidProgram::Json { path: at(), source })?
+        };
         let mesh = document.as_object_mut().and_then(|document| document.remove("mesh"));
         let checked = Manifest::from_json(&document.to_string())
             .map_err(|source| InvalidProgram::Manifest { path: at(), source })?;

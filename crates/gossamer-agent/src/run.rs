@@ -139,7 +139,10 @@ impl Run {
             credentials: credentials.map_err(|error| refused(&error))?,
             survival: self.context.survival,
         };
-        let task = workload.task(parameters, &self.context.sidecar).map_err(|error| refused(&error))?;
+        let mut task = workload.task(parameters, &self.context.sidecar).map_err(|error| refused(&error))?;
+        if let Some(host) = crate::mesh::advertised_host().filter(|_| workload.claim.is_some()) {
+            task.environment.entry("GOSSAMER_ADVERTISE".to_owned()).or_insert(host);
+        }
         // If the agent dies before it knows more, the next one finds the run by this record.
         self.context.ledger.keep(&self.record).map_err(unwritable)?;
         let started = self.driver.start(task).await;

@@ -3,6 +3,7 @@
 //! ```text
 //! core ──HTTP/2, mutual TLS──► sidecar ──HTTP/1.1, loopback or unix socket──► program
 //! core ──event──► inbox on disk ──CloudEvent, in order──► program: 2xx acknowledges
+//! core ◄──HTTP/2, mutual TLS── sidecar ◄──registry endpoint on loopback── program
 //! ```
 //!
 //! The plugin is visible in the mesh only while the program is healthy: the sidecar joins when it becomes healthy, and
@@ -10,6 +11,7 @@
 
 mod address;
 mod client;
+mod endpoint;
 mod mesh_config;
 mod output;
 mod proxy;
@@ -30,6 +32,8 @@ use crate::restarts::{GivenUp, RETRY_POLICY, RunOutcome, Stop, now, run_with_res
 use crate::supervision::{End, RetryPolicy, RunId};
 pub use address::{Address, InvalidAddress};
 use client::ProgramClient;
+use endpoint::Endpoint;
+use gossamer_node::Health;
 pub use mesh_config::{EventsAt, InvalidMeshConfig, MeshConfig, MeshDocument, default_policy};
 use proxy::PluginProxy;
 pub(crate) use running::passed_as;
@@ -81,6 +85,8 @@ pub struct Tools {
 struct Attempt<'a> {
     options: &'a Options,
     tools: &'a Tools,
+    endpoint: &'a Endpoint,
+    health: &'a Health,
     /// Random, to make task IDs unique on this machine: containers and control groups are named after them.
     mark: u32,
     run: RunId,
@@ -117,9 +123,28 @@ impl Sidecar {
         let this = Self { mesh_config, ..self };
         let options = Options { data: Some(data), ..options };
         let (name, mark) = (this.manifest.name.to_string(), rand::random());
+        let unbound = |address, error| RunError::Listen(address, error);
+        let endpoint = Endpoint::open(this.mesh_config.declaration.media_types.first().cloned()).await;
+        let endpoint = endpoint.map_err(|error| unbound(([127, 0, 0, 1], 0).into(), error))?;
+        // Open between the runs, too: while the program starts or is down, the sidecar is alive and not ready.
+        let health = match options.health.filter(|address| address.port() != 0) {
+            Some(address) => Health::open(Some(address)).await.map_err(|error| unbound(address, error))?,
+            None => Health::open(None).await.map_err(RunError::Runtime)?,
+        };
         run_with_restarts(&name, this.retry_policy(), stop.clone(), async |run| {
-            let outcome =
-                this.run_once(&Attempt { options: &options, tools: &tools, mark, run }, stop.clone()).await?;
+            let outcome = this
+                .run_once(
+                    &Attempt {
+                        options: &options,
+                        tools: &tools,
+                        endpoint: &endpoint,
+                        health: &health,
+                        mark,
+                        run,
+                    },
+                    stop.clone(),
+                )
+                .await?;
             match outcome {
                 RunOutcome::Ended { end, .. } if this.is_supervised => {
                     tell_status(&format!("the program {}", end.reason));
@@ -142,6 +167,7 @@ impl Sidecar {
     /// Runs the program once, in the only valid order.
     async fn run_once(&self, attempt: &Attempt<'_>, stop: Stop) -> Result<RunOutcome, SidecarError> {
         // 1. Start the program, and wait until it is healthy.
+        attempt.health.not_serving("waits for the program to be healthy");
         let started = Running::start(self.launch(attempt), &self.mesh_config, &*attempt.tools.driver);
         // A driver that is interrupted while it creates something may leave it behind.
         let given_up = async { stop.clone().then(|_| tokio::time::sleep(START_GRACE)).await };
@@ -180,8 +206,10 @@ impl Sidecar {
             }
         };
         let client = ProgramClient::to(program.address());
-        let make = async |context| plugin_proxy(client, &self.mesh_config, &context);
+        let make =
+            async |context| plugin_proxy((client, attempt.endpoint.clone()), &self.mesh_config, &context);
         run_declared(self.mesh_config.declaration.clone(), attempt.options.clone(), make, ending).await?;
+        attempt.endpoint.connect(None);
         Ok(outcome)
     }
 
@@ -194,12 +222,13 @@ impl Sidecar {
             secrets: &attempt.tools.secrets,
             id,
             directory,
+            registry: attempt.endpoint.url(),
         })
     }
 }
 
 fn plugin_proxy(
-    client: ProgramClient,
+    (client, endpoint): (ProgramClient, Endpoint),
     mesh_config: &MeshConfig,
     context: &Context,
 ) -> Result<PluginProxy, PluginError> {
@@ -208,5 +237,6 @@ fn plugin_proxy(
         let envelope = Envelope { mesh, mode: at.mode, manifest_bytes_max: at.manifest_bytes_max };
         (at, envelope)
     });
-    Ok(PluginProxy { client, inbox: context.inbox.clone(), events })
+    endpoint.connect(Some(context.registry.clone()));
+    Ok(PluginProxy { endpoint, client, inbox: context.inbox.clone(), events })
 }

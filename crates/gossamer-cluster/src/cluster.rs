@@ -1,5 +1,6 @@
 //! The handle on a node's place in its cluster, and how the node joins.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -35,7 +36,8 @@ pub struct Cluster {
 
 #[derive(Debug)]
 struct Inner {
-    address: std::net::SocketAddr,
+    address: watch::Sender<SocketAddr>,
+    greetings: mpsc::Sender<Vec<SocketAddr>>,
     node: NodeId,
     views: watch::Receiver<Arc<View>>,
     records: watch::Sender<Record>,
@@ -79,7 +81,11 @@ impl Config {
         let (leave, left) = (CancellationToken::new(), CancellationToken::new());
         let (to_core, seen) = mpsc::channel(SIGHTINGS_MAX);
         let sightings = Sightings::new(to_core);
+        let (moves, moved) = watch::channel(address);
+        let (greetings, to_greet) = mpsc::channel(1);
         let channels = Channels {
+            address: moved,
+            greetings: to_greet,
             records: to_publish,
             seen,
             views,
@@ -95,7 +101,8 @@ impl Config {
         info!(%node, %address, "Joining the cluster");
         Ok(Cluster {
             inner: Arc::new(Inner {
-                address,
+                address: moves,
+                greetings,
                 node,
                 views: view,
                 records,
@@ -116,8 +123,25 @@ impl Cluster {
     }
 
     /// The address that others dial.
-    pub fn local_addr(&self) -> std::net::SocketAddr {
-        self.inner.address
+    pub fn local_addr(&self) -> SocketAddr {
+        *self.inner.address.borrow()
+    }
+
+    /// Follows the address that others dial.
+    pub fn watch_address(&self) -> watch::Receiver<SocketAddr> {
+        self.inner.address.subscribe()
+    }
+
+    /// Tells the others to dial this address from now on. The bound socket must receive what is sent there.
+    pub fn move_to(&self, address: SocketAddr) {
+        if self.inner.address.send_if_modified(|present| std::mem::replace(present, address) != address) {
+            self.inner.call_client.close_all();
+        }
+    }
+
+    /// Looks once for members at these addresses, as at seeds. Dropped if the last ones have not been taken yet.
+    pub fn greet(&self, addresses: Vec<SocketAddr>) {
+        drop(self.inner.greetings.try_send(addresses));
     }
 
     /// Who is in the cluster now.

@@ -234,13 +234,37 @@ impl<R: Rng + SeedableRng> Membership<R> {
             }
             Input::Met { node, role, dialled } => self.meet(node, role, dialled),
             Input::Seen(node) => self.lives.seen(node, &self.roster, self.swim.clock(now)),
-            Input::Departed(node) => self.mark_down(node, now),
+            Input::Departed(node) => {
+                self.mark_down(node, now);
+                self.forget_unless_core(node);
+            }
             Input::Ended { node, generation } => self.end_run(node, generation, now),
             Input::Publish(record) => self.publish(record, now),
             Input::Time => self.expire(now),
             Input::Leave => self.leave(now),
         }
         self.settle(witness, now);
+        std::mem::take(&mut self.outbox)
+    }
+
+    /// Goes on at another address, in a new life. Like [`handle`](Self::handle) otherwise.
+    pub fn move_to(&mut self, address: SocketAddr, now: Instant) -> Vec<Output> {
+        let me = self.swim.me();
+        if self.left || me.address() == address {
+            return Vec::new();
+        }
+        let moved = self.swim.move_to(address, now);
+        self.check(moved);
+        self.certified.insert(me.node()); // the view shows the new address
+        self.settle(me.node(), now);
+        std::mem::take(&mut self.outbox)
+    }
+
+    /// Writes once to those of the addresses at which no member is. Like [`handle`](Self::handle) otherwise.
+    pub fn greet(&mut self, mut addresses: Vec<SocketAddr>) -> Vec<Output> {
+        let is_taken = |address: &SocketAddr| self.view.members().any(|member| member.address == *address);
+        addresses.retain(|address| !self.left && !is_taken(address));
+        addresses.into_iter().for_each(|address| self.open_exchange(Destination { address, node: None }));
         std::mem::take(&mut self.outbox)
     }
 
@@ -317,7 +341,10 @@ impl<R: Rng + SeedableRng> Membership<R> {
             self.greeter.met(address, node);
         }
         if self.roles.len() >= ROLES_MAX.saturating_add(self.roster.len()) {
-            self.roles.retain(|node, _| self.roster.get(node).is_some());
+            self.roles.retain(|node, role| {
+                self.roster.get(node).is_some()
+                    || (*role == Role::Core && self.greeter.remembered().contains_key(node))
+            });
         }
         if self.roles.insert(node, role.clone()) != Some(role) {
             self.certified.insert(node);
@@ -337,6 +364,13 @@ impl<R: Rng + SeedableRng> Membership<R> {
             self.touched.touch(seen.presence);
             let introduced = self.swim.introduce(std::iter::once(gone), true, now);
             self.check(introduced);
+        }
+    }
+
+    /// A replica that has left is rarely started again at its address, and finds the cores by itself if it is.
+    fn forget_unless_core(&mut self, node: NodeId) {
+        if self.roles.get(&node).is_some_and(|role| *role != Role::Core) {
+            self.greeter.forget(&node);
         }
     }
 
@@ -372,6 +406,7 @@ impl<R: Rng + SeedableRng> Membership<R> {
             }
         }
         if self.greeter.deadline() <= now {
+            self.greeter.forget_missing(&self.roster, |node| self.roles.get(node) == Some(&Role::Core), now);
             for address in self.greeter.due(&self.roster, &self.swim.me(), &mut self.rng, now) {
                 self.open_exchange(Destination { address, node: None });
             }

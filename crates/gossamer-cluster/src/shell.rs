@@ -95,6 +95,10 @@ pub(crate) struct Channels {
     pub(crate) records: watch::Receiver<Record>,
     /// Members that were seen at work.
     pub(crate) seen: mpsc::Receiver<NodeId>,
+    /// Where this node is reached.
+    pub(crate) address: watch::Receiver<SocketAddr>,
+    /// Addresses at which members may be.
+    pub(crate) greetings: mpsc::Receiver<Vec<SocketAddr>>,
     pub(crate) views: watch::Sender<Arc<View>>,
     pub(crate) remembered: watch::Sender<Arc<Addresses>>,
     /// Set by the handle: say goodbye and stop.
@@ -126,6 +130,9 @@ enum Wake {
     Seen(NodeId),
     /// A node was evicted.
     Evicted,
+    /// This node has another address.
+    Moved,
+    Greet(Vec<SocketAddr>),
     Time,
     /// Leave, with or without a goodbye.
     End {
@@ -185,6 +192,11 @@ impl Shell {
                 }
                 Wake::Evicted => self.remove_evicted(),
                 Wake::Seen(node) => self.step(Input::Seen(node)),
+                Wake::Moved => self.moved(),
+                Wake::Greet(addresses) => {
+                    let outputs = self.core.greet(addresses);
+                    self.perform(outputs);
+                }
                 Wake::Time => {}
                 Wake::End { farewell } => break farewell,
             }
@@ -212,6 +224,8 @@ impl Shell {
                 Err(_) => Wake::End { farewell: false }, // the handle was dropped
             },
             Ok(()) = self.evicted.changed() => Wake::Evicted,
+            Ok(()) = self.channels.address.changed() => Wake::Moved,
+            Some(addresses) = self.channels.greetings.recv() => Wake::Greet(addresses),
             Some(event) = self.events.recv() => Wake::Event(event),
             Some(node) = self.channels.seen.recv() => Wake::Seen(node),
             () = sleep_until(deadline.into()) => Wake::Time,
@@ -259,7 +273,20 @@ impl Shell {
 
     /// Passes an input to the core and carries out the core's instructions.
     fn step(&mut self, input: Input) {
-        for output in self.core.handle(input, now()) {
+        let outputs = self.core.handle(input, now());
+        self.perform(outputs);
+    }
+
+    /// Peers drop what comes over a connection from another address than the one that opened it.
+    fn moved(&mut self) {
+        let address = *self.channels.address.borrow_and_update();
+        self.transport.doubt_all();
+        let outputs = self.core.move_to(address, now());
+        self.perform(outputs);
+    }
+
+    fn perform(&mut self, outputs: Vec<Output>) {
+        for output in outputs {
             match output {
                 Output::Packet { to, bytes } => self.send(to, Message::Packet(bytes)),
                 Output::Letter { to, bytes } => self.send(to, Message::Letter(bytes)),

@@ -104,7 +104,8 @@ impl Strangers {
                     Ok(answer) => return Round::Answered(answer),
                     Err(CallError::Refused(refusal)) if is_final(refusal.kind) => refused = Some(refusal),
                     Err(error) => {
-                        warn!(core = %address, method, error = &error as &dyn std::error::Error, "A core did not answer");
+                        let cause = std::error::Error::source(&error).map(ToString::to_string);
+                        warn!(core = %address, method, %error, cause, "A core did not answer");
                         hope = true;
                     }
                 }
@@ -112,7 +113,11 @@ impl Strangers {
         }
         match refused {
             Some(refusal) if !hope => Round::Refused(refusal),
-            Some(_) | None => Round::Unanswered,
+            Some(refusal) => {
+                warn!(method, %refusal, "A core refused; another one may yet answer");
+                Round::Unanswered
+            }
+            None => Round::Unanswered,
         }
     }
 }

@@ -2,6 +2,7 @@
 
 mod atomic;
 mod format;
+pub mod text;
 
 pub use atomic::{Readers, ReplaceOptions, replace, sync_directory};
 pub use format::{Format, NewerFormat};

@@ -92,7 +92,7 @@ impl Source {
             }
         };
         // Editors and programs end the last line with a line break.
-        Ok(Secret::new(text.strip_suffix('\n').unwrap_or(&text)))
+        Ok(Secret::new(gossamer_disk::text::value(&text)))
     }
 }
 
@@ -121,13 +121,13 @@ async fn printed(command: &[String], secret: &str) -> io::Result<String> {
 }
 
 async fn text(from: impl tokio::io::AsyncRead + Unpin) -> io::Result<String> {
-    let mut text = String::new();
-    if from.take(BYTES_MAX + 1).read_to_string(&mut text).await?
+    let mut bytes = Vec::new();
+    if from.take(BYTES_MAX + 1).read_to_end(&mut bytes).await?
         > usize::try_from(BYTES_MAX).unwrap_or(usize::MAX)
     {
         return Err(io::Error::new(io::ErrorKind::FileTooLarge, format!("more than {BYTES_MAX} bytes")));
     }
-    Ok(text)
+    gossamer_disk::text::decode(&bytes)
 }
 
 fn about(what: &str, error: io::Error) -> io::Error {

@@ -7,7 +7,7 @@ use reqwest::redirect::{Attempt, Policy};
 use reqwest::{ClientBuilder, Method, RequestBuilder};
 use url::{Host, Url};
 
-use crate::{Forbidden, Guard, GuardedResolver};
+use crate::{Forbidden, Guard, GuardedResolver, Trust};
 
 /// Long enough for a server on another continent, short enough to try the next one.
 const CONNECT_MAX: Duration = Duration::from_secs(10);
@@ -39,7 +39,10 @@ pub enum RequestError {
 impl Client {
     /// If the system has no certificates of authorities, the client trusts no server over https.
     pub fn new(guard: Guard) -> Result<Self, reqwest::Error> {
-        let http = guarded(&guard).build().or_else(|_| guarded(&guard).tls_certs_only([]).build())?;
+        let http = match Trust::of_process() {
+            Some(trust) => trust.apply(guarded(&guard)).build()?,
+            None => guarded(&guard).build().or_else(|_| guarded(&guard).tls_certs_only([]).build())?,
+        };
         Ok(Self { http, guard })
     }
 

@@ -2,6 +2,18 @@
 
 mod client;
 mod guard;
+mod trust;
 
 pub use client::{Client, RequestError};
 pub use guard::{Forbidden, Guard, GuardedResolver, InvalidNetwork, Network};
+pub use trust::{InvalidTrust, Trust};
+
+/// Whether a URL names this machine. No proxy can reach it, and nobody can listen in on the way.
+pub fn is_loopback(url: &url::Url) -> bool {
+    match url.host() {
+        Some(url::Host::Domain(name)) => name.trim_end_matches('.') == "localhost",
+        Some(url::Host::Ipv4(address)) => address.is_loopback() || address.is_unspecified(),
+        Some(url::Host::Ipv6(address)) => address.to_canonical().is_loopback() || address.is_unspecified(),
+        None => false,
+    }
+}

@@ -1,6 +1,6 @@
 //! Whether a core's answer to a joining node matches the node's token.
 
-use gossamer_wire::JoinResponse;
+use gossamer_wire::{JoinResponse, Role};
 
 use crate::certificate::{Certificate, InvalidCertificate};
 use crate::identity::InvalidCredentials;
@@ -25,7 +25,7 @@ pub enum NotAdmitted {
 pub fn admit(key: NodeKey, token: &JoinToken, response: &JoinResponse) -> Result<Identity, NotAdmitted> {
     let node = key.node();
     let credentials = Credentials::from_response(response);
-    lead_to_the_pinned(&credentials, token)?;
+    lead_to_the_pinned(&credentials, &token.pins())?;
     let identity = Identity::new(key, credentials)?;
     let (peer, granted) = (identity.peer(), token.grant());
     if peer.id.mesh != *token.mesh() || peer.id.node != node || peer.grant != *granted {
@@ -34,11 +34,24 @@ pub fn admit(key: NodeKey, token: &JoinToken, response: &JoinResponse) -> Result
     Ok(identity)
 }
 
+/// Like [`admit`], for a node that has no token: it knows the pins of the roots, and the role that it asked for.
+pub fn admit_as(
+    key: NodeKey,
+    (role, pins): (&Role, &[Pin]),
+    response: &JoinResponse,
+) -> Result<Identity, NotAdmitted> {
+    let node = key.node();
+    let credentials = Credentials::from_response(response);
+    lead_to_the_pinned(&credentials, pins)?;
+    let identity = Identity::new(key, credentials)?;
+    let id = identity.id();
+    if id.node == node && id.role == *role { Ok(identity) } else { Err(NotAdmitted::NotAsGranted) }
+}
+
 /// Trusts only the pinned roots directly: the chain must lead to one of them, and any other root must be certified by
 /// one of them.
-fn lead_to_the_pinned(credentials: &Credentials, token: &JoinToken) -> Result<(), NotAdmitted> {
+fn lead_to_the_pinned(credentials: &Credentials, pins: &[Pin]) -> Result<(), NotAdmitted> {
     let Credentials { chain, roots } = credentials;
-    let pins = token.pins();
     let pinned = roots.iter().filter(|root| Pin::of(root).is_ok_and(|pin| pins.contains(&pin)));
     let pinned: Vec<_> = pinned.cloned().collect();
     if pinned.is_empty() {

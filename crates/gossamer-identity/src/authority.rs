@@ -6,6 +6,7 @@ mod probe;
 mod reattest;
 mod rotate;
 mod store;
+mod supplied;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -30,6 +31,7 @@ pub use own::OwnIdentityError;
 pub use reattest::ReattestRefused;
 pub use rotate::RotateError;
 pub use store::AuthorityKey;
+pub use supplied::{InvalidRoot, SuppliedRoot};
 
 /// How long an additional core may issue before the root certifies it again, which happens at half of that.
 pub const INTERMEDIATE_LIFETIME: Duration = Duration::from_secs(90 * 24 * 60 * 60);

@@ -69,6 +69,12 @@ impl<'a> Certificate<'a> {
         self.0.is_ca()
     }
 
+    /// Whether it may certify other authorities.
+    pub(crate) fn may_delegate(&self) -> bool {
+        let constraints = self.0.basic_constraints().ok().flatten();
+        constraints.is_some_and(|found| found.value.ca && found.value.path_len_constraint != Some(0))
+    }
+
     /// Whether it claims to be a root.
     pub(crate) fn is_self_issued(&self) -> bool {
         self.0.subject().as_raw() == self.0.issuer().as_raw()

@@ -14,8 +14,9 @@ pub(crate) const FORMAT: Format = Format::new("the identity directory", 1);
 /// Only the node's user may list, read or write.
 const DIRECTORY_MODE: u32 = 0o700;
 
-/// The permission bits that give other users access to a file.
-const OTHERS: u32 = 0o077;
+/// The permission bits of the file's group, and of everybody else.
+const GROUP: u32 = 0o070;
+const OTHERS: u32 = 0o007;
 
 /// Creates `directory` and its parents, inaccessible to other users.
 pub(crate) fn create_directory(directory: &Path) -> io::Result<()> {
@@ -31,16 +32,22 @@ pub(crate) fn read(path: &Path) -> io::Result<Option<Vec<u8>>> {
     }
 }
 
-/// Like [`read`], but refuses a file that other users may read or write.
+/// Like [`read`], but refuses a file that everybody may read or write. The group's access is taken away: Kubernetes adds
+/// it at every mount of a volume with `fsGroup`.
 pub(crate) fn read_private(path: &Path) -> io::Result<Option<Vec<u8>>> {
-    let content = read(path)?;
-    if content.is_some() && fs::metadata(path)?.permissions().mode() & OTHERS != 0 {
+    let Some(content) = read(path)? else { return Ok(None) };
+    let mode = fs::metadata(path)?.permissions().mode();
+    if mode & OTHERS != 0 {
         return Err(io::Error::new(
             io::ErrorKind::PermissionDenied,
             "other users may read this private file; its mode must be 0600",
         ));
     }
-    Ok(content)
+    if mode & GROUP != 0 {
+        // Only the owner can, and a platform that runs the node as another user each time relies on the group.
+        drop(fs::set_permissions(path, fs::Permissions::from_mode(mode & !GROUP)));
+    }
+    Ok(Some(content))
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Join tokens: the one string that lets a node into a mesh, once.
+//! Join tokens: the one string that lets a node into a mesh.
 
 use std::fmt;
 use std::hint::black_box;
@@ -29,6 +29,9 @@ const SECRET_BYTES: usize = 32;
 #[serde(deny_unknown_fields)]
 pub struct JoinToken {
     cores: Vec<SocketAddr>,
+    /// DNS names of the cores, with ports. Nodes of 0.1.0 cannot read a token that has some.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    names: Vec<String>,
     mesh: MeshName,
     pin: Pin,
     /// The pins of the previous root, while the two overlap.
@@ -84,13 +87,24 @@ impl JoinToken {
         grant: Grant,
     ) -> Result<Self, getrandom::Error> {
         let (id, secret, older) = (TokenId::random(maker)?, Secret::random()?, Vec::new());
-        Ok(Self { cores, mesh, pin, older, id, secret, grant })
+        Ok(Self { cores, names: Vec::new(), mesh, pin, older, id, secret, grant })
     }
 
     /// The same token, for a mesh that also trusts these roots.
     #[must_use]
     pub fn with_older_pins(self, older: Vec<Pin>) -> Self {
         Self { older, ..self }
+    }
+
+    /// The same token, for cores that are also found at these DNS names with ports.
+    #[must_use]
+    pub fn with_names(self, names: Vec<String>) -> Self {
+        Self { names, ..self }
+    }
+
+    /// DNS names of cores with ports, which stay right when their addresses change.
+    pub fn names(&self) -> &[String] {
+        &self.names
     }
 
     /// QUIC addresses of cores, to be tried in this order.
@@ -138,7 +152,11 @@ impl FromStr for JoinToken {
 
     /// Ignores white space around the string, since files end with a line break.
     fn from_str(text: &str) -> Result<Self, InvalidJoinToken> {
-        let encoded = text.trim().strip_prefix(PREFIX).ok_or(InvalidJoinToken::Prefix)?;
+        let encoded = text
+            .trim_start_matches('\u{feff}')
+            .trim()
+            .strip_prefix(PREFIX)
+            .ok_or(InvalidJoinToken::Prefix)?;
         if encoded.len() > TEXT_BYTES_MAX {
             return Err(InvalidJoinToken::Damaged);
         }

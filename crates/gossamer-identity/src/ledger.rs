@@ -2,7 +2,7 @@
 
 mod file;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use gossamer_oci::Digest;
 use serde::{Deserialize, Serialize};
@@ -46,6 +46,34 @@ enum State {
     Burnt {
         certificate: Digest,
     },
+    /// Lets in as many keys as `uses_max` says. Each may ask again.
+    Limited {
+        uses_max: u16,
+        keys: BTreeSet<Digest>,
+    },
+    /// Lets in every key, and counts the requests.
+    Unlimited {
+        uses: u64,
+    },
+    Revoked,
+}
+
+/// How many nodes a token lets in.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Uses {
+    Limited(u16),
+    Unlimited,
+}
+
+/// A token that still lets a node in. Has no secret.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct OpenToken {
+    pub id: TokenId,
+    pub grant: Grant,
+    pub expires: OffsetDateTime,
+    pub uses: Uses,
+    pub used: u64,
 }
 
 /// Too many tokens are open. Nothing was added.
@@ -69,6 +97,12 @@ pub enum TokenRefused {
     OtherCertificate,
 }
 
+// === impl Uses ===
+
+impl Uses {
+    pub const ONCE: Self = Self::Limited(1);
+}
+
 // === impl Ledger ===
 
 impl Ledger {
@@ -79,12 +113,32 @@ impl Ledger {
         expires: OffsetDateTime,
         now: OffsetDateTime,
     ) -> Result<(), LedgerFull> {
+        self.create_for(token, Uses::ONCE, expires, now)
+    }
+
+    /// Like [`create`](Self::create), for a token that lets several nodes in.
+    pub fn create_for(
+        &mut self,
+        token: &JoinToken,
+        uses: Uses,
+        expires: OffsetDateTime,
+        now: OffsetDateTime,
+    ) -> Result<(), LedgerFull> {
         self.tokens.retain(|_, entry| now < entry.expires);
+        if self.tokens.len() >= TOKENS_MAX {
+            // Used and revoked tokens are kept only to say so.
+            self.tokens.retain(|_, entry| !matches!(entry.state, State::Burnt { .. } | State::Revoked));
+        }
         if self.tokens.len() >= TOKENS_MAX {
             return Err(LedgerFull);
         }
         let secret = token.secret().hash();
-        let entry = Entry { secret, grant: token.grant().clone(), expires, state: State::Open };
+        let state = match uses {
+            Uses::ONCE => State::Open,
+            Uses::Limited(uses_max) => State::Limited { uses_max, keys: BTreeSet::new() },
+            Uses::Unlimited => State::Unlimited { uses: 0 },
+        };
+        let entry = Entry { secret, grant: token.grant().clone(), expires, state };
         self.tokens.insert(token.id(), entry);
         Ok(())
     }
@@ -102,11 +156,17 @@ impl Ledger {
         if now >= entry.expires {
             return Err(TokenRefused::Expired);
         }
-        match &entry.state {
+        match &mut entry.state {
             State::Open => entry.state = State::Attested { key, certificate: None },
             State::Attested { key: first, certificate: _ } if *first == key => {}
             State::Attested { .. } => return Err(TokenRefused::OtherKey),
-            State::Burnt { .. } => return Err(TokenRefused::Used),
+            State::Limited { uses_max, keys }
+                if keys.len() < usize::from(*uses_max) || keys.contains(&key) =>
+            {
+                keys.insert(key);
+            }
+            State::Unlimited { uses } => *uses = uses.saturating_add(1),
+            State::Burnt { .. } | State::Limited { .. } | State::Revoked => return Err(TokenRefused::Used),
         }
         Ok(entry.grant.clone())
     }
@@ -124,6 +184,7 @@ impl Ledger {
         let entry = self.entry(id, secret)?;
         let led_to = match &entry.state {
             State::Open => None,
+            State::Limited { .. } | State::Unlimited { .. } | State::Revoked => return Ok(()),
             State::Attested { certificate, .. } => *certificate,
             State::Burnt { certificate } => Some(*certificate),
         };
@@ -136,8 +197,35 @@ impl Ledger {
 
     /// The number of tokens that still let a node in.
     pub fn open(&self, now: OffsetDateTime) -> usize {
-        let burnt = |entry: &Entry| matches!(entry.state, State::Burnt { .. });
-        self.tokens.values().filter(|entry| now < entry.expires && !burnt(entry)).count()
+        self.list(now).len()
+    }
+
+    /// The tokens that still let a node in.
+    pub fn list(&self, now: OffsetDateTime) -> Vec<OpenToken> {
+        let open = self.tokens.iter().filter(|(_, entry)| now < entry.expires).filter_map(|(id, entry)| {
+            let (uses, used) = match &entry.state {
+                State::Open | State::Attested { .. } => (Uses::ONCE, 0),
+                State::Limited { uses_max, keys } if keys.len() < usize::from(*uses_max) => {
+                    (Uses::Limited(*uses_max), keys.len() as u64)
+                }
+                State::Unlimited { uses } => (Uses::Unlimited, *uses),
+                State::Burnt { .. } | State::Limited { .. } | State::Revoked => return None,
+            };
+            Some(OpenToken { id: *id, grant: entry.grant.clone(), expires: entry.expires, uses, used })
+        });
+        open.collect()
+    }
+
+    /// Lets nobody else in with the token. Returns whether the ledger knows it.
+    pub fn revoke(&mut self, id: TokenId) -> bool {
+        self.tokens.get_mut(&id).map(|entry| entry.state = State::Revoked).is_some()
+    }
+
+    /// Whether this is the secret of a revoked token.
+    pub fn is_revoked(&self, id: TokenId, secret: &Secret) -> bool {
+        self.tokens
+            .get(&id)
+            .is_some_and(|entry| entry.secret.matches(secret) && entry.state == State::Revoked)
     }
 
     fn entry(&mut self, id: TokenId, secret: &Secret) -> Result<&mut Entry, TokenRefused> {

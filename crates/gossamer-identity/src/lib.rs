@@ -16,6 +16,7 @@ mod peer;
 mod pin;
 pub mod renewal;
 mod roots;
+mod self_signed;
 mod signing_request;
 mod spiffe;
 mod statement;
@@ -25,10 +26,10 @@ mod validity;
 #[cfg(test)]
 mod testing;
 
-pub use admission::{NotAdmitted, admit};
+pub use admission::{NotAdmitted, admit, admit_as};
 pub use authority::{
-    Authority, AuthorityError, AuthorityKey, INTERMEDIATE_LIFETIME, IssueError, OwnIdentityError,
-    ReattestRefused, RotateError,
+    Authority, AuthorityError, AuthorityKey, INTERMEDIATE_LIFETIME, InvalidRoot, IssueError,
+    OwnIdentityError, ReattestRefused, RotateError, SuppliedRoot,
 };
 pub use certificate::InvalidCertificate;
 pub use credentials::{Credentials, CredentialsError};
@@ -38,10 +39,11 @@ pub use identity::{Identity, InvalidCredentials, LoadError};
 pub use join_token::{InvalidJoinToken, JoinToken, Secret, TokenId};
 pub use key::{KeyError, NodeKey};
 pub use known_nodes::KnownNodes;
-pub use ledger::{Ledger, LedgerFile, LedgerFileError, LedgerFull, TokenRefused};
+pub use ledger::{Ledger, LedgerFile, LedgerFileError, LedgerFull, OpenToken, TokenRefused, Uses};
 pub use peer::Peer;
 pub use pin::{InvalidPin, Pin};
 pub use roots::UntrustedRoot;
+pub use self_signed::write_self_signed;
 pub use signing_request::{InvalidSigningRequest, SigningRequest};
 pub use spiffe::{InvalidSpiffeId, SpiffeId};
 pub use statement::{NotVouched, SignError, Signer};

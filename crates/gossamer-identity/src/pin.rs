@@ -4,6 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
@@ -26,6 +27,12 @@ impl Pin {
     pub fn of(authority: &CertificateDer<'_>) -> Result<Self, InvalidCertificate> {
         let certificate = Certificate::parse(authority)?;
         Ok(Self(Sha256::digest(certificate.public_key_info()).into()))
+    }
+
+    /// The pins of the certificates in a text in PEM. `None` unless it has some, and only valid ones.
+    pub fn all_in(pem: &str) -> Option<Vec<Self>> {
+        let pins = CertificateDer::pem_slice_iter(pem.as_bytes()).map(|der| Self::of(&der.ok()?).ok());
+        pins.collect::<Option<Vec<_>>>().filter(|pins| !pins.is_empty())
     }
 }
 

@@ -111,7 +111,7 @@ impl Config {
     /// Reads a configuration. Paths in it are relative to it.
     pub fn read(path: &Path) -> Result<Self, InvalidConfig> {
         let file = |source| InvalidConfig::File { path: path.to_owned(), source };
-        let text = std::fs::read_to_string(path).map_err(file)?;
+        let text = gossamer_disk::text::read(path).map_err(file)?;
         let whole = std::path::absolute(path).map_err(file)?;
         // Snippets of the document in error messages could show secrets.
         let options = serde_saphyr::options! { with_snippet: false };

@@ -55,9 +55,8 @@ impl Secret {
                 Some(Err(_)) => Err((name.clone(), "it is not valid UTF-8".to_owned())),
                 None => Err((name.clone(), "the variable is not set".to_owned())),
             },
-            Self::File(path) => {
-                std::fs::read_to_string(path).map_err(|error| (path.display().to_string(), error.to_string()))
-            }
+            Self::File(path) => gossamer_disk::text::read(path)
+                .map_err(|error| (path.display().to_string(), error.to_string())),
         };
         let read = read.map_err(|(place, reason)| Error::Credentials { place, reason })?;
         Ok(read.trim().to_owned())

@@ -26,6 +26,7 @@ const IDLE_MAX: Duration = Duration::from_secs(30);
 #[derive(Debug)]
 struct Connector {
     allows_http: bool,
+    is_loopback: bool,
 }
 
 pub(crate) struct Bucket<'a> {
@@ -98,13 +99,22 @@ impl Bucket<'_> {
 
 impl Connector {
     fn to(endpoint: Option<&Url>) -> Self {
-        Self { allows_http: endpoint.is_some_and(|endpoint| endpoint.scheme() == "http") }
+        Self {
+            allows_http: endpoint.is_some_and(|endpoint| endpoint.scheme() == "http"),
+            is_loopback: endpoint.is_some_and(gossamer_egress::is_loopback),
+        }
     }
 }
 
 impl HttpConnector for Connector {
     fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
-        let options = options.clone().with_timeout_disabled().with_read_timeout(IDLE_MAX);
+        let mut options = options.clone().with_timeout_disabled().with_read_timeout(IDLE_MAX);
+        if self.is_loopback {
+            // object_store ignores the environment's proxies only if it has one of its own. This one is never asked.
+            options = options
+                .with_proxy_url("http://proxy.invalid")
+                .with_proxy_excludes("localhost,127.0.0.0/8,::1,0.0.0.0");
+        }
         ReqwestConnector::default().connect(&if self.allows_http {
             options.with_allow_http(true)
         } else {

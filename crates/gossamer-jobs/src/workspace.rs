@@ -62,7 +62,7 @@ impl Workspace {
         let candidates = directory.ancestors().flat_map(|above| FILES.map(|file| above.join(file)));
         match candidates.into_iter().find(|file| file.is_file()) {
             Some(path) => {
-                let file = ProjectFile::from_yaml(&read(&path, FILE_BYTES_MAX)?)
+                let file = ProjectFile::from_yaml(&typed(&path)?)
                     .map_err(|invalid| ReadError::Invalid(path.clone(), invalid))?;
                 Ok(Self { root: path.parent().unwrap_or(&directory).to_owned(), file: Some(file) })
             }
@@ -123,7 +123,7 @@ impl Located {
     /// See [`ReadError`].
     pub fn read(directory: &Path) -> Result<Self, ReadError> {
         let path = directory.join(JOB_FILE);
-        let text = read(&path, FILE_BYTES_MAX)?;
+        let text = typed(&path)?;
         let assets = directory.join(ASSETS_DIRECTORY);
         let job =
             Job::from_yaml(&text, files(&assets)?).map_err(|invalid| ReadError::Invalid(path, invalid))?;
@@ -170,6 +170,12 @@ fn files(directory: &Path) -> Result<Vec<(String, String)>, ReadError> {
     }
     files.sort();
     Ok(files)
+}
+
+/// A file that people type, unlike an asset, which stays as it is.
+fn typed(path: &Path) -> Result<String, ReadError> {
+    let text = File::open(path).and_then(|file| gossamer_disk::text::read_from(file.take(FILE_BYTES_MAX)));
+    text.map_err(|error| ReadError::Read(path.to_owned(), error))
 }
 
 /// Reads the first `bytes_max` bytes of a text file.

@@ -175,7 +175,7 @@ impl SigningKeys {
         } else {
             self.0.clone()
         };
-        let text = std::fs::read_to_string(&path)
+        let text = gossamer_sdk::text::read(&path)
             .map_err(|source| SignError::Read { path: path.clone(), source })?;
         sign(&text, document).map(Some).map_err(|error| unusable(&path, &error))
     }

@@ -29,7 +29,7 @@ pub enum ReadError {
 ///
 /// The text of a directory does not depend on where the directory is, and refusals name the file and its line.
 pub fn read_policy(path: &Path) -> Result<String, ReadError> {
-    let read = |path: &Path| fs::read_to_string(path).map_err(unreadable(path));
+    let read = |path: &Path| gossamer_disk::text::read(path).map_err(unreadable(path));
     if !path.is_dir() {
         return read(path);
     }

@@ -1,5 +1,6 @@
 //! What the registry requires of the database that records its state.
 
+pub(crate) use postgres::check as check_postgres;
 use std::sync::Arc;
 
 use bytes::Bytes;

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -126,6 +125,13 @@ impl Config {
         Registry::open(self).await
     }
 
+    /// Checks the settings of PostgreSQL and of the bucket, and reads their files. Contacts neither.
+    pub fn check(&self) -> Result<(), Error> {
+        self.postgres.iter().try_for_each(crate::catalog::check_postgres).map_err(Error::Catalog)?;
+        let objects = self.objects.as_ref().map(crate::blobs::objects::Objects::open).transpose();
+        objects.map(drop).map_err(|cause| std::io::Error::other(cause).into())
+    }
+
     /// The catalog, unless it is in PostgreSQL.
     pub(crate) fn catalog_file(&self) -> PathBuf {
         self.directory.join("catalog.db")
@@ -139,9 +145,9 @@ impl ObjectsConfig {
     pub(crate) fn all_options(&self) -> Result<BTreeMap<String, String>, Cause> {
         let mut options = self.options.clone();
         if let Some(path) = &self.options_file {
-            let text = fs::read_to_string(path)
+            let text = gossamer_disk::text::read(path)
                 .map_err(|error| format!("cannot read {}: {error}", path.display()))?;
-            let lines = (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim));
+            let lines = (1..).zip(text.lines().map(str::trim));
             for (number, line) in lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#')) {
                 // A bare secret in base64 ends with `=`, and must not be reported as an unknown key.
                 let pair = line.split_once('=').filter(|(key, value)| {
@@ -178,9 +184,9 @@ impl SharedCatalog {
     pub(crate) fn password(&self) -> Result<Option<String>, Cause> {
         match &self.password_file {
             Some(path) => {
-                let text = fs::read_to_string(path)
+                let text = gossamer_disk::text::read(path)
                     .map_err(|error| format!("cannot read {}: {error}", path.display()))?;
-                Ok(Some(text.trim_start_matches('\u{feff}').trim_end().to_owned()))
+                Ok(Some(text.trim_end().to_owned()))
             }
             None => Ok(std::env::var("GOSSAMER_POSTGRES_PASSWORD").ok()),
         }

@@ -25,6 +25,7 @@ mod image;
 mod mesh;
 mod push;
 mod recording;
+mod relay;
 mod transport;
 
 pub use contents::TagEntry;
@@ -190,9 +191,14 @@ pub(crate) async fn fenced<T>(fences: String, handling: impl Future<Output = T>)
     FENCES.scope(fences, handling).await
 }
 
+/// Empty outside of a handler.
+pub(crate) fn fences() -> String {
+    FENCES.try_with(String::clone).unwrap_or_default()
+}
+
 /// Adds the fences if called from a handler.
 fn with_fence(request: http::request::Builder) -> http::request::Builder {
-    let fences = FENCES.try_with(String::clone).unwrap_or_default();
+    let fences = fences();
     if fences.is_empty() { request } else { request.header(FENCE_HEADER, fences) }
 }
 

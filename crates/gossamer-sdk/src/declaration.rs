@@ -1,9 +1,12 @@
 //! What a plugin declares about itself, as validated values.
 
+use std::net::SocketAddr;
+
 use gossamer_events::RepositoryPattern;
 use gossamer_events::delivery::FailurePolicy;
 use gossamer_oci::{MediaType, PluginName};
 use gossamer_wire::Policy;
+use gossamer_wire::{Announcement, EventProtocol, EventsWanted, Generation, NodeId};
 use semver::Version;
 
 use crate::Plugin;
@@ -43,6 +46,24 @@ pub enum InvalidDeclaration {
 // === impl Declaration ===
 
 impl Declaration {
+    /// What this generation of the node announces.
+    pub(crate) fn announcement(
+        &self,
+        node: NodeId,
+        generation: Generation,
+        service: SocketAddr,
+    ) -> Announcement {
+        let Self { name, version, media_types, kinds, repositories, backfill, failures, policy } =
+            self.clone();
+        let events = EventsWanted {
+            protocol: EventProtocol::Batches,
+            repositories,
+            backfill,
+            failure: (failures != FailurePolicy::default()).then_some(failures),
+        };
+        Announcement { node, generation, plugin: name, version, media_types, kinds, service, policy, events }
+    }
+
     /// The declaration in the constants of `P`.
     pub fn of<P: Plugin>() -> Result<Self, InvalidDeclaration> {
         let media_types = P::MEDIA_TYPES.iter();

@@ -1,8 +1,8 @@
 //! The inbox: events are acknowledged once they are on disk here, and handled in order per repository.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -20,15 +20,18 @@ use tracing::error;
 use crate::database::{Database, DatabaseError};
 use crate::{Effect, seen};
 
+mod attempts;
 mod lanes;
 mod owned;
 mod recovery;
+mod report;
 mod schedule;
 mod table;
 
 pub(crate) use lanes::{Failures, Handler, Lanes, Report};
 pub use owned::Tenure;
 use recovery::Handshakes;
+pub(crate) use report::InboxCalls;
 
 #[cfg(test)]
 mod tests;
@@ -57,6 +60,8 @@ pub struct Inbox {
     pending: Arc<AtomicU64>,
     storing: TaskTracker,
     handshakes: Arc<Handshakes>,
+    attempts: Arc<Mutex<attempts::Attempts>>,
+    is_ephemeral: bool,
 }
 
 /// An event of a batch, decoded and in its original bytes.
@@ -133,6 +138,8 @@ impl Inbox {
             pending: Arc::new(AtomicU64::new(pending)),
             storing: TaskTracker::new(),
             handshakes: Arc::new(Handshakes::new()),
+            attempts: Arc::default(),
+            is_ephemeral: false,
         };
         inbox.gauge();
         Ok((inbox, arrived))

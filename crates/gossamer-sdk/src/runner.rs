@@ -7,39 +7,32 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::Router;
 use axum::http::Uri;
 use axum::routing::get;
 use futures::FutureExt as _;
-use gossamer_cluster::{Cluster, Examiner};
 use gossamer_events::delivery::FailurePolicy;
-use gossamer_identity::Identity;
-use gossamer_wire::{Announcement, Role};
+use gossamer_node::member::{Member, MemberError};
+use gossamer_node::readiness::Check;
+use gossamer_node::{Notifier, follow_parent, signals};
+use gossamer_wire::Role;
 use serde_json::json;
-use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::watch;
 use tokio::time::{Instant, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::{info, warn};
 
-use crate::announcing::{self, Pulls};
 use crate::context::Background;
 use crate::declaration::{Declaration, InvalidDeclaration};
-use crate::following::follow_parent;
-use crate::health::Health;
-use crate::home::{Addresses, Home, HomeError};
-use crate::inbox::{Failures, Handler, Lanes, Report};
-use crate::joining::{self, notes::Notes};
+use crate::inbox::{Failures, Handler, InboxCalls, Lanes, Report};
 use crate::listener::Listener;
-use crate::log::{Chain, start_logging};
-use crate::memory::return_freed_memory;
-use crate::notify::Notifier;
 use crate::plugin::{Handlers, PluginError};
 use crate::request_counter::RequestCounter;
 use crate::service::OnChange;
-use crate::standing::notify_when_routed;
-use crate::trusting::Trusting;
 use crate::{
-    Context, Database, DatabaseError, Inbox, Instances, Options, Plugin, RegistryClient, renewing, service,
+    Chain, Context, Database, DatabaseError, HomeError, Inbox, Instances, Options, Plugin, RegistryClient,
+    joining, return_freed_memory, service, standing, start_logging,
 };
 
 /// How long the plugin may take to hand over what it owns and to finish requests and handlers, once told to stop.
@@ -84,31 +77,17 @@ pub enum Ending {
     AtOnce,
 }
 
-/// A node that has joined the cluster but does not serve yet.
-struct JoinedNode {
-    /// The health endpoint for supervisors, if enabled.
-    health: Option<Health>,
-    home: Home,
-    identity: Identity,
-    listener: Listener,
-    cluster: Cluster,
-    announcement: Arc<Announcement>,
-}
-
 /// A plugin that is a member, serves and handles events.
 struct Running {
-    health: Option<Health>,
-    home: Home,
-    announcement: Arc<Announcement>,
-    role: Role,
-    cluster: Cluster,
+    member: Arc<Member>,
     database: Database,
     inbox: Inbox,
     request_counter: RequestCounter,
     accepting: CancellationToken,
     handling: CancellationToken,
     requests: TaskTracker,
-    background: TaskTracker,
+    /// What holds the member besides this.
+    announcing: TaskTracker,
     notifier: Notifier,
     /// The plugin's background tasks.
     own: Background,
@@ -197,142 +176,128 @@ where
     H: Handlers,
     F: Future<Output = Result<H, PluginError>> + Send,
 {
-    let joined = join_cluster(declaration, options).await?;
-    // From here on, the node leaves the cluster before a failure is reported.
-    let cluster = joined.cluster.clone();
-    match joined.serve(declaration.failures, make).await {
-        Ok(running) => Ok(running),
-        Err(error) => {
-            cluster.leave().await;
-            Err(error)
-        }
-    }
-}
-
-async fn join_cluster(declaration: &Declaration, options: &Options) -> Result<JoinedNode, RunError> {
-    // 1. A directory of its own, with the number of this generation.
-    let home = Home::open(&declaration.name, options)?;
-    // 2. The identity: a certificate from the last run, or a token.
-    let token = home.token(options)?;
-    let identity = joining::join(&home.identity(), token.as_ref()).await?;
-    // 3. A port, before it is announced.
-    let cores = Notes::new(&home.identity()).issuers()?;
-    let addresses = Addresses::new(options, &cores);
-    let listener = Listener::bind(addresses.listen).await;
-    let listener = listener.map_err(|error| RunError::Listen(addresses.listen, error))?;
-    let health = match options.health {
-        Some(address) => {
-            let health = Health::start(address, identity.clone()).await;
-            Some(health.map_err(|error| RunError::Listen(address, error))?)
-        }
-        None => None,
-    };
-    let node = identity.id().node;
-    let announcement = announcing::announcement(declaration, node, home.generation(), listener.address());
-    let announcement = Arc::new(announcement);
-    // 4. A place in the cluster, as a member that does not serve yet.
-    let config = gossamer_cluster::Config {
-        bind: addresses.bind,
-        advertise: None,
-        seeds: cores.clone(),
-        directory: home.cluster(),
-        tuning: gossamer_cluster::Tuning::default(),
-    };
-    let role = identity.id().role;
-    if role.plugin() != Some(&announcement.plugin) {
+    // 1. A directory, a certificate, an address, and a place in the cluster as a member that does not serve yet.
+    let Declaration { name, version, .. } = declaration;
+    let data = options.data.clone().unwrap_or_else(|| format!("gossamer-{name}").into());
+    let (role, calls) = (Role::Plugin(name.clone()), InboxCalls::default());
+    let member =
+        Arc::new(Member::join(&data, options, (role.clone(), Some(version.clone())), calls.clone()).await?);
+    if member.identity.id().role != role {
         warn!(
-            certified = %role, announced = %announcement.plugin,
+            certified = %member.identity.id().role, announced = %name,
             "Cores will reject this plugin: its certificate does not cover what it announces"
         );
     }
-    let record = announcing::silent_record(&announcement, role);
-    let pulls = Pulls::new(Arc::clone(&announcement), Trusting::new(identity.clone()));
-    let cluster = config.join(identity.clone(), record, pulls.clone()).await?;
-    let examiner = Examiner::new(identity.clone(), cluster.watch(), cores);
-    TaskTracker::new().spawn(pulls.examiner_slot().begin(examiner)); // ends with the cluster
-    Ok(JoinedNode { health, home, identity, listener, cluster, announcement })
+    let running = serve(Arc::clone(&member), (declaration, options), calls, make).await;
+    if running.is_err() {
+        member.leave().await;
+    }
+    running
 }
 
-// === impl JoinedNode ===
+async fn serve<H, F>(
+    member: Arc<Member>,
+    (declaration, options): (&Declaration, &Options),
+    calls: InboxCalls,
+    make: impl FnOnce(Context) -> F + Send,
+) -> Result<Running, RunError>
+where
+    H: Handlers,
+    F: Future<Output = Result<H, PluginError>> + Send,
+{
+    let (identity, cluster, id) = (member.identity.clone(), member.cluster().clone(), member.identity.id());
+    let (requests, accepting, handling) =
+        (TaskTracker::new(), CancellationToken::new(), CancellationToken::new());
+    // 2. A port, before it is announced; and the events that were acknowledged but not handled yet.
+    let listener = listen(&member, options.listen).await?;
+    let database = Database::open(&member.home.database())?;
+    let (inbox, arrivals) = Inbox::open(database.clone()).await?;
+    let inbox = calls.0.get_or_init(|| inbox.ephemeral(member.deployment.is_ephemeral)).clone();
+    // 3. The plugin itself.
+    let registry =
+        RegistryClient::of_mesh(cluster.clone(), &identity, TaskTracker::new()).recording(database.seen());
+    let context = Context {
+        node: id.node,
+        mesh: id.mesh,
+        registry: registry.clone(),
+        inbox: inbox.clone(),
+        database: database.clone(),
+        instances: Instances::of(cluster, id.role, inbox.clone()),
+        directory: member.home.plugin()?,
+        background: Background::default(),
+    };
+    let own = context.background.clone();
+    let plugin = Arc::new(make(context).await.map_err(RunError::Plugin)?);
+    // 4. Work: events, old and new, and requests.
+    let failures = failures(declaration.failures, &registry);
+    requests.spawn(
+        Lanes::new(inbox.clone(), arrivals, handler(Arc::clone(&plugin)), failures).run(handling.clone()),
+    );
+    let (request_counter, health, bound) =
+        (RequestCounter::default(), member.health.clone(), listener.address());
+    let router: Router = service::router(inbox.clone(), on_change(Arc::clone(&plugin)), plugin.router());
+    let router =
+        request_counter.counting(router.route("/readyz", get(async move |uri: Uri| health.answer(&uri))));
+    requests.spawn(listener.serve(identity, router, requests.clone(), accepting.clone()));
+    // 5. Only now is the plugin announced. The supervisor learns when requests arrive here, and that all is well.
+    let (notifier, announcing) = (Notifier::from_environment(), TaskTracker::new());
+    let announced =
+        announce(Arc::clone(&member), (declaration.clone(), bound), inbox.clone(), notifier.clone())?;
+    announcing.spawn(handling.clone().run_until_cancelled_owned(announced));
+    Ok(Running {
+        member,
+        database,
+        inbox,
+        request_counter,
+        accepting,
+        handling,
+        requests,
+        announcing,
+        notifier,
+        own,
+    })
+}
 
-impl JoinedNode {
-    async fn serve<H, F>(
-        self,
-        policy: FailurePolicy,
-        make: impl FnOnce(Context) -> F + Send,
-    ) -> Result<Running, RunError>
-    where
-        H: Handlers,
-        F: Future<Output = Result<H, PluginError>> + Send,
-    {
-        let Self { health, home, identity, listener, cluster, announcement } = self;
-        let id = identity.id();
-        let (requests, background) = (TaskTracker::new(), TaskTracker::new());
-        let (accepting, handling) = (CancellationToken::new(), CancellationToken::new());
-        // 5. A certificate that peers accept, which the plugin may need to start; and the events that were acknowledged
-        //    but not handled yet.
-        let (renewed, at, stop) = (identity.clone(), home.identity(), handling.clone());
-        let mesh = cluster.clone();
-        background.spawn(async move { renewing::keep(&at, renewed, mesh, stop).await });
-        let database = Database::open(&home.database())?;
-        let (inbox, arrivals) = Inbox::open(database.clone()).await?;
-        // 6. The plugin itself.
-        let registry = RegistryClient::of_mesh(cluster.clone(), &identity, background.clone())
-            .recording(database.seen());
-        let context = Context {
-            node: announcement.node,
-            mesh: id.mesh,
-            registry: registry.clone(),
-            inbox: inbox.clone(),
-            database: database.clone(),
-            instances: Instances::of(cluster.clone(), id.role.clone(), inbox.clone()),
-            directory: home.plugin()?,
-            background: Background::default(),
-        };
-        let own = context.background.clone();
-        let plugin = Arc::new(make(context).await.map_err(RunError::Plugin)?);
-        // 7. Work: events, old and new, and requests.
-        let lanes =
-            Lanes::new(inbox.clone(), arrivals, handler(Arc::clone(&plugin)), failures(policy, &registry));
-        requests.spawn(lanes.run(handling.clone()));
-        let request_counter = RequestCounter::default();
-        let readiness = identity.clone();
-        let ready = get(async move |uri: Uri| renewing::readiness::answer(&readiness, true, &uri));
-        let router = request_counter.counting(
-            service::router(inbox.clone(), on_change(Arc::clone(&plugin)), plugin.router())
-                .route("/readyz", ready),
+async fn listen(member: &Member, wanted: Option<SocketAddr>) -> Result<Listener, RunError> {
+    let any = member.node.place.bind_for(None).ip();
+    let address = wanted.filter(|wanted| !wanted.ip().is_unspecified());
+    let address = address.unwrap_or(SocketAddr::new(any, wanted.map_or(0, |wanted| wanted.port())));
+    Listener::bind(address).await.map_err(|error| RunError::Listen(address, error))
+}
+
+/// Announces the plugin. The future announces it again when its address changes, and follows its readiness.
+fn announce(
+    member: Arc<Member>,
+    (declaration, bound): (Declaration, SocketAddr),
+    inbox: Inbox,
+    notifier: Notifier,
+) -> Result<impl Future<Output = ()>, RunError> {
+    let (cluster, announced) = (member.cluster().clone(), member.announced());
+    let (standings, known) = watch::channel(standing::Standings::new());
+    let (views, mut moves, health) = (cluster.watch(), cluster.watch_address(), member.health.clone());
+    let publish = move |address: SocketAddr| {
+        let (node, generation) = (member.identity.node(), member.home.generation());
+        let service = member.node.place.advertised(bound, address.ip());
+        info!(plugin = %declaration.name, %node, %generation, %service, "Serving");
+        member.announce(declaration.announcement(node, generation, service).encode(), Some(service))
+    };
+    publish(*moves.borrow_and_update())?;
+    health.report(move || {
+        vec![
+            Check::ok("serving", "takes requests"),
+            standing::check(&known.borrow(), &views.borrow()),
+            inbox.check(),
+        ]
+    });
+    Ok(async move {
+        let moved =
+            async { while moves.changed().await.is_ok() && publish(*moves.borrow_and_update()).is_ok() {} };
+        tokio::join!(
+            moved,
+            standing::follow(cluster, announced, standings, notifier.clone()),
+            notifier.feed_watchdog()
         );
-        requests.spawn(listener.serve(identity, router, requests.clone(), accepting.clone()));
-        // 8. Only now is the plugin announced.
-        let role = id.role;
-        cluster.publish(announcing::record(&announcement, role.clone()))?;
-        health.iter().for_each(|health| health.serving(true));
-        info!(plugin = %announcement.plugin, node = %announcement.node, generation = %announcement.generation,
-            service = %announcement.service, "Serving");
-        // 9. The supervisor learns when requests arrive here, and that the process is well.
-        let (notifier, stop) = (Notifier::from_environment(), handling.clone());
-        let ready = notify_when_routed(cluster.clone(), announcement.digest(), notifier.clone());
-        let telling = notifier.clone();
-        background.spawn(
-            stop.run_until_cancelled_owned(async move { tokio::join!(ready, telling.feed_watchdog()) }),
-        );
-        Ok(Running {
-            health,
-            home,
-            announcement,
-            role,
-            cluster,
-            database,
-            inbox,
-            request_counter,
-            accepting,
-            handling,
-            requests,
-            background,
-            notifier,
-            own,
-        })
-    }
+    })
 }
 
 /// The plugin's handler, in the form that the inbox calls.
@@ -368,11 +333,11 @@ impl Running {
     async fn stop(self, ending: Ending) {
         info!(?ending, "Stopping");
         self.notifier.try_notify("STOPPING=1");
-        self.health.iter().for_each(|health| health.serving(false));
+        self.member.health.not_serving("no longer");
         let deadline = Instant::now() + DRAIN_MAX;
         match ending {
             Ending::Drained => self.drain().await,
-            Ending::AtOnce => self.cluster.leave().await, // step 5 comes first, because there is nothing to drain
+            Ending::AtOnce => self.member.leave().await, // step 5 comes first, because there is nothing to drain
         }
         // 2. No new connections. Existing ones close, with GOAWAY, after the requests that they have begun.
         self.accepting.cancel();
@@ -387,35 +352,45 @@ impl Running {
             warn!("Background tasks did not stop in time");
         }
         // 5. Leaving the cluster.
-        self.cluster.leave().await;
-        self.background.close();
+        self.member.leave().await;
+        self.announcing.close();
+        self.announcing.wait().await;
         // 6. Last of all, the database: what we acknowledged is on disk.
         self.database.close().await;
-        drop(self.home); // another process may be waiting for the directory
     }
 
     async fn drain(&self) {
         // 1. Cores send their requests and events to other instances; cores that do not know yet are still served.
-        let record = announcing::leaving_record(&self.announcement, self.role.clone());
-        if let Err(error) = self.cluster.publish(record) {
-            warn!(%error, "Cannot announce that the plugin is leaving");
-        }
+        self.member.node.presence.change(|record| record.leaving = true);
         self.request_counter.until_quiet(|| self.inbox.is_handing_over()).await;
+    }
+}
+
+impl From<MemberError> for RunError {
+    fn from(error: MemberError) -> Self {
+        match error {
+            MemberError::Home(error) => Self::Home(error),
+            MemberError::Identity(error) => Self::Identity(error),
+            MemberError::Listen(address, error) => Self::Listen(address, error),
+            MemberError::Cluster(error) => Self::Cluster(error),
+        }
     }
 }
 
 /// Completes once the process is told to stop. If signals are unavailable, never.
 async fn stop_signal() {
-    match (signal(SignalKind::terminate()), signal(SignalKind::interrupt())) {
-        (Ok(mut terminate), Ok(mut interrupt)) => {
-            tokio::select! {
-                _ = terminate.recv() => {}
-                _ = interrupt.recv() => {}
-            }
-        }
+    let (stop, mut reloads) = match (signals::stop(), signals::reloads()) {
+        (Ok(stop), Ok(reloads)) => (stop, reloads),
         (Err(error), _) | (_, Err(error)) => {
             warn!(%error, "Cannot listen for signals");
-            std::future::pending().await
+            return std::future::pending().await;
+        }
+    };
+    let mut stop = std::pin::pin!(stop);
+    loop {
+        tokio::select! {
+            () = stop.as_mut() => return,
+            Some(()) = reloads.recv() => info!("Nothing to reload: a plugin is configured by its environment"),
         }
     }
 }

@@ -12,6 +12,7 @@ use axum::routing::{get, post};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use gossamer_events::{LogId, Position};
+use gossamer_oci::RepositoryName;
 use gossamer_wire::batch::{
     self, BATCH_PATH, Delivery, HandedBack, OWNERSHIP_PATH, OwnershipChange, Verdict,
 };
@@ -88,12 +89,32 @@ async fn receive_batch(State(inbox): State<Inbox>, body: Body) -> Response {
             Err(error) => *place = Some(Verdict::Refused { reason: error.to_string() }),
         }
     }
-    let (mut stored, receipt) = match inbox.enqueue_batch(incoming).await {
-        Ok((verdicts, receipt)) => (verdicts.into_iter(), receipt),
+    let events: Vec<_> = incoming.iter().map(|one| (one.repository.clone(), one.position)).collect();
+    let (stored, receipt) = match inbox.enqueue_batch(incoming).await {
+        Ok(stored) => stored,
         Err(error) => return enqueue_failed(&error),
     };
+    let Some(stored) = acknowledged(&inbox, events, stored).await else {
+        return (StatusCode::SERVICE_UNAVAILABLE, "the events are not handled yet\n").into_response();
+    };
+    let mut stored = stored.into_iter();
     let verdicts: Vec<_> = verdicts.into_iter().filter_map(|known| known.or_else(|| stored.next())).collect();
     with_receipt(&batch::encode_verdicts(&verdicts), receipt).into_response()
+}
+
+/// Takes back the acknowledgement of events that would end with this process, so that the core delivers them again.
+/// `None` if none is left. Cores count neither that nor `Disowned` as a failed attempt.
+async fn acknowledged(
+    inbox: &Inbox,
+    events: Vec<(RepositoryName, Position)>,
+    verdicts: Vec<Verdict>,
+) -> Option<Vec<Verdict>> {
+    let waiting = events.into_iter().zip(verdicts).map(async |((repository, event), verdict)| {
+        (verdict != Verdict::Stored || inbox.is_safe(&repository, event).await).then_some(verdict)
+    });
+    let verdicts = futures::future::join_all(waiting).await;
+    let has_any = verdicts.is_empty() || verdicts.iter().any(Option::is_some);
+    has_any.then(|| verdicts.into_iter().map(|verdict| verdict.unwrap_or(Verdict::Disowned)).collect())
 }
 
 /// Handles START, STOP and the handshake. The answer to a STOP means that none of its events is still being handled.

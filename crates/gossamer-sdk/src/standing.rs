@@ -1,68 +1,124 @@
-//! Whether the cores route to this plugin: asks until they do, and logs why one does not.
+//! Whether the cores route to this plugin: asks them for as long as it runs, and logs why one does not.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use gossamer_cluster::{CallError, Cluster, Refusal, RefusalKind};
+use gossamer_cluster::{CallError, Cluster, Refusal, RefusalKind, View};
+use gossamer_node::Notifier;
+use gossamer_node::readiness::Check;
 use gossamer_oci::Digest;
 use gossamer_wire::{NodeId, PullRequest, Role, Standing, method};
-use tokio::time::{Instant, sleep};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout};
 use tracing::{debug, info, warn};
 
-use crate::notify::Notifier;
-
-/// Pause between two rounds of asking: the first and the longest.
+/// Pause between two rounds of asking: the first, the longest while a core does not route here, and the one while all do.
 const PAUSE_MIN: Duration = Duration::from_millis(50);
-const PAUSE_MAX: Duration = Duration::from_secs(2);
+const PAUSE_MAX: Duration = Duration::from_secs(1);
+const PAUSE_ROUTED: Duration = Duration::from_secs(10);
+
+const ANSWER_MAX: Duration = Duration::from_secs(3);
 
 /// How long to wait for a first core. Without one there is no routing at all, and nothing is gained by waiting.
 const ALONE_MAX: Duration = Duration::from_secs(10);
 
-/// Reports to the supervisor that the process is ready, once every core in the view routes to it.
-pub(crate) async fn notify_when_routed(cluster: Cluster, announcement: Digest, notifier: Notifier) {
-    let question = PullRequest { digest: announcement }.encode();
-    let began = Instant::now();
-    let mut pause = PAUSE_MIN;
-    let mut last_reason = None;
-    loop {
-        let cores: Vec<_> = cores(&cluster);
-        let mut admitted = 0;
-        for core in &cores {
-            match ask(&cluster, *core, question.clone()).await {
-                Standing::Admitted => admitted += 1,
-                Standing::Undecided => {}
-                Standing::Refused { reason } => {
-                    if last_reason.as_ref() != Some(&reason) {
-                        warn!(%core, reason, "A core does not route to this plugin");
-                        notifier.try_notify(&format!("STATUS=refused: {reason}"));
-                        last_reason = Some(reason);
-                    }
-                }
-            }
+/// The last answer of each core.
+pub(crate) type Standings = BTreeMap<NodeId, Standing>;
+
+/// Ready if a core in the view routes here and none refuses: one that is starting must not make every plugin unready.
+pub(crate) fn check(standings: &Standings, view: &View) -> Check {
+    let cores = cores(view);
+    let answers = || cores.iter().filter_map(|core| standings.get(core));
+    let admitted = answers().filter(|standing| **standing == Standing::Admitted).count();
+    match answers().find_map(refusal) {
+        Some(reason) => Check::failed("cores", format!("refused: {reason}")),
+        None if cores.is_empty() => Check::failed("cores", "sees no core"),
+        None if admitted == 0 => {
+            Check::failed("cores", "no core routes here yet; `gossamer mesh plugins` says why")
         }
-        let is_ready = admitted == cores.len() && (!cores.is_empty() || began.elapsed() >= ALONE_MAX);
-        if is_ready {
-            info!(cores = admitted, "Ready");
-            return notifier.notify("READY=1\nSTATUS=serving").await;
-        }
-        sleep(pause).await;
-        pause = (pause * 2).min(PAUSE_MAX);
+        None => Check::ok("cores", format!("{admitted} of {} route here", cores.len())),
     }
 }
 
-fn cores(cluster: &Cluster) -> Vec<NodeId> {
-    let view = cluster.view();
+/// Keeps `standings` up to date, and tells the supervisor once every core routes here.
+pub(crate) async fn follow(
+    cluster: Cluster,
+    announced: watch::Receiver<Bytes>,
+    standings: watch::Sender<Standings>,
+    notifier: Notifier,
+) {
+    let (mut answers, began) = (standings.subscribe(), Instant::now());
+    let notify = async {
+        loop {
+            let cores = cores(&cluster.view());
+            if is_routed(&answers.borrow_and_update(), &cores)
+                && (!cores.is_empty() || began.elapsed() >= ALONE_MAX)
+            {
+                info!(cores = cores.len(), "Ready");
+                return notifier.notify("READY=1\nSTATUS=serving").await;
+            }
+            drop(answers.changed().await); // the sender is ours
+        }
+    };
+    tokio::join!(notify, ask_all(&cluster, announced, &standings, &notifier));
+}
+
+async fn ask_all(
+    cluster: &Cluster,
+    mut announced: watch::Receiver<Bytes>,
+    standings: &watch::Sender<Standings>,
+    notifier: &Notifier,
+) {
+    let (mut views, mut pause) = (cluster.watch(), PAUSE_MIN);
+    loop {
+        let question = PullRequest { digest: Digest::sha256(&announced.borrow_and_update()) }.encode();
+        let asked = cores(&cluster.view());
+        let answers =
+            futures::future::join_all(asked.iter().map(|core| ask(cluster, *core, question.clone()))).await;
+        standings.send_modify(|known| {
+            known.retain(|core, _| asked.contains(core));
+            // A core that could not be asked keeps its last answer for as long as it is in the view.
+            for (core, answer) in
+                asked.iter().zip(answers).filter_map(|(core, answer)| Some((*core, answer?)))
+            {
+                if let Some(reason) = refusal(&answer).filter(|_| known.get(&core) != Some(&answer)) {
+                    warn!(%core, reason, "A core does not route to this plugin");
+                    notifier.try_notify(&format!("STATUS=refused: {reason}"));
+                }
+                known.insert(core, answer);
+            }
+        });
+        let is_routed = !asked.is_empty() && is_routed(&standings.borrow(), &asked);
+        let other_cores = async { views.wait_for(|view| cores(view) != asked).await.is_ok() };
+        pause = tokio::select! {
+            () = sleep(if is_routed { PAUSE_ROUTED } else { pause }) => (pause + pause / 2).min(PAUSE_MAX),
+            true = other_cores => PAUSE_MIN,
+            Ok(()) = announced.changed() => PAUSE_MIN,
+        };
+    }
+}
+
+fn is_routed(standings: &Standings, cores: &[NodeId]) -> bool {
+    cores.iter().all(|core| standings.get(core) == Some(&Standing::Admitted))
+}
+
+fn refusal(standing: &Standing) -> Option<&str> {
+    if let Standing::Refused { reason } = standing { Some(reason) } else { None }
+}
+
+fn cores(view: &View) -> Vec<NodeId> {
     view.having(&Role::Core).filter(|core| !core.is_leaving()).map(|core| core.node).collect()
 }
 
-/// A core that cannot be asked is undecided. An older one that does not know the question is taken to route here.
-async fn ask(cluster: &Cluster, core: NodeId, question: Bytes) -> Standing {
-    match cluster.call(core, method::STANDING, question).await {
-        Ok(answer) => Standing::decode(&answer).unwrap_or(Standing::Undecided),
-        Err(CallError::Refused(Refusal { kind: RefusalKind::UnknownMethod, .. })) => Standing::Admitted,
+/// An older core that does not know the question is taken to route here.
+async fn ask(cluster: &Cluster, core: NodeId, question: Bytes) -> Option<Standing> {
+    match timeout(ANSWER_MAX, cluster.call(core, method::STANDING, question)).await.ok()? {
+        Ok(answer) => Standing::decode(&answer).ok(),
+        Err(CallError::Refused(Refusal { kind: RefusalKind::UnknownMethod, .. })) => Some(Standing::Admitted),
         Err(error) => {
             debug!(%core, %error, "A core did not report whether it routes to this plugin");
-            Standing::Undecided
+            None
         }
     }
 }

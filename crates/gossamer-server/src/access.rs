@@ -1,6 +1,7 @@
 //! Authentication and authorisation: who sends a request, and whether `authz.rego` allows it.
 
 mod admin_token;
+mod administrators;
 mod authz;
 mod base64;
 mod config;
@@ -11,26 +12,29 @@ mod lint;
 mod memo;
 mod missing;
 mod principal;
+mod rules;
 #[cfg(test)]
 mod tests;
 mod tokens;
 
 use std::sync::Arc;
 
+use arc_swap::ArcSwap;
 use gossamer_access::jws::{Refused, Unverified};
-use gossamer_access::oidc::{InvalidIssuer, Issuers};
+use gossamer_access::oidc::InvalidIssuer;
 use gossamer_access::scope::Scope;
 use gossamer_access::token::{self, Claims, Use};
-use gossamer_access::{KnownUser, Logins, TooBusy, WatchError};
+use gossamer_access::{KnownUser, TooBusy, WatchError};
 use gossamer_identity::Identity;
 use gossamer_oci::{PluginName, RepositoryName, Tag};
 use gossamer_policy::{Policies, Policy, Trail};
 use metrics::counter;
 use serde::Serialize;
 use time::OffsetDateTime;
-use tracing::{debug, warn};
+use tracing::debug;
 
 pub use admin_token::{AdminToken, AdminTokenError};
+pub(crate) use administrators::Administrators;
 pub use authz::AuthzError;
 pub(crate) use authz::read_policy;
 pub use config::{Config, Mode, Rule, RuleAction, TokensConfig};
@@ -38,11 +42,11 @@ pub use credentials::Credentials;
 pub(crate) use delegation::Delegation;
 pub(crate) use missing::Missing;
 pub use principal::{Holder, InvalidPrincipal, Principal, Scoped, User, UserKind};
+pub(crate) use rules::Rules;
 pub use tokens::{IssueError, Issued, Tokens};
 
-use authz::{Authz, Question};
+use authz::Question;
 use delegation::LargeUsers;
-use memo::Memo;
 use tokens::Bearer;
 
 /// The user name with which a token of a configured issuer is accepted as a password, for clients that support only
@@ -113,17 +117,11 @@ pub struct Proofs {
 /// principal, action, repository and tag.
 #[derive(Debug)]
 pub struct Access {
-    authz: Authz,
-    memo: Memo,
-    admin: AdminToken,
-    logins: Option<Logins>,
-    issuers: Issuers,
+    rules: ArcSwap<Rules>,
+    first_policy: Arc<Policy>,
+    administrators: Administrators,
     tokens: Option<Tokens>,
     large_users: LargeUsers,
-    /// Whether the core is private, and its configuration lets anonymous clients into some repository.
-    is_partly_public: bool,
-    has_own_policy: bool,
-    mistakes: Vec<String>,
 }
 
 // === impl Action ===
@@ -148,50 +146,38 @@ impl Action {
 impl Access {
     /// Loads the policy and the accounts.
     pub fn new(policies: Policies, config: &Config, proofs: Proofs) -> Result<Self, AccessError> {
-        Self::for_listener(policies, config, proofs, true)
-    }
-
-    /// Like [`new`](Self::new), knowing whether the listener accepts client certificates.
-    pub(crate) fn for_listener(
-        policies: Policies,
-        config: &Config,
-        proofs: Proofs,
-        accepts_certificates: bool,
-    ) -> Result<Self, AccessError> {
-        let authz = Authz::new(policies, config)?;
         let Proofs { admin, identity } = proofs;
-        let mistakes = lint::mistakes(config, accepts_certificates);
-        for mistake in &mistakes {
-            warn!(mistake, "An access rule does not do what it seems to");
-        }
-        let is_partly_public = config.is_partly_public();
-        let identity = identity.filter(|_| config.tokens.realm.is_some() || is_partly_public);
-        Ok(Self {
-            authz,
-            memo: Memo::default(),
-            admin,
-            logins: config.accounts.clone().map(Logins::open).transpose()?,
-            issuers: Issuers::new(config.issuers.clone())?,
-            tokens: identity.map(|identity| Tokens::new(&config.tokens, identity)),
-            large_users: LargeUsers::default(),
-            is_partly_public,
-            has_own_policy: config.policy.is_some(),
-            mistakes,
-        })
+        let rules = Rules::new(policies, config, &std::collections::BTreeMap::new(), true)?;
+        Ok(Self::with(rules, &config.tokens, Administrators::of_own(admin), identity))
     }
 
-    /// Fetches the keys of issuers with the bearer tokens in these files, by the name of the issuer.
-    pub(crate) fn with_token_files(
-        self,
-        config: &Config,
-        files: &std::collections::BTreeMap<String, std::path::PathBuf>,
-    ) -> Result<Self, AccessError> {
-        Ok(Self { issuers: Issuers::with_token_files(config.issuers.clone(), files)?, ..self })
+    pub(crate) fn with(
+        rules: Rules,
+        tokens: &TokensConfig,
+        administrators: Administrators,
+        identity: Option<Identity>,
+    ) -> Self {
+        Self {
+            first_policy: Arc::clone(rules.authz.policy()),
+            rules: ArcSwap::from_pointee(rules),
+            administrators,
+            tokens: identity.map(|identity| Tokens::new(tokens, identity)),
+            large_users: LargeUsers::default(),
+        }
+    }
+
+    /// Decides by `rules` from now on.
+    pub(crate) fn replace(&self, rules: Rules) {
+        self.rules.store(Arc::new(rules));
+    }
+
+    pub(crate) fn administrators(&self) -> &Administrators {
+        &self.administrators
     }
 
     /// The principal of an account, with its groups.
     pub(crate) fn account(&self, name: &str) -> Option<Principal> {
-        Some(Principal::User(user(&self.logins.as_ref()?.find(name)?)))
+        Some(Principal::User(user(&self.rules.load().find(name)?)))
     }
 
     /// Whether `principal` may perform `action` in `repository`.
@@ -215,7 +201,7 @@ impl Access {
     /// admin API.
     pub fn allows_everywhere(&self, principal: &Principal, action: Action) -> bool {
         // Clients learn from `/v2/` whether to log in, and many never send their credentials if it lets them in without.
-        if action == Action::Pull && self.is_partly_public && principal.is_anonymous() {
+        if action == Action::Pull && self.is_partly_public() && principal.is_anonymous() {
             return matches!(principal, Principal::Scoped(_));
         }
         self.answer(principal, Question::of(principal, action, None))
@@ -228,18 +214,23 @@ impl Access {
         action: Action,
         repository: Option<&RepositoryName>,
     ) -> Option<Arc<Trail>> {
-        self.authz.trail(&Question::of(principal, action, repository)).await
+        self.rules.load_full().authz.trail(&Question::of(principal, action, repository)).await
     }
 
     /// Like [`trail`](Self::trail), for the very question that was refused.
     pub(crate) async fn trail_of(&self, missing: &Missing) -> Option<Arc<Trail>> {
         let question = Question::of(&missing.principal, missing.action, missing.repository.as_ref());
-        self.authz.trail(&Question { tag: missing.tag.as_ref(), ..question }).await
+        self.rules.load_full().authz.trail(&Question { tag: missing.tag.as_ref(), ..question }).await
     }
 
-    /// The access policy.
+    /// The access policy that this was created with.
     pub fn policy(&self) -> &Arc<Policy> {
-        self.authz.policy()
+        &self.first_policy
+    }
+
+    /// The access policy since the last reload.
+    pub(crate) fn current_policy(&self) -> Arc<Policy> {
+        Arc::clone(self.rules.load().authz.policy())
     }
 
     /// The token server, if one is configured.
@@ -249,26 +240,27 @@ impl Access {
 
     /// The token server, also if it has no realm and is only there for clients that pull public content with a token.
     pub(crate) fn token_server(&self) -> Option<&Tokens> {
-        self.tokens.as_ref()
+        self.tokens().or_else(|| self.tokens.as_ref().filter(|_| self.is_partly_public()))
     }
 
     pub(crate) fn is_partly_public(&self) -> bool {
-        self.is_partly_public
+        self.rules.load().is_partly_public
     }
 
     /// Whether the policy is the operator's. The one that ships with the core treats all tags alike.
     pub(crate) fn has_own_policy(&self) -> bool {
-        self.has_own_policy
+        self.rules.load().has_own_policy
     }
 
     /// The rules that do not do what they seem to, one sentence each.
-    pub(crate) fn mistakes(&self) -> &[String] {
-        &self.mistakes
+    pub(crate) fn mistakes(&self) -> Vec<String> {
+        self.rules.load().mistakes.clone()
     }
 
     fn answer(&self, principal: &Principal, question: Question<'_>) -> bool {
+        let rules = self.rules.load();
         principal.is_in_scope(question.action, question.repository)
-            && self.memo.get_or(&question, || self.authz.evaluate(&question))
+            && rules.memo.get_or(&question, || rules.authz.evaluate(&question))
     }
 }
 
@@ -282,7 +274,7 @@ impl Access {
             return Err(refused("scheme"));
         };
         match credentials {
-            Credentials::Bearer(token) if self.admin.is(&token) => Ok(lasting(Principal::Admin)),
+            Credentials::Bearer(token) if self.administrators.accept(&token) => Ok(lasting(Principal::Admin)),
             Credentials::Bearer(token) => self.bearer(&token).await,
             // This is how podman and skopeo answer a basic challenge if they have no credentials.
             Credentials::Basic { name, password } if name.is_empty() && password.is_empty() => {
@@ -294,13 +286,14 @@ impl Access {
 
     /// The principal with this name and password.
     pub async fn log_in(&self, name: &str, password: &str) -> Result<Authenticated, AuthenticationError> {
-        if self.admin.is(password) {
+        if self.administrators.accept(password) {
             return Ok(lasting(Principal::Admin));
         }
-        if name == TOKEN_USER && !self.issuers.is_empty() {
+        let rules = self.rules.load_full();
+        if name == TOKEN_USER && !rules.issuers.is_empty() {
             return self.foreign(password).await;
         }
-        let Some(logins) = &self.logins else { return Err(refused("password")) };
+        let Some(logins) = &rules.logins else { return Err(refused("password")) };
         match logins.check(name, password).await {
             Ok(Some(known)) => Ok(lasting(Principal::User(user(&known)))),
             Ok(None) => Err(refused("password")),
@@ -313,7 +306,7 @@ impl Access {
         if !is_ours {
             return self.foreign(text).await;
         }
-        let tokens = self.tokens.as_ref().ok_or_else(|| refused(Refused::Issuer.word()))?;
+        let tokens = self.token_server().ok_or_else(|| refused(Refused::Issuer.word()))?;
         let claims = tokens.verify(text, Use::Access).map_err(|reason| refused(reason.word()))?;
         let holder = self.holder(&claims).map_err(|reason| refused(reason.word()))?;
         let scoped = Scoped { holder, access: claims.access.clone() };
@@ -324,7 +317,7 @@ impl Access {
     async fn foreign(&self, text: &str) -> Result<Authenticated, AuthenticationError> {
         let now = u64::try_from(OffsetDateTime::now_utc().unix_timestamp()).unwrap_or_default();
         let verified = match Unverified::parse(text) {
-            Ok(token) => self.issuers.verify(&token, now).await,
+            Ok(token) => self.rules.load_full().issuers.verify(&token, now).await,
             Err(reason) => Err(reason),
         };
         let holder = verified.map_err(|reason| {
@@ -345,7 +338,7 @@ impl Access {
         }
         match &named {
             Principal::User(read) if read.kind == UserKind::Password => {
-                let known = self.logins.as_ref().and_then(|logins| logins.find(&read.name));
+                let known = self.rules.load().find(&read.name);
                 let known = known.filter(|known| claims.stamp.as_deref() == Some(&known.stamp()));
                 known.as_ref().map(user).map(Holder::User).ok_or(Refused::Revoked)
             }
@@ -396,10 +389,10 @@ impl Access {
         until: Option<u64>,
         (usage, access): (Use, Vec<Scope>),
     ) -> Result<Option<Issued>, IssueError> {
-        let Some(tokens) = &self.tokens else { return Ok(None) };
+        let Some(tokens) = self.token_server() else { return Ok(None) };
         let stamp = match principal {
             Principal::User(user) if user.kind == UserKind::Password => {
-                let known = self.logins.as_ref().and_then(|logins| logins.find(&user.name));
+                let known = self.rules.load().find(&user.name);
                 let Some(known) = known else { return Ok(None) };
                 Some(known.stamp())
             }
@@ -418,7 +411,7 @@ impl Access {
 
     /// The principal that a refresh token was issued to.
     pub fn refresh(&self, text: &str) -> Result<Principal, AuthenticationError> {
-        let tokens = self.tokens.as_ref().ok_or_else(|| refused(Refused::Issuer.word()))?;
+        let tokens = self.token_server().ok_or_else(|| refused(Refused::Issuer.word()))?;
         let claims = tokens.verify(text, Use::Refresh).map_err(|reason| refused(reason.word()))?;
         let holder = self.holder(&claims).map_err(|reason| refused(reason.word()))?;
         Ok(holder.principal())

@@ -6,6 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use arc_swap::ArcSwap;
 use gossamer_oci::{RepositoryName, Tag};
 use gossamer_policy::{Attempt, Decision, EvalError, Input, Lookups, Policies, Policy, PolicySource, Trail};
 use gossamer_registry::{Registry, StoredManifest};
@@ -16,11 +17,11 @@ use serde_json::json;
 use tracing::error;
 
 use crate::access::{Action, AuthzError, Principal, read_policy};
-use crate::chain::Chain;
 use crate::decisions::{self, Decided, DecisionId, Decisions, Record};
-use crate::http::problem::Problem;
 use crate::listeners::ClientAddress;
 use crate::lookups::RegistryLookups;
+use crate::responses::problem::Problem;
+use gossamer_node::Chain;
 
 /// The `[admission]` table.
 #[derive(Clone, Debug, Deserialize)]
@@ -39,7 +40,7 @@ pub(crate) struct Admission(Arc<Shared>);
 
 struct Shared {
     policies: Policies,
-    policy: Arc<Policy>,
+    policy: ArcSwap<Policy>,
     registry: Registry,
     lookups: Arc<dyn Lookups>,
     decisions: Arc<Decisions>,
@@ -68,35 +69,44 @@ pub(crate) struct Refusal {
 // === impl Config ===
 
 impl Config {
-    pub(crate) fn open(
-        &self,
-        policies: &Policies,
-        registry: &Registry,
-        decisions: &Arc<Decisions>,
-    ) -> Result<Admission, AuthzError> {
+    /// Reads and compiles the policy.
+    pub(crate) fn compile(&self, policies: &Policies) -> Result<Arc<Policy>, AuthzError> {
         let unusable = |path: &Path, source| AuthzError::Read { path: path.to_owned(), source };
         let module = read_policy(&self.policy)?;
-        let data =
-            self.data.iter().map(|path| std::fs::read_to_string(path).map_err(|error| unusable(path, error)));
-        let data = data.collect::<Result<String, _>>()?.trim_start_matches('\u{feff}').to_owned();
+        let data = self
+            .data
+            .iter()
+            .map(|path| gossamer_disk::text::read(path).map_err(|error| unusable(path, error)));
+        let data = data.collect::<Result<String, _>>()?;
         let digest = gossamer_wire::Policy { module: module.clone(), data: data.clone() }.digest();
         let source = PolicySource::parse(digest, module, &data)
             .map_err(|error| unusable(self.data.as_ref().unwrap_or(&self.policy), io::Error::other(error)))?;
-        let policy =
-            policies.trust(&source).map_err(|error| unusable(&self.policy, io::Error::other(error)))?;
-        Ok(Admission(Arc::new(Shared {
-            policies: policies.clone(),
-            policy,
-            registry: registry.clone(),
-            lookups: Arc::new(RegistryLookups::new(registry.clone())),
-            decisions: Arc::clone(decisions),
-        })))
+        policies.trust(&source).map_err(|error| unusable(&self.policy, io::Error::other(error)))
     }
 }
 
 // === impl Admission ===
 
 impl Admission {
+    pub(crate) fn new(
+        policy: Arc<Policy>,
+        policies: &Policies,
+        registry: &Registry,
+        decisions: &Arc<Decisions>,
+    ) -> Self {
+        Self(Arc::new(Shared {
+            policies: policies.clone(),
+            policy: ArcSwap::new(policy),
+            registry: registry.clone(),
+            lookups: Arc::new(RegistryLookups::new(registry.clone())),
+            decisions: Arc::clone(decisions),
+        }))
+    }
+
+    pub(crate) fn replace(&self, policy: Arc<Policy>) {
+        self.0.policy.store(policy);
+    }
+
     /// The policy that applies to a request. Nodes of the mesh may read everything: a plugin lists what it could not
     /// serve, and its events would otherwise become dead letters.
     pub(crate) fn of(head: &Parts, action: Action) -> Option<&Self> {
@@ -105,8 +115,8 @@ impl Admission {
         (action != Action::Pull || !is_node).then_some(admission)
     }
 
-    pub(crate) fn policy(&self) -> &Arc<Policy> {
-        &self.0.policy
+    pub(crate) fn policy(&self) -> Arc<Policy> {
+        self.0.policy.load_full()
     }
 
     /// Fails unless the policy admits the artifact under every tag.
@@ -135,6 +145,7 @@ impl Admission {
 
     async fn decide(&self, input: Input) -> Result<(), Refusal> {
         let Shared { policies, policy, lookups, decisions, .. } = &*self.0;
+        let policy = &policy.load_full();
         let refusal = match policies.attempt(policy, input, Arc::clone(lookups)).await {
             Ok((Decision::Forward { .. }, _)) => return Ok(()),
             Ok((decision, trail)) => {

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, warn};
 
-use crate::chain::Chain;
+use gossamer_node::Chain;
 use roster::Roster;
 
 /// Short, because an agent has its announcement at hand, and that is small.

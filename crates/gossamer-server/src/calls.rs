@@ -1,14 +1,17 @@
 //! How a core answers calls from other nodes.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 
+use axum::Router;
 use bytes::Bytes;
 use gossamer_cluster::{Calls, ExaminerSlot, Refusal, RefusalKind};
 use gossamer_identity::Peer;
-use gossamer_wire::{PullRequest, PullResponse, Role, method};
+use gossamer_oci::Digest;
+use gossamer_wire::{CoreDescription, PullRequest, PullResponse, Role, method};
 
 use crate::directory::{Directory, Hint};
 use crate::fanout::Fanout;
+use crate::http::admin::other_cores;
 use crate::issuer::Issuer;
 
 /// Issues certificates to the nodes that may have them, and tells other cores how this one routes.
@@ -19,6 +22,10 @@ pub(crate) struct CoreCalls {
     /// Set once events are being delivered.
     pub(crate) fanout: Arc<OnceLock<Fanout>>,
     pub(crate) examiner_slot: ExaminerSlot,
+    /// The hash of the admin token, if other cores are to accept it.
+    pub(crate) admin_token: Option<Digest>,
+    /// Set once the core serves.
+    pub(crate) admin: Arc<OnceLock<Weak<Router>>>,
 }
 
 impl Calls for CoreCalls {
@@ -33,6 +40,11 @@ impl Calls for CoreCalls {
             method::DIAGNOSE => self.examiner_slot.answer(&peer).await,
             method::PULL => pull(told(&peer, &self.directory)?, &request),
             method::STANDING => standing(&peer, known(&self.directory)?, &request),
+            method::DESCRIBE => {
+                let admin_token = self.admin_token.filter(|_| peer.id.role == Role::Core);
+                Ok(CoreDescription { names: self.issuer.names().to_vec(), admin_token }.encode())
+            }
+            method::ADMIN => other_cores::answer(told(&peer, &self.admin)?, &request).await,
             method::ENROL => self.issuer.enrol(&peer, &request).await,
             _ => Err(Refusal::new(RefusalKind::UnknownMethod, format!("cores do not support {method:?}"))),
         }

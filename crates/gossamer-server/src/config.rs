@@ -1,6 +1,7 @@
 //! The configuration of a core, `config/core.toml`, key by key.
 
 mod file;
+mod paths;
 #[cfg(test)]
 mod tests;
 
@@ -20,7 +21,8 @@ use crate::http::v2;
 use crate::issuer::{Lifetimes, OverlapTooShort};
 use crate::{access, decisions, listeners, proxy};
 
-pub use file::{Additions, ConfigFile};
+pub use crate::gateway::BlobAnswers;
+pub use file::{Additions, Ca, ConfigFile, Names};
 
 /// The configuration of a core. Every table except the top level may be omitted.
 #[derive(Clone, Debug, Deserialize)]
@@ -113,17 +115,6 @@ pub struct Gateway {
     pub claims: BTreeMap<MediaType, PluginName>,
 }
 
-/// How a blob that a policy selected is served.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum BlobAnswers {
-    /// 200, 206 or 304 from the artifact's own URL.
-    #[default]
-    Inline,
-    /// 307 to `/v2/<repository>/blobs/<digest>`.
-    Redirect,
-}
-
 /// The `[policies]` table: how the policies of plugins are evaluated.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -179,7 +170,7 @@ pub enum ConfigError {
 }
 
 fn read<T>(path: &Path, parse: fn(&str) -> Result<T, toml::de::Error>) -> Result<T, ConfigError> {
-    let text = std::fs::read_to_string(path)
+    let text = gossamer_disk::text::read(path)
         .map_err(|source| ConfigError::Read { path: path.to_owned(), source })?;
     parse(&text).map_err(|source| ConfigError::Parse { path: path.to_owned(), source })
 }

@@ -1,7 +1,6 @@
 //! Recent decisions, kept in memory so that they can be explained, and written to a log if one is configured.
 
 mod config;
-mod hangup;
 mod id;
 pub mod log;
 mod policies;
@@ -19,7 +18,6 @@ use gossamer_policy::{Policy, Trail};
 use http::StatusCode;
 
 pub use config::Config;
-pub(crate) use hangup::reopen_on_hangup;
 pub use id::{DecisionId, InvalidDecisionId};
 pub use record::{Chosen, Decided, Outcome, Record, Replica, Request, Verdict};
 
@@ -94,6 +92,13 @@ impl Decisions {
             .into_iter()
             .flat_map(|ring| ring.newest(max, trail))
             .collect()
+    }
+
+    /// Whether one of the latest failures is a request for `plugin`.
+    pub(crate) fn has_failed_for(&self, plugin: &PluginName) -> bool {
+        let its =
+            |record: &Record| record.selected.as_ref().filter(|chosen| chosen.plugin == *plugin).map(drop);
+        !self.failed.newest(1, its).is_empty()
     }
 
     /// Records a request that is refused.

@@ -4,7 +4,6 @@ mod agreement;
 mod allowance;
 mod cache;
 mod comparing;
-mod instance;
 mod overlaps;
 mod pull;
 mod roster;
@@ -27,10 +26,10 @@ use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, info, warn};
 
-use crate::chain::Chain;
-use crate::presence::Presence;
+use crate::plans::{self, PlanTable, Plans};
 use crate::proxy::Pool;
-use crate::trials::{self, PlanTable, Plans};
+use gossamer_node::Chain;
+use gossamer_node::Presence;
 
 use agreement::Agreement;
 use allowance::Allowances;
@@ -38,10 +37,10 @@ use cache::{Cache, Keeper};
 use comparing::CoreReport;
 use roster::{Clock, Input, JudgeFailure, Output, PullFailure, Roster, Wishes};
 
+pub use crate::instance::Instance;
 pub use agreement::{Difference, differences};
 pub use cache::Seal;
 pub use comparing::ask;
-pub use instance::Instance;
 pub use overlaps::{Overlaps, Scanner};
 pub use roster::{Announced, Claim, Conflicts, Hint, Kept, Obstacle, Part, Rules, Shelved, Since, Standing};
 pub use snapshot::{Active, Held, NoRoute, Plugin, Route, Snapshot};
@@ -351,7 +350,7 @@ fn wishes(pins: &BTreeMap<PluginName, Version>, plans: &PlanTable) -> Wishes {
     let named = plans
         .iter()
         .flat_map(|(plugin, plan)| plan.versions().map(|version| (plugin.clone(), version.clone())));
-    Wishes { pins: trials::pins(pins, plans), named: named.collect() }
+    Wishes { pins: plans::pins(pins, plans), named: named.collect() }
 }
 
 /// Returns what nodes that are not leaving announce, according to gossip.

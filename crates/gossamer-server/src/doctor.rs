@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tracing::debug;
 
-use crate::chain::Chain;
+use gossamer_node::Chain;
 
 /// How many members are asked, all at once; more would report the same.
 const ASKED_MAX: usize = 64;

@@ -27,12 +27,11 @@ use http::{Request, Response, StatusCode, Uri};
 use tracing::warn;
 
 use crate::access::{Access, Principal};
-use crate::config::BlobAnswers;
 use crate::decisions::{Decisions, Record, Verdict};
-use crate::directory::{Directory, Instance};
-use crate::http::problem::{DECISION, Problem};
-use crate::http::sandbox;
+use crate::directory::{Directory, Instance, Scanner};
 use crate::proxy::Pool;
+use crate::responses::problem::{DECISION, Problem};
+use crate::responses::sandbox;
 use crate::trials::Trials;
 
 use body::RequestBody;
@@ -54,6 +53,17 @@ pub struct Gateway {
     pub blobs: BlobAnswers,
 }
 
+/// How a blob that a policy selected is served.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum BlobAnswers {
+    /// 200, 206 or 304 from the artifact's own URL.
+    #[default]
+    Inline,
+    /// 307 to `/v2/<repository>/blobs/<digest>`.
+    Redirect,
+}
+
 /// A request that has been decided but not answered.
 struct Considered {
     plugin: PluginName,
@@ -61,6 +71,13 @@ struct Considered {
     /// For a forwarded request: the instances to try, in order.
     instances: Vec<Instance>,
     body: RequestBody,
+}
+
+impl Scanner {
+    /// Scans what this gateway routes.
+    pub fn of(gateway: &Gateway) -> Self {
+        Self::new(gateway.directory.clone(), gateway.policies.clone(), Arc::clone(&gateway.decisions))
+    }
 }
 
 // === impl Gateway ===

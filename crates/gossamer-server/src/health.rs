@@ -1,5 +1,6 @@
 //! Whether this core is alive, and whether it should receive requests.
 
+mod routes;
 mod storage;
 #[cfg(test)]
 mod tests;
@@ -12,18 +13,20 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use gossamer_identity::{Identity, Validity, renewal};
+pub(crate) use gossamer_node::readiness::Check;
+use gossamer_node::readiness::{ends, in_time};
 use gossamer_registry::Registry;
-use serde::Serialize;
 use time::OffsetDateTime;
 use tokio::sync::{Mutex, watch};
 use tokio::time::Instant;
 use tracing::warn;
 
-use crate::chain::Chain;
 use crate::fanout::retention::Log;
 use crate::fanout::{Fanout, State};
 use crate::issuer::Issuer;
+use gossamer_node::Chain;
 
+pub(crate) use routes::Routes;
 pub(crate) use storage::Storage;
 
 /// Written and removed to check that the disk is writable.
@@ -45,6 +48,7 @@ pub struct Health {
     /// What the event log keeps, and what prevents it from being trimmed.
     pub log: watch::Receiver<Arc<Log>>,
     pub fanout: Fanout,
+    pub(crate) routes: Routes,
 }
 
 /// Checks whether the disk of the core's data directory is writable. All clones share one probe at a time and its
@@ -56,22 +60,13 @@ pub struct Disk {
     seen: Arc<Mutex<Option<(Instant, Check)>>>,
 }
 
-/// The result of one check.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Check {
-    pub name: &'static str,
-    pub ok: bool,
-    /// A description for people.
-    pub detail: String,
-}
-
 // === impl Health ===
 
 impl Health {
     /// Returns every check, in the order in which an operator would look. The core is ready if all are ok.
     pub async fn checks(&self) -> Vec<Check> {
         let (own, now) = (self.identity.validity(), OffsetDateTime::now_utc());
-        let identity = [certificate(own.not_after, now), renewal(own, now)];
+        let identity = [ends("certificate", own.not_after, now), in_time(own, now)];
         let lifetime = self.issuer.lifetimes().certificate;
         let authorities = self.issuer.authorities();
         let authorities = authorities.into_iter().map(|(name, held)| authority(name, held, lifetime, now));
@@ -87,7 +82,12 @@ impl Health {
         let events =
             events(&self.log.borrow(), &self.fanout.state()).into_iter().chain(collection(&self.registry));
         let storage = [Some(catalog), bucket, Some(disk), blobs].into_iter().flatten();
-        std::iter::once(serving).chain(identity).chain(storage).chain(events).collect()
+        std::iter::once(serving)
+            .chain(self.routes.checks())
+            .chain(identity)
+            .chain(storage)
+            .chain(events)
+            .collect()
     }
 
     async fn blobs(&self) -> Check {
@@ -96,7 +96,7 @@ impl Health {
             Ok(count) => {
                 Check::ok("blobs", format!("{count} are damaged; push those listed by /api/v1/scrub again"))
             }
-            Err(error) => Check::unanswered("blobs", &error),
+            Err(error) => unanswered("blobs", &error),
         }
     }
 }
@@ -184,24 +184,6 @@ fn events(log: &Log, state: &State) -> Vec<Check> {
     checks
 }
 
-/// Whether the node certificate is still valid.
-fn certificate(not_after: OffsetDateTime, now: OffsetDateTime) -> Check {
-    let left = (not_after - now).whole_seconds();
-    if left > 0 {
-        Check::ok("certificate", format!("expires in {left} s"))
-    } else {
-        Check::failed("certificate", format!("expired {} s ago", -left))
-    }
-}
-
-/// Whether it was renewed in time.
-fn renewal(validity: Validity, now: OffsetDateTime) -> Check {
-    match renewal::overdue(validity, now) {
-        Some(overdue) => Check::failed("renewal", format!("overdue for {} s", overdue.whole_seconds())),
-        None => Check::ok("renewal", "in time"),
-    }
-}
-
 /// Whether an authority outlives the certificates that it issues. Otherwise it limits their validity, and they expire
 /// with it.
 fn authority(
@@ -239,21 +221,9 @@ fn probe(data: &Path) -> io::Result<()> {
     fs::remove_file(path)
 }
 
-// === impl Check ===
-
-impl Check {
-    fn ok(name: &'static str, detail: impl Into<String>) -> Self {
-        Self { name, ok: true, detail: detail.into() }
-    }
-
-    fn failed(name: &'static str, detail: impl Into<String>) -> Self {
-        Self { name, ok: false, detail: detail.into() }
-    }
-
-    /// The cause goes to the log only, because anyone may read the checks.
-    fn unanswered(name: &'static str, error: &gossamer_registry::Error) -> Self {
-        warn!(check = name, error = %Chain(error), "This core is not ready");
-        let reason = error.outage().map_or_else(|| "does not respond".to_owned(), ToString::to_string);
-        Self::failed(name, format!("{reason}; the log has the cause"))
-    }
+/// The cause goes to the log only, because anyone may read the checks.
+fn unanswered(name: &'static str, error: &gossamer_registry::Error) -> Check {
+    warn!(check = name, error = %Chain(error), "This core is not ready");
+    let reason = error.outage().map_or_else(|| "does not respond".to_owned(), ToString::to_string);
+    Check::failed(name, format!("{reason}; the log has the cause"))
 }

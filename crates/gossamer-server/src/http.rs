@@ -5,16 +5,12 @@ pub mod artifacts;
 pub mod authenticate;
 mod author;
 mod challenge;
-pub mod content;
 mod contents;
-pub(crate) mod delegated;
+mod delegated;
 mod denied;
 mod given_up;
 pub mod health;
 pub mod metrics;
-pub mod problem;
-pub mod ranges;
-pub(crate) mod sandbox;
 mod seen;
 pub mod token;
 pub mod v2;
@@ -28,6 +24,8 @@ use axum::{Extension, Router};
 use crate::admission::Admission;
 use crate::gateway::Gateway;
 use crate::health::Health;
+use crate::responses::sandbox;
+pub use crate::responses::{content, problem, ranges};
 
 /// In the extensions of a request that `explain` made up: it must change nothing, and is not recorded.
 #[derive(Clone, Copy, Debug)]
@@ -42,13 +40,13 @@ pub struct AppState {
     pub health: Health,
 }
 
-/// The routers for clients and for nodes, both under the admission policy if there is one.
-pub(crate) fn routers(state: AppState, admission: Option<&Admission>) -> (Router, Router) {
+/// The routers for clients, for nodes, and for what other cores pass on; all under the admission policy if there is one.
+pub(crate) fn routers(state: AppState, admission: Option<&Admission>) -> [Router; 3] {
     let admitting = |router: Router| match admission {
         Some(admission) => router.layer(Extension(admission.clone())),
         None => router,
     };
-    (admitting(public(state.clone())), admitting(mesh(state)))
+    [public(state.clone()), mesh(state.clone()), admin::router(state.admin)].map(admitting)
 }
 
 /// The router for clients: everything.

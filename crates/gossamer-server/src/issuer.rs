@@ -10,7 +10,10 @@ pub mod own;
 mod relaying;
 mod returning;
 pub mod sharing;
+pub(crate) mod tokens;
+pub mod workloads;
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
@@ -22,9 +25,10 @@ use bytes::Bytes;
 use gossamer_cluster::{Cluster, Refusal, RefusalKind};
 use gossamer_identity::renewal::GRACE;
 use gossamer_identity::{
-    Authority, Credentials, EvictionsFile, Grant, INTERMEDIATE_LIFETIME, Identity, JoinToken, LedgerFile,
-    NodeKey, OwnIdentityError, Peer, Pin, SigningRequest, Validity,
+    Authority, Credentials, EvictionsFile, Grant, GrantPattern, INTERMEDIATE_LIFETIME, Identity, LedgerFile,
+    NodeKey, OwnIdentityError, Peer, SigningRequest, SuppliedRoot, Validity,
 };
+use gossamer_oci::PluginName;
 use gossamer_wire::{
     JoinConfirm, JoinConfirmed, JoinRequest, JoinResponse, MeshName, NodeId, ReattestRequest, RenewRequest,
     Role, method,
@@ -74,6 +78,17 @@ struct IssuerState {
     lifetimes: Lifetimes,
     /// QUIC addresses of cores, for tokens and joining nodes.
     cores: ArcSwap<Vec<SocketAddr>>,
+    settings: Settings,
+    workloads: ArcSwap<workloads::Workloads>,
+}
+
+/// What an issuer knows from the configuration, besides lifetimes and workloads.
+#[derive(Debug, Default)]
+pub(crate) struct Settings {
+    /// DNS names of cores, with ports.
+    pub(crate) names: Vec<String>,
+    pub(crate) bundled: BTreeMap<PluginName, Vec<GrantPattern>>,
+    pub(crate) root: Option<SuppliedRoot>,
 }
 
 // === impl Issuer ===
@@ -82,6 +97,15 @@ impl Issuer {
     /// Opens the authority and the token ledger in a core's identity directory. If there is no authority, and
     /// [`entering`] brought none, creates the root of a new mesh. Blocks on the disk.
     pub fn open(directory: &Path, mesh: &MeshName, lifetimes: Lifetimes) -> Result<Self, OpenError> {
+        Self::open_with(directory, mesh, lifetimes, Settings::default())
+    }
+
+    pub(crate) fn open_with(
+        directory: &Path,
+        mesh: &MeshName,
+        lifetimes: Lifetimes,
+        settings: Settings,
+    ) -> Result<Self, OpenError> {
         let authority = ArcSwap::from_pointee(Authority::open_or_create(directory, mesh)?);
         let ledger = Mutex::new(LedgerFile::open(&directory.join(LEDGER_FILE))?);
         let evictions = Mutex::new(EvictionsFile::open(&directory.join(EVICTIONS_FILE))?);
@@ -98,6 +122,8 @@ impl Issuer {
             directory: directory.to_owned(),
             lifetimes,
             cores: ArcSwap::default(),
+            settings,
+            workloads: ArcSwap::default(),
         };
         Ok(Self { state: Arc::new(state) })
     }
@@ -117,9 +143,13 @@ impl Issuer {
         self.state.cores.store(Arc::new(cores));
     }
 
-    /// Creates a token that lets one node join with `grant`, for at most [`TOKEN_LIFETIME_MAX`].
-    pub async fn create_token(&self, grant: Grant, ttl: Duration) -> Result<JoinToken, TokenError> {
-        self.run_blocking(move |state| state.create_token(grant, ttl)).await.ok_or(TokenError::Stopped)?
+    /// The DNS names at which cores are found.
+    pub(crate) fn names(&self) -> &[String] {
+        &self.state.settings.names
+    }
+
+    pub(crate) fn has_supplied_root(&self) -> bool {
+        self.state.settings.root.is_some()
     }
 
     /// Answers a node that has no certificate: [`method::JOIN`], [`method::CONFIRM`] or [`method::REATTEST`]. If
@@ -136,7 +166,11 @@ impl Issuer {
             method::JOIN => self.answer(move |state| state.join(&request)).await,
             method::CONFIRM => self.answer(move |state| state.confirm(&request)).await,
             method::REATTEST => self.answer(move |state| state.reattest(&request)).await,
-            _ => Err(Refusal::new(RefusalKind::UnknownMethod, "cores answer join, confirm and reattest")),
+            method::WORKLOAD => self.join_workload(&request).await,
+            _ => Err(Refusal::new(
+                RefusalKind::UnknownMethod,
+                "cores answer join, confirm, reattest and workload",
+            )),
         }
     }
 
@@ -168,33 +202,6 @@ impl Issuer {
 // === impl IssuerState ===
 
 impl IssuerState {
-    fn create_token(&self, grant: Grant, ttl: Duration) -> Result<JoinToken, TokenError> {
-        if ttl > TOKEN_LIFETIME_MAX {
-            return Err(TokenError::TooLong);
-        }
-        if grant.media_types.len() > Grant::MEDIA_TYPES_MAX {
-            return Err(TokenError::TooBroad);
-        }
-        let cores = self.cores.load().to_vec();
-        if cores.is_empty() {
-            return Err(TokenError::NoAddress);
-        }
-        let authority = self.authority.load();
-        if grant.role == Role::Core && !authority.is_root() {
-            return Err(TokenError::NotTheRoot);
-        }
-        let (mesh, pin) = (authority.mesh().clone(), authority.pin());
-        let older =
-            authority.roots().iter().filter_map(|root| Pin::of(root).ok().filter(|older| *older != pin));
-        let token = JoinToken::new(self.node, cores, mesh, pin, grant)?.with_older_pins(older.collect());
-        let now = OffsetDateTime::now_utc();
-        self.ledger(|ledger| {
-            ledger.update(|ledger| ledger.create(&token, now + ttl, now).map_err(TokenError::from))
-        })?;
-        info!(token = %token.id(), role = %token.grant().role, ttl_s = ttl.as_secs(), "Token created");
-        Ok(token)
-    }
-
     /// Checks the token and issues. What was issued is recorded on disk before the node is answered.
     fn join(&self, request: &[u8]) -> Result<Bytes, CertificateError> {
         let JoinRequest { token_id, secret, csr, authority_csr } = JoinRequest::decode(request)?;
@@ -203,6 +210,9 @@ impl IssuerState {
         self.admit(request.node())?;
         let (issued, authority) = self.ledger(|ledger| {
             ledger.update(|ledger| {
+                if ledger.is_revoked(id, &secret) {
+                    return Err(CertificateError::Revoked);
+                }
                 let grant = ledger.attest(id, &secret, request.key_digest(), OffsetDateTime::now_utc())?;
                 let authority = match (&grant.role, authority_csr) {
                     (Role::Core, Some(csr)) => {
@@ -228,7 +238,7 @@ impl IssuerState {
                 ledger.confirm(id, &secret, certificate_digest).map_err(CertificateError::from)
             })
         })?;
-        info!(token = %id, "Token used up");
+        info!(token = %id, "Token confirmed");
         Ok(JoinConfirmed.encode())
     }
 
@@ -277,7 +287,10 @@ impl IssuerState {
     /// Certifies the CA key of a core.
     fn delegate(&self, request: &SigningRequest, core: NodeId) -> Result<Vec<Bytes>, CertificateError> {
         let validity = Validity::starting(OffsetDateTime::now_utc(), INTERMEDIATE_LIFETIME);
-        let certificates = self.authority.load().delegate(request, core, validity)?;
+        let certificates = match &self.settings.root {
+            Some(root) => root.delegate(request, core)?,
+            None => self.authority.load().delegate(request, core, validity)?,
+        };
         metrics::counter!("gossamer_identity_issued_total", "occasion" => "delegate").increment(1);
         Ok(certificates.iter().map(|der| der.to_vec().into()).collect())
     }

@@ -44,6 +44,7 @@ impl Layout {
             Self::announcements,
             Self::rollouts,
             Self::admin_token,
+            Self::other_admin_tokens,
             Self::generation,
         ];
         paths.map(|path| path(self)).into()
@@ -91,6 +92,11 @@ impl Layout {
     /// The administrator's token.
     pub(crate) fn admin_token(&self) -> PathBuf {
         self.root.join("admin.token")
+    }
+
+    /// The hashes of the admin tokens of other cores.
+    pub(crate) fn other_admin_tokens(&self) -> PathBuf {
+        self.root.join("admin.others.json")
     }
 
     /// The number of this core's run.

@@ -7,7 +7,7 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
-use crate::chain::Chain;
+use gossamer_node::Chain;
 
 /// An idle upload is ended late by half of its time limit at most, and by no more than an hour.
 const PAUSE_MAX: Duration = Duration::from_secs(60 * 60);

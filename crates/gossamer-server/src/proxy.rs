@@ -3,7 +3,6 @@
 mod body;
 pub mod breakers;
 pub mod budget;
-mod connect;
 mod error;
 pub mod headers;
 pub mod limits;

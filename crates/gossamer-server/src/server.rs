@@ -1,7 +1,9 @@
 //! A running core: its addresses, its background tasks, and how it stops.
 
-mod error;
+mod keep;
 mod port;
+mod reload;
+mod setup;
 mod start;
 
 use std::net::SocketAddr;
@@ -16,9 +18,10 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
 use tracing::{info, warn};
 
-use crate::presence::Presence;
+use gossamer_node::Presence;
 
-pub use error::StartError;
+pub use crate::error::StartError;
+pub use setup::{InvalidSetup, Setup};
 
 /// Background tasks end promptly when told to. One that hangs must not keep the process from exiting.
 const BACKGROUND_GRACE: Duration = Duration::from_secs(5);
@@ -34,6 +37,9 @@ pub struct Server {
     connections: TaskTracker,
     background: Background,
     grace: Duration,
+    reloader: reload::Reloader,
+    /// What other cores call, for as long as this one runs.
+    _admin: Arc<axum::Router>,
 }
 
 /// The addresses of a core.
@@ -72,6 +78,15 @@ impl Server {
         &self.registry
     }
 
+    /// Reopens the decision log, reads the configuration file again if there is one, and adopts `access`, `admission`
+    /// and `join` from it. Returns the keys that have changed and take effect only at the next start.
+    ///
+    /// # Errors
+    /// Nothing was adopted.
+    pub fn reload(&self) -> Result<Vec<String>, InvalidSetup> {
+        self.reloader.reload()
+    }
+
     /// Stops the core. The steps depend on this order.
     pub async fn stop(self) {
         let Self { presence, cluster, registry, leaving, accepting, connections, background, grace, .. } =
@@ -103,6 +118,11 @@ impl Background {
     /// Cancelled when background tasks must end.
     pub(crate) fn closing(&self) -> CancellationToken {
         self.closing.clone()
+    }
+
+    /// Runs `task` until it ends or background tasks must end.
+    fn run(&self, task: impl Future<Output = ()> + Send + 'static) {
+        self.tasks.spawn(self.closing().run_until_cancelled_owned(task));
     }
 
     pub(crate) fn tasks(&self) -> &TaskTracker {

@@ -1,14 +1,10 @@
 //! Versions that are being tried out: pins, canaries and shadows, as operators planned them.
 
 mod difference;
-mod file;
-mod plans;
 mod shadow;
-mod table;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -18,17 +14,16 @@ use gossamer_oci::PluginName;
 use gossamer_policy::rollout::{Canary, Outcome, is_in_slice};
 use gossamer_policy::{Decision, Lookups, Policies, Trail};
 use gossamer_wire::NodeId;
-use semver::Version;
 use tokio_util::sync::CancellationToken;
 
 use crate::decisions::Record;
 use crate::directory::{Active, Route, Snapshot};
+use crate::plans;
 
+pub use crate::plans::{AskError, PlanTable, Plans, Stamp, pins};
 pub(crate) use difference::Change;
 pub use difference::{Differences, Noted};
-pub use plans::{AskError, Plans};
 pub use shadow::Shadows;
-pub use table::{PlanTable, Stamp};
 
 /// Everything that is being tried out. Cheap to clone; all clones share it.
 #[derive(Clone)]
@@ -136,12 +131,6 @@ fn key(trail: &Trail) -> &str {
         | Decision::NotFound { .. } => trail.looked_into(),
     };
     repository.map_or(trail.input.path.as_str(), owner_key)
-}
-
-/// Returns the versions to follow: those that operators pinned, otherwise those that the configuration pins.
-pub fn pins(configured: &BTreeMap<PluginName, Version>, plans: &PlanTable) -> BTreeMap<PluginName, Version> {
-    let planned = plans.iter().filter_map(|(plugin, plan)| Some((plugin.clone(), plan.pin.clone()?)));
-    configured.clone().into_iter().chain(planned).collect()
 }
 
 // === impl Keeper ===

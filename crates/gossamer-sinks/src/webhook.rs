@@ -6,10 +6,10 @@ use std::io::ErrorKind;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use gossamer_egress::{Forbidden, Guard, GuardedResolver};
+use gossamer_egress::{Forbidden, Guard, GuardedResolver, InvalidTrust, Trust};
 use gossamer_events::{Event, LogId, TimelineId};
 use http::StatusCode;
-use reqwest::{Certificate, Client, Response, redirect};
+use reqwest::{Client, Response, redirect};
 use time::OffsetDateTime;
 use url::Host;
 
@@ -54,7 +54,7 @@ impl WebhookConfig {
         if let Some(address) = self.literal() {
             guard.check(address).map_err(|source| OpenError::Address { sink: sink(), source })?;
         }
-        let text = std::fs::read_to_string(&self.secret_file).map_err(|source| OpenError::File {
+        let text = gossamer_disk::text::read(&self.secret_file).map_err(|source| OpenError::File {
             sink: sink(),
             key: "secret_file",
             path: self.secret_file.clone(),
@@ -75,8 +75,8 @@ impl WebhookConfig {
             .referer(false)
             .no_proxy()
             .dns_resolver(GuardedResolver(guard.clone()));
-        if !self.certificates()?.is_empty() {
-            builder = builder.tls_certs_only(self.certificates()?);
+        if let Some(trust) = self.trust()? {
+            builder = trust.apply(builder);
         }
         let failed = |source| OpenError::Tls { sink: sink(), source: Box::new(source) };
         let client = builder.build().map_err(failed)?;
@@ -86,21 +86,19 @@ impl WebhookConfig {
     }
 
     /// The authorities in `ca_file`, which replace the system's.
-    fn certificates(&self) -> Result<Vec<Certificate>, OpenError> {
-        let Some(path) = &self.ca_file else { return Ok(Vec::new()) };
+    fn trust(&self) -> Result<Option<Trust>, OpenError> {
+        let Some(path) = &self.ca_file else { return Ok(None) };
         let sink = || self.name.clone();
-        let pem = std::fs::read(path).map_err(|source| OpenError::File {
+        let pem = gossamer_disk::text::read(path).map_err(|source| OpenError::File {
             sink: sink(),
             key: "ca_file",
             path: path.clone(),
             source,
         })?;
-        let found = Certificate::from_pem_bundle(&pem)
-            .map_err(|source| OpenError::Tls { sink: sink(), source: Box::new(source) })?;
-        if found.is_empty() {
-            return Err(OpenError::NoCertificate { sink: sink(), path: path.clone() });
-        }
-        Ok(found)
+        Trust::only(&pem).map(Some).map_err(|error| match error {
+            InvalidTrust::Empty => OpenError::NoCertificate { sink: sink(), path: path.clone() },
+            InvalidTrust::Malformed(_) => OpenError::Tls { sink: sink(), source: Box::new(error) },
+        })
     }
 
     /// The IP address in the URL, if any. A connection to it does not use the resolver.
@@ -125,7 +123,8 @@ impl Webhook {
         let unusable = |error: &dyn std::error::Error| DeliveryError::Unreachable {
             reason: format!("secret_file {}: {}", self.config.secret_file.display(), chain(error)),
         };
-        let text = tokio::fs::read_to_string(&self.config.secret_file).await;
+        let bytes = tokio::fs::read(&self.config.secret_file).await;
+        let text = bytes.and_then(|bytes| gossamer_disk::text::decode(&bytes));
         Secrets::parse(&text.map_err(|error| unusable(&error))?).map_err(|error| unusable(&error))
     }
 }

@@ -291,3 +291,18 @@ fn the_handshake_keeps_its_bytes() {
     GOLDEN.bytes("EventTimeline", handshake::with_timeline(&[], TimelineId::first_of(log())));
     GOLDEN.bytes("Receipt", handshake::with_receipt(&[], 7));
 }
+
+#[test]
+fn what_deployments_need_keeps_its_bytes() {
+    GOLDEN.bytes(
+        "methods.deployment",
+        [method::WORKLOAD, method::DESCRIBE, method::INBOX, method::ADMIN].join(" "),
+    );
+    check!(WorkloadRequest { token: "a.b.c".into(), csr: "csr".into(), plugin: Some(parse("notes")) });
+    check!(CoreDescription { names: vec!["core.example:5002".into()], admin_token: Some(digest(1)) });
+    check!(AdminRequest { method: "GET".into(), target: "/api/v1/tokens".into() });
+    check!(AdminResponse { status: 200, body: "{}".into() });
+    let (repository, sequence) = (parse("team/app"), Sequence::new(7));
+    let stuck = StuckEvent { repository, sequence, attempts: 3, seconds: 11, reason: "locked".into() };
+    check!(InboxReport { pending: 2, stuck: vec![stuck] });
+}

@@ -6,6 +6,7 @@ mod announcement;
 pub mod batch;
 mod codec;
 pub mod contents;
+mod cores;
 mod delivery;
 mod enrol;
 mod error;
@@ -13,6 +14,7 @@ pub mod event;
 mod events_wanted;
 mod generation;
 pub mod handshake;
+mod inbox_report;
 mod join;
 mod mesh_name;
 pub mod method;
@@ -26,14 +28,17 @@ mod role;
 mod routes;
 mod standing;
 mod trust;
+mod workload;
 
 pub use agent_announcement::{AgentAnnouncement, DriverReport};
 pub use announcement::Announcement;
+pub use cores::{AdminRequest, AdminResponse, CoreDescription};
 pub use delivery::{DeliveryRequest, DeliveryResponse};
 pub use enrol::{EnrolRequest, EnrolResponse};
 pub use error::{InvalidMessage, Malformed};
 pub use events_wanted::{EventProtocol, EventsWanted};
 pub use generation::Generation;
+pub use inbox_report::{InboxReport, StuckEvent};
 pub use join::{JoinConfirm, JoinConfirmed, JoinRequest, JoinResponse, ReattestRequest, RenewRequest};
 pub use mesh_name::{InvalidMeshName, MeshName};
 pub use node_id::{InvalidNodeId, NodeId};
@@ -45,6 +50,7 @@ pub use role::Role;
 pub use routes::{LastGood, MediaTypeClaim, PluginRoute, Routes, VersionPlan};
 pub use standing::Standing;
 pub use trust::{Eviction, Trust};
+pub use workload::WorkloadRequest;
 
 #[cfg(test)]
 #[path = "../../../tests/compat/golden.rs"]

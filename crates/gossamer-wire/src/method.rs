@@ -40,3 +40,15 @@ pub const CONFIRM: &str = "confirm";
 
 /// [`crate::ReattestRequest`] to [`crate::JoinResponse`], over [`crate::alpn::JOIN`].
 pub const REATTEST: &str = "reattest";
+
+/// [`crate::WorkloadRequest`] to [`crate::JoinResponse`], over [`crate::alpn::JOIN`].
+pub const WORKLOAD: &str = "workload";
+
+/// An empty request to [`crate::CoreDescription`], from every member to cores.
+pub const DESCRIBE: &str = "describe";
+
+/// An empty request to [`crate::InboxReport`], from cores to plugins.
+pub const INBOX: &str = "inbox";
+
+/// [`crate::AdminRequest`] to [`crate::AdminResponse`], between cores.
+pub const ADMIN: &str = "admin";

@@ -3,11 +3,14 @@
 use std::time::Duration;
 
 use anyhow::Context;
+use gossamer_egress::Trust;
+use gossamer_node::Chain;
 use reqwest::{Method, RequestBuilder, Response, StatusCode};
 use serde::Deserialize;
 use serde_json::Value;
 
 use crate::exit::{Class, Failure};
+use crate::logins::{Login, Logins};
 
 /// Long enough for a core that is starting, short enough for someone who is waiting.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -17,6 +20,7 @@ pub(crate) struct Api {
     http: reqwest::Client,
     address: String,
     token: Option<String>,
+    trust: Option<Trust>,
 }
 
 /// The error response of a core (RFC 9457), or of a plugin with Beskar's API.
@@ -36,21 +40,39 @@ struct PluginError {
 }
 
 impl Api {
-    /// A client of the core at `address`, with the credentials from `GOSSAMER_TOKEN` or from the file that
-    /// `GOSSAMER_TOKEN_FILE` names: a token, or `user:password`.
+    /// A client of the core at `address`, with the credentials from `GOSSAMER_TOKEN`, from the file that
+    /// `GOSSAMER_TOKEN_FILE` names, or from the login to that core: a token, or `user:password`.
     pub(crate) fn new(address: &str) -> anyhow::Result<Self> {
-        Ok(Self { token: token()?, ..Self::anonymous(address)? })
+        let login = Logins::read()?.cores.remove(&normal(address)).unwrap_or_default();
+        Self::with(address, Login { token: token()?.or(login.token), ..login })
     }
 
     /// A client without credentials, for an open core that this process has started. It would refuse those in the
     /// environment, which are for another core.
     pub(crate) fn anonymous(address: &str) -> anyhow::Result<Self> {
-        let http = || reqwest::Client::builder().connect_timeout(CONNECT_TIMEOUT).tcp_nodelay(true);
-        // A machine without certificates of authorities can still use plain HTTP.
-        let built = http().build().or_else(|_| http().tls_certs_only([]).build());
-        let http = built.context("cannot create an HTTP client")?;
-        let scheme = if address.contains("://") { "" } else { "http://" };
-        Ok(Self { http, address: format!("{scheme}{}", address.trim_end_matches('/')), token: None })
+        Self::with(address, Login::default())
+    }
+
+    pub(crate) fn with(address: &str, Login { token, ca }: Login) -> anyhow::Result<Self> {
+        let address = normal(address);
+        let trust =
+            ca.as_deref().map(Trust::also).transpose().context("cannot use the certificate authority")?;
+        let trust = trust.or_else(|| address.starts_with("https://").then(Trust::from_environment)?);
+        let http = || {
+            let http = reqwest::Client::builder().connect_timeout(CONNECT_TIMEOUT).tcp_nodelay(true);
+            if is_loopback(&address) { http.no_proxy() } else { http }
+        };
+        let built = match &trust {
+            Some(trust) => trust.apply(http()).build(),
+            // A machine without certificates of authorities can still use plain HTTP.
+            None => http().build().or_else(|_| http().tls_certs_only([]).build()),
+        };
+        Ok(Self { http: built.context("cannot create an HTTP client")?, address, token, trust })
+    }
+
+    /// Makes the clients of other protocols in this process trust this core.
+    pub(crate) fn share_trust(&self) {
+        self.trust.clone().into_iter().for_each(Trust::in_this_process);
     }
 
     pub(crate) fn address(&self) -> &str {
@@ -76,8 +98,12 @@ impl Api {
     /// Sends `request`. Any status but 2xx is a failure with the core's reason.
     pub(crate) async fn send(&self, request: RequestBuilder) -> anyhow::Result<Response> {
         let response = request.send().await.map_err(|error| {
-            let failure = Failure::new(Class::Unavailable, format!("cannot reach {}", self.address))
-                .advise("Is a core running there? Start one with `gossamer dev`, or set --address.");
+            let advice = if Chain(&error).to_string().contains("certificate") {
+                "To trust the core's certificate, give it to `gossamer login --ca FILE`, or set SSL_CERT_FILE."
+            } else {
+                "Is a core running there? Start one with `gossamer dev`, or set --address."
+            };
+            let failure = Failure::new(Class::Unavailable, format!("cannot reach {}", self.address)).advise(advice);
             anyhow::Error::new(error.without_url()).context(failure)
         })?;
         if response.status().is_success() {
@@ -91,6 +117,16 @@ impl Api {
         let response = self.send(self.request(Method::GET, path)).await?;
         response.json().await.context("the core's answer is not JSON")
     }
+}
+
+/// With a scheme, and without a slash at the end.
+pub(crate) fn normal(address: &str) -> String {
+    let scheme = if address.contains("://") { "" } else { "http://" };
+    format!("{scheme}{}", address.trim_end_matches('/'))
+}
+
+pub(crate) fn is_loopback(address: &str) -> bool {
+    address.parse().is_ok_and(|url| gossamer_egress::is_loopback(&url))
 }
 
 async fn refusal(response: Response) -> Failure {
@@ -114,7 +150,7 @@ async fn refusal(response: Response) -> Failure {
     let failure = Failure::new(class, format!("{status}: {reason}"));
     match class {
         Class::Refused => failure.advise(
-            "Set GOSSAMER_TOKEN to user:password, or GOSSAMER_TOKEN_FILE to the administrator's token, <data>/admin.token.",
+            "Run `gossamer login`, or set GOSSAMER_TOKEN to user:password, or GOSSAMER_TOKEN_FILE to the administrator's token, <data>/admin.token.",
         ),
         Class::Failed | Class::NotFound | Class::Unavailable | Class::Ailing | Class::StepFailed => failure,
     }
@@ -126,7 +162,7 @@ fn token() -> anyhow::Result<Option<String>> {
     }
     let Ok(path) = std::env::var("GOSSAMER_TOKEN_FILE") else { return Ok(None) };
     let token =
-        std::fs::read_to_string(&path).with_context(|| format!("cannot read the token file {path}"))?;
+        gossamer_disk::text::read(&path).with_context(|| format!("cannot read the token file {path}"))?;
     Ok(Some(token.trim().to_owned()))
 }
 

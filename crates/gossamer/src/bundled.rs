@@ -2,18 +2,26 @@
 
 use std::process::ExitCode;
 
+use gossamer_identity::GrantPattern;
 use gossamer_plugin_pypi::Pypi;
 use gossamer_plugin_static::Static;
 use gossamer_plugin_yum::Yum;
-use gossamer_sdk::{Digest, Options, Plugin};
+use gossamer_sdk::{Options, Plugin};
+use gossamer_server::ConfigFile;
 
 use crate::exit::{Class, Failure};
 
 /// `gossamer plugin run NAME` and `gossamer dev --plugins NAME` accept these, and cores run their policies in process.
 const PLUGINS: &[Bundled] = &[
-    Bundled::new::<Static>(gossamer_plugin_static::main_with), // files by name
-    Bundled::new::<Yum>(gossamer_plugin_yum::main_with),       // RPM repositories
-    Bundled::new::<Pypi>(gossamer_plugin_pypi::main_with),     // Python packages
+    // Files by name.
+    Bundled::new::<Static>(gossamer_plugin_static::main_with, &["application/vnd.ciq.static.*"]),
+    // RPM repositories.
+    Bundled::new::<Yum>(
+        gossamer_plugin_yum::main_with,
+        &["application/vnd.ciq.rpm.*", "application/vnd.gossamer.yum.*"],
+    ),
+    // Python packages.
+    Bundled::new::<Pypi>(gossamer_plugin_pypi::main_with, &["application/vnd.gossamer.pypi.*"]),
 ];
 
 /// A plugin that this program can run.
@@ -23,6 +31,8 @@ pub(crate) struct Bundled {
     /// Runs the plugin in this process until it exits.
     pub main: fn(Options) -> ExitCode,
     policy: fn() -> gossamer_sdk::Policy,
+    /// Prefixes, so that a certificate also covers what a later version claims.
+    grant: &'static [&'static str],
 }
 
 /// The plugin called `name`, or an error that lists the available names.
@@ -35,16 +45,26 @@ pub(crate) fn find(name: &str) -> Result<&'static Bundled, Failure> {
     PLUGINS.iter().find(|plugin| plugin.name == name).ok_or_else(unknown)
 }
 
-/// The policies of the bundled plugins and of sidecars. They ship with this program, so they are as trusted as it is.
-pub(crate) fn policies() -> impl Iterator<Item = Digest> {
-    let policies = PLUGINS.iter().map(|plugin| (plugin.policy)());
-    policies.chain([gossamer_agent::sidecar::default_policy()]).map(|policy| policy.digest())
+/// Tells a core what it may assume of the bundled plugins. Their policies, and that of sidecars, ship with this program,
+/// so they are as trusted as it is.
+pub(crate) fn introduce(file: &mut ConfigFile) {
+    let policies =
+        PLUGINS.iter().map(|plugin| (plugin.policy)()).chain([gossamer_agent::sidecar::default_policy()]);
+    file.config.policies.trusted.extend(policies.map(|policy| policy.digest()));
+    file.additions
+        .bundled
+        .extend(PLUGINS.iter().filter_map(|plugin| Some((plugin.name.parse().ok()?, plugin.grant()))));
 }
 
 // === impl Bundled ===
 
 impl Bundled {
-    const fn new<P: Plugin>(main: fn(Options) -> ExitCode) -> Self {
-        Self { name: P::NAME, main, policy: P::policy }
+    const fn new<P: Plugin>(main: fn(Options) -> ExitCode, grant: &'static [&'static str]) -> Self {
+        Self { name: P::NAME, main, policy: P::policy, grant }
+    }
+
+    /// The media types that it is granted unless an operator names others.
+    pub(crate) fn grant(&self) -> Vec<GrantPattern> {
+        self.grant.iter().filter_map(|pattern| pattern.parse().ok()).collect()
     }
 }

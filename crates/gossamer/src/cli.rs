@@ -10,13 +10,14 @@ mod job;
 mod manifest;
 mod policy;
 mod pypi;
+mod setup;
 mod user;
 mod yum;
 
 use std::ffi::OsString;
-use std::net::SocketAddr;
 use std::path::PathBuf;
 
+use clap::parser::ValueSource;
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
@@ -32,6 +33,7 @@ pub(crate) use job::{Admin, AdminBuild, BuildInstance, Job, JobCreate, JobRun};
 pub(crate) use manifest::{Manifest, ManifestRun};
 pub(crate) use policy::{Policy, PolicyCanary, PolicyDiff, PolicyTest, PolicyVersion};
 pub(crate) use pypi::{Pypi, PypiUpstream, PypiYank};
+pub(crate) use setup::{Config, Init, Login};
 pub(crate) use user::{Password, Scheme, User, UserAdd, UserCommand, UserGroups, UserPassword};
 pub(crate) use yum::{Compression, MirrorOptions, SignedMetadata, Yum, YumMirror, YumSettings};
 
@@ -39,7 +41,7 @@ pub(crate) use yum::{Compression, MirrorOptions, SignedMetadata, Yum, YumMirror,
 #[derive(Debug, Parser)]
 #[command(name = "gossamer", version, propagate_version = true)]
 pub(crate) struct Cli {
-    /// Core to talk to.
+    /// Core to talk to. After `gossamer login`, the default is that core.
     #[arg(long, global = true, env = "GOSSAMER_ADDRESS", default_value = "http://127.0.0.1:5000")]
     pub address: String,
 
@@ -75,9 +77,22 @@ impl Typed {
         let matches = command.clone().get_matches();
         let typed = match matches.subcommand() {
             Some(("admin", matches)) => Admin::from_arg_matches(matches).map(Self::Admin),
-            _ => Cli::from_arg_matches(&matches).map(|cli| Self::Cli(Box::new(cli))),
+            _ => Cli::from_arg_matches(&matches).map(|cli| Self::Cli(Box::new(cli.addressed(&matches)))),
         };
         typed.unwrap_or_else(|error| error.format(&mut command).exit())
+    }
+}
+
+impl Cli {
+    /// Settles what `--address` means. For a sidecar it is the address of the program, so only the command line counts.
+    fn addressed(mut self, matches: &clap::ArgMatches) -> Self {
+        let source = matches.value_source("address");
+        if let Command::Sidecar(sidecar) = &mut self.command {
+            sidecar.address = (source == Some(ValueSource::CommandLine)).then(|| self.address.clone());
+        } else if source == Some(ValueSource::DefaultValue) {
+            self.address = crate::logins::current().unwrap_or(self.address);
+        }
+        self
     }
 }
 
@@ -91,15 +106,22 @@ pub(crate) enum Output {
 pub(crate) enum Command {
     /// Run a whole mesh on this machine: a core and its plugins, each in a process of its own.
     Dev(Dev),
-    /// Run a core node from a configuration file.
+    /// Write a private set-up for this machine: a core, its first user, and plugins under an agent.
+    Init(Init),
+    /// Check the configuration of a core or an agent.
+    #[command(subcommand)]
+    Config(Config),
+    /// Remember a core's address, its certificate authority and your credentials, for all other commands.
+    Login(Login),
+    /// Forget what `login` has remembered of a core.
+    Logout,
+    /// Run a core node from a configuration file. SIGHUP reloads access rules, admission and the rules for joining.
     Core(Core),
     /// Run and supervise the plugin processes of this machine, or control an agent that runs.
     Agent(Agent),
     /// Make a program in any language a plugin: run it, join the mesh for it, and speak plain HTTP with it.
-    ///
-    /// With `--address`, attach to a program that runs already and listens there: `127.0.0.1:8080`, `unix:/run/notes.sock`.
     Sidecar(Sidecar),
-    /// Create one-time tokens that let nodes join.
+    /// Create, list and revoke tokens that let nodes join.
     #[command(subcommand)]
     Token(Token),
     /// Show or rotate the mesh's certificate authority.
@@ -177,15 +199,15 @@ pub(crate) enum Command {
 pub(crate) struct Dev {
     /// Address of the registry and gateway.
     #[arg(long, default_value = "127.0.0.1:5000")]
-    pub listen: SocketAddr,
+    pub listen: gossamer_node::Address,
     /// Data directory, kept when the mesh stops. Default: `gossamer/dev` in your data directory.
     #[arg(long)]
     pub data: Option<PathBuf>,
     /// Bundled plugins to run; `--plugins ''` for none.
     #[arg(long, value_delimiter = ',', default_value = "static")]
     pub plugins: Vec<String>,
-    /// Your own plugin to run: a crate, which is built first, or a program. Write `NAME=PATH` for a program that does
-    /// not use the SDK. May be repeated.
+    /// Your own plugin to run, and to restart when it changes: a sidecar's manifest or its directory, a crate, which is
+    /// built first, or a program. Write `NAME=PATH` for a program that does not use the SDK. May be repeated.
     #[arg(long = "plugin", value_name = "PATH")]
     pub own: Vec<String>,
     /// Instances of each plugin.
@@ -208,8 +230,15 @@ pub(crate) struct Core {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Token {
-    /// Create a token that lets one node join, and print it.
+    /// Create a token that lets a node join, and print it.
     Create(TokenCreate),
+    /// List the tokens that still let a node in.
+    List,
+    /// Let no further node join with a token. Those that have joined stay until `mesh evict`.
+    Revoke {
+        /// Id of the token, as `token list` shows it.
+        id: String,
+    },
 }
 
 #[derive(Debug, Args)]
@@ -217,18 +246,25 @@ pub(crate) struct TokenCreate {
     /// The plugin that may join with the token.
     #[arg(long, required_unless_present_any = ["core", "agent"], conflicts_with_all = ["core", "agent"])]
     pub plugin: Option<String>,
-    /// Let an additional core join. Only the core that holds the root key can create such a token.
+    /// Let an additional core join. Only a core that holds the root key can create such a token.
     #[arg(long, conflicts_with = "agent")]
     pub core: bool,
     /// Let an agent join, and its processes as these plugins; a trailing `*` matches any suffix.
     #[arg(long, value_name = "PLUGINS", value_delimiter = ',')]
     pub agent: Option<Vec<String>>,
-    /// Media types that the plugin, or the agent's plugins, may claim; a trailing `*` matches any suffix.
+    /// Media types that the plugin, or the agent's plugins, may claim; a trailing `*` matches any suffix. Bundled
+    /// plugins need none.
     #[arg(long, value_delimiter = ',')]
     pub media_types: Vec<String>,
-    /// How long the token is valid: a number with s, m, h or d; at most 7d.
+    /// How long the token is valid: a number with s, m, h or d; at most 7d, or 366d with `--uses`.
     #[arg(long, default_value = "15m")]
     pub ttl: String,
+    /// How many nodes may join with it: 1 to 1000, or `unlimited` [default: 1].
+    #[arg(long)]
+    pub uses: Option<String>,
+    /// Leave out the DNS names of the cores, for a plugin that was built with the SDK 0.1.0.
+    #[arg(long)]
+    pub no_names: bool,
 }
 
 #[derive(Clone, Copy, Debug, Subcommand)]
@@ -244,7 +280,7 @@ pub(crate) enum Ca {
 pub(crate) enum Plugin {
     /// Run a bundled plugin. It joins by the token in `GOSSAMER_JOIN` or in `--join-file`.
     Run(PluginRun),
-    /// Create the crate of a new plugin, ready to build and run.
+    /// Create a new plugin in Rust, Python, Go or JavaScript, ready to run.
     New(PluginNew),
     /// Test a plugin against everything that cores expect of one, in a throw-away mesh.
     Test(PluginTest),
@@ -282,6 +318,9 @@ pub(crate) struct PluginNew {
     /// Media type (config or artifactType) whose events the plugin receives. May be repeated.
     #[arg(long = "media-type", value_name = "TYPE")]
     pub media_types: Vec<String>,
+    /// Rust uses the SDK; the others run behind a sidecar, and need no library.
+    #[arg(long, value_enum, default_value_t = Language::Rust)]
+    pub language: Language,
     /// Directory to create. Default: the name.
     #[arg(long)]
     pub path: Option<PathBuf>,
@@ -291,10 +330,18 @@ pub(crate) struct PluginNew {
     pub sdk: Option<PathBuf>,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Language {
+    Rust,
+    Python,
+    Go,
+    Node,
+}
+
 #[derive(Debug, Args)]
 pub(crate) struct PluginTest {
-    /// A crate, which is built first, a program, or the name of a bundled plugin. Without it, the test waits for you
-    /// to start a plugin with the variables that it prints.
+    /// A sidecar's manifest or its directory, a crate, which is built first, a program, or the name of a bundled plugin.
+    /// Without it, the test waits for you to start a plugin with the variables that it prints.
     pub program: Option<PathBuf>,
     /// Arguments of the program.
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]

@@ -6,6 +6,7 @@ mod agent;
 mod answer;
 mod backup;
 mod ca;
+mod config;
 mod conflicts;
 mod core;
 mod doctor;
@@ -13,7 +14,9 @@ mod driver;
 mod events;
 mod explain;
 mod gc;
+mod init;
 mod job;
+mod login;
 mod manifest;
 mod mesh;
 mod migrate;
@@ -30,14 +33,12 @@ mod token;
 mod user;
 mod yum;
 
-pub(crate) use self::core::stop_signal;
 pub(crate) use self::token::create as create_token;
+pub(crate) use gossamer_node::signals::stop as stop_signal;
 
 use std::process::ExitCode;
 
 use anyhow::Context;
-use clap::CommandFactory as _;
-use clap::parser::ValueSource;
 use serde_json::json;
 
 use crate::api::Api;
@@ -65,8 +66,12 @@ pub(crate) fn run(given: Typed) -> anyhow::Result<ExitCode> {
         Command::Version => version(output),
         Command::Dev(options) => block_on(dev::run(options, output)),
         Command::Agent(options) => finish(agent::run(options, output)),
-        Command::Sidecar(options) => finish(sidecar::run(options, typed(address))),
+        Command::Sidecar(options) => finish(sidecar::run(options)),
         Command::Core(options) => block_on(core::run(options, output)),
+        Command::Init(options) => block_on(init::run(options, output)),
+        Command::Config(command) => finish(config::run(command, output)),
+        Command::Login(options) => block_on(login::log_in(options, &address, output)),
+        Command::Logout => login::log_out(&address, output).map(|()| ExitCode::SUCCESS),
         Command::Token(command) => block_on(token::run(command, &Api::new(&address)?, output)),
         Command::Ca(command) => block_on(ca::run(command, &Api::new(&address)?, output)),
         Command::Mesh(command) => block_on(mesh::run(command, &Api::new(&address)?, output)),
@@ -85,13 +90,6 @@ pub(crate) fn run(given: Typed) -> anyhow::Result<ExitCode> {
         Command::Pypi(command) => block_on(pypi::run(command, &Api::new(&address)?, output)),
         Command::Push(command) => block_on(push::run(command, &Api::new(&address)?, output)),
     }
-}
-
-/// The address, if it was given on the command line. For the sidecar it is the address of the program, so the default
-/// and the environment variable do not apply.
-fn typed(address: String) -> Option<String> {
-    let matches = Cli::command().try_get_matches().ok()?;
-    (matches.value_source("address") == Some(ValueSource::CommandLine)).then_some(address)
 }
 
 fn block_on(command: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<ExitCode> {

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context;
-use gossamer_server::{Addresses, Config, Server, StartError};
+use gossamer_server::{Addresses, Config, ConfigFile, Server, StartError};
 use serde_json::{Value, json};
 
 use crate::api::Api;
@@ -44,7 +44,7 @@ pub(crate) async fn run(options: Dev, output: Output) -> anyhow::Result<()> {
         programs.push(program);
     }
     let data = data.map_or_else(default_data, Ok)?;
-    let server = core(listen, &data).await?;
+    let server = core(listen.resolve_first()?, &data, &programs).await?;
     let mut running = Plugins::default();
     let ended = async {
         let api = Api::anonymous(&format!("http://{}", server.addresses().http))?;
@@ -52,7 +52,10 @@ pub(crate) async fn run(options: Dev, output: Output) -> anyhow::Result<()> {
         until_routed(&api, started.len()).await?;
         let stopped = stop_signal()?;
         announce(&server.addresses(), &data, &started, output)?;
-        stopped.await;
+        tokio::select! {
+            () = stopped => {}
+            () = running.reload_changed(&programs) => {}
+        }
         Ok(())
     };
     let ended = ended.await;
@@ -61,13 +64,19 @@ pub(crate) async fn run(options: Dev, output: Output) -> anyhow::Result<()> {
     ended
 }
 
-/// A core that is open to everyone who can reach it, and trusts the bundled plugins.
-pub(crate) async fn core(listen: std::net::SocketAddr, data: &Path) -> anyhow::Result<Server> {
-    let mut config = Config::local(MESH.parse()?, data.join("core"));
-    config.policies.trusted.extend(bundled::policies());
+/// A core that is open to everyone who can reach it, trusts the bundled plugins, and is ready while `programs` are.
+pub(crate) async fn core(
+    listen: std::net::SocketAddr,
+    data: &Path,
+    programs: &[Program],
+) -> anyhow::Result<Server> {
+    let mut file = ConfigFile::from(Config::local(MESH.parse()?, data.join("core")));
+    bundled::introduce(&mut file);
+    file.additions.awaited = programs.iter().filter_map(|program| program.plugin.parse().ok()).collect();
+    let config = &mut file.config;
     config.listen = listen;
     config.access.mode = gossamer_server::access::Mode::Open;
-    config.start_joining(None, gossamer_server::OwnRegistry::Refuse).await.map_err(|error| {
+    file.prepare(None)?.start(None, gossamer_server::OwnRegistry::Refuse).await.map_err(|error| {
         let failure = Failure::new(Class::Failed, format!("cannot start the core on {listen}"));
         let is_taken = matches!(error, StartError::Listen { .. });
         let advice = "Choose another address with --listen.";
@@ -92,7 +101,6 @@ async fn start(
             std::fs::create_dir_all(&directory)
                 .with_context(|| format!("cannot create {}", directory.display()))?;
             let log = data.join("plugins").join(format!("{instance}.log"));
-            // A node that has joined before keeps its identity and ignores the token.
             let any = ["*".to_owned()];
             let token = create_token(api, Some(name), &any, TOKEN_TTL_SECONDS).await?.token;
             let pid = running.start(Instance {
@@ -147,7 +155,7 @@ fn announce(addresses: &Addresses, data: &Path, started: &[Value], output: Outpu
     if runs("static") {
         println!("Try:  curl -T README.md http://{http}/artifacts/static/docs/file/README.md");
         println!("      curl http://{http}/artifacts/static/docs/file/README.md");
-        let is_default = http.to_string() == DEFAULT_ADDRESS;
+        let is_default = http.to_string() == DEFAULT_ADDRESS && crate::logins::current().is_none();
         let address = if is_default { String::new() } else { format!("--address http://{http} ") };
         println!("      {} {address}explain GET /artifacts/static/docs/file/README.md", this_program());
         println!();

@@ -18,7 +18,7 @@ pub(crate) struct Instance {
     pub program: Program,
     /// Directory of the node's key, certificate and state.
     pub data: PathBuf,
-    /// Where its standard error goes.
+    /// Where its output goes.
     pub log: PathBuf,
     /// The one-time token for its first start; passed in the environment, never in argv.
     pub token: Option<String>,
@@ -40,7 +40,7 @@ impl Instance {
             None => command.env_remove("GOSSAMER_JOIN"),
         };
         // A separate process group: Ctrl-C reaches only this process, which then stops the plugins in order.
-        command.process_group(0).stdin(Stdio::null()).stdout(Stdio::null()).stderr(open_log(log)?);
+        command.process_group(0).stdin(Stdio::null()).stdout(open_log(log)?).stderr(open_log(log)?);
         command
             .kill_on_drop(true)
             .spawn()

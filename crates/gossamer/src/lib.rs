@@ -12,6 +12,7 @@ mod dev;
 mod exit;
 mod instance;
 mod logging;
+mod logins;
 mod program;
 
 use std::process::ExitCode;

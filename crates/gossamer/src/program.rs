@@ -1,4 +1,6 @@
-//! The programs of plugins: bundled ones, crates that are built first, and any other executable.
+//! The programs of plugins: bundled ones, those behind a sidecar, crates that are built first, and any other executable.
+
+mod sources;
 
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
@@ -6,6 +8,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
+use gossamer_agent::sidecar::Sidecar;
 use serde::Deserialize;
 use tokio::process::Command;
 
@@ -15,6 +18,9 @@ use crate::exit::{Class, Failure};
 /// How long a program may take to answer `--describe`. Programs that use the SDK answer at once.
 const DESCRIPTION_MAX: Duration = Duration::from_secs(10);
 
+/// The manifest in the directory of a plugin.
+pub(crate) const MANIFEST: &str = "plugin.json";
+
 /// How the process of a plugin is started.
 #[derive(Clone, Debug)]
 pub(crate) struct Program {
@@ -22,6 +28,16 @@ pub(crate) struct Program {
     pub plugin: String,
     file: PathBuf,
     arguments: Vec<OsString>,
+    origin: Origin,
+}
+
+/// What a program is made from.
+#[derive(Clone, Debug)]
+enum Origin {
+    Bundled,
+    Executable,
+    Crate(PathBuf),
+    Manifest(PathBuf),
 }
 
 /// The answer of a program that uses the SDK to `--describe`.
@@ -47,6 +63,7 @@ impl Program {
             plugin: plugin.to_owned(),
             file,
             arguments: ["plugin", "run", plugin].map(Into::into).into(),
+            origin: Origin::Bundled,
         })
     }
 
@@ -58,19 +75,69 @@ impl Program {
         }
     }
 
-    /// A crate, which is built, or a program with its arguments. Without `name`, the program is asked for it.
+    /// A manifest, a crate, which is built, or a program with its arguments. Without `name`, the program is asked for it.
     pub(crate) async fn find(
         name: Option<&str>,
         path: &Path,
         arguments: &[OsString],
     ) -> anyhow::Result<Self> {
+        let is_manifest =
+            path.extension().is_some_and(|end| ["json", "yaml", "yml"].iter().any(|known| end == *known));
+        let beside = Some(path.join(MANIFEST))
+            .filter(|manifest| manifest.is_file() && !path.join("Cargo.toml").exists());
+        if let Some(manifest) = beside.or((is_manifest && !path.is_dir()).then(|| path.to_owned())) {
+            ensure!(
+                name.is_none() && arguments.is_empty(),
+                "a manifest has the plugin's name and arguments itself"
+            );
+            return Self::of_manifest(std::path::absolute(manifest)?).await;
+        }
+        let origin = if path.is_dir() { Origin::Crate(path.to_owned()) } else { Origin::Executable };
         let file = if path.is_dir() { build(path).await? } else { path.to_owned() };
         let file = file.canonicalize().with_context(|| format!("cannot find {}", file.display()))?;
         let plugin = match name {
             Some(name) => name.to_owned(),
             None => describe(&file).await?,
         };
-        Ok(Self { plugin, file, arguments: arguments.to_vec() })
+        Ok(Self { plugin, file, arguments: arguments.to_vec(), origin })
+    }
+
+    async fn of_manifest(manifest: PathBuf) -> anyhow::Result<Self> {
+        let plugin = Sidecar::read(&manifest, None)?.mesh_config.declaration.name.to_string();
+        if let Some(module) = manifest.parent().filter(|directory| directory.join("go.mod").is_file()) {
+            let built =
+                Command::new("go").args(["build", "-buildvcs=false"]).current_dir(module).status().await;
+            ensure!(built.context("cannot run go")?.success(), "cannot build {}", module.display());
+        }
+        let file = std::env::current_exe().context("cannot find this program's own file")?;
+        let arguments = vec!["sidecar".into(), "--manifest".into(), manifest.clone().into()];
+        Ok(Self { plugin, file, arguments, origin: Origin::Manifest(manifest) })
+    }
+
+    /// Checks and builds the program again, after a change.
+    pub(crate) async fn rebuild(&self) -> anyhow::Result<()> {
+        match &self.origin {
+            Origin::Bundled | Origin::Executable => {}
+            Origin::Crate(directory) => drop(build(directory).await?),
+            Origin::Manifest(manifest) => {
+                let plugin = Self::of_manifest(manifest.clone()).await?.plugin;
+                ensure!(
+                    plugin == self.plugin,
+                    "to rename the plugin to {plugin}, start `gossamer dev` again"
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// Differs after the program or its policy has changed.
+    pub(crate) fn fingerprint(&self) -> sources::Fingerprint {
+        match &self.origin {
+            Origin::Bundled => sources::Fingerprint::new(),
+            Origin::Executable => sources::of_files([self.file.clone()]),
+            Origin::Crate(directory) => sources::of_files(sources::below(directory)),
+            Origin::Manifest(manifest) => sources::of_files(sources::of_manifest(manifest)),
+        }
     }
 
     pub(crate) fn command(&self) -> Command {
@@ -83,7 +150,11 @@ impl Program {
 /// Builds a crate and returns the path of its only program. Cargo shows its progress.
 async fn build(directory: &Path) -> anyhow::Result<PathBuf> {
     let manifest = directory.join("Cargo.toml");
-    ensure!(manifest.is_file(), "{} is not a crate: it has no Cargo.toml", directory.display());
+    ensure!(
+        manifest.is_file(),
+        "{} is not a crate: it has no Cargo.toml, and no {MANIFEST} either",
+        directory.display()
+    );
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let mut command = Command::new(&cargo);
     command.args(["build", "--message-format=json-render-diagnostics", "--manifest-path"]).arg(&manifest);

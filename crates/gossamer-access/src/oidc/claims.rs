@@ -6,6 +6,24 @@ use serde::de::Error as _;
 use serde::{Deserialize as _, Deserializer};
 use serde_json::{Map, Value};
 
+/// Claims that must have exactly these values, read like `require` of an issuer.
+#[derive(Clone, Debug, Default, serde::Deserialize)]
+pub struct Required(#[serde(deserialize_with = "required")] BTreeMap<String, String>);
+
+impl Required {
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// The first claim that has another value, with that value if it has one.
+    pub fn unmet(&self, claims: &Map<String, Value>) -> Option<(&str, Option<String>)> {
+        self.0.iter().find_map(|(path, expected)| {
+            let found = find(claims, path).and_then(scalar);
+            (found.as_ref() != Some(expected)).then_some((path.as_str(), found))
+        })
+    }
+}
+
 /// Returns the claim with this name, or else the one at the end of this dotted path. Names may contain dots themselves,
 /// as in `kubernetes.io.serviceaccount.name`.
 pub(super) fn find<'a>(claims: &'a Map<String, Value>, path: &str) -> Option<&'a Value> {

@@ -98,6 +98,12 @@ impl Issuer {
         Err(InvalidIssuer::NotHttps { name: name.clone(), url: url.to_owned() })
     }
 
+    /// Whether the keys come over plain HTTP from this machine, as those of a Nomad agent without TLS do.
+    pub(super) fn is_plain_on_loopback(&self) -> bool {
+        let url = self.jwks.clone().or_else(|| self.issuer.parse().ok());
+        url.is_some_and(|url| url.scheme() == "http" && gossamer_egress::is_loopback(&url))
+    }
+
     /// The file with the keys, if they are in one.
     pub(super) fn key_file(&self) -> Option<PathBuf> {
         self.jwks.as_ref().filter(|url| url.scheme() == "file")?.to_file_path().ok()

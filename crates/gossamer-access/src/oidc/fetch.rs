@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
 use futures::StreamExt as _;
+use gossamer_egress::{Trust, is_loopback};
 use metrics::counter;
 use reqwest::{RequestBuilder, redirect};
 use serde_json::Value;
@@ -73,6 +74,7 @@ pub enum FetchError {
 
 impl Source {
     pub(super) fn new(issuer: Issuer, token_file: Option<PathBuf>) -> Result<Self, InvalidIssuer> {
+        let is_local = issuer.is_plain_on_loopback();
         let name = issuer.name.clone();
         let unusable = |path: &Path, source: Cause| InvalidIssuer::Authorities {
             name: name.clone(),
@@ -90,16 +92,14 @@ impl Source {
         }
         // No redirects: only the configuration and the issuer determine where the keys are.
         let mut builder = reqwest::Client::builder()
-            .https_only(true)
+            .https_only(!is_local)
             .redirect(redirect::Policy::none())
             .connect_timeout(TIMEOUT)
             .timeout(TIMEOUT)
             .no_proxy();
         if let Some(path) = &issuer.ca {
-            let pem = std::fs::read(path).map_err(|error| unusable(path, error.into()))?;
-            let roots =
-                reqwest::Certificate::from_pem_bundle(&pem).map_err(|error| unusable(path, error.into()))?;
-            builder = builder.tls_certs_only(roots);
+            let pem = gossamer_disk::text::read(path).map_err(|error| unusable(path, error.into()))?;
+            builder = Trust::only(&pem).map_err(|error| unusable(path, error.into()))?.apply(builder);
         }
         let client = builder.build().map_err(|source| InvalidIssuer::Client { name, source })?;
         let fetcher = Fetcher { issuer, client, token_file, current: ArcSwapOption::empty() };
@@ -192,7 +192,8 @@ impl Fetcher {
             return Err(FetchError::Discovery(url));
         }
         let keys = field("jwks_uri").ok_or_else(|| FetchError::Discovery(url.clone()))?;
-        let keys_url: Option<Url> = keys.parse().ok().filter(is_safe);
+        let is_local = |url: &Url| self.issuer.is_plain_on_loopback() && is_loopback(url);
+        let keys_url: Option<Url> = keys.parse().ok().filter(|url| is_safe(url) || is_local(url));
         keys_url.ok_or_else(|| FetchError::NotHttps(keys.to_owned()))
     }
 
@@ -229,7 +230,7 @@ fn read_keys(path: &Path) -> Result<Keys, Cause> {
 
 fn read_token(path: &Path) -> Result<String, Cause> {
     let text = read_text(path)?;
-    let token = text.trim_start_matches('\u{feff}').trim();
+    let token = text.trim();
     if token.is_empty() || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
         return Err("it must contain one token and nothing else".into());
     }
@@ -237,7 +238,7 @@ fn read_token(path: &Path) -> Result<String, Cause> {
 }
 
 fn read_text(path: &Path) -> io::Result<String> {
-    let text = io::read_to_string(std::fs::File::open(path)?.take(BYTES_MAX as u64 + 1))?;
+    let text = gossamer_disk::text::read_from(std::fs::File::open(path)?.take(2 * BYTES_MAX as u64 + 4))?;
     if text.len() > BYTES_MAX {
         return Err(io::Error::other(format!("it has more than {BYTES_MAX} bytes")));
     }

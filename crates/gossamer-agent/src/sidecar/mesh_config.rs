@@ -72,7 +72,7 @@ enum Listed {
 }
 
 #[derive(Clone, Debug, Deserialize)]
-#[serde(untagged)]
+#[serde(try_from = "serde_json::Value")]
 enum EventsDocument {
     Path(String),
     Whole(EventsWhole),
@@ -179,7 +179,7 @@ fn read_policy(
 }
 
 fn read(key: &'static str, path: &Path) -> Result<String, InvalidMeshConfig> {
-    std::fs::read_to_string(path).map_err(|source| InvalidMeshConfig::File {
+    gossamer_disk::text::read(path).map_err(|source| InvalidMeshConfig::File {
         key,
         path: path.to_owned(),
         source,
@@ -230,6 +230,20 @@ impl Listed {
 }
 
 // === impl EventsDocument ===
+
+/// Not `untagged`, whose error does not name the wrong key.
+impl TryFrom<serde_json::Value> for EventsDocument {
+    type Error = String;
+
+    fn try_from(value: serde_json::Value) -> Result<Self, String> {
+        match value.as_str() {
+            Some(path) => Ok(Self::Path(path.to_owned())),
+            None => {
+                serde_json::from_value(value).map(Self::Whole).map_err(|error| format!("events: {error}"))
+            }
+        }
+    }
+}
 
 impl EventsDocument {
     fn failures(&self) -> FailurePolicy {

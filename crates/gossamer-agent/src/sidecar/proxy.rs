@@ -12,10 +12,12 @@ use gossamer_events::{Event, LogId, Position};
 use gossamer_sdk::{Chain, Effect, Handlers, Inbox, Retry};
 use gossamer_sinks::envelope::Envelope;
 use http::{Request, StatusCode, header};
+use http_body_util::BodyExt as _;
 use hyper_util::client::legacy;
 use tracing::warn;
 
 use super::client::ProgramClient;
+use super::endpoint::Endpoint;
 use super::mesh_config::EventsAt;
 
 /// Maximum length of the program's reason for refusing an event, in bytes.
@@ -25,8 +27,8 @@ const REASON_BYTES_MAX: usize = 400;
 const RETRY_AFTER_SECONDS: &str = "1";
 
 /// The program as a plugin.
-#[derive(Debug)]
 pub(super) struct PluginProxy {
+    pub(super) endpoint: Endpoint,
     pub(super) client: ProgramClient,
     pub(super) inbox: Inbox,
     /// `None` if the program wants no events. Each then counts as accepted.
@@ -35,7 +37,7 @@ pub(super) struct PluginProxy {
 
 impl Handlers for PluginProxy {
     fn router(self: Arc<Self>) -> Router {
-        Router::new().fallback(forward).with_state(self.client.clone())
+        Router::new().fallback(forward).with_state(self)
     }
 
     async fn on_event(&self, log: LogId, event: &Event) -> Result<Effect, Retry> {
@@ -48,7 +50,9 @@ impl Handlers for PluginProxy {
         for (name, value) in message.headers {
             request = request.header(name, value);
         }
-        let request = request.body(Body::from(message.body)).map_err(Retry::never)?;
+        let mut request = request.body(Body::from(message.body)).map_err(Retry::never)?;
+        let url = self.endpoint.scoped();
+        url.tell(request.headers_mut());
         match tokio::time::timeout(at.answer_max, self.client.send(request)).await {
             Ok(Ok(answer)) => judge(answer.map(Body::new)).await,
             Ok(Err(error)) => Err(Retry::later(Chain(&error).to_string())),
@@ -91,11 +95,18 @@ async fn beginning(body: Body) -> String {
 }
 
 /// Forwards a request and streams the response back.
-async fn forward(State(client): State<ProgramClient>, request: Request<Body>) -> Response {
+async fn forward(State(proxy): State<Arc<PluginProxy>>, mut request: Request<Body>) -> Response {
     let (method, path) = (request.method().clone(), request.uri().path().to_owned());
-    match client.send(request).await {
+    let url = proxy.endpoint.scoped();
+    url.tell(request.headers_mut());
+    match proxy.client.send(request).await {
         // Connection headers are not forwarded: HTTP/2, which cores use, does not have them.
-        Ok(answer) => answer.map(Body::new),
+        Ok(answer) => answer.map(|body| {
+            Body::new(body.map_err(move |error| {
+                let _lasts_as_long_as_the_body = &url;
+                error
+            }))
+        }),
         Err(error) => {
             warn!(%method, path, error = %Chain(&error), "The program did not respond");
             refusal(&error)

@@ -48,6 +48,8 @@ pub(super) struct Launch<'a> {
     pub(super) secrets: &'a Secrets,
     pub(super) id: TaskId,
     pub(super) directory: PathBuf,
+    /// The URL of the registry endpoint.
+    pub(super) registry: &'a str,
 }
 
 /// Why a program is not healthy.
@@ -167,11 +169,12 @@ impl<'a> Running<'a> {
 
 impl Launch<'_> {
     async fn by(self, driver: &dyn Driver, address: &Address) -> Result<(TaskId, Output), RunningError> {
-        let Self { manifest, secrets, id, directory } = self;
-        let credentials = match passed(&manifest.credentials, |name| std::env::var(name).ok()) {
+        let Self { manifest, secrets, id, directory, registry } = self;
+        let mut credentials = match passed(&manifest.credentials, |name| std::env::var(name).ok()) {
             Some(credentials) => credentials,
             None => secrets.resolve(&manifest.credentials).await?,
         };
+        credentials.insert(super::endpoint::VARIABLE.to_owned(), Secret::new(registry.to_owned()));
         places::passable_again(&directory)?;
         address.clear()?;
         let output = Output::open()?;

@@ -21,6 +21,9 @@ const ROUND_MAX: usize = 6;
 /// The first pause while alone. Doubles with each round without an answer.
 const PAUSE_MIN: Duration = Duration::from_millis(200);
 
+/// How long a node that is not a core is looked for. If it returns later, it looks for the cores itself.
+const MISSING_MAX: Duration = Duration::from_secs(5 * 60);
+
 /// Repeats the join: while alone, with growing pauses and without end; otherwise now and then, for missing members.
 ///
 /// foca does neither: it sends one announcement, and does nothing at all while it knows nobody.
@@ -29,6 +32,8 @@ pub(super) struct Greeter {
     /// The addresses that the operator configured, and the nodes that were found there.
     seeds: BTreeMap<SocketAddr, Option<NodeId>>,
     remembered: BTreeMap<NodeId, SocketAddr>,
+    /// Since when remembered nodes are missing.
+    missing: BTreeMap<NodeId, Instant>,
     alone: bool,
     at: Instant,
     pause: Duration,
@@ -49,6 +54,7 @@ impl Greeter {
         Self {
             seeds: seeds.into_iter().map(|seed| (seed, None)).collect(),
             remembered,
+            missing: BTreeMap::new(),
             alone: true,
             at: now,
             pause: PAUSE_MIN,
@@ -81,6 +87,11 @@ impl Greeter {
     pub(super) fn observe(&mut self, alone: bool, fresh: impl Iterator<Item = Presence>, now: Instant) {
         for presence in fresh {
             let known = self.remembered.contains_key(&presence.node());
+            if !known && self.remembered.len() >= REMEMBERED_MAX {
+                let longest = self.missing.iter().min_by_key(|(_, since)| **since).map(|(node, _)| *node);
+                longest.iter().for_each(|node| self.forget(node));
+            }
+            self.missing.remove(&presence.node());
             if known || self.remembered.len() < REMEMBERED_MAX {
                 self.remembered.insert(presence.node(), presence.address());
             }
@@ -90,6 +101,20 @@ impl Greeter {
             self.pause = PAUSE_MIN;
             self.at = if alone { now } else { now + self.every };
         }
+    }
+
+    /// Forgets the nodes that have been missing for long, except cores. A node that is alone may be the one that is cut
+    /// off, and forgets nobody.
+    pub(super) fn forget_missing(&mut self, live: &Roster, is_core: impl Fn(&NodeId) -> bool, now: Instant) {
+        let missing = self.remembered.keys().filter(|node| live.get(node).is_none() && !is_core(node));
+        self.missing = missing.map(|node| (*node, self.missing.get(node).copied().unwrap_or(now))).collect();
+        let is_gone = |since: &Instant| !self.alone && now.saturating_duration_since(*since) > MISSING_MAX;
+        self.remembered.retain(|node, _| !self.missing.get(node).is_some_and(is_gone));
+    }
+
+    pub(super) fn forget(&mut self, node: &NodeId) {
+        self.remembered.remove(node);
+        self.missing.remove(node);
     }
 
     /// A node answered at an address that was dialled.

@@ -75,6 +75,11 @@ impl Presence {
         Life { generation, renewal: renewal.saturating_add(1), ..*ours }.into()
     }
 
+    /// The next life of the same run, at another address.
+    pub(super) fn moved_to(&self, address: SocketAddr) -> Self {
+        Life { address, ..*self.outbidding(self).0.life() }.into()
+    }
+
     /// Whether this life is further ahead of `known`, the last one that is known for certain, than a node can have
     /// lived. A life that is less far ahead can be outbid. Without `known`, compares with the first life.
     pub(super) fn leaps_beyond(&self, known: Option<&Self>) -> bool {

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Instant};
 
-use gossamer_wire::{NodeId, Record};
+use gossamer_wire::{NodeId, Record, Role};
 use rand::{Rng, SeedableRng};
 
 use super::{
@@ -64,6 +64,9 @@ impl<R: Rng + SeedableRng> Membership<R> {
             let mut heard = self.rumours.heard();
             heard.accusations.forget(node);
             heard.records.set_present(node, false);
+            if heard.records.get(node).is_some_and(|record| record.leaving && record.role != Role::Core) {
+                self.greeter.forget(node);
+            }
         }
         for node in &changes.cleared {
             self.suspicions.close(*node, Outcome::Refuted);

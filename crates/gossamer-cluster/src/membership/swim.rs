@@ -178,6 +178,12 @@ impl<R: Rng> Swim<R> {
         self.foca.change_identity(renewed, &mut self.runtime)
     }
 
+    pub(super) fn move_to(&mut self, address: std::net::SocketAddr, now: Instant) -> Result<(), foca::Error> {
+        self.runtime.now = self.clock(now);
+        self.runtime.renewed = true;
+        self.foca.change_identity(self.me().moved_to(address), &mut self.runtime)
+    }
+
     /// Tells everybody within a few rounds of gossip. Some members hear it at once.
     pub(super) fn spread(&mut self, rumour: &[u8], now: Instant) -> Result<(), foca::Error> {
         self.runtime.now = self.clock(now);

@@ -91,6 +91,11 @@ impl CallClient {
         Self { endpoint, identity, pool, made }
     }
 
+    /// Ends the calls in progress, and dials again for the next ones.
+    pub(crate) fn close_all(&self) {
+        self.pool.lock().drain().for_each(|(_, (connection, _))| quic::close(&connection, Close::Done));
+    }
+
     /// Calls a member. The node that answers has that member's certificate and, if its role is known, that role.
     pub(crate) async fn call(
         &self,

@@ -152,6 +152,10 @@ impl Transport {
         self.links.remove(&node);
     }
 
+    pub(super) fn doubt_all(&mut self) {
+        self.links.clear();
+    }
+
     fn send_over(&self, connection: Connection, message: Message) {
         meter::sent(message.len());
         let (kind, bytes) = match message {

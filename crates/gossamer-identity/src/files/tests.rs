@@ -28,3 +28,14 @@ fn a_file_that_is_not_there_is_none() {
     let directory = tempfile::tempdir().unwrap();
     assert_eq!(read_private(&directory.path().join("absent")).unwrap(), None);
 }
+
+#[test]
+fn the_access_that_a_volume_gives_its_group_is_taken_away() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("secret");
+    replace(&path, b"one", Readers::Owner).unwrap();
+    fs::set_permissions(&path, fs::Permissions::from_mode(0o660)).unwrap();
+
+    assert_eq!(read_private(&path).unwrap().as_deref(), Some(&b"one"[..]));
+    assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
+}

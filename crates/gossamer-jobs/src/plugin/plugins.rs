@@ -175,13 +175,14 @@ fn declared_in(directory: &Path) -> Vec<PathBuf> {
 }
 
 fn read(path: &Path) -> Result<Declared, PluginError> {
-    let mut text = String::new();
+    let mut bytes = Vec::new();
     File::open(path)
-        .and_then(|file| file.take(FILE_BYTES_MAX).read_to_string(&mut text))
+        .and_then(|file| file.take(FILE_BYTES_MAX).read_to_end(&mut bytes))
         .map_err(PluginError::Read)?;
-    if text.len() as u64 == FILE_BYTES_MAX {
+    if bytes.len() as u64 == FILE_BYTES_MAX {
         return Err(PluginError::Read(io::ErrorKind::FileTooLarge.into()));
     }
+    let text = gossamer_disk::text::decode(&bytes).map_err(PluginError::Read)?;
     Declared::from_yaml(&text).map_err(PluginError::Invalid)
 }
 

@@ -26,7 +26,7 @@ impl Credentials {
         let Some(path) = std::env::var_os("GOSSAMER_YUM_NETRC").map(PathBuf::from) else {
             return Self::default();
         };
-        match tokio::fs::read_to_string(&path).await {
+        match tokio::fs::read(&path).await.and_then(|bytes| gossamer_sdk::text::decode(&bytes)) {
             Ok(text) => Self::parse(&text),
             Err(error) => {
                 warn!(path = %path.display(), %error, "Cannot read the credentials for upstreams");

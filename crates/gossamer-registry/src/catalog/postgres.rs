@@ -60,6 +60,11 @@ pub(super) enum Role {
     Mover,
 }
 
+/// Whether the settings can be used.
+pub(crate) fn check(catalog: &SharedCatalog) -> Result<(), Cause> {
+    Postgres::new(catalog).map(drop)
+}
+
 // === impl Postgres ===
 
 impl Postgres {

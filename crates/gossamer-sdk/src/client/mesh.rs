@@ -8,15 +8,13 @@ use std::time::Duration;
 use axum::body::Body;
 use futures::future::BoxFuture;
 use gossamer_cluster::{Cluster, View, fresh_for, until_unwelcome};
-use gossamer_identity::{Identity, Peer};
+use gossamer_identity::Identity;
+use gossamer_node::connect::{ConnectError, connect};
 use gossamer_wire::{NodeId, Role};
 use http::uri::{Authority, PathAndQuery, Scheme};
 use http::{Request, Response, Uri, Version};
-use hyper::client::conn::http2::{self, SendRequest};
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
-use tokio::net::TcpStream;
+use hyper::client::conn::http2::SendRequest;
 use tokio::time::Instant;
-use tokio_rustls::TlsConnector;
 use tokio_util::task::TaskTracker;
 use tracing::debug;
 
@@ -29,15 +27,6 @@ const CONNECT_MAX: Duration = Duration::from_secs(5);
 /// How long a request waits for the first core to appear in the view, after a start or a network split.
 const CORE_WAIT_MAX: Duration = Duration::from_secs(5);
 
-/// A core that is silent for this long is pinged, and has as long again to respond.
-const PING_AFTER: Duration = Duration::from_secs(10);
-
-/// Bytes in flight per stream: enough for a fast disk on a local network, few enough to keep in memory.
-const STREAM_WINDOW: u32 = 1024 * 1024;
-
-/// Bytes in flight per connection, over all its streams.
-const CONNECTION_WINDOW: u32 = 4 * 1024 * 1024;
-
 /// HTTP/2 requires an authority. The certificate, not this name, proves which core answers.
 const AUTHORITY: Authority = Authority::from_static("core.gossamer");
 
@@ -45,18 +34,23 @@ const AUTHORITY: Authority = Authority::from_static("core.gossamer");
 pub(super) struct Mesh {
     cluster: Cluster,
     identity: Identity,
-    connector: TlsConnector,
     tasks: TaskTracker,
-    /// Each connection with the time at which it is to be replaced.
-    connections: Mutex<HashMap<NodeId, (SendRequest<Body>, Instant)>>,
+    connections: Mutex<HashMap<NodeId, Connection>>,
+}
+
+struct Connection {
+    sender: SendRequest<Body>,
+    /// When it is to be replaced.
+    fresh_until: Instant,
+    /// This node's address and the core's. After one has changed, the connection seems open for long, but is dead.
+    ends: Option<(SocketAddr, SocketAddr)>,
 }
 
 // === impl Mesh ===
 
 impl Mesh {
     pub(super) fn new(cluster: Cluster, identity: &Identity, tasks: TaskTracker) -> Self {
-        let connector = TlsConnector::from(identity.client_config(&[b"h2"]));
-        Self { cluster, identity: identity.clone(), connector, tasks, connections: Mutex::default() }
+        Self { cluster, identity: identity.clone(), tasks, connections: Mutex::default() }
     }
 
     /// Cores that serve: first the one whose request is being answered, then those with an open connection.
@@ -93,22 +87,28 @@ impl Mesh {
 
     fn open_connection(&self, core: NodeId) -> Option<SendRequest<Body>> {
         let mut connections = self.connections.lock().unwrap_or_else(PoisonError::into_inner);
-        let (connection, fresh_until) = connections.get(&core)?;
-        if connection.is_closed() || *fresh_until <= Instant::now() {
+        let Connection { sender, fresh_until, ends } = connections.get(&core)?;
+        if sender.is_closed() || *fresh_until <= Instant::now() || *ends != self.ends(core) {
             connections.remove(&core);
             return None;
         }
-        Some(connection.clone())
+        Some(sender.clone())
+    }
+
+    fn ends(&self, core: NodeId) -> Option<(SocketAddr, SocketAddr)> {
+        Some((self.cluster.local_addr(), self.cluster.view().get(core)?.record.as_ref()?.service?))
     }
 
     async fn connect(&self, core: NodeId) -> Result<SendRequest<Body>, TransportError> {
         let known = serving(&self.cluster.view()).into_iter().find(|(node, _)| *node == core);
         let (_, address) = known.ok_or(TransportError::Gone)?;
+        let ends = Some((self.cluster.local_addr(), address));
         let dialled = tokio::time::timeout(CONNECT_MAX, self.dial(core, address)).await;
-        let (connection, fresh_until) = dialled.map_err(|_| TransportError::Slow)??;
+        let (sender, fresh_until) = dialled.map_err(|_| TransportError::Slow)??;
         let mut connections = self.connections.lock().unwrap_or_else(PoisonError::into_inner);
-        connections.insert(core, (connection.clone(), fresh_until));
-        Ok(connection)
+        connections.retain(|_, connection| !connection.sender.is_closed()); // cores come and go
+        connections.insert(core, Connection { sender: sender.clone(), fresh_until, ends });
+        Ok(sender)
     }
 
     async fn dial(
@@ -116,24 +116,12 @@ impl Mesh {
         core: NodeId,
         address: SocketAddr,
     ) -> Result<(SendRequest<Body>, Instant), TransportError> {
-        let tcp = TcpStream::connect(address).await.map_err(TransportError::Connect)?;
-        tcp.set_nodelay(true).map_err(TransportError::Connect)?;
-        let connecting = self.connector.connect(gossamer_identity::server_name(), tcp);
-        let tls = connecting.await.map_err(TransportError::Connect)?;
-        let chain = tls.get_ref().1.peer_certificates().unwrap_or_default();
-        let peer = Peer::from_chain(chain).map_err(|_| TransportError::Stranger)?;
-        if peer.id.role != Role::Core || peer.id.node != core {
-            return Err(TransportError::Stranger);
-        }
-        let (sender, driver) = http2::Builder::new(TokioExecutor::new())
-            .timer(TokioTimer::new())
-            .initial_stream_window_size(STREAM_WINDOW)
-            .initial_connection_window_size(CONNECTION_WINDOW)
-            .keep_alive_interval(PING_AFTER)
-            .keep_alive_timeout(PING_AFTER)
-            .handshake(TokioIo::new(tls))
-            .await
-            .map_err(TransportError::Http)?;
+        let connected = connect(&self.identity, address, (core, &Role::Core)).await;
+        let (sender, driver, peer) = connected.map_err(|error| match error {
+            ConnectError::Io(error) => TransportError::Connect(error),
+            ConnectError::WrongPeer => TransportError::Stranger,
+            ConnectError::Http(error) => TransportError::Http(error),
+        })?;
         let (identity, fresh_for) = (self.identity.clone(), fresh_for(&self.identity, &peer));
         self.tasks.spawn(async move {
             tokio::select! {

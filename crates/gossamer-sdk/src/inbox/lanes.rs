@@ -120,7 +120,12 @@ impl Work {
                 break;
             }
             let attempts = if handled == 0 { failed.saturating_add(1) } else { 1 };
-            match self.run_next(&repository, attempts).await {
+            let outcome = self.run_next(&repository, attempts).await;
+            match &outcome {
+                Ok(_) => self.inbox.attempts().end(&repository),
+                Err(retry) => self.inbox.attempts().fail(&repository, &retry.reason),
+            }
+            match outcome {
                 Ok(true) => {}
                 Ok(false) => return (repository, Turn::Done),
                 Err(Retry { reason, after, never: _ }) => {
@@ -147,6 +152,7 @@ impl Work {
         let recoveries = self.inbox.recoveries();
         let next = self.inbox.next(repository).await.map_err(Retry::later)?;
         let Some(table::Pending { position, encoded, fences, is_rerun }) = next else { return Ok(false) };
+        self.inbox.attempts().begin(repository, position, now());
         let (log, event) = gossamer_wire::event::decode(&encoded).map_err(Retry::never)?;
         let handling = client::fenced(fences, async { (self.handler)(log, Arc::new(event)).await });
         let effect = AssertUnwindSafe(handling).catch_unwind().await;

@@ -1,7 +1,6 @@
 //! The administrator's token: created at the first start, and kept in a file that only its owner can read.
 
 use std::fmt;
-use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -12,11 +11,11 @@ use gossamer_oci::Digest;
 const TOKEN_BYTES: usize = 32;
 
 /// If `admin.token` is shorter than this, it is a mistake and not a password.
-const TOKEN_CHARACTERS_MIN: usize = 16;
+pub(super) const TOKEN_CHARACTERS_MIN: usize = 16;
 
 /// The administrator's token. Only its hash is kept, so neither a log nor a comparison can leak it.
 #[derive(Clone)]
-pub struct AdminToken(Digest);
+pub struct AdminToken(pub(super) Digest);
 
 /// Why the token file could not be used.
 #[derive(Debug, thiserror::Error)]
@@ -36,7 +35,7 @@ pub enum AdminTokenError {
 impl AdminToken {
     /// Reads the token in `path`. Creates the file first (mode 0600) if it does not exist.
     pub fn load_or_create(path: &Path) -> Result<Self, AdminTokenError> {
-        match fs::read_to_string(path) {
+        match gossamer_disk::text::read(path) {
             Ok(text) if text.trim().len() < TOKEN_CHARACTERS_MIN => {
                 Err(AdminTokenError::TooShort(path.to_owned()))
             }

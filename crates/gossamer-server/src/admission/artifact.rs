@@ -8,7 +8,7 @@ use gossamer_registry::{Error, Page, Registry, StoredManifest};
 use http::StatusCode;
 use serde_json::{Value, json};
 
-use crate::http::problem::Problem;
+use crate::responses::problem::Problem;
 
 /// The most referrers of one manifest, indexes above it, and manifests below it. A policy cannot judge by a part of
 /// them, so an artifact with more is refused.

@@ -13,7 +13,7 @@ use tracing::debug;
 
 use super::roster::{Claim, Kept, Part, Since};
 use super::snapshot::Snapshot;
-use crate::chain::Chain;
+use gossamer_node::Chain;
 
 /// Short, because a core answers from memory.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);

@@ -10,7 +10,6 @@ use tracing::warn;
 
 use super::{Active, Directory, Held, Snapshot};
 use crate::decisions::Decisions;
-use crate::gateway::Gateway;
 
 /// How many recorded requests each policy is evaluated with.
 const RECORDED_MAX: usize = 64;
@@ -44,10 +43,8 @@ type Names = [(PluginName, Digest); 2];
 // === impl Scanner ===
 
 impl Scanner {
-    /// Scans what this gateway routes.
-    pub fn of(gateway: &Gateway) -> Self {
-        let Gateway { directory, policies, decisions, .. } = gateway;
-        Self { directory: directory.clone(), policies: policies.clone(), decisions: Arc::clone(decisions) }
+    pub(crate) fn new(directory: Directory, policies: Policies, decisions: Arc<Decisions>) -> Self {
+        Self { directory, policies, decisions }
     }
 
     /// Scans after every change, until `closing` is cancelled.

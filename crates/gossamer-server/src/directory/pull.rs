@@ -8,10 +8,10 @@ use gossamer_oci::Digest;
 use gossamer_wire::{Announcement, PullRequest, PullResponse, method};
 use tokio::time::timeout;
 
-use super::instance::Instance;
 use super::roster::{Hint, PullFailure};
-use crate::chain::Chain;
+use crate::instance::Instance;
 use crate::proxy::Pool;
+use gossamer_node::Chain;
 
 /// An announcement is at most a few megabytes, and its node is known to be alive.
 const PULL_TIMEOUT: Duration = Duration::from_secs(5);

@@ -13,10 +13,10 @@ use gossamer_wire::{Announcement, LastGood, MediaTypeClaim, NodeId, PluginRoute,
 use http::StatusCode;
 use semver::Version;
 
-use super::instance::Instance;
 use super::roster::{self, Announced, Claim as Claimed, Hint, Kept, Shelved, Since, Standing};
 use crate::decisions::Chosen;
-use crate::trials::PlanTable;
+use crate::instance::Instance;
+use crate::plans::PlanTable;
 
 /// The policy that a plugin's requests are decided by.
 pub type Active = roster::Active<Arc<Policy>>;

@@ -24,7 +24,7 @@ use super::destinations::Destinations;
 use super::receipts::Receipts;
 use super::transport::Transport;
 use super::{Subscriber, handover, handshake, metrics, turns};
-use crate::chain::Chain;
+use gossamer_node::Chain;
 
 /// The pause before a subscriber's cursors are read again.
 const CURSORS_RETRY: Duration = Duration::from_secs(1);

@@ -11,7 +11,7 @@ use tokio::time::timeout;
 use tracing::debug;
 
 use super::{Fanout, State};
-use crate::chain::Chain;
+use gossamer_node::Chain;
 
 /// Short, because a core answers from memory.
 const ANSWER_MAX: Duration = Duration::from_secs(2);

@@ -14,7 +14,7 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use tracing::{error, info, warn};
 
-use crate::chain::Chain;
+use gossamer_node::Chain;
 
 /// How often the log is checked for events that may be dropped.
 const LOOK_EVERY: Duration = Duration::from_secs(10);

@@ -13,9 +13,9 @@ use http::header::CONTENT_TYPE;
 use http::{HeaderValue, Method, Request, StatusCode, Uri};
 use tokio::time::timeout;
 
-use crate::chain::Chain;
 use crate::directory::Instance;
 use crate::proxy::{Pool, SendError};
+use gossamer_node::Chain;
 
 /// Where plugins that do not accept batches receive events.
 const PATH: &str = "/gossamer/v1/events";

@@ -10,7 +10,7 @@ use serde_json::Value;
 use url::Url;
 
 use crate::access::{self, Access, Action, Missing, Principal};
-use crate::http::problem::Problem;
+use crate::responses::problem::Problem;
 
 pub(super) use overwrite::Proviso;
 

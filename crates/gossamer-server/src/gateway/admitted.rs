@@ -9,7 +9,7 @@ use http::request::Parts;
 use super::record_builder::RecordBuilder;
 use crate::access::Action;
 use crate::admission::{Admission, Question};
-use crate::http::problem::Problem;
+use crate::responses::problem::Problem;
 
 /// Downloading a file is a pull of the manifest in which the router found it.
 pub(super) async fn check_blob(

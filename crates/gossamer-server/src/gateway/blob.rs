@@ -7,13 +7,13 @@ use http::header;
 use http::request::Parts;
 use http::{Method, Response, StatusCode};
 
+use super::BlobAnswers;
 use super::record_builder::RecordBuilder;
 use super::redirect;
-use crate::chain::Chain;
-use crate::config::BlobAnswers;
-use crate::http::content;
-use crate::http::problem::Problem;
-use crate::http::v2::headers::value;
+use crate::responses::content;
+use crate::responses::headers::value;
+use crate::responses::problem::Problem;
+use gossamer_node::Chain;
 
 /// The blob that the policy chose.
 pub(super) struct Chosen {

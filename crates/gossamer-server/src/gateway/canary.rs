@@ -12,7 +12,7 @@ use super::{Gateway, access};
 use crate::access::{Action, Principal};
 use crate::decisions::Chosen;
 use crate::directory::{Route, Snapshot};
-use crate::http::problem::Problem;
+use crate::responses::problem::Problem;
 use crate::trials::Candidate;
 
 impl Gateway {

@@ -8,10 +8,10 @@ use http::StatusCode;
 use super::Gateway;
 use super::body::{ReadError, RequestBody};
 use super::record_builder::RecordBuilder;
-use crate::chain::Chain;
 use crate::directory::{Route, Snapshot};
-use crate::http::problem::Problem;
 use crate::lookups::OUTAGE;
+use crate::responses::problem::Problem;
+use gossamer_node::Chain;
 
 /// The plugin that handles this request, or why there is none.
 pub(super) fn select(

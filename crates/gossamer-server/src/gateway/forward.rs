@@ -11,16 +11,16 @@ use super::input::host;
 use super::record_builder::RecordBuilder;
 use super::replicas::{self, Candidate};
 use crate::access::Delegation;
-use crate::chain::Chain;
 use crate::decisions::{Replica, Verdict};
 use crate::directory::Instance;
-use crate::http::delegated::{DELEGATION, REFUSAL, decode_refusal};
-use crate::http::problem::Problem;
 use crate::listeners::Secured;
 use crate::proxy::headers::{
-    ClientSide, add_forwarded, ensure_traceparent, strip_client_only, strip_hop_by_hop,
+    ClientSide, USER, add_forwarded, ensure_traceparent, lists, strip_client_only, strip_keeping_trailers,
 };
 use crate::proxy::{Failed, Pass, Pool, Reached, SendError, Standing};
+use crate::responses::headers::{DELEGATION, REFUSAL, escape, unescape};
+use crate::responses::problem::Problem;
+use gossamer_node::Chain;
 
 impl Gateway {
     /// Forwards a request that is authorised for `key`, with the delegation for its user. If it fails for a right that the
@@ -31,6 +31,10 @@ impl Gateway {
         (plugin, key, instances): (&PluginName, Option<&str>, Vec<Instance>),
         request: Request<Body>,
     ) -> Result<Response<Body>, Problem> {
+        if lists(request.headers(), &header::UPGRADE, "websocket") {
+            let detail = "WebSocket does not pass the gateway; a plugin can stream its answer instead";
+            return Err(Problem::new(StatusCode::NOT_IMPLEMENTED, detail));
+        }
         let (mut head, body) = request.into_parts();
         let principal = access::principal(&head)?.clone();
         let proviso = head.extensions.remove::<Proviso>();
@@ -40,10 +44,11 @@ impl Gateway {
         })?;
         let mut request = for_plugin(Request::from_parts(head, body), record)?;
         request.headers_mut().insert(DELEGATION, delegation);
+        request.headers_mut().insert(USER, escape(&principal.name()));
         let mut answered = send(&self.proxy, record, (plugin, instances), request).await;
         let status = answered.as_ref().ok().map(Response::status);
         let reported = answered.as_mut().ok().and_then(|response| response.headers_mut().remove(REFUSAL));
-        let reported = reported.map(|missing| Problem::lacking(&principal, decode_refusal(&missing)));
+        let reported = reported.map(|missing| Problem::lacking(&principal, unescape(&missing)));
         proviso.and_then(|proviso| proviso.refusal(status)).or(reported).map_or(answered, Err)
     }
 }
@@ -188,7 +193,7 @@ fn chosen_because(is_second_choice: bool) -> &'static str {
 fn for_plugin(request: Request<Body>, record: &RecordBuilder) -> Result<Request<Body>, Problem> {
     let (mut head, body) = request.into_parts();
     let host = host(&head.uri, &head.headers).map(str::to_owned);
-    strip_hop_by_hop(&mut head.headers);
+    strip_keeping_trailers(&mut head.headers);
     strip_client_only(&mut head.headers);
     head.headers.remove(header::HOST);
     let is_secured = head.extensions.get::<Secured>().is_some();
@@ -210,7 +215,7 @@ fn for_plugin(request: Request<Body>, record: &RecordBuilder) -> Result<Request<
 
 fn for_client(response: Response<Body>) -> Response<Body> {
     let (mut head, body) = response.into_parts();
-    strip_hop_by_hop(&mut head.headers);
+    strip_keeping_trailers(&mut head.headers);
     head.version = Version::HTTP_11;
     head.extensions.clear();
     Response::from_parts(head, body)

@@ -12,7 +12,7 @@ use percent_encoding::percent_decode_str;
 
 use super::accept;
 use crate::access::Principal;
-use crate::http::problem::Problem;
+use crate::responses::problem::Problem;
 
 /// What a policy sees of a request, without its body.
 pub fn input(method: &str, uri: &Uri, headers: &HeaderMap, principal: &Principal) -> Result<Input, Problem> {

@@ -11,8 +11,8 @@ use tokio::time::Instant;
 use crate::access::Principal;
 use crate::admission::Refusal;
 use crate::decisions::{self, Chosen, Decided, Record, Replica};
-use crate::http::problem::Problem;
 use crate::listeners::ClientAddress;
+use crate::responses::problem::Problem;
 
 /// The record of a request that is still being decided.
 pub(super) struct RecordBuilder {

@@ -15,7 +15,7 @@ use http::{StatusCode, Uri};
 use super::{Gateway, input};
 use crate::access::{Action, Principal};
 use crate::directory::{Route, Snapshot};
-use crate::http::problem::Problem;
+use crate::responses::problem::Problem;
 
 /// The prefix of requests whose media type selects the plugin.
 const BY_MEDIA_TYPE: &str = "/artifacts/-";

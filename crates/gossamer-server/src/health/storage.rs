@@ -31,7 +31,7 @@ impl Storage {
         let (catalog, bucket) = tokio::join!(registry.probe_catalog(), registry.probe_bucket(WRITE_HOLDS));
         let check = |name, detail, probed| match probed {
             Ok(()) => Check::ok(name, detail),
-            Err(error) => Check::unanswered(name, &error),
+            Err(error) => super::unanswered(name, &error),
         };
         let checks =
             (check("catalog", "answers", catalog), bucket.map(|bucket| check("bucket", "writable", bucket)));

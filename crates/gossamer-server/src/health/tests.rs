@@ -7,8 +7,8 @@ use super::*;
 #[test]
 fn an_expired_certificate_is_not_ready() {
     let now = OffsetDateTime::UNIX_EPOCH;
-    assert!(certificate(now + Span::HOUR, now).ok);
-    let ended = certificate(now - Span::HOUR, now);
+    assert!(ends("certificate", now + Span::HOUR, now).ok);
+    let ended = ends("certificate", now - Span::HOUR, now);
     assert!(!ended.ok);
     assert_eq!(ended.detail, "expired 3600 s ago");
 }
@@ -17,8 +17,8 @@ fn an_expired_certificate_is_not_ready() {
 fn a_certificate_with_overdue_renewal_is_not_ready_before_it_expires() {
     let now = OffsetDateTime::UNIX_EPOCH;
     let validity = Validity { not_before: now, not_after: now + Span::hours(24) };
-    assert!(renewal(validity, now + Span::hours(13)).ok);
-    let overdue = renewal(validity, now + Span::hours(19));
+    assert!(in_time(validity, now + Span::hours(13)).ok);
+    let overdue = in_time(validity, now + Span::hours(19));
     assert!(!overdue.ok && overdue.detail == "overdue for 3600 s", "{overdue:?}");
 }
 

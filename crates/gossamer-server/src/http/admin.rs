@@ -7,7 +7,9 @@ mod dry_run;
 pub mod events;
 mod explain;
 mod gc;
+mod inboxes;
 mod members;
+pub(crate) mod other_cores;
 mod plugins;
 mod policies;
 mod processes;
@@ -21,7 +23,7 @@ use std::sync::Arc;
 use axum::extract::{Request, State};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
+use axum::routing::{delete, get, post};
 use axum::{Json, Router};
 use gossamer_cluster::{Cluster, ExaminerSlot};
 use http::StatusCode;
@@ -61,7 +63,8 @@ pub fn router(admin: Arc<Admin>) -> Router {
         .route("/api/v1/members/{node}/evict", post(ca::evict))
         .route("/api/v1/ca", get(ca::show))
         .route("/api/v1/ca/rotate", post(ca::rotate))
-        .route("/api/v1/tokens", post(tokens::create))
+        .route("/api/v1/tokens", post(tokens::create).get(tokens::list))
+        .route("/api/v1/tokens/{id}", delete(tokens::revoke))
         .merge(policies::router())
         .merge(events::router())
         .merge(repositories::router())

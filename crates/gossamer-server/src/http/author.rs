@@ -4,8 +4,8 @@ use gossamer_events::{LogId, Origin, Sequence};
 use gossamer_registry::Author;
 use http::{HeaderMap, HeaderValue};
 
-use super::v2::headers::{GOSSAMER_FENCE, GOSSAMER_LOG, GOSSAMER_SEQUENCE, TRACEPARENT, value};
 use crate::access::Principal;
+use crate::responses::headers::{GOSSAMER_FENCE, GOSSAMER_LOG, GOSSAMER_SEQUENCE, TRACEPARENT, value};
 
 /// The longest `traceparent` that is kept. Version 00 has 55 bytes; later versions may append fields.
 const TRACEPARENT_BYTES_MAX: usize = 128;

@@ -14,12 +14,13 @@ use serde::Deserialize;
 use tracing::error;
 
 use super::author;
-use super::delegated::{Delegated, REFUSAL, encode_refusal};
+use super::delegated::Delegated;
 use super::v2::V2;
-use super::v2::headers::GOSSAMER_FENCE;
 use crate::access::{Access, Action, Missing, Principal};
-use crate::chain::Chain;
 use crate::http::problem::Problem;
+use crate::responses::headers::GOSSAMER_FENCE;
+use crate::responses::headers::{REFUSAL, escape};
+use gossamer_node::Chain;
 
 #[derive(Clone)]
 struct Shared {
@@ -138,7 +139,7 @@ async fn missing_to_delete(
 }
 
 fn refused(missing: &Missing) -> Response {
-    (StatusCode::FORBIDDEN, [(REFUSAL, encode_refusal(missing))], format!("{missing}\n")).into_response()
+    (StatusCode::FORBIDDEN, [(REFUSAL, escape(missing))], format!("{missing}\n")).into_response()
 }
 
 fn allowed(

@@ -6,17 +6,11 @@ use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use gossamer_oci::{RepositoryName, Tag};
-use http::{HeaderName, HeaderValue, StatusCode};
-use percent_encoding::{AsciiSet, CONTROLS, percent_decode, utf8_percent_encode};
+use http::StatusCode;
 
 use super::problem::Problem;
 use crate::access::{Access, Action, Delegation, Missing, Principal};
-
-/// From the gateway to a plugin, and from there back to the registry: the user for whom the plugin acts.
-pub(crate) const DELEGATION: HeaderName = HeaderName::from_static("gossamer-delegation");
-
-/// From the registry to a plugin, and from there back to the gateway: the right that the user lacks.
-pub(crate) const REFUSAL: HeaderName = HeaderName::from_static("gossamer-refusal");
+use crate::responses::headers::DELEGATION;
 
 /// In the extensions of a request that a plugin makes for a user.
 #[derive(Clone, Debug)]
@@ -52,15 +46,4 @@ impl Delegated {
     ) -> Result<(), Box<Missing>> {
         self.delegation.check(&self.access, action, (repository, tag))
     }
-}
-
-/// The value of [`REFUSAL`].
-pub(super) fn encode_refusal(missing: &impl std::fmt::Display) -> HeaderValue {
-    const ESCAPED: &AsciiSet = &CONTROLS.add(b'%');
-    let text = utf8_percent_encode(&missing.to_string(), ESCAPED).to_string();
-    HeaderValue::try_from(text).unwrap_or(HeaderValue::from_static("a right is missing"))
-}
-
-pub(crate) fn decode_refusal(value: &HeaderValue) -> String {
-    percent_decode(value.as_bytes()).decode_utf8_lossy().into_owned()
 }

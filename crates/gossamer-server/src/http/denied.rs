@@ -38,7 +38,7 @@ impl Denials {
         let trail = gateway.access.trail_of(missing).await.filter(|_| is_in_scope);
         let detail = if is_in_scope { missing.to_string() } else { format!("the token of {missing}") };
         let refusal = Refusal { principal: principal.name(), status, detail: &detail };
-        gateway.decisions.remember(gateway.access.policy());
+        gateway.decisions.remember(&gateway.access.current_policy());
         let id = gateway.decisions.refuse_by(request, &refusal, trail);
         if let Ok(id) = HeaderValue::from_str(id.as_str()) {
             response.headers_mut().insert(DECISION, id);

@@ -14,8 +14,8 @@ use time::OffsetDateTime;
 use tracing::warn;
 
 use crate::access::Principal;
-use crate::chain::Chain;
 use crate::http::problem::Problem;
+use gossamer_node::Chain;
 
 pub(crate) fn router(registry: Registry) -> Router {
     Router::new().route(GIVEN_UP_PATH, post(keep)).with_state(registry)

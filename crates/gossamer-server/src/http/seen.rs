@@ -9,8 +9,8 @@ use gossamer_wire::contents::CONTENTS_PATH;
 use gossamer_wire::handshake::SEEN_HEADER;
 use tracing::warn;
 
-use super::v2::headers::{GOSSAMER_LOG, GOSSAMER_SEQUENCE, value};
-use crate::chain::Chain;
+use crate::responses::headers::{GOSSAMER_LOG, GOSSAMER_SEQUENCE, value};
+use gossamer_node::Chain;
 
 /// Applies to writes, and to the listings with which plugins compare their state.
 pub(super) async fn name(State(registry): State<Registry>, request: Request, next: Next) -> Response {

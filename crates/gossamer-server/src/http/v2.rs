@@ -18,6 +18,7 @@ use super::delegated::Delegated;
 use super::denied::Denials;
 use super::{DryRun, sandbox};
 use crate::access::{Access, Action, Missing, Principal};
+use crate::responses::headers;
 
 mod admitted;
 mod blobs;
@@ -26,7 +27,6 @@ mod chunk;
 mod conditions;
 mod dry_run;
 mod error;
-pub(crate) mod headers;
 mod listings;
 mod manifests;
 mod query;

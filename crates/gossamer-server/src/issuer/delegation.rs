@@ -13,7 +13,7 @@ use tracing::{info, warn};
 
 use super::error::CertificateError;
 use super::{Issuer, IssuerState, Lifetimes};
-use crate::chain::Chain;
+use gossamer_node::Chain;
 
 /// This core's state as an authority, and the roots that the mesh trusts.
 #[derive(Clone, Debug)]
@@ -89,11 +89,7 @@ impl Issuer {
             }
             state.admit(peer.id.node)?;
             let RenewRequest { csr } = RenewRequest::decode(&request)?;
-            let authority = state.delegate(&SigningRequest::parse(&csr)?, peer.id.node)?;
-            let loaded = state.authority.load();
-            let roots = loaded.roots().iter().map(|root| root.to_vec().into()).collect();
-            let (mesh, cores) = (loaded.mesh().clone(), state.cores.load().to_vec());
-            Ok(JoinResponse { chain: Vec::new(), roots, mesh, cores, authority }.encode())
+            Ok(state.delegated(state.delegate(&SigningRequest::parse(&csr)?, peer.id.node)?))
         })
         .await
     }
@@ -117,12 +113,24 @@ impl Issuer {
             return;
         }
         let Ok(csr) = authority.signing_request() else { return };
+        if self.has_supplied_root() {
+            let certified = self.run_blocking(move |state| state.follow_supplied(&csr)).await;
+            if let Some(Err(error)) = certified {
+                warn!(error = %Chain(&*error), "Cannot certify this core's authority with the supplied root");
+            }
+            return;
+        }
         if authority.validity().is_ok_and(|own| own.not_after <= OffsetDateTime::now_utc()) {
             return self.come_back(cluster, csr.into()).await;
         }
         let request = RenewRequest { csr: csr.into() }.encode();
         let (view, holders) = (cluster.view(), authority.root_holders());
-        for core in view.having(&Role::Core).filter(|core| holders.contains(&core.node)) {
+        // Without the holder, any core may have been supplied with the root.
+        let mut cores: Vec<_> = view.having(&Role::Core).filter(|core| core.node != view.me()).collect();
+        cores.retain(|core| {
+            holders.contains(&core.node) || !holders.iter().any(|holder| view.get(*holder).is_some())
+        });
+        for core in cores {
             if let Ok(answer) = cluster.call(core.node, method::DELEGATE, request.clone()).await {
                 let followed = self.run_blocking(move |state| state.follow(&answer)).await;
                 if let Some(Err(error)) = followed {
@@ -168,6 +176,19 @@ impl IssuerState {
             self.renew_own(identity)?;
         }
         Ok(())
+    }
+
+    fn follow_supplied(&self, csr: &[u8]) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+        let authority = self.delegate(&SigningRequest::parse(csr)?, self.node)?;
+        Ok(self.follow(&self.delegated(authority))?)
+    }
+
+    /// The answer to a core whose CA key has been certified.
+    fn delegated(&self, authority: Vec<Bytes>) -> Bytes {
+        let loaded = self.authority.load();
+        let roots = loaded.roots().iter().map(|root| root.to_vec().into()).collect();
+        let (mesh, cores) = (loaded.mesh().clone(), self.cores.load().to_vec());
+        JoinResponse { chain: Vec::new(), roots, mesh, cores, authority }.encode()
     }
 
     pub(super) fn follow(&self, answer: &[u8]) -> Result<(), NotDelegated> {

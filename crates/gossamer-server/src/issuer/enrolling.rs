@@ -9,7 +9,7 @@ use gossamer_wire::{EnrolRequest, EnrolResponse, Role};
 use tracing::{error, info};
 
 use super::{Issuer, TokenError};
-use crate::chain::Chain;
+use gossamer_node::Chain;
 
 /// An agent starts the process at once. If that takes longer, it requests another token.
 const TTL: Duration = Duration::from_secs(5 * 60);
@@ -33,7 +33,10 @@ impl Issuer {
             return Err(Refusal::new(RefusalKind::Forbidden, reason));
         }
         info!(agent = %peer.id.node, %plugin, "An agent enrols a process");
-        let grant = Grant { role: Role::Plugin(plugin), media_types };
+        let asked = Grant { role: Role::Plugin(plugin.clone()), media_types };
+        let completed = self.completed(asked.clone());
+        let grant =
+            if peer.grant.covers(&plugin, &completed.media_types).is_ok() { completed } else { asked };
         let token = self.create_token(grant, TTL).await.map_err(|error| refusal(&error))?;
         Ok(EnrolResponse { token: token.reveal() }.encode())
     }

@@ -5,19 +5,18 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use gossamer_cluster::{Patience, Refusal, Round, Strangers, StrangersError};
+use gossamer_cluster::{Patience, Refusal, StrangersError};
 use gossamer_disk::Readers;
 use gossamer_identity::{
-    Authority, AuthorityError, AuthorityKey, CredentialsError, Identity, InvalidJoinToken, JoinToken,
-    KeyError, NodeKey, NotAdmitted, admit,
+    Authority, AuthorityError, AuthorityKey, CredentialsError, InvalidJoinToken, JoinToken, KeyError,
+    NodeKey, NotAdmitted, Pin,
 };
-use gossamer_wire::{InvalidMessage, JoinConfirm, JoinRequest, JoinResponse, MeshName, Role, method};
+use gossamer_node::joining::{self, Issuers, JoinError, Notes};
+use gossamer_node::{Address, HomeError};
+use gossamer_wire::{InvalidMessage, MeshName, Role};
 use time::OffsetDateTime;
 use tokio::task::spawn_blocking;
-use tracing::{info, warn};
-
-/// The core starts even without the confirmation, because the token is tied to its key and expires.
-const CONFIRMING: Patience = Patience::Rounds(3);
+use tracing::info;
 
 /// QUIC addresses of the cores that the core joined, one per line, next to its authority. It may be killed before it
 /// has met any other node.
@@ -56,27 +55,64 @@ pub enum EnterError {
 
 /// Returns the token in `text`, or else the one in the file. If the file is gone, the token was already used.
 pub fn token(text: Option<&str>, file: Option<&Path>) -> Result<Option<JoinToken>, EnterError> {
-    let read = |path: &Path| match fs::read_to_string(path) {
-        Ok(text) => Ok(Some(text)),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(source) => Err(EnterError::File { path: path.to_owned(), source }),
-    };
-    let text = match (text, file) {
-        (Some(text), _) => Some(text.to_owned()),
-        (None, Some(path)) => read(path)?,
-        (None, None) => None,
-    };
-    Ok(text.map(|text| text.parse()).transpose()?)
+    joining::token(text, file).map_err(|error| match error {
+        HomeError::Token(invalid) => invalid.into(),
+        HomeError::File { path, source } => EnterError::File { path, source },
+        HomeError::InUse(path) | HomeError::Malformed(path) => {
+            EnterError::File { path, source: io::ErrorKind::InvalidData.into() }
+        }
+    })
+}
+
+impl EnterError {
+    fn of(error: JoinError, directory: &Path) -> Self {
+        match error {
+            JoinError::Refused(refusal) => Self::Refused(refusal),
+            JoinError::Unanswered => Self::Unanswered,
+            JoinError::Answer(error) => error.into(),
+            JoinError::NotAdmitted(error) => error.into(),
+            JoinError::Key(error) => error.into(),
+            JoinError::Store(error) => error.into(),
+            JoinError::Strangers(error) => error.into(),
+            JoinError::Stopping => Self::Stopping,
+            JoinError::Notes { path, source } => Self::File { path, source },
+            JoinError::NoToken
+            | JoinError::Ended
+            | JoinError::OtherMesh { .. }
+            | JoinError::Invalid(_)
+            | JoinError::Load(_) => {
+                Self::File { path: directory.to_owned(), source: io::Error::other(error) }
+            }
+        }
+    }
 }
 
 /// Joins `mesh` with `token`, unless this identity directory holds an authority that is still valid. Afterwards it
 /// holds one, and the core's own first certificate. Asks until a core answers.
 pub async fn enter(directory: &Path, mesh: &MeshName, token: &JoinToken) -> Result<(), EnterError> {
+    enter_at(directory, mesh, token, &[]).await
+}
+
+/// Like [`enter`], with more addresses of cores.
+pub(crate) async fn enter_at(
+    directory: &Path,
+    mesh: &MeshName,
+    token: &JoinToken,
+    seeds: &[Address],
+) -> Result<(), EnterError> {
     if token.mesh() != mesh {
         return Err(EnterError::OtherMesh { configured: mesh.clone(), token: token.mesh().clone() });
     }
     if token.grant().role != Role::Core {
         return Err(EnterError::NotForACore(token.grant().role.clone()));
+    }
+    let is_of_token = |held: &Authority| {
+        held.roots().iter().any(|root| Pin::of(root).is_ok_and(|pin| token.pins().contains(&pin)))
+    };
+    let held = Authority::open(directory, mesh)?;
+    if held.is_some_and(|held| held.is_root() && !is_of_token(&held)) {
+        let reason = "it holds the root of another mesh than the token's; join with an empty data directory";
+        return Err(EnterError::File { path: directory.to_owned(), source: io::Error::other(reason) });
     }
     if Authority::holds(directory, mesh, OffsetDateTime::now_utc())? {
         info!("This core has already joined, ignoring the token");
@@ -85,21 +121,10 @@ pub async fn enter(directory: &Path, mesh: &MeshName, token: &JoinToken) -> Resu
     let at = directory.to_owned();
     let keys = blocking(move || Ok((NodeKey::load_or_create(&at)?, AuthorityKey::load_or_create(&at)?)));
     let (key, authority) = keys.await?;
-    let request = JoinRequest {
-        token_id: token.id().to_string(),
-        secret: token.secret().reveal(),
-        csr: key.signing_request()?.into(),
-        authority_csr: Some(authority.signing_request()?.into()),
-    };
-    let strangers = Strangers::to(token.cores().to_vec(), token.pins())?;
-    info!(%mesh, node = %key.node(), token = %token.id(), "Joining as a core");
-    let answer = match strangers.ask(Patience::Endless, method::JOIN, &request.encode()).await {
-        Round::Answered(answer) => answer,
-        Round::Refused(refusal) => return Err(EnterError::Refused(refusal)),
-        Round::Unanswered => return Err(EnterError::Unanswered),
-    };
-    let response = JoinResponse::decode(&answer)?;
-    let identity = admit(key, token, &response)?;
+    let (issuers, failed) = (Issuers::of(token, seeds), |error| EnterError::of(error, directory));
+    let keys = (key, Some(authority.signing_request()?.into()));
+    let (identity, response) = issuers.join(token, keys, Patience::Endless).await.map_err(failed)?;
+    Notes::new(directory).note_names(token.names()).map_err(failed)?;
     let certificates = response.authority.iter().map(|der| der.to_vec().into()).collect();
     // The authority is stored last: once it is there, the core has joined.
     let (at, mesh, joined) = (directory.to_owned(), mesh.clone(), identity.clone());
@@ -113,7 +138,7 @@ pub async fn enter(directory: &Path, mesh: &MeshName, token: &JoinToken) -> Resu
         Ok(())
     });
     stored.await?;
-    confirm(&strangers, token, &identity).await;
+    issuers.confirm(token, &identity).await;
     Ok(())
 }
 
@@ -127,18 +152,4 @@ async fn blocking<T: Send + 'static>(
     act: impl FnOnce() -> Result<T, EnterError> + Send + 'static,
 ) -> Result<T, EnterError> {
     spawn_blocking(act).await.map_err(|_| EnterError::Stopping)?
-}
-
-/// Confirms the token, which is then used up.
-async fn confirm(strangers: &Strangers, token: &JoinToken, identity: &Identity) {
-    let request = JoinConfirm {
-        token_id: token.id().to_string(),
-        secret: token.secret().reveal(),
-        certificate_digest: identity.peer().certificate,
-    };
-    match strangers.ask(CONFIRMING, method::CONFIRM, &request.encode()).await {
-        Round::Answered(_) => {}
-        Round::Refused(refusal) => warn!(%refusal, "The token could not be confirmed"),
-        Round::Unanswered => warn!("Token not confirmed; it stays tied to this core until it expires"),
-    }
 }

@@ -9,7 +9,7 @@ use gossamer_wire::{InvalidMessage, NodeId};
 use tracing::{error, warn};
 
 use super::TOKEN_LIFETIME_MAX;
-use crate::chain::Chain;
+use gossamer_node::Chain;
 
 /// Why a core cannot issue.
 #[derive(Debug, thiserror::Error)]
@@ -61,7 +61,9 @@ pub(super) enum CertificateError {
     Refused(#[from] TokenRefused),
     #[error(transparent)]
     Reattest(#[from] ReattestRefused),
-    #[error("the node {0} was evicted")]
+    #[error("the token was revoked; create another with `gossamer token create`")]
+    Revoked,
+    #[error("the node {0} was evicted; it can join again only with an empty data directory")]
     Evicted(NodeId),
     #[error("the core {0}, which issued the certificate, was evicted; request a new one with it")]
     IssuerEvicted(NodeId),
@@ -98,7 +100,7 @@ impl CertificateError {
             Self::Message(_) | Self::Token(_) | Self::Request(_) | Self::NoAuthorityKey => {
                 RefusalKind::Invalid
             }
-            Self::Refused(_) | Self::Reattest(_) | Self::Ended => RefusalKind::Forbidden,
+            Self::Refused(_) | Self::Reattest(_) | Self::Ended | Self::Revoked => RefusalKind::Forbidden,
             Self::Evicted(_) | Self::NotACore | Self::IssuerEvicted(_) => RefusalKind::Forbidden,
             Self::Unmet(_) | Self::MakerEvicted(_) => RefusalKind::Forbidden,
             Self::MakerAway(_) => {

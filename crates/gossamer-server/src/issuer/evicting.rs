@@ -74,7 +74,7 @@ impl Issuer {
     }
 
     /// Returns a receiver that is notified of changes of roots and evictions.
-    pub(super) fn news(&self) -> watch::Receiver<u64> {
+    pub(crate) fn news(&self) -> watch::Receiver<u64> {
         self.state.news.subscribe()
     }
 }

@@ -8,7 +8,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
 use super::Issuer;
-use crate::chain::Chain;
+use gossamer_node::Chain;
 
 /// Renews `identity` at half its life until `stop` is cancelled. Metrics: when it, this core's authority and the newest
 /// root expire, in seconds since 1970; how long renewal has been overdue.

@@ -11,7 +11,7 @@ use tracing::{info, warn};
 
 use super::Issuer;
 use super::error::CertificateError;
-use crate::chain::Chain;
+use gossamer_node::Chain;
 
 /// Shorter than the joining node waits for its answer, so that it receives the reason.
 const RELAY_MAX: Duration = Duration::from_secs(8);

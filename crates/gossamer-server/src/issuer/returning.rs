@@ -6,27 +6,19 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
-use gossamer_cluster::{Cluster, Patience, Round, Strangers, StrangersError};
-use gossamer_identity::KeyError;
+use gossamer_cluster::{Cluster, Patience};
+use gossamer_node::Address;
+use gossamer_node::joining::{Issuers, JoinError, Notes};
 use gossamer_wire::{ReattestRequest, Role, method};
 use tokio::time::sleep;
 use tracing::{error, info, warn};
 
 use super::delegation::NotDelegated;
 use super::{Issuer, entering};
-use crate::chain::Chain;
+use gossamer_node::Chain;
 
 /// The pause after a refusal that is unlikely to change, so that the log is not filled every second.
 const REFUSED: Duration = Duration::from_secs(60);
-
-/// Why the core cannot ask.
-#[derive(Debug, thiserror::Error)]
-enum Unasked {
-    #[error("this core's key is unusable")]
-    Key(#[from] KeyError),
-    #[error(transparent)]
-    Strangers(#[from] StrangersError),
-}
 
 // === impl Issuer ===
 
@@ -36,7 +28,7 @@ impl Issuer {
     pub(super) async fn come_back(&self, cluster: &Cluster, authority_csr: Bytes) {
         warn!("The authority of this core has expired, asking for the core that holds the root");
         match self.ask_to_come_back(cluster, authority_csr).await {
-            Ok(Round::Answered(answer)) => {
+            Ok(answer) => {
                 let followed: Option<Result<(), NotDelegated>> =
                     self.run_blocking(move |state| state.follow(&answer)).await;
                 match followed {
@@ -45,11 +37,11 @@ impl Issuer {
                     None => {}
                 }
             }
-            Ok(Round::Refused(refusal)) => {
+            Err(JoinError::Refused(refusal)) => {
                 error!(%refusal, "This core cannot come back; start it with a new core token");
                 sleep(REFUSED).await;
             }
-            Ok(Round::Unanswered) => {}
+            Err(JoinError::Unanswered) => {}
             Err(error) => {
                 error!(error = %Chain(&error), "Cannot ask for a new authority");
                 sleep(REFUSED).await;
@@ -57,13 +49,17 @@ impl Issuer {
         }
     }
 
-    async fn ask_to_come_back(&self, cluster: &Cluster, authority_csr: Bytes) -> Result<Round, Unasked> {
-        let Some(identity) = self.state.identity.get() else { return Ok(Round::Unanswered) };
+    async fn ask_to_come_back(&self, cluster: &Cluster, authority_csr: Bytes) -> Result<Bytes, JoinError> {
+        let Some(identity) = self.state.identity.get() else { return Err(JoinError::Unanswered) };
         let view = cluster.view();
         let seen = view.having(&Role::Core).filter(|core| core.node != view.me()).map(|core| core.address);
-        let cores: BTreeSet<_> = seen.chain(entering::cores(&self.state.directory)).collect();
-        let request = ReattestRequest { authority_csr: Some(authority_csr), ..identity.reattest_request()? };
-        let strangers = Strangers::to(cores.into_iter().collect(), identity.pins())?;
-        Ok(strangers.ask(Patience::Endless, method::REATTEST, &request.encode()).await)
+        let cores = seen.chain(entering::cores(&self.state.directory)).map(Address::Ip);
+        let names = self.names().iter().filter_map(|name| name.parse().ok());
+        let cores: BTreeSet<_> =
+            cores.chain(names).chain(Notes::new(&self.state.directory).cores()?).collect();
+        let request =
+            ReattestRequest { authority_csr: Some(authority_csr), ..identity.reattest_request()? }.encode();
+        let issuers = Issuers::at(cores.into_iter().collect(), identity.pins());
+        issuers.ask(Patience::Endless, method::REATTEST, || Ok(request.clone())).await
     }
 }

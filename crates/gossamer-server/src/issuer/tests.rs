@@ -5,6 +5,8 @@ use gossamer_wire::{Eviction, Trust};
 use tempfile::TempDir;
 use tokio_util::sync::CancellationToken;
 
+use gossamer_identity::JoinToken;
+
 use super::*;
 
 const HOUR: Duration = Duration::from_secs(60 * 60);

@@ -25,7 +25,7 @@ use super::pace::{Paced, Patience};
 use super::screen::{Verdict, screen};
 use super::{ClientAddress, Config, Secured};
 use crate::access::Principal;
-use crate::http::problem::Problem;
+use crate::responses::problem::Problem;
 
 /// The default of 64 KiB throttles uploads to one window per round trip.
 const STREAM_WINDOW_BYTES: u32 = 1 << 20;

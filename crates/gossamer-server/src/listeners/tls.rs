@@ -97,7 +97,7 @@ fn server(contents: &[Vec<u8>], clients: Clients) -> Result<Arc<ServerConfig>, C
     let key = PrivateKeyDer::from_pem_slice(key)?;
     let provider = Arc::new(default_provider());
     let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
-        .with_protocol_versions(&[&version::TLS13])?;
+        .with_protocol_versions(&[&version::TLS13, &version::TLS12])?;
     let mut config = match authorities.first() {
         None => builder.with_no_client_auth().with_single_cert(chain, key)?,
         Some(authorities) => {

@@ -3,6 +3,7 @@
 use std::io;
 
 use axum::body::Body;
+use gossamer_node::connect;
 use gossamer_wire::NodeId;
 use http::Request;
 
@@ -74,6 +75,16 @@ pub enum Reached {
     Nobody,
     /// It may have taken effect.
     Perhaps,
+}
+
+impl From<connect::ConnectError> for ConnectError {
+    fn from(error: connect::ConnectError) -> Self {
+        match error {
+            connect::ConnectError::Io(error) => Self::Io(error),
+            connect::ConnectError::WrongPeer => Self::WrongPeer,
+            connect::ConnectError::Http(error) => Self::Http(error),
+        }
+    }
 }
 
 // === impl Failed ===

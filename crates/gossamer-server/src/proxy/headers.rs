@@ -16,17 +16,22 @@ const HOP_BY_HOP: [HeaderName; 7] = [
 ];
 
 /// Credentials, which plugins must not see, and headers that only the core may set.
-const NOT_FOR_PLUGINS: [HeaderName; 9] = [
+const NOT_FOR_PLUGINS: [HeaderName; 11] = [
+    USER,
+    HeaderName::from_static("gossamer-registry"), // from a sidecar to its program
     header::AUTHORIZATION,
     header::COOKIE,
     header::PROXY_AUTHORIZATION,
     header::EXPECT,
-    crate::http::delegated::DELEGATION,
+    crate::responses::headers::DELEGATION,
     FORWARDED,
     X_FORWARDED_FOR,
     X_FORWARDED_HOST,
     X_FORWARDED_PROTO,
 ];
+
+/// From the gateway to a plugin: the name of the caller.
+pub(crate) const USER: HeaderName = HeaderName::from_static("gossamer-user");
 
 const FORWARDED: HeaderName = header::FORWARDED;
 const X_FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
@@ -62,9 +67,32 @@ pub fn strip_hop_by_hop(headers: &mut HeaderMap) {
     }
 }
 
-/// Removes credentials and all forwarding headers sent by the client.
+/// Like [`strip_hop_by_hop`], but the next hop still learns which trailers come, and that they are welcome.
+pub(crate) fn strip_keeping_trailers(headers: &mut HeaderMap) {
+    let announced: Vec<_> = headers.get_all(header::TRAILER).iter().cloned().collect();
+    let are_welcome = lists(headers, &header::TE, "trailers");
+    strip_hop_by_hop(headers);
+    headers.extend(announced.into_iter().map(|names| (header::TRAILER, names)));
+    if are_welcome {
+        headers.insert(header::TE, HeaderValue::from_static("trailers"));
+    }
+}
+
+/// Whether the header `name` has `word` among its elements.
+pub(crate) fn lists(headers: &HeaderMap, name: &HeaderName, word: &str) -> bool {
+    let values = headers.get_all(name).iter().filter_map(|value| value.to_str().ok());
+    values.flat_map(|value| value.split(',')).any(|element| element.trim().eq_ignore_ascii_case(word))
+}
+
+/// Removes credentials and all forwarding headers sent by the client, also with `_` for `-`: CGI and WSGI make no
+/// difference between the two.
 pub fn strip_client_only(headers: &mut HeaderMap) {
-    for name in &NOT_FOR_PLUGINS {
+    let is_alike = |name: &&HeaderName| {
+        name.as_str().contains('_')
+            && NOT_FOR_PLUGINS.iter().any(|ours| *ours == *name.as_str().replace('_', "-"))
+    };
+    let alike: Vec<_> = headers.keys().filter(is_alike).cloned().collect();
+    for name in NOT_FOR_PLUGINS.iter().chain(&alike) {
         headers.remove(name);
     }
 }

@@ -10,6 +10,7 @@ use axum::body::Body;
 use bytes::Bytes;
 use gossamer_cluster::{Cluster, fresh_for, until_unwelcome};
 use gossamer_identity::{Identity, Peer as CertifiedPeer};
+use gossamer_node::connect::connect;
 use gossamer_oci::PluginName;
 use gossamer_wire::NodeId;
 use http::uri::{Authority, Scheme};
@@ -25,12 +26,11 @@ use tracing::debug;
 use super::Config;
 use super::body::{Permits, ResponseBody};
 use super::breakers::Standing;
-use super::connect::connect;
 use super::error::{ConnectError, Failed, Reached, SendError};
 use super::limits::{Gates, Pass, Rejected};
 use super::replay::Replay;
 use super::shared_breakers::SharedBreakers;
-use crate::directory::Instance;
+use crate::instance::Instance;
 
 /// One connection is limited to one TLS stream on one CPU core. In measurements, two were enough for concurrent large
 /// bodies.
@@ -306,7 +306,8 @@ impl Pool {
     }
 
     async fn open(&self, instance: &Instance) -> Result<Connected, ConnectError> {
-        let opening = connect(&self.shared.identity, instance);
+        let role = gossamer_wire::Role::Plugin(instance.plugin.clone());
+        let opening = connect(&self.shared.identity, instance.service, (instance.node, &role));
         let (sender, driver, peer) = timeout(self.shared.config.connect_timeout(), opening)
             .await
             .map_err(|_| ConnectError::TimedOut)??;

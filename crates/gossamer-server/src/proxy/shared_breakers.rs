@@ -11,7 +11,7 @@ use tracing::{info, warn};
 
 use super::breakers::{Breakers, Cause, Config, Incarnation, Input, Outcome, Output, Standing};
 use super::error::{ConnectError, Failed, SendError};
-use crate::directory::Instance;
+use crate::instance::Instance;
 
 /// The outcome of requests, per instance.
 #[derive(Clone, Debug)]

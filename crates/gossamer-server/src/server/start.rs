@@ -2,55 +2,60 @@
 
 use std::net::SocketAddr;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
+use axum::Router;
 use futures::future::LocalBoxFuture;
-use gossamer_cluster::{Cluster, Examiner, ExaminerSlot};
+use gossamer_cluster::{Cluster, ExaminerSlot};
 use gossamer_identity::Identity;
+use gossamer_node::{Address, Network, Node, Place, Presence, Start, generation};
 use gossamer_policy::Policies;
 use gossamer_registry::Registry;
-use gossamer_wire::{Generation, Record, Role};
+use gossamer_wire::Generation;
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-use tracing::info;
+use tracing::{info, warn};
 
-use super::{Addresses, Background, Server, StartError, port};
-use crate::access::{Access, AccessError, AdminToken, Proofs};
+use super::reload::{self, Reloadable, Reloader};
+use super::{Addresses, Background, Server, Setup, StartError, keep, port};
+use crate::access::{Access, AccessError, AdminToken, Administrators};
 use crate::admission::Admission;
 use crate::agents::Agents;
 use crate::binding::OwnRegistry;
 use crate::calls::CoreCalls;
-use crate::config::{Additions, Config, ConfigFile};
-use crate::decisions::{self, Decisions};
+use crate::config::{Config, ConfigFile};
+use crate::decisions::Decisions;
 use crate::directory::{self, Directory, Rules, Seal};
 use crate::fanout::{Fanout, retention};
 use crate::gateway::Gateway;
-use crate::health::{Disk, Health, Storage};
+use crate::health::{Disk, Health, Routes, Storage};
 use crate::http::admin::{Admin, events::Events};
 use crate::http::{self, v2::V2};
-use crate::issuer::{self, Issuer};
+use crate::issuer::{self, Issuer, entering};
 use crate::layout::Layout;
 use crate::listeners::{Listener, ListenerKind, descriptors};
 use crate::lookups::RegistryLookups;
-use crate::presence::Presence;
 use crate::proxy::Pool;
 use crate::sinks::Sinks;
 use crate::trials::Trials;
-use crate::{evaluator, fanout, generation, maintenance};
+use crate::{evaluator, fanout, maintenance};
 
 /// How long deliveries in progress may take once the core is told to stop. Shorter than the grace period of all
 /// background tasks. What is not acknowledged by then is delivered again after the next start.
 const DELIVERY_GRACE: Duration = Duration::from_secs(3);
+
+/// How long a core waits for a route, or for its advertised name to resolve.
+const NETWORK_PATIENCE: Duration = Duration::from_secs(30);
 
 /// What a core needs before it joins the cluster.
 struct LocalState {
     layout: Layout,
     issuer: Issuer,
     identity: Identity,
-    record: Record,
+    generation: Generation,
     policies: Policies,
     registry: Registry,
     sinks: Sinks,
@@ -61,11 +66,15 @@ struct LocalState {
     directory: Arc<OnceLock<Directory>>,
     /// Set once events are delivered.
     fanout: Arc<OnceLock<Fanout>>,
+    /// Set once the core serves.
+    admin: Arc<OnceLock<Weak<Router>>>,
     /// Active once the core has joined the cluster.
     examiner_slot: ExaminerSlot,
 }
 
-impl ConfigFile {
+// === impl Setup ===
+
+impl Setup {
     /// Like [`Config::start_joining`]. Boxed, so that the core is compiled in this crate, and optimised even if its
     /// caller is not.
     #[inline(never)]
@@ -74,92 +83,143 @@ impl ConfigFile {
         token: Option<&str>,
         own: OwnRegistry,
     ) -> LocalBoxFuture<'_, Result<Server, StartError>> {
-        Box::pin(self.config.start_in_order(token, own, self.additions))
+        Box::pin(self.start_in_order(token, own))
+    }
+
+    async fn start_in_order(self, token: Option<&str>, own: OwnRegistry) -> Result<Server, StartError> {
+        let config = &self.file.config;
+        config.access.check(config.listen)?;
+        let front =
+            config.tls.open()?.map_or(ListenerKind::Public, |tls| ListenerKind::Secured(Arc::new(tls)));
+        self.warnings()
+            .iter()
+            .for_each(|warning| warn!(warning, "The configuration may not do what it seems to"));
+        http::metrics::install();
+        descriptors::raise_limit();
+        let registry = config.open_registry().await?;
+        match &self.root {
+            Some(root) => {
+                token.inspect(|_| warn!("The join token is not used, because there is `ca`"));
+                config.enter_below(root).await?;
+            }
+            None => {
+                config
+                    .enter(entering::token(token, config.join_file.as_deref())?, own, &self.file.seeds())
+                    .await?
+            }
+        }
+        let (file, local) = self.open_local(registry).await?;
+        file.serve(local, front).await
+    }
+
+    /// Opens everything that is local to this core.
+    async fn open_local(self, registry: Registry) -> Result<(ConfigFile, LocalState), StartError> {
+        let Self { file, root, administrators, workloads } = self;
+        let (config, names) = (&file.config, &file.additions.names);
+        let (layout, mesh, lifetimes) = (config.layout()?, config.mesh.clone(), config.lifetimes()?);
+        let own_name = names.cluster_advertise.iter().filter(|name| name.port() != 0);
+        let names = own_name.chain(&names.seeds).map(ToString::to_string).collect();
+        let settings = issuer::Settings { names, bundled: file.additions.bundled.clone(), root };
+        let opened = spawn_blocking(move || {
+            let issuer = Issuer::open_with(&layout.identity(), &mesh, lifetimes, settings)?;
+            let generation = generation::begin(&layout.generation())
+                .map_err(|source| StartError::Data { path: layout.root().to_owned(), source })?;
+            let identity = issuer.own_identity()?;
+            let administrators = match administrators {
+                Some(supplied) => supplied,
+                None => {
+                    let own = AdminToken::load_or_create(&layout.admin_token()).map_err(AccessError::from)?;
+                    Administrators::of_cores(own, layout.other_admin_tokens())
+                }
+            };
+            Ok::<_, StartError>((layout, generation, issuer, identity, administrators))
+        });
+        let (layout, generation, issuer, identity, administrators) =
+            opened.await.map_err(|_| StartError::BrokenOff)??;
+        issuer.admit_workloads(workloads);
+        let policies =
+            evaluator::config(config.policies.clone()).map_err(StartError::Evaluator)?.start().await?;
+        let sinks = config.sinks().await?;
+        let Reloadable { rules, admission } = Reloadable::read(&file, &policies)?;
+        let access =
+            Arc::new(Access::with(rules, &config.access.tokens, administrators, Some(identity.clone())));
+        let decisions = Arc::new(Decisions::open(&config.decisions).map_err(|source| StartError::Data {
+            path: config.decisions.log.file.clone().unwrap_or_default(),
+            source,
+        })?);
+        let admission = admission.map(|policy| Admission::new(policy, &policies, &registry, &decisions));
+        let local = LocalState {
+            layout,
+            issuer,
+            identity,
+            generation,
+            policies,
+            registry,
+            sinks,
+            access,
+            admission,
+            decisions,
+            directory: Arc::default(),
+            fanout: Arc::default(),
+            admin: Arc::default(),
+            examiner_slot: ExaminerSlot::default(),
+        };
+        Ok((file, local))
     }
 }
 
-impl Config {
-    /// Starts a core. When this returns, the core is ready: it accepts connections and has restored the routes of the
-    /// last run.
-    pub async fn start(self) -> Result<Server, StartError> {
-        self.start_with(None).await
-    }
+// === impl ConfigFile ===
 
-    /// Like [`start`](Self::start), with a token with which an additional core joins the mesh at its first start.
-    pub async fn start_with(self, token: Option<&str>) -> Result<Server, StartError> {
-        self.start_in_order(token, OwnRegistry::Allow, Additions::default()).await
-    }
-
-    /// Like [`start_with`](Self::start_with), and can refuse to join with a registry that is not the mesh's.
-    pub fn start_joining(
-        self,
-        token: Option<&str>,
-        own: OwnRegistry,
-    ) -> LocalBoxFuture<'_, Result<Server, StartError>> {
-        ConfigFile::from(self).start(token, own)
-    }
-
-    async fn start_in_order(
-        mut self,
-        token: Option<&str>,
-        own: OwnRegistry,
-        additions: Additions,
-    ) -> Result<Server, StartError> {
-        self.access.check(self.listen)?;
-        let front = self.tls.open()?.map_or(ListenerKind::Public, |tls| ListenerKind::Secured(Arc::new(tls)));
-        http::metrics::install();
-        descriptors::raise_limit();
-        let grace = self.grace();
-        let registry = self.open_registry().await?;
-        self.enter(token, own).await?;
-        let local = self.open_local(registry, additions).await?;
-        let public = listen(self.listen, &self).await?;
-        let mesh = listen(self.mesh_listen, &self).await?;
-        let cluster = self.join(&local).await?;
-        let presence = Presence::new(cluster.clone(), local.record.clone());
-        let background = Background::new();
-        let proxy = Pool::new(
-            local.identity.clone(),
-            self.proxy.clone(),
-            background.tasks().clone(),
-            background.closing(),
-        );
+impl ConfigFile {
+    async fn serve(self, local: LocalState, front: ListenerKind) -> Result<Server, StartError> {
+        let (config, background) = (&self.config, Background::new());
+        let place = self.locate(&local.layout).await?;
+        let has_seeds = !place.network.seeds.is_empty();
+        let public = listen(place.bind_for(Some(config.listen)), config).await?;
+        let mesh = listen(place.bind_for(Some(config.mesh_listen)), config).await?;
+        let Node { presence, cores, .. } = config.join(&local, place, &background).await?;
+        let cluster = presence.cluster().clone();
+        let (tasks, closing) = (background.tasks(), || background.closing());
+        let proxy = Pool::new(local.identity.clone(), config.proxy.clone(), tasks.clone(), closing());
         proxy.report_to(cluster.clone());
-        let seeds = self.cluster.seeds.clone();
-        let examiner = Examiner::new(local.identity.clone(), cluster.watch(), seeds);
-        let (examining, closing) = (local.examiner_slot.begin(examiner), background.closing());
-        background.tasks().spawn(async move { closing.run_until_cancelled(examining).await });
         let trials = open_trials(&local, &background)?;
-        let directory = self.follow(&local, &presence, (&proxy, &trials), &background).await?;
+        let directory = config.follow(&local, &presence, (&proxy, &trials), &background).await?;
         let leaving = Arc::new(AtomicBool::new(false));
-        let fanout = self.deliver(&local, &directory, &proxy, &background);
+        let fanout = config.deliver(&local, &directory, &proxy, &background);
         let (agents, follower) = Agents::of(cluster.clone());
-        background.tasks().spawn(follower.run(background.closing()));
-        let (keeper, log) = retention::Keeper::new(local.registry.clone(), self.retention.clone());
-        background.tasks().spawn(keeper.run(background.closing()));
+        tasks.spawn(follower.run(closing()));
+        let (keeper, log) = retention::Keeper::new(local.registry.clone(), config.retention.clone());
+        tasks.spawn(keeper.run(closing()));
         let events = Events::new(fanout.clone(), local.sinks.clone(), Arc::clone(&leaving));
-        let state = self.assemble(
+        let routes =
+            Routes::new(cluster.clone(), directory.clone(), self.additions.awaited.clone(), has_seeds);
+        let state = config.assemble(
             (&local, events, (fanout, log)),
             (&cluster, agents),
-            (directory, proxy, trials),
-            Arc::clone(&leaving),
+            (directory, proxy.clone(), trials),
+            (Arc::clone(&leaving), routes),
         );
         keep_identity(&local, &cluster, &background);
-        let hangups = decisions::reopen_on_hangup(Arc::clone(&local.decisions), background.closing());
-        background.tasks().spawn(hangups);
-        self.start_maintenance(&local.registry, &background);
-        background.tasks().spawn(directory::Scanner::of(&state.gateway).run(background.closing()));
+        background.run(keep::administrators(Arc::clone(&local.access), local.issuer.clone(), cores));
+        config.start_maintenance(&local.registry, &background);
+        tasks.spawn(directory::Scanner::of(&state.gateway).run(closing()));
         let addresses =
             Addresses { http: public.address(), mesh: mesh.address(), cluster: cluster.local_addr() };
         let (accepting, connections) = (CancellationToken::new(), TaskTracker::new());
         let kind = ListenerKind::Mesh(local.identity.clone());
-        let (for_clients, for_nodes) = http::routers(state, local.admission.as_ref());
+        let [for_clients, for_nodes, for_cores] = http::routers(state, local.admission.as_ref());
+        let _admin = Arc::new(for_cores);
+        drop(local.admin.set(Arc::downgrade(&_admin))); // set only here
         connections.spawn(public.serve(front, for_clients, connections.clone(), accepting.clone()));
         connections.spawn(mesh.serve(kind, for_nodes, connections.clone(), accepting.clone()));
-        let service = self.mesh_service(addresses);
-        presence.change(|record| record.service = Some(service));
+        let advertise =
+            self.additions.names.mesh_advertise.clone().or(config.mesh_advertise.map(Address::Ip));
+        let service = keep::Service { bound: addresses.mesh, advertise };
+        let told = service.address(&cluster).await;
+        presence.change(|record| record.service = told);
+        background.run(service.keep(told, presence.clone(), proxy));
         info!(http = %addresses.http, mesh = %addresses.mesh, cluster = %addresses.cluster, "Core is ready");
-        let LocalState { registry, .. } = local;
+        let (registry, grace, reloader) = (local.registry.clone(), config.grace(), self.reloader(local));
         Ok(Server {
             addresses,
             presence,
@@ -170,7 +230,59 @@ impl Config {
             connections,
             background,
             grace,
+            reloader,
+            _admin,
         })
+    }
+
+    fn seeds(&self) -> Vec<Address> {
+        let ips = self.config.cluster.seeds.iter().copied().map(Address::Ip);
+        ips.chain(self.additions.names.seeds.iter().cloned()).collect()
+    }
+
+    async fn locate(&self, layout: &Layout) -> Result<Place, StartError> {
+        let cluster = &self.config.cluster;
+        let joined = entering::cores(&layout.identity()).into_iter().map(Address::Ip);
+        let network = Network {
+            bind: Some(port::again(&layout.cluster_port(), cluster.listen)),
+            advertise: self.additions.names.cluster_advertise.clone().or(cluster.advertise.map(Address::Ip)),
+            seeds: self.seeds().into_iter().chain(joined).collect(),
+            is_core: true,
+        };
+        network
+            .locate(NETWORK_PATIENCE)
+            .await
+            .map_err(|source| StartError::Listen { address: cluster.listen, source })
+    }
+
+    fn reloader(&self, local: LocalState) -> Reloader {
+        let LocalState { policies, access, admission, decisions, issuer, .. } = local;
+        let file = self.path.as_ref().map(|path| (path.clone(), reload::fixed(path)));
+        Reloader { file, listen: self.config.listen, policies, access, admission, decisions, issuer }
+    }
+}
+
+// === impl Config ===
+
+impl Config {
+    /// Starts a core. When this returns, the core is ready: it accepts connections and has restored the routes of the
+    /// last run.
+    pub async fn start(self) -> Result<Server, StartError> {
+        self.start_with(None).await
+    }
+
+    /// Like [`start`](Self::start), with a token with which an additional core joins the mesh at its first start.
+    pub async fn start_with(self, token: Option<&str>) -> Result<Server, StartError> {
+        Setup::from(self).start_in_order(token, OwnRegistry::Allow).await
+    }
+
+    /// Like [`start_with`](Self::start_with), and can refuse to join with a registry that is not the mesh's.
+    pub fn start_joining(
+        self,
+        token: Option<&str>,
+        own: OwnRegistry,
+    ) -> LocalBoxFuture<'_, Result<Server, StartError>> {
+        Setup::from(self).start(token, own)
     }
 
     /// Starts the periodic maintenance of the metrics and the registry.
@@ -199,57 +311,8 @@ impl Config {
         Ok(registry)
     }
 
-    /// Opens everything that is local to this core.
-    async fn open_local(&self, registry: Registry, additions: Additions) -> Result<LocalState, StartError> {
-        let Additions { admission, issuer_token_files } = additions;
-        let (data, mesh) = (self.data.clone(), self.mesh.clone());
-        let lifetimes = self.lifetimes()?;
-        let opened = spawn_blocking(move || {
-            let failed = |source| StartError::Data { path: data.clone(), source };
-            let layout = Layout::open(&data).map_err(failed)?;
-            let issuer = Issuer::open(&layout.identity(), &mesh, lifetimes)?;
-            let generation = generation::begin(&layout.generation()).map_err(failed)?;
-            let identity = issuer.own_identity()?;
-            let admin = AdminToken::load_or_create(&layout.admin_token()).map_err(AccessError::from)?;
-            Ok::<_, StartError>((layout, generation, issuer, identity, admin))
-        });
-        let (layout, generation, issuer, identity, admin) =
-            opened.await.map_err(|_| StartError::BrokenOff)??;
-        let policies =
-            evaluator::config(self.policies.clone()).map_err(StartError::Evaluator)?.start().await?;
-        let sinks = self.sinks().await?;
-        let proofs = Proofs { admin, identity: Some(identity.clone()) };
-        let accepts_certificates = self.tls.client_authorities.is_some();
-        let access = Access::for_listener(policies.clone(), &self.access, proofs, accepts_certificates)?;
-        let access = Arc::new(access.with_token_files(&self.access, &issuer_token_files)?);
-        let decisions = Decisions::open(&self.decisions).map_err(|source| {
-            let path = self.decisions.log.file.clone().unwrap_or_default();
-            StartError::Data { path, source }
-        })?;
-        let decisions = Arc::new(decisions);
-        let admission = admission.map(|config| config.open(&policies, &registry, &decisions));
-        let admission = admission.transpose().map_err(AccessError::from)?;
-        let record = first_record(&identity, generation);
-        let (directory, fanout, examiner_slot) = (Arc::default(), Arc::default(), ExaminerSlot::default());
-        Ok(LocalState {
-            layout,
-            issuer,
-            identity,
-            record,
-            policies,
-            registry,
-            sinks,
-            access,
-            admission,
-            decisions,
-            directory,
-            fanout,
-            examiner_slot,
-        })
-    }
-
     /// Opens the sinks. This reads their files but makes no connections.
-    async fn sinks(&self) -> Result<Sinks, StartError> {
+    pub(super) async fn sinks(&self) -> Result<Sinks, StartError> {
         let config = gossamer_sinks::Config { webhooks: self.webhooks.clone(), nats: self.nats.clone() };
         config.check()?;
         let mesh = self.mesh.clone();
@@ -257,24 +320,32 @@ impl Config {
         Ok(opened.await.map_err(|_| StartError::BrokenOff)??)
     }
 
-    async fn join(&self, local: &LocalState) -> Result<Cluster, StartError> {
-        let kept = local.layout.cluster_port();
-        let config = gossamer_cluster::Config {
-            bind: port::again(&kept, self.cluster.listen),
-            advertise: self.cluster.advertise,
-            seeds: self.cluster.seeds.clone(),
-            directory: local.layout.cluster(),
+    async fn join(
+        &self,
+        local: &LocalState,
+        place: Place,
+        background: &Background,
+    ) -> Result<Node, StartError> {
+        let start = Start {
+            identity: local.identity.clone(),
+            directory: local.layout.root().to_owned(),
+            generation: local.generation,
+            version: env!("CARGO_PKG_VERSION").parse().ok(),
+            place,
             tuning: self.cluster.tuning.clone(),
+            examiner_slot: local.examiner_slot.clone(),
         };
         let calls = CoreCalls {
             issuer: local.issuer.clone(),
             directory: Arc::clone(&local.directory),
             fanout: Arc::clone(&local.fanout),
             examiner_slot: local.examiner_slot.clone(),
+            admin_token: local.access.administrators().told(),
+            admin: Arc::clone(&local.admin),
         };
-        let cluster = config.join(local.identity.clone(), local.record.clone(), calls).await?;
-        port::keep(&kept, cluster.local_addr().port());
-        Ok(cluster)
+        let node = start.join(calls, background.tasks(), background.closing()).await?;
+        port::keep(&local.layout.cluster_port(), node.presence.cluster().local_addr().port());
+        Ok(node)
     }
 
     /// Restores the last routes, then follows the cluster.
@@ -334,7 +405,7 @@ impl Config {
         (local, events, (fanout, log)): (&LocalState, Events, (Fanout, watch::Receiver<Arc<retention::Log>>)),
         (cluster, agents): (&Cluster, Agents),
         (directory, proxy, trials): (Directory, Pool, Trials),
-        leaving: Arc<AtomicBool>,
+        (leaving, routes): (Arc<AtomicBool>, Routes),
     ) -> http::AppState {
         let LocalState { registry, policies, access, issuer, .. } = local;
         let gateway = Arc::new(Gateway {
@@ -366,36 +437,11 @@ impl Config {
             leaving,
             log,
             fanout,
+            routes,
         };
         let settings = self.registry.settings();
         let v2 = V2 { registry: registry.clone(), access: Arc::clone(access), settings };
         http::AppState { v2, gateway, admin: Arc::new(admin), health }
-    }
-
-    /// The address at which plugins reach the mesh listener.
-    fn mesh_service(&self, addresses: Addresses) -> SocketAddr {
-        let bound = addresses.mesh;
-        match self.mesh_advertise {
-            Some(advertise) if advertise.port() == 0 => SocketAddr::new(advertise.ip(), bound.port()),
-            Some(advertise) => advertise,
-            None if bound.ip().is_unspecified() => SocketAddr::new(addresses.cluster.ip(), bound.port()),
-            None => bound,
-        }
-    }
-}
-
-/// What a core gossips of itself before it serves.
-fn first_record(identity: &Identity, generation: Generation) -> Record {
-    Record {
-        node: identity.node(),
-        revision: 0,
-        generation,
-        role: Role::Core,
-        version: env!("CARGO_PKG_VERSION").parse().ok(),
-        service: None,
-        announcement: None,
-        route_table: None,
-        leaving: false,
     }
 }
 
@@ -417,23 +463,9 @@ async fn listen(address: SocketAddr, config: &Config) -> Result<Listener, StartE
 /// Renews this core's certificate, and tells joining nodes the addresses of the cores.
 fn keep_identity(local: &LocalState, cluster: &Cluster, background: &Background) {
     let LocalState { issuer, identity, .. } = local;
-    issuer.advertise(cores(cluster));
+    issuer.advertise(keep::addresses(cluster));
     issuer.relay_over(cluster.clone());
     background.tasks().spawn(issuer::own::keep(issuer.clone(), identity.clone(), background.closing()));
     background.tasks().spawn(issuer::sharing::keep(issuer.clone(), cluster.clone(), background.closing()));
-    let (issuer, cluster, closing) = (issuer.clone(), cluster.clone(), background.closing());
-    background.tasks().spawn(async move {
-        let mut view = cluster.watch();
-        while let Some(Ok(())) = closing.run_until_cancelled(view.changed()).await {
-            view.mark_unchanged();
-            issuer.advertise(cores(&cluster));
-        }
-    });
-}
-
-/// The QUIC addresses of all cores, this one first.
-fn cores(cluster: &Cluster) -> Vec<SocketAddr> {
-    let view = cluster.view();
-    let others = view.others().filter(|member| member.role() == Some(&Role::Core) && !member.is_leaving());
-    std::iter::once(cluster.local_addr()).chain(others.map(|member| member.address)).collect()
+    background.run(keep::cores(issuer.clone(), cluster.clone()));
 }

@@ -63,13 +63,14 @@ impl Login {
 /// Options that log in with `credentials_file`. A password or token is read for each connection, so that it can be
 /// changed without a restart. Blocks.
 pub(super) fn file_options(path: &Path) -> io::Result<ConnectOptions> {
-    let text = std::fs::read_to_string(path)?;
+    let text = gossamer_disk::text::read(path)?;
     if let Err(error) = Login::parse(&text) {
         return ConnectOptions::with_credentials(&text).map_err(|_| error);
     }
     let path = path.to_owned();
     Ok(ConnectOptions::with_auth_callback(move |_nonce| {
-        let read = tokio::fs::read_to_string(path.clone());
-        async { read.await.and_then(|text| Login::parse(&text)).map(Login::auth).map_err(AuthError::new) }
+        let read = tokio::fs::read(path.clone());
+        let login = |bytes: Vec<u8>| Login::parse(&gossamer_disk::text::decode(&bytes)?);
+        async move { read.await.and_then(login).map(Login::auth).map_err(AuthError::new) }
     }))
 }

@@ -73,9 +73,12 @@ pub(crate) struct AgentExec {
 
 #[derive(Debug, Args)]
 pub(crate) struct Sidecar {
-    /// Manifest (JSON) of the program to run; its `mesh` section describes the plugin.
+    /// Manifest (JSON or YAML) of the program to run; its `mesh` section describes the plugin.
     #[arg(long)]
     pub manifest: PathBuf,
+    /// Do not start the program: it runs already and listens here, such as `127.0.0.1:8080` or `unix:/run/notes.sock`.
+    #[arg(long)]
+    pub address: Option<String>,
     /// File that holds the join token. A token never goes on the command line.
     #[arg(long, env = "GOSSAMER_JOIN_FILE")]
     pub join_file: Option<PathBuf>,

@@ -23,7 +23,6 @@ pub(super) async fn run(command: Adopt, output: Output) -> anyhow::Result<()> {
         }
         Adopt::Catalog(target) => {
             let mesh = ConfigFile::read(&target.config)?
-                .config
                 .adopt_catalog()
                 .await
                 .context("the catalog was not adopted")?;

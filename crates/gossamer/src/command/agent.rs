@@ -12,13 +12,12 @@ use anyhow::Context;
 use gossamer_agent::{Config, Tools};
 use gossamer_sdk::return_freed_memory;
 use serde_json::{Value, json};
-use tokio::signal::unix::{SignalKind, signal};
 use tracing::{info, warn};
 
 use self::client::{AgentClient, process};
 use super::answer::items;
-use super::core::stop_signal;
 use super::driver;
+use super::stop_signal;
 use crate::cli::{self, AgentCommand, AgentLogs, Output, WhichProcess};
 use crate::{logging, print};
 
@@ -44,11 +43,12 @@ pub(super) async fn run(options: cli::Agent, output: Output) -> anyhow::Result<E
 async fn run_agent(config: std::path::PathBuf, output: Output) -> anyhow::Result<()> {
     return_freed_memory();
     logging::start("info");
+    gossamer_sdk::Options::from_environment()?;
     let program = std::env::current_exe().context("cannot find this program's own file")?;
     let (tools, drivers) = driver::open(Config::read(&config)?.drivers.as_deref()).await?;
     let tools = Tools { drivers, secrets: tools.secrets, program };
     // Handled from now on, so that no signal is missed while processes start.
-    let mut hangup = signal(SignalKind::hangup())?;
+    let mut hangup = gossamer_node::signals::reloads()?;
     let mut stop = std::pin::pin!(stop_signal()?);
     let agent = gossamer_agent::boxed::start_agent(config, tools).await.context("the agent cannot start")?;
     match output {

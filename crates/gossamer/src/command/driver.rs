@@ -42,19 +42,18 @@ fn executor() -> anyhow::Result<exec::Config> {
 
 /// The drivers in `file`, and those that are always available.
 pub(super) async fn open(file: Option<&Path>) -> anyhow::Result<(Config, Drivers)> {
-    let config = match file {
-        Some(file) => {
-            let text =
-                std::fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))?;
-            toml::from_str(&text).with_context(|| format!("cannot parse {}", file.display()))?
-        }
-        None => Config::default(),
-    };
+    let config = read(file)?;
     let (drivers, failures) = Drivers::open(&config, executor()?).await;
     for failure in failures {
         eprintln!("gossamer: skipping a driver: {:#}", anyhow::Error::from(failure));
     }
     Ok((config, drivers))
+}
+
+pub(super) fn read(file: Option<&Path>) -> anyhow::Result<Config> {
+    let Some(file) = file else { return Ok(Config::default()) };
+    let text = gossamer_disk::text::read(file).with_context(|| format!("cannot read {}", file.display()))?;
+    toml::from_str(&text).with_context(|| format!("cannot parse {}", file.display()))
 }
 
 async fn list(file: Option<&Path>, output: Output) -> anyhow::Result<ExitCode> {

@@ -163,7 +163,18 @@ async fn lanes(plugin: Option<&str>, api: &Api, output: Output) -> anyhow::Resul
     }
     let rows: Vec<_> = items(&answer, "subscribers").map(subscriber).collect();
     print::table(
-        ["NAME", "STATE", "RECEIVED UP TO", "LAG", "OLDEST", "LANES", "IN FLIGHT", "WAITING", "DEAD"],
+        [
+            "NAME",
+            "STATE",
+            "RECEIVED UP TO",
+            "LAG",
+            "OLDEST",
+            "LANES",
+            "IN FLIGHT",
+            "WAITING",
+            "DEAD",
+            "INBOX",
+        ],
         &rows,
     );
     for one in items(&answer, "subscribers") {
@@ -171,6 +182,16 @@ async fn lanes(plugin: Option<&str>, api: &Api, output: Output) -> anyhow::Resul
             let [repository, sequence, reason] =
                 ["repository", "sequence", "reason"].map(|key| text(held, key));
             println!("{repository} is held at event {sequence} for {}: {reason}", text(one, "subscriber"));
+        }
+        for (inbox, stuck) in
+            items(one, "inboxes").flat_map(|inbox| items(inbox, "stuck").map(move |stuck| (inbox, stuck)))
+        {
+            let [repository, sequence, seconds, reason] =
+                ["repository", "sequence", "seconds", "reason"].map(|key| text(stuck, key));
+            let (plugin, node) = (text(one, "subscriber"), text(inbox, "node"));
+            println!(
+                "{repository} is stuck at event {sequence} in {plugin} on {node}, for {seconds} s: {reason}"
+            );
         }
         let rows: Vec<_> =
             items(one, "lanes").map(|lane| ["repository", "cursor"].map(|key| text(lane, key))).collect();
@@ -192,14 +213,16 @@ async fn lanes(plugin: Option<&str>, api: &Api, output: Output) -> anyhow::Resul
     Ok(())
 }
 
-fn subscriber(one: &Value) -> [String; 9] {
+fn subscriber(one: &Value) -> [String; 10] {
     let state = match one.get("attached").and_then(Value::as_bool) {
+        _ if items(one, "inboxes").any(|inbox| items(inbox, "stuck").next().is_some()) => "stuck",
         Some(true) => "delivering",
         Some(false) => "offline",
         None => "unknown",
     };
     let oldest = one.get("oldest_seconds").and_then(Value::as_f64);
     let oldest = oldest.map(|seconds| format!("{seconds:.0} s")).unwrap_or_default();
+    let pending = items(one, "inboxes").filter_map(|inbox| inbox.get("pending")?.as_u64());
     let cell = |key: &str| text(one, key);
     [
         cell("subscriber"),
@@ -211,6 +234,7 @@ fn subscriber(one: &Value) -> [String; 9] {
         cell("in_flight"),
         cell("waiting"),
         cell("dead"),
+        pending.reduce(u64::saturating_add).map(|pending| pending.to_string()).unwrap_or_default(),
     ]
 }
 

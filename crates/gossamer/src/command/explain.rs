@@ -57,7 +57,7 @@ fn principal(user: &str) -> String {
 }
 
 fn body(data: &str) -> anyhow::Result<String> {
-    let read = |path| std::fs::read_to_string(path).with_context(|| format!("cannot read {path} as text"));
+    let read = |path| gossamer_disk::text::read(path).with_context(|| format!("cannot read {path} as text"));
     let body = data.strip_prefix('@').map_or_else(|| Ok(data.to_owned()), read)?;
     ensure!(
         body.len() <= DATA_BYTES_MAX,

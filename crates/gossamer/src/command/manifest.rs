@@ -1,13 +1,15 @@
 //! `gossamer manifest`: checks manifests and prints their schema.
 
-use std::fs;
 use std::io;
 use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::Context as _;
+use gossamer_agent::Program;
 use gossamer_drivers::Manifest;
-use gossamer_drivers::manifest::{Checked, InvalidManifest, SCHEMA};
+use gossamer_drivers::manifest::{Checked, InvalidManifest, Problem, SCHEMA};
+use gossamer_node::Chain;
+use gossamer_policy::suite::{Fixtures, Suite};
 use serde_json::json;
 
 use crate::cli::{self, Output};
@@ -25,7 +27,11 @@ pub(super) fn run(command: cli::Manifest, output: Output) -> anyhow::Result<Exit
 }
 
 fn check(file: &Path, output: Output) -> anyhow::Result<ExitCode> {
-    let read = read(file)?;
+    let text = text(file)?;
+    let read = parse(file, &text).and_then(|checked| match check_mesh(file, text) {
+        Ok(()) => Ok(checked),
+        Err(problem) => Err(InvalidManifest { problems: vec![problem] }),
+    });
     let (problems, warnings) = match &read {
         Ok(checked) => (&[][..], &checked.warnings[..]),
         Err(invalid) => (&invalid.problems[..], &[][..]),
@@ -47,12 +53,38 @@ fn check(file: &Path, output: Output) -> anyhow::Result<ExitCode> {
     Ok(if read.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
+/// Refuses what a sidecar would in the `mesh` section, and a policy that a core would.
+fn check_mesh(file: &Path, text: String) -> Result<(), Problem> {
+    let problem = |path: &str, reason: String| Problem { path: path.to_owned(), reason };
+    let program = Program::parse(file, text).map_err(|error| {
+        let cause =
+            std::error::Error::source(&error).map(|cause| Chain(cause).to_string()).unwrap_or_default();
+        match cause.split_once(": ").filter(|(key, _)| key.starts_with("mesh.")) {
+            Some((key, reason)) => problem(key, reason.to_owned()),
+            None => problem("mesh", cause),
+        }
+    })?;
+    let Some(policy) = program.mesh_config.map(|mesh| mesh.declaration.policy) else { return Ok(()) };
+    let data =
+        serde_json::from_str(&policy.data).map_err(|error| problem("mesh.policy_data", error.to_string()))?;
+    let suite =
+        Suite { modules: vec![("policy".to_owned(), policy.module)], data, fixtures: Fixtures::default() };
+    suite.unknown_keys().map(drop).map_err(|error| problem("mesh.policy", Chain(&error).to_string()))
+}
+
 pub(super) fn read(file: &Path) -> anyhow::Result<Result<Checked, InvalidManifest>> {
+    Ok(parse(file, &text(file)?))
+}
+
+fn text(file: &Path) -> anyhow::Result<String> {
     let text = match file.to_str() {
-        Some("-") => io::read_to_string(io::stdin()),
-        _ => fs::read_to_string(file),
+        Some("-") => gossamer_disk::text::read_from(io::stdin()),
+        _ => gossamer_disk::text::read(file),
     };
-    let text = text.with_context(|| format!("cannot read {}", file.display()))?;
+    text.with_context(|| format!("cannot read {}", file.display()))
+}
+
+fn parse(file: &Path, text: &str) -> Result<Checked, InvalidManifest> {
     let yaml = file.extension().is_some_and(|extension| extension == "yaml" || extension == "yml");
-    Ok(if yaml { Manifest::from_yaml(&text) } else { Manifest::from_json(&text) })
+    if yaml { Manifest::from_yaml(text) } else { Manifest::from_json(text) }
 }

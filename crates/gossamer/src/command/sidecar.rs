@@ -2,27 +2,56 @@
 
 use std::process::ExitCode;
 
+use futures::FutureExt as _;
+use gossamer_agent::boxed::run_sidecar;
 use gossamer_agent::sidecar::{Address, EXIT_NO_RESTART, Sidecar as Plugin, SidecarError, Tools};
 use gossamer_agent::supervision::EndKind;
+use gossamer_node::signals;
 use gossamer_sdk::{Options, return_freed_memory};
+use tokio_util::sync::CancellationToken;
+use tracing::warn;
 
-use super::core::stop_signal;
 use super::driver;
 use crate::cli::Sidecar;
 use crate::logging;
 
-pub(super) async fn run(options: Sidecar, attach: Option<String>) -> anyhow::Result<ExitCode> {
-    let Sidecar { manifest, join_file, data, drivers, once } = options;
+pub(super) async fn run(options: Sidecar) -> anyhow::Result<ExitCode> {
+    let Sidecar { manifest, join_file, data, drivers, once, address } = options;
     return_freed_memory();
     logging::start("info");
-    let address: Option<Address> = attach.map(|address| address.parse()).transpose()?;
-    let mut plugin = Plugin::read(&manifest, address)?;
-    plugin.is_supervised = once;
+    gossamer_node::follow_parent()?;
+    let (mut reloads, stop) = (signals::reloads()?, signals::stop()?.boxed().shared());
+    let address: Option<Address> = address.map(|address| address.parse()).transpose()?;
     let (config, drivers) = driver::open(drivers.as_deref()).await?;
-    let tools =
-        Tools { driver: drivers.get(plugin.manifest.driver_name())?.clone(), secrets: config.secrets };
     let options = Options::from_environment()?.with(join_file, data);
-    match gossamer_agent::boxed::run_sidecar(plugin, options, tools, Box::pin(stop_signal()?)).await {
+    let read = || {
+        let mut plugin = Plugin::read(&manifest, address.clone())?;
+        plugin.is_supervised = once;
+        let driver = drivers.get(plugin.manifest.driver_name())?.clone();
+        anyhow::Ok((plugin, Tools { driver, secrets: config.secrets.clone() }))
+    };
+    let (mut next, mut ended) = (Some(read()?), Ok(()));
+    // SIGHUP drains the plugin and starts it anew, if its manifest is still valid.
+    while let Some((plugin, tools)) = next.take().filter(|_| ended.is_ok()) {
+        let ending = CancellationToken::new();
+        let mut running =
+            run_sidecar(plugin, options.clone(), tools, ending.clone().cancelled_owned().boxed());
+        let mut is_stopping = false;
+        ended = loop {
+            tokio::select! {
+                ended = running.as_mut() => break ended,
+                () = stop.clone(), if !is_stopping => (next, is_stopping) = (None, true),
+                Some(()) = reloads.recv(), if !is_stopping => match read() {
+                    Ok(read) => next = Some(read),
+                    Err(error) => warn!(error = format!("{error:#}"), "The manifest stays as it was"),
+                },
+            }
+            if is_stopping || next.is_some() {
+                ending.cancel();
+            }
+        };
+    }
+    match ended {
         // The supervisor decides by the exit code whether to restart them.
         Err(SidecarError::Ended(end)) => {
             eprintln!("gossamer: the program {}", end.reason);

@@ -1,27 +1,82 @@
-//! `gossamer token`: creates one-time tokens that let nodes join.
+//! `gossamer token`: creates, lists and revokes the tokens that let nodes join.
 
 use anyhow::Context;
+use gossamer_identity::TokenId;
 use reqwest::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
 
+use super::answer::{items, text};
 use crate::api::Api;
 use crate::cli::{Output, Token, TokenCreate};
 use crate::exit::{Class, Failure};
 use crate::print;
 
 pub(super) async fn run(command: Token, api: &Api, output: Output) -> anyhow::Result<()> {
-    let Token::Create(TokenCreate { plugin, core: _, agent, media_types, ttl }) = command;
-    let ttl_seconds = seconds(&ttl)?;
-    let answer = match agent {
-        Some(agent) => {
-            ask(api, json!({ "agent": agent, "media_types": media_types, "ttl_seconds": ttl_seconds }))
-                .await?
-        }
-        None => create(api, plugin.as_deref(), &media_types, ttl_seconds).await?,
+    let TokenCreate { plugin, core, agent, media_types, ttl, uses, no_names } = match command {
+        Token::Create(options) => options,
+        Token::List => return list(api, output).await,
+        Token::Revoke { id } => return revoke(&id, api, output).await,
     };
+    let wanted = [
+        ("plugin", plugin.map(Value::from)),
+        ("core", Some(core.into())),
+        ("agent", agent.map(Value::from)),
+        ("media_types", Some(media_types.into())),
+        ("ttl_seconds", Some(seconds(&ttl)?.into())),
+        ("uses", uses.map(|uses| uses.parse::<u64>().map_or_else(|_| uses.into(), Value::from))),
+        ("no_names", no_names.then_some(true.into())),
+    ];
+    // Cores of 0.1.0 refuse keys that they do not know, even with null.
+    let answer =
+        ask(api, wanted.into_iter().filter_map(|(key, value)| Some((key, value?))).collect()).await?;
     match output {
         Output::Text => println!("{}", answer.token),
+        Output::Json => print::json(&answer)?,
+    }
+    Ok(())
+}
+
+async fn list(api: &Api, output: Output) -> anyhow::Result<()> {
+    let answer = api.get("/api/v1/tokens").await?;
+    if output == Output::Json {
+        return print::json(&answer);
+    }
+    let row = |token: &Value| {
+        let expires = token
+            .get("expires")
+            .and_then(Value::as_i64)
+            .and_then(|at| OffsetDateTime::from_unix_timestamp(at).ok());
+        let expires = expires.and_then(|at| at.format(&Rfc3339).ok()).unwrap_or_default();
+        let grants: Vec<_> = items(token, "grants").filter_map(Value::as_str).collect();
+        [
+            text(token, "id"),
+            text(token, "role"),
+            text(token, "used"),
+            text(token, "uses"),
+            expires,
+            grants.join(","),
+        ]
+    };
+    print::table(
+        ["ID", "ROLE", "USED", "OF", "EXPIRES", "GRANTS"],
+        &items(&answer, "tokens").map(row).collect::<Vec<_>>(),
+    );
+    for core in items(&answer, "unheard").filter_map(Value::as_str) {
+        println!("The core {core} did not answer, so its tokens are missing.");
+    }
+    Ok(())
+}
+
+async fn revoke(id: &str, api: &Api, output: Output) -> anyhow::Result<()> {
+    // Not repeated in the error: it may be the token itself.
+    let id: TokenId = id.parse().ok().context("this is not the id of a token: see `gossamer token list`")?;
+    let answer: Value =
+        api.send(api.request(Method::DELETE, &format!("/api/v1/tokens/{id}"))).await?.json().await?;
+    match output {
+        Output::Text => println!("revoked {id}"),
         Output::Json => print::json(&answer)?,
     }
     Ok(())
@@ -35,6 +90,7 @@ pub(crate) struct Created {
     role: String,
     plugin: Option<String>,
     ttl_seconds: u64,
+    uses: Option<Value>,
 }
 
 /// Asks the core for a token that lets one instance of `plugin`, or else an additional core, join within

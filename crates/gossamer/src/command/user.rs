@@ -1,6 +1,6 @@
 //! `gossamer user`: edits a core's accounts file, on the same machine.
 
-mod password;
+pub(super) mod password;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -115,7 +115,7 @@ fn found(accounts: &Accounts, name: &Name) -> Result<Account, Failure> {
     })
 }
 
-fn hash(password: cli::Password) -> anyhow::Result<HashedPassword> {
+pub(super) fn hash(password: cli::Password) -> anyhow::Result<HashedPassword> {
     let scheme = match password.scheme {
         cli::Scheme::Argon2id => Scheme::Argon2id,
         cli::Scheme::Bcrypt => Scheme::Bcrypt,
@@ -124,7 +124,7 @@ fn hash(password: cli::Password) -> anyhow::Result<HashedPassword> {
     Ok(HashedPassword::of(&text, scheme).map_err(|error| Failure::new(Class::Failed, error.to_string()))?)
 }
 
-fn parse(name: &str) -> Result<Name, Failure> {
+pub(super) fn parse(name: &str) -> Result<Name, Failure> {
     name.parse().map_err(|error| Failure::new(Class::Failed, format!("{name:?}: {error}")))
 }
 

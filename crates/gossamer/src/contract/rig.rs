@@ -70,7 +70,7 @@ impl Rig {
             }
         };
         let data = tempfile::tempdir().context("cannot create a temporary directory")?;
-        let server = dev::core(([127, 0, 0, 1], 0).into(), data.path()).await?;
+        let server = dev::core(([127, 0, 0, 1], 0).into(), data.path(), &[]).await?;
         let api = Api::anonymous(&format!("http://{}", server.addresses().http))?;
         let plugin = program.as_ref().map(|program| program.plugin.clone()).or(name).unwrap_or_default();
         let ttl = if program.is_some() { PATIENCE } else { PATIENCE_BY_HAND };
@@ -185,7 +185,8 @@ impl Rig {
 
     /// Whether a client without a certificate gets an answer.
     pub(super) async fn answers_strangers(&self) -> anyhow::Result<bool> {
-        let stranger = reqwest::Client::builder().timeout(ANSWER_MAX).tls_danger_accept_invalid_certs(true);
+        let stranger =
+            reqwest::Client::builder().no_proxy().timeout(ANSWER_MAX).tls_danger_accept_invalid_certs(true);
         let stranger = stranger.build()?;
         let service = self.service().await?;
         for scheme in ["https", "http"] {
@@ -273,6 +274,6 @@ async fn find(
 fn client(identity: &Path) -> anyhow::Result<reqwest::Client> {
     let identity = Identity::load(identity)?.context("the core has no certificate")?;
     let tls = identity.client_config(&[b"http/1.1"]).as_ref().clone();
-    let client = reqwest::Client::builder().timeout(ANSWER_MAX).tls_backend_preconfigured(tls);
+    let client = reqwest::Client::builder().no_proxy().timeout(ANSWER_MAX).tls_backend_preconfigured(tls);
     client.build().context("cannot create an HTTP client")
 }

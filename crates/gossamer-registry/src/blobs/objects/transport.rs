@@ -33,6 +33,9 @@ const SECOND_ATTEMPT_FACTOR: u32 = 3;
 
 const ERROR_BYTES_MAX: usize = 64 << 10;
 
+const PROXIES: [&str; 3] = ["http_proxy", "https_proxy", "all_proxy"];
+const LOOPBACK: &str = "localhost,127.0.0.0/8,::1";
+
 const COPY_HEADERS: [&str; 3] = ["x-amz-copy-source", "x-goog-copy-source", "x-ms-copy-source"];
 
 #[derive(Debug)]
@@ -41,6 +44,8 @@ pub(super) struct Connector(pub(super) Arc<LastWrite>);
 #[derive(Debug)]
 struct Transport {
     client: HttpClient,
+    /// For this machine, which a proxy cannot reach.
+    direct: Option<HttpClient>,
     idle: Duration,
     last_write: Arc<LastWrite>,
 }
@@ -56,7 +61,12 @@ impl HttpConnector for Connector {
             idle.ok_or_else(|| generic(format!("timeout must be a time such as {IDLE}, not {text}")))?;
         let options = options.clone().with_timeout_disabled().with_read_timeout_disabled();
         let client = ReqwestConnector::default().connect(&options)?;
-        Ok(HttpClient::new(Transport { client, idle, last_write: Arc::clone(&self.0) }))
+        // object_store ignores the environment's proxies only if it has one of its own. This one is never asked.
+        let excepted = options.with_proxy_url("http://proxy.invalid").with_proxy_excludes(LOOPBACK);
+        let has_proxy =
+            std::env::vars_os().any(|(name, _)| PROXIES.iter().any(|proxy| name.eq_ignore_ascii_case(proxy)));
+        let direct = has_proxy.then(|| ReqwestConnector::default().connect(&excepted)).transpose()?;
+        Ok(HttpClient::new(Transport { client, direct, idle, last_write: Arc::clone(&self.0) }))
     }
 }
 
@@ -79,6 +89,13 @@ impl HttpService for Transport {
 }
 
 impl Transport {
+    fn client(&self, uri: &Uri) -> &HttpClient {
+        let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
+        let is_loopback =
+            || host == "localhost" || host.parse().is_ok_and(|ip: std::net::IpAddr| ip.is_loopback());
+        self.direct.as_ref().filter(|_| is_loopback()).unwrap_or(&self.client)
+    }
+
     /// Sends the request, and once more if it gets no answer. That is safe, because no object is ever modified.
     async fn send(&self, request: &HttpRequest) -> Result<HttpResponse, HttpError> {
         let idle = if is_assembly(request) { ASSEMBLY_MAX.max(self.idle) } else { self.idle };
@@ -87,7 +104,7 @@ impl Transport {
         let mut failure = timed_out(idle);
         for factor in [1, SECOND_ATTEMPT_FACTOR] {
             let limit = idle.saturating_mul(factor).saturating_add(upload);
-            failure = match timeout(limit, self.client.execute(request.clone())).await {
+            failure = match timeout(limit, self.client(request.uri()).execute(request.clone())).await {
                 Ok(Ok(response)) => return checked(response.map(|body| with_idle_limit(body, idle))).await,
                 Ok(Err(error)) if error.kind() == HttpErrorKind::Timeout => permanent(error),
                 Ok(Err(error)) => return Err(error),
@@ -107,7 +124,7 @@ impl Transport {
             let mut ping = HttpRequest::new(HttpRequestBody::empty());
             *ping.method_mut() = Method::HEAD;
             *ping.uri_mut() = Uri::from_parts(root).unwrap_or_else(|_| uri.clone());
-            if timeout(self.idle - self.idle / 4, self.client.execute(ping)).await.is_err() {
+            if timeout(self.idle - self.idle / 4, self.client(uri).execute(ping)).await.is_err() {
                 return;
             }
         }

@@ -74,8 +74,9 @@ fn verifier(
 
 /// The items of one kind in a PEM file: at least one.
 fn read<T: PemObject>(path: &Path, what: &str) -> Result<Vec<T>, Cause> {
-    let bytes = std::fs::read(path).map_err(|error| format!("cannot read {}: {error}", path.display()))?;
-    let items = T::pem_slice_iter(bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes));
+    let text = gossamer_disk::text::read(path)
+        .map_err(|error| format!("cannot read {}: {error}", path.display()))?;
+    let items = T::pem_slice_iter(text.as_bytes());
     let items = items.collect::<Result<Vec<_>, _>>().ok().filter(|items| !items.is_empty());
     Ok(items.ok_or_else(|| format!("{} contains no {what} in PEM format", path.display()))?)
 }

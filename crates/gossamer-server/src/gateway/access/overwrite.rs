@@ -21,8 +21,8 @@ use crate::access::{Action, Missing, Principal};
 use crate::directory::Route;
 use crate::gateway::Gateway;
 use crate::gateway::body::RequestBody;
-use crate::http::problem::Problem;
 use crate::proxy::headers::strip_hop_by_hop;
+use crate::responses::problem::Problem;
 
 /// In the extensions of a PUT that may still turn out to need a right that the client lacks.
 #[derive(Clone, Debug)]

@@ -11,10 +11,10 @@ use serde_json::{Value, json};
 use tracing::error;
 
 use super::Admin;
-use crate::chain::Chain;
 use crate::http::problem::Problem;
 use crate::issuer::delegation::RotationError;
 use crate::issuer::evicting::EvictError;
+use gossamer_node::Chain;
 
 /// `GET /api/v1/ca`: this core's role as a certificate authority, the roots that it trusts, and the evicted nodes.
 pub(super) async fn show(State(admin): State<Arc<Admin>>) -> Result<Json<Value>, Problem> {
@@ -23,6 +23,12 @@ pub(super) async fn show(State(admin): State<Arc<Admin>>) -> Result<Json<Value>,
 
 /// `POST /api/v1/ca/rotate`: creates the next root.
 pub(super) async fn rotate(State(admin): State<Arc<Admin>>) -> Result<Json<Value>, Problem> {
+    if admin.issuer.has_supplied_root() {
+        return Err(Problem::new(
+            StatusCode::CONFLICT,
+            "the root comes from `ca.certificate`, so no core can rotate it",
+        ));
+    }
     admin.issuer.rotate().await.map_err(|error| not_rotated(&error))?;
     shown(&admin).map(Json)
 }

@@ -1,5 +1,7 @@
 //! `GET /api/v1/doctor`: the likely causes of problems, with all the data that they are derived from.
 
+mod plugins;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,15 +13,19 @@ use http::StatusCode;
 use serde_json::{Value, json};
 
 use super::Admin;
-use crate::chain::Chain;
 use crate::doctor::consult;
 use crate::http::problem::Problem;
+use gossamer_node::Chain;
+
+const AUTHORITY_NOTICE: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
 pub(super) async fn examine(State(admin): State<Arc<Admin>>) -> Result<Json<Value>, Problem> {
     let examiner = admin.examiner_slot.examiner().ok_or_else(|| {
         Problem::new(StatusCode::SERVICE_UNAVAILABLE, "this core has not joined the cluster yet")
     })?;
-    let (observations, mut findings) = tokio::join!(consult(&admin.cluster, examiner), storage(&admin));
+    let (observations, mut findings, of_plugins) =
+        tokio::join!(consult(&admin.cluster, examiner), storage(&admin), plugins::findings(&admin));
+    findings.extend(of_plugins.into_iter().chain(authorities(&admin)));
     findings.extend(admin.events.sinks.outages().into_iter().map(|(sink, reason)| {
         let advice = "Check that the receiver runs, and its address and credentials. Events wait meanwhile.";
         finding(&admin, "sink-unavailable", &format!("{sink}: {reason}"), advice)
@@ -29,7 +35,7 @@ pub(super) async fn examine(State(admin): State<Arc<Admin>>) -> Result<Json<Valu
             &admin,
             "access-rule",
             mistake,
-            "Correct the rule in the configuration, and restart the core.",
+            "Correct the rule in the configuration, and send the core SIGHUP.",
         )
     }));
     findings.extend(diagnose(&observations).iter().map(|finding| json!(finding)));
@@ -39,6 +45,25 @@ pub(super) async fn examine(State(admin): State<Arc<Admin>>) -> Result<Json<Valu
         "unheard": observations.unheard,
         "observations": observations,
     })))
+}
+
+/// The authorities that end soon. A healthy intermediate is renewed 45 days before its end.
+fn authorities(admin: &Admin) -> Vec<Value> {
+    let ending = admin.issuer.authorities().into_iter().filter_map(|(name, validity)| {
+        let end = validity?.not_after;
+        (end - time::OffsetDateTime::now_utc() < AUTHORITY_NOTICE).then_some((name, end))
+    });
+    let advice = |name| match (name, admin.issuer.has_supplied_root()) {
+        (_, true) => {
+            "Supply a renewed `ca.certificate` with the same key and subject, and restart the cores."
+        }
+        ("root", false) => "Run `gossamer ca rotate` on the core that holds the root.",
+        (_, false) => "Start the core that holds the root, which renews the authorities of the others.",
+    };
+    let found = |(name, end)| {
+        finding(admin, "authority-expiring", &format!("the {name} ends at {end}"), advice(name))
+    };
+    ending.map(found).collect()
 }
 
 /// What is wrong with this core's catalog and bucket.
@@ -58,6 +83,9 @@ async fn storage(admin: &Admin) -> Vec<Value> {
 
 /// A fault of this core, in the form of the cluster's findings.
 fn finding(admin: &Admin, cause: &str, evidence: &str, advice: &str) -> Value {
-    let nodes = [admin.cluster.node()];
-    json!({ "cause": cause, "confidence": 100, "nodes": nodes, "evidence": [evidence], "advice": advice })
+    finding_of(&[admin.cluster.node()], cause, &[evidence.to_owned()], advice)
+}
+
+fn finding_of(nodes: &[gossamer_wire::NodeId], cause: &str, evidence: &[String], advice: &str) -> Value {
+    json!({ "cause": cause, "confidence": 100, "nodes": nodes, "evidence": evidence, "advice": advice })
 }

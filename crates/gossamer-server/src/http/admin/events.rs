@@ -37,11 +37,11 @@ use tokio::sync::Semaphore;
 use tracing::error;
 
 use super::Admin;
-use crate::chain::Chain;
 use crate::directory::Snapshot;
 use crate::fanout::{Destinations, Fanout};
 use crate::http::problem::Problem;
 use crate::sinks::Sinks;
+use gossamer_node::Chain;
 
 /// Event streams that may be open at once. Each reads the log separately.
 const TAILS_MAX: usize = 64;

@@ -13,14 +13,15 @@ use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 use super::dry_run::{self, Handler};
+use super::other_cores::{self, Answers};
 use super::{Admin, why_not};
 use crate::access::{Access, Principal, User, UserKind};
 use crate::admission::Admission;
-use crate::chain::Chain;
 use crate::decisions::{DecisionId, Record};
 use crate::directory::media_types;
 use crate::gateway::{Gateway, input::input};
 use crate::http::problem::Problem;
+use gossamer_node::Chain;
 
 /// The request to explain.
 #[derive(Debug, Deserialize)]
@@ -125,22 +126,23 @@ fn invalid(detail: impl Into<String>) -> Problem {
     Problem::new(StatusCode::BAD_REQUEST, detail)
 }
 
-/// A recent decision of this core, by id.
+/// A recent decision of any core, by id.
 pub(super) async fn decision(
     State(admin): State<Arc<Admin>>,
     Path(id): Path<String>,
     admission: Option<Extension<Admission>>,
     question: Result<Query<WhyNotQuestion>, QueryRejection>,
+    head: http::request::Parts,
 ) -> Result<Json<Value>, Problem> {
     let Query(WhyNotQuestion { why_not }) = question.map_err(|rejection| malformed(&rejection))?;
     let id: DecisionId =
         id.parse().map_err(|error| Problem::new(StatusCode::BAD_REQUEST, format!("{id:?}: {error}")))?;
-    let record = admin.gateway.decisions.get(id).ok_or_else(|| {
-        Problem::new(
-            StatusCode::NOT_FOUND,
-            format!("decision {id} is not known to this core, or is no longer kept"),
-        )
-    })?;
+    let Some(record) = admin.gateway.decisions.get(id) else {
+        let Answers { mut found, unheard } = other_cores::ask(&admin.cluster, &head).await;
+        let silent: String = unheard.iter().map(|core| format!("; the core {core} did not answer")).collect();
+        let detail = format!("decision {id} is not known to any core, or is no longer kept{silent}");
+        return found.pop().map(Json).ok_or_else(|| Problem::new(StatusCode::NOT_FOUND, detail));
+    };
     shown(&admin.gateway, admission.as_deref(), &record, why_not.as_ref()).await.map(Json)
 }
 
@@ -156,7 +158,8 @@ async fn shown(
     record: &Record,
     plugin: Option<&PluginName>,
 ) -> Result<Value, Problem> {
-    let admission = admission.map(Admission::policy);
+    let (admission, access) = (admission.map(Admission::policy), gateway.access.current_policy());
+    let admission = admission.as_ref();
     let mut shown = serde_json::to_value(record)
         .map_err(|_| Problem::new(StatusCode::INTERNAL_SERVER_ERROR, "cannot write the decision as JSON"))?;
     let explained = match &record.trail {
@@ -179,7 +182,7 @@ async fn shown(
             Ok(explanation) => {
                 insert(fields, &explanation);
                 let decided = record.trail.as_ref().map(|trail| trail.policy);
-                let ours = [("authz", Some(gateway.access.policy())), ("admission", admission)];
+                let ours = [("authz", Some(&access)), ("admission", admission)];
                 let is_it =
                     |(_, policy): &(_, Option<&Arc<Policy>>)| policy.map(|policy| policy.digest()) == decided;
                 if let Some((name, _)) = ours.into_iter().find(is_it) {
@@ -198,7 +201,8 @@ async fn replayed(
     admission: Option<&Arc<Policy>>,
     trail: &Trail,
 ) -> (Value, Result<Explanation, String>) {
-    let mut ours = admission.into_iter().chain([gateway.access.policy()]);
+    let access = gateway.access.current_policy();
+    let mut ours = admission.into_iter().chain([&access]);
     let of_access = ours.find(|policy| policy.digest() == trail.policy);
     let active = gateway.directory.snapshot().policy(trail.policy).or_else(|| of_access.cloned());
     let is_active = active.is_some();

@@ -11,9 +11,9 @@ use serde_json::{Value, json};
 use tracing::error;
 
 use super::Admin;
-use crate::chain::Chain;
 use crate::http::problem::Problem;
 use crate::maintenance::{COLLECTION, COLLECTION_MAX};
+use gossamer_node::Chain;
 
 pub(super) fn router() -> Router<Arc<Admin>> {
     Router::new()

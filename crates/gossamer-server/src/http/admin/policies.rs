@@ -17,10 +17,10 @@ use tracing::error;
 
 use super::Admin;
 use super::conflicts::with_summaries;
-use crate::chain::Chain;
 use crate::directory::{Active, Held, Plugin, Shelved};
 use crate::http::problem::Problem;
 use crate::trials::{AskError, Change};
+use gossamer_node::Chain;
 
 /// Recent requests with which two versions are compared.
 const COMPARED_MAX: usize = 256;

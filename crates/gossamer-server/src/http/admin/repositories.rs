@@ -16,8 +16,8 @@ use tracing::error;
 
 use super::Admin;
 use crate::access::Principal;
-use crate::chain::Chain;
 use crate::http::problem::Problem;
+use gossamer_node::Chain;
 
 pub(super) fn router() -> Router<Arc<Admin>> {
     Router::new().route("/api/v1/repositories/{*name}", delete(remove))

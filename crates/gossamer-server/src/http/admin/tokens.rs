@@ -1,23 +1,32 @@
-//! `POST /api/v1/tokens`: creates a one-time token with which one node can join.
+//! `/api/v1/tokens`: creates, lists and revokes the tokens with which nodes join.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Json;
 use axum::body::Bytes;
-use axum::extract::State;
-use gossamer_identity::{Grant, GrantPattern};
+use axum::extract::{Path, State};
+use gossamer_identity::{OpenToken, TokenId, Uses};
+use gossamer_node::Chain;
 use gossamer_oci::PluginName;
 use gossamer_wire::Role;
 use http::StatusCode;
+use http::request::Parts;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tracing::error;
 
 use super::Admin;
-use crate::chain::Chain;
+use super::other_cores::{self, Answers};
 use crate::http::problem::Problem;
 use crate::issuer::TokenError;
+use crate::issuer::tokens::{self, Terms};
+
+/// The ledger keeps the key of each use.
+const USES_MAX: u16 = 1_000;
+
+/// A token with several uses stands in a deployment's secrets, and can be revoked.
+const STANDING_DAYS_MAX: u64 = 366;
 
 /// The default suits a token that is created by hand and used at once.
 const TTL_SECONDS_DEFAULT: u64 = 15 * 60;
@@ -39,6 +48,11 @@ struct Wanted {
     media_types: Vec<String>,
     #[serde(default = "ttl_default")]
     ttl_seconds: u64,
+    /// How many nodes may join: a number, or `"unlimited"`. By default one.
+    uses: Option<Value>,
+    /// Leaves out the DNS names of the cores, which nodes of 0.1.0 cannot read.
+    #[serde(default)]
+    no_names: bool,
 }
 
 fn ttl_default() -> u64 {
@@ -50,26 +64,25 @@ pub(super) async fn create(
     body: Bytes,
 ) -> Result<(StatusCode, Json<Value>), Problem> {
     let refuse = |detail: String| Problem::new(StatusCode::BAD_REQUEST, detail);
-    let Wanted { plugin, core, agent, media_types, ttl_seconds } =
+    let Wanted { plugin, core, agent, media_types, ttl_seconds, uses, no_names } =
         serde_json::from_slice(&body).map_err(|error| refuse(error.to_string()))?;
-    let pattern =
-        |text: &String| text.parse::<GrantPattern>().map_err(|error| refuse(format!("{text:?}: {error}")));
-    let mut media_types = media_types.iter().map(pattern).collect::<Result<Vec<_>, _>>()?;
-    let role = match (plugin.clone(), core, agent) {
+    let role = match (plugin.clone(), core, &agent) {
         (Some(plugin), false, None) => Role::Plugin(plugin),
         (None, true, None) => Role::Core,
-        (None, false, Some(plugins)) => {
-            let granted = |name: &String| {
-                GrantPattern::of_plugin(name)
-                    .map_err(|_| refuse(format!("{name:?} is not a valid plugin name")))
-            };
-            media_types.extend(plugins.iter().map(granted).collect::<Result<Vec<_>, _>>()?);
-            Role::Agent
-        }
+        (None, false, Some(_)) => Role::Agent,
         _ => return Err(refuse("give exactly one of plugin, core and agent".to_owned())),
     };
-    let grant = Grant { role: role.clone(), media_types };
-    let token = admin.issuer.create_token(grant, Duration::from_secs(ttl_seconds)).await;
+    let uses = uses.as_ref().map_or(Some(Uses::ONCE), read_uses);
+    let uses =
+        uses.ok_or_else(|| refuse(format!("uses is a number from 1 to {USES_MAX}, or \"unlimited\"")))?;
+    if uses != Uses::ONCE && ttl_seconds > STANDING_DAYS_MAX * 86_400 {
+        return Err(refuse(format!(
+            "a token with several uses is valid for at most {STANDING_DAYS_MAX} days"
+        )));
+    }
+    let grant = tokens::grant(role.clone(), &agent.unwrap_or_default(), &media_types).map_err(refuse)?;
+    let terms = Terms { ttl: Duration::from_secs(ttl_seconds), uses, has_names: !no_names };
+    let token = admin.issuer.create_token_with(admin.issuer.completed(grant), terms).await;
     let token = token.map_err(|error| refusal(&error))?;
     let answer = json!({
         "token": token.reveal(),
@@ -77,8 +90,67 @@ pub(super) async fn create(
         "plugin": plugin,
         "role": role.to_string(),
         "ttl_seconds": ttl_seconds,
+        "uses": write_uses(uses),
     });
     Ok((StatusCode::CREATED, Json(answer)))
+}
+
+/// The tokens of all cores that still let a node in, without their secrets.
+pub(super) async fn list(State(admin): State<Arc<Admin>>, head: Parts) -> Json<Value> {
+    let Answers { found, unheard } = other_cores::ask(&admin.cluster, &head).await;
+    let own = admin.issuer.tokens().await;
+    let others = found.iter().filter_map(|answer| answer.get("tokens")?.as_array()).flatten().cloned();
+    let tokens: Vec<_> = own.iter().map(show).chain(others).collect();
+    Json(json!({ "tokens": tokens, "unheard": unheard }))
+}
+
+pub(super) async fn revoke(
+    State(admin): State<Arc<Admin>>,
+    Path(id): Path<String>,
+    head: Parts,
+) -> Result<Json<Value>, Problem> {
+    // Not repeated in the answer: it may be the token itself.
+    let no_id =
+        |_| Problem::new(StatusCode::BAD_REQUEST, "this is not the id of a token; see `gossamer token list`");
+    let id: TokenId = id.parse().map_err(no_id)?;
+    let (maker, unknown) =
+        (id.maker(), || Problem::new(StatusCode::NOT_FOUND, format!("no core knows the token {id}")));
+    if maker == admin.cluster.node() {
+        let is_known = admin.issuer.revoke(id).await.map_err(|error| refusal(&error))?;
+        return is_known.then(|| Json(json!({ "revoked": id.to_string() }))).ok_or_else(unknown);
+    }
+    let Answers { mut found, unheard } = other_cores::ask(&admin.cluster, &head).await;
+    if found.is_empty() && (unheard.contains(&maker) || admin.cluster.view().get(maker).is_none()) {
+        let detail = format!(
+            "the core {maker}, which created the token, cannot be reached; until then nobody joins with it"
+        );
+        return Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, detail));
+    }
+    found.pop().map(Json).ok_or_else(unknown)
+}
+
+fn show(token: &OpenToken) -> Value {
+    json!({
+        "id": token.id.to_string(),
+        "role": token.grant.role.to_string(),
+        "grants": token.grant.media_types.iter().map(ToString::to_string).collect::<Vec<_>>(),
+        "uses": write_uses(token.uses),
+        "used": token.used,
+        "expires": token.expires.unix_timestamp(),
+    })
+}
+
+fn read_uses(uses: &Value) -> Option<Uses> {
+    let number =
+        uses.as_u64().and_then(|number| number.try_into().ok()).filter(|uses| (1..=USES_MAX).contains(uses));
+    number.map(Uses::Limited).or((uses == "unlimited").then_some(Uses::Unlimited))
+}
+
+fn write_uses(uses: Uses) -> Value {
+    match uses {
+        Uses::Limited(uses) => uses.into(),
+        Uses::Unlimited => "unlimited".into(),
+    }
 }
 
 fn refusal(error: &TokenError) -> Problem {

@@ -19,10 +19,10 @@ use super::uploads::received;
 use crate::access::Missing;
 use crate::access::deferred::InvalidRequirement;
 use crate::admission::Refusal;
-use crate::chain::Chain;
 use crate::decisions::DecisionId;
-use crate::http::delegated::{REFUSAL, encode_refusal};
 use crate::http::problem::{CHALLENGE, DECISION};
+use crate::responses::headers::{REFUSAL, escape};
+use gossamer_node::Chain;
 
 /// `Retry-After` of a 429, in seconds: uploads take minutes, not moments.
 const RETRY_AFTER_SECONDS: HeaderValue = HeaderValue::from_static("30");
@@ -99,7 +99,7 @@ impl Failure {
             }
             Self::Denied { is_for_user: false, .. } => response(StatusCode::FORBIDDEN, ErrorCode::Denied),
             Self::Denied { missing, is_for_user: true } => {
-                response(StatusCode::FORBIDDEN, ErrorCode::Denied).with(REFUSAL, encode_refusal(missing))
+                response(StatusCode::FORBIDDEN, ErrorCode::Denied).with(REFUSAL, escape(missing))
             }
             Self::NotAdmitted { refusal, id, .. } => ErrorResponse {
                 header: id.map(|id| (DECISION, headers::value(id))),
@@ -182,7 +182,7 @@ impl IntoResponse for Failure {
         };
         response.headers_mut().extend(header);
         if matches!(self, Self::NotAdmitted { is_for_user: true, .. }) && status.is_client_error() {
-            response.headers_mut().insert(REFUSAL, encode_refusal(&self));
+            response.headers_mut().insert(REFUSAL, escape(&self));
         }
         if let Self::NotAdmitted { refusal, id: None, .. } = self {
             response.extensions_mut().insert(refusal); // for `explain`

@@ -52,7 +52,7 @@ pub(super) async fn create(options: JobCreate, output: Output) -> anyhow::Result
 
 /// Reads answers from a file, those of a plugin in an object of their own. Returns them as `PLUGIN.QUESTION`.
 fn read(file: &Path) -> anyhow::Result<BTreeMap<String, String>> {
-    let text = std::fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))?;
+    let text = gossamer_disk::text::read(file).with_context(|| format!("cannot read {}", file.display()))?;
     let answers: BTreeMap<String, Value> =
         serde_json::from_str(&text).with_context(|| format!("cannot parse {}", file.display()))?;
     let mut given = BTreeMap::new();

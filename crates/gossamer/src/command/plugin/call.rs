@@ -1,7 +1,5 @@
 //! `gossamer plugin call` and `services`: access to a bridged program through a core.
 
-use std::io::Read as _;
-
 use anyhow::Context as _;
 use reqwest::{Method, header};
 use serde_json::Value;
@@ -15,11 +13,7 @@ use crate::print;
 pub(super) async fn call(options: PluginCall, api: &Api) -> anyhow::Result<()> {
     let PluginCall { name, method, request } = options;
     let request = match request.as_str() {
-        "-" => {
-            let mut text = String::new();
-            std::io::stdin().read_to_string(&mut text).context("cannot read standard input")?;
-            text
-        }
+        "-" => gossamer_disk::text::read_from(std::io::stdin()).context("cannot read standard input")?,
         _ => request,
     };
     let request = api

@@ -1,4 +1,6 @@
-//! `gossamer plugin new`: creates the crate of a new plugin from an example of the SDK.
+//! `gossamer plugin new`: creates the crate of a new plugin from an example of the SDK, or a program for a sidecar.
+
+mod sidecar;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -31,7 +33,7 @@ const MEDIA_TYPE: &str = "\"application/vnd.ledger.v1+json\"";
 const SDK: &str = "gossamer-sdk";
 
 pub(super) fn run(options: PluginNew, output: Output) -> anyhow::Result<()> {
-    let PluginNew { name, media_types, path, sdk } = options;
+    let PluginNew { name, media_types, language, path, sdk } = options;
     let is_name = name.starts_with(|first: char| first.is_ascii_lowercase())
         && !name.ends_with('-')
         && name.chars().all(|one| one.is_ascii_lowercase() || one.is_ascii_digit() || one == '-');
@@ -50,6 +52,10 @@ pub(super) fn run(options: PluginNew, output: Output) -> anyhow::Result<()> {
     }
     let directory = path.unwrap_or_else(|| PathBuf::from(&name));
     ensure!(!directory.exists(), "{} already exists", directory.display());
+    if let Some(template) = sidecar::Template::of(language) {
+        ensure!(sdk.is_none(), "--sdk is for plugins in Rust");
+        return template.create(&directory, &name, media_types, output);
+    }
     let sdk = match sdk {
         Some(sdk) => Some(sdk.canonicalize().with_context(|| format!("cannot find {}", sdk.display()))?),
         None => new_crate::find(SDK),

@@ -50,6 +50,7 @@ pub(super) async fn sync(options: PluginShare, api: &Api, output: Output) -> any
 }
 
 async fn open(api: &Api, reference: &str) -> anyhow::Result<Published> {
+    api.share_trust();
     Published::open(api.address(), api.token(), reference).await.map_err(of_core)
 }
 

@@ -1,7 +1,6 @@
 //! `gossamer policy test`: runs a policy's tests, or evaluates one request, without a core.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -137,5 +136,5 @@ fn files(paths: &[PathBuf]) -> anyhow::Result<Vec<PathBuf>> {
 }
 
 fn text(path: &Path) -> anyhow::Result<String> {
-    fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))
+    gossamer_disk::text::read(path).with_context(|| format!("cannot read {}", path.display()))
 }

@@ -14,8 +14,9 @@ use crate::exit::{Class, Failure};
 pub(super) fn read(file: Option<&Path>) -> anyhow::Result<String> {
     match file {
         Some(path) if path != Path::new("-") => {
-            let file = File::open(path).with_context(|| format!("cannot read {}", path.display()))?;
-            first_line(file).with_context(|| format!("cannot read {}", path.display()))
+            let text = gossamer_disk::text::read(path);
+            text.and_then(|text| first_line(text.as_bytes()))
+                .with_context(|| format!("cannot read {}", path.display()))
         }
         Some(_) => first_line(io::stdin().lock()).context("cannot read standard input"),
         None if io::stdin().is_terminal() => ask_twice(),
@@ -23,13 +24,18 @@ pub(super) fn read(file: Option<&Path>) -> anyhow::Result<String> {
     }
 }
 
+/// Like [`read`], for a password that exists: it is typed once.
+pub(in crate::command) fn read_known(file: Option<&Path>) -> anyhow::Result<String> {
+    if file.is_none() && io::stdin().is_terminal() { ask("Password: ") } else { read(file) }
+}
+
 fn first_line(from: impl Read) -> io::Result<String> {
     let mut line = String::new();
-    // One byte more than a password may have, and its end of line: longer passwords are rejected later.
-    BufReader::new(from.take(PASSWORD_BYTES_MAX as u64 + 3)).read_line(&mut line)?;
+    // One byte more than a password may have, a byte order mark and an end of line: longer passwords are rejected later.
+    BufReader::new(from.take(PASSWORD_BYTES_MAX as u64 + 6)).read_line(&mut line)?;
     let end = line.trim_end_matches(['\n', '\r']).len();
     line.truncate(end);
-    Ok(line)
+    Ok(line.trim_start_matches('\u{feff}').to_owned())
 }
 
 fn ask_twice() -> anyhow::Result<String> {

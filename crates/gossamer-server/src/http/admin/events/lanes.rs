@@ -9,6 +9,7 @@ use gossamer_events::delivery::Parking;
 use gossamer_events::{EventLog, Lane, Sequence, SubscriberName};
 use gossamer_oci::RepositoryName;
 use gossamer_registry::{EventsFilter, Extent, LetterCount, Registry};
+use gossamer_wire::InboxReport;
 use http::StatusCode;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -16,8 +17,9 @@ use time::OffsetDateTime;
 
 use super::types::{bad, damage, gap, number, rfc3339};
 use super::{Interests, failed};
+use crate::directory::Instance;
 use crate::fanout;
-use crate::http::admin::Admin;
+use crate::http::admin::{Admin, inboxes};
 use crate::http::problem::Problem;
 
 #[derive(Debug, Deserialize)]
@@ -32,6 +34,7 @@ struct Known {
     letters: Vec<LetterCount>,
     state: fanout::State,
     extent: Extent,
+    inboxes: Vec<(Instance, InboxReport)>,
 }
 
 pub(super) async fn list(
@@ -45,6 +48,7 @@ pub(super) async fn list(
         letters: registry.letter_counts().await.map_err(|error| failed(&error))?,
         state: admin.events.fanout.state_of_all(&admin.cluster).await,
         extent: registry.log_extent().await.map_err(|error| failed(&error))?,
+        inboxes: inboxes::ask(&admin).await,
     };
     let mut names = Interests::now(&admin).names();
     names.extend(known.marks.iter().map(|(name, _)| name.clone()));
@@ -93,6 +97,8 @@ async fn one(
     let letters = known.letters.iter().find(|count| count.subscriber == *name);
     let lag = low.map(|low| head.get().saturating_sub(low.get()));
     let lanes = if with_lanes { Some(lanes(registry, name).await?) } else { None };
+    let inboxes =
+        known.inboxes.iter().filter(|(instance, _)| name.plugin().as_ref() == Some(&instance.plugin));
     Ok(json!({
         "subscriber": name,
         "attached": progress.map(|progress| progress.attached),
@@ -106,6 +112,7 @@ async fn one(
         "dead": letters.map_or(0, |count| count.parked),
         "due": letters.map_or(0, |count| count.due),
         "lanes": lanes,
+        "inboxes": inboxes.map(inboxes::show).collect::<Vec<_>>(),
     }))
 }
 

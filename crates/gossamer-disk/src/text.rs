@@ -1,0 +1,85 @@
+//! The one reader of files that people type: whatever their editor or shell has added, the text is the same.
+
+use std::fs::File;
+use std::io::{self, ErrorKind, Read};
+use std::path::Path;
+
+/// Far above any configuration, policy or bundle of certificates; a wrong path to an image is refused at once.
+const BYTES_MAX: u64 = 64 << 20;
+
+/// Reads a file as [`decode`] does.
+pub fn read(path: impl AsRef<Path>) -> io::Result<String> {
+    read_from(File::open(path)?)
+}
+
+/// Like [`read`], for standard input or a file that is open.
+pub fn read_from(from: impl Read) -> io::Result<String> {
+    let mut bytes = Vec::new();
+    if from.take(BYTES_MAX + 1).read_to_end(&mut bytes)? as u64 > BYTES_MAX {
+        return Err(io::Error::new(
+            ErrorKind::FileTooLarge,
+            format!("it has more than {} MiB", BYTES_MAX >> 20),
+        ));
+    }
+    decode(&bytes)
+}
+
+/// Reads a file that holds one value, such as a password: without the line breaks and blank lines after it.
+pub fn read_value(path: impl AsRef<Path>) -> io::Result<String> {
+    Ok(value(&read(path)?).to_owned())
+}
+
+/// The text without a byte order mark, and with LF for CRLF. UTF-16, which PowerShell writes, is known by its mark.
+pub fn decode(bytes: &[u8]) -> io::Result<String> {
+    let text = match bytes {
+        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
+        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
+        [0xef, 0xbb, 0xbf, rest @ ..] | rest => String::from_utf8(rest.to_vec()).ok(),
+    };
+    let invalid = || io::Error::new(ErrorKind::InvalidData, "it is not text; save it as UTF-8");
+    Ok(text.ok_or_else(invalid)?.replace("\r\n", "\n"))
+}
+
+/// `text` up to the end of its last line that is not blank. Spaces in that line stay: a password may end with one.
+pub fn value(text: &str) -> &str {
+    let filled = text.trim_end().len();
+    let end =
+        text.get(filled..).and_then(|rest| rest.find(['\r', '\n'])).map_or(text.len(), |at| filled + at);
+    text.get(..end).unwrap_or(text)
+}
+
+fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Option<String> {
+    let (pairs, []) = bytes.as_chunks::<2>() else { return None };
+    char::decode_utf16(pairs.iter().copied().map(unit)).collect::<Result<_, _>>().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_way_to_save_a_text_reads_the_same() {
+        for clean in ["word", "a b ", "ä\n\n  🙂", " x\ty"] {
+            for end in ["", "\n", "\n\n", "\n \t\n"] {
+                for text in [format!("{clean}{end}"), format!("{clean}{end}").replace('\n', "\r\n")] {
+                    let marked = format!("\u{feff}{text}");
+                    let little = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
+                    let big = marked.encode_utf16().flat_map(u16::to_be_bytes).collect();
+                    for bytes in [text.into_bytes(), marked.into_bytes(), little, big] {
+                        let read = read_from(bytes.as_slice()).unwrap();
+                        assert_eq!(read, format!("{clean}{end}"));
+                        assert_eq!(value(&read), clean);
+                    }
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn what_is_no_text_is_refused() {
+        for bytes in [&b"caf\xe9"[..], b"\xff\xfea", b"\xff\xfe\x00\xd8"] {
+            assert!(decode(bytes).unwrap_err().to_string().contains("UTF-8"), "{bytes:?}");
+        }
+        assert_eq!(read_from(io::repeat(b'x')).unwrap_err().kind(), ErrorKind::FileTooLarge);
+    }
+}

@@ -1,0 +1,140 @@
+//! Which servers a client trusts: those below given authorities, and one whose self-signed certificate is given.
+
+use std::sync::{Arc, OnceLock};
+
+use reqwest::ClientBuilder;
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::{WebPkiServerVerifier, verify_server_name};
+use rustls::crypto::aws_lc_rs::default_provider;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::server::ParsedCertificate;
+use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
+
+/// What [`Trust::in_this_process`] has set.
+static OF_PROCESS: OnceLock<Trust> = OnceLock::new();
+
+/// Certificates that a client trusts, as curl's `--cacert` does. Cheap to clone.
+#[derive(Clone, Debug)]
+pub struct Trust(ClientConfig);
+
+/// Why a text names nobody to trust.
+#[derive(Debug, thiserror::Error)]
+pub enum InvalidTrust {
+    #[error("it contains no certificate in PEM format")]
+    Empty,
+    #[error("it contains a certificate that cannot be used")]
+    Malformed(#[source] Box<dyn std::error::Error + Send + Sync>),
+}
+
+#[derive(Debug)]
+struct Verifier {
+    given: Vec<CertificateDer<'static>>,
+    chains: Arc<WebPkiServerVerifier>,
+    system: Option<rustls_platform_verifier::Verifier>,
+}
+
+// === impl Trust ===
+
+impl Trust {
+    /// Trusts the certificates in `pem`, and no others.
+    pub fn only(pem: &str) -> Result<Self, InvalidTrust> {
+        Self::new(pem, false)
+    }
+
+    /// Trusts the certificates in `pem` and the system's.
+    pub fn also(pem: &str) -> Result<Self, InvalidTrust> {
+        Self::new(pem, true)
+    }
+
+    /// Trusts the file that `SSL_CERT_FILE` names, if there is a usable one.
+    pub fn from_environment() -> Option<Self> {
+        Self::also(&gossamer_disk::text::read(std::env::var_os("SSL_CERT_FILE")?).ok()?).ok()
+    }
+
+    /// Makes every [`Client`](crate::Client) that this process creates from now on use this. Only the first call counts.
+    pub fn in_this_process(self) {
+        OF_PROCESS.get_or_init(|| self);
+    }
+
+    pub(crate) fn of_process() -> Option<Self> {
+        OF_PROCESS.get().cloned().or_else(Self::from_environment)
+    }
+
+    pub fn apply(&self, builder: ClientBuilder) -> ClientBuilder {
+        builder.tls_backend_preconfigured(self.0.clone())
+    }
+
+    fn new(pem: &str, has_system: bool) -> Result<Self, InvalidTrust> {
+        let given: Vec<_> =
+            CertificateDer::pem_slice_iter(pem.as_bytes()).collect::<Result<_, _>>().map_err(malformed)?;
+        if given.is_empty() {
+            return Err(InvalidTrust::Empty);
+        }
+        let (provider, mut roots) = (Arc::new(default_provider()), RootCertStore::empty());
+        // Bundles of a system often have an ancient certificate or two.
+        roots.add_parsable_certificates(given.iter().cloned());
+        let chains = WebPkiServerVerifier::builder_with_provider(roots.into(), Arc::clone(&provider));
+        let system = has_system.then(|| rustls_platform_verifier::Verifier::new(Arc::clone(&provider)).ok());
+        let verifier =
+            Verifier { given, chains: chains.build().map_err(malformed)?, system: system.flatten() };
+        let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
+        let builder =
+            builder.map_err(malformed)?.dangerous().with_custom_certificate_verifier(Arc::new(verifier));
+        Ok(Self(builder.with_no_client_auth()))
+    }
+}
+
+fn malformed(error: impl std::error::Error + Send + Sync + 'static) -> InvalidTrust {
+    InvalidTrust::Malformed(Box::new(error))
+}
+
+// === impl Verifier ===
+
+impl ServerCertVerifier for Verifier {
+    fn verify_server_cert(
+        &self,
+        certificate: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        ocsp: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        match (self.chains.verify_server_cert(certificate, intermediates, name, ocsp, now), &self.system) {
+            // `openssl req -x509` marks a self-signed certificate as an authority, which rustls refuses for a server,
+            // after it has checked the dates.
+            (Err(Error::InvalidCertificate(CertificateError::Other(_))), _)
+                if self.given.iter().any(|given| given == certificate) =>
+            {
+                verify_server_name(&ParsedCertificate::try_from(certificate)?, name)?;
+                Ok(ServerCertVerified::assertion())
+            }
+            (Err(error), Some(system)) => {
+                system.verify_server_cert(certificate, intermediates, name, ocsp, now).map_err(|_| error)
+            }
+            (verified, _) => verified,
+        }
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        self.chains.verify_tls12_signature(message, certificate, signature)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        self.chains.verify_tls13_signature(message, certificate, signature)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.chains.supported_verify_schemes()
+    }
+}

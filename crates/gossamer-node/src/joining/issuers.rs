@@ -1,0 +1,116 @@
+//! Asks the cores for a certificate, wherever their names lead in each round.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use bytes::Bytes;
+use gossamer_cluster::{Patience, Round, Strangers, StrangersError};
+use gossamer_identity::{Identity, JoinToken, NodeKey, Pin, admit};
+use gossamer_wire::{JoinConfirm, JoinRequest, JoinResponse, NodeId, method};
+use tokio::time::sleep;
+use tracing::{info, warn};
+
+use super::{A_FEW_ROUNDS, JoinError};
+use crate::address::{Address, resolve_all};
+
+/// The pause after the first round without an answer. It doubles up to the last, within which a core that comes up is
+/// found.
+const PAUSE_FIRST: Duration = Duration::from_millis(250);
+const PAUSE_LAST: Duration = Duration::from_secs(3);
+
+/// Cores that answer nodes without a valid certificate.
+#[derive(Clone, Debug)]
+pub struct Issuers {
+    addresses: Vec<Address>,
+    pins: Vec<Pin>,
+    avoided: BTreeSet<NodeId>,
+}
+
+impl Issuers {
+    /// Cores at these addresses, whose chains end in a root with one of these pins.
+    pub fn at(mut addresses: Vec<Address>, pins: Vec<Pin>) -> Self {
+        // An address may be that of a core that is long gone, and costs seconds then.
+        addresses.sort_by_key(|address| !address.is_name());
+        Self { addresses, pins, avoided: BTreeSet::new() }
+    }
+
+    /// The cores that a token names, and those at `more`.
+    pub fn of(token: &JoinToken, more: &[Address]) -> Self {
+        let names = token.names().iter().filter_map(|name| name.parse().ok());
+        let addresses =
+            names.chain(token.cores().iter().copied().map(Address::Ip)).chain(more.iter().cloned());
+        Self::at(addresses.collect(), token.pins())
+    }
+
+    /// Refuses these cores, and the nodes that they have certified.
+    pub(crate) fn avoiding(self, avoided: BTreeSet<NodeId>) -> Self {
+        Self { avoided, ..self }
+    }
+
+    /// Trades a token for a certificate, which the caller has to store and then [`confirm`](Self::confirm). A core also
+    /// sends the signing request for its CA key.
+    pub async fn join(
+        &self,
+        token: &JoinToken,
+        (key, authority_csr): (NodeKey, Option<Bytes>),
+        patience: Patience,
+    ) -> Result<(Identity, JoinResponse), JoinError> {
+        let (token_id, secret) = (token.id().to_string(), token.secret().reveal());
+        let request =
+            JoinRequest { token_id, secret, csr: key.signing_request()?.into(), authority_csr }.encode();
+        info!(mesh = %token.mesh(), node = %key.node(), token = %token.id(), "Joining");
+        let response =
+            JoinResponse::decode(&self.ask(patience, method::JOIN, || Ok(request.clone())).await?)?;
+        Ok((admit(key, token, &response)?, response))
+    }
+
+    /// Burns the token, and returns whether a core has answered. A failure does not keep the node out: the token is tied
+    /// to its key, and expires.
+    pub async fn confirm(&self, token: &JoinToken, identity: &Identity) -> bool {
+        let (token_id, secret) = (token.id().to_string(), token.secret().reveal());
+        let request =
+            JoinConfirm { token_id, secret, certificate_digest: identity.peer().certificate }.encode();
+        match self.ask(A_FEW_ROUNDS, method::CONFIRM, || Ok(request.clone())).await {
+            Ok(_) => true,
+            Err(JoinError::Refused(refusal)) => {
+                warn!(%refusal, "Cannot burn the token");
+                true
+            }
+            Err(_) => {
+                warn!("No core burnt the token; it stays tied to this node until it expires");
+                false
+            }
+        }
+    }
+
+    /// Asks until there is an answer, no hope of one, or no patience left.
+    pub async fn ask(
+        &self,
+        patience: Patience,
+        method: &str,
+        request: impl Fn() -> Result<Bytes, JoinError>,
+    ) -> Result<Bytes, JoinError> {
+        let (mut pause, mut rounds) = (PAUSE_FIRST, 1_u32);
+        loop {
+            match (self.round(method, &request()?).await?, patience) {
+                (Round::Answered(answer), _) => return Ok(answer),
+                (Round::Refused(refusal), _) => return Err(JoinError::Refused(refusal)),
+                (Round::Unanswered, Patience::Rounds(most)) if rounds >= most => {
+                    return Err(JoinError::Unanswered);
+                }
+                (Round::Unanswered, Patience::Rounds(_) | Patience::Endless) => sleep(pause).await,
+            }
+            (pause, rounds) = ((pause * 2).min(PAUSE_LAST), rounds.saturating_add(1));
+        }
+    }
+
+    async fn round(&self, method: &str, request: &Bytes) -> Result<Round, StrangersError> {
+        let addresses = resolve_all(&self.addresses).await;
+        if addresses.is_empty() && !self.addresses.is_empty() {
+            let names: Vec<_> = self.addresses.iter().map(ToString::to_string).collect();
+            warn!(names = names.join(", "), "No name of a core can be resolved yet");
+            return Ok(Round::Unanswered);
+        }
+        Ok(Strangers::avoiding(addresses, self.pins.clone(), &self.avoided)?.round(method, request).await)
+    }
+}

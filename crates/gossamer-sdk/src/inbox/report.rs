@@ -1,0 +1,81 @@
+//! What the inbox tells cores and supervisors: what waits, what is stuck, and whether an event may be acknowledged.
+
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, MutexGuard, OnceLock, PoisonError};
+use std::time::Duration;
+
+use bytes::Bytes;
+use gossamer_cluster::{Refusal, RefusalKind};
+use gossamer_events::Position;
+use gossamer_identity::Peer;
+use gossamer_node::member::Answers;
+use gossamer_node::readiness::Check;
+use gossamer_oci::RepositoryName;
+use gossamer_wire::{InboxReport, Role, method};
+use tokio::time::Instant;
+
+use super::attempts::Attempts;
+use super::{Inbox, WaitError};
+
+/// How long a delivery waits for its handler if the disk does not last. Other repositories may be in the same batch.
+const HANDLED_WITHIN: Duration = Duration::from_secs(5);
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+
+/// Answers cores that ask about the inbox, once it is open.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct InboxCalls(pub(crate) Arc<OnceLock<Inbox>>);
+
+impl Inbox {
+    /// The same inbox. On a disk that may end with the process, it acknowledges an event only once that is handled.
+    pub(crate) fn ephemeral(self, is_ephemeral: bool) -> Self {
+        Self { is_ephemeral, ..self }
+    }
+
+    /// Whether a stored event survives this process, now or after a short wait.
+    pub(crate) async fn is_safe(&self, repository: &RepositoryName, event: Position) -> bool {
+        let began = Instant::now();
+        while self.is_ephemeral {
+            match self.handled(event, LOOK_EVERY).await {
+                Ok(()) | Err(WaitError::GivenUp(_)) => break,
+                Err(WaitError::TimedOut(_))
+                    if began.elapsed() < HANDLED_WITHIN && !self.attempts().is_failing(repository) => {}
+                Err(WaitError::TimedOut(_) | WaitError::Database(_)) => return false,
+            }
+        }
+        true
+    }
+
+    /// Without repositories and reasons: anyone may read it.
+    pub(crate) fn check(&self) -> Check {
+        let InboxReport { pending, stuck } = self.report();
+        match stuck.first() {
+            None => Check::ok("inbox", format!("{pending} events wait")),
+            Some(oldest) => {
+                let (sequence, seconds) = (oldest.sequence, oldest.seconds);
+                Check::failed(
+                    "inbox",
+                    format!("stuck at event {sequence} for {seconds} s; `gossamer doctor` says why"),
+                )
+            }
+        }
+    }
+
+    fn report(&self) -> InboxReport {
+        let stuck = self.attempts().stuck(Instant::now().into_std());
+        InboxReport { pending: self.pending.load(Ordering::Relaxed), stuck }
+    }
+
+    pub(super) fn attempts(&self) -> MutexGuard<'_, Attempts> {
+        self.attempts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Answers for InboxCalls {
+    async fn answer(&self, peer: Peer, method: &str, _request: Bytes) -> Result<Bytes, Refusal> {
+        match (method, peer.id.role) {
+            (method::INBOX, Role::Core) => Ok(self.0.get().map(Inbox::report).unwrap_or_default().encode()),
+            (method::INBOX, _) => Err(Refusal::new(RefusalKind::Forbidden, "only cores may ask this")),
+            _ => Err(Refusal::new(RefusalKind::UnknownMethod, method)),
+        }
+    }
+}

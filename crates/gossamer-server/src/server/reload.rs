@@ -1,0 +1,94 @@
+//! What a running core adopts from its changed configuration file: all of it, or nothing.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use gossamer_policy::{Policies, Policy};
+use toml::{Table, Value};
+
+use super::InvalidSetup;
+use crate::access::{Access, AccessError, Rules};
+use crate::admission::Admission;
+use crate::config::ConfigFile;
+use crate::decisions::Decisions;
+use crate::error::StartError;
+use crate::issuer::Issuer;
+
+/// The parts of `access` that are not reloaded.
+const FIXED_IN_ACCESS: [&str; 2] = ["tokens", "admin_token_file"];
+
+/// The policies of a configuration.
+pub(super) struct Reloadable {
+    pub(super) rules: Rules,
+    pub(super) admission: Option<Arc<Policy>>,
+}
+
+pub(super) struct Reloader {
+    /// The file, and what of it is fixed since the start.
+    pub(super) file: Option<(PathBuf, Table)>,
+    pub(super) listen: SocketAddr,
+    pub(super) policies: Policies,
+    pub(super) access: Arc<Access>,
+    pub(super) admission: Option<Admission>,
+    pub(super) decisions: Arc<Decisions>,
+    pub(super) issuer: Issuer,
+}
+
+impl Reloadable {
+    pub(super) fn read(file: &ConfigFile, policies: &Policies) -> Result<Self, AccessError> {
+        let ConfigFile { config, additions, .. } = file;
+        let accepts_certificates = config.tls.client_authorities.is_some();
+        Ok(Self {
+            rules: Rules::new(
+                policies.clone(),
+                &config.access,
+                &additions.issuer_token_files,
+                accepts_certificates,
+            )?,
+            admission: additions
+                .admission
+                .as_ref()
+                .map(|admission| admission.compile(policies))
+                .transpose()?,
+        })
+    }
+}
+
+impl Reloader {
+    pub(super) fn reload(&self) -> Result<Vec<String>, InvalidSetup> {
+        self.decisions.reopen_log();
+        let Some((path, at_start)) = &self.file else { return Ok(Vec::new()) };
+        let file = ConfigFile::read(path)?;
+        file.config.access.check(self.listen).map_err(StartError::from)?;
+        let Reloadable { rules, admission } =
+            Reloadable::read(&file, &self.policies).map_err(StartError::from)?;
+        self.issuer.admit_workloads(file.additions.join.open()?);
+        self.access.replace(rules);
+        if let Some((running, policy)) = self.admission.as_ref().zip(admission) {
+            running.replace(policy);
+        }
+        let now = fixed(path);
+        let keys: BTreeSet<_> = at_start.keys().chain(now.keys()).collect();
+        Ok(keys.into_iter().filter(|key| at_start.get(*key) != now.get(*key)).cloned().collect())
+    }
+}
+
+/// The keys of a file that a reload does not adopt. Of `admission`, that is whether there is one.
+pub(super) fn fixed(path: &Path) -> Table {
+    let mut table: Table =
+        gossamer_disk::text::read(path).ok().and_then(|text| text.parse().ok()).unwrap_or_default();
+    table.remove("join");
+    table.get_mut("admission").into_iter().for_each(|admission| *admission = Value::Boolean(true));
+    let access = table.remove("access");
+    for key in FIXED_IN_ACCESS {
+        table.extend(
+            access
+                .as_ref()
+                .and_then(|access| access.get(key))
+                .map(|value| (format!("access.{key}"), value.clone())),
+        );
+    }
+    table
+}

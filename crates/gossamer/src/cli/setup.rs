@@ -1,0 +1,60 @@
+//! What can be typed after `gossamer init`, `gossamer config` and `gossamer login`.
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+
+use super::Password;
+
+#[derive(Debug, Args)]
+pub(crate) struct Init {
+    /// Directory for the configuration; no file in it is replaced.
+    #[arg(default_value = ".")]
+    pub directory: PathBuf,
+    /// Name of the mesh, which cannot be changed later.
+    #[arg(long, default_value = "gossamer")]
+    pub mesh: String,
+    /// The first user, who may do everything.
+    #[arg(long, default_value = "admin")]
+    pub user: String,
+    #[command(flatten)]
+    pub password: Password,
+    /// A name or IP address at which other machines reach this one. The core then listens on every interface, over TLS
+    /// with a self-signed certificate. May be repeated.
+    #[arg(long = "host", value_name = "HOST")]
+    pub hosts: Vec<String>,
+    /// Port for clients. The mesh uses the next two.
+    #[arg(long, default_value_t = 5000, value_parser = clap::value_parser!(u16).range(1..=65533))]
+    pub port: u16,
+    /// Bundled plugins to run; `--plugins ''` for none.
+    #[arg(long, value_delimiter = ',', default_value = "static,yum,pypi")]
+    pub plugins: Vec<String>,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Config {
+    /// Read a configuration and every file that it names, without starting anything; exits with 1 if one is invalid.
+    Check {
+        /// Configurations of cores, and of agents: those with a `[[process]]`.
+        #[arg(required = true, env = "GOSSAMER_CONFIG")]
+        files: Vec<PathBuf>,
+    },
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Login {
+    /// The core, such as `https://registry.example.org`. Default: that of `--address`.
+    pub url: Option<String>,
+    /// Your name in the core's accounts file.
+    #[arg(short, long, required_unless_present = "token_file")]
+    pub user: Option<String>,
+    /// File whose first line is the password; `-` reads standard input. Default: prompt on the terminal.
+    #[arg(long, value_name = "FILE", requires = "user")]
+    pub password_file: Option<PathBuf>,
+    /// File with the administrator's token, instead of a user.
+    #[arg(long, value_name = "FILE", conflicts_with = "user")]
+    pub token_file: Option<PathBuf>,
+    /// The core's self-signed certificate or its certificate authority, in PEM.
+    #[arg(long, value_name = "FILE")]
+    pub ca: Option<PathBuf>,
+}

@@ -1,0 +1,135 @@
+//! `gossamer init`: writes the files of a private core and of an agent that runs the bundled plugins.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::Context as _;
+use gossamer_access::accounts::{Account, AccountsFile};
+use gossamer_disk::Readers;
+use gossamer_identity::{Grant, GrantPattern, write_self_signed};
+use gossamer_node::Address;
+use gossamer_server::Config;
+use serde_json::json;
+
+use super::user;
+use crate::bundled::{self, Bundled};
+use crate::cli::{Init, Output};
+use crate::exit::{Class, Failure};
+use crate::{dev, print};
+
+/// What is written besides a manifest for each plugin.
+const NAMES: [&str; 7] = ["core.toml", "agent.toml", "agent.token", "accounts", "tls.pem", "tls.key", "data"];
+
+pub(super) async fn run(options: Init, output: Output) -> anyhow::Result<()> {
+    let Init { directory, mesh, user, password, hosts, port, plugins } = options;
+    let whole = std::path::absolute(&directory).context("cannot find the directory")?;
+    let plugins = plugins.iter().filter(|name| !name.is_empty()).map(|name| bundled::find(name));
+    let mut plugins: Vec<&Bundled> = plugins.collect::<Result<_, _>>()?;
+    plugins.sort_by_key(|plugin| plugin.name);
+    plugins.dedup_by_key(|plugin| plugin.name);
+    refuse_to_replace(&whole, &plugins)?;
+    let urls = hosts.iter().map(|host| url(host, port)).collect::<Result<Vec<_>, _>>()?;
+    let core = core(&whole, &mesh, port, !hosts.is_empty());
+    let config = Config::parse(&core).context("cannot use these options")?;
+    let account = Account {
+        name: user::parse(&user)?,
+        groups: vec![user::parse("admins")?],
+        hash: user::hash(password)?,
+    };
+    // Nothing is written before all that was typed has been accepted.
+    let written = write(&whole, (&config, &core), account, (&hosts, &plugins)).await;
+    written.with_context(|| format!("cannot write into {}", whole.display()))?;
+    let url = urls.into_iter().next().unwrap_or_else(|| format!("http://127.0.0.1:{port}"));
+    let [core, agent, ca] = ["core.toml", "agent.toml", "tls.pem"].map(|name| directory.join(name));
+    let (agent, ca) = ((!plugins.is_empty()).then_some(agent), (!hosts.is_empty()).then_some(ca));
+    if output == Output::Json {
+        return print::json(&json!({ "core": core, "agent": agent, "ca": ca, "address": url, "user": user }));
+    }
+    let gossamer = dev::this_program();
+    println!("Wrote the mesh {mesh} to {}. Start it, each in a terminal of its own:\n", whole.display());
+    println!("  {gossamer} core --config {}", core.display());
+    agent.inspect(|agent| {
+        println!("  {gossamer} agent --config {}    # its token lasts a week", agent.display())
+    });
+    let ca = ca.map(|ca| format!(" --ca {}", ca.display())).unwrap_or_default();
+    println!("\nThen:\n\n  {gossamer} login {url} --user {user}{ca}\n  {gossamer} mesh plugins");
+    Ok(())
+}
+
+fn refuse_to_replace(directory: &Path, plugins: &[&Bundled]) -> Result<(), Failure> {
+    let paths = NAMES.iter().map(|name| directory.join(name));
+    match paths.chain(plugins.iter().map(|plugin| manifest(directory, plugin))).find(|path| path.exists()) {
+        Some(path) => Err(Failure::new(Class::Failed, format!("{} already exists", path.display()))
+            .advise("Nothing was changed. Name a new directory: `gossamer init DIRECTORY`.")),
+        None => Ok(()),
+    }
+}
+
+fn url(host: &str, port: u16) -> Result<String, Failure> {
+    let address = Address::with_default_port(host, port).ok().filter(|_| host.parse::<Address>().is_err());
+    let invalid = || {
+        Failure::new(Class::Failed, format!("{host:?} is not a host name or an IP address, without a port"))
+    };
+    address.filter(|_| !host.starts_with('[')).map(|address| format!("https://{address}")).ok_or_else(invalid)
+}
+
+async fn write(
+    directory: &Path,
+    (config, core): (&Config, &str),
+    account: Account,
+    (hosts, plugins): (&[String], &[&Bundled]),
+) -> anyhow::Result<()> {
+    fs::create_dir_all(directory)?;
+    AccountsFile::new(directory.join("accounts")).update(|accounts| {
+        accounts.put(account.clone());
+        anyhow::Ok(())
+    })?;
+    if !hosts.is_empty() {
+        let hosts = [hosts, &["localhost".to_owned(), "127.0.0.1".to_owned()]].concat();
+        write_self_signed(&hosts, &directory.join("tls.pem"), &directory.join("tls.key"))?;
+    }
+    if !plugins.is_empty() {
+        let names = plugins.iter().filter_map(|plugin| GrantPattern::of_plugin(plugin.name).ok());
+        let media_types = names.chain(plugins.iter().flat_map(|plugin| plugin.grant())).collect();
+        let token = config.found(Grant { role: gossamer_wire::Role::Agent, media_types }).await?;
+        gossamer_disk::replace(&directory.join("agent.token"), token.reveal().as_bytes(), Readers::Owner)?;
+        fs::write(directory.join("agent.toml"), agent(plugins))?;
+    }
+    let program = std::env::current_exe()?;
+    for plugin in plugins {
+        let document = json!({ "name": plugin.name, "command": [program, "plugin", "run", plugin.name] });
+        fs::write(manifest(directory, plugin), format!("{document:#}\n"))?;
+    }
+    Ok(fs::write(directory.join("core.toml"), core)?)
+}
+
+fn manifest(directory: &Path, plugin: &Bundled) -> PathBuf {
+    directory.join(format!("{}.json", plugin.name))
+}
+
+fn core(directory: &Path, mesh: &str, port: u16, is_public: bool) -> String {
+    let [data, accounts, certificate, key] = ["data/core", "accounts", "tls.pem", "tls.key"]
+        .map(|name| toml::Value::from(directory.join(name).display().to_string()));
+    let (mesh, ip) = (toml::Value::from(mesh), if is_public { "0.0.0.0" } else { "127.0.0.1" });
+    let [for_clients, for_plugins, for_gossip] = [0, 1, 2].map(|next| format!("\"{ip}:{}\"", port + next));
+    let tls = if is_public {
+        format!("\n[tls]\ncertificate = {certificate}\nkey = {key}\n")
+    } else {
+        String::new()
+    };
+    format!(
+        "# A core. config/core.toml of Gossamer has every key; `gossamer config check` tests this file.\n\
+         mesh = {mesh}\ndata = {data}\nlisten = {for_clients}\nmesh_listen = {for_plugins}\n\n\
+         [cluster]\nlisten = {for_gossip}\n{tls}\n\
+         [access]\n# Add users with `gossamer user --accounts FILE add NAME`.\naccounts = {accounts}\n\
+         rules = [{{ principals = [\"group/admins\"], repositories = [\"**\"], actions = [\"*\", \"administer\"] }}]\n"
+    )
+}
+
+fn agent(plugins: &[&Bundled]) -> String {
+    let process = |Bundled { name, .. }: &&Bundled| {
+        format!("\n[[process]]\nname = \"{name}\"\nmanifest = \"{name}.json\"\nplugin = \"{name}\"\n")
+    };
+    let head = "# An agent. config/agent.toml of Gossamer has every key.\ndata = \"data/agent\"\njoin_file = \"agent.token\"\n";
+    plugins.iter().map(process).fold(head.to_owned(), |text, process| text + &process)
+}

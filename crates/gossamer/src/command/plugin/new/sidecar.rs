@@ -1,0 +1,88 @@
+//! A new plugin for a sidecar: a program, its manifest and its policy.
+
+use std::fs;
+use std::path::Path;
+
+use anyhow::Context as _;
+use serde_json::json;
+
+use crate::cli::{Language, Output};
+use crate::program::MANIFEST;
+use crate::{dev, print};
+
+const POLICY: &str = include_str!("../../../../templates/policy.rego");
+
+/// Where the driver `exec` looks for programs.
+const SYSTEM: [&str; 3] = ["/usr/local/bin", "/usr/bin", "/bin"];
+
+/// A program that is the same for every name: the paths of its requests tell it its own.
+pub(super) struct Template {
+    file: &'static str,
+    source: &'static str,
+    /// None for a program that is compiled.
+    interpreter: Option<&'static str>,
+}
+
+impl Template {
+    pub(super) fn of(language: Language) -> Option<Self> {
+        let (file, source, interpreter) = match language {
+            Language::Rust => return None,
+            Language::Python => {
+                ("plugin.py", include_str!("../../../../templates/plugin.py"), Some("python3"))
+            }
+            Language::Node => ("plugin.mjs", include_str!("../../../../templates/plugin.mjs"), Some("node")),
+            Language::Go => ("plugin.go", include_str!("../../../../templates/plugin.go"), None),
+        };
+        Some(Self { file, source, interpreter })
+    }
+
+    pub(super) fn create(
+        &self,
+        directory: &Path,
+        name: &str,
+        media_types: Vec<String>,
+        output: Output,
+    ) -> anyhow::Result<()> {
+        let media_types =
+            if media_types.is_empty() { vec![format!("application/vnd.{name}.v1")] } else { media_types };
+        self.write(directory, name, &media_types)
+            .with_context(|| format!("cannot write {}", directory.display()))?;
+        if output == Output::Json {
+            return print::json(&json!({ "plugin": name, "path": directory, "sdk": null }));
+        }
+        let (place, gossamer) = (directory.display(), dev::this_program());
+        let url = format!("http://127.0.0.1:5000/artifacts/{name}/docs/README.md");
+        println!("Created {place}. The plugin is in {}, and its routes in policy.rego.\n", self.file);
+        println!("Run it:    {gossamer} dev --plugin {place}");
+        println!("Try it:    curl -T README.md {url}\n           curl {url}");
+        println!("Test it:   {gossamer} plugin test {place}");
+        Ok(())
+    }
+
+    fn write(&self, directory: &Path, name: &str, media_types: &[String]) -> std::io::Result<()> {
+        let command = match self.interpreter {
+            Some(interpreter) => vec![located(interpreter), self.file.to_owned()],
+            None => vec!["./plugin".to_owned()],
+        };
+        let mesh = json!({ "version": "0.1.0", "media_types": media_types, "policy": "policy.rego", "events": "/events" });
+        fs::create_dir_all(directory)?;
+        fs::write(
+            directory.join(MANIFEST),
+            format!("{:#}\n", json!({ "name": name, "command": command, "mesh": mesh })),
+        )?;
+        fs::write(directory.join("policy.rego"), POLICY)?;
+        if self.interpreter.is_none() {
+            fs::write(directory.join("go.mod"), "module plugin\n\ngo 1.22\n")?;
+            fs::write(directory.join(".gitignore"), "/plugin\n")?;
+        }
+        fs::write(directory.join(self.file), self.source)
+    }
+}
+
+/// The name if the system has such a program, otherwise its path on this user's `PATH`.
+fn located(name: &str) -> String {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let own = std::env::split_paths(&path).map(|directory| directory.join(name)).find(|file| file.is_file());
+    let is_of_system = SYSTEM.iter().any(|directory| Path::new(directory).join(name).is_file());
+    own.filter(|_| !is_of_system).map_or_else(|| name.to_owned(), |file| file.display().to_string())
+}

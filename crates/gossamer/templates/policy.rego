@@ -1,0 +1,19 @@
+# Routes /artifacts/<plugin>/<repository>/<name>. The core itself serves a file; the program stores and deletes it.
+package router
+
+import rego.v1
+
+default output := {"action": "not_found", "reason": "files are at /artifacts/PLUGIN/REPOSITORY/NAME"}
+
+file := regex.find_all_string_submatch_n(`^/(artifacts/[^/]+/[a-z0-9]+(?:[._-][a-z0-9]+){0,16})/([^/]+)$`, input.path, 1)[0]
+
+output := {"action": "blob", "repository": repository, "digest": digest} if {
+	input.method in {"GET", "HEAD"}
+	[_, repository, name] := file
+
+	# The tag of a file is the SHA-256 of its name.
+	digest := oci.blob_digest(sprintf("%s:%s", [repository, crypto.sha256(name)]), "mediatype", "application/octet-stream")
+}
+
+# The core checks the user's rights on `repository`, and picks the instance that owns it.
+output := {"action": "forward", "repository": file[1]} if input.method in {"PUT", "DELETE"}
