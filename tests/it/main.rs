@@ -18,6 +18,7 @@ mod compat;
 mod conformance;
 mod cores;
 mod crash;
+mod deploying;
 mod doctor;
 mod drivers;
 mod dry_runs;

@@ -16,7 +16,6 @@ use serde_json::{Value, json};
 use tokio::sync::mpsc;
 
 use crate::forwarding::Load;
-use crate::units::example;
 use crate::{core, governed};
 
 /// Starts the sidecar of an example, whose plugin has the same name, and waits until it is routed to.
@@ -211,20 +210,6 @@ async fn manifests_that_cannot_be_plugins_are_refused_with_a_reason() {
     assert!(refusal(wrong, &[]).contains("mesh.version: \"first\""));
     let good = r#"{"name": "x", "command": ["true"], "mesh": {"version": "1.0.0"}}"#;
     assert!(refusal(good, &["--address", "192.0.2.1:80"]).contains("not on the loopback interface"));
-}
-
-#[test]
-fn kubernetes_accepts_the_example_pod() {
-    if tool::find("kubectl").is_none() {
-        return;
-    }
-    // Unlike other commands, this one drops the fields that it does not know.
-    let mut read = Command::new("kubectl");
-    read.args(["set", "env", "--local", "-o", "json", "READ=yes", "-f"])
-        .arg(example("sidecar.kubernetes.yaml"));
-    let read: Value = serde_json::from_str(&tool::run(&mut read)).unwrap();
-    let sidecar = &read["spec"]["template"]["spec"]["initContainers"][0];
-    assert_eq!((&sidecar["args"][0], &sidecar["restartPolicy"]), (&json!("sidecar"), &json!("Always")));
 }
 
 #[tokio::test(flavor = "multi_thread")]

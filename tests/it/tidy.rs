@@ -11,26 +11,33 @@ const EDGES: &[(&str, &[&str])] = &[
     ("gossamer-disk", &[]),
     ("gossamer-goplugin", &[]),
     ("gossamer-drivers", &["disk", "goplugin"]),
-    ("gossamer-jobs", &["drivers", "goplugin"]),
-    ("gossamer-egress", &[]),
+    ("gossamer-jobs", &["disk", "drivers", "goplugin"]),
+    ("gossamer-egress", &["disk"]),
     ("gossamer-events", &["oci"]),
     ("gossamer-install", &["disk", "egress", "oci"]),
     ("gossamer-wire", &["oci", "events"]),
     ("gossamer-identity", &["disk", "oci", "wire"]),
     ("gossamer-cluster", &["disk", "identity", "wire"]),
-    ("gossamer-access", &["disk", "oci"]),
-    ("gossamer-policy", &["oci"]),
+    ("gossamer-node", &["cluster", "disk", "identity", "oci", "wire"]),
+    ("gossamer-access", &["disk", "egress", "oci"]),
+    ("gossamer-policy", &["disk", "oci"]),
     ("gossamer-registry", &["disk", "oci", "events"]),
-    ("gossamer-sinks", &["egress", "events", "oci", "wire"]),
+    ("gossamer-sinks", &["disk", "egress", "events", "oci", "wire"]),
     (
         "gossamer-agent",
-        &["disk", "cluster", "drivers", "events", "goplugin", "identity", "oci", "sdk", "sinks", "wire"],
+        &[
+            "disk", "cluster", "drivers", "events", "goplugin", "identity", "node", "oci", "sdk", "sinks",
+            "wire",
+        ],
     ),
     (
         "gossamer-server",
-        &["disk", "access", "policy", "registry", "cluster", "events", "identity", "oci", "sinks", "wire"],
+        &[
+            "disk", "access", "policy", "registry", "cluster", "events", "identity", "node", "oci", "sinks",
+            "wire",
+        ],
     ),
-    ("gossamer-sdk", &["disk", "cluster", "events", "identity", "oci", "wire"]),
+    ("gossamer-sdk", &["disk", "cluster", "events", "identity", "node", "oci", "wire"]),
     ("gossamer-plugin-pypi", &["egress", "sdk"]),
     ("gossamer-plugin-static", &["sdk"]),
     ("gossamer-plugin-yum", &["egress", "sdk"]),
@@ -39,8 +46,12 @@ const EDGES: &[(&str, &[&str])] = &[
         &[
             "access",
             "agent",
+            "disk",
             "drivers",
+            "egress",
             "identity",
+            "node",
+            "wire",
             "install",
             "jobs",
             "server",
@@ -116,6 +127,7 @@ const PURE: &[&str] = &[
     "crates/gossamer-policy/src/table.rs",
     "crates/gossamer-registry/src/store/ownership.rs",
     "crates/gossamer-server/src/binding/rule.rs",
+    "crates/gossamer-server/src/issuer/workloads/rules.rs",
     "crates/gossamer-registry/src/catalog/postgres/conninfo.rs",
 ];
 
@@ -161,6 +173,44 @@ fn crates_depend_only_on_those_below_them() {
         }
     }
     assert_eq!(seen.len(), EDGES.len(), "the table of edges names a crate that is gone");
+}
+
+#[test]
+fn the_modules_of_the_server_import_each_other_in_one_direction() {
+    let source = root().join("crates/gossamer-server/src");
+    let mut imports: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    for file in
+        rust_files(&source).iter().filter(|file| !file.ends_with("tests.rs") && !file.ends_with("lib.rs"))
+    {
+        let module = file
+            .strip_prefix(&source)
+            .unwrap()
+            .iter()
+            .next()
+            .unwrap()
+            .to_str()
+            .unwrap()
+            .trim_end_matches(".rs");
+        let text = fs::read_to_string(file).unwrap();
+        let code = text.lines().filter(|line| !line.trim_start().starts_with("//"));
+        let named = code.flat_map(|line| line.split("crate::").skip(1)).flat_map(|path| {
+            match path.strip_prefix('{') {
+                Some(several) => several.split([',', ' ', '}']).collect(),
+                None => Vec::from_iter(path.split([':', ';']).next()),
+            }
+        });
+        imports
+            .entry(module.to_owned())
+            .or_default()
+            .extend(named.filter(|name| *name != module).map(str::to_owned));
+    }
+    assert!(imports["http"].contains("gateway"));
+    while let Some((lowest, _)) =
+        imports.iter().find(|(_, its)| its.iter().all(|name| !imports.contains_key(name)))
+    {
+        imports.remove(&lowest.clone());
+    }
+    assert!(imports.is_empty(), "these modules are in or above a cycle: {:?}", imports.keys());
 }
 
 #[test]

@@ -17,6 +17,7 @@ pub mod raw;
 pub mod receiver;
 pub mod rpms;
 pub mod seaweedfs;
+pub mod site;
 pub mod split_network;
 pub mod standalone;
 pub mod steady_load;

@@ -127,10 +127,7 @@ impl Sidecar {
         let endpoint = Endpoint::open(this.mesh_config.declaration.media_types.first().cloned()).await;
         let endpoint = endpoint.map_err(|error| unbound(([127, 0, 0, 1], 0).into(), error))?;
         // Open between the runs, too: while the program starts or is down, the sidecar is alive and not ready.
-        let health = match options.health.filter(|address| address.port() != 0) {
-            Some(address) => Health::open(Some(address)).await.map_err(|error| unbound(address, error))?,
-            None => Health::open(None).await.map_err(RunError::Runtime)?,
-        };
+        let health = Health::hold(options.health).await.map_err(RunError::Runtime)?;
         run_with_restarts(&name, this.retry_policy(), stop.clone(), async |run| {
             let outcome = this
                 .run_once(

@@ -95,6 +95,15 @@ impl Health {
         Ok(Self { state, _listener: Some(guard) })
     }
 
+    /// Like [`open`](Self::open), for a process that runs several members in turn and must answer in between. They
+    /// would not find a port that the kernel chose, so that is left to them.
+    pub async fn hold(address: Option<SocketAddr>) -> io::Result<Self> {
+        let opened = Self::open(address.filter(|address| address.port() != 0)).await;
+        opened.map_err(|error| {
+            io::Error::new(error.kind(), format!("cannot listen at GOSSAMER_HEALTH: {error}"))
+        })
+    }
+
     fn find(address: SocketAddr) -> Option<Self> {
         let mut open = lock(&OPEN);
         open.retain(|(_, guard, _)| guard.strong_count() > 0);

@@ -29,7 +29,7 @@ func registry(caller *http.Request, method, target string, body io.Reader, to fu
 }
 
 func file(w http.ResponseWriter, r *http.Request) {
-	repository, name := path.Dir(r.URL.Path), path.Base(r.URL.Path)
+	repository, name := path.Dir(r.URL.Path)+"/files", path.Base(r.URL.Path)
 	target := "/files" + repository + "?name=" + url.QueryEscape(name)
 	if r.Method == http.MethodDelete {
 		target = fmt.Sprintf("/v2%s/manifests/%x", repository, sha256.Sum256([]byte(name)))

@@ -39,7 +39,7 @@ createServer({ requestTimeout: 0 }, async (caller, answer) => {
   try {
     if (caller.method === "POST") return answer.writeHead(await handle(caller)).end();
     const parts = decodeURIComponent(String(caller.url).split("?")[0]).split("/");
-    const [repository, name] = [parts.slice(1, -1).join("/"), parts[parts.length - 1]];
+    const [repository, name] = [`${parts.slice(1, -1).join("/")}/files`, parts[parts.length - 1]];
     const tag = createHash("sha256").update(name).digest("hex");
     const done = await (caller.method === "PUT"
       ? registry(caller, "PUT", `/files/${repository}?name=${encodeURIComponent(name)}`)

@@ -36,7 +36,7 @@ class Plugin(BaseHTTPRequestHandler):
 
     def file(self) -> tuple[str, str]:
         repository, name = unquote(urlsplit(self.path).path)[1:].rsplit("/", 1)
-        return repository, name
+        return f"{repository}/files", name
 
     def registry(self, method: str, path: str, length: int = 0) -> HTTPResponse:
         """Asks the registry with the caller's rights, and passes on `length` bytes of the request."""

@@ -7,12 +7,13 @@ default output := {"action": "not_found", "reason": "files are at /artifacts/PLU
 
 file := regex.find_all_string_submatch_n(`^/(artifacts/[^/]+/[a-z0-9]+(?:[._-][a-z0-9]+){0,16})/([^/]+)$`, input.path, 1)[0]
 
-output := {"action": "blob", "repository": repository, "digest": digest} if {
+output := {"action": "blob", "repository": files, "digest": digest} if {
 	input.method in {"GET", "HEAD"}
 	[_, repository, name] := file
 
-	# The tag of a file is the SHA-256 of its name.
-	digest := oci.blob_digest(sprintf("%s:%s", [repository, crypto.sha256(name)]), "mediatype", "application/octet-stream")
+	# Files are one level below, where a rule for `<repository>/**` applies. The tag is the SHA-256 of the name.
+	files := concat("/", [repository, "files"])
+	digest := oci.blob_digest(sprintf("%s:%s", [files, crypto.sha256(name)]), "mediatype", "application/octet-stream")
 }
 
 # The core checks the user's rights on `repository`, and picks the instance that owns it.

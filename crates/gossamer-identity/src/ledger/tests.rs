@@ -43,6 +43,26 @@ fn a_token_lets_one_key_in_and_is_burnt_by_its_confirmation() {
 }
 
 #[test]
+fn a_token_with_several_uses_counts_keys_and_a_revoked_one_lets_nobody_in() {
+    for (uses, admitted) in [(Uses::Limited(3), 3), (Uses::Unlimited, 9)] {
+        let (token, mut ledger) = (token(), Ledger::default());
+        ledger.create_for(&token, uses, NOON + TTL, NOON).unwrap();
+        let attest = |ledger: &mut Ledger, key: u8| {
+            ledger.attest(token.id(), token.secret(), Digest::sha256(&[key]), NOON)
+        };
+        assert!(attest(&mut ledger, 0).is_ok());
+        assert_eq!(
+            ledger.list(NOON).iter().map(|open| (open.uses, open.used)).collect::<Vec<_>>(),
+            [(uses, 1)]
+        );
+        assert_eq!((0..9).filter(|key| attest(&mut ledger, *key).is_ok()).count(), admitted);
+        assert!(attest(&mut ledger, 0).is_ok(), "a node whose answer was lost may ask again");
+        assert!(ledger.revoke(token.id()) && ledger.is_revoked(token.id(), token.secret()));
+        assert!(attest(&mut ledger, 0).is_err() && ledger.list(NOON).is_empty());
+    }
+}
+
+#[test]
 fn until_it_is_confirmed_the_same_key_may_come_again_but_no_other() {
     let token = token();
     let mut ledger = ledger_with(&token);

@@ -33,16 +33,18 @@ impl Inbox {
 
     /// Whether a stored event survives this process, now or after a short wait.
     pub(crate) async fn is_safe(&self, repository: &RepositoryName, event: Position) -> bool {
+        if !self.is_ephemeral {
+            return true;
+        }
         let began = Instant::now();
-        while self.is_ephemeral {
+        loop {
             match self.handled(event, LOOK_EVERY).await {
-                Ok(()) | Err(WaitError::GivenUp(_)) => break,
+                Ok(()) | Err(WaitError::GivenUp(_)) => return true,
                 Err(WaitError::TimedOut(_))
                     if began.elapsed() < HANDLED_WITHIN && !self.attempts().is_failing(repository) => {}
                 Err(WaitError::TimedOut(_) | WaitError::Database(_)) => return false,
             }
         }
-        true
     }
 
     /// Without repositories and reasons: anyone may read it.

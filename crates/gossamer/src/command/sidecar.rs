@@ -24,6 +24,7 @@ pub(super) async fn run(options: Sidecar) -> anyhow::Result<ExitCode> {
     let address: Option<Address> = address.map(|address| address.parse()).transpose()?;
     let (config, drivers) = driver::open(drivers.as_deref()).await?;
     let options = Options::from_environment()?.with(join_file, data);
+    let _health = gossamer_node::Health::hold(options.health).await?;
     let read = || {
         let mut plugin = Plugin::read(&manifest, address.clone())?;
         plugin.is_supervised = once;

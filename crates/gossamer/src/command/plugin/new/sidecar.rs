@@ -72,7 +72,7 @@ impl Template {
         )?;
         fs::write(directory.join("policy.rego"), POLICY)?;
         if self.interpreter.is_none() {
-            fs::write(directory.join("go.mod"), "module plugin\n\ngo 1.22\n")?;
+            fs::write(directory.join("go.mod"), "module local/plugin\n\ngo 1.22\n")?;
             fs::write(directory.join(".gitignore"), "/plugin\n")?;
         }
         fs::write(directory.join(self.file), self.source)

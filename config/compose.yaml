@@ -1,0 +1,72 @@
+# A private core with the bundled plugins. From the root of the repository:
+#   docker compose --file config/compose.yaml up --build --wait
+#   docker compose --file config/compose.yaml exec core cat data/admin.token
+# More instances: `up --scale static=5`. docs/deploying.md explains it.
+name: gossamer
+
+x-plugin: &plugin
+  image: gossamer:0.1.0
+  pull_policy: never
+  restart: unless-stopped
+  stop_grace_period: 35s
+  depends_on:
+    tokens: { condition: service_completed_successfully }
+  environment:
+    # A replaced container loses its inbox, so events count as delivered only once they are handled.
+    GOSSAMER_EPHEMERAL: "true"
+  volumes: ["tokens:/run/gossamer:ro"]
+  deploy: { replicas: 2 }
+
+services:
+  core:
+    image: gossamer:0.1.0
+    build: { context: .., dockerfile: config/Containerfile }
+    command: [core, --config, /etc/gossamer/core.toml]
+    restart: unless-stopped
+    stop_grace_period: 40s
+    # Without TLS, so only for this machine.
+    ports: ["127.0.0.1:5000:5000"]
+    environment:
+      GOSSAMER_TOKEN_FILE: /var/lib/gossamer/data/admin.token
+    configs: [{ source: core, target: /etc/gossamer/core.toml }]
+    volumes: ["core:/var/lib/gossamer"]
+    healthcheck: { test: [CMD, gossamer, mesh, members], interval: 2s, start_period: 60s }
+
+  # Creates one token for all instances of each plugin, unless it has one. Delete the volume `tokens` for new ones.
+  tokens:
+    image: gossamer:0.1.0
+    pull_policy: never
+    depends_on:
+      core: { condition: service_healthy }
+    environment:
+      GOSSAMER_ADDRESS: http://core:5000
+      GOSSAMER_TOKEN_FILE: /core/data/admin.token
+    volumes: ["core:/core:ro", "tokens:/var/lib/gossamer"]
+    entrypoint: [sh, -ec]
+    command:
+      - |
+        for plugin in static yum pypi; do
+          [ -s $$plugin.token ] || gossamer token create --plugin $$plugin --uses unlimited --ttl 366d >$$plugin.token
+        done
+
+  static:
+    <<: *plugin
+    command: [plugin, run, static, --join-file, /run/gossamer/static.token]
+  yum:
+    <<: *plugin
+    command: [plugin, run, yum, --join-file, /run/gossamer/yum.token]
+  pypi:
+    <<: *plugin
+    command: [plugin, run, pypi, --join-file, /run/gossamer/pypi.token]
+
+configs:
+  core:
+    content: |
+      mesh = "gossamer"
+      data = "/var/lib/gossamer/data"
+      listen = "0.0.0.0:5000"
+      cluster.advertise = "core:5002"
+
+volumes:
+  core:
+  tokens:

@@ -1,0 +1,63 @@
+# Every value, with its default. docs/deploying.md explains the chart.
+
+# Built from config/Containerfile, and pushed to a registry that the cluster can reach.
+image: gossamer:0.1.0
+imagePullSecrets: []
+
+# The name of the mesh, which cannot be changed later.
+mesh: gossamer
+
+# Secrets that the chart creates once, and keeps, unless you name your own. Name your own if the chart is rendered
+# without a cluster, as by Argo CD: it would otherwise create new ones every time.
+caSecret: "" # the root of the mesh: tls.crt and tls.key
+adminSecret: "" # the administrator's token: token
+
+# How cores check the service accounts of plugins. `kubectl get --raw /.well-known/openid-configuration` shows the issuer.
+kubernetes:
+  issuer: https://kubernetes.default.svc.cluster.local
+  jwks: https://kubernetes.default.svc/openid/v1/jwks
+
+core:
+  # More than one need `postgres` and `objects`.
+  replicas: 1
+  # The volume of a core that lacks either of them.
+  storage: { size: 50Gi, className: "" }
+  postgres:
+    url: "" # postgresql://gossamer@db.example.org/gossamer
+    secret: "" # with the key `password`
+    caSecret: "" # with the key `ca.crt`, unless a public authority vouches for the server
+  objects:
+    url: "" # s3://artifacts/gossamer
+    options: {} # { region: eu-central-1 }
+    secret: "" # with the key `options`: lines such as `access_key_id = …`
+  tlsSecret: "" # for clients: tls.crt and tls.key
+  accountsSecret: "" # with the key `accounts`, as `gossamer user` writes it
+  access:
+    anonymous_pull: false
+    rules: [] # [{ principals: [group/dev], repositories: ["team/**"], actions: [pull, push] }]
+  # Further tables of core.toml, such as [gateway] or [[webhooks]].
+  config: ""
+  service: { type: ClusterIP, port: 5000 }
+  serviceAccountAnnotations: {}
+  resources: { requests: { cpu: 250m, memory: 256Mi } }
+
+# The bundled plugins. Each takes `replicas`, `env` and `resources`; null removes it.
+plugins:
+  static: { replicas: 2 }
+  yum: { replicas: 2 }
+  pypi: { replicas: 2 }
+
+# Programs in any language, each with a sidecar.
+sidecars: {}
+#   notes:
+#     image: registry.example.org/notes:1.0.0
+#     command: []          # by default the image's
+#     port: 8080           # the program listens on 127.0.0.1, and finds the port in PORT
+#     replicas: 2
+#     env: []
+#     resources: {}
+#     mesh:                # as in a manifest
+#       version: 1.0.0
+#       media_types: [application/vnd.notes.v1]
+#       events: /events
+#     policy: ""           # Rego: --set-file sidecars.notes.policy=policy.rego

@@ -1,0 +1,45 @@
+//! Private meshes as operators set them up: with `init`, on schedulers, with names for addresses, in any language.
+
+mod addresses;
+mod cores;
+mod first_hour;
+mod joining;
+mod kubernetes;
+mod nomad;
+mod programs;
+
+use gossamer_tests::process::Process;
+use gossamer_tests::site::Site;
+use gossamer_tests::tool;
+
+use crate::PROGRAMS;
+
+/// The directory of what is shipped.
+const CONFIG: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../config");
+
+/// curl with the administrator's token. It fails unless the answer is a success.
+const CURL: &str = "curl -sS --fail-with-body -m 60 -u admin:$(cat admin.token)";
+
+/// Hosts with `ca.crt`, `ca.key` and `admin.token`, if the machine has `programs`.
+fn site(hosts: &[&str], programs: &[&str]) -> Option<Site> {
+    for program in ["jq", "openssl"].iter().chain(programs) {
+        tool::find(program)?;
+    }
+    let site = Site::of(PROGRAMS.gossamer, hosts)?;
+    site.write_secrets(hosts[0]);
+    Some(site)
+}
+
+/// Starts a private core with these keys in `<host>.toml`, and logs in to it.
+fn core(site: &Site, host: &str, settings: &str) -> Process {
+    let data = site.path(format!("{host}-data"));
+    let config =
+        format!("mesh = 'test'\ndata = {data:?}\naccess.admin_token_file = 'admin.token'\n{settings}\n");
+    site.write(format!("{host}.toml"), config);
+    let core = site.start(host, &format!("{host}.log"), &format!("exec gossamer core --config {host}.toml"));
+    site.until(host, "curl -sf 127.0.0.1:5000/livez && gossamer login --token-file admin.token");
+    core
+}
+
+/// For a core whose plugins run on its own host.
+const LOOPBACK: &str = "mesh_listen = '127.0.0.1:5001'\ncluster.listen = '127.0.0.1:5002'\n";

@@ -1,0 +1,92 @@
+//! `init`, `config check`, `login` and SIGHUP.
+
+use rustix::process::Signal;
+
+use super::{LOOPBACK, core, site};
+
+const HOST: &str = "host";
+
+#[test]
+fn what_init_writes_is_valid_private_and_serves_every_bundled_plugin() {
+    let Some(site) = site(&[HOST, "laptop"], &[]) else { return };
+    site.name(&[("depot.test", site.net.address(HOST).to_string())]);
+    site.run(HOST, "ip route add default dev eth0");
+    site.write("password", "\u{feff}a long password\r\n\r\n");
+    let init = "gossamer init 'my mesh' --user ada --password-file password --host depot.test";
+    site.run(HOST, &format!("{init}; gossamer config check 'my mesh/core.toml' 'my mesh/agent.toml'"));
+    assert!(site.fails(HOST, init).contains("already exists"));
+    let _core = site.start(HOST, "core.log", "exec gossamer core --config 'my mesh/core.toml'");
+    let agent =
+        "exec unshare --pid --fork --mount-proc --kill-child gossamer agent --config 'my mesh/agent.toml'";
+    let _agent = site.start(HOST, "agent.log", agent);
+
+    let login = "gossamer login https://depot.test:5000 --user ada --password-file";
+    site.until("laptop", &format!("{login} password 2>&1 | grep -e '--ca FILE'"));
+    assert!(site.fails("laptop", &format!("{login} admin.token --ca 'my mesh/tls.pem'")).contains("401"));
+    assert!(!site.path(".config").exists());
+    site.run("laptop", &format!("{login} password --ca 'my mesh/tls.pem'"));
+    assert_eq!(site.run("laptop", "stat -c %a .config/gossamer/logins.json"), "600");
+    for plugin in ["static", "yum", "pypi"] {
+        site.until_instances("laptop", plugin, 1);
+    }
+    site.run("laptop", "gossamer push static --repo docs admin.token; gossamer doctor");
+    let get = "curl -sS --fail --tls-max 1.2 --cacert 'my mesh/tls.pem' https://depot.test:5000/artifacts/static/docs/file/admin.token";
+    assert_eq!(
+        site.run("laptop", &format!("{get} -u 'ada:a long password'")),
+        site.read("admin.token").trim()
+    );
+    assert!(site.fails("laptop", get).contains("401"));
+    // Another address gets none of the credentials, and loopback no proxy.
+    let local = "SSL_CERT_FILE='my mesh/tls.pem' https_proxy=http://127.0.0.1:9 gossamer --address https://localhost:5000 doctor";
+    assert!(site.fails(HOST, local).contains("401"));
+    site.run("laptop", "gossamer logout; ! grep password .config/gossamer/logins.json");
+}
+
+#[test]
+fn sighup_adopts_changed_rules_keeps_the_old_ones_over_a_mistake_and_names_what_needs_a_restart() {
+    let Some(site) = site(&[HOST], &[]) else { return };
+    let core = core(&site, HOST, LOOPBACK);
+    let first = site.read("host.toml");
+    let reload = |settings: &str, logged: &str| {
+        site.write("host.toml", format!("{first}{settings}"));
+        site.write("host.log", "");
+        core.signal(Signal::HUP);
+        site.until(HOST, &format!("grep '{logged}' host.log"));
+        site.run(HOST, "curl -so /dev/null -w '%{http_code}' 127.0.0.1:5000/v2/team/app/tags/list")
+    };
+    assert_eq!(reload("", "Read the configuration again"), "401");
+    assert_eq!(reload("access.anonymous_pull = true", "Read the configuration again"), "404");
+    assert_eq!(reload("access.policy = 'absent.rego'", "stays as it was.*absent.rego"), "404");
+    assert_eq!(reload("grace_ms = 1", "need a restart.*grace_ms"), "401");
+}
+
+#[test]
+fn config_check_names_each_mistake_and_a_relative_data_path_founds_no_second_mesh() {
+    let Some(site) = site(&[HOST], &[]) else { return };
+    let rule = "[[join.rules]]\nissuer = 'nomad'\nplugin = 'a'\nrequire = { a = 'b' }";
+    for (settings, says) in [
+        ("lisen = 1", "lisen"),
+        ("listen = 'depot'", "write HOST:PORT"),
+        ("listen = 'depot.test:1'", "cannot resolve depot.test"),
+        ("tls.certificate = 'ca.crt'", "must be set together"),
+        ("access.accounts = 'ca.crt'", "accounts"),
+        ("admission.policy = 'ca.crt'", "ca.crt"),
+        ("access.admin_token_file = 'ca.crt'", "at least 16 characters"),
+        ("registry.postgres = { url = 'postgresql://db/x', password_file = 'absent' }", "absent"),
+        (rule, "not in join.issuers"),
+    ] {
+        site.write("bad.toml", format!("mesh = 'test'\ndata = 'data'\n{settings}\n"));
+        let said = site.fails(HOST, "gossamer config check bad.toml");
+        assert!(said.contains(says) && !site.path("data").exists(), "{settings}: {said}");
+    }
+    site.write("etc/core.toml", format!("mesh = 'test'\ndata = 'data'\n{LOOPBACK}"));
+    let said = site.fails(HOST, "gossamer core --config etc/core.toml");
+    assert!(said.contains("relative path") && !site.path("data").exists(), "{said}");
+    for command in
+        ["cd etc; exec gossamer core --config core.toml", "exec gossamer core --config etc/core.toml"]
+    {
+        let _core = site.start(HOST, "core.log", command);
+        site.until(HOST, "GOSSAMER_TOKEN_FILE=etc/data/admin.token gossamer mesh members");
+    }
+    assert_eq!(site.read("core.log").matches("Founding a new mesh").count(), 1);
+}

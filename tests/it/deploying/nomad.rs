@@ -1,0 +1,137 @@
+//! The shipped jobs under a real Nomad.
+
+use std::collections::BTreeSet;
+
+use gossamer_tests::oci;
+use gossamer_tests::process::Process;
+use gossamer_tests::site::Site;
+
+use super::{CONFIG, CURL, site};
+
+const HOST: &str = "nomad";
+
+/// The fingerprints on the list would call the metadata addresses of clouds.
+const AGENT: &str = r#"
+bind_addr = "127.0.0.1"
+disable_update_check = true
+log_level = "warn"
+server { oidc_issuer = "http://127.0.0.1:4646" }
+consul {
+  auto_advertise = false
+  server_auto_join = false
+  client_auto_join = false
+}
+client {
+  network_interface = "eth0"
+  cpu_total_compute = 8000
+  memory_total_mb = 16000
+  gc_disk_usage_threshold = 100
+  gc_inode_usage_threshold = 100
+  options = {
+    "fingerprint.denylist" = "env_aws,env_gce,env_azure,env_digitalocean,consul,vault"
+    "driver.denylist" = "docker,java,qemu,exec"
+  }
+}
+plugin "raw_exec" {
+  config { enabled = true }
+}
+"#;
+
+const VARIABLES: &str = "-detach -var cores=cores.test -var gossamer=$PWD/gossamer -var user=nobody";
+
+/// Uploads and downloads files of many repositories, one after the other, until there is a file `enough`.
+fn load(site: &Site, client: u8) -> Process {
+    let script = format!(
+        "n=0; until [ -e enough ]; do n=$((n + 1)); text={client}-$n; url=127.0.0.1:5000/artifacts/notes/r$((n % 23))/$text
+           {CURL} -o /dev/null -X PUT -d $text $url && [ \"$({CURL} $url)\" = $text ] && echo $text >>stored || echo $text >>failed
+           sleep 0.1; done"
+    );
+    site.start(HOST, &format!("load-{client}.log"), &script)
+}
+
+fn run_notes(site: &Site, options: &str) {
+    let job = format!("sed s/NAME/notes/ {CONFIG}/nomad/plugin.nomad.hcl");
+    site.run(
+        HOST,
+        &format!("{job} | nomad job run {VARIABLES} -var ca=ca.crt -var directory=notes {options} -"),
+    );
+}
+
+/// Waits until Nomad has finished its deployment, and the core routes to these instances and no others.
+fn settle(site: &Site, count: usize) {
+    site.until(
+        HOST,
+        "nomad job deployments -latest -json gossamer-notes | jq -e '.Status == \"successful\"'",
+    );
+    site.until_instances(HOST, "notes", count);
+}
+
+fn nodes(site: &Site) -> BTreeSet<String> {
+    let nodes = "gossamer mesh members --output json | jq -r '.members[] | select(.role == \"plugin/notes\") | .node'";
+    site.run(HOST, nodes).lines().map(str::to_owned).collect()
+}
+
+#[test]
+fn under_nomad_a_python_sidecar_scales_moves_and_is_upgraded_without_a_token_a_failure_or_a_lost_event() {
+    let Some(site) = site(&[HOST], &["nomad", "python3", "unshare"]) else { return };
+    site.name(&[("cores.test", site.net.address(HOST).to_string())]);
+    site.write("agent.hcl", AGENT);
+    // Tasks run as nobody, who may not be able to reach the program where it was built.
+    site.run(
+        HOST,
+        "ln -L bin/gossamer gossamer || cp -L bin/gossamer gossamer; install -d -o nobody core; mkdir nomad",
+    );
+    // In a namespace of processes, so that the tasks end with the agent.
+    let agent = "exec unshare --pid --fork --mount-proc --kill-child nomad agent -dev -config agent.hcl -data-dir $PWD/nomad";
+    let _nomad = site.start(HOST, "nomad.log", agent);
+    site.until(HOST, "nomad var put -force nomad/jobs/gossamer ca_certificate=@ca.crt ca_key=@ca.key admin_token=@admin.token");
+    let core = r#"-var nomad=http://127.0.0.1:4646 -var data=$PWD/core -var 'plugins={static=[], notes=["application/vnd.notes.*"]}'"#;
+    site.run(HOST, &format!("nomad job run {VARIABLES} {core} {CONFIG}/nomad/core.nomad.hcl"));
+    site.until(HOST, "gossamer login --token-file admin.token");
+    site.run(HOST, &format!("sed s/NAME/static/ {CONFIG}/nomad/plugin.nomad.hcl | nomad job run {VARIABLES} -var ca=ca.crt -var count=1 -"));
+    site.run(HOST, "gossamer plugin new notes --language python");
+    run_notes(&site, "-var count=1");
+    site.until_instances(HOST, "static", 1);
+    settle(&site, 1);
+
+    let mut clients = [load(&site, 1), load(&site, 2)];
+    for count in [10, 2] {
+        site.run(HOST, &format!("nomad job scale -detach gossamer-notes {count}"));
+        site.until_instances(HOST, "notes", count);
+        settle(&site, count);
+    }
+    let before = nodes(&site);
+    let running =
+        "nomad job allocs -json gossamer-notes | jq -r '.[] | select(.DesiredStatus == \"run\") | .ID'";
+    for allocation in site.run(HOST, running).lines() {
+        site.run(HOST, &format!("nomad alloc stop -detach {allocation}"));
+        site.until(
+            HOST,
+            &format!("nomad alloc status -json {allocation} | jq -e '.ClientStatus == \"complete\"'"),
+        );
+        settle(&site, 2);
+    }
+    assert!(nodes(&site).is_disjoint(&before), "an instance has kept its disk");
+    site.write("notes/plugin.json", site.read("notes/plugin.json").replace("0.1.0", "0.2.0"));
+    run_notes(&site, "-preserve-counts");
+    site.until(HOST, "gossamer mesh members --output json | jq -e '[.members[] | select(.role == \"plugin/notes\") | .version] == [\"0.2.0\", \"0.2.0\"]'");
+    settle(&site, 2);
+    site.write("enough", "");
+    clients.iter_mut().for_each(|client| assert!(client.wait().success()));
+
+    assert!(
+        !site.path("failed").exists(),
+        "{}{}{}",
+        site.read("failed"),
+        clients[0].logged(),
+        clients[1].logged()
+    );
+    let stored = site.read("stored");
+    let digests: String = stored.lines().map(|text| oci::digest(text.as_bytes()) + "\n").collect();
+    assert!(stored.lines().count() > 50, "{stored}");
+    site.write("digests", digests);
+    site.until(HOST, "cat nomad/alloc/*/alloc/logs/plugin.stdout.* | grep -o 'sha256:[0-9a-f]*' >handled; ! grep -vxFf handled digests");
+    assert_eq!(site.json(HOST, "gossamer token list --output json")["tokens"], serde_json::json!([]));
+    assert_eq!(site.run(HOST, "gossamer mesh members --output json | jq '.members | length'"), "4");
+    site.until(HOST, "gossamer doctor");
+}

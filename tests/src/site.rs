@@ -1,0 +1,135 @@
+//! Hosts with their own network, DNS names and one working directory, on which a test types what an operator would.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::netns::Net;
+use crate::process::Process;
+use crate::tool;
+
+const PATIENCE: Duration = Duration::from_secs(120);
+
+/// No host has a route to anywhere but the others.
+pub struct Site {
+    pub net: Net,
+    directory: TempDir,
+}
+
+impl Site {
+    /// `gossamer` is on the path of every command. Without network namespaces, the calling test is skipped.
+    pub fn of(gossamer: &str, hosts: &[&str]) -> Option<Self> {
+        tool::find("curl")?;
+        let site = Self { net: Net::of(hosts)?, directory: tempfile::tempdir().unwrap() };
+        fs::set_permissions(&site.directory, fs::Permissions::from_mode(0o755)).unwrap();
+        fs::create_dir(site.path("bin")).unwrap();
+        std::os::unix::fs::symlink(gossamer, site.path("bin/gossamer")).unwrap();
+        site.name(&[]);
+        Some(site)
+    }
+
+    /// From now on, these are the DNS names of these addresses.
+    pub fn name(&self, names: &[(&str, String)]) {
+        let lines: String = names.iter().map(|(name, address)| format!("{address} {name}\n")).collect();
+        self.write("hosts", format!("127.0.0.1 localhost\n{lines}"));
+    }
+
+    /// A shell on `host`.
+    pub fn command(&self, host: &str, script: &str) -> Command {
+        let mut command = self.net.command(host, "sh");
+        let path = format!("{}:{}", self.path("bin").display(), std::env::var("PATH").unwrap());
+        command
+            .args(["-ec", &format!("mount --bind hosts /etc/hosts\n{script}")])
+            .current_dir(&self.directory);
+        command
+            .env_clear()
+            .env("PATH", path)
+            .env("HOME", self.directory.path())
+            .env("CHECKPOINT_DISABLE", "1");
+        command
+    }
+
+    /// The output of a script that must succeed.
+    #[track_caller]
+    pub fn run(&self, host: &str, script: &str) -> String {
+        tool::run(&mut self.command(host, script)).trim().to_owned()
+    }
+
+    pub fn json(&self, host: &str, script: &str) -> Value {
+        serde_json::from_str(&self.run(host, script)).unwrap()
+    }
+
+    /// All that a script says, which must fail.
+    #[track_caller]
+    pub fn fails(&self, host: &str, script: &str) -> String {
+        let output = tool::output(&mut self.command(host, script));
+        let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert!(!output.status.success(), "{script}: {said}");
+        said
+    }
+
+    /// Runs a script in the background. Its last command should begin with `exec`.
+    pub fn start(&self, host: &str, log: &str, script: &str) -> Process {
+        Process::start(&mut self.command(host, &format!("exec >&2\n{script}")), &self.path(log))
+    }
+
+    /// Runs a script until it succeeds. Returns how long that took.
+    #[track_caller]
+    pub fn until(&self, host: &str, script: &str) -> Duration {
+        let began = Instant::now();
+        loop {
+            let output = tool::output(&mut self.command(host, script));
+            if output.status.success() {
+                return began.elapsed();
+            }
+            let said = [output.stdout, output.stderr].concat();
+            assert!(
+                began.elapsed() < PATIENCE,
+                "never succeeded: {script}\n{}",
+                String::from_utf8_lossy(&said)
+            );
+            std::thread::sleep(Duration::from_millis(150));
+        }
+    }
+
+    /// Waits until the core that `gossamer` talks to on `host` knows `count` instances of `plugin`, and routes to all.
+    #[track_caller]
+    pub fn until_instances(&self, host: &str, plugin: &str, count: usize) {
+        let states = format!("[.plugins[] | select(.name == \"{plugin}\") | .instances[].state]");
+        let check = format!("{states} | debug | length == {count} and all(. == \"admitted\")");
+        self.until(host, &format!("gossamer mesh plugins --output json | jq -ne 'input | {check}'"));
+    }
+
+    /// Writes `ca.crt` and `ca.key` as openssl makes them, and `admin.token`.
+    pub fn write_secrets(&self, host: &str) {
+        self.run(host, "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 3650 -subj /CN=gossamer -keyout ca.key -out ca.crt");
+        self.run(host, "openssl rand -hex 32 >admin.token");
+    }
+
+    pub fn write(&self, name: impl AsRef<Path>, content: impl AsRef<[u8]>) {
+        fs::create_dir_all(self.path(&name).parent().unwrap()).unwrap();
+        fs::write(self.path(name), content).unwrap();
+    }
+
+    pub fn read(&self, name: impl AsRef<Path>) -> String {
+        fs::read_to_string(self.path(name)).unwrap()
+    }
+
+    pub fn path(&self, name: impl AsRef<Path>) -> PathBuf {
+        self.directory.path().join(name)
+    }
+}
+
+impl Drop for Site {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            self.directory.disable_cleanup(true);
+            eprintln!("kept for inspection: {}", self.directory.path().display());
+        }
+    }
+}
