@@ -7,6 +7,7 @@ use super::*;
 fn token() -> JoinToken {
     JoinToken {
         cores: vec!["192.0.2.1:7946".parse().unwrap(), "[2001:db8::1]:7946".parse().unwrap()],
+        names: Vec::new(),
         mesh: "dev".parse().unwrap(),
         pin: "ab".repeat(32).parse().unwrap(),
         older: vec!["cd".repeat(32).parse().unwrap()],

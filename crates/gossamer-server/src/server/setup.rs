@@ -33,7 +33,7 @@ pub enum InvalidSetup {
     #[error(transparent)]
     File(#[from] ConfigError),
     #[error(transparent)]
-    Start(#[from] StartError),
+    Start(Box<StartError>),
     #[error("cannot use `ca`")]
     Root(#[from] InvalidRoot),
     #[error("cannot use access.admin_token_file")]
@@ -48,6 +48,12 @@ pub enum InvalidSetup {
         .1.display()
     )]
     AmbiguousData(PathBuf, PathBuf),
+}
+
+impl From<StartError> for InvalidSetup {
+    fn from(error: StartError) -> Self {
+        Self::Start(Box::new(error))
+    }
 }
 
 impl ConfigFile {
