@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Shared by `record` and `rolling`: the released program, a scratch directory, and servers on a loopback address.
+# Shared by `record`, `rolling` and benchmarks: the released program, a scratch directory, and servers on a loopback address.
 
 set -euo pipefail
 shopt -s inherit_errexit
@@ -70,6 +70,13 @@ stop() {
     finish "$1"
 }
 
+# The process and all below it.
+family() {
+    local child
+    echo "$1"
+    for child in $(pgrep -P "$1"); do family "$child"; done
+}
+
 eventually() {
     local deadline=$((SECONDS + 180))
     until "$@" >"$scratch/logs/last-attempt" 2>&1; do
@@ -80,8 +87,8 @@ eventually() {
 
 http() { curl --silent --show-error --fail-with-body --globoff --max-time 120 "$@"; }
 
-# holds URL FILTER: whether the JSON at the URL satisfies a jq filter.
-holds() { http "$1" | jq -e "$2"; }
+# holds URL FILTER [CURL_OPTION...]: whether the JSON at the URL satisfies a jq filter.
+holds() { http "$1" "${@:3}" | jq -e "$2"; }
 
 sha256() { sha256sum | cut -d' ' -f1; }
 
