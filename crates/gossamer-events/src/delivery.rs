@@ -1,7 +1,8 @@
 //! The delivery core: decides which event is delivered to which plugin next.
 //!
 //! Each pair of plugin and repository is a [`Lane`]. Within a lane, events are delivered in commit order, one at a
-//! time, at least once. Lanes are independent and take turns. A lane keeps only the sequences of its next few events,
+//! time or as one [run](Delivery::following), at least once.
+//! Lanes are independent and take turns. A lane keeps only the sequences of its next few events,
 //! and a plugin only a limited number of lanes: the rest stays in the log and is read again.
 //!
 //! ```text
@@ -17,7 +18,7 @@
 //! The state that survives a restart is in the log: a cursor per lane, and per plugin a low-water mark, up to which
 //! every event was delivered or was not meant for it. After a restart, the log is scanned for each plugin from its
 //! mark, skipping what the lane cursors cover. At most the events in flight are redelivered, and per lane the
-//! [`Config::ahead_max`] acknowledged events whose cursor was not durable yet.
+//! [`Config::ahead_max`] acknowledged events, and the last run, whose cursor was not durable yet.
 //!
 //! This module has no clock, socket or task. The shell performs each [`Output`], and answers each one that requires it
 //! with exactly one [`Input`].
@@ -104,6 +105,20 @@ impl<R: Rng> Delivery<R> {
             self.context.outbox.push(Output::WakeAt(deadline));
         }
         self.context.outbox.drain(..)
+    }
+
+    /// The events that the shell may send together with the one of [`Output::Deliver`], if the receiver stores such a
+    /// run in order.
+    pub fn following(&self, lane: &Lane) -> Vec<Sequence> {
+        self.subscribers.get(&lane.subscriber).map(|one| one.following(&lane.repository)).unwrap_or_default()
+    }
+
+    /// Notes that the receiver has stored `sequence` and the first of the [`following`](Self::following) events. Returns
+    /// the event to name in [`Input::Acknowledged`], which must come next for this lane.
+    pub fn stored_run(&mut self, lane: &Lane, sequence: Sequence, following: &[Sequence]) -> Sequence {
+        self.subscribers
+            .get_mut(&lane.subscriber)
+            .map_or(sequence, |one| one.passed_on(lane, sequence, following))
     }
 
     /// The progress of each plugin, for metrics and operators.

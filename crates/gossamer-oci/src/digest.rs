@@ -3,8 +3,11 @@
 use std::fmt;
 use std::str::FromStr;
 
+use aws_lc_rs::digest::{Context, SHA256, SHA512};
 use serde::{Deserialize, Serialize};
-use sha2::{Sha256, Sha512};
+
+/// Hexadecimal digits of the longest hash.
+const DIGITS_MAX: usize = 128;
 
 /// A hash algorithm for content addresses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -25,13 +28,12 @@ enum Bytes {
 }
 
 /// Computes a digest over content that arrives in pieces.
-#[derive(Clone, Debug)]
-pub struct Hasher(State);
-
-#[derive(Clone, Debug)]
-enum State {
-    Sha256(Sha256),
-    Sha512(Sha512),
+///
+/// It uses the code of AWS-LC, which has vector instructions for processors without SHA extensions.
+#[derive(Clone)]
+pub struct Hasher {
+    algorithm: Algorithm,
+    context: Context,
 }
 
 /// Why a text is not a digest.
@@ -117,13 +119,21 @@ impl Digest {
 
     /// The part after the colon, in lower case.
     pub fn hex(&self) -> String {
-        hex::encode(self.as_bytes())
+        self.digits(&mut [0; DIGITS_MAX]).to_owned()
+    }
+
+    /// Several digests are spelled for every download, so this allocates nothing.
+    fn digits<'b>(&self, buffer: &'b mut [u8; DIGITS_MAX]) -> &'b str {
+        let bytes = self.as_bytes();
+        let digits = buffer.get_mut(..2 * bytes.len()).unwrap_or_default();
+        hex::encode_to_slice(bytes, digits).ok(); // the lengths match
+        str::from_utf8(digits).unwrap_or_default()
     }
 }
 
 impl fmt::Display for Digest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}", self.algorithm(), self.hex())
+        write!(f, "{}:{}", self.algorithm(), self.digits(&mut [0; DIGITS_MAX]))
     }
 }
 
@@ -139,9 +149,6 @@ impl FromStr for Digest {
     fn from_str(text: &str) -> Result<Self, InvalidDigest> {
         let (algorithm, encoded) = text.split_once(':').ok_or(InvalidDigest::NoAlgorithm)?;
         let algorithm = algorithm.parse()?;
-        if encoded.bytes().any(|byte| byte.is_ascii_uppercase()) {
-            return Err(InvalidDigest::Hex { algorithm });
-        }
         let decoded = match algorithm {
             Algorithm::Sha256 => decode(encoded).map(Bytes::Sha256),
             Algorithm::Sha512 => decode(encoded).map(Bytes::Sha512),
@@ -150,10 +157,15 @@ impl FromStr for Digest {
     }
 }
 
+/// Without a branch per digit, which no processor can predict in a hash.
 fn decode<const LENGTH: usize>(encoded: &str) -> Option<[u8; LENGTH]> {
-    let mut bytes = [0; LENGTH];
-    hex::decode_to_slice(encoded, &mut bytes).ok()?;
-    Some(bytes)
+    let (pairs, []) = encoded.as_bytes().as_chunks::<2>() else { return None };
+    let is_valid = encoded
+        .bytes()
+        .fold(true, |all, digit| all & (digit.is_ascii_digit() | (digit.wrapping_sub(b'a') < 6)));
+    let value = |digit: u8| (digit & 0xf) + 9 * (digit >> 6);
+    let pairs: &[[u8; 2]; LENGTH] = pairs.try_into().ok().filter(|_| is_valid)?;
+    Some(pairs.map(|[high, low]| (value(high) << 4) | value(low)))
 }
 
 impl TryFrom<String> for Digest {
@@ -174,25 +186,37 @@ impl From<Digest> for String {
 
 impl Hasher {
     pub fn new(algorithm: Algorithm) -> Self {
-        Self(match algorithm {
-            Algorithm::Sha256 => State::Sha256(Sha256::default()),
-            Algorithm::Sha512 => State::Sha512(Sha512::default()),
-        })
+        let context = Context::new(match algorithm {
+            Algorithm::Sha256 => &SHA256,
+            Algorithm::Sha512 => &SHA512,
+        });
+        Self { algorithm, context }
     }
 
     pub fn update(&mut self, content: &[u8]) {
-        match &mut self.0 {
-            State::Sha256(state) => sha2::Digest::update(state, content),
-            State::Sha512(state) => sha2::Digest::update(state, content),
-        }
+        self.context.update(content);
     }
 
     pub fn finish(self) -> Digest {
-        Digest(match self.0 {
-            State::Sha256(state) => Bytes::Sha256(sha2::Digest::finalize(state).into()),
-            State::Sha512(state) => Bytes::Sha512(sha2::Digest::finalize(state).into()),
+        let hash = self.context.finish();
+        Digest(match self.algorithm {
+            Algorithm::Sha256 => Bytes::Sha256(array(hash.as_ref())),
+            Algorithm::Sha512 => Bytes::Sha512(array(hash.as_ref())),
         })
     }
+}
+
+impl fmt::Debug for Hasher {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Hasher").field(&self.algorithm).finish()
+    }
+}
+
+/// A hash has the length of its algorithm.
+fn array<const LENGTH: usize>(hash: &[u8]) -> [u8; LENGTH] {
+    let mut bytes = [0; LENGTH];
+    bytes.iter_mut().zip(hash).for_each(|(place, byte)| *place = *byte);
+    bytes
 }
 
 #[cfg(test)]

@@ -26,6 +26,7 @@ impl Plugin for Static {
     const NAME: &'static str = "static";
     const VERSION: &'static str = env!("CARGO_PKG_VERSION");
     const MEDIA_TYPES: &'static [&'static str] = &[CONFIG_TYPE];
+    const GROUP_COMMIT: bool = true;
 
     fn policy() -> Policy {
         Policy {

@@ -136,9 +136,9 @@ impl Registry {
     /// # Errors
     /// [`Error::BlobUnknown`].
     pub async fn blob(&self, repository: &RepositoryName, digest: &Digest) -> Result<Blob, Error> {
-        let key = Key::blob(repository, digest);
-        let known = if self.inner.is_shared { None } else { self.inner.index.get(&key) };
-        let stored = match known.and_then(Value::into_blob) {
+        // One indexed read of SQLite takes less time than waking a thread.
+        let known = if self.inner.is_shared { None } else { self.inner.stored_blob(repository, digest)? };
+        let stored = match known {
             Some(stored) => Some(stored),
             None => Box::pin(self.look_up_blob(repository, *digest)).await?,
         };
@@ -202,6 +202,13 @@ impl Registry {
         let taken = sink.take(body, room).await;
         let _published = self.inner.guards.publish(*digest).await;
         let published = match taken {
+            Ok((sink, tail))
+                if sink.length() == 0
+                    && tail.iter().all(Bytes::is_empty)
+                    && self.has_empty(repository, digest) =>
+            {
+                Ok(sink)
+            }
             Ok((sink, tail)) => self.publish(sink, tail, *digest, None).await,
             Err(error) => Err(error),
         };
@@ -212,6 +219,18 @@ impl Registry {
                 Err(error)
             }
         }
+    }
+
+    /// Whether this is the empty blob, and on disk already. Plugins push it with every file, as its config.
+    fn has_empty(&self, repository: &RepositoryName, digest: &Digest) -> bool {
+        let known = self.inner.index.get(&Key::blob(repository, digest)).and_then(Value::into_blob);
+        known.is_some_and(|stored| stored.size == 0)
+            && self
+                .inner
+                .files
+                .blob(digest)
+                .symlink_metadata()
+                .is_ok_and(|file| file.is_file() && file.len() == 0)
     }
 
     /// Removes the blob from `repository`. Its bytes are kept for other repositories and left to garbage collection.

@@ -164,6 +164,21 @@ impl Registry {
         }
     }
 
+    /// Whether [`Registry::upload_digest`] works: uploads into a bucket have no hash until they are finished.
+    pub fn hashes_uploads(&self) -> bool {
+        self.inner.objects.is_none()
+    }
+
+    /// The SHA-256 of what the upload has so far, so that its sender need not hash it too.
+    ///
+    /// # Errors
+    /// [`Error::UploadUnknown`], [`Error::UploadBusy`].
+    pub async fn upload_digest(&self, upload: &Upload) -> Result<Digest, Error> {
+        let held = self.inner.sessions.find(upload)?.hold().await?;
+        let mut sink = Sink::new(self.inner.files.upload(&upload.id), held);
+        blocking::run(move || sink.digest(Algorithm::Sha256)).await
+    }
+
     /// The number of bytes that the upload has.
     ///
     /// # Errors

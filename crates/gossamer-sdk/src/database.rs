@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use crate::seen::Unsaved;
+use rusqlite::config::DbConfig;
 use rusqlite::{Connection, OpenFlags};
 use tokio::sync::{Semaphore, oneshot};
 
@@ -30,7 +31,8 @@ const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 /// The database of one plugin process. Cheap to clone; all clones share the one writer.
 ///
 /// It holds the inbox and any tables that the plugin creates, so that an event's effect and the mark that it was
-/// handled are one commit.
+/// handled are one commit. A statement is planned once, whatever is bound to it: to find a prefix by an index, write a
+/// range instead of `LIKE ?1`.
 #[derive(Clone, Debug)]
 pub struct Database {
     shared: Arc<Shared>,
@@ -153,6 +155,8 @@ fn snapshot<T>(
 
 fn configure(connection: &Connection) -> rusqlite::Result<()> {
     connection.busy_timeout(BUSY_TIMEOUT)?;
+    // Otherwise SQLite plans many statements anew for each value that is bound, which takes longer than running them.
+    connection.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true)?;
     connection.pragma_update(None, "cache_size", -CACHE_KIB)?;
     connection.pragma_update(None, "foreign_keys", true)
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::channel::oneshot;
-use futures::future::Shared;
+use futures::future::{Shared, join};
 use gossamer_events::owner_key;
 use gossamer_oci::{Digest, RepositoryName, Tag};
 use rusqlite::{Connection, OptionalExtension as _};
@@ -221,18 +221,29 @@ impl<K: Knowledge> InStep<K> {
     /// Corrects differences from the registry, page by page. Returns the number of corrections and whether the state is
     /// complete now.
     async fn compare(&self, repository: &RepositoryName) -> Result<(usize, bool), PluginError> {
-        let (mut after, mut corrected, mut is_proven) = (None, 0, true);
+        let (mut after, mut corrected, mut is_proven, mut next_page) = (None, 0, true, None);
         loop {
-            let (mut last, mut is_right) = (None, false);
+            let (mut last, mut is_right, mut read_ahead) = (None, false, next_page.take());
             // An event that is handled meanwhile can make a correction wrong. Only a pass without differences proves
             // the page.
             for _ in 0..LOOKS_MAX {
                 let differences;
-                (differences, last) = self.differences(repository, after.as_ref()).await?;
+                (differences, last) = self.differences(repository, after.as_ref(), read_ahead.take()).await?;
                 let corrections = if differences.is_empty() {
                     0
                 } else {
-                    self.knowledge.correct(repository, differences).await?
+                    // Where nothing is known, the next page will be needed too: the core reads it meanwhile.
+                    let from = last.clone().filter(|_| differences.iter().all(|one| one.known.is_none()));
+                    let reading = async {
+                        Some((
+                            from.clone()?,
+                            self.context.registry.contents(repository, from.as_ref()).await.ok()?,
+                        ))
+                    };
+                    let corrections;
+                    (corrections, next_page) =
+                        join(self.knowledge.correct(repository, differences), reading).await;
+                    corrections?
                 };
                 corrected += corrections;
                 is_right = corrections == 0;
@@ -253,14 +264,20 @@ impl<K: Knowledge> InStep<K> {
         &self,
         repository: &RepositoryName,
         after: Option<&Tag>,
+        read_ahead: Option<(Tag, Vec<TagEntry>)>,
     ) -> Result<(Vec<Difference>, Option<Tag>), PluginError> {
-        // Usually there are none, and then no manifest has to be read.
-        let digests = self.context.registry.digests(repository, after).await?;
-        let last = digests.last_key_value().map(|(tag, _)| tag.clone());
-        if self.known(repository, after, last.as_ref()).await? == digests {
-            return Ok((Vec::new(), last));
-        }
-        let mut present = self.context.registry.contents(repository, after).await?;
+        let mut present = match read_ahead.filter(|(from, _)| Some(from) == after) {
+            Some((_, present)) => present,
+            None => {
+                // Usually there are none, and then no manifest has to be read.
+                let digests = self.context.registry.digests(repository, after).await?;
+                let last = digests.last_key_value().map(|(tag, _)| tag.clone());
+                if self.known(repository, after, last.as_ref()).await? == digests {
+                    return Ok((Vec::new(), last));
+                }
+                self.context.registry.contents(repository, after).await?
+            }
+        };
         let mut last = present.last().map(|entry| entry.tag.clone());
         let mut known = self.known(repository, after, last.as_ref()).await?;
         if known.len() >= usize::from(TAGS_MAX) {

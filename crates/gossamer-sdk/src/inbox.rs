@@ -72,6 +72,13 @@ pub(crate) struct Incoming {
     pub(crate) encoded: Bytes,
 }
 
+/// An event whose outcome and effect are not committed yet.
+struct Handled {
+    position: Position,
+    outcome: table::Outcome,
+    effect: Effect,
+}
+
 /// Repositories with new events, for the lanes to take.
 pub(crate) type Arrivals = mpsc::Receiver<RepositoryName>;
 
@@ -283,40 +290,48 @@ impl Inbox {
         self.database.read(table::waiting).await
     }
 
-    /// The oldest unhandled event of a repository.
-    async fn next(&self, repository: &RepositoryName) -> Result<Option<table::Pending>, DatabaseError> {
+    /// The oldest unhandled events of a repository, at most `limit`.
+    async fn next(
+        &self,
+        repository: &RepositoryName,
+        limit: usize,
+    ) -> Result<Vec<table::Pending>, DatabaseError> {
         let repository = repository.clone();
-        self.database.read(move |c| table::next(c, &repository)).await
+        self.database.read(move |c| table::next(c, &repository, limit)).await
     }
 
-    /// Commits an effect together with the outcome of its event, unless a recovery has begun since it was read.
-    async fn settle(
-        &self,
-        (event, recoveries): (Position, u64),
-        outcome: table::Outcome,
-        mut effect: Effect,
-    ) -> Result<(), DatabaseError> {
-        let committed = effect.take_committed();
+    /// Commits effects together with the outcomes of their events, unless a recovery has begun since those were read.
+    async fn settle(&self, mut group: Vec<Handled>, recoveries: u64) -> Result<(), DatabaseError> {
+        if group.is_empty() {
+            return Ok(());
+        }
+        let after = group.iter_mut().map(|one| (one.position, one.outcome, one.effect.take_committed()));
+        let after: Vec<_> = after.collect();
         let handshakes = Arc::clone(&self.handshakes);
         let settle = move |c: &_| {
             if handshakes.recoveries() != recoveries {
                 return Ok(false);
             }
-            effect.apply(c)?;
-            table::settle(c, event, outcome).map(|()| true)
+            for Handled { position, outcome, effect } in group {
+                effect.apply(c)?;
+                table::settle(c, position, outcome)?;
+            }
+            Ok(true)
         };
         if !self.database.write(settle).await? {
             return Ok(());
         }
-        if let Some(committed) = committed
-            && catch_unwind(AssertUnwindSafe(committed)).is_err()
-        {
-            error!(%event, "The callback of a committed effect panicked");
+        for (event, outcome, committed) in after {
+            if let Some(committed) = committed
+                && catch_unwind(AssertUnwindSafe(committed)).is_err()
+            {
+                error!(%event, "The callback of a committed effect panicked");
+            }
+            self.pending.fetch_sub(1, Ordering::Relaxed);
+            counter!("gossamer_inbox_handled_total").increment(1);
+            self.gauge();
+            self.settled.send((event, outcome)).ok(); // there may be no waiter
         }
-        self.pending.fetch_sub(1, Ordering::Relaxed);
-        counter!("gossamer_inbox_handled_total").increment(1);
-        self.gauge();
-        self.settled.send((event, outcome)).ok(); // there may be no waiter
         Ok(())
     }
 

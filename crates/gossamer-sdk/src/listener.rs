@@ -41,6 +41,9 @@ const PING_AFTER: Duration = Duration::from_secs(20);
 const STREAM_WINDOW: u32 = 1024 * 1024;
 const CONNECTION_WINDOW: u32 = 4 * 1024 * 1024;
 
+/// Each frame is passed from task to task. The default is 16 KiB.
+const FRAME_BYTES: u32 = 64 * 1024;
+
 /// Concurrent requests per connection.
 const STREAMS_MAX: u32 = 256;
 
@@ -173,6 +176,7 @@ async fn serve_connection(stream: TlsStream<TcpStream>, router: Router, shutdown
         .timer(TokioTimer::new())
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)
+        .max_frame_size(FRAME_BYTES)
         .max_concurrent_streams(STREAMS_MAX)
         .keep_alive_interval(PING_AFTER)
         .keep_alive_timeout(PING_AFTER);

@@ -36,6 +36,10 @@ pub trait Plugin: Send + Sync + Sized + 'static {
     ///
     /// [`Occasion::Backfill`]: crate::Occasion::Backfill
     const BACKFILL: bool = false;
+    /// Whether the effects of successive events of a repository may share one commit, which makes a busy repository
+    /// several times as fast. They keep their order, but [`on_event`](Self::on_event) is then called before the effects
+    /// of earlier events are in the tables: only the effects themselves may read those.
+    const GROUP_COMMIT: bool = false;
 
     /// What happens to events that the plugin does not accept or that its handler fails on: how long to wait, how often
     /// to try, and whether to park them as dead letters after that or to hold. By default they are retried forever; an
@@ -88,6 +92,9 @@ pub trait Plugin: Send + Sync + Sized + 'static {
 /// Answers a plugin's requests and handles its events. Every [`Plugin`] implements this; other types are passed to
 /// [`run_declared`](crate::run_declared) with a [`Declaration`](crate::Declaration).
 pub trait Handlers: Send + Sync + Sized + 'static {
+    /// See [`Plugin::GROUP_COMMIT`].
+    const GROUP_COMMIT: bool = false;
+
     /// See [`Plugin::router`].
     fn router(self: Arc<Self>) -> Router;
 
@@ -131,6 +138,8 @@ pub struct Retry {
 // === impl Handlers ===
 
 impl<P: Plugin> Handlers for P {
+    const GROUP_COMMIT: bool = <P as Plugin>::GROUP_COMMIT;
+
     fn router(self: Arc<Self>) -> Router {
         Plugin::router(self)
     }

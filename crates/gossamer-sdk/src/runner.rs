@@ -230,9 +230,8 @@ where
     let plugin = Arc::new(make(context).await.map_err(RunError::Plugin)?);
     // 4. Work: events, old and new, and requests.
     let failures = failures(declaration.failures, &registry);
-    requests.spawn(
-        Lanes::new(inbox.clone(), arrivals, handler(Arc::clone(&plugin)), failures).run(handling.clone()),
-    );
+    let lanes = Lanes::new(inbox.clone(), arrivals, handler(Arc::clone(&plugin)), failures);
+    requests.spawn(lanes.with_group_commit(H::GROUP_COMMIT).run(handling.clone()));
     let (request_counter, health, bound) =
         (RequestCounter::default(), member.health.clone(), listener.address());
     let router: Router = service::router(inbox.clone(), on_change(Arc::clone(&plugin)), plugin.router());

@@ -94,7 +94,7 @@ impl InProcess {
             runner::handler(Arc::clone(&plugin)),
             runner::failures(P::failures(), &registry),
         );
-        tasks.spawn(lanes.run(handling.clone()));
+        tasks.spawn(lanes.with_group_commit(P::GROUP_COMMIT).run(handling.clone()));
         let service =
             service::router(inbox.clone(), runner::on_change(Arc::clone(&plugin)), Plugin::router(plugin));
         Ok(Self { service, inbox, database, handling, tasks, background })

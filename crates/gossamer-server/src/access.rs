@@ -17,7 +17,7 @@ mod rules;
 mod tests;
 mod tokens;
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use arc_swap::ArcSwap;
 use gossamer_access::jws::{Refused, Unverified};
@@ -48,6 +48,9 @@ pub use tokens::{IssueError, Issued, Tokens};
 use authz::Question;
 use delegation::LargeUsers;
 use tokens::Bearer;
+
+/// Stands for every tag in questions to the built-in policy.
+static ANY_TAG: LazyLock<Option<Tag>> = LazyLock::new(|| "latest".parse().ok());
 
 /// The user name with which a token of a configured issuer is accepted as a password, for clients that support only
 /// passwords.
@@ -259,6 +262,9 @@ impl Access {
 
     fn answer(&self, principal: &Principal, question: Question<'_>) -> bool {
         let rules = self.rules.load();
+        // The policy that ships with the core asks only whether there is a tag, so one answer serves for all of them.
+        let tag = question.tag.map(|tag| ANY_TAG.as_ref().filter(|_| !rules.has_own_policy).unwrap_or(tag));
+        let question = Question { tag, ..question };
         principal.is_in_scope(question.action, question.repository)
             && rules.memo.get_or(&question, || rules.authz.evaluate(&question))
     }

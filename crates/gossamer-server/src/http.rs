@@ -57,10 +57,10 @@ pub fn public(state: AppState) -> Router {
     v2::router(v2)
         .layer(from_fn_with_state(Arc::clone(&gateway), artifacts::offers))
         .merge(admin::router(admin))
-        .merge(artifacts::router(Arc::clone(&gateway)))
         .layer(from_fn_with_state(Arc::clone(&gateway), artifacts::mounted_hosts))
         .merge(token::router(Arc::clone(&gateway.access)))
-        .layer(from_fn_with_state(gateway, authenticate::authenticate))
+        .layer(from_fn_with_state(Arc::clone(&gateway), authenticate::authenticate))
+        .merge(artifacts::public_router(gateway))
         .merge(open)
 }
 

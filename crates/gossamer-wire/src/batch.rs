@@ -16,7 +16,7 @@ pub const OWNERSHIP_PATH: &str = "/gossamer/v1/ownership";
 /// Where cores are told which events a handler gave up on.
 pub const GIVEN_UP_PATH: &str = "/gossamer/v1/events/given-up";
 
-/// Events in one batch, each from a different lane.
+/// Events in one batch. Only an instance that has answered the handshake gets several of one lane, which are in order.
 pub const BATCH_EVENTS_MAX: usize = 64;
 /// Bytes of a batch with more than one event. A single event of any size makes a batch.
 pub const BATCH_BYTES_MAX: usize = 4 * 1024 * 1024;

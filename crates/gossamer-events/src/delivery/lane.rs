@@ -141,6 +141,25 @@ impl LaneState {
         next
     }
 
+    /// The events after the one in flight that may be sent with it: none while a letter is due or an attempt has failed.
+    pub(super) fn following(&self) -> impl Iterator<Item = Sequence> {
+        let is_plain =
+            self.offer.is_some_and(|offer| !offer.is_letter) && self.due.is_empty() && self.failures == 0;
+        self.window.iter().copied().skip(1).filter(move |_| is_plain && self.phase == Phase::InFlight)
+    }
+
+    /// Makes the following event the one in flight, if it is `sequence`: the one before it is acknowledged.
+    pub(super) fn move_on_to(&mut self, sequence: Sequence) -> bool {
+        let Some(Offer { sequence: passed, is_letter: false }) = self.offer else { return false };
+        if self.phase != Phase::InFlight || self.window.get(1) != Some(&sequence) {
+            return false;
+        }
+        self.cursor.acknowledge(passed);
+        self.advance();
+        self.offer = Some(Offer { sequence, is_letter: false });
+        true
+    }
+
     /// The event that was offered last, if it has this sequence.
     pub(super) fn offered(&self, sequence: Sequence) -> Option<Offer> {
         self.offer.filter(|offer| offer.sequence == sequence)

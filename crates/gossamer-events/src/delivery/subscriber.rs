@@ -276,6 +276,15 @@ impl Subscriber {
         }
     }
 
+    pub(super) fn following(&self, repository: &RepositoryName) -> Vec<Sequence> {
+        self.lanes.get(repository).map(|state| state.following().collect()).unwrap_or_default()
+    }
+
+    pub(super) fn passed_on(&mut self, lane: &Lane, sequence: Sequence, following: &[Sequence]) -> Sequence {
+        let Some(state) = in_phase(&mut self.lanes, lane, sequence, Phase::InFlight) else { return sequence };
+        following.iter().copied().take_while(|next| state.move_on_to(*next)).last().unwrap_or(sequence)
+    }
+
     pub(super) fn acknowledged<R: Rng>(
         &mut self,
         context: &mut Context<R>,

@@ -1,5 +1,6 @@
 //! Tests of single delivery rules, and simulations with random failures from a seed.
 
+mod runs;
 mod sim;
 
 use std::num::NonZeroU32;

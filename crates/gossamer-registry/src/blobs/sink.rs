@@ -8,7 +8,7 @@ use std::pin::pin;
 
 use bytes::Bytes;
 use futures::{Stream, StreamExt};
-use gossamer_oci::{Digest, Hasher};
+use gossamer_oci::{Algorithm, Digest, Hasher};
 use tokio::sync::OwnedMutexGuard;
 use tokio::task::JoinHandle;
 
@@ -123,17 +123,19 @@ impl Sink {
         }
     }
 
-    /// Verifies the digest; reads the content again if its hash was not computed with the algorithm of `expected` while
-    /// receiving. Blocks.
-    ///
+    /// The digest of the content, which is read again if it was not hashed with this algorithm while receiving. Blocks.
+    pub(crate) fn digest(&mut self, algorithm: Algorithm) -> Result<Digest, Error> {
+        let on_the_way = self.progress.hasher.clone().map(Hasher::finish);
+        match on_the_way.filter(|digest| digest.algorithm() == algorithm) {
+            Some(digest) => Ok(digest),
+            None => self.reread(Hasher::new(algorithm)),
+        }
+    }
+
     /// # Errors
     /// [`Error::DigestMismatch`].
     fn verify(&mut self, expected: &Digest) -> Result<(), Error> {
-        let on_the_way = self.progress.hasher.clone().map(Hasher::finish);
-        let actual = match on_the_way.filter(|digest| digest.algorithm() == expected.algorithm()) {
-            Some(digest) => digest,
-            None => self.reread(Hasher::new(expected.algorithm()))?,
-        };
+        let actual = self.digest(expected.algorithm())?;
         if actual == *expected {
             Ok(())
         } else {

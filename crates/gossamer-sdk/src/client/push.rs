@@ -5,12 +5,12 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, ready};
 
-use axum::body::{Body, BodyDataStream};
+use axum::body::{Body, BodyDataStream, HttpBody as _};
 use bytes::Bytes;
 use futures::Stream;
 use gossamer_oci::{Algorithm, Descriptor, Digest, Hasher, RepositoryName, media_type};
 use gossamer_wire::NodeId;
-use http::header::{CONTENT_LENGTH, CONTENT_TYPE, LOCATION};
+use http::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderName, LOCATION};
 use http::{Request, Response, StatusCode, Uri};
 use tracing::debug;
 
@@ -23,11 +23,19 @@ use super::{
 /// The key of the annotation that carries a file's name (image-spec, "Pre-Defined Annotation Keys").
 const TITLE: &str = "org.opencontainers.image.title";
 
+/// Content that is known to be at most this long is kept in memory, and sent in one request.
+const WHOLE_BYTES_MAX: usize = 64 << 10;
+
+const HASH: HeaderName = HeaderName::from_static("gossamer-hash");
+const DIGEST: HeaderName = HeaderName::from_static("docker-content-digest");
+
 /// An upload session, which exists only on the core that opened it.
 struct Session {
     core: NodeId,
     /// The path and query of the next request.
     location: String,
+    /// The core has agreed to tell the digest. Hashing is the largest cost of an upload, and it does so anyway.
+    is_hashed: bool,
 }
 
 /// Size and hash of the content read so far, and whether it is complete.
@@ -95,6 +103,13 @@ impl RegistryClient {
         repository: &RepositoryName,
         content: Body,
     ) -> Result<(Digest, u64), ClientError> {
+        // A session takes three requests, and the core syncs its file twice.
+        if content.size_hint().exact().is_some_and(|size| size <= WHOLE_BYTES_MAX as u64) {
+            let whole =
+                axum::body::to_bytes(content, WHOLE_BYTES_MAX).await.map_err(|_| ClientError::Content)?;
+            let size = whole.len() as u64;
+            return Ok((self.put_blob(repository, whole).await?, size));
+        }
         let session = self.open_session(repository).await?;
         self.upload(session, content).await
     }
@@ -104,7 +119,8 @@ impl RegistryClient {
         let path = format!("/v2/{repository}/blobs/uploads/");
         let (mut last, mut outage) = (None, None);
         for core in self.transport.cores().await {
-            let request = Request::post(&path).header(CONTENT_LENGTH, 0).body(Body::empty());
+            let request =
+                Request::post(&path).header(HASH, "sha256").header(CONTENT_LENGTH, 0).body(Body::empty());
             match self.send_in_time(core, built(request)?).await {
                 Ok(answer) if is_elsewhere(answer.status()) => {
                     last = Some(TransportError::Unavailable(answer.status()));
@@ -112,7 +128,8 @@ impl RegistryClient {
                 }
                 Ok(answer) => {
                     let answer = expect(answer, StatusCode::ACCEPTED).await?;
-                    return Ok(Session { core, location: location(&answer)? });
+                    let is_hashed = answer.headers().contains_key(HASH);
+                    return Ok(Session { core, location: location(&answer)?, is_hashed });
                 }
                 Err(error) => last = Some(error),
             }
@@ -122,10 +139,11 @@ impl RegistryClient {
     }
 
     async fn upload(&self, session: Session, content: Body) -> Result<(Digest, u64), ClientError> {
-        let Session { core, location: place } = session;
-        let meter = Meter::new();
+        let Session { core, location: place, is_hashed } = session;
+        let meter = Meter::new((!is_hashed).then(|| Hasher::new(Algorithm::Sha256)));
         let metered = Metered { content: content.into_data_stream(), meter: meter.clone() };
         let request = Request::patch(&place)
+            .header(HASH, "sha256")
             .header(CONTENT_TYPE, media_type::OCTET_STREAM)
             .body(Body::from_stream(metered));
         // No deadline here: the content arrives as slowly as its sender likes, and pings detect a dead core.
@@ -137,13 +155,13 @@ impl RegistryClient {
             }
         };
         let (digest, size) = meter.finish().ok_or(ClientError::Content)?;
-        let session = Session { core, location: location(&answer)? };
-        self.finish(session, &digest).await?;
+        let told = || answer.headers().get(DIGEST)?.to_str().ok()?.parse().ok();
+        let digest = digest.or_else(told).ok_or(ClientError::Nonsense("no digest for the upload"))?;
+        self.finish(core, &location(&answer)?, &digest).await?;
         Ok((digest, size))
     }
 
-    async fn finish(&self, session: Session, digest: &Digest) -> Result<(), ClientError> {
-        let Session { core, location } = session;
+    async fn finish(&self, core: NodeId, location: &str, digest: &Digest) -> Result<(), ClientError> {
         let joint = if location.contains('?') { '&' } else { '?' };
         let request = Request::put(format!("{location}{joint}digest={digest}"))
             .header(CONTENT_LENGTH, 0)
@@ -172,8 +190,7 @@ fn location<B>(answer: &Response<B>) -> Result<String, ClientError> {
 // === impl Meter ===
 
 impl Meter {
-    fn new() -> Self {
-        let hasher = Some(Hasher::new(Algorithm::Sha256));
+    fn new(hasher: Option<Hasher>) -> Self {
         Self(Arc::new(Mutex::new(Gauge { hasher, size: 0, end: None })))
     }
 
@@ -181,11 +198,11 @@ impl Meter {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The digest and size of the content, if all of it was read.
-    fn finish(&self) -> Option<(Digest, u64)> {
+    /// The digest, if it was hashed here, and the size of the content. None unless all of it was read.
+    fn finish(&self) -> Option<(Option<Digest>, u64)> {
         let mut gauge = self.gauge();
         match gauge.end {
-            Some(End::Whole) => gauge.hasher.take().map(|hasher| (hasher.finish(), gauge.size)),
+            Some(End::Whole) => Some((gauge.hasher.take().map(Hasher::finish), gauge.size)),
             Some(End::Broken) | None => None,
         }
     }

@@ -102,6 +102,17 @@ async fn a_push_streams_the_content_and_ends_with_the_manifest() {
 }
 
 #[tokio::test]
+async fn short_content_of_a_known_length_takes_one_request() {
+    for (length, requests) in [(0, 1), (64 << 10, 1), ((64 << 10) + 1, 3)] {
+        let (log, content) = (Log::default(), vec![7; length]);
+        let client = RegistryClient::in_process(registry(Arc::clone(&log)));
+        let pushed = client.push_blob(&artifact().repository, Body::from(content.clone())).await.unwrap();
+        assert_eq!(pushed, (Digest::sha256(&content), length as u64));
+        assert_eq!(log.lock().unwrap().len(), requests);
+    }
+}
+
+#[tokio::test]
 async fn content_that_breaks_off_is_not_pushed() {
     let log = Log::default();
     let client = RegistryClient::in_process(registry(Arc::clone(&log)));

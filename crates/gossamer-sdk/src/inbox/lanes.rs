@@ -16,14 +16,17 @@ use tokio_util::sync::CancellationToken;
 use tracing::{Instrument as _, info_span, warn};
 
 use super::schedule::{Schedule, Turn};
-use super::{Arrivals, Inbox, table};
+use super::{Arrivals, Handled, Inbox, table};
 use crate::{ClientError, Effect, Retry, client};
 
-/// Lanes that run concurrently. Each holds one event, with a manifest of at most 4 MiB.
+/// Lanes that run concurrently. Each holds one event, with a manifest of at most 4 MiB, or a few small ones.
 const RUNNING_MAX: usize = 64;
 
-/// Events that a lane handles per turn, so that a busy repository does not delay the others.
-const TURN_EVENTS: usize = 32;
+/// Commits that a lane makes per turn, so that a busy repository does not delay the others.
+const TURN_COMMITS: usize = 32;
+
+/// Events of one repository whose effects share a commit, if the plugin allows that.
+const GROUP_MAX: usize = 32;
 
 /// Reports an event that its handler gave up to a core.
 pub(crate) type Report =
@@ -45,6 +48,7 @@ pub(crate) struct Lanes {
     inbox: Inbox,
     handler: Handler,
     failures: Failures,
+    group_max: usize,
     arrivals: Arrivals,
     schedule: Schedule,
     running: JoinSet<(RepositoryName, Turn)>,
@@ -54,7 +58,13 @@ pub(crate) struct Lanes {
 
 impl Lanes {
     pub(crate) fn new(inbox: Inbox, arrivals: Arrivals, handler: Handler, failures: Failures) -> Self {
-        Self { inbox, handler, failures, arrivals, schedule: Schedule::default(), running: JoinSet::new() }
+        let (schedule, running) = (Schedule::default(), JoinSet::new());
+        Self { inbox, handler, failures, group_max: 1, arrivals, schedule, running }
+    }
+
+    /// See [`Plugin::GROUP_COMMIT`](crate::Plugin::GROUP_COMMIT).
+    pub(crate) fn with_group_commit(self, is_allowed: bool) -> Self {
+        Self { group_max: if is_allowed { GROUP_MAX } else { 1 }, ..self }
     }
 
     /// Handles what was left by the last run, then new events. Once told to stop, finishes the events in progress and
@@ -84,6 +94,8 @@ impl Lanes {
                 inbox: self.inbox.clone(),
                 handler: Arc::clone(&self.handler),
                 failures: self.failures.clone(),
+                // An effect that fails takes its group with it. Alone, it holds back only what follows it.
+                group_max: if failed == 0 { self.group_max } else { 1 },
             };
             let turn = work.run_turn(repository, failed, shutdown.clone());
             self.running.spawn(turn.instrument(span));
@@ -103,6 +115,7 @@ struct Work {
     inbox: Inbox,
     handler: Handler,
     failures: Failures,
+    group_max: usize,
 }
 
 // === impl Work ===
@@ -115,12 +128,16 @@ impl Work {
         failed: u32,
         shutdown: CancellationToken,
     ) -> (RepositoryName, Turn) {
-        for handled in 0..TURN_EVENTS {
+        let mut attempts = failed.saturating_add(1);
+        let mut progress = false;
+        for _ in 0..TURN_COMMITS {
             if shutdown.is_cancelled() {
                 break;
             }
-            let attempts = if handled == 0 { failed.saturating_add(1) } else { 1 };
-            let outcome = self.run_next(&repository, attempts).await;
+            let (settled, outcome) = self.run_next(&repository, attempts).await;
+            if settled > 0 {
+                (attempts, progress) = (1, true);
+            }
             match &outcome {
                 Ok(_) => self.inbox.attempts().end(&repository),
                 Err(retry) => self.inbox.attempts().fail(&repository, &retry.reason),
@@ -132,7 +149,7 @@ impl Work {
                     counter!("gossamer_inbox_retries_total").increment(1);
                     warn!(error = reason, attempts, "Handling an event failed, will retry");
                     let after = after.or_else(|| self.pause(attempts));
-                    return (repository, Turn::Retry { after, progress: handled > 0 });
+                    return (repository, Turn::Retry { after, progress });
                 }
             }
         }
@@ -147,30 +164,53 @@ impl Work {
         says.then(|| policy.backoff_min.saturating_mul(doubled).min(policy.backoff_max))
     }
 
-    /// Handles the next event of a lane; false if there is none.
-    async fn run_next(&self, repository: &RepositoryName, attempts: u32) -> Result<bool, Retry> {
+    /// Handles the next events of a lane, up to one that fails. Returns how many are settled, and false if there was none.
+    async fn run_next(&self, repository: &RepositoryName, attempts: u32) -> (usize, Result<bool, Retry>) {
         let recoveries = self.inbox.recoveries();
-        let next = self.inbox.next(repository).await.map_err(Retry::later)?;
-        let Some(table::Pending { position, encoded, fences, is_rerun }) = next else { return Ok(false) };
+        let group = match self.inbox.next(repository, self.group_max).await {
+            Ok(group) => group,
+            Err(error) => return (0, Err(Retry::later(error))),
+        };
+        let (mut handled, mut outcome) = (Vec::new(), Ok(!group.is_empty()));
+        for pending in group {
+            let (position, is_rerun) = (pending.position, pending.is_rerun);
+            let effect = match self.call_handler(repository, pending).await {
+                // The event, or what its handler read and wrote, may be lost.
+                _ if self.inbox.recoveries() != recoveries => return (0, Ok(true)),
+                Ok(Ok(_)) if is_rerun => Ok((table::Outcome::Handled, Effect::none())),
+                Ok(Ok(effect)) => Ok((table::Outcome::Handled, effect)),
+                Ok(Err(retry)) => {
+                    let given_up = self.given_up(repository, position, (attempts, retry)).await;
+                    given_up.map(|()| (table::Outcome::GivenUp, Effect::none()))
+                }
+                Err(unreadable) => Err(unreadable),
+            };
+            match effect {
+                Ok((outcome, effect)) => handled.push(Handled { position, outcome, effect }),
+                Err(retry) => {
+                    outcome = Err(retry);
+                    break;
+                }
+            }
+        }
+        let count = handled.len();
+        match self.inbox.settle(handled, recoveries).await {
+            Ok(()) => (count, outcome),
+            Err(error) => (0, Err(Retry::later(error))),
+        }
+    }
+
+    /// What the handler says, or why the event cannot be passed to it.
+    async fn call_handler(
+        &self,
+        repository: &RepositoryName,
+        table::Pending { position, encoded, fences, is_rerun: _ }: table::Pending,
+    ) -> Result<Result<Effect, Retry>, Retry> {
         self.inbox.attempts().begin(repository, position, now());
         let (log, event) = gossamer_wire::event::decode(&encoded).map_err(Retry::never)?;
         let handling = client::fenced(fences, async { (self.handler)(log, Arc::new(event)).await });
         let effect = AssertUnwindSafe(handling).catch_unwind().await;
-        let effect =
-            effect.unwrap_or_else(|_| Err(Retry::later(format_args!("handling {position} panicked"))));
-        if self.inbox.recoveries() != recoveries {
-            return Ok(true); // the event, or what its handler read and wrote, may be lost
-        }
-        let (outcome, effect) = match effect {
-            Ok(_) if is_rerun => (table::Outcome::Handled, Effect::none()),
-            Ok(effect) => (table::Outcome::Handled, effect),
-            Err(retry) => {
-                self.given_up(repository, position, (attempts, retry)).await?;
-                (table::Outcome::GivenUp, Effect::none())
-            }
-        };
-        self.inbox.settle((position, recoveries), outcome, effect).await.map_err(Retry::later)?;
-        Ok(true)
+        Ok(effect.unwrap_or_else(|_| Err(Retry::later(format_args!("handling {position} panicked")))))
     }
 
     /// An event that was given up has no effect and is settled once the core has it as a dead letter. Until then, or if

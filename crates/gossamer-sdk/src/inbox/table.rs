@@ -13,6 +13,9 @@ use crate::{Migration, Schema};
 /// log. A redriven event that is older is handled again.
 pub(super) const REMEMBERED_MAX: i64 = 65_536;
 
+/// A group of events ends with the one that makes it this large.
+const GROUP_BYTES: usize = 256 << 10;
+
 const SCHEMA: Schema = Schema::new("sdk.inbox", &[Migration::Code(first_version)]);
 
 const TABLES: &str = "
@@ -182,23 +185,32 @@ pub(super) fn waiting(connection: &Connection) -> rusqlite::Result<Vec<Repositor
     parsed.collect()
 }
 
-/// The next event of a repository. Events of one log come in their order. There is no order between logs; any fixed
+/// The next events of a repository, at most `limit`. Events of one log come in their order. There is no order between logs; any fixed
 /// choice will do.
 pub(super) fn next(
     connection: &Connection,
     repository: &RepositoryName,
-) -> rusqlite::Result<Option<Pending>> {
+    limit: usize,
+) -> rusqlite::Result<Vec<Pending>> {
     let select = "SELECT log, sequence, event, rerun FROM inbox_events
-        WHERE repository = ?1 AND event IS NOT NULL AND handed_back = 0 ORDER BY sequence, log LIMIT 1";
+        WHERE repository = ?1 AND event IS NOT NULL AND handed_back = 0 ORDER BY sequence, log";
+    let fences = owned::last_fences(connection, owner_key(repository))?;
     let read = |row: &rusqlite::Row<'_>| {
         let log: LogId = row.get::<_, String>(0)?.parse().map_err(|error| mistyped(Box::new(error)))?;
         let sequence = Sequence::new(row.get::<_, i64>(1)?.cast_unsigned());
         let (position, encoded) = (Position { log, sequence }, row.get::<_, Vec<u8>>(2)?.into());
-        Ok(Pending { position, encoded, fences: String::new(), is_rerun: row.get(3)? })
+        Ok(Pending { position, encoded, fences: fences.clone(), is_rerun: row.get(3)? })
     };
-    let next = connection.prepare_cached(select)?.query_row([repository.as_str()], read).optional()?;
-    let Some(next) = next else { return Ok(None) };
-    Ok(Some(Pending { fences: owned::last_fences(connection, owner_key(repository))?, ..next }))
+    let (mut group, mut bytes) = (Vec::new(), 0);
+    for pending in connection.prepare_cached(select)?.query_map([repository.as_str()], read)?.take(limit) {
+        let pending = pending?;
+        bytes += pending.encoded.len();
+        group.push(pending);
+        if bytes >= GROUP_BYTES {
+            break;
+        }
+    }
+    Ok(group)
 }
 
 /// None if the event is pending, unknown or forgotten.

@@ -114,6 +114,37 @@ async fn a_lane_keeps_its_order_and_a_second_delivery_changes_nothing() {
 }
 
 #[tokio::test]
+async fn with_group_commit_a_failing_handler_or_effect_changes_neither_the_order_nor_how_often_effects_apply()
+{
+    let directory = tempfile::tempdir().unwrap();
+    let (database, inbox, arrivals) = open(directory.path()).await;
+    for sequence in 1..=100 {
+        enqueue(&inbox, &event(sequence, "a")).await.unwrap();
+    }
+    let (calls, record) = (Arc::new(Mutex::new(Vec::new())), recorder(|_| Ok(())));
+    let called = Arc::clone(&calls);
+    let handler: Handler = Arc::new(move |log, event| {
+        let (sequence, mut calls) = (event.sequence.get(), called.lock().unwrap());
+        let is_first = !calls.contains(&sequence);
+        calls.push(sequence);
+        let failure = match sequence {
+            5 if is_first => Err(Retry::after(Duration::ZERO, "not now")),
+            50 if is_first => Ok(Effect::new(|c| c.execute_batch("no statement"))),
+            90 => Err(Retry::never("not this one")),
+            _ => return record(log, event),
+        };
+        futures::future::ready(failure).boxed()
+    });
+    let lanes = Lanes::new(inbox.clone(), arrivals, handler, silent()).with_group_commit(true);
+    inbox.storing.spawn(lanes.run(CancellationToken::new()));
+    inbox.handled(at(100), SOON).await.unwrap();
+    assert_eq!(seen(&database, "a").await, (1..=100).filter(|n| *n != 90).collect::<Vec<_>>());
+    assert!(matches!(inbox.handled(at(90), SOON).await, Err(WaitError::GivenUp(_))));
+    let times = |sequence| calls.lock().unwrap().iter().filter(|call| **call == sequence).count();
+    assert_eq!([times(4), times(5), times(49)], [1, 2, 2], "49 shares its commit with 50");
+}
+
+#[tokio::test]
 async fn what_was_acknowledged_is_worked_off_after_a_crash() {
     let directory = tempfile::tempdir().unwrap();
     let (_, inbox, arrivals) = open(directory.path()).await;
@@ -257,7 +288,7 @@ async fn what_is_handed_back_is_forgotten_when_the_log_keeps_it_and_pending_agai
     assert!(inbox.waiting().await.unwrap().is_empty());
 
     assert!(inbox.own(log, "a", 1).await.unwrap());
-    let next = inbox.next(&"a".parse().unwrap()).await.unwrap();
+    let next = inbox.next(&"a".parse().unwrap(), 1).await.unwrap().pop();
     assert_eq!(next.map(|next| next.position), Some(at(4)));
 }
 
@@ -281,7 +312,7 @@ async fn handing_over_lasts_until_the_log_keeps_it_and_what_is_left_is_handled_b
     let (_, inbox, _arrivals) = open(directory.path()).await;
     assert!(!inbox.is_handing_over().await);
     assert_eq!(inbox.tenure(&repository).await.unwrap(), None);
-    let next = inbox.next(&repository).await.unwrap().unwrap();
+    let next = inbox.next(&repository, 1).await.unwrap().remove(0);
     assert_eq!((next.position, next.fences), (at(2), format!("{log}=7")));
     inbox.disown(log, "a", Sequence::ZERO).await.unwrap();
     inbox.disown(log, "a", Sequence::new(2)).await.unwrap();

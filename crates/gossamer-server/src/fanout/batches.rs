@@ -35,9 +35,10 @@ struct Queue {
     requests: usize,
 }
 
+/// Successive events of one lane. They stay in one request, because requests can overtake each other.
 struct Waiting {
-    delivery: Delivery,
-    answer: oneshot::Sender<Result<Verdict, Failure>>,
+    run: Vec<Delivery>,
+    answer: oneshot::Sender<Result<Vec<Verdict>, Failure>>,
 }
 
 // === impl Batches ===
@@ -59,13 +60,13 @@ impl<T: Transport> Batches<T> {
         Self { transport, queues: Arc::default(), tasks: TaskTracker::new(), receipts }
     }
 
-    /// Sends the delivery together with others that are ready.
-    pub(super) async fn deliver(&self, to: &Instance, delivery: Delivery) -> Result<Verdict, Failure> {
+    /// Sends the run together with others that are ready. Returns a verdict for each of its events.
+    pub(super) async fn deliver(&self, to: &Instance, run: Vec<Delivery>) -> Result<Vec<Verdict>, Failure> {
         let (answer, answered) = oneshot::channel();
         let begins = {
             let mut queues = self.queues.lock().unwrap_or_else(PoisonError::into_inner);
             let queue = queues.entry(to.node).or_default();
-            queue.waiting.push_back(Waiting { delivery, answer });
+            queue.waiting.push_back(Waiting { run, answer });
             let begins = queue.requests < REQUESTS_MAX;
             queue.requests += usize::from(begins);
             begins
@@ -82,18 +83,22 @@ impl<T: Transport> Batches<T> {
             // Includes whatever becomes ready in this round of the runtime.
             tokio::task::yield_now().await;
             let Some(batch) = self.take(to.node) else { return };
-            metrics::batch(&to.plugin, batch.len());
-            let (deliveries, answers): (Vec<_>, Vec<_>) =
-                batch.into_iter().map(|Waiting { delivery, answer }| (delivery, answer)).unzip();
+            let (mut deliveries, mut answers) = (Vec::new(), Vec::new());
+            for Waiting { run, answer } in batch {
+                answers.push((answer, run.len()));
+                deliveries.extend(run);
+            }
+            metrics::batch(&to.plugin, deliveries.len());
             match self.transport.post_batch_for_receipt(&to, deliveries).await {
                 Ok((verdicts, receipt)) => {
                     self.receipts.received((&to.plugin).into(), seat(&to).owner, receipt);
-                    for (answer, verdict) in answers.into_iter().zip(verdicts) {
-                        drop(answer.send(Ok(verdict))); // the caller may be gone
+                    let mut verdicts = verdicts.into_iter();
+                    for (answer, events) in answers {
+                        drop(answer.send(Ok(verdicts.by_ref().take(events).collect()))); // the caller may be gone
                     }
                 }
                 Err(failure) => {
-                    for answer in answers {
+                    for (answer, _) in answers {
                         drop(answer.send(Err(failure.clone())));
                     }
                 }
@@ -105,10 +110,11 @@ impl<T: Transport> Batches<T> {
     fn take(&self, node: NodeId) -> Option<Vec<Waiting>> {
         let mut queues = self.queues.lock().unwrap_or_else(PoisonError::into_inner);
         let queue = queues.get_mut(&node)?;
-        let (mut batch, mut bytes) = (Vec::new(), 0_usize);
+        let (mut batch, mut events, mut bytes) = (Vec::new(), 0, 0);
         while let Some(next) = queue.waiting.front() {
-            bytes = bytes.saturating_add(next.delivery.event.len());
-            let fits = batch.is_empty() || (bytes <= BATCH_BYTES_MAX && batch.len() < BATCH_EVENTS_MAX);
+            events += next.run.len();
+            bytes += next.run.iter().map(|delivery| delivery.event.len()).sum::<usize>();
+            let fits = batch.is_empty() || (bytes <= BATCH_BYTES_MAX && events <= BATCH_EVENTS_MAX);
             if !fits {
                 break;
             }

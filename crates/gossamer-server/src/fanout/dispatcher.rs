@@ -318,7 +318,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
                 self.send(JobResult::Input(broken_off), context.load_due(lane, limit));
             }
             Output::Deliver { lane, sequence, attempt, is_letter } => {
-                self.deliver(PendingDelivery { lane, sequence, attempt, is_letter });
+                self.deliver(PendingDelivery { lane, sequence, attempt, is_letter, following: Vec::new() });
             }
             Output::Settle { lane, sequence } => {
                 let broken_off = Input::SettleFailed { lane: lane.clone(), sequence };
@@ -387,6 +387,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
                     self.inputs.push_back(CoreInput::Owners(owners::Input::Done { lane }));
                     return;
                 };
+                let delivery = PendingDelivery { following: self.core.following(&lane), ..delivery };
                 let (result, is_letter) = (Err(broken_off()), delivery.is_letter);
                 let broken_off =
                     JobResult::Delivered { lane, sequence, is_letter, result, disowned_by: None };
@@ -505,7 +506,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
     fn delivered(
         &mut self,
         (lane, sequence, is_letter): (Lane, Sequence, bool),
-        result: Result<(), Failure>,
+        result: Result<Vec<Sequence>, Failure>,
         disowned_by: Option<Owner>,
     ) {
         if is_letter && result.is_ok() {
@@ -522,10 +523,13 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
         if result.is_ok() {
             self.held.remove(&lane);
         }
-        self.enqueue(match result {
-            Ok(()) => Input::Acknowledged { lane, sequence },
+        let input = match result {
+            Ok(following) => {
+                Input::Acknowledged { sequence: self.core.stored_run(&lane, sequence, &following), lane }
+            }
             Err(failure) => Input::Failed { lane, sequence, failure },
-        });
+        };
+        self.enqueue(input);
     }
 
     fn route(&self, heads: Vec<Head>) -> Vec<RoutedHead> {

@@ -13,7 +13,7 @@ use gossamer_events::{
 };
 use gossamer_oci::RepositoryName;
 use gossamer_wire::EventProtocol;
-use gossamer_wire::batch::{Delivery, Verdict};
+use gossamer_wire::batch::{BATCH_EVENTS_MAX, Delivery, Verdict};
 use gossamer_wire::handshake::with_timeline;
 use time::OffsetDateTime;
 use tokio::time::{Instant, sleep, timeout};
@@ -34,6 +34,9 @@ const ENDING_MAX: Duration = Duration::from_secs(1);
 
 /// How many events one step of a backfill makes due: one transaction of some milliseconds.
 const BACKFILL_STEP: usize = 256;
+
+/// Bytes of manifests in a run of several events.
+const RUN_BYTES_MAX: usize = 256 << 10;
 
 /// The result of a job.
 #[derive(Debug)]
@@ -66,7 +69,8 @@ pub(super) enum JobResult {
         lane: Lane,
         sequence: Sequence,
         is_letter: bool,
-        result: Result<(), Failure>,
+        /// The following events that were stored, too.
+        result: Result<Vec<Sequence>, Failure>,
         /// The instance, if it does not know that it is the owner.
         disowned_by: Option<Owner>,
     },
@@ -123,6 +127,8 @@ pub(super) struct PendingDelivery {
     pub(super) sequence: Sequence,
     pub(super) attempt: u32,
     pub(super) is_letter: bool,
+    /// The events of the lane that may be sent with it.
+    pub(super) following: Vec<Sequence>,
 }
 
 // === impl JobResult ===
@@ -301,7 +307,7 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
         })
     }
 
-    /// Posts one event to the owner of its lane, and to no other instance.
+    /// Posts one event, or a run that begins with it, to the owner of its lane, and to no other instance.
     pub(super) async fn deliver(
         self,
         delivery: PendingDelivery,
@@ -312,8 +318,8 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
         let began = Instant::now();
         let mut disowned_by = None;
         let posted = self.post(&delivery, (seat, fence), knows_timelines, &*destinations).await;
-        let result = posted.and_then(|verdict| match verdict {
-            Verdict::Stored => Ok(()),
+        let result = posted.and_then(|(verdict, following)| match verdict {
+            Verdict::Stored => Ok(following),
             Verdict::Retry { reason } => Err(Failure::Retry { reason }),
             Verdict::Refused { reason } => Err(Failure::Refused { reason }),
             Verdict::Disowned => {
@@ -321,36 +327,68 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
                 Err(Failure::Unreachable)
             }
         });
-        let PendingDelivery { lane, sequence, attempt, is_letter } = delivery;
-        ended(&lane, (sequence, attempt), began, &result);
+        let PendingDelivery { lane, sequence, attempt, is_letter, following: _ } = delivery;
+        for _ in 0..=result.as_ref().map_or(0, Vec::len) {
+            ended(&lane, (sequence, attempt), began, &result);
+        }
         JobResult::Delivered { lane, sequence, is_letter, result, disowned_by }
     }
 
+    /// Returns the verdict on the first event, and the following ones that are stored without a gap.
     async fn post(
         &self,
         delivery: &PendingDelivery,
         (seat, fence): (Seat, u64),
         knows_timelines: bool,
         destinations: &impl Destinations,
-    ) -> Result<Verdict, Failure> {
+    ) -> Result<(Verdict, Vec<Sequence>), Failure> {
         let lane = &delivery.lane;
         let holding = Holding::of(lane.subscriber.clone(), &lane.repository);
         let owner = handover::instance(&holding, seat, destinations).ok_or(Failure::Unreachable)?;
-        let (event, timeline) = self.read(delivery).await?;
-        let encoded = gossamer_wire::event::encode(self.log.id(), &event);
-        // Other inboxes would not recognise an event that they have received without its timeline.
-        let encoded = if knows_timelines { with_timeline(&encoded, timeline) } else { encoded };
-        let verdict = match destinations.protocol(&owner) {
-            EventProtocol::Single => self.transport.post(&owner, encoded).await.map(|()| Verdict::Stored)?,
-            EventProtocol::Batches => {
-                self.batches.deliver(&owner, Delivery { event: encoded, fence }).await?
+        let encode = |(event, timeline): &(Event, TimelineId)| {
+            let encoded = gossamer_wire::event::encode(self.log.id(), event);
+            // Other inboxes would not recognise an event that they have received without its timeline.
+            if knows_timelines { with_timeline(&encoded, *timeline) } else { encoded }
+        };
+        let mut events = vec![self.read(delivery).await?];
+        let verdicts = match (destinations.protocol(&owner), events.first()) {
+            (EventProtocol::Single, Some(event)) => {
+                self.transport.post(&owner, encode(event)).await.map(|()| vec![Verdict::Stored])?
+            }
+            (EventProtocol::Single | EventProtocol::Batches, _) => {
+                // An instance without the handshake was promised one event per lane.
+                if knows_timelines {
+                    self.read_following(delivery, &mut events).await;
+                }
+                let run = events.iter().map(|event| Delivery { event: encode(event), fence });
+                self.batches.deliver(&owner, run.collect()).await?
             }
         };
-        if verdict == Verdict::Stored {
+        let stored = verdicts.iter().take_while(|verdict| **verdict == Verdict::Stored).count();
+        for (event, _) in events.iter().take(stored) {
             self.receipts.delivered(lane.subscriber.clone(), event.sequence);
-            metrics::arrived(&lane.subscriber, &event);
+            metrics::arrived(&lane.subscriber, event);
         }
-        Ok(verdict)
+        let following = delivery.following.iter().copied().take(stored.saturating_sub(1)).collect();
+        Ok((verdicts.into_iter().next().ok_or(Failure::Unreachable)?, following))
+    }
+
+    /// Adds following events to `run` while they fit. One that cannot be read fails when its own turn comes.
+    async fn read_following(&self, delivery: &PendingDelivery, run: &mut Vec<(Event, TimelineId)>) {
+        let repository = &delivery.lane.repository;
+        let mut bytes: usize = run.iter().map(|(event, _)| event.payload.len()).sum();
+        for sequence in delivery.following.iter().take(BATCH_EVENTS_MAX - 1) {
+            let Ok((Found::Whole(event), timeline)) =
+                self.log.event_with_timeline(repository, *sequence).await
+            else {
+                return;
+            };
+            bytes += event.payload.len();
+            if bytes > RUN_BYTES_MAX || event.repository != *repository {
+                return;
+            }
+            run.push((*event, timeline));
+        }
     }
 
     /// Hands one event to a sink.
@@ -470,7 +508,7 @@ fn occasion(letter: &DeadLetter) -> Occasion {
     }
 }
 
-fn ended(lane: &Lane, (sequence, attempt): (Sequence, u32), began: Instant, result: &Result<(), Failure>) {
+fn ended<T>(lane: &Lane, (sequence, attempt): (Sequence, u32), began: Instant, result: &Result<T, Failure>) {
     metrics::attempt(&lane.subscriber, began.elapsed(), attempt, result);
     if let Err(failure) = result {
         warn_delivery(lane, sequence, attempt, failure);

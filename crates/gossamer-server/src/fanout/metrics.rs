@@ -50,14 +50,14 @@ pub(super) fn owners((known, moving): (usize, usize)) {
 }
 
 /// Records one attempt, the n-th for its event, that ended after `took`.
-pub(super) fn attempt(
+pub(super) fn attempt<T>(
     subscriber: &SubscriberName,
     took: Duration,
     attempt: u32,
-    result: &Result<(), Failure>,
+    result: &Result<T, Failure>,
 ) {
     let outcome = match result {
-        Ok(()) => "delivered",
+        Ok(_) => "delivered",
         Err(Failure::Unreachable) => "unreachable",
         Err(Failure::Retry { .. }) => "failed",
         Err(Failure::Refused { .. }) => "refused",

@@ -6,8 +6,10 @@ use axum::Router;
 use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use futures::future::{Either, ready};
 use http::{Method, StatusCode};
 
+use super::authenticate::authenticated;
 use crate::gateway::{Gateway, Offer};
 
 /// Passes every request to the gateway.
@@ -15,12 +17,30 @@ pub fn router(gateway: Arc<Gateway>) -> Router {
     Router::new().fallback(serve).with_state(gateway)
 }
 
+/// Like [`router`] behind [`authenticate`](super::authenticate::authenticate) and [`mounted_hosts`]. As middleware, each
+/// would clone and box all that is behind it for every download.
+pub(super) fn public_router(gateway: Arc<Gateway>) -> Router {
+    let handler = async |State(gateway): State<Arc<Gateway>>, request: Request| {
+        authenticated(&gateway, request, |request| {
+            let is_root = is_root(&gateway, &request) && !gateway.is_on_mounted_host(&request);
+            if is_root {
+                Either::Left(ready(root(request.method())))
+            } else {
+                Either::Right(gateway.serve(request))
+            }
+        })
+        .await
+    };
+    Router::new().fallback(handler).with_state(gateway)
+}
+
 async fn serve(State(gateway): State<Arc<Gateway>>, request: Request) -> Response {
-    // Load balancers and people request the bare root. It belongs to no plugin unless one is mounted there.
-    if request.uri().path() == "/" && !gateway.directory.snapshot().is_mounted("/") {
-        return root(request.method());
-    }
-    gateway.serve(request).await
+    if is_root(&gateway, &request) { root(request.method()) } else { gateway.serve(request).await }
+}
+
+/// Load balancers and people request the bare root. It belongs to no plugin unless one is mounted there.
+fn is_root(gateway: &Gateway, request: &Request) -> bool {
+    request.uri().path() == "/" && !gateway.directory.snapshot().is_mounted("/")
 }
 
 /// On a host that is mounted to a plugin, every path is the plugin's: a repository may have a directory called `v2`.

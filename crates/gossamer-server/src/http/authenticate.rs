@@ -24,7 +24,16 @@ pub struct Until(pub u64);
 /// Puts the principal of the `Authorization` header into the request's extensions. Without that header it is the
 /// principal of the client certificate, or [`Principal::Anonymous`]. Wrong credentials are refused here, whatever the
 /// request is.
-pub async fn authenticate(State(gateway): State<Arc<Gateway>>, mut request: Request, next: Next) -> Response {
+pub async fn authenticate(State(gateway): State<Arc<Gateway>>, request: Request, next: Next) -> Response {
+    authenticated(&gateway, request, |request| next.run(request)).await
+}
+
+/// [`authenticate`], in front of a function.
+pub(super) async fn authenticated<F: Future<Output = Response>>(
+    gateway: &Arc<Gateway>,
+    mut request: Request,
+    next: impl FnOnce(Request) -> F,
+) -> Response {
     let needed = Needed::of(request.method(), request.uri());
     let challenge = needed.as_ref().and_then(|needed| needed.challenge(&gateway.access, &request));
     let certified = request.extensions().get::<Principal>().cloned();
@@ -46,9 +55,9 @@ pub async fn authenticate(State(gateway): State<Arc<Gateway>>, mut request: Requ
     let denials = Denials::default();
     request.extensions_mut().insert(denials.clone());
     let asked = needed.as_ref().map(|_| decisions::asked(&request));
-    let mut response = next.run(request).await;
+    let mut response = next(request).await;
     if let Some(asked) = asked {
-        denials.settle(&gateway, asked, &mut response).await;
+        denials.settle(gateway, asked, &mut response).await;
     }
     demand(challenge, was_scoped, &mut response);
     response

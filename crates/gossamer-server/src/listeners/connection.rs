@@ -31,6 +31,9 @@ use crate::responses::problem::Problem;
 const STREAM_WINDOW_BYTES: u32 = 1 << 20;
 const CONNECTION_WINDOW_BYTES: u32 = 4 << 20;
 
+/// Each frame is passed from task to task. The default is 16 KiB.
+const FRAME_BYTES: u32 = 64 << 10;
+
 /// The overhead counted for each header, in addition to its name and value (RFC 9113, section 6.5.2).
 const HEADER_OVERHEAD_BYTES: usize = 32;
 
@@ -177,6 +180,7 @@ fn builder(config: &Config) -> Builder<TokioExecutor> {
         .keep_alive_timeout(PING_TIMEOUT)
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
+        .max_frame_size(FRAME_BYTES)
         .max_concurrent_streams(config.streams_max)
         .max_header_list_size(config.header_bytes_max);
     builder

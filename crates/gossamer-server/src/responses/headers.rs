@@ -11,6 +11,9 @@ pub(crate) const DOCKER_UPLOAD_UUID: HeaderName = HeaderName::from_static("docke
 pub(crate) const GOSSAMER_SEQUENCE: HeaderName = HeaderName::from_static("gossamer-sequence");
 /// The fence, per log, that a plugin received when it became the owner of the repository. Former owners may not write.
 pub(crate) const GOSSAMER_FENCE: HeaderName = HeaderName::from_static("gossamer-fence");
+/// On the start of an upload, and on its answer if the core agrees: a `PATCH` with this header is answered with the digest
+/// so far.
+pub(crate) const GOSSAMER_HASH: HeaderName = HeaderName::from_static("gossamer-hash");
 /// The log that the sequence belongs to.
 pub(crate) const GOSSAMER_LOG: HeaderName = HeaderName::from_static("gossamer-log");
 pub(crate) const OCI_CHUNK_MIN_LENGTH: HeaderName = HeaderName::from_static("oci-chunk-min-length");

@@ -1,7 +1,10 @@
 //! Tests of what is stored and recorded.
 
+use std::collections::BTreeMap;
+
 use gossamer_policy::rollout::{Canary, Command, Guard, Versions};
 use gossamer_policy::{Difference, RuleDifference};
+use semver::Version;
 
 use super::difference::Pair;
 use super::*;

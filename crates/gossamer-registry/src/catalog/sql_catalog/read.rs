@@ -186,21 +186,21 @@ pub(super) fn contents(
     bytes_max: usize,
 ) -> sql::Result<Option<Vec<TaggedManifest>>> {
     let Some(id) = repository_id(connection, repository)? else { return Ok(None) };
-    let found = "FROM tags t
-        JOIN manifests m ON m.repository = t.repository AND m.digest = t.digest
-        JOIN contents c ON c.digest = t.digest
-        WHERE t.repository = ?1 AND t.name > ?2 ORDER BY t.name LIMIT ?3";
     let (mut fit, mut bytes) = (0, 0);
-    let sizes = format!("SELECT length(c.bytes) AS size {found}");
-    connection.prepare_cached(&sizes)?.each(params![id, after, limit(entries)], |row| {
+    let sizes = "SELECT length(c.bytes) AS size FROM tags t JOIN contents c ON c.digest = t.digest
+        WHERE t.repository = ?1 AND t.name > ?2 ORDER BY t.name LIMIT ?3";
+    connection.prepare_cached(sizes)?.each(params![id, after, limit(entries)], |row| {
         bytes += unsigned(row, "size")?;
         let fits = fit == 0 || bytes <= bytes_max as u64;
         fit += usize::from(fits);
         Ok(fits)
     })?;
-    let manifests = format!("SELECT t.name, m.digest, m.media_type, c.bytes {found}");
+    let manifests = "SELECT t.name, m.digest, m.media_type, c.bytes FROM tags t
+        JOIN manifests m ON m.repository = t.repository AND m.digest = t.digest
+        JOIN contents c ON c.digest = t.digest
+        WHERE t.repository = ?1 AND t.name > ?2 ORDER BY t.name LIMIT ?3";
     let tagged = connection
-        .prepare_cached(&manifests)?
+        .prepare_cached(manifests)?
         .query_map(params![id, after, limit(fit)], |row| {
             let ManifestRow { digest, media_type, content } = manifest_row(row)?;
             Ok(TaggedManifest { tag: parsed(row, "name")?, digest, media_type, content })

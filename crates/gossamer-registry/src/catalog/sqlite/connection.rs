@@ -6,6 +6,7 @@ use std::thread;
 use std::time::Duration;
 
 use gossamer_events::Sequence;
+use rusqlite::config::DbConfig;
 use rusqlite::types::{ToSqlOutput, ValueRef as Stored};
 use rusqlite::{OpenFlags, Row, Rows, ToSql, params_from_iter};
 use time::OffsetDateTime;
@@ -16,6 +17,9 @@ use crate::reserve::Reserve;
 
 /// The number of prepared statements cached per connection; more than exist.
 const STATEMENTS_MAX: usize = 192;
+
+/// Page cache per connection, in KiB: the inner pages of all trees of a few hundred thousand artifacts.
+const CACHE_KIB: i64 = 8 * 1024;
 
 /// The interval and the number of attempts of a patient connection to get the writers' lock: half a minute in total.
 const BUSY_PAUSE: Duration = Duration::from_millis(1);
@@ -39,6 +43,9 @@ impl SqliteConnection {
             | OpenFlags::SQLITE_OPEN_NO_MUTEX; // each connection has one thread at a time
         let connection = rusqlite::Connection::open_with_flags(path, flags)?;
         connection.set_prepared_statement_cache_capacity(STATEMENTS_MAX);
+        // Otherwise SQLite plans many statements anew for each value that is bound, which takes longer than running them.
+        connection.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true)?;
+        connection.pragma_update(None, "cache_size", -CACHE_KIB)?;
         connection.execute_batch(
             "PRAGMA journal_mode = WAL;
              PRAGMA synchronous = FULL;

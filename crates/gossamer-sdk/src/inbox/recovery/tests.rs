@@ -81,7 +81,9 @@ async fn lost_events_are_dropped_and_a_late_handler_does_not_settle_their_succes
     assert!(meet(&inbox, 0).await, "the same fence begins a new tenure");
     assert_ne!(inbox.tenure(&name()).await.unwrap(), tenure);
     deliver(&inbox, SECOND, 1).await;
-    inbox.settle((at(1), recoveries), Outcome::Handled, Effect::none()).await.unwrap();
+    let handled =
+        crate::inbox::Handled { position: at(1), outcome: Outcome::Handled, effect: Effect::none() };
+    inbox.settle(vec![handled], recoveries).await.unwrap();
 
     assert_eq!(inbox.timeline(at(1)).await.unwrap(), Some(SECOND));
     assert_eq!(inbox.timeline(at(2)).await.unwrap(), None);

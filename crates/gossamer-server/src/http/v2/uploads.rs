@@ -10,7 +10,7 @@ use http::{HeaderName, HeaderValue, Method, StatusCode};
 
 use super::body::RequestBody;
 use super::error::Failure;
-use super::headers::{DOCKER_CONTENT_DIGEST, DOCKER_UPLOAD_UUID, OCI_CHUNK_MIN_LENGTH, value};
+use super::headers::{DOCKER_CONTENT_DIGEST, DOCKER_UPLOAD_UUID, GOSSAMER_HASH, OCI_CHUNK_MIN_LENGTH, value};
 use super::manifests::content_length;
 use super::{Call, chunk};
 use crate::access::Action;
@@ -41,6 +41,9 @@ pub(super) async fn start(
     if let Some(bytes) = call.state.settings.chunk_bytes_min {
         response.headers_mut().insert(OCI_CHUNK_MIN_LENGTH, bytes.into());
     }
+    if is_hashed(call) {
+        response.headers_mut().insert(GOSSAMER_HASH, value(Algorithm::Sha256));
+    }
     Ok(response)
 }
 
@@ -61,7 +64,12 @@ pub(super) async fn answer(
             let upload = own(call, repository, id)?;
             let span = span(call, &upload).await?;
             let received = call.registry().append(&upload, span, body).await?;
-            Ok(progress(StatusCode::ACCEPTED, &upload, received))
+            let mut response = progress(StatusCode::ACCEPTED, &upload, received);
+            if is_hashed(call) {
+                let digest = call.registry().upload_digest(&upload).await?;
+                response.headers_mut().insert(DOCKER_CONTENT_DIGEST, value(digest));
+            }
+            Ok(response)
         }
         Method::PUT => {
             let upload = own(call, repository, id)?;
@@ -76,6 +84,11 @@ pub(super) async fn answer(
         }
         _ => Err(Failure::MethodNotAllowed { allow: "GET, HEAD, PATCH, PUT, DELETE" }),
     }
+}
+
+/// Whether the client leaves the hashing to this core.
+fn is_hashed(call: &Call<'_>) -> bool {
+    call.headers().contains_key(GOSSAMER_HASH) && call.registry().hashes_uploads()
 }
 
 /// Identifies the upload together with the requesting principal. The registry checks that the same principal started
