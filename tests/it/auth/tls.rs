@@ -83,8 +83,9 @@ fn a_client_certificate_identifies_its_user() {
     let header = format!("Authorization: Bearer {}", super::stage::ADMIN);
     let both = curl.run(&["-H", &header], "/api/v1/members");
     assert_eq!(String::from_utf8_lossy(&both.stdout), "200 2");
-    // Old versions of TLS and plain text are refused.
-    assert!(!curl.run(&["--tls-max", "1.2"], "/livez").status.success());
+    // TLS 1.2 is accepted; older versions and plain text are refused.
+    assert!(curl.run(&["--tls-max", "1.2"], "/livez").status.success());
+    assert!(!curl.run(&["--tls-max", "1.1"], "/livez").status.success());
     let plain = Command::new("curl").args(["-sS", &core.url("/livez")]).output().unwrap();
     assert!(!plain.status.success());
 
