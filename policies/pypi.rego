@@ -8,6 +8,7 @@
 #   POST          /artifacts/pypi/<repository>/                            an upload: the plugin, at the owner
 #   POST          /artifacts/pypi/<repository>/legacy/                     the same
 #   any           /artifacts/pypi/<repository>/upstream                    the index behind the repository: the plugin
+#   any           /artifacts/pypi/api/v1/...                               see management.rego
 #
 # Projects that are not in the repository come from its upstream, if there is one: the plugin serves their pages, and
 # files on their first request. A project with a page in the repository never comes from the upstream.
@@ -24,7 +25,9 @@ default output := {
 	"reason": "no such path: indexes are at /artifacts/pypi/REPOSITORY/simple/, and repositories have lower-case names",
 }
 
-output := file if {
+output := data.management.decision if {
+	startswith(input.path, "/artifacts/pypi/api/v1/")
+} else := file if {
 	count(file_url) == 1
 } else := page if {
 	count(page_url) == 1

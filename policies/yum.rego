@@ -2,7 +2,8 @@
 #
 #   GET HEAD    /artifacts/yum/<repository>/repo/repodata/<file>  the blob, directly from the registry
 #   GET HEAD    /artifacts/yum/<repository>/repo/**/<file>.rpm    the blob; directories in between are ignored
-#   PUT DELETE  the same                                          the plugin, at the owner of the repository
+#   GET HEAD    /artifacts/yum/<repository>/repo/<path>           a file of a mirror, such as images/install.img
+#   PUT DELETE  the first two                                     the plugin, at the owner of the repository
 #   any         /artifacts/yum/api/v1/doc/...                     the plugin, any instance
 #   any         /artifacts/yum/api/v1/...                         the plugin, at the owner of the repository that the
 #                                                                 JSON body or the query names
@@ -28,6 +29,9 @@ output := metadata if {
 	count(rpm_url) == 1
 } else := api if {
 	startswith(input.path, data.api)
+} else := mirrored if {
+	input.method in data.methods.read
+	count(readings) > 0
 }
 
 forward(repository) := {"repository": repository, "redirect_url": "", "found": true}
@@ -52,8 +56,9 @@ metadata := answer if {
 	oci_repository := sprintf("%s/repodata", [repository])
 	count(oci_repository) <= data.name_bytes_max
 	answer := blob(oci_repository, metadata_digest(oci_repository, file), cache_control(file))
-} else := missing if {
-	input.method in data.methods.read # the name is too long for a repository
+	answer.found
+} else := mirrored if {
+	input.method in data.methods.read
 } else := forward(metadata_url[0][1]) if {
 	input.method in data.methods.write
 } else := forward("")
@@ -84,11 +89,41 @@ rpm := answer if {
 	reference := sprintf("%s:%s", [oci_repository, crypto.md5(file)])
 	digest := oci.blob_digest(reference, "mediatype", data.mediatype.rpm)
 	answer := blob(oci_repository, digest, data.cache_control.changing)
-} else := missing if {
-	input.method in data.methods.read # the name is too long for a repository
+	answer.found
+} else := mirrored if {
+	input.method in data.methods.read
 } else := forward(rpm_url[0][1]) if {
 	input.method in data.methods.write
 } else := forward("")
+
+# files of mirrors
+
+components := split(input.path, "/")
+
+# An upstream may have a directory called repo, so a path can be read as a repository and a rest in several ways.
+readings := [[repository, concat("/", array.slice(components, index + 1, count(components)))] |
+	some index, component in array.slice(components, 0, data.components_max)
+	component == "repo"
+	repository := concat("/", array.slice(components, 1, index))
+	regex.match(data.patterns.repository, repository)
+	count(repository) + count("/packages") <= data.name_bytes_max
+]
+
+# By its name among the packages, or by its path among the files.
+candidates := [blob(oci_repository, digest, data.cache_control.changing) |
+	some [repository, path] in readings
+	some [part, name, media_type] in [
+		["packages", components[count(components) - 1], data.mediatype.rpm],
+		["files", path, data.mediatype.file],
+	]
+	oci_repository := concat("/", [repository, part])
+	digest := oci.blob_digest(concat(":", [oci_repository, crypto.md5(name)]), "mediatype", media_type)
+	digest != ""
+]
+
+mirrored := candidates[count(candidates) - 1] if {
+	count(candidates) > 0
+} else := missing
 
 # management API
 

@@ -46,6 +46,8 @@ plugins:
   static: { replicas: 2 }
   yum: { replicas: 2 }
   pypi: { replicas: 2 }
+  # mirror: { replicas: 2 }
+  # ostree: { replicas: 2 }
 
 # Programs in any language, each with a sidecar.
 sidecars: {}

@@ -1,16 +1,18 @@
 //! An HTTP client for URLs that come from outside.
 
-use std::net::IpAddr;
 use std::time::Duration;
 
+use bytes::{Bytes, BytesMut};
+use reqwest::header::{AUTHORIZATION, LOCATION};
 use reqwest::redirect::{Attempt, Policy};
-use reqwest::{ClientBuilder, Method, RequestBuilder};
-use url::{Host, Url};
+use reqwest::{ClientBuilder, Method, Request, RequestBuilder, Response, StatusCode};
+use url::Url;
 
-use crate::{Forbidden, Guard, GuardedResolver, Trust};
+use crate::routes::check_literal;
+use crate::{Forbidden, Guard, GuardedResolver, InvalidSettings, Login, Routes, Settings, Trust};
 
 /// Long enough for a server on another continent, short enough to try the next one.
-const CONNECT_MAX: Duration = Duration::from_secs(10);
+pub(crate) const CONNECT_MAX: Duration = Duration::from_secs(10);
 
 /// A server that sends nothing for this long is considered unreachable.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
@@ -22,7 +24,7 @@ const REDIRECTS_MAX: usize = 5;
 #[derive(Clone, Debug)]
 pub struct Client {
     http: reqwest::Client,
-    guard: Guard,
+    pub(crate) routes: Routes,
 }
 
 /// Why a request was not sent.
@@ -34,31 +36,137 @@ pub enum RequestError {
     Forbidden(#[from] Forbidden),
 }
 
+/// Why a request got no answer. It reveals only the host of a URL: the rest may be secret.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum SendError {
+    #[error(transparent)]
+    Request(#[from] RequestError),
+    #[error("{host} cannot be reached or stopped responding: {reason}")]
+    Connection { host: String, reason: String },
+    #[error("{host} sent an answer that cannot be used: {reason}")]
+    Answer { host: String, reason: String },
+    #[error(transparent)]
+    Settings(#[from] InvalidSettings),
+}
+
 // === impl Client ===
 
 impl Client {
-    /// If the system has no certificates of authorities, the client trusts no server over https.
+    /// A client without [`Settings`]. If the system has no certificates of authorities, it trusts no server over https.
     pub fn new(guard: Guard) -> Result<Self, reqwest::Error> {
         let http = match Trust::of_process() {
             Some(trust) => trust.apply(guarded(&guard)).build()?,
             None => guarded(&guard).build().or_else(|_| guarded(&guard).tls_certs_only([]).build())?,
         };
-        Ok(Self { http, guard })
+        Ok(Self { http, routes: Routes::new(guard, Settings::default(), None, builder) })
     }
 
+    /// The settings apply to [`send`](Self::send).
+    pub fn with(guard: Guard, settings: Settings) -> Result<Self, InvalidSettings> {
+        let Self { http, .. } =
+            Self::new(guard.clone()).map_err(|error| InvalidSettings::new("TLS", error))?;
+        Ok(Self { http, routes: Routes::new(guard, settings, None, builder) })
+    }
+
+    /// With the guard and the settings of the environment.
+    pub fn from_env() -> Result<Self, InvalidSettings> {
+        let guard =
+            Guard::from_env().map_err(|error| InvalidSettings::new("GOSSAMER_EGRESS_ALLOW", error))?;
+        Self::with(guard, Settings::from_env()?)
+    }
+
+    /// A request for [`send`](Self::send). Sent by itself, it is guarded, but ignores the settings.
     pub fn request(&self, method: Method, url: &Url) -> Result<RequestBuilder, RequestError> {
-        check(&self.guard, url)?;
+        check_literal(&self.routes.guard, url)?;
         Ok(self.http.request(method, url.clone()))
+    }
+
+    pub async fn get(&self, url: &Url) -> Result<Response, SendError> {
+        self.send(self.request(Method::GET, url)?).await
+    }
+
+    /// Sends a request and follows its redirects, each on its own route. A host gets only its own credentials.
+    pub async fn send(&self, request: RequestBuilder) -> Result<Response, SendError> {
+        let request = request.build();
+        let mut request = request.map_err(|error| SendError::Connection {
+            host: "the server".to_owned(),
+            reason: innermost(&error),
+        })?;
+        let (first, netrc) = (request.url().clone(), self.routes.settings.netrc().await?);
+        for _ in 0..=REDIRECTS_MAX {
+            let url = request.url().clone();
+            let is_first = url.origin() == first.origin();
+            if !is_first {
+                request.headers_mut().remove(AUTHORIZATION);
+            }
+            let next = request.try_clone();
+            let login =
+                netrc.of(url.host_str().unwrap_or_default()).or(netrc.fallback().filter(|_| is_first));
+            let is_downgrade = first.scheme() == "https" && url.scheme() != "https";
+            let login = login.filter(|_| !is_downgrade && !request.headers().contains_key(AUTHORIZATION));
+            let answer = self.send_once(request, login).await?;
+            let Some((mut next, target)) = next.zip(target(&answer)) else { return Ok(answer) };
+            let keeps_method =
+                [StatusCode::TEMPORARY_REDIRECT, StatusCode::PERMANENT_REDIRECT].contains(&answer.status());
+            if !keeps_method && !next.method().is_safe() {
+                return Ok(answer);
+            }
+            *next.url_mut() = target;
+            request = next;
+        }
+        Err(SendError::answer(&first, "too many redirects"))
+    }
+
+    async fn send_once(&self, request: Request, login: Option<&Login>) -> Result<Response, SendError> {
+        let url = request.url().clone();
+        self.routes.check(&url).await?;
+        let lost = |error| SendError::lost(&url, &error);
+        let mut request = RequestBuilder::from_parts(self.routes.client(&url).map_err(lost)?, request);
+        if let Some(Login { user, password }) = login {
+            request = request.basic_auth(user, Some(password));
+        }
+        request.send().await.map_err(lost)
+    }
+
+    /// The credentials that the settings have for a host.
+    pub async fn login(&self, host: &str) -> Result<Option<Login>, SendError> {
+        let netrc = self.routes.settings.netrc().await?;
+        Ok(netrc.of(host).or(netrc.fallback()).cloned())
     }
 }
 
-fn guarded(guard: &Guard) -> ClientBuilder {
-    let judge = guard.clone();
+/// The whole body of an answer that must not be longer than this.
+pub async fn read(mut answer: Response, bytes_max: usize) -> Result<Bytes, SendError> {
+    let (url, mut content) = (answer.url().clone(), BytesMut::new());
+    while let Some(piece) = answer.chunk().await.map_err(|error| SendError::lost(&url, &error))? {
+        if content.len() + piece.len() > bytes_max {
+            return Err(SendError::answer(&url, format!("it has more than {bytes_max} bytes")));
+        }
+        content.extend_from_slice(&piece);
+    }
+    Ok(content.freeze())
+}
+
+fn target(answer: &Response) -> Option<Url> {
+    let location = answer
+        .headers()
+        .get(LOCATION)
+        .filter(|_| matches!(answer.status().as_u16(), 301..=303 | 307 | 308))?;
+    answer.url().join(std::str::from_utf8(location.as_bytes()).ok()?).ok()
+}
+
+fn builder() -> ClientBuilder {
     reqwest::Client::builder()
         .user_agent(concat!("gossamer/", env!("CARGO_PKG_VERSION")))
         .connect_timeout(CONNECT_MAX)
         .read_timeout(SILENCE_MAX)
         .tcp_nodelay(true)
+}
+
+fn guarded(guard: &Guard) -> ClientBuilder {
+    let judge = guard.clone();
+    builder()
         .referer(false)
         .no_proxy()
         .redirect(Policy::custom(move |attempt| follow(&judge, attempt)))
@@ -69,23 +177,42 @@ fn follow(guard: &Guard, attempt: Attempt<'_>) -> reqwest::redirect::Action {
     if attempt.previous().len() > REDIRECTS_MAX {
         return attempt.error("too many redirects");
     }
-    match check(guard, attempt.url()) {
+    match check_literal(guard, attempt.url()) {
         Ok(()) => attempt.follow(),
         Err(error) => attempt.error(error),
     }
 }
 
-/// Checks the scheme, and IP addresses in the URL, which the resolver never sees.
-fn check(guard: &Guard, url: &Url) -> Result<(), RequestError> {
-    if !matches!(url.scheme(), "http" | "https") {
-        return Err(RequestError::Scheme(url.clone()));
+// === impl SendError ===
+
+impl SendError {
+    pub fn connection(url: &Url, reason: impl ToString) -> Self {
+        Self::Connection { host: url.host_str().unwrap_or_default().to_owned(), reason: reason.to_string() }
     }
-    let literal: Option<IpAddr> = match url.host() {
-        Some(Host::Ipv4(address)) => Some(address.into()),
-        Some(Host::Ipv6(address)) => Some(address.into()),
-        Some(Host::Domain(_)) | None => None,
-    };
-    Ok(literal.map_or(Ok(()), |address| guard.check(address))?)
+
+    pub fn answer(url: &Url, reason: impl ToString) -> Self {
+        Self::Answer { host: url.host_str().unwrap_or_default().to_owned(), reason: reason.to_string() }
+    }
+
+    /// A failure while a request for this URL was sent, or its answer read.
+    pub fn lost(url: &Url, error: &reqwest::Error) -> Self {
+        let mut reason = innermost(error);
+        if reason.contains("invalid peer certificate") {
+            reason += "; to trust its authority, use GOSSAMER_EGRESS_CERTS or SSL_CERT_FILE";
+        } else if let Some(name) = Settings::unusable_proxy() {
+            reason += &format!("; {name} is not the URL of an http or https proxy");
+        }
+        Self::connection(url, reason)
+    }
+}
+
+/// The cause of an error without the URL.
+fn innermost(error: &reqwest::Error) -> String {
+    let mut cause: &dyn std::error::Error = error;
+    while let Some(next) = cause.source() {
+        cause = next;
+    }
+    if std::ptr::addr_eq(cause, error) { "no answer in time".to_owned() } else { cause.to_string() }
 }
 
 #[cfg(test)]

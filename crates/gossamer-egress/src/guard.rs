@@ -78,6 +78,12 @@ impl Guard {
         Self { allowed: allowed.into() }
     }
 
+    /// Allows every address, for URLs that only the operator chooses.
+    pub fn open() -> Self {
+        let all = |address| Network { address, bits: 0 };
+        Self::allowing([all(Ipv4Addr::UNSPECIFIED.into()), all(Ipv6Addr::UNSPECIFIED.into())])
+    }
+
     /// With the exceptions in `GOSSAMER_EGRESS_ALLOW`, separated by commas; none by default.
     pub fn from_env() -> Result<Self, InvalidNetwork> {
         let text = std::env::var("GOSSAMER_EGRESS_ALLOW").unwrap_or_default();

@@ -2,10 +2,21 @@
 
 mod client;
 mod guard;
+mod netrc;
+mod registry;
+mod routes;
+mod settings;
+mod spool;
 mod trust;
+mod tunnel;
 
-pub use client::{Client, RequestError};
+pub use client::{Client, RequestError, SendError, read};
 pub use guard::{Forbidden, Guard, GuardedResolver, InvalidNetwork, Network};
+pub use netrc::Login;
+pub use registry::{MANIFEST_TYPES, RemoteRegistry, authorization};
+pub use routes::Routes;
+pub use settings::{InvalidSettings, Settings};
+pub use spool::{Follower, Spool};
 pub use trust::{InvalidTrust, Trust};
 
 /// Whether a URL names this machine. No proxy can reach it, and nobody can listen in on the way.

@@ -61,8 +61,22 @@ impl Trust {
         OF_PROCESS.get().cloned().or_else(Self::from_environment)
     }
 
+    pub(crate) fn of_system() -> Result<Self, InvalidTrust> {
+        let provider = Arc::new(default_provider());
+        Self::by(Arc::new(rustls_platform_verifier::Verifier::new(provider).map_err(malformed)?))
+    }
+
     pub fn apply(&self, builder: ClientBuilder) -> ClientBuilder {
         builder.tls_backend_preconfigured(self.0.clone())
+    }
+
+    /// The same, with a certificate of the client.
+    pub(crate) fn presenting(&self, own: Arc<rustls::sign::SingleCertAndKey>) -> Self {
+        let mut config = self.0.clone();
+        config.client_auth_cert_resolver = own;
+        // Servers on OpenSSL that ask for certificates fail a resumption unless they were set up for it.
+        config.resumption = rustls::client::Resumption::disabled();
+        Self(config)
     }
 
     fn new(pem: &str, has_system: bool) -> Result<Self, InvalidTrust> {
@@ -78,9 +92,13 @@ impl Trust {
         let system = has_system.then(|| rustls_platform_verifier::Verifier::new(Arc::clone(&provider)).ok());
         let verifier =
             Verifier { given, chains: chains.build().map_err(malformed)?, system: system.flatten() };
-        let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
-        let builder =
-            builder.map_err(malformed)?.dangerous().with_custom_certificate_verifier(Arc::new(verifier));
+        Self::by(Arc::new(verifier))
+    }
+
+    fn by(verifier: Arc<dyn ServerCertVerifier>) -> Result<Self, InvalidTrust> {
+        let builder = ClientConfig::builder_with_provider(Arc::new(default_provider()))
+            .with_safe_default_protocol_versions();
+        let builder = builder.map_err(malformed)?.dangerous().with_custom_certificate_verifier(verifier);
         Ok(Self(builder.with_no_client_auth()))
     }
 }

@@ -37,7 +37,7 @@ pub(crate) type Watch<'a> = &'a dyn Fn(u64, Option<u64>);
 /// Something that can be downloaded.
 #[derive(Debug)]
 pub(crate) enum Remote {
-    Http { http: Client, url: Url, credentials: Option<Credentials> },
+    Http { http: Box<Client>, url: Url, credentials: Option<Credentials> },
     File(PathBuf),
     Object { store: Arc<dyn ObjectStore>, path: String, place: String },
     Blob { registry: Arc<Registry>, repository: RepositoryName, digest: Digest },
@@ -128,8 +128,7 @@ impl Remote {
                     if let Some(credentials) = credentials {
                         request = request.header(AUTHORIZATION, credentials.header());
                     }
-                    let response = range(request, from, validator).send().await;
-                    response.map_err(|error| Error::download(&place)(error.without_url()))
+                    http.send(range(request, from, validator)).await.map_err(Error::unsent(&place))
                 };
                 let mut response = ask(from).await?;
                 // The content has become shorter.

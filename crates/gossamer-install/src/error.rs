@@ -59,6 +59,14 @@ impl Error {
         move |source| Self::Download { place: place.to_owned(), source: source.into() }
     }
 
+    /// For `map_err` on a request. Only one whose connection failed is worth repeating.
+    pub(crate) fn unsent(place: &str) -> impl FnOnce(gossamer_egress::SendError) -> Self {
+        move |error| {
+            let is_lost = matches!(error, gossamer_egress::SendError::Connection { .. });
+            if is_lost { Self::download(place)(error) } else { Self::unsuitable(place, error) }
+        }
+    }
+
     pub(crate) fn unsuitable(place: &str, reason: impl ToString) -> Self {
         Self::Unsuitable { place: place.to_owned(), reason: reason.to_string() }
     }

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use gossamer_egress::{Client, Guard};
+use gossamer_egress::{Client, Guard, Settings};
 use gossamer_oci::{Digest, Reference, RepositoryName};
 use url::{Host, Url};
 
@@ -77,7 +77,8 @@ impl Entry {
                 let file = url.path_segments().and_then(|mut parts| parts.next_back()).unwrap_or_default();
                 let file = file.to_owned();
                 let http = client(&url).await?;
-                let remote = Remote::Http { http, url, credentials: Credentials::of(auth.as_ref())? };
+                let remote =
+                    Remote::Http { http: Box::new(http), url, credentials: Credentials::of(auth.as_ref())? };
                 return Ok(Located { remote, file, revision: None, digest: None });
             }
             Provider::File { directory, .. } => Remote::File(directory.join(&path)),
@@ -117,16 +118,21 @@ pub(crate) fn split(text: &str) -> Result<(RepositoryName, Reference), crate::Ca
 /// A client that may reach the host that the user names, wherever it is. Redirects may lead to the same host, to public
 /// addresses, and to those in `GOSSAMER_EGRESS_ALLOW`.
 pub(crate) async fn client(url: &Url) -> Result<Client, Error> {
+    let settings =
+        Settings::from_env().map_err(|error| Error::unsent(url.as_str())(error.into()))?.loopback_direct();
     let addresses: Vec<IpAddr> = match url.host() {
         Some(Host::Ipv4(address)) => vec![address.into()],
         Some(Host::Ipv6(address)) => vec![address.into()],
         Some(Host::Domain(name)) => {
             let found =
                 tokio::net::lookup_host((name, url.port_or_known_default().unwrap_or_default())).await;
-            found.map_err(Error::download(name))?.map(|address| address.ip()).collect()
+            match found {
+                Err(_) if settings.is_proxied(url) => Vec::new(),
+                found => found.map_err(Error::download(name))?.map(|address| address.ip()).collect(),
+            }
         }
         None => return Err(Error::unsuitable(url.as_str(), "its URL has no host")),
     };
     let guard = Guard::from_env().map_err(|error| Error::unsuitable("GOSSAMER_EGRESS_ALLOW", error))?;
-    Client::new(guard.and(addresses)).map_err(|error| Error::unsuitable(url.as_str(), error))
+    Client::with(guard.and(addresses), settings).map_err(|error| Error::unsuitable(url.as_str(), error))
 }

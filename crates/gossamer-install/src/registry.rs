@@ -2,14 +2,12 @@
 
 use std::io;
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use futures::StreamExt as _;
-use gossamer_egress::Client;
+use gossamer_egress::{MANIFEST_TYPES, RemoteRegistry};
 use gossamer_oci::{Descriptor, Digest, Manifest, MediaType, Reference, RepositoryName};
-use reqwest::header::{
-    ACCEPT, AUTHORIZATION, CONTENT_LENGTH, CONTENT_TYPE, HeaderMap, LOCATION, WWW_AUTHENTICATE,
-};
+use reqwest::header::{ACCEPT, CONTENT_LENGTH, CONTENT_TYPE, HeaderMap, LOCATION};
 use reqwest::{Body, Method, RequestBuilder, Response, StatusCode};
 use serde::Deserialize;
 use tokio_util::io::ReaderStream;
@@ -20,22 +18,14 @@ use crate::download::{Remote, Reply, range, reply};
 use crate::provider::{Located, client};
 use crate::{Error, Platform};
 
-/// The accepted manifests.
-const ACCEPTED: &str = "application/vnd.oci.image.manifest.v1+json, application/vnd.oci.image.index.v1+json, \
-     application/vnd.docker.distribution.manifest.v2+json, \
-     application/vnd.docker.distribution.manifest.list.v2+json";
-
 /// The annotation with the name of a file.
 pub(crate) const TITLE: &str = "org.opencontainers.image.title";
 
 /// A registry with one pair of credentials.
 #[derive(Debug)]
 pub(crate) struct Registry {
-    http: Client,
+    remote: RemoteRegistry,
     base: Url,
-    credentials: Option<Credentials>,
-    /// The value of `Authorization` that was accepted last.
-    accepted: Mutex<Option<String>>,
 }
 
 /// The platforms of an image index.
@@ -56,19 +46,15 @@ struct ChildPlatform {
     architecture: String,
 }
 
-/// The answer of a token server. Some give the token under both names.
-#[derive(Deserialize)]
-struct Token {
-    token: Option<String>,
-    access_token: Option<String>,
-}
-
 // === impl Registry ===
 
 impl Registry {
     pub(crate) async fn open(base: &Url, credentials: Option<Credentials>) -> Result<Self, Error> {
-        let accepted = Mutex::new(credentials.as_ref().map(Credentials::header));
-        Ok(Self { http: client(base).await?, base: base.clone(), credentials, accepted })
+        let credentials = credentials.as_ref().map(Credentials::header);
+        Ok(Self {
+            remote: RemoteRegistry::new(client(base).await?, base.clone(), credentials),
+            base: base.clone(),
+        })
     }
 
     /// Finds the only layer of an artifact, in an index the one for `platform`.
@@ -107,7 +93,8 @@ impl Registry {
     ) -> Result<(Digest, Manifest, Vec<u8>), Error> {
         let place = format!("{}v2/{repository}/manifests/{reference}", self.base);
         let path = format!("/v2/{repository}/manifests/{reference}");
-        let response = self.send(Method::GET, &path, |request| Ok(request.header(ACCEPT, ACCEPTED))).await?;
+        let response =
+            self.send(Method::GET, &path, |request| Ok(request.header(ACCEPT, MANIFEST_TYPES))).await?;
         let media_type: Option<MediaType> = header(response.headers(), CONTENT_TYPE.as_str())
             .and_then(|text| text.split(';').next()?.parse().ok());
         let content = read(reply(response, 0, &place)?, Manifest::SIZE_MAX, &place).await?;
@@ -190,54 +177,14 @@ impl Registry {
         expect(stored, StatusCode::CREATED, &format!("{}v2/{repository}", self.base)).map(drop)
     }
 
-    /// Sends a request. If the registry asks for a token, gets one and repeats the request.
     async fn send(
         &self,
         method: Method,
         path: &str,
         finish: impl Fn(RequestBuilder) -> io::Result<RequestBuilder>,
     ) -> Result<Response, Error> {
-        let url = self.base.join(path).map_err(|error| Error::unsuitable(path, error))?;
-        let place = url.to_string();
-        let ask = async || {
-            let request = self.http.request(method.clone(), &url);
-            let mut request = request.map_err(|error| Error::unsuitable(&place, error))?;
-            // An upload may continue on another host, which must not see the credentials.
-            if url.origin() == self.base.origin()
-                && let Some(accepted) = &*self.accepted.lock().unwrap_or_else(PoisonError::into_inner)
-            {
-                request = request.header(AUTHORIZATION, accepted);
-            }
-            let request = finish(request).map_err(Error::files("read the upload for", Path::new(path)))?;
-            request.send().await.map_err(|error| Error::download(&place)(error.without_url()))
-        };
-        let response = ask().await?;
-        if response.status() != StatusCode::UNAUTHORIZED {
-            return Ok(response);
-        }
-        let mut challenges = response.headers().get_all(WWW_AUTHENTICATE).into_iter();
-        let challenge = challenges.find_map(|value| Challenge::parse(value.to_str().ok()?));
-        let Some(challenge) = challenge else { return Ok(response) };
-        let token = self.token(&challenge).await?;
-        *self.accepted.lock().unwrap_or_else(PoisonError::into_inner) = Some(format!("Bearer {token}"));
-        ask().await
-    }
-
-    async fn token(&self, challenge: &Challenge) -> Result<String, Error> {
-        let place = challenge.realm.to_string();
-        // The registry names this address, so only public addresses and its own may be asked.
-        let request = self.http.request(Method::GET, &challenge.realm);
-        let mut request = request.map_err(|error| Error::unsuitable(&place, error))?;
-        request = request.query(&challenge.query);
-        let is_private = challenge.realm.scheme() == "https" || self.base.scheme() == "http";
-        if let Some(credentials) = self.credentials.as_ref().filter(|_| is_private) {
-            request = request.header(AUTHORIZATION, credentials.header());
-        }
-        let answer = request.send().await.map_err(|error| Error::download(&place)(error.without_url()))?;
-        let answer = read(reply(answer, 0, &place)?, Manifest::SIZE_MAX, &place).await?;
-        let answer: Option<Token> = serde_json::from_slice(&answer).ok();
-        let token = answer.and_then(|Token { token, access_token }| token.or(access_token));
-        token.ok_or_else(|| Error::unsuitable(&place, "its answer has no token"))
+        let place = self.base.join(path).map_err(|error| Error::unsuitable(path, error))?;
+        self.remote.send(method, path, finish).await.map_err(Error::unsent(place.as_str()))
     }
 }
 
@@ -272,50 +219,5 @@ impl Child {
             Platform::Any => false,
             Platform::Of { os: wanted_os, arch } => os == wanted_os && architecture == arch,
         })
-    }
-}
-
-/// `Bearer realm="…",service="…",scope="…"`: where to get a token, and for what.
-struct Challenge {
-    realm: Url,
-    query: Vec<(String, String)>,
-}
-
-// === impl Challenge ===
-
-impl Challenge {
-    fn parse(text: &str) -> Option<Self> {
-        let (scheme, mut rest) = text.split_once(' ')?;
-        if !scheme.eq_ignore_ascii_case("bearer") {
-            return None;
-        }
-        let (mut realm, mut query) = (None, Vec::new());
-        while let Some((key, after)) = rest.split_once("=\"") {
-            let (value, after) = after.split_once('"')?;
-            match key.trim_matches([',', ' ']) {
-                "realm" => realm = value.parse().ok(),
-                key @ ("service" | "scope") => query.push((key.to_owned(), value.to_owned())),
-                _ => {}
-            }
-            rest = after;
-        }
-        Some(Self { realm: realm?, query })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_challenge_says_where_to_get_a_token() {
-        let text = "Bearer realm=\"https://auth.test/token\",service=\"registry.test\",scope=\"repository:a/b:pull\"";
-        let challenge = Challenge::parse(text).unwrap();
-        assert_eq!(challenge.realm.as_str(), "https://auth.test/token");
-        let expected = [("service", "registry.test"), ("scope", "repository:a/b:pull")];
-        assert_eq!(challenge.query, expected.map(|(key, value)| (key.to_owned(), value.to_owned())));
-        for text in ["Basic realm=\"x\"", "Bearer", "Bearer realm=\"nowhere\"", "Bearer realm=\"https://a"] {
-            assert!(Challenge::parse(text).is_none(), "{text}");
-        }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use gossamer_sdk::{ClientError, Deleted, Present, Reference, Tag};
+use gossamer_sdk::{ClientError, Deleted, Precondition, Reference, Tag};
 use tracing::info;
 
 use crate::error::ApiError;
@@ -56,7 +56,7 @@ impl Pypi {
             let Some((digest, manifest)) = found else { return Ok(None) };
             let Ok(file) = File::read(&manifest) else { return Ok(None) };
             let image = File { yanked: reason.cloned(), ..file }.image().map_err(ApiError::internal)?;
-            match registry.put_image(place.registry(), &tag, &image, Present::Only(digest)).await {
+            match registry.put_image(place.registry(), &tag, &image, Precondition::Only(digest)).await {
                 Ok(_) => return Ok(Some(tag)),
                 Err(conflict @ ClientError::Conflict { .. }) => error = Some(conflict),
                 Err(error) => return Err(error.into()),

@@ -1,16 +1,21 @@
-//! Why a request failed, as problem documents (RFC 9457): uv shows them, twine with `--verbose`.
+//! Why a request failed, as problem documents (RFC 9457), which uv shows, and as the reason phrase, which twine shows.
 
 use axum::Json;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use gossamer_sdk::layout::InvalidRepository;
 use gossamer_sdk::{Chain, ClientError};
 use serde_json::json;
 use tracing::error;
 
 use crate::index::IndexError;
-use crate::names::{InvalidProject, InvalidRepository};
+use crate::names::InvalidProject;
 
 const PROBLEM_TYPE: HeaderValue = HeaderValue::from_static("application/problem+json");
+
+/// Cores send the value of this header in the status line.
+const REASON: header::HeaderName = header::HeaderName::from_static("gossamer-reason");
+const REASON_CHARS_MAX: usize = 400;
 
 /// Why a request failed.
 #[derive(Debug, thiserror::Error)]
@@ -19,6 +24,8 @@ pub(crate) enum ApiError {
     Invalid(String),
     #[error("{0} does not exist")]
     NotFound(String),
+    #[error("{0}")]
+    Conflict(String),
     #[error("{0}")]
     TooLarge(String),
     #[error("the registry does not permit this plugin to do that")]
@@ -49,6 +56,7 @@ impl ApiError {
         match self {
             Self::Invalid(_) => StatusCode::BAD_REQUEST,
             Self::NotFound(_) => StatusCode::NOT_FOUND,
+            Self::Conflict(_) => StatusCode::CONFLICT,
             Self::TooLarge(_) => StatusCode::PAYLOAD_TOO_LARGE,
             Self::Denied => StatusCode::FORBIDDEN,
             Self::Full(_) => StatusCode::INSUFFICIENT_STORAGE,
@@ -71,6 +79,15 @@ impl IntoResponse for ApiError {
         let retry = (status == StatusCode::SERVICE_UNAVAILABLE).then_some([(header::RETRY_AFTER, "1")]);
         let mut response = (status, retry, Json(problem)).into_response();
         response.headers_mut().insert(header::CONTENT_TYPE, PROBLEM_TYPE);
+        let reason: String = self
+            .to_string()
+            .chars()
+            .map(|c| if c.is_ascii_graphic() { c } else { ' ' })
+            .take(REASON_CHARS_MAX)
+            .collect();
+        response
+            .headers_mut()
+            .extend(HeaderValue::try_from(reason.trim()).ok().map(|reason| (REASON, reason)));
         response
     }
 }
@@ -79,6 +96,7 @@ impl From<ClientError> for ApiError {
     fn from(error: ClientError) -> Self {
         match error.status() {
             StatusCode::BAD_REQUEST => Self::Invalid(error.to_string()),
+            StatusCode::CONFLICT => Self::Conflict(error.reason()),
             StatusCode::FORBIDDEN => Self::Denied,
             StatusCode::INSUFFICIENT_STORAGE => Self::Full(error),
             StatusCode::SERVICE_UNAVAILABLE => Self::Unavailable(error),

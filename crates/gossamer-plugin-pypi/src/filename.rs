@@ -4,13 +4,15 @@ use std::fmt;
 use std::str::FromStr;
 
 use gossamer_sdk::Tag;
-use md5::{Digest as _, Md5};
 use pep440_rs::Version;
 
 use crate::names::Project;
 
 const WHEEL: &str = ".whl";
 const SOURCE: &str = ".tar.gz";
+
+/// The endings of source distributions that pip unpacks. PEP 625 allows only the first for new ones.
+const SOURCES: [&str; 6] = [SOURCE, ".zip", ".tgz", ".tar.bz2", ".tar.xz", ".tar"];
 
 /// Longest name, in bytes. Most file systems, where the files will be stored in the end, have the same limit.
 const BYTES_MAX: usize = 255;
@@ -33,7 +35,7 @@ pub(crate) enum Kind {
 /// The text is not the name of a distribution file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum InvalidFileName {
-    #[error("the name of a distribution file ends in {WHEEL} or {SOURCE}")]
+    #[error("the name of a distribution file ends in {WHEEL} or in one of {SOURCES:?}")]
     Ending,
     #[error("the name of a wheel has the form name-version[-build]-python-abi-platform{WHEEL}")]
     Wheel,
@@ -62,7 +64,7 @@ impl FileName {
 
 /// The md5 of a file's name, in hex. The name itself may contain a `+`, which tags do not allow.
 pub(crate) fn tag(name: &str) -> Option<Tag> {
-    hex::encode(Md5::digest(name.as_bytes())).parse().ok()
+    gossamer_sdk::layout::name_tag(name)
 }
 
 impl FromStr for FileName {
@@ -75,8 +77,8 @@ impl FromStr for FileName {
         let (kind, name, version) = if let Some(stem) = text.strip_suffix(WHEEL) {
             let (name, version) = wheel(stem).ok_or(InvalidFileName::Wheel)?;
             (Kind::Wheel, name, version)
-        } else if let Some(stem) = text.strip_suffix(SOURCE) {
-            let (name, version) = stem.rsplit_once('-').ok_or(InvalidFileName::Source)?;
+        } else if let Some(stem) = SOURCES.iter().find_map(|ending| text.strip_suffix(ending)) {
+            let (name, version) = source(stem).ok_or(InvalidFileName::Source)?;
             (Kind::Source, name, version)
         } else {
             return Err(InvalidFileName::Ending);
@@ -88,6 +90,13 @@ impl FromStr for FileName {
             kind,
         })
     }
+}
+
+/// Old versions have hyphens, too, as in `demo-1.0-beta1`.
+fn source(stem: &str) -> Option<(&str, &str)> {
+    let mut splits =
+        stem.rmatch_indices('-').filter_map(|(at, _)| Some((stem.get(..at)?, stem.get(at + 1..)?)));
+    splits.find(|(_, version)| version.parse::<Version>().is_ok()).or_else(|| stem.rsplit_once('-'))
 }
 
 /// Name and version of a wheel, if all parts of the name are present.

@@ -11,8 +11,8 @@ use axum::body::to_bytes;
 use bytes::Bytes;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use gossamer_sdk::{
-    ClientError, Deleted, Descriptor, Digest, Image, InvalidMediaType, Present, Reference, RegistryClient,
-    RepositoryName, Tag,
+    ClientError, Deleted, Descriptor, Digest, Image, InvalidMediaType, Precondition, Reference,
+    RegistryClient, RepositoryName, Tag,
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -219,7 +219,7 @@ impl Index {
             layers: vec![json, html],
             annotations: previous.iter().map(|page| (PREVIOUS.to_owned(), page.to_string())).collect(),
         };
-        let present = previous.map_or(Present::Nothing, Present::Only);
+        let present = previous.map_or(Precondition::Nothing, Precondition::Only);
         match self.registry.put_image(repository, &page_tag()?, &image, present).await {
             Ok(tagged) => {
                 self.remove(repository, previous).await;

@@ -70,7 +70,8 @@ fn look(file: &mut File, size: u64, name: &FileName) -> Result<Inspected, Flaw> 
     file.seek(SeekFrom::Start(0))?;
     let text = match name.kind {
         Kind::Wheel => wheel::metadata(&*file, size, name)?,
-        Kind::Source => source::metadata(&*file, size)?,
+        Kind::Source if name.as_str().ends_with(".zip") => wheel::source_metadata(&*file, size)?,
+        Kind::Source => source::metadata(&*file, size, name.as_str())?,
     };
     let Metadata { project, version, requires_python } = Metadata::parse(&text)?;
     if project != name.project || version != name.version {

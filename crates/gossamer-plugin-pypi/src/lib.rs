@@ -5,6 +5,7 @@ mod edit;
 mod error;
 mod file;
 mod filename;
+mod hosted;
 mod index;
 mod inspect;
 mod keyed_state;

@@ -4,45 +4,32 @@ use std::fmt;
 use std::str::FromStr;
 
 use gossamer_sdk::RepositoryName;
-
-/// The prefix of every repository of this plugin, in URLs and in the registry.
-const PREFIX: &str = "artifacts/pypi/";
+use gossamer_sdk::layout::{self, Layout};
 
 /// What may follow a repository in a path, and therefore cannot be part of its name.
 const RESERVED: [&str; 4] = ["api", "legacy", "simple", "upstream"];
 
-/// Where the registry keeps what concerns a whole repository. Project names have no dots.
-const WHOLE: &str = "simple.index";
-
 /// The suffix of a project's name under which the registry keeps what its upstream has.
 const UPSTREAM: &str = ".upstream";
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Format;
+
 /// A repository, such as `artifacts/pypi/team`.
-#[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub(crate) struct Repository {
-    whole: RepositoryName,
-}
+pub(crate) type Repository = layout::Repository<Format>;
 
 /// The name of a project as normalised by PEP 503: `zope-interface` for every spelling.
 #[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) struct Project(String);
 
 /// A project of a repository.
-#[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Place {
     pub(crate) repository: Repository,
     pub(crate) project: Project,
     registry: RepositoryName,
     upstream: RepositoryName,
 }
-
-/// The text is not `artifacts/pypi/` followed by a valid name.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "a repository is {PREFIX} followed by lower-case words joined by one of / . _ -, none of them api, legacy, simple \
-        or upstream"
-)]
-pub(crate) struct InvalidRepository;
 
 /// The text is not the name of a project.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -52,49 +39,14 @@ pub(crate) struct InvalidRepository;
 )]
 pub(crate) struct InvalidProject;
 
-// === impl Repository ===
+impl Layout for Format {
+    const PLUGIN: &'static str = "pypi";
+    /// What concerns a whole repository. Each project is a part of its own, and their names have no dots.
+    const CONTENT: &'static str = "simple.index";
+    const RESERVED: &'static str = "none of its components is api, legacy, simple or upstream";
 
-impl Repository {
-    /// The repository whose path in a URL is `artifacts/pypi/{path}`.
-    pub(crate) fn from_path(path: &str) -> Result<Self, InvalidRepository> {
-        format!("{PREFIX}{path}").parse()
-    }
-
-    pub(crate) fn as_str(&self) -> &str {
-        let whole = self.whole.as_str();
-        whole.strip_suffix(WHOLE).and_then(|name| name.strip_suffix('/')).unwrap_or(whole)
-    }
-
-    /// Where the registry keeps the list of projects.
-    pub(crate) fn whole(&self) -> &RepositoryName {
-        &self.whole
-    }
-}
-
-impl FromStr for Repository {
-    type Err = InvalidRepository;
-
-    fn from_str(text: &str) -> Result<Self, InvalidRepository> {
-        let name = text.strip_prefix(PREFIX).ok_or(InvalidRepository)?;
-        // The registry allows `__` and `--` too, but no policy routes them.
-        if name.split('/').any(|word| RESERVED.contains(&word)) || name.contains("__") || name.contains("--")
-        {
-            return Err(InvalidRepository);
-        }
-        let whole = format!("{text}/{WHOLE}").parse().map_err(|_| InvalidRepository)?;
-        Ok(Self { whole })
-    }
-}
-
-impl fmt::Display for Repository {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.as_str())
-    }
-}
-
-impl fmt::Debug for Repository {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Debug::fmt(self.as_str(), f)
+    fn is_reserved(path: &str) -> bool {
+        path.split('/').any(|word| RESERVED.contains(&word))
     }
 }
 

@@ -7,7 +7,6 @@ use gossamer_sdk::{Digest, Tag};
 use pep440_rs::Version;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::{Deserialize, Serialize};
-use url::Url;
 
 use crate::file::{self, File};
 use crate::filename::{self, FileName};
@@ -18,9 +17,6 @@ pub(crate) const PAGE_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// The version of the API that the pages implement.
 const API_VERSION: &str = "1.1";
-
-/// The hash with which installers verify files.
-const SHA256: &str = "sha256";
 
 /// All characters except those that need no escaping in a URL.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
@@ -113,11 +109,6 @@ impl ProjectPage {
         Self::new(project, kept.into_iter().chain(changed.into_values().flatten()))
     }
 
-    /// An upstream's page in the form that is stored: only files that can be verified, with absolute URLs.
-    pub(crate) fn of_upstream(self, project: &Project, base: &Url) -> Self {
-        Self::new(project, self.files.into_iter().filter_map(|entry| entry.of_upstream(base)))
-    }
-
     /// The page with URLs of the files below its own.
     pub(crate) fn relative(mut self) -> Self {
         for entry in &mut self.files {
@@ -163,20 +154,6 @@ impl Entry {
     /// Parsed from the file name; none if it has an outdated format.
     pub(crate) fn version(&self) -> Option<Version> {
         self.filename.parse::<FileName>().ok().map(|name| name.version)
-    }
-
-    /// None if the file could not be verified, or if its name is not safe.
-    fn of_upstream(mut self, base: &Url) -> Option<Self> {
-        let is_name = !self.filename.contains(['/', '\\']) && !self.filename.contains(char::is_control);
-        let mut url = base.join(&self.url).ok()?;
-        url.set_fragment(None);
-        self.url = url.into();
-        self.hashes.retain(|algorithm, _| algorithm == SHA256);
-        let is_verifiable = |said: &BTreeMap<String, String>| said.contains_key(SHA256);
-        if !self.core_metadata.more().is_some_and(is_verifiable) {
-            self.core_metadata = Said::default();
-        }
-        (is_name && is_verifiable(&self.hashes)).then_some(self)
     }
 
     fn write_link(&self, html: &mut String) {

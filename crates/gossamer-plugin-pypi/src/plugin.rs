@@ -4,11 +4,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::Router;
+use gossamer_sdk::lifecycle::Lifecycle;
 use gossamer_sdk::{Action, Chain, Context, Effect, Event, Plugin, PluginError, Policy, Retry, manifest_of};
 use tokio::sync::Semaphore;
 
 use crate::api;
 use crate::file::{CONFIG_TYPE, File};
+use crate::hosted::Projects;
 use crate::index::{Changed, Index};
 use crate::names::Place;
 use crate::upstream::Upstreams;
@@ -20,7 +22,8 @@ const UPLOADS_MAX: usize = 16;
 #[derive(Debug)]
 pub struct Pypi {
     pub(crate) context: Context,
-    pub(crate) index: Index,
+    pub(crate) index: Arc<Index>,
+    lifecycle: Arc<Lifecycle<Projects>>,
     pub(crate) uploads: Semaphore,
     pub(crate) upstreams: Arc<Upstreams>,
 }
@@ -32,19 +35,29 @@ impl Plugin for Pypi {
 
     fn policy() -> Policy {
         Policy {
-            module: include_str!("../../../policies/pypi.rego").to_owned(),
+            module: concat!(
+                include_str!("../../../policies/pypi.rego"),
+                include_str!("../../../policies/management.rego")
+            )
+            .to_owned(),
             data: include_str!("../../../policies/pypi.json").to_owned(),
         }
     }
 
     async fn start(context: Context) -> Result<Self, PluginError> {
-        let index = Index::new(context.registry.clone());
+        let index = Arc::new(Index::new(context.registry.clone()));
+        let lifecycle =
+            Lifecycle::start(&context, Projects { context: context.clone(), index: Arc::clone(&index) });
         let upstreams = Arc::new(Upstreams::open(&context)?);
-        Ok(Self { context, index, uploads: Semaphore::new(UPLOADS_MAX), upstreams })
+        Ok(Self { context, index, lifecycle, uploads: Semaphore::new(UPLOADS_MAX), upstreams })
     }
 
     fn router(self: Arc<Self>) -> Router {
-        api::router(self)
+        self.lifecycle.router().merge(api::router(self))
+    }
+
+    async fn on_start(&self, key: &str) {
+        self.lifecycle.changed(key);
     }
 
     /// An event only tells where to look; the current state is read from the registry. So handling an event twice or
@@ -53,7 +66,7 @@ impl Plugin for Pypi {
         if let (Some(place), Some(changed)) = (Place::of(&event.repository), changed(event)) {
             self.index.refresh(&place, &changed).await.map_err(|error| Retry::later(Chain(&error)))?;
         }
-        Ok(Effect::none())
+        Ok(self.lifecycle.after(event, Effect::none()))
     }
 }
 

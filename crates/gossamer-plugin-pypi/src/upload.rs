@@ -5,7 +5,7 @@ mod form;
 use std::collections::BTreeSet;
 
 use axum::extract::Request;
-use gossamer_sdk::{Chain, ClientError, Present, Reference};
+use gossamer_sdk::{Chain, ClientError, Precondition, Reference};
 use pep440_rs::Version;
 use time::OffsetDateTime;
 use tracing::{info, warn};
@@ -83,7 +83,7 @@ impl Pypi {
         let image = file.image().map_err(ApiError::internal)?;
         let tag =
             file.name.tag().ok_or_else(|| ApiError::Invalid("no tag for the file's name".to_owned()))?;
-        match self.context.registry.put_image(place.registry(), &tag, &image, Present::Nothing).await {
+        match self.context.registry.put_image(place.registry(), &tag, &image, Precondition::Nothing).await {
             Ok(_) => {}
             // Another writer was first, or the answer to our own first attempt was lost.
             Err(error @ ClientError::Conflict { .. }) => {

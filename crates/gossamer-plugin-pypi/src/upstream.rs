@@ -1,5 +1,6 @@
 //! Upstream indexes: projects that do not exist locally are fetched from there, verified and kept.
 
+mod foreign;
 mod page_cache;
 mod pull;
 mod setting;
@@ -9,9 +10,8 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
 use axum::response::{IntoResponse as _, Response};
-use gossamer_egress::{Client, Guard, InvalidNetwork};
-use gossamer_sdk::{Context, RegistryClient, Tag};
-use md5::{Digest as _, Md5};
+use gossamer_egress::{Client, InvalidSettings};
+use gossamer_sdk::{Checksum, Context, RegistryClient, Tag};
 use tokio::sync::Semaphore;
 use tokio_util::task::TaskTracker;
 use url::Url;
@@ -45,28 +45,19 @@ pub(crate) struct Upstreams {
     /// For files being downloaded.
     directory: PathBuf,
     page_cache: KeyedState<tokio::sync::Mutex<CacheEntry>>,
-    pulls: Mutex<HashMap<String, Arc<Pull>>>,
+    pulls: Mutex<HashMap<String, Pull>>,
     fetches: Semaphore,
     tasks: TaskTracker,
-}
-
-/// Why upstreams cannot be used at all.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum OpenError {
-    #[error("cannot parse GOSSAMER_EGRESS_ALLOW")]
-    Environment(#[from] InvalidNetwork),
-    #[error("cannot create a client for requests to upstreams")]
-    Client(#[from] reqwest::Error),
 }
 
 // === impl Upstreams ===
 
 impl Upstreams {
-    pub(crate) fn open(context: &Context) -> Result<Self, OpenError> {
+    pub(crate) fn open(context: &Context) -> Result<Self, InvalidSettings> {
         Ok(Self {
             registry: context.registry.as_plugin(),
             for_user: context.registry.clone(),
-            client: Client::new(Guard::from_env()?)?,
+            client: Client::from_env()?,
             directory: context.directory.clone(),
             page_cache: KeyedState::default(),
             pulls: Mutex::default(),
@@ -98,20 +89,28 @@ fn wanted(page: &ProjectPage, name: &str) -> Option<Wanted> {
     let find = |name: &str| page.files().iter().find(|entry| entry.filename == name);
     let url = |entry: &Entry| entry.url.parse::<Url>().ok();
     if let Some(entry) = find(name) {
-        let sha256 = entry.hashes.get("sha256")?.clone();
-        return Some(Wanted { name: name.to_owned(), url: url(entry)?, sha256, size: entry.size });
+        return Some(Wanted {
+            name: name.to_owned(),
+            url: url(entry)?,
+            checksum: checksum(&entry.hashes)?,
+            size: entry.size,
+        });
     }
     let entry = find(name.strip_suffix(METADATA)?)?;
     let mut url = url(entry)?;
     url.set_path(&format!("{}{METADATA}", url.path()));
-    let sha256 = entry.core_metadata.more()?.get("sha256")?.clone();
-    Some(Wanted { name: name.to_owned(), url, sha256, size: None })
+    Some(Wanted { name: name.to_owned(), url, checksum: checksum(entry.core_metadata.more()?)?, size: None })
+}
+
+/// The checksum if there is one. None if it cannot be verified.
+fn checksum(hashes: &std::collections::BTreeMap<String, String>) -> Option<Option<Checksum>> {
+    hashes.iter().next().map(|(algorithm, hex)| Checksum::new(algorithm, hex)).transpose().ok()
 }
 
 /// The tag for content from an upstream. It depends on the setting, so that content from a previous upstream is not
 /// found. The policy computes the same tag.
 fn tag(setting: &Setting, name: &str) -> Option<Tag> {
-    hex::encode(Md5::digest(format!("{}/{name}", setting.digest.hex()))).parse().ok()
+    gossamer_sdk::layout::name_tag(&format!("{}/{name}", setting.digest.hex()))
 }
 
 #[cfg(test)]

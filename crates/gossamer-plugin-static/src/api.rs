@@ -1,25 +1,31 @@
 //! The management API under `/artifacts/static/api/v1`, compatible with Beskar's clients.
 
-use std::sync::Arc;
-
 use axum::Router;
 use axum::extract::State;
-use axum::http::header;
-use axum::response::IntoResponse;
+use axum::response::Response;
 use axum::routing::{delete, get};
-use gossamer_sdk::Present;
-use gossamer_sdk::beskar::{Answer, ApiError, Page, Said, logs};
+use gossamer_sdk::Precondition;
+use gossamer_sdk::beskar::{Answer, ApiError, Parameters, logs, required, swagger};
+use gossamer_sdk::files::{File, Files};
+use gossamer_sdk::layout::FileName;
+use serde::Deserialize;
 use serde_json::json;
 
-use crate::answer::RepositoryFile;
-use crate::parameters::Parameters;
-use crate::plugin::Static;
-use crate::repository::Repository;
-use crate::table::{self, Cursor};
+use crate::plugin::{Format, Repository};
 
-const SWAGGER: &str = include_str!("swagger.yaml");
+/// The parameters of all calls. Handlers reject missing ones that they need.
+#[derive(Debug, Deserialize)]
+struct Fields {
+    repository: Option<String>,
+    tag: Option<String>,
+    name: Option<String>,
+    delete_files: Option<bool>,
+}
 
-pub(crate) fn router(plugin: Arc<Static>) -> Router {
+type Plugin = State<Files<Format>>;
+type Request = Parameters<Fields>;
+
+pub(crate) fn router(files: Files<Format>) -> Router {
     let api = Router::new()
         .route("/repository", delete(delete_repository))
         .route("/repository/logs", get(list_logs))
@@ -27,80 +33,50 @@ pub(crate) fn router(plugin: Arc<Static>) -> Router {
         .route("/repository/file:bytag", get(file_by_tag))
         .route("/repository/file:byname", get(file_by_name))
         .route("/repository/file:list", get(list))
-        .route("/doc/swagger.yaml", get(swagger));
-    Router::new().nest("/artifacts/static/api/v1", api).with_state(plugin)
+        .route("/doc/swagger.yaml", swagger(include_str!("swagger.yaml")));
+    Router::new().nest("/artifacts/static/api/v1", api).with_state(files)
 }
 
-type Plugin = State<Arc<Static>>;
-type Request = Said<Parameters>;
-
-async fn delete_repository(State(plugin): Plugin, Said(parameters, _): Request) -> Result<Answer, ApiError> {
-    let repository = parameters.repository()?;
-    if !parameters.delete_files() && plugin.has_files(&repository).await? {
-        return Err(ApiError::FailedPrecondition(format!(
-            "{repository} has files and delete_files is not set"
-        )));
+impl Fields {
+    fn repository(&self) -> Result<Repository, ApiError> {
+        Repository::from_parameter(self.repository.as_deref())
     }
-    plugin.remove_all(&repository).await?;
+}
+
+async fn delete_repository(State(files): Plugin, Parameters(fields, _): Request) -> Result<Answer, ApiError> {
+    files.delete_repository(&fields.repository()?, fields.delete_files.unwrap_or_default()).await?;
     Ok(Answer(json!({})))
 }
 
-async fn list_logs(State(plugin): Plugin, Said(parameters, page): Request) -> Result<Answer, ApiError> {
-    logs::answer(&plugin.context.database, parameters.repository()?.as_str(), &page).await
+async fn list_logs(State(files): Plugin, Parameters(fields, page): Request) -> Result<Answer, ApiError> {
+    logs::answer(&files.context().database, fields.repository()?.as_str(), &page).await
 }
 
-async fn file_by_tag(State(plugin): Plugin, Said(parameters, _): Request) -> Result<Answer, ApiError> {
-    let (repository, tag) = (parameters.repository()?, parameters.tag()?);
-    plugin.in_step.ensure(&[repository.files()]).await?;
-    let name = repository.to_string();
-    let missing = ApiError::NotFound(format!("tag {tag}"));
-    let found = plugin.context.database.read(move |c| table::by_tag(c, &name, &tag)).await?;
-    Ok(Answer(json!({ "repository_file": RepositoryFile::from(found.ok_or(missing)?) })))
+async fn file_by_tag(State(files): Plugin, Parameters(fields, _): Request) -> Result<Answer, ApiError> {
+    let (repository, tag) = (fields.repository()?, required("tag", fields.tag.as_deref())?);
+    found(files.by_tag(&repository, tag).await?, format!("tag {tag}"))
 }
 
-async fn file_by_name(State(plugin): Plugin, Said(parameters, _): Request) -> Result<Answer, ApiError> {
-    let (repository, file) = (parameters.repository()?, parameters.name()?);
-    plugin.in_step.ensure(&[repository.files()]).await?;
-    let name = repository.to_string();
-    let missing = ApiError::NotFound(format!("file {:?}", file.as_str()));
-    let found = plugin.context.database.read(move |c| table::by_name(c, &name, file.as_str())).await?;
-    Ok(Answer(json!({ "repository_file": RepositoryFile::from(found.ok_or(missing)?) })))
+async fn file_by_name(State(files): Plugin, Parameters(fields, _): Request) -> Result<Answer, ApiError> {
+    let (repository, name) =
+        (fields.repository()?, required("name", fields.name.as_deref())?.parse::<FileName>()?);
+    found(files.by_name(&repository, name.as_str()).await?, format!("file {:?}", name.as_str()))
 }
 
-async fn delete_file(State(plugin): Plugin, Said(parameters, _): Request) -> Result<Answer, ApiError> {
-    let (repository, tag) = (parameters.repository()?, parameters.tag()?);
+fn found(file: Option<File>, what: String) -> Result<Answer, ApiError> {
+    Ok(Answer(json!({ "repository_file": file.ok_or(ApiError::NotFound(what))?.record() })))
+}
+
+async fn delete_file(State(files): Plugin, Parameters(fields, _): Request) -> Result<Answer, ApiError> {
+    let (repository, tag) = (fields.repository()?, required("tag", fields.tag.as_deref())?);
     let missing = || ApiError::NotFound(format!("tag {tag}"));
-    let parsed = tag.parse().map_err(|_| missing())?;
-    if plugin.remove_tag(&repository, parsed, Present::Anything).await? {
-        Ok(Answer(json!({})))
-    } else {
-        Err(missing())
-    }
+    let was_there =
+        files.delete(&repository, tag.parse().map_err(|_| missing())?, Precondition::Anything).await?;
+    was_there.then(|| Answer(json!({}))).ok_or_else(missing)
 }
 
-async fn list(State(plugin): Plugin, Said(parameters, page): Request) -> Result<Answer, ApiError> {
-    let (files, next) = plugin.list(&parameters.repository()?, &page).await?;
-    Ok(Answer::list("repository_files", json!(files), next))
-}
-
-async fn swagger() -> impl IntoResponse {
-    ([(header::CONTENT_TYPE, "application/yaml")], SWAGGER)
-}
-
-impl Static {
-    /// A page of a repository's files, and the token of the next page.
-    pub(crate) async fn list(
-        &self,
-        repository: &Repository,
-        page: &Page,
-    ) -> Result<(Vec<RepositoryFile>, Option<String>), ApiError> {
-        self.in_step.ensure(&[repository.files()]).await?;
-        let (name, after, limit) = (repository.to_string(), page.after::<Cursor>()?, page.limit());
-        let list = move |c: &_| table::list(c, &name, after.as_ref(), limit + 1);
-        let mut files = self.context.database.read(list).await?;
-        let next = page.cut(&mut files, |file| Cursor::file(file).to_string());
-        Ok((files.into_iter().map(Into::into).collect(), next))
-    }
+async fn list(State(files): Plugin, Parameters(fields, page): Request) -> Result<Response, ApiError> {
+    files.list(&fields.repository()?, &page, |_, file| file.record()).await
 }
 
 #[cfg(test)]

@@ -1,16 +1,8 @@
 #![doc = include_str!("../README.md")]
 
-mod answer;
 mod api;
-mod catchup;
-mod content;
-mod event;
-mod listing;
-mod parameters;
 mod plugin;
-mod remove;
-mod repository;
-mod table;
+mod versions;
 
 pub use plugin::Static;
 

@@ -3,29 +3,48 @@
 use std::sync::Arc;
 
 use axum::Router;
-use gossamer_sdk::in_step::InStep;
+use gossamer_sdk::files::{FileFormat, Files};
+use gossamer_sdk::layout::{self, Layout};
+use gossamer_sdk::lifecycle::Lifecycle;
 use gossamer_sdk::{Context, Effect, Event, Plugin, PluginError, Policy, Retry};
 
-use crate::catchup::KnownFiles;
-use crate::{api, content, event, table};
+use crate::api;
+use crate::versions::Versions;
 
-/// The config media type of a file's manifest, which the plugin claims.
-pub(crate) const CONFIG_TYPE: &str = "application/vnd.ciq.static.file.v1.config+json";
+/// The names and types of Beskar's static plugin.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Format;
 
-/// The media type of the only layer, the file itself. The policy looks for it.
-pub(crate) const FILE_TYPE: &str = "application/vnd.ciq.static.v1.file";
+pub(crate) type Repository = layout::Repository<Format>;
 
 /// The static plugin.
 #[derive(Debug)]
 pub struct Static {
-    pub(crate) context: Context,
-    pub(crate) in_step: InStep<KnownFiles>,
+    files: Files<Format>,
+    lifecycle: Arc<Lifecycle<Versions>>,
+}
+
+impl Layout for Format {
+    const PLUGIN: &'static str = "static";
+    const CONTENT: &'static str = "files";
+    const RESERVED: &'static str = "\"api\" and /file/ are reserved";
+
+    fn is_reserved(path: &str) -> bool {
+        path.split('/').skip(1).any(|component| component == Self::SEPARATOR)
+    }
+}
+
+impl FileFormat for Format {
+    const CONFIG_TYPE: &'static str = "application/vnd.ciq.static.file.v1.config+json";
+    const FILE_TYPE: &'static str = "application/vnd.ciq.static.v1.file";
+    /// The name under which earlier releases look for a newer table.
+    const SCHEMA: &'static str = "static";
 }
 
 impl Plugin for Static {
-    const NAME: &'static str = "static";
+    const NAME: &'static str = Format::PLUGIN;
     const VERSION: &'static str = env!("CARGO_PKG_VERSION");
-    const MEDIA_TYPES: &'static [&'static str] = &[CONFIG_TYPE];
+    const MEDIA_TYPES: &'static [&'static str] = &[Format::CONFIG_TYPE];
     const GROUP_COMMIT: bool = true;
 
     fn policy() -> Policy {
@@ -36,19 +55,19 @@ impl Plugin for Static {
     }
 
     async fn start(context: Context) -> Result<Self, PluginError> {
-        context.database.write(table::create).await?;
-        let in_step = InStep::new(context.clone(), KnownFiles(context.database.clone()));
-        Ok(Self { context, in_step })
+        let files = Files::start(&context).await?;
+        Ok(Self { lifecycle: Lifecycle::start(&context, Versions(files.clone())), files })
     }
 
     fn router(self: Arc<Self>) -> Router {
-        api::router(Arc::clone(&self)).merge(content::router(self))
+        api::router(self.files.clone()).merge(self.lifecycle.router()).merge(self.files.router())
+    }
+
+    async fn on_start(&self, key: &str) {
+        self.lifecycle.changed(key);
     }
 
     async fn on_event(&self, event: &Event) -> Result<Effect, Retry> {
-        Ok(match event::change(event) {
-            Some((repository, change)) => Effect::new(move |c| table::apply(c, &repository, &change)),
-            None => Effect::none(),
-        })
+        Ok(self.lifecycle.after(event, self.files.effect(event)))
     }
 }

@@ -1,14 +1,12 @@
-//! Packages and syncs in the form that the API returns, and its errors.
+//! Packages in the form that the API returns, and its errors.
 
 use gossamer_sdk::beskar::{ApiError, written};
 use serde::Serialize;
 use time::OffsetDateTime;
 
 use crate::intake::IntakeError;
-use crate::mirror::Status;
 use crate::package::{About, Package};
-use crate::repository::{InvalidFileName, InvalidRepository};
-use crate::table::mirrors::LastSync;
+use crate::repository::InvalidFileName;
 
 /// A package in the form that the API returns.
 #[derive(Debug, Serialize)]
@@ -32,19 +30,6 @@ pub(crate) struct RepositoryPackage {
     description: String,
     verified: bool,
     gpg_signature: String,
-}
-
-/// The state of a mirror in the form that the API returns. Times are empty for what has not happened.
-#[derive(Debug, Serialize)]
-pub(crate) struct SyncStatus {
-    syncing: bool,
-    start_time: String,
-    end_time: String,
-    /// When clients' current state was synced.
-    success_time: String,
-    total_packages: u64,
-    synced_packages: u64,
-    sync_error: String,
 }
 
 // === impl RepositoryPackage ===
@@ -91,24 +76,6 @@ impl From<Package> for RepositoryPackage {
     }
 }
 
-// === impl SyncStatus ===
-
-impl From<Status> for SyncStatus {
-    fn from(status: Status) -> Self {
-        let Status { is_syncing, last } = status;
-        let LastSync { started, ended, succeeded, total, synced, error } = last;
-        Self {
-            syncing: is_syncing,
-            start_time: started.map(written).unwrap_or_default(),
-            end_time: ended.map(written).unwrap_or_default(),
-            success_time: succeeded.map(written).unwrap_or_default(),
-            total_packages: total,
-            synced_packages: synced,
-            sync_error: error,
-        }
-    }
-}
-
 // === errors ===
 
 impl From<IntakeError> for ApiError {
@@ -126,12 +93,6 @@ impl From<IntakeError> for ApiError {
                 }
             }
         }
-    }
-}
-
-impl From<InvalidRepository> for ApiError {
-    fn from(error: InvalidRepository) -> Self {
-        Self::InvalidArgument(error.to_string())
     }
 }
 

@@ -6,19 +6,16 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::State;
-use axum::http::header;
-use axum::response::IntoResponse;
+use axum::response::Response;
 use axum::routing::get;
-use gossamer_sdk::Present;
-use gossamer_sdk::beskar::{Answer, ApiError, Said, logs};
+use gossamer_sdk::Precondition;
+use gossamer_sdk::beskar::{self, Answer, ApiError, Parameters, logs};
 use serde_json::json;
 
 use crate::answer::RepositoryPackage;
-use crate::parameters::Parameters;
+use crate::parameters::Fields;
 use crate::plugin::Yum;
 use crate::table::packages;
-
-const SWAGGER: &str = include_str!("swagger.yaml");
 
 pub(crate) fn router(plugin: Arc<Yum>) -> Router {
     let api = Router::new()
@@ -36,88 +33,101 @@ pub(crate) fn router(plugin: Arc<Yum>) -> Router {
         .route("/repository/package", get(package).delete(delete_package))
         .route("/repository/package:bytag", get(package_by_tag).delete(delete_package_by_tag))
         .route("/repository/package:list", get(list_packages))
-        .route("/doc/swagger.yaml", get(swagger));
+        .route("/doc/swagger.yaml", beskar::swagger(include_str!("swagger.yaml")));
     Router::new().nest("/artifacts/yum/api/v1", api).with_state(plugin)
 }
 
 type Plugin = State<Arc<Yum>>;
-type Request = Said<Parameters>;
+type Request = Parameters<Fields>;
 
-async fn delete_repository(State(plugin): Plugin, Said(parameters, _): Request) -> Result<Answer, ApiError> {
+async fn delete_repository(
+    State(plugin): Plugin,
+    Parameters(parameters, _): Request,
+) -> Result<Answer, ApiError> {
     let repository = parameters.repository()?;
-    if plugin.mirrors.is_syncing(&repository) {
-        return Err(ApiError::Aborted(format!("{repository} is being synced")));
-    }
+    plugin.mirrors.ensure_idle(&repository)?;
     let has_packages = plugin.has_packages(&repository).await?;
     if has_packages && !parameters.delete_packages() {
         return Err(ApiError::FailedPrecondition(format!(
             "{repository} has packages and delete_packages is not set"
         )));
     }
-    if !has_packages && plugin.context.registry.tags(repository.repodata()).await?.is_empty() {
+    if !has_packages && plugin.context.registry.tags(repository.metadata()).await?.is_empty() {
         return Err(ApiError::NotFound(repository.to_string()));
     }
     plugin.remove_all(&repository).await?;
     Ok(Answer(json!({})))
 }
 
-async fn list_logs(State(plugin): Plugin, Said(parameters, page): Request) -> Result<Answer, ApiError> {
+async fn list_logs(State(plugin): Plugin, Parameters(parameters, page): Request) -> Result<Answer, ApiError> {
     logs::answer(&plugin.context.database, parameters.repository()?.as_str(), &page).await
 }
 
-async fn package(State(plugin): Plugin, Said(parameters, _): Request) -> Result<Answer, ApiError> {
+async fn package(State(plugin): Plugin, Parameters(parameters, _): Request) -> Result<Answer, ApiError> {
     let (repository, id) = (parameters.repository()?, parameters.id()?);
-    plugin.in_step.ensure(&repository.parts()).await?;
+    plugin.reconciler.ensure(&repository.parts()).await?;
     let found = plugin.context.database.read(move |c| packages::by_id(c, &repository, &id)).await?;
     let found = found.ok_or_else(|| ApiError::NotFound(format!("package {}", id.hex())))?;
     Ok(Answer(json!({ "repository_packages": RepositoryPackage::from(found) })))
 }
 
-async fn package_by_tag(State(plugin): Plugin, Said(parameters, _): Request) -> Result<Answer, ApiError> {
+async fn package_by_tag(
+    State(plugin): Plugin,
+    Parameters(parameters, _): Request,
+) -> Result<Answer, ApiError> {
     let (repository, tag) = (parameters.repository()?, parameters.tag()?);
-    plugin.in_step.ensure(&repository.parts()).await?;
+    plugin.reconciler.ensure(&repository.parts()).await?;
     let missing = ApiError::NotFound(format!("tag {tag}"));
     let found = plugin.context.database.read(move |c| packages::by_tag(c, &repository, &tag)).await?;
     Ok(Answer(json!({ "repository_packages": RepositoryPackage::from(found.ok_or(missing)?) })))
 }
 
-async fn delete_package(State(plugin): Plugin, Said(parameters, _): Request) -> Result<Answer, ApiError> {
+async fn delete_package(
+    State(plugin): Plugin,
+    Parameters(parameters, _): Request,
+) -> Result<Answer, ApiError> {
     let (repository, id) = (parameters.repository()?, parameters.id()?);
     plugin.may_change(&repository).await?;
-    plugin.in_step.ensure(&repository.parts()).await?;
+    plugin.reconciler.ensure(&repository.parts()).await?;
     let name = repository.clone();
     let found = plugin.context.database.read(move |c| packages::by_id(c, &name, &id)).await?;
     let found = found.ok_or_else(|| ApiError::NotFound(format!("package {}", id.hex())))?;
-    plugin.remove_tag(&repository, found.pushed.tag, Present::Anything).await?;
+    plugin.remove_tag(&repository, found.pushed.tag, Precondition::Anything).await?;
     Ok(Answer(json!({})))
 }
 
 async fn delete_package_by_tag(
     State(plugin): Plugin,
-    Said(parameters, _): Request,
+    Parameters(parameters, _): Request,
 ) -> Result<Answer, ApiError> {
     let (repository, tag) = (parameters.repository()?, parameters.tag()?);
     let missing = || ApiError::NotFound(format!("tag {tag}"));
     plugin.may_change(&repository).await?;
     let parsed = tag.parse().map_err(|_| missing())?;
-    if plugin.remove_tag(&repository, parsed, Present::Anything).await? {
+    if plugin.remove_tag(&repository, parsed, Precondition::Anything).await? {
         Ok(Answer(json!({})))
     } else {
         Err(missing())
     }
 }
 
-async fn list_packages(State(plugin): Plugin, Said(parameters, page): Request) -> Result<Answer, ApiError> {
+async fn list_packages(
+    State(plugin): Plugin,
+    Parameters(parameters, page): Request,
+) -> Result<Response, ApiError> {
     let repository = parameters.repository()?;
-    plugin.in_step.ensure(&repository.parts()).await?;
-    let (after, limit) = (page.after::<String>()?.unwrap_or_default(), page.limit());
-    let read = move |c: &_| packages::list(c, &repository, &after, limit + 1);
-    let mut packages = plugin.context.database.read(read).await?;
-    let next = page.cut(&mut packages, |package| package.pushed.file.to_string());
-    let packages: Vec<RepositoryPackage> = packages.into_iter().map(Into::into).collect();
-    Ok(Answer::list("repository_packages", json!(packages), next))
-}
-
-async fn swagger() -> impl IntoResponse {
-    ([(header::CONTENT_TYPE, "application/yaml")], SWAGGER)
+    plugin.reconciler.ensure(&repository.parts()).await?;
+    let read = move |after: Option<String>, limit| {
+        let (database, repository) = (plugin.context.database.clone(), repository.clone());
+        async move {
+            let found = database
+                .read(move |c| packages::list(c, &repository, &after.unwrap_or_default(), limit))
+                .await?;
+            Ok(found
+                .into_iter()
+                .map(|package| (package.pushed.file.to_string(), json!(RepositoryPackage::from(package))))
+                .collect())
+        }
+    };
+    beskar::list("repository_packages", &page, read).await
 }

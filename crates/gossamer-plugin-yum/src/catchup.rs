@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
-use gossamer_sdk::in_step::{Difference, Knowledge};
+use gossamer_sdk::reconcile::{Difference, Knowledge};
 use gossamer_sdk::{Context, Digest, PluginError, RepositoryName, Tag};
 use rusqlite::Connection;
 use time::OffsetDateTime;
@@ -12,10 +12,10 @@ use time::OffsetDateTime;
 use crate::event::{self, Extra, Gone, REPOMD_TAG};
 use crate::intake::{self, Described};
 use crate::mirror::SYNC_TAG;
-use crate::openpgp::Keyring;
 use crate::properties::{self, PROPERTIES_TAG};
 use crate::repository::{Part, Repository};
 use crate::table::{self, extras, packages};
+use gossamer_openpgp::Keyring;
 
 /// Packages whose headers are read concurrently.
 const LOOKS_AT_ONCE: usize = 32;
@@ -40,7 +40,7 @@ impl Knowledge for KnownContent {
         after: Option<&Tag>,
         last: Option<&Tag>,
     ) -> rusqlite::Result<BTreeMap<Tag, Digest>> {
-        match Repository::of(name) {
+        match Part::of(name) {
             Some((repository, part)) => table::tags(connection, (&repository, part), after, last),
             None => Ok(BTreeMap::new()),
         }
@@ -51,15 +51,21 @@ impl Knowledge for KnownContent {
         name: &RepositoryName,
         differences: Vec<Difference>,
     ) -> Result<usize, PluginError> {
-        let Some((repository, part)) = Repository::of(name) else { return Ok(0) };
+        let Some((repository, part)) = Part::of(name) else { return Ok(0) };
         let keys = properties::keys(&self.0, &repository).await?;
         let place = (&repository, part);
-        let looks = differences.into_iter().map(|difference| self.look_into(place, keys.clone(), difference));
-        // One by one, so that a large repository is not held in memory.
-        let corrections = stream::iter(looks).buffer_unordered(LOOKS_AT_ONCE);
-        let corrections = corrections.try_filter_map(async |correction| Ok(correction));
-        let done = corrections.and_then(|correction| self.write(place, correction));
-        done.try_fold(0, async |count, ()| Ok(count + 1)).await
+        // Only so many are held in memory, and their writes share commits.
+        let corrections = differences.into_iter().map(|difference| {
+            let keys = keys.clone();
+            async move {
+                let Some(correction) = self.look_into(place, keys, difference).await? else { return Ok(0) };
+                self.write(place, correction).await.map(|()| 1)
+            }
+        });
+        stream::iter(corrections)
+            .buffer_unordered(LOOKS_AT_ONCE)
+            .try_fold(0, async |count, one| Ok(count + one))
+            .await
     }
 }
 

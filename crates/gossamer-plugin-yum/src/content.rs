@@ -1,30 +1,31 @@
 //! Uploading and deleting packages by path. The core serves downloads.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use axum::Router;
 use axum::body::Body;
-use axum::extract::{Path, State};
-use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use axum::extract::{Path, Query, State};
+use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::put;
 use futures::StreamExt as _;
 use gossamer_sdk::beskar::{Answer, ApiError};
-use gossamer_sdk::{Conditions, Descriptor, Digest, Image, InvalidMediaType, Manifest, Present, Tag};
+use gossamer_sdk::layout::InvalidRepository;
+use gossamer_sdk::{Conditions, Digest, Image, InvalidMediaType, Manifest, Precondition, Tag};
 use serde_json::json;
 use time::OffsetDateTime;
 
 use crate::answer::RepositoryPackage;
-use crate::event::{Pushed, TITLE};
+use crate::event::Pushed;
 use crate::intake;
-use crate::openpgp::Keyring;
 use crate::package::{About, Package};
 use crate::plugin::{PACKAGE_CONFIG_TYPE, RPM_TYPE, Yum};
-use crate::properties::Properties;
-use crate::repository::{FileName, Repository};
+use crate::properties;
+use crate::repomd::Blob;
+use crate::repository::{FileName, Part, Repository};
 use crate::rpm_file::{Inspection, NotAnRpm};
+use gossamer_openpgp::Keyring;
 
 /// What separates the repository from the directories of a package in a path.
 const SEPARATOR: &str = "/repo/";
@@ -34,6 +35,13 @@ pub(crate) fn router(plugin: Arc<Yum>) -> Router {
 }
 
 type Plugin = State<Arc<Yum>>;
+
+#[derive(Debug, serde::Deserialize)]
+struct UploadQuery {
+    /// The type of metadata in `repomd.xml`, if its content does not tell.
+    #[serde(rename = "type")]
+    kind: Option<String>,
+}
 
 /// A package on its way into the registry, inspected while it is streamed.
 #[derive(Clone, Debug, Default)]
@@ -48,51 +56,49 @@ struct InspectionState {
 async fn put_package(
     State(plugin): Plugin,
     Path(path): Path<String>,
+    Query(query): Query<UploadQuery>,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, ApiError> {
+    if let Some((repository, name)) = metadata_path(&path) {
+        return plugin.put_extra((&repository?, name), query.kind, &headers, body).await;
+    }
     let (repository, file) = package_path(&path)?;
     let tag = file.tag().ok_or_else(|| ApiError::InvalidArgument("no tag for this name".to_owned()))?;
     let keys = plugin.may_change(&repository).await?;
-    let (registry, packages) = (&plugin.context.registry, repository.packages());
+    let (registry, packages) = (&plugin.context.registry, repository.content());
     let present = plugin.present(&repository, &tag, &headers).await?;
     let inspector = UploadInspector::default();
     let (id, size) = match registry.push_blob(packages, inspector.inspect(body)).await {
         Ok(pushed) => pushed,
         Err(error) => return Err(inspector.refusal().unwrap_or_else(|| error.into())),
     };
-    let mut about = inspector.about().await?; // before it becomes visible
-    let image = image(&file, id, size).map_err(ApiError::internal)?;
-    if keys.is_some() {
-        let (manifest, time) = (Digest::sha256(&image.manifest()), OffsetDateTime::now_utc());
-        let pushed = Pushed { tag: tag.clone(), manifest, id, size, file: file.clone(), time };
-        about = intake::describe(&plugin.context, &repository, pushed, keys).await?.package.about;
+    let mut about = inspector.about(size).await?; // before it becomes visible
+    if let Some(keys) = keys {
+        about = intake::verify(&plugin.context, (packages, (id, size)), keys).await?;
     }
+    let image = image(file.as_str(), (id, size)).map_err(ApiError::internal)?;
     let tagged =
         registry.put_image_if(packages, &tag, &image, present).await?.ok_or(ApiError::PreconditionFailed)?;
-    // It is durable in any case; after this wait, clients can find it.
-    plugin.until_visible(&repository, tagged.event).await.ok();
-    let time = OffsetDateTime::now_utc();
-    let pushed = Pushed { tag, manifest: tagged.manifest, id, size, file, time };
-    let mut headers = HeaderMap::new();
-    if let Ok(etag) = HeaderValue::try_from(format!("\"{id}\"")) {
-        headers.insert(header::ETAG, etag);
-    }
-    let answer = json!({ "repository_packages": RepositoryPackage::from(Package { pushed, about }) });
-    Ok((StatusCode::CREATED, headers, Answer(answer)).into_response())
+    let is_listed =
+        plugin.until_listed((&repository, Part::Packages), (&tag, tagged.manifest), tagged.event).await?;
+    let pushed = Pushed { tag, manifest: tagged.manifest, id, size, file, time: OffsetDateTime::now_utc() };
+    Ok(stored(
+        is_listed,
+        id,
+        json!({ "repository_packages": RepositoryPackage::from(Package { pushed, about }) }),
+    ))
+}
+
+/// 201 only for what clients can find.
+pub(crate) fn stored(is_listed: bool, id: Digest, answer: serde_json::Value) -> Response {
+    let status = if is_listed { StatusCode::CREATED } else { StatusCode::ACCEPTED };
+    (status, [(header::ETAG, format!("\"{id}\""))], Answer(answer)).into_response()
 }
 
 /// A package in the form in which Beskar's clients push it.
-pub(crate) fn image(file: &FileName, id: Digest, size: u64) -> Result<Image, InvalidMediaType> {
-    let layer = Descriptor {
-        media_type: RPM_TYPE.parse()?,
-        digest: id,
-        size,
-        artifact_type: None,
-        annotations: BTreeMap::from([(TITLE.to_owned(), file.to_string())]),
-    };
-    let config_media_type = PACKAGE_CONFIG_TYPE.parse()?;
-    Ok(Image { config_media_type, layers: vec![layer], annotations: BTreeMap::new() })
+pub(crate) fn image(title: &str, content: Blob) -> Result<Image, InvalidMediaType> {
+    Image::of_file((PACKAGE_CONFIG_TYPE, RPM_TYPE), title, content)
 }
 
 async fn delete_package(
@@ -100,6 +106,9 @@ async fn delete_package(
     Path(path): Path<String>,
     headers: HeaderMap,
 ) -> Result<StatusCode, ApiError> {
+    if let Some((repository, kind)) = metadata_path(&path) {
+        return plugin.delete_extra(&repository?, kind, &headers).await.map(|()| StatusCode::NO_CONTENT);
+    }
     let (repository, file) = package_path(&path)?;
     let missing = || ApiError::NotFound(format!("package {file}"));
     let tag = file.tag().ok_or_else(missing)?;
@@ -119,23 +128,23 @@ impl Yum {
         repository: &Repository,
         tag: &Tag,
         headers: &HeaderMap,
-    ) -> Result<Present, ApiError> {
+    ) -> Result<Precondition, ApiError> {
         let content = |manifest: &Manifest| {
             manifest.layers().iter().find(|layer| layer.media_type == RPM_TYPE).map(|layer| layer.digest)
         };
-        Conditions::of(headers).present(&self.context.registry, (repository.packages(), tag), content).await
+        Conditions::of(headers).present(&self.context.registry, (repository.content(), tag), content).await
     }
 
     /// Rejects changes to a mirror. Returns the keys with which packages must be signed, if there are any.
     pub(crate) async fn may_change(&self, repository: &Repository) -> Result<Option<Arc<Keyring>>, ApiError> {
-        let found = Properties::read(&self.context, repository).await?;
-        let properties = found.map(|(_, properties)| properties).unwrap_or_default();
-        if properties.mirror {
-            let text = format!("{repository} is a mirror: its packages are those of its upstream");
-            return Err(ApiError::FailedPrecondition(text));
-        }
-        properties.keys().map_err(ApiError::FailedPrecondition)
+        properties::for_uploads(&self.context, repository).await
     }
+}
+
+/// The repository and the name in `{repository}/repo/repodata/{name}`, unless that is the name of a package.
+fn metadata_path(path: &str) -> Option<(Result<Repository, InvalidRepository>, &str)> {
+    let (directory, name) = path.rsplit_once('/').filter(|(_, name)| name.parse::<FileName>().is_err())?;
+    Some((Repository::from_path(directory.strip_suffix("/repo/repodata")?), name))
 }
 
 /// The repository and the file in `{repository}/repo/{directories}/{file}`. The directories are ignored.
@@ -176,9 +185,12 @@ impl UploadInspector {
         refused.map(|error| ApiError::InvalidArgument(error.to_string()))
     }
 
-    async fn about(&self) -> Result<About, ApiError> {
+    async fn about(&self, size: u64) -> Result<About, ApiError> {
         let state = std::mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner));
-        let read = tokio::task::spawn_blocking(move || Ok(About::of(&state.inspection.read()?))).await;
+        let read = tokio::task::spawn_blocking(move || {
+            state.inspection.read().and_then(|file| file.check_length(size).map(|()| About::of(&file)))
+        })
+        .await;
         let read = read.map_err(ApiError::internal)?;
         read.map_err(|error: NotAnRpm| ApiError::InvalidArgument(error.to_string()))
     }

@@ -1,14 +1,12 @@
 //! What an event means for a repository. Pure.
 
+pub(crate) use gossamer_sdk::layout::TITLE;
 use gossamer_sdk::{Action, Descriptor, Digest, Event, Manifest, Tag, manifest_of};
 use time::OffsetDateTime;
 
 use crate::plugin::{EXTRA_TYPE_PREFIX, RPM_TYPE};
 use crate::properties::{PROPERTIES_TAG, Properties};
 use crate::repository::{FileName, Part, Repository};
-
-/// The annotation of a layer that carries its file's name (image-spec, "Pre-Defined Annotation Keys").
-pub(crate) const TITLE: &str = "org.opencontainers.image.title";
 
 /// The tag of the published metadata. It is our own, so its events are ignored.
 pub(crate) const REPOMD_TAG: &str = "repomdxml";
@@ -48,8 +46,8 @@ pub(crate) struct Extra {
 pub(crate) enum Change {
     Package(Pushed),
     Extra(Extra),
-    /// The repository's properties were set, by this manifest.
-    Properties(Digest, Box<Properties>),
+    /// The repository's properties were set.
+    Properties,
     Gone(Part, Gone),
     /// Something else was pushed to this tag, and why it is not accepted.
     Invalid {
@@ -72,7 +70,7 @@ pub(crate) enum Gone {
 
 /// The repository that an event is about, and what it means. None if it is not one of ours.
 pub(crate) fn change(event: &Event) -> Option<(Repository, Change)> {
-    let (repository, part) = Repository::of(&event.repository)?;
+    let (repository, part) = Part::of(&event.repository)?;
     let change = match (event.action, &event.tag) {
         (Action::ManifestPut | Action::TagPut, Some(tag)) if tag.as_str() == REPOMD_TAG => return None,
         (Action::ManifestPut | Action::TagPut, Some(tag)) => put(event, part, tag),
@@ -89,10 +87,9 @@ fn put(event: &Event, part: Part, tag: &Tag) -> Change {
     let manifest = manifest_of(event).map_err(|error| error.to_string());
     let read = manifest.and_then(|manifest| match part {
         Part::Packages => package(&manifest, event.digest, tag, event.time).map(Change::Package),
-        Part::Repodata if tag.as_str() == PROPERTIES_TAG => {
-            let properties = Properties::of(event.digest, &manifest).map_err(|error| error.to_string())?;
-            Ok(Change::Properties(event.digest, Box::new(properties)))
-        }
+        Part::Repodata if tag.as_str() == PROPERTIES_TAG => Properties::of(event.digest, &manifest)
+            .map(|_| Change::Properties)
+            .map_err(|error| error.to_string()),
         Part::Repodata => extra(&manifest, event.digest, tag, event.time).map(Change::Extra),
     });
     let skipped = |reason| format!("{tag} at {} is skipped: {reason}", event.digest);

@@ -3,16 +3,17 @@
 use std::io::{self, Read as _};
 use std::sync::Arc;
 
-use gossamer_sdk::{ClientError, Context};
+use gossamer_sdk::{ClientError, Context, RepositoryName};
 
-use crate::body_reader::BodyReader;
 use crate::elements::Packed;
 use crate::event::Pushed;
 use crate::metadata::{Elements, Stored};
-use crate::openpgp::{Keyring, NotTrusted};
 use crate::package::{About, Package};
+use crate::repomd::Blob;
 use crate::repository::Repository;
-use crate::rpm_file::{Inspection, NotAnRpm};
+use crate::rpm_file::{Inspection, NotAnRpm, RpmFile};
+use gossamer_openpgp::{Keyring, NotTrusted};
+use gossamer_sdk::BodyReader;
 
 /// Bytes read at a time: the headers of most packages.
 const PIECE_BYTES: usize = 32 * 1024;
@@ -60,15 +61,39 @@ pub(crate) async fn describe(
     pushed: Pushed,
     keys: Option<Arc<Keyring>>,
 ) -> Result<Described, IntakeError> {
-    let content = context.registry.blob(repository.packages(), &pushed.id).await?.ok_or(IntakeError::Gone)?;
-    let (reader, feed) = BodyReader::of(content);
-    let reading = tokio::task::spawn_blocking(move || read(reader, pushed, keys.as_deref()));
-    let (described, ()) = futures::join!(reading, feed);
-    described.map_err(io::Error::other)?
+    let (part, blob) = (repository.content(), (pushed.id, pushed.size));
+    inspect(context, (part, blob), keys, move |file, about| {
+        let Pushed { file: name, id, size, time, .. } = &pushed;
+        let elements =
+            Elements::of(&file, Stored { name, id, size: *size, uploaded: *time }).map_err(NotAnRpm::from)?;
+        Ok(Described { package: Package { about, pushed }, elements: Packed::new(&elements)? })
+    })
+    .await
 }
 
-/// Extracts everything that is stored about a package from its file.
-fn read(mut content: BodyReader, pushed: Pushed, keys: Option<&Keyring>) -> Result<Described, IntakeError> {
+/// Checks that a blob in any repository of the registry is a package that is signed with one of the keys.
+pub(crate) async fn verify(
+    context: &Context,
+    blob: (&RepositoryName, Blob),
+    keys: Arc<Keyring>,
+) -> Result<About, IntakeError> {
+    inspect(context, blob, Some(keys), |_, about| Ok(about)).await
+}
+
+async fn inspect<T: Send + 'static>(
+    context: &Context,
+    (part, (id, size)): (&RepositoryName, Blob),
+    keys: Option<Arc<Keyring>>,
+    then: impl FnOnce(RpmFile, About) -> Result<T, IntakeError> + Send + 'static,
+) -> Result<T, IntakeError> {
+    let content = context.registry.blob(part, &id).await?.ok_or(IntakeError::Gone)?;
+    BodyReader::run(content, move |reader| {
+        read(reader, size, keys.as_deref()).and_then(|(file, about)| then(file, about))
+    })
+    .await?
+}
+
+fn read(mut content: BodyReader, size: u64, keys: Option<&Keyring>) -> Result<(RpmFile, About), IntakeError> {
     let (mut inspection, mut piece) = (Inspection::default(), vec![0; PIECE_BYTES]);
     loop {
         let length = content.read(&mut piece)?;
@@ -77,13 +102,11 @@ fn read(mut content: BodyReader, pushed: Pushed, keys: Option<&Keyring>) -> Resu
         }
     }
     let file = inspection.read()?;
+    file.check_length(size)?;
     let mut about = About::of(&file);
     if let Some(keys) = keys {
         about.signature = file.verify(keys, inspection.beginning(), content)?;
         about.verified = true;
     }
-    let Pushed { file: name, id, size, time, .. } = &pushed;
-    let stored = Stored { name, id, size: *size, uploaded: *time };
-    let elements = Elements::of(&file, stored).map_err(NotAnRpm::from)?;
-    Ok(Described { package: Package { about, pushed }, elements: Packed::new(&elements)? })
+    Ok((file, about))
 }

@@ -2,15 +2,16 @@
 
 mod answer;
 mod api;
-mod body_reader;
 mod catchup;
+mod compressed;
 mod content;
 mod elements;
 mod event;
+mod extra;
+mod hosted;
 mod intake;
 mod metadata;
 mod mirror;
-mod openpgp;
 mod package;
 mod parameters;
 mod plugin;
@@ -22,6 +23,7 @@ mod repomd;
 mod repository;
 mod rpm_file;
 mod schedule;
+mod signing;
 mod table;
 
 pub use plugin::Yum;

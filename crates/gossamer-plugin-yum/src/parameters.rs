@@ -3,14 +3,13 @@
 use gossamer_sdk::Digest;
 use gossamer_sdk::beskar::{ApiError, required};
 use serde::Deserialize;
-use url::Url;
 
 use crate::properties::{self, PropertiesChange};
 use crate::repository::Repository;
 
 /// The parameters of all API requests. Handlers reject missing parameters that they need.
 #[derive(Debug, Deserialize)]
-pub(crate) struct Parameters {
+pub(crate) struct Fields {
     repository: Option<String>,
     tag: Option<String>,
     id: Option<String>,
@@ -21,11 +20,11 @@ pub(crate) struct Parameters {
     force: Option<bool>,
 }
 
-// === impl Parameters ===
+// === impl Fields ===
 
-impl Parameters {
+impl Fields {
     pub(crate) fn repository(&self) -> Result<Repository, ApiError> {
-        Ok(required("repository", self.repository.as_deref())?.parse()?)
+        Repository::from_parameter(self.repository.as_deref())
     }
 
     pub(crate) fn tag(&self) -> Result<String, ApiError> {
@@ -53,9 +52,9 @@ impl Parameters {
     }
 
     /// An upstream for a single sync. It may contain a password.
-    pub(crate) fn mirror_url(&self) -> Result<Url, ApiError> {
+    pub(crate) fn mirror_url(&self) -> Result<String, ApiError> {
         let url = required("mirror_url", self.mirror_url.as_deref())?;
-        properties::upstream(url).map_err(ApiError::InvalidArgument)
+        properties::upstream(url).map(|_| url.to_owned()).map_err(ApiError::InvalidArgument)
     }
 
     /// Whether the answer waits until the sync has ended.

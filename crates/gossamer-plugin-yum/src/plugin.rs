@@ -4,24 +4,27 @@ use std::sync::Arc;
 
 use axum::Router;
 use gossamer_sdk::beskar::logs;
-use gossamer_sdk::in_step::InStep;
+use gossamer_sdk::lifecycle::Lifecycle;
+use gossamer_sdk::reconcile::Reconciler;
+use gossamer_sdk::sync::Scheduler;
 use gossamer_sdk::{Context, Effect, Event, Origin, Plugin, PluginError, Policy, Retry};
 use tracing::warn;
 
 use crate::catchup::KnownContent;
 use crate::event::{Change, Pushed};
+use crate::hosted::Packages;
 use crate::mirror::Mirrors;
-use crate::openpgp::SigningKeys;
 use crate::properties::{PROPERTIES_CONFIG_TYPE, Properties};
 use crate::publish::publish;
 use crate::publisher::Publisher;
 use crate::repository::{Part, Repository};
-use crate::table::{extras, mirrors, packages, repositories};
+use crate::signing::SigningKeys;
+use crate::table::{extras, packages, repositories};
 use crate::{api, content, event, intake, table};
 
 /// The config media types of packages and of pushed metadata: what the plugin claims.
 pub(crate) const PACKAGE_CONFIG_TYPE: &str = "application/vnd.ciq.rpm.package.v1.config+json";
-const EXTRA_CONFIG_TYPE: &str = "application/vnd.ciq.rpm.repomd.extra.v1.config+xml";
+pub(crate) const EXTRA_CONFIG_TYPE: &str = "application/vnd.ciq.rpm.repomd.extra.v1.config+xml";
 
 /// The config media type of the published metadata. No plugin claims it, so publishing creates no event.
 pub(crate) const REPOMD_CONFIG_TYPE: &str = "application/vnd.ciq.rpm.repomd.v1.config+json";
@@ -37,9 +40,10 @@ pub(crate) const EXTRA_TYPE_PREFIX: &str = "application/vnd.ciq.rpm.repomd.extra
 #[derive(Debug)]
 pub struct Yum {
     pub(crate) context: Context,
-    pub(crate) in_step: InStep<KnownContent>,
+    pub(crate) reconciler: Reconciler<KnownContent>,
     pub(crate) publisher: Publisher,
-    pub(crate) mirrors: Mirrors,
+    pub(crate) mirrors: Arc<Scheduler<Mirrors>>,
+    lifecycle: Arc<Lifecycle<Packages>>,
     signing_keys: Option<SigningKeys>,
 }
 
@@ -59,16 +63,27 @@ impl Plugin for Yum {
 
     async fn start(context: Context) -> Result<Self, PluginError> {
         context.database.write(table::create).await?;
-        let in_step = InStep::new(context.clone(), KnownContent(context.clone()));
+        let reconciler = Reconciler::new(context.clone(), KnownContent(context.clone()));
         let signing_keys = SigningKeys::from_env();
-        let (publisher, publishing) = Publisher::new(context.clone(), in_step.clone(), signing_keys.clone());
+        let (publisher, publishing) =
+            Publisher::new(context.clone(), reconciler.clone(), signing_keys.clone());
         context.spawn(publishing); // what is left is done at the next start
-        let mirrors = Mirrors::start(context.clone(), in_step.clone())?;
-        Ok(Self { context, in_step, publisher, mirrors, signing_keys })
+        let mirrors = Scheduler::start(
+            &context,
+            Mirrors::new(context.clone(), reconciler.clone(), signing_keys.clone())?,
+        )
+        .await?;
+        let packages = Packages {
+            context: context.clone(),
+            reconciler: reconciler.clone(),
+            publisher: publisher.clone(),
+        };
+        let lifecycle = Lifecycle::start(&context, packages);
+        Ok(Self { context, reconciler, publisher, mirrors, lifecycle, signing_keys })
     }
 
     fn router(self: Arc<Self>) -> Router {
-        api::router(Arc::clone(&self)).merge(content::router(self))
+        api::router(Arc::clone(&self)).merge(self.lifecycle.router()).merge(content::router(self))
     }
 
     /// Another instance may have received changes that are not known here, or that it could not publish before it
@@ -77,7 +92,8 @@ impl Plugin for Yum {
         self.set_tenure(key, true).await;
         let Ok(repository) = key.parse::<Repository>() else { return };
         self.publisher.changed(repository);
-        self.mirrors.changed();
+        self.mirrors.on_start(key).await;
+        self.lifecycle.changed(key);
     }
 
     /// The next owner receives no events for what was handled here, so the metadata is published now, unless this
@@ -86,8 +102,8 @@ impl Plugin for Yum {
         let Ok(repository) = key.parse::<Repository>() else { return };
         let name = repository.clone();
         let progress = self.context.database.read(move |c| repositories::progress(c, &name)).await;
-        self.set_tenure(key, false).await; // first, or the schedule would continue the sync here
-        self.mirrors.stop(&repository).await;
+        self.set_tenure(key, false).await;
+        self.mirrors.on_stop(key).await;
         if progress.is_ok_and(|progress| progress.is_compared)
             && let Err(error) = publish(&self.context, self.signing_keys.as_ref(), &repository).await
         {
@@ -98,25 +114,15 @@ impl Plugin for Yum {
 
     async fn on_event(&self, event: &Event) -> Result<Effect, Retry> {
         let Some((repository, change)) = event::change(event) else { return Ok(Effect::none()) };
-        let (publisher, mirrors) = (self.publisher.clone(), self.mirrors.clone());
-        let changed = repository.clone();
+        if matches!(change, Change::Properties | Change::Gone(Part::Repodata, _)) {
+            self.mirrors.refresh(&repository).await.map_err(Retry::later)?;
+        }
+        let (publisher, lifecycle, changed) =
+            (self.publisher.clone(), Arc::clone(&self.lifecycle), repository.clone());
         let effect = match change {
             Change::Package(pushed) => self.take(repository, pushed, &event.origin).await?,
             Change::Extra(extra) => Effect::new(move |c| extras::put(c, &repository, &extra)),
-            Change::Properties(manifest, properties) => {
-                let (time, is_mirror) = (event.time, properties.mirror);
-                let effect = Effect::new(move |c| {
-                    mirrors::learn(c, &repository, (&manifest, &properties), time)?;
-                    repositories::filled(c, &repository)
-                });
-                return Ok(effect.then(move || {
-                    if !is_mirror {
-                        mirrors.cancel(&changed);
-                    }
-                    publisher.changed(changed);
-                    mirrors.changed();
-                }));
-            }
+            Change::Properties => Effect::new(move |c| repositories::filled(c, &repository)),
             Change::Gone(part, gone) => {
                 Effect::new(move |c| table::remove(c, &repository, part, &gone).map(drop))
             }
@@ -125,7 +131,10 @@ impl Plugin for Yum {
                 logs::add(c, repository.as_str(), time, &message)
             }),
         };
-        Ok(effect.then(move || publisher.changed(changed)))
+        Ok(effect.then(move || {
+            lifecycle.changed(changed.as_str());
+            publisher.changed(changed);
+        }))
     }
 }
 
@@ -167,10 +176,7 @@ impl Yum {
     async fn set_tenure(&self, key: &str, is_ours: bool) {
         let Ok(repository) = key.parse::<Repository>() else { return };
         let name = repository.clone();
-        let write = move |c: &_| {
-            repositories::set_tenure(c, &name, is_ours)?;
-            if is_ours { mirrors::doubt(c, &name) } else { Ok(()) }
-        };
+        let write = move |c: &_| repositories::set_tenure(c, &name, is_ours);
         if let Err(error) = self.context.database.write(write).await {
             warn!(%repository, %error, "Cannot record which instance publishes this repository");
         }

@@ -8,13 +8,15 @@ use std::sync::Arc;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use gossamer_sdk::beskar::ApiError;
-use gossamer_sdk::{ClientError, Context, Digest, Format, Image, Manifest, Present, Reference, Tag, Tagged};
+use gossamer_sdk::{
+    ClientError, Context, Digest, Document, DocumentError, Manifest, Precondition, Tagged, sync,
+};
 use serde::{Deserialize, Deserializer, Serialize};
 use url::Url;
 
 use crate::elements::Codec;
-use crate::openpgp::Keyring;
 use crate::repository::Repository;
+use gossamer_openpgp::Keyring;
 
 /// The config media type of the artifact. The plugin claims it, so that owners are notified of changes.
 pub(crate) const PROPERTIES_CONFIG_TYPE: &str = "application/vnd.gossamer.yum.properties.v1+json";
@@ -22,17 +24,12 @@ pub(crate) const PROPERTIES_CONFIG_TYPE: &str = "application/vnd.gossamer.yum.pr
 /// The tag of the artifact, next to the metadata. It is not a type of metadata.
 pub(crate) const PROPERTIES_TAG: &str = "properties";
 
-/// The annotation of the manifest that holds the properties, as JSON.
-const ANNOTATION: &str = "dev.gossamer.yum.properties";
-
-/// The first release ignores the version, so a later format also needs another tag while that release may run.
-const FORMAT: Format = Format::new("the document", 1);
+/// The first release ignores the version of its format, so a later one also needs another tag while that release may run.
+const DOCUMENT: Document =
+    Document::new(PROPERTIES_TAG, PROPERTIES_CONFIG_TYPE, "dev.gossamer.yum.properties");
 
 /// URLs per mirror. A list of mirrors counts as one.
 const URLS_MAX: usize = 32;
-
-/// The shortest interval between syncs, in seconds: upstreams block clients that ask more often.
-const SYNC_EVERY_MIN: u64 = 60;
 
 /// The properties of a repository.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -54,6 +51,12 @@ pub(crate) struct Properties {
     pub(crate) sync_every_seconds: u64,
     /// How the lists that are generated here are compressed.
     pub(crate) compression: Codec,
+    /// The values of `$releasever`, `$basearch` and the like, in a mirror's URLs and in lists of mirrors.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) variables: BTreeMap<String, String>,
+    /// More paths of the upstream to mirror, such as keys that nothing links to.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) extra_files: Vec<String>,
 }
 
 /// A requested change. Absent properties stay as they are.
@@ -68,6 +71,8 @@ pub(crate) struct PropertiesChange {
     signed_metadata: Option<Option<bool>>,
     sync_every_seconds: Option<u64>,
     compression: Option<Codec>,
+    variables: Option<BTreeMap<String, String>>,
+    extra_files: Option<Vec<String>>,
 }
 
 /// Why the properties of a repository are not known. The defaults are no substitute: they accept unsigned packages.
@@ -108,16 +113,17 @@ impl Properties {
         context: &Context,
         repository: &Repository,
     ) -> Result<Option<(Digest, Self)>, PropertiesError> {
-        let found = context.registry.manifest(repository.repodata(), &Reference::Tag(tag()?)).await?;
-        found.map(|(digest, manifest)| Ok((digest, Self::of(digest, &manifest)?))).transpose()
+        DOCUMENT.read(&context.registry, repository.metadata()).await.map_err(|error| match error {
+            DocumentError::Registry(error) => error.into(),
+            DocumentError::Unreadable { manifest, reason } => {
+                PropertiesError::Unreadable { manifest, reason }
+            }
+        })
     }
 
     /// The properties in the manifest with this digest.
     pub(crate) fn of(digest: Digest, manifest: &Manifest) -> Result<Self, PropertiesError> {
-        let unreadable = |reason| PropertiesError::Unreadable { manifest: digest, reason };
-        let text = manifest.annotations().get(ANNOTATION);
-        let text = text.ok_or_else(|| unreadable(format!("the annotation {ANNOTATION} is missing")))?;
-        FORMAT.from_json(text.as_bytes()).map_err(|error| unreadable(error.to_string()))
+        DOCUMENT.parse(manifest).map_err(|reason| PropertiesError::Unreadable { manifest: digest, reason })
     }
 
     /// Stores the properties if `present` is still the current manifest.
@@ -125,21 +131,9 @@ impl Properties {
         &self,
         context: &Context,
         repository: &Repository,
-        present: Present,
+        present: Precondition,
     ) -> Result<Tagged, ApiError> {
-        let text = serde_json::to_string(self).map_err(ApiError::internal)?;
-        let image = Image {
-            config_media_type: PROPERTIES_CONFIG_TYPE
-                .parse()
-                .map_err(|_| ClientError::Nonsense("invalid built-in type of properties"))?,
-            layers: Vec::new(),
-            annotations: BTreeMap::from([(ANNOTATION.to_owned(), text)]),
-        };
-        let written = context.registry.put_image(repository.repodata(), &tag()?, &image, present).await;
-        if let Err(ClientError::Conflict { .. }) = written {
-            return Err(ApiError::Aborted("the repository was changed at the same time".to_owned()));
-        }
-        Ok(written?)
+        DOCUMENT.write(&context.registry, repository.metadata(), self, present).await
     }
 
     /// Applies a requested change, if it is valid.
@@ -151,7 +145,11 @@ impl Properties {
             signed_metadata,
             sync_every_seconds,
             compression,
+            variables,
+            extra_files,
         } = change;
+        self.variables = variables.unwrap_or(self.variables);
+        self.extra_files = extra_files.unwrap_or(self.extra_files);
         self.mirror = mirror.unwrap_or(self.mirror);
         self.mirror_urls = mirror_urls.unwrap_or(self.mirror_urls);
         self.gpg_key = gpg_key.unwrap_or(self.gpg_key);
@@ -166,16 +164,19 @@ impl Properties {
             return Err(invalid(format!("a mirror has at most {URLS_MAX} URLs")));
         }
         for url in &self.mirror_urls {
-            let url = upstream(url).map_err(invalid)?;
+            let url =
+                upstream(&crate::mirror::expand(url, &self.variables).map_err(invalid)?).map_err(invalid)?;
             if !url.username().is_empty() || url.password().is_some() {
-                let advice = "everyone who may pull can read it; put credentials into the file that GOSSAMER_YUM_NETRC \
+                let advice = "everyone who may pull can read it; put credentials into the file that GOSSAMER_NETRC \
                     names, or pass them to sync:url";
                 return Err(invalid(format!("the URL at {} has a password: {advice}", host(&url))));
             }
         }
-        if self.sync_every_seconds != 0 && self.sync_every_seconds < SYNC_EVERY_MIN {
-            return Err(invalid(format!("sync_every_seconds must be 0 or at least {SYNC_EVERY_MIN}")));
+        for path in &self.extra_files {
+            path.parse::<gossamer_sdk::layout::FileName>()
+                .map_err(|error| invalid(format!("extra_files: {error}")))?;
         }
+        sync::check_interval(self.sync_every_seconds)?;
         Ok(self)
     }
 
@@ -206,6 +207,20 @@ pub(crate) async fn keys(
     properties.keys().map_err(|_| ClientError::Nonsense("the keys of the repository are invalid").into())
 }
 
+/// Rejects changes to a mirror. Returns the keys with which packages must be signed, if there are any.
+pub(crate) async fn for_uploads(
+    context: &Context,
+    repository: &Repository,
+) -> Result<Option<Arc<Keyring>>, ApiError> {
+    let properties =
+        Properties::read(context, repository).await?.map(|(_, properties)| properties).unwrap_or_default();
+    if properties.mirror {
+        let text = format!("{repository} is a mirror: its packages are those of its upstream");
+        return Err(ApiError::FailedPrecondition(text));
+    }
+    properties.keys().map_err(ApiError::FailedPrecondition)
+}
+
 /// Parses a URL to mirror from.
 pub(crate) fn upstream(text: &str) -> Result<Url, String> {
     let url: Url = text.parse().map_err(|error| format!("invalid mirror URL: {error}"))?;
@@ -216,8 +231,4 @@ pub(crate) fn upstream(text: &str) -> Result<Url, String> {
 /// The part of a URL that may be shown to everyone.
 pub(crate) fn host(url: &Url) -> &str {
     url.host_str().unwrap_or_default()
-}
-
-fn tag() -> Result<Tag, ClientError> {
-    PROPERTIES_TAG.parse().map_err(|_| ClientError::Nonsense("invalid built-in tag of properties"))
 }

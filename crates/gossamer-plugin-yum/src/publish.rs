@@ -7,7 +7,8 @@ use axum::body::Body;
 use bytes::Bytes;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use gossamer_sdk::{
-    ClientError, Context, DatabaseError, Descriptor, Digest, Image, InvalidMediaType, Present, Reference, Tag,
+    ClientError, Context, DatabaseError, Descriptor, Digest, Image, InvalidMediaType, Precondition,
+    Reference, Tag,
 };
 use rusqlite::Connection;
 use time::OffsetDateTime;
@@ -18,11 +19,11 @@ use tracing::debug;
 use crate::elements::{Codec, Member};
 use crate::event::REPOMD_TAG;
 use crate::metadata::List;
-use crate::openpgp::{SignError, SigningKeys};
 use crate::plugin::REPOMD_CONFIG_TYPE;
 use crate::properties::{Properties, PropertiesError};
 use crate::repomd::{self, Documents, Record};
 use crate::repository::Repository;
+use crate::signing::{SignError, SigningKeys};
 use crate::table::chunks::{self, ChunkVersion};
 use crate::table::{self, extras, repositories};
 
@@ -52,8 +53,8 @@ pub(crate) enum PublishError {
 type Piece = Result<Bytes, io::Error>;
 
 /// The file under `repodata/` with the key that verifies `repomd.xml.asc`.
-const PUBLIC_KEY_FILE: &str = "repomd.xml.key";
-const PUBLIC_KEY_TYPE: &str = "application/pgp-keys";
+pub(crate) const PUBLIC_KEY_FILE: &str = "repomd.xml.key";
+pub(crate) const PUBLIC_KEY_TYPE: &str = "application/pgp-keys";
 
 /// The annotation of the manifest with a hash of the metadata's sources. It shows a new owner what the old one did not
 /// publish before it stopped.
@@ -74,9 +75,9 @@ pub(crate) async fn publish(
     let properties = found.map(|(_, properties)| properties).unwrap_or_default();
     if progress.is_deleted {
         withdraw(context, repository).await?;
-    } else if !properties.mirror {
+    } else if !properties.mirror && !gossamer_sdk::lifecycle::is_snapshot(context, repository).await? {
         renew(context, signing_keys, repository, properties.compression).await?;
-    } // otherwise the metadata is the upstream's, and comes with the next sync
+    } // otherwise the metadata is that of the upstream, or of the snapshot's source
     let (name, change) = (repository.clone(), progress.changes);
     context.database.write(move |c| repositories::published(c, &name, change)).await?;
     Ok(())
@@ -93,7 +94,7 @@ pub(crate) async fn compare(context: &Context, repository: &Repository) -> Resul
     let name = repository.clone();
     let known = context.database.read(move |c| table::contents(c, &name)).await?;
     let reference = Reference::Tag(REPOMD_TAG.parse().map_err(io::Error::other)?);
-    let shown = context.registry.manifest(repository.repodata(), &reference).await?;
+    let shown = context.registry.manifest(repository.metadata(), &reference).await?;
     let shown = shown.as_ref().and_then(|(_, manifest)| manifest.annotations().get(CONTENTS));
     let (name, is_shown) = (repository.clone(), shown == known.as_ref());
     let write = move |c: &_| {
@@ -109,8 +110,8 @@ pub(crate) async fn compare(context: &Context, repository: &Repository) -> Resul
 /// Removes the metadata where there should be none.
 async fn withdraw(context: &Context, repository: &Repository) -> Result<(), PublishError> {
     let reference = Reference::Tag(REPOMD_TAG.parse().map_err(io::Error::other)?);
-    if let Some((manifest, _)) = context.registry.manifest(repository.repodata(), &reference).await? {
-        context.registry.delete_manifest(repository.repodata(), &manifest).await?;
+    if let Some((manifest, _)) = context.registry.manifest(repository.metadata(), &reference).await? {
+        context.registry.delete_manifest(repository.metadata(), &manifest).await?;
     }
     Ok(())
 }
@@ -130,7 +131,19 @@ async fn renew(
     let name = repository.clone();
     let extras = context.database.read(move |c| extras::list(c, &name)).await?;
     records.extend(extras.into_iter().map(Record::from));
-    let document = Bytes::from(repomd::document(now, &records));
+    let annotations = contents.map(|contents| (CONTENTS.to_owned(), contents)).into_iter().collect();
+    publish_records(context, signing_keys, repository, &records, annotations).await
+}
+
+/// Writes a `repomd.xml` for files that the registry has, signs it if there is a key, and publishes it.
+pub(crate) async fn publish_records(
+    context: &Context,
+    signing_keys: Option<&SigningKeys>,
+    repository: &Repository,
+    records: &[Record],
+    annotations: BTreeMap<String, String>,
+) -> Result<(), PublishError> {
+    let document = Bytes::from(repomd::document(OffsetDateTime::now_utc(), records));
     let mut files = records.iter().map(Record::layer).collect::<Result<Vec<_>, _>>()?;
     let signature = match signing_keys.cloned() {
         Some(keys) => sign(context, keys, repository, document.clone()).await?,
@@ -141,7 +154,6 @@ async fn renew(
         signature
     });
     let repomd = put(context, repository, document).await?;
-    let annotations = contents.map(|contents| (CONTENTS.to_owned(), contents)).into_iter().collect();
     publish_documents(context, repository, (Documents { repomd, signature }, files), annotations).await
 }
 
@@ -160,13 +172,13 @@ async fn sign(
     Ok(Some((signature, repomd::named(PUBLIC_KEY_TYPE, key, PUBLIC_KEY_FILE.to_owned())?)))
 }
 
-async fn put(
+pub(crate) async fn put(
     context: &Context,
     repository: &Repository,
     content: Bytes,
 ) -> Result<repomd::Blob, ClientError> {
     let size = content.len() as u64;
-    Ok((context.registry.put_blob(repository.repodata(), content).await?, size))
+    Ok((context.registry.put_blob(repository.metadata(), content).await?, size))
 }
 
 /// Compresses the chunks that have changed.
@@ -204,7 +216,7 @@ async fn push_lists(
     let pushing =
         List::ALL.into_iter().zip(receivers).map(async |(list, pieces): (_, mpsc::Receiver<Piece>)| {
             let content = Body::from_stream(ReceiverStream::new(pieces));
-            let pushed = context.registry.push_blob(repository.repodata(), content).await?;
+            let pushed = context.registry.push_blob(repository.metadata(), content).await?;
             Ok::<_, PublishError>(Record::of_list((list, codec), pushed, now))
         });
     let ((), records) = futures::try_join!(reading, futures::future::try_join_all(pushing))?;
@@ -244,12 +256,12 @@ pub(crate) async fn publish_documents(
     (documents, files): (Documents, Vec<Descriptor>),
     annotations: BTreeMap<String, String>,
 ) -> Result<(), PublishError> {
-    let (registry, repodata) = (&context.registry, repository.repodata());
+    let (registry, repodata) = (&context.registry, repository.metadata());
     let tag: Tag = REPOMD_TAG.parse().map_err(io::Error::other)?;
     let present = registry.manifest(repodata, &Reference::Tag(tag.clone())).await?;
     let (expected, manifest) = match &present {
-        Some((digest, manifest)) => (Present::Only(*digest), Some(manifest)),
-        None => (Present::Nothing, None),
+        Some((digest, manifest)) => (Precondition::Only(*digest), Some(manifest)),
+        None => (Precondition::Nothing, None),
     };
     let image = Image {
         config_media_type: REPOMD_CONFIG_TYPE.parse()?,
@@ -263,14 +275,14 @@ pub(crate) async fn publish_documents(
 }
 
 /// Deletes the manifest that a tag pointed at before, next to the metadata: it is no longer needed.
-pub(crate) async fn remove_replaced(
+async fn remove_replaced(
     context: &Context,
     repository: &Repository,
     replaced: Option<Digest>,
     present: Digest,
 ) {
     if let Some(old) = replaced.filter(|old| *old != present)
-        && let Err(error) = context.registry.delete_manifest(repository.repodata(), &old).await
+        && let Err(error) = context.registry.delete_manifest(repository.metadata(), &old).await
     {
         debug!(%repository, %error, "A replaced manifest stays in the registry");
     }

@@ -6,22 +6,26 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use futures::FutureExt as _;
-use gossamer_sdk::in_step::InStep;
-use gossamer_sdk::{ClientError, Context, DatabaseError};
+use gossamer_sdk::beskar::ApiError;
+use gossamer_sdk::reconcile::Reconciler;
+use gossamer_sdk::{ClientError, Context};
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use tracing::{Instrument as _, debug, info_span, warn};
 
 use crate::catchup::KnownContent;
-use crate::openpgp::SigningKeys;
 use crate::publish::{PublishError, compare, publish};
 use crate::repository::Repository;
 use crate::schedule::Schedule;
+use crate::signing::SigningKeys;
 use crate::table::repositories;
 
 /// Repositories published concurrently: each takes a few megabytes, and one of the database's four readers until the
 /// registry has its lists. The other readers are for requests and events.
 const PUBLISHED_AT_ONCE: usize = 2;
+
+/// How long an answer waits until clients see its change: less than a core waits for the answer.
+const VISIBLE_MAX: Duration = Duration::from_secs(25);
 
 /// A handle to the publisher. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -42,7 +46,7 @@ struct Changes {
 /// The only task, which owns the schedule.
 struct Work {
     context: Context,
-    in_step: InStep<KnownContent>,
+    reconciler: Reconciler<KnownContent>,
     signing_keys: Option<SigningKeys>,
     changes: Arc<Changes>,
     published: watch::Sender<()>,
@@ -56,14 +60,14 @@ impl Publisher {
     /// Creates the publisher and the task that runs it.
     pub(crate) fn new(
         context: Context,
-        in_step: InStep<KnownContent>,
+        reconciler: Reconciler<KnownContent>,
         signing_keys: Option<SigningKeys>,
     ) -> (Self, impl Future<Output = ()>) {
         let changes = Arc::new(Changes::default());
         let (sender, published) = watch::channel(());
         let work = Work {
             context: context.clone(),
-            in_step,
+            reconciler,
             signing_keys,
             changes: Arc::clone(&changes),
             published: sender,
@@ -82,13 +86,8 @@ impl Publisher {
         self.changes.notify.notify_one();
     }
 
-    /// Waits until clients see everything that is known about a repository now, for at most `within`. Returns whether
-    /// they do.
-    pub(crate) async fn until_visible(
-        &self,
-        repository: &Repository,
-        within: Duration,
-    ) -> Result<bool, DatabaseError> {
+    /// Waits until clients see everything that is known about a repository now.
+    pub(crate) async fn until_visible(&self, repository: &Repository) -> Result<(), ApiError> {
         let mut published = self.published.clone();
         let progress = || {
             let name = repository.clone();
@@ -97,13 +96,20 @@ impl Publisher {
         let change = progress().await?.changes;
         let waiting = async {
             while progress().await?.published < change {
-                if published.changed().await.is_err() {
-                    return Ok(false);
-                }
+                // What was corrected without an event has not been reported. It counts as no change, or one client
+                // would look like a burst.
+                self.changes
+                    .repositories
+                    .lock()
+                    .unwrap_or_else(PoisonError::into_inner)
+                    .entry(repository.clone())
+                    .or_default();
+                self.changes.notify.notify_one();
+                published.changed().await.map_err(|_| ApiError::DeadlineExceeded)?;
             }
-            Ok(true)
+            Ok(())
         };
-        tokio::time::timeout(within, waiting).await.unwrap_or(Ok(false))
+        tokio::time::timeout(VISIBLE_MAX, waiting).await.unwrap_or(Err(ApiError::DeadlineExceeded))
     }
 }
 
@@ -137,10 +143,10 @@ impl Work {
             && let Some(repository) = self.schedule.next(now())
         {
             let span = info_span!("publish", %repository);
-            let (context, in_step) = (self.context.clone(), self.in_step.clone());
+            let (context, reconciler) = (self.context.clone(), self.reconciler.clone());
             let keys = self.signing_keys.clone();
             let work = async move {
-                let bringing = bring_up_to_date(&context, &in_step, keys.as_ref(), &repository);
+                let bringing = bring_up_to_date(&context, &reconciler, keys.as_ref(), &repository);
                 let publishing = AssertUnwindSafe(bringing);
                 let succeeded = publishing.catch_unwind().await.unwrap_or(false);
                 (repository, succeeded)
@@ -163,7 +169,7 @@ impl Work {
 /// Publishes as the owner of the repository. Returns false if it has to be tried again.
 async fn bring_up_to_date(
     context: &Context,
-    in_step: &InStep<KnownContent>,
+    reconciler: &Reconciler<KnownContent>,
     signing_keys: Option<&SigningKeys>,
     repository: &Repository,
 ) -> bool {
@@ -172,7 +178,7 @@ async fn bring_up_to_date(
         if context.database.read(move |c| repositories::is_elsewhere(c, &name)).await? {
             return Ok(true);
         }
-        if !in_step.reach(&repository.parts()).await? {
+        if !reconciler.reach(&repository.parts()).await? {
             return Ok(false); // metadata must not omit existing packages
         }
         let began = now();
@@ -181,7 +187,7 @@ async fn bring_up_to_date(
         debug!(took_ms = began.elapsed().as_millis(), "Published");
         Ok(true)
     };
-    match context.inbox.as_owner(repository.packages(), work).await {
+    match context.inbox.as_owner(repository.content(), work).await {
         Ok(Ok(published)) => published,
         Ok(Err(PublishError::Registry(ClientError::Fenced { message }))) => {
             debug!(message, "Another instance publishes this repository");

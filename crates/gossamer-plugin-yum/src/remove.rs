@@ -1,17 +1,12 @@
-//! Removing packages, and waiting until clients see it.
-
-use std::time::Duration;
+//! Removing packages, and waiting until clients see a change.
 
 use gossamer_sdk::beskar::{ApiError, logs};
-use gossamer_sdk::{Deleted, Position, Present, Reference, RepositoryName, Tag};
+use gossamer_sdk::{Digest, Position, Precondition, Tag, lifecycle};
 
 use crate::event::Gone;
 use crate::plugin::Yum;
 use crate::repository::{Part, Repository};
 use crate::table;
-
-/// How long an answer waits until clients see the change.
-const VISIBLE_MAX: Duration = Duration::from_secs(30);
 
 impl Yum {
     /// Permanently removes the package at `tag` if it is the expected one; false if there is none.
@@ -19,80 +14,69 @@ impl Yum {
         &self,
         repository: &Repository,
         tag: Tag,
-        present: Present,
+        precondition: Precondition,
     ) -> Result<bool, ApiError> {
-        let (registry, packages) = (&self.context.registry, repository.packages());
-        let found = registry.manifest(packages, &Reference::Tag(tag)).await?;
-        let Some((manifest, _)) = found else { return Ok(false) };
-        if !present.is(Some(manifest)) {
-            return Err(ApiError::PreconditionFailed);
+        let was_there = self.reconciler.delete(repository.content(), tag, precondition).await?;
+        if was_there {
+            self.publisher.until_visible(repository).await?;
         }
-        let deleted = registry.delete_manifest(packages, &manifest).await?;
-        self.until_known(repository, (Part::Packages, packages), deleted, Gone::Manifest(manifest)).await?;
-        let is_gone = self.publisher.until_visible(repository, VISIBLE_MAX).await?;
-        if is_gone { Ok(true) } else { Err(ApiError::DeadlineExceeded) }
+        Ok(was_there)
     }
 
     /// Whether there is any package, known already or not.
     pub(crate) async fn has_packages(&self, repository: &Repository) -> Result<bool, ApiError> {
-        Ok(!self.context.registry.contents(repository.packages(), None).await?.is_empty())
+        Ok(!self.context.registry.contents(repository.content(), None).await?.is_empty())
     }
 
     /// Removes every package of a repository, its metadata and its log.
     pub(crate) async fn remove_all(&self, repository: &Repository) -> Result<(), ApiError> {
-        for (part, name) in [(Part::Packages, repository.packages()), (Part::Repodata, repository.repodata())]
+        for (part, name) in [(Part::Packages, repository.content()), (Part::Repodata, repository.metadata())]
         {
-            let deleted = self.context.registry.delete_repository(name).await?;
-            self.until_known(repository, (part, name), deleted, Gone::Everything).await?;
+            if !self.reconciler.delete_all(name).await? {
+                let repository = repository.clone();
+                self.context
+                    .database
+                    .write(move |c| table::remove(c, &repository, part, &Gone::Everything))
+                    .await?;
+            }
         }
+        lifecycle::delete_parts(&self.context, repository).await?;
+        self.mirrors.refresh(repository).await?;
         let name = repository.to_string();
         self.context.database.write(move |c| logs::clear(c, &name)).await?;
-        self.publisher.changed(repository.clone());
-        let is_gone = self.publisher.until_visible(repository, VISIBLE_MAX).await?;
-        if is_gone { Ok(()) } else { Err(ApiError::DeadlineExceeded) }
+        self.publisher.until_visible(repository).await
     }
 
-    /// Waits until this instance knows what was deleted.
-    async fn until_known(
+    /// Waits until the metadata lists a push, which is durable already. False if another instance publishes it.
+    pub(crate) async fn until_listed(
         &self,
-        repository: &Repository,
-        (part, name): (Part, &RepositoryName),
-        deleted: Deleted,
-        gone: Gone,
-    ) -> Result<(), ApiError> {
-        if let Deleted::Now(Some(event)) = deleted
-            && self.until_handled(name, event).await?
-        {
-            return Ok(());
-        }
-        // No event arrives here, but the tables must not keep packages whose file is gone.
-        let (repository, changed) = (repository.clone(), repository.clone());
-        self.context.database.write(move |c| table::remove(c, &repository, part, &gone)).await?;
-        self.publisher.changed(changed);
-        Ok(())
-    }
-
-    /// Waits until an event that was caused here is handled; false if it is delivered to another instance.
-    pub(crate) async fn until_handled(
-        &self,
-        name: &RepositoryName,
-        event: Position,
-    ) -> Result<bool, ApiError> {
-        // With the first event of a repository, an instance may become its owner only now.
-        Ok(self.context.inbox.handled_here(name, event, VISIBLE_MAX).await?)
-    }
-
-    /// Waits until clients see a push, if this instance publishes it. The push is durable in any case.
-    pub(crate) async fn until_visible(
-        &self,
-        repository: &Repository,
+        (repository, part): (&Repository, Part),
+        (tag, manifest): (&Tag, Digest),
         event: Option<Position>,
     ) -> Result<bool, ApiError> {
-        if let Some(event) = event
-            && !self.until_handled(repository.packages(), event).await?
-        {
+        let name = if part == Part::Packages { repository.content() } else { repository.metadata() };
+        if !self.reconciler.is_handled(name, event).await? && !self.context.inbox.owns(name).await? {
             return Ok(false);
         }
-        Ok(self.publisher.until_visible(repository, VISIBLE_MAX).await?)
+        let (whole, at) = (repository.clone(), tag.clone());
+        if self.context.database.read(move |c| table::manifest_at(c, (&whole, part), &at)).await?
+            != Some(manifest)
+        {
+            // It was pushed before, or is refused after all.
+            self.reconciler.recheck(name).await?;
+            let (whole, at) = (repository.clone(), tag.clone());
+            if self
+                .context
+                .database
+                .read(move |c| table::manifest_at(c, (&whole, part), &at))
+                .await?
+                .is_none()
+            {
+                return Err(ApiError::Aborted(
+                    "it was deleted or refused before it was listed; see the repository's log".to_owned(),
+                ));
+            }
+        }
+        self.publisher.until_visible(repository).await.map(|()| true)
     }
 }

@@ -2,6 +2,7 @@
 
 mod headers;
 mod inspection;
+mod latin1;
 mod signed;
 
 use std::panic::catch_unwind;
@@ -25,6 +26,8 @@ pub(crate) enum NotAnRpm {
     Magic,
     #[error("not an RPM: it ends within its headers")]
     Truncated,
+    #[error("it is truncated: it has {found} of {expected} bytes")]
+    Incomplete { found: u64, expected: u64 },
     #[error("its headers have more than {} bytes", headers::BYTES_MAX)]
     TooLarge,
     #[error("its headers are inconsistent")]
@@ -41,10 +44,11 @@ impl RpmFile {
     /// Parses the beginning of a file that contains the complete headers, according to [`headers::end`].
     fn read(beginning: &[u8]) -> Result<Self, NotAnRpm> {
         // The parser should not panic on checked headers; if it does, an untrusted file must not crash the plugin.
-        let parsed = catch_unwind(|| PackageMetadata::parse(&mut &*beginning));
+        let start = headers::main_start(beginning)?.ok_or(NotAnRpm::Truncated)?;
+        let recoded = latin1::recode(beginning, start);
+        let parsed = catch_unwind(|| PackageMetadata::parse(&mut recoded.as_deref().unwrap_or(beginning)));
         let metadata = parsed.map_err(|_| NotAnRpm::Malformed)??;
-        let segments = metadata.get_package_segment_offsets();
-        let file = Self { metadata, header_range: (segments.header, segments.payload) };
+        let file = Self { metadata, header_range: (start as u64, beginning.len() as u64) };
         for (tag, what) in [
             (IndexTag::RPMTAG_NAME, "name"),
             (IndexTag::RPMTAG_VERSION, "version"),
@@ -55,6 +59,18 @@ impl RpmFile {
             }
         }
         Ok(file)
+    }
+
+    /// Refuses a file of this size if its headers say that it is longer.
+    pub(crate) fn check_length(&self, found: u64) -> Result<(), NotAnRpm> {
+        let (signature, (start, end)) = (&self.metadata.signature, self.header_range);
+        let short = || signature.get_entry_data_as_u32(IndexSignatureTag::RPMSIGTAG_SIZE).map(u64::from);
+        let stated =
+            signature.get_entry_data_as_u64(IndexSignatureTag::RPMSIGTAG_LONGSIZE).or_else(|_| short());
+        // Version 6 of the format has only the size of the payload. Even an empty payload has some bytes.
+        let by_payload = || end.saturating_add(self.number(IndexTag::RPMTAG_PAYLOADSIZE).unwrap_or(1));
+        let expected = stated.map_or_else(|_| by_payload(), |rest| start.saturating_add(rest));
+        if found < expected { Err(NotAnRpm::Incomplete { found, expected }) } else { Ok(()) }
     }
 
     /// The text of a tag; empty if it is missing.

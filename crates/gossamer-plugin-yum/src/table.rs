@@ -5,7 +5,6 @@
 
 pub(crate) mod chunks;
 pub(crate) mod extras;
-pub(crate) mod mirrors;
 pub(crate) mod packages;
 pub(crate) mod repositories;
 
@@ -13,7 +12,7 @@ use std::collections::BTreeMap;
 use std::str::FromStr;
 
 use gossamer_sdk::beskar::logs;
-use gossamer_sdk::in_step::{InStep, TAGS_MAX};
+use gossamer_sdk::reconcile::{Reconciler, TAGS_MAX};
 use gossamer_sdk::{Digest, Migration, Schema, Tag};
 use rusqlite::types::Type;
 use rusqlite::{Connection, OptionalExtension as _, Row, params};
@@ -88,33 +87,17 @@ const TABLES: &str = "
         uploaded   INTEGER NOT NULL,  -- seconds since 1970, UTC
         PRIMARY KEY (repository, tag)
     ) STRICT, WITHOUT ROWID;
-
-    CREATE TABLE IF NOT EXISTS mirrors (
-        repository TEXT PRIMARY KEY,
-        manifest   TEXT NOT NULL,     -- digest of the properties that make it a mirror
-        every      INTEGER NOT NULL,  -- seconds from one sync to the next; 0 without a schedule
-        next       INTEGER,           -- when the next sync is due: seconds since 1970, UTC
-        started    INTEGER,           -- start of the last sync, likewise
-        ended      INTEGER,
-        succeeded  INTEGER,           -- end of the last sync that succeeded
-        total      INTEGER NOT NULL,  -- packages of the upstream
-        synced     INTEGER NOT NULL,  -- packages stored here
-        error      TEXT NOT NULL,     -- why it failed; empty if it did not
-        known      INTEGER NOT NULL   -- 0 if another instance may have synced it since, or it may not be a mirror
-    ) STRICT, WITHOUT ROWID;
-    CREATE INDEX IF NOT EXISTS mirrors_by_next ON mirrors (next);
 ";
 
 fn first_version(connection: &Connection) -> rusqlite::Result<()> {
     connection.execute_batch(TABLES)?;
-    connection.execute_batch(&chunks::index())?;
-    mirrors::upgrade(connection)
+    connection.execute_batch(&chunks::index())
 }
 
 pub(crate) fn create(connection: &Connection) -> rusqlite::Result<()> {
     SCHEMA.migrate(connection)?;
     logs::create(connection)?;
-    InStep::<KnownContent>::create(connection)
+    Reconciler::<KnownContent>::create(connection)
 }
 
 /// The first tags after `after`, up to and including `last` if given, with the manifest that each was last seen with.
@@ -191,10 +174,7 @@ pub(crate) fn remove(
 ) -> rusqlite::Result<bool> {
     let removed = match part {
         Part::Packages => packages::remove(connection, repository, gone)?,
-        Part::Repodata => {
-            mirrors::remove(connection, repository, gone)?;
-            extras::remove(connection, repository, gone)?
-        }
+        Part::Repodata => extras::remove(connection, repository, gone)?,
     };
     // Deleting a repository deletes its metadata, too.
     if (part, gone) == (Part::Repodata, &Gone::Everything) {

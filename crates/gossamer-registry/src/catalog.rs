@@ -115,6 +115,9 @@ pub(crate) trait Catalog: EventCatalog + CollectionCatalog {
     /// The tags that point at the manifest.
     fn tags_of(&self, repository: &RepositoryName, digest: &Digest) -> Result<Vec<Tag>, Error>;
 
+    /// When the tag was last pushed.
+    fn tag_time(&self, repository: &RepositoryName, tag: &Tag) -> Result<Option<OffsetDateTime>, Error>;
+
     /// At most `limit` manifests that list this one.
     fn parents(
         &self,

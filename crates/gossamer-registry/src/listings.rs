@@ -1,6 +1,7 @@
 //! Lists tags, repositories and referrers, page by page.
 
 use gossamer_oci::{Descriptor, Digest, MediaType, RepositoryName, Tag};
+use time::OffsetDateTime;
 
 use crate::catalog::{Catalog, ReferrersQuery};
 use crate::{Error, Listing, Page, Registry, TaggedManifest};
@@ -48,6 +49,16 @@ impl Registry {
     pub fn tag_names(&self, repository: &RepositoryName, page: &Page) -> Result<Listing<Tag>, Error> {
         let limit = page.limit(self.inner.limits.page_max);
         list_tags(&*self.inner.catalog, repository, page, limit)
+    }
+
+    /// When a tag was last pushed, even if with the same manifest; none if it is unknown.
+    pub async fn tag_time(
+        &self,
+        repository: &RepositoryName,
+        tag: &Tag,
+    ) -> Result<Option<OffsetDateTime>, Error> {
+        let (repository, tag) = (repository.clone(), tag.clone());
+        self.query(move |catalog| catalog.tag_time(&repository, &tag)).await
     }
 
     /// The tags that point at a manifest; empty if it is unknown.

@@ -105,6 +105,15 @@ impl Registry {
     /// [`Error::ManifestBlobUnknown`], [`Error::ManifestBlobSize`], [`Error::Conflict`], [`Error::Fenced`],
     /// [`Error::TagKept`].
     pub async fn put_manifest(&self, put: PutManifest) -> Result<Stored, Error> {
+        self.store_manifest(put, self.inner.sparse).await
+    }
+
+    /// Like [`Registry::put_manifest`], for a manifest whose blobs and children may come later, or never.
+    pub async fn put_sparse_manifest(&self, put: PutManifest) -> Result<Stored, Error> {
+        self.store_manifest(put, true).await
+    }
+
+    async fn store_manifest(&self, put: PutManifest, sparse: bool) -> Result<Stored, Error> {
         self.admit(2 * put.content.len() as u64)?; // once in the journal, once in the database
         let PutManifest { repository, reference, mut tags, content_type, condition, kept, content, author } =
             put;
@@ -119,8 +128,7 @@ impl Registry {
         }
         let digest = manifest.digest;
         let subject = manifest.manifest.subject().map(|subject| subject.digest);
-        let (sparse, stamp) = (self.inner.sparse, Stamp::now(author));
-        let manifest = Arc::new(manifest);
+        let (manifest, stamp) = (Arc::new(manifest), Stamp::now(author));
         let new = NewManifest { repository, manifest, tags, condition, kept, sparse, stamp };
         let applied = self.inner.catalog.apply(Change::PutManifest(Box::new(new))).await?;
         Ok(Stored { digest, subject, sequence: applied.sequence })

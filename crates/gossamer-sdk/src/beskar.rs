@@ -1,6 +1,7 @@
 //! Management APIs in Beskar's style: one JSON object each way, paged lists, errors with a code.
 
 mod error;
+mod list;
 pub mod logs;
 mod parameters;
 
@@ -13,7 +14,10 @@ use time::format_description::StaticFormatDescription;
 use time::macros::format_description;
 
 pub use error::ApiError;
-pub use parameters::{Page, Said, required};
+pub use list::list;
+/// The former name of [`Parameters`].
+pub use parameters::Parameters as Said;
+pub use parameters::{Page, Parameters, required};
 
 const JSON_TYPE: HeaderValue = HeaderValue::from_static("application/json; charset=utf-8");
 
@@ -43,6 +47,11 @@ impl IntoResponse for Answer {
         response.headers_mut().insert(header::CONTENT_TYPE, JSON_TYPE);
         response
     }
+}
+
+/// The route that serves an OpenAPI document.
+pub fn swagger<S: Clone + Send + Sync + 'static>(document: &'static str) -> axum::routing::MethodRouter<S> {
+    axum::routing::get(async move || ([(header::CONTENT_TYPE, "application/yaml")], document))
 }
 
 /// Formats a time as Beskar's clients expect it.

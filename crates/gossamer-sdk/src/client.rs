@@ -21,6 +21,7 @@ use tracing::debug;
 use crate::Delegation;
 
 mod contents;
+mod copy;
 mod image;
 mod mesh;
 mod push;
@@ -29,7 +30,7 @@ mod relay;
 mod transport;
 
 pub use contents::TagEntry;
-pub use image::{Image, Present, Tagged};
+pub use image::{Image, Precondition, Tagged};
 pub use transport::TransportError;
 use transport::{InProcess, Transport};
 
@@ -129,6 +130,12 @@ pub enum ClientError {
     Content,
 }
 
+impl Deleted {
+    pub fn event(self) -> Option<Position> {
+        if let Self::Now(event) = self { event } else { None }
+    }
+}
+
 // === impl ClientError ===
 
 impl ClientError {
@@ -142,10 +149,21 @@ impl ClientError {
         error.get("message")?.as_str().map(str::to_owned)
     }
 
+    /// What the registry has said, without the JSON around it.
+    pub fn reason(&self) -> String {
+        let said = || {
+            let Self::Refused { message, .. } = self else { return None };
+            let body: serde_json::Value = serde_json::from_str(message).ok()?;
+            body.pointer("/errors/0/message")?.as_str().map(str::to_owned)
+        };
+        said().unwrap_or_else(|| self.to_string())
+    }
+
     /// The status with which a plugin answers a request that failed with this error.
     pub fn status(&self) -> StatusCode {
         match self {
             Self::Content => StatusCode::BAD_REQUEST,
+            Self::Refused { status: StatusCode::CONFLICT, .. } => StatusCode::CONFLICT,
             // A client that retries reaches the new owner, or sees what the other writer did.
             Self::Fenced { .. } | Self::Conflict { .. } | Self::Unreachable(_) | Self::Lost(_) => {
                 StatusCode::SERVICE_UNAVAILABLE
@@ -332,7 +350,16 @@ impl RegistryClient {
         repository: &RepositoryName,
         digest: &Digest,
     ) -> Result<Deleted, ClientError> {
-        let path = format!("/v2/{repository}/manifests/{digest}");
+        self.delete(repository, &Reference::Digest(*digest)).await
+    }
+
+    /// Deletes a tag and keeps its manifest, or deletes a manifest with all its tags.
+    pub async fn delete(
+        &self,
+        repository: &RepositoryName,
+        reference: &Reference,
+    ) -> Result<Deleted, ClientError> {
+        let path = format!("/v2/{repository}/manifests/{reference}");
         let ask = || with_fence(Request::delete(&path)).body(Body::empty());
         let answer = found(self.ask(ask).await?).await?;
         Ok(answer.map_or(Deleted::Before, |answer| Deleted::Now(event(&answer))))

@@ -4,7 +4,7 @@ use axum::http::{HeaderMap, HeaderName, header};
 use gossamer_oci::{Digest, Manifest, RepositoryName, Tag};
 
 use crate::beskar::ApiError;
-use crate::{Present, RegistryClient};
+use crate::{Precondition, RegistryClient};
 
 /// The conditions that a request sets for the file that it changes.
 #[derive(Debug, Default)]
@@ -38,15 +38,15 @@ impl Conditions {
         registry: &RegistryClient,
         (repository, tag): (&RepositoryName, &Tag),
         content: impl FnOnce(&Manifest) -> Option<Digest>,
-    ) -> Result<Present, ApiError> {
+    ) -> Result<Precondition, ApiError> {
         if self.are_none() {
-            return Ok(Present::Anything);
+            return Ok(Precondition::Anything);
         }
         let found = registry.manifest(repository, &tag.clone().into()).await?;
         if !self.hold(found.as_ref().and_then(|(_, manifest)| content(manifest))) {
             return Err(ApiError::PreconditionFailed);
         }
-        Ok(found.map_or(Present::Nothing, |(manifest, _)| Present::Only(manifest)))
+        Ok(found.map_or(Precondition::Nothing, |(manifest, _)| Precondition::Only(manifest)))
     }
 
     fn are_none(&self) -> bool {

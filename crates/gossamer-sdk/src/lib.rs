@@ -1,20 +1,27 @@
 #![doc = include_str!("../README.md")]
 
 pub mod beskar;
+mod body_reader;
+mod checksum;
 mod client;
 mod conditions;
 mod context;
 mod database;
 mod declaration;
 mod delegation;
+mod document;
+pub mod files;
 mod forwarding;
-pub mod in_step;
 mod inbox;
 mod instances;
+pub mod layout;
+pub mod lifecycle;
 mod listener;
 mod manifest;
 pub mod member;
+mod pattern;
 mod plugin;
+pub mod reconcile;
 mod request_counter;
 mod routing;
 mod runner;
@@ -23,19 +30,32 @@ mod scope;
 mod seen;
 mod service;
 mod standing;
+pub mod sync;
 pub mod testing;
 
+/// The former names of [`reconcile`].
+pub mod in_step {
+    pub use crate::reconcile::{Difference, Knowledge, Reconciler as InStep, TAGS_MAX};
+}
+
+pub use body_reader::BodyReader;
+pub use checksum::{Checksum, InvalidChecksum, Verifier};
+/// The former name of [`Precondition`].
+pub use client::Precondition as Present;
 pub use client::{
-    Artifact, ClientError, Deleted, Image, Present, Pushed, RegistryClient, TagEntry, Tagged, TransportError,
+    Artifact, ClientError, Deleted, Image, Precondition, Pushed, RegistryClient, TagEntry, Tagged,
+    TransportError,
 };
 pub use conditions::Conditions;
 pub use context::Context;
 pub use database::{Database, DatabaseError};
 pub use declaration::{Declaration, InvalidDeclaration};
 pub use delegation::Delegation;
+pub use document::{Document, DocumentError};
 pub use inbox::{EnqueueError, Inbox, Tenure, WaitError};
 pub use instances::{Epoch, Instances};
 pub use manifest::manifest_of;
+pub use pattern::matches_pattern;
 pub use plugin::{Effect, Handlers, Plugin, PluginError, Retry};
 pub use runner::{Ending, RunError, main, main_with, run, run_declared, run_until};
 pub use schema::{Migration, Schema};

@@ -10,9 +10,9 @@ use std::path::{Component, Path, PathBuf};
 
 use gossamer_disk::Readers;
 use gossamer_identity::{KeyError, NodeKey};
-pub use gossamer_registry::ProgressCallback;
 use gossamer_registry::backup::{Attachments, BackupError};
 pub use gossamer_registry::backup::{BackupReport, Snapshot, SnapshotInfo, VerifyReport, snapshots};
+pub use gossamer_registry::{Progress, ProgressCallback};
 use gossamer_registry::{RelocationError, RelocationReport};
 use serde::Serialize;
 

@@ -9,6 +9,7 @@ mod canary;
 mod decide;
 mod forward;
 pub mod input;
+mod modified;
 mod offer;
 mod record_builder;
 mod replicas;
@@ -35,6 +36,7 @@ use crate::responses::sandbox;
 use crate::trials::Trials;
 
 use body::RequestBody;
+use modified::Modified;
 use record_builder::RecordBuilder;
 
 pub use offer::Offer;
@@ -71,6 +73,7 @@ struct Considered {
     /// For a forwarded request: the instances to try, in order.
     instances: Vec<Instance>,
     body: RequestBody,
+    modified: Option<Modified>,
 }
 
 impl Scanner {
@@ -144,10 +147,11 @@ impl Gateway {
         record: &mut RecordBuilder,
         request: Request<Body>,
     ) -> Result<Response<Body>, Problem> {
-        let (head, Considered { plugin, decision, instances, body }) = self.consider(record, request).await?;
+        let (head, Considered { plugin, decision, instances, body, modified }) =
+            self.consider(record, request).await?;
         match decision {
             Decision::Blob { repository, digest, media_type, cache_control } => {
-                let blob = blob::Chosen { repository, digest, media_type, cache_control };
+                let blob = blob::Chosen { repository, digest, media_type, cache_control, modified };
                 // A host that belongs to a plugin does not serve the registry, so there is nothing to redirect to.
                 let has_no_registry = self.is_mounted((&head.uri, &head.headers), "/v2/");
                 let answers = if has_no_registry { BlobAnswers::Inline } else { self.blobs };
@@ -216,7 +220,8 @@ impl Gateway {
             | Decision::Deny { .. }
             | Decision::NotFound { .. } => Vec::new(),
         };
-        Ok((head, Considered { plugin: route.plugin, decision, instances, body }))
+        let modified = Modified::of(&self.registry, &head, &trail).await;
+        Ok((head, Considered { plugin: route.plugin, decision, instances, body, modified }))
     }
 }
 

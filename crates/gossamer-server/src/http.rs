@@ -22,6 +22,7 @@ use axum::routing::get;
 use axum::{Extension, Router};
 
 use crate::admission::Admission;
+use crate::cache::Caches;
 use crate::gateway::Gateway;
 use crate::health::Health;
 use crate::responses::sandbox;
@@ -41,12 +42,19 @@ pub struct AppState {
 }
 
 /// The routers for clients, for nodes, and for what other cores pass on; all under the admission policy if there is one.
-pub(crate) fn routers(state: AppState, admission: Option<&Admission>) -> [Router; 3] {
+pub(crate) fn routers(
+    state: AppState,
+    admission: Option<&Admission>,
+    caches: Option<&Caches>,
+) -> [Router; 3] {
+    let caching = |router: Router| {
+        caches.into_iter().fold(router, |router, caches| router.layer(Extension(caches.clone())))
+    };
     let admitting = |router: Router| match admission {
         Some(admission) => router.layer(Extension(admission.clone())),
         None => router,
     };
-    [public(state.clone()), mesh(state.clone()), admin::router(state.admin)].map(admitting)
+    [public(state.clone()), mesh(state.clone()), admin::router(state.admin)].map(admitting).map(caching)
 }
 
 /// The router for clients: everything.

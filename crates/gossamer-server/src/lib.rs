@@ -5,6 +5,7 @@ pub mod admission;
 pub mod agents;
 pub mod backup;
 mod binding;
+pub mod cache;
 mod calls;
 pub mod config;
 pub mod decisions;

@@ -6,10 +6,10 @@ use std::io::ErrorKind;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use gossamer_egress::{Forbidden, Guard, GuardedResolver, InvalidTrust, Trust};
+use gossamer_egress::{Forbidden, Guard, InvalidTrust, Routes, Settings, Trust};
 use gossamer_events::{Event, LogId, TimelineId};
 use http::StatusCode;
-use reqwest::{Client, Response, redirect};
+use reqwest::{Client, Response};
 use time::OffsetDateTime;
 use url::Host;
 
@@ -35,12 +35,12 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A receiver of events over HTTP.
 ///
-/// Redirects are not followed and proxies from the environment are not used: both would bypass the guard.
+/// Redirects are not followed: the receiver is the one that the operator has named.
 #[derive(Clone, Debug)]
 pub struct Webhook {
     client: Client,
     config: WebhookConfig,
-    guard: Guard,
+    routes: Routes,
     envelope: Envelope,
 }
 
@@ -65,24 +65,21 @@ impl WebhookConfig {
             path: self.secret_file.clone(),
             source,
         })?;
-        let mut builder = Client::builder()
-            .user_agent(concat!("gossamer/", env!("CARGO_PKG_VERSION")))
-            .connect_timeout(CONNECT_TIMEOUT)
-            .timeout(self.timeout())
-            .pool_idle_timeout(IDLE_TIMEOUT)
-            .tcp_nodelay(true)
-            .redirect(redirect::Policy::none())
-            .referer(false)
-            .no_proxy()
-            .dns_resolver(GuardedResolver(guard.clone()));
-        if let Some(trust) = self.trust()? {
-            builder = trust.apply(builder);
-        }
-        let failed = |source| OpenError::Tls { sink: sink(), source: Box::new(source) };
-        let client = builder.build().map_err(failed)?;
+        let failed = |source| OpenError::Tls { sink: sink(), source };
+        let settings = Settings::from_env().map_err(|error| failed(error.into()))?.loopback_direct();
+        let timeout = self.timeout();
+        let routes = Routes::new(guard, settings, self.trust()?, move || {
+            Client::builder()
+                .user_agent(concat!("gossamer/", env!("CARGO_PKG_VERSION")))
+                .connect_timeout(CONNECT_TIMEOUT)
+                .timeout(timeout)
+                .pool_idle_timeout(IDLE_TIMEOUT)
+                .tcp_nodelay(true)
+        });
+        let client = routes.client(self.url.as_url()).map_err(|error| failed(error.into()))?;
         let envelope =
             Envelope { mesh: mesh.to_owned(), mode: self.mode, manifest_bytes_max: self.manifest_bytes_max };
-        Ok(Webhook { client, guard, envelope, config: self })
+        Ok(Webhook { client, routes, envelope, config: self })
     }
 
     /// The authorities in `ca_file`, which replace the system's.
@@ -135,9 +132,8 @@ impl Sink for Webhook {
     }
 
     async fn deliver_in(&self, log: LogId, timeline: TimelineId, event: &Event) -> Result<(), DeliveryError> {
-        if let Some(address) = self.config.literal() {
-            self.guard.check(address).map_err(|forbidden| unreachable(&forbidden))?;
-        }
+        let checked = self.routes.check(self.config.url.as_url()).await;
+        checked.map_err(|error| DeliveryError::Unreachable { reason: error.to_string() })?;
         let message = self.envelope.wrap_in(log, timeline, event).map_err(|error| {
             DeliveryError::Refused { reason: format!("cannot write the event as JSON: {error}") }
         })?;

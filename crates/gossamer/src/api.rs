@@ -32,6 +32,9 @@ struct Problem {
     detail: Option<String>,
     #[serde(default)]
     error: Option<PluginError>,
+    /// Of the registry.
+    #[serde(default)]
+    errors: Vec<PluginError>,
 }
 
 #[derive(Deserialize)]
@@ -112,6 +115,20 @@ impl Api {
         Err(refusal(response).await.into())
     }
 
+    /// Like [`send`](Self::send), but none for 404.
+    pub(crate) async fn find(&self, request: RequestBuilder) -> anyhow::Result<Option<Response>> {
+        match self.send(request).await {
+            Err(error)
+                if error
+                    .downcast_ref::<Failure>()
+                    .is_some_and(|failure| failure.class == Class::NotFound) =>
+            {
+                Ok(None)
+            }
+            sent => sent.map(Some),
+        }
+    }
+
     /// Sends a GET request for `path` and parses the JSON of the answer.
     pub(crate) async fn get(&self, path: &str) -> anyhow::Result<Value> {
         let response = self.send(self.request(Method::GET, path)).await?;
@@ -144,6 +161,9 @@ async fn refusal(response: Response) -> Failure {
             Problem { detail: Some(reason), .. }
             | Problem { error: Some(PluginError { message: reason }), .. },
         ) => reason,
+        Ok(Problem { errors, .. }) if !errors.is_empty() => {
+            errors.into_iter().map(|error| error.message).collect::<Vec<_>>().join("; ")
+        }
         Ok(Problem { title, .. }) if !title.is_empty() => title,
         Ok(_) | Err(_) => "the core gave no reason".to_owned(),
     };

@@ -3,6 +3,8 @@
 use std::process::ExitCode;
 
 use gossamer_identity::GrantPattern;
+use gossamer_plugin_mirror::Mirror;
+use gossamer_plugin_ostree::Ostree;
 use gossamer_plugin_pypi::Pypi;
 use gossamer_plugin_static::Static;
 use gossamer_plugin_yum::Yum;
@@ -22,6 +24,16 @@ const PLUGINS: &[Bundled] = &[
     ),
     // Python packages.
     Bundled::new::<Pypi>(gossamer_plugin_pypi::main_with, &["application/vnd.gossamer.pypi.*"]),
+    // Trees of files from rsync and HTTP servers.
+    Bundled::new::<Mirror>(
+        gossamer_plugin_mirror::main_with,
+        &["application/vnd.ciq.mirror.*", "application/vnd.gossamer.mirror.*"],
+    ),
+    // OSTree repositories.
+    Bundled::new::<Ostree>(
+        gossamer_plugin_ostree::main_with,
+        &["application/vnd.ciq.ostree.*", "application/vnd.gossamer.ostree.*"],
+    ),
 ];
 
 /// A plugin that this program can run.

@@ -5,11 +5,15 @@ mod backup;
 mod bridge;
 mod driver;
 mod events;
+mod import;
 mod install;
 mod job;
 mod manifest;
+mod mirror;
+mod ostree;
 mod policy;
 mod pypi;
+mod repo;
 mod setup;
 mod user;
 mod yum;
@@ -26,13 +30,17 @@ pub(crate) use backup::{Adopt, Backup, Restore, Verify};
 pub(crate) use bridge::{PluginBridge, PluginCall};
 pub(crate) use driver::Driver;
 pub(crate) use events::{Dead, Events, EventsList, EventsReplay, EventsTail, Letters, Which};
+pub(crate) use import::Import;
 pub(crate) use install::{
     DEFAULT_REFERENCE, Mode, Place, PluginClean, PluginInstall, PluginShare, PluginVerify,
 };
 pub(crate) use job::{Admin, AdminBuild, BuildInstance, Job, JobCreate, JobRun};
 pub(crate) use manifest::{Manifest, ManifestRun};
+pub(crate) use mirror::{Mirror, MirrorSet};
+pub(crate) use ostree::{Ostree, OstreeMirror};
 pub(crate) use policy::{Policy, PolicyCanary, PolicyDiff, PolicyTest, PolicyVersion};
 pub(crate) use pypi::{Pypi, PypiUpstream, PypiYank};
+pub(crate) use repo::Repo;
 pub(crate) use setup::{Config, Init, Login};
 pub(crate) use user::{Password, Scheme, User, UserAdd, UserCommand, UserGroups, UserPassword};
 pub(crate) use yum::{Compression, MirrorOptions, SignedMetadata, Yum, YumMirror, YumSettings};
@@ -176,6 +184,17 @@ pub(crate) enum Command {
     /// Set upstreams of Python package indexes, and yank versions.
     #[command(subcommand)]
     Pypi(Pypi),
+    /// Mirror trees of files from rsync and HTTP servers.
+    #[command(subcommand)]
+    Mirror(Mirror),
+    /// Mirror OSTree repositories, and list their refs.
+    #[command(subcommand)]
+    Ostree(Ostree),
+    /// Promote between repositories of any format, take snapshots, and keep only the last versions.
+    #[command(subcommand)]
+    Repo(Repo),
+    /// Copy what a running Beskar or any other OCI registry has. Run it again to continue or to catch up.
+    Import(Import),
     /// Manage the users in a core's accounts file.
     User(User),
     /// Print a completion script for your shell: `source <(gossamer completions bash)`.
@@ -408,8 +427,23 @@ pub(crate) struct Explain {
 pub(crate) enum Push {
     /// Upload files to a repository of the static plugin.
     Static(PushFiles),
-    /// Upload packages to a repository of the yum plugin. Clients can install each as soon as its path is printed.
-    Yum(PushFiles),
+    /// Upload packages, comps, updateinfo and modules to a repository of the yum plugin. Clients can use each as soon as
+    /// its path is printed.
+    Yum {
+        #[command(flatten)]
+        files: PushFiles,
+        /// The type in `repomd.xml` of metadata that is none of those, such as `productid`.
+        #[arg(long = "type", value_name = "TYPE")]
+        kind: Option<String>,
+    },
+    /// Upload an OSTree repository in archive mode: the objects that are missing, then the refs.
+    Ostree {
+        /// Repository: `os`, or in full `artifacts/ostree/os`.
+        #[arg(long)]
+        repo: String,
+        /// The directory that has `config` and `objects`.
+        directory: PathBuf,
+    },
 }
 
 #[derive(Debug, Args)]
@@ -417,7 +451,7 @@ pub(crate) struct PushFiles {
     /// Repository: `docs`, or in full `artifacts/PLUGIN/docs`.
     #[arg(long)]
     pub repo: String,
-    /// Files to upload; each keeps its name.
+    /// Files to upload; each keeps its name. The files in a directory keep their paths below it; yum takes its packages.
     #[arg(required = true)]
     pub files: Vec<PathBuf>,
 }

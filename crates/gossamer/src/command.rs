@@ -14,18 +14,23 @@ mod driver;
 mod events;
 mod explain;
 mod gc;
+mod import;
 mod init;
 mod job;
 mod login;
+mod managed;
 mod manifest;
 mod mesh;
 mod migrate;
+mod mirror;
 mod new_crate;
+mod ostree;
 mod plugin;
 mod policy;
 mod push;
 mod pypi;
 mod reference;
+mod repo;
 mod run;
 mod sidecar;
 mod stages;
@@ -88,6 +93,10 @@ pub(crate) fn run(given: Typed) -> anyhow::Result<ExitCode> {
         Command::Explain(options) => block_on(explain::run(options, &Api::new(&address)?, output)),
         Command::Yum(command) => block_on(yum::run(command, &Api::new(&address)?, output)),
         Command::Pypi(command) => block_on(pypi::run(command, &Api::new(&address)?, output)),
+        Command::Mirror(command) => block_on(mirror::run(command, &Api::new(&address)?, output)),
+        Command::Ostree(command) => block_on(ostree::run(command, &Api::new(&address)?, output)),
+        Command::Repo(command) => block_on(repo::run(command, &Api::new(&address)?, output)),
+        Command::Import(options) => block_on(import::run(options, &Api::new(&address)?, output)),
         Command::Push(command) => block_on(push::run(command, &Api::new(&address)?, output)),
     }
 }

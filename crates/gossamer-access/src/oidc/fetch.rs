@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
 use futures::StreamExt as _;
-use gossamer_egress::{Trust, is_loopback};
+use gossamer_egress::{Guard, Routes, Settings, Trust, is_loopback};
 use metrics::counter;
-use reqwest::{RequestBuilder, redirect};
+use reqwest::RequestBuilder;
 use serde_json::Value;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -39,7 +39,7 @@ pub struct Source {
 #[derive(Debug)]
 struct Fetcher {
     issuer: Issuer,
-    client: reqwest::Client,
+    routes: Routes,
     /// Read for every fetch, because platforms replace such tokens every hour.
     token_file: Option<PathBuf>,
     current: ArcSwapOption<Fetched>,
@@ -91,18 +91,16 @@ impl Source {
             read_token(path).map_err(|source| unusable(path, source))?;
         }
         // No redirects: only the configuration and the issuer determine where the keys are.
-        let mut builder = reqwest::Client::builder()
-            .https_only(!is_local)
-            .redirect(redirect::Policy::none())
-            .connect_timeout(TIMEOUT)
-            .timeout(TIMEOUT)
-            .no_proxy();
-        if let Some(path) = &issuer.ca {
+        let trust = issuer.ca.as_ref().map(|path| {
             let pem = gossamer_disk::text::read(path).map_err(|error| unusable(path, error.into()))?;
-            builder = Trust::only(&pem).map_err(|error| unusable(path, error.into()))?.apply(builder);
-        }
-        let client = builder.build().map_err(|source| InvalidIssuer::Client { name, source })?;
-        let fetcher = Fetcher { issuer, client, token_file, current: ArcSwapOption::empty() };
+            Trust::only(&pem).map_err(|error| unusable(path, error.into()))
+        });
+        let settings =
+            Settings::from_env().map_err(|error| unusable(Path::new("the environment"), error.into()))?;
+        let routes = Routes::new(Guard::open(), settings.loopback_direct(), trust.transpose()?, move || {
+            reqwest::Client::builder().https_only(!is_local).connect_timeout(TIMEOUT).timeout(TIMEOUT)
+        });
+        let fetcher = Fetcher { issuer, routes, token_file, current: ArcSwapOption::empty() };
         Ok(Self { fetcher: Arc::new(fetcher), asked: Arc::default() })
     }
 
@@ -200,7 +198,9 @@ impl Fetcher {
     async fn get(&self, url: &Url, token: Option<&str>) -> Result<Vec<u8>, FetchError> {
         let failed =
             |source: reqwest::Error| FetchError::Request { url: url.clone(), source: source.without_url() };
-        let request = token.into_iter().fold(self.client.get(url.clone()), RequestBuilder::bearer_auth);
+        let client =
+            self.routes.client(url).map_err(|source| FetchError::Request { url: url.clone(), source })?;
+        let request = token.into_iter().fold(client.get(url.clone()), RequestBuilder::bearer_auth);
         let response = request.send().await.map_err(failed)?;
         if !response.status().is_success() {
             return Err(FetchError::Status { url: url.clone(), status: response.status() });

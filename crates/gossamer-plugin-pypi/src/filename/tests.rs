@@ -18,13 +18,14 @@ fn names_say_project_version_and_kind() {
     );
     assert_eq!(read("demo-1.0+local.1-py2.py3-none-any.whl"), wheel("demo", "1.0+local.1"));
     assert_eq!(read("demo_app-1.0rc1.tar.gz"), source("demo-app", "1.0rc1"));
+    assert_eq!(read("demo-2-1.0-beta1.zip"), source("demo-2", "1.0b1"));
     assert_eq!(read("demo-app-2!1.0.tar.gz"), source("demo-app", "2!1.0"));
 }
 
 #[test]
 fn what_names_no_distribution_is_refused() {
     for (text, reason) in [
-        ("demo-1.0.zip", InvalidFileName::Ending),
+        ("demo-1.0.rar", InvalidFileName::Ending),
         ("demo-1.0.exe", InvalidFileName::Ending),
         ("demo-1.0-py3-none.whl", InvalidFileName::Wheel),
         ("demo-1.0-x1-py3-none-any.whl", InvalidFileName::Wheel),

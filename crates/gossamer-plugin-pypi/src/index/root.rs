@@ -53,7 +53,7 @@ impl Index {
             if before.is_none() && page.is_empty() {
                 return Ok(());
             }
-            if let Some(digest) = self.replace(repository.whole(), before, (&page, page.html())).await? {
+            if let Some(digest) = self.replace(repository.content(), before, (&page, page.html())).await? {
                 *known = Some((digest, page));
                 return Ok(());
             }
@@ -69,12 +69,12 @@ impl Index {
     ) -> Result<super::Read<RootPage>, IndexError> {
         if let Some((digest, page)) = known {
             let reference = Reference::Tag(page_tag()?);
-            let present = self.registry.manifest(repository.whole(), &reference).await?;
+            let present = self.registry.manifest(repository.content(), &reference).await?;
             if present.is_some_and(|(present, _)| present == digest) {
                 return Ok(Some((digest, Some(page))));
             }
         }
-        self.read(repository.whole()).await
+        self.read(repository.content()).await
     }
 }
 

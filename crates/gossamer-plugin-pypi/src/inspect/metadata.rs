@@ -1,6 +1,6 @@
 //! The metadata of a distribution (PEP 566): headers like those of an e-mail, up to the first empty line.
 
-use pep440_rs::{Version, VersionSpecifiers};
+use pep440_rs::Version;
 
 use super::Flaw;
 use crate::names::Project;
@@ -17,16 +17,16 @@ pub(super) struct Metadata {
 
 impl Metadata {
     pub(super) fn parse(text: &[u8]) -> Result<Self, Flaw> {
-        let text = std::str::from_utf8(text).map_err(|_| Flaw::Metadata("is not UTF-8".to_owned()))?;
-        let header = |name: &str| header(text, name);
+        let text = String::from_utf8_lossy(text); // old ones name their authors in Latin-1
+        let header = |name: &str| header(text.trim_start_matches('\u{feff}'), name);
         let required = |name: &str| header(name).ok_or_else(|| Flaw::Metadata(format!("has no {name}")));
         let invalid = |name: &str, value: &str| Flaw::Metadata(format!("has {value:?} as {name}"));
 
         let (name, version) = (required("Name")?, required("Version")?);
         required("Metadata-Version")?;
-        let requires_python = header("Requires-Python").filter(|python| !python.is_empty());
+        let requires_python = header("Requires-Python").filter(|python| !["", "UNKNOWN"].contains(python));
         if let Some(python) = requires_python
-            && python.parse::<VersionSpecifiers>().is_err()
+            && !is_specifier(python)
         {
             return Err(invalid("Requires-Python", python));
         }
@@ -36,6 +36,15 @@ impl Metadata {
             requires_python: requires_python.map(str::to_owned),
         })
     }
+}
+
+/// Also what PEP 440 does not allow and published files have, such as `>=3.5.*`. Installers correct or ignore those.
+fn is_specifier(text: &str) -> bool {
+    let is_clause = |clause: &str| {
+        let version = clause.trim_start_matches(['<', '>', '=', '!', '~', ' ', '(']);
+        version.is_empty() || version.starts_with(|c: char| c.is_ascii_digit() || c == 'v' || c == '*')
+    };
+    text.contains(|c: char| c.is_ascii_digit()) && text.split(',').all(is_clause)
 }
 
 /// The first value of a header. The headers used here fit on one line.

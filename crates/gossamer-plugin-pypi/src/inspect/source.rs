@@ -3,13 +3,16 @@
 use std::fs::File;
 use std::io::{self, Read};
 
-use flate2::read::MultiGzDecoder;
+use flate2::bufread::MultiGzDecoder;
 use tar::{Archive, Entry, EntryType, PaxExtensions};
 
 use super::{Flaw, METADATA_BYTES_MAX, is_inside, unpacked_max};
 
 /// Longest name that an entry may have outside its header, in bytes; it is held in memory.
 const NAME_BYTES_MAX: u64 = 64 * 1024;
+
+/// Twice what `xz -9` needs.
+const XZ_MEMORY_KIB_MAX: u32 = 128 << 10;
 
 /// A reader that returns an error, rather than the end of the file, at its limit.
 struct Bounded<R> {
@@ -25,8 +28,15 @@ struct Names {
 }
 
 /// Checks an archive and returns its PKG-INFO.
-pub(super) fn metadata(file: &File, size: u64) -> Result<Vec<u8>, Flaw> {
-    let unpacked = Bounded { source: MultiGzDecoder::new(file), left: unpacked_max(size) };
+pub(super) fn metadata(file: &File, size: u64, name: &str) -> Result<Vec<u8>, Flaw> {
+    let packed = io::BufReader::new(file);
+    let source: Box<dyn Read> = match name.rsplit('.').next() {
+        Some("bz2") => Box::new(bzip2::bufread::MultiBzDecoder::new(packed)),
+        Some("xz") => Box::new(lzma_rust2::XzReader::new_mem_limit(packed, true, XZ_MEMORY_KIB_MAX)),
+        Some("tar") => Box::new(packed),
+        _ => Box::new(MultiGzDecoder::new(packed)),
+    };
+    let unpacked = Bounded { source, left: unpacked_max(size) };
     let mut archive = Archive::new(unpacked);
     let (mut names, mut top, mut metadata) = (Names::default(), None, None);
     for entry in archive.entries().map_err(flaw)?.raw(true) {

@@ -126,3 +126,33 @@ fn what_is_damaged_or_incomplete_is_refused() {
         assert!(matches!(inspect(WHEEL, &wheel(&files)), Err(Flaw::Metadata(_))), "{wrong}");
     }
 }
+
+/// As in nltk 3.6.2, selenium 4.1.0 and source distributions from before PEP 625.
+#[test]
+fn what_old_tools_made_and_pip_installs_is_accepted() {
+    let metadata = METADATA.replace(">=3.8", ">=3.5.*");
+    let legacy = GOOD.map(|(name, text)| (name, if text == METADATA { metadata.as_str() } else { text }));
+    assert_eq!(inspect(WHEEL, &wheel(&legacy)).unwrap().requires_python.as_deref(), Some(">=3.5.*"));
+
+    let zip = |files: &[(&str, &str)]| {
+        let mut zip = zip::ZipWriter::new(std::io::Cursor::new(Vec::new()));
+        for (name, text) in files {
+            zip.start_file(*name, zip::write::SimpleFileOptions::default()).unwrap();
+            zip.write_all(text.as_bytes()).unwrap();
+        }
+        zip.finish().unwrap().into_inner()
+    };
+    let record = "/demo.py,,\n./demo-1.0.dist-info/WHEEL,,\ndemo-1.0.dist-info\\METADATA,,\ndemo/,,\n";
+    let files = [
+        ("demo.py", ""),
+        ("demo-1.0.dist-info/WHEEL", ""),
+        ("demo-1.0.dist-info/METADATA", METADATA),
+        ("demo-1.0.dist-info/RECORD", record),
+    ];
+    assert!(inspect(WHEEL, &zip(&files)).is_ok());
+    assert!(inspect("demo-1.0.zip", &zip(&[("demo-1.0/PKG-INFO", METADATA)])).is_ok());
+    assert!(matches!(
+        inspect("demo-1.0.zip", &zip(&[("demo-1.0/PKG-INFO", METADATA), ("../x", "")])),
+        Err(Flaw::Path(_))
+    ));
+}

@@ -32,17 +32,32 @@ struct Metered<R> {
 
 /// Checks a wheel and returns its METADATA.
 pub(super) fn metadata(file: &File, size: u64, name: &FileName) -> Result<Vec<u8>, Flaw> {
-    let left = Rc::new(Cell::new(DIRECTORY_BYTES_MAX));
-    let mut archive = ZipArchive::new(Metered { source: BufReader::new(file), left: Rc::clone(&left) })?;
-    left.set(u64::MAX); // from here on, reads are limited where they happen
-    let names = names(&mut archive, unpacked_max(size))?;
-    archive.validate_header_consistency()?;
-
+    let (mut archive, names) = open(file, size)?;
     let information = information(&names, name)?;
     let mut read = |name: &str, bytes_max| read(&mut archive, &format!("{information}/{name}"), bytes_max);
     check_record(&names, &information, &read("RECORD", RECORD_BYTES_MAX)?)?;
     read("WHEEL", METADATA_BYTES_MAX)?;
     read("METADATA", METADATA_BYTES_MAX)
+}
+
+/// Checks a source distribution that is a zip, and returns its PKG-INFO.
+pub(super) fn source_metadata(file: &File, size: u64) -> Result<Vec<u8>, Flaw> {
+    let (mut archive, names) = open(file, size)?;
+    let directories: BTreeSet<_> =
+        names.iter().map(|name| name.split('/').next().unwrap_or_default()).collect();
+    match directories.first().filter(|_| directories.len() == 1) {
+        Some(directory) => read(&mut archive, &format!("{directory}/PKG-INFO"), METADATA_BYTES_MAX),
+        None => Err(Flaw::Structure("a source distribution has exactly one directory")),
+    }
+}
+
+fn open(file: &File, size: u64) -> Result<(Archive<'_>, BTreeSet<String>), Flaw> {
+    let left = Rc::new(Cell::new(DIRECTORY_BYTES_MAX));
+    let mut archive = ZipArchive::new(Metered { source: BufReader::new(file), left: Rc::clone(&left) })?;
+    left.set(u64::MAX); // from here on, reads are limited where they happen
+    let names = names(&mut archive, unpacked_max(size))?;
+    archive.validate_header_consistency()?;
+    Ok((archive, names))
 }
 
 /// The names of all files. Checks that none leads out of the archive and that their total size is within the limit.
@@ -78,7 +93,7 @@ fn information(names: &BTreeSet<String>, file: &FileName) -> Result<String, Flaw
     let (Some(directory), None) = (directories.next(), directories.next()) else {
         return Err(Flaw::Structure("a wheel has exactly one .dist-info directory"));
     };
-    let stem = directory.strip_suffix(".dist-info").and_then(|stem| stem.split_once('-'));
+    let stem = directory.strip_suffix(".dist-info").and_then(|stem| stem.rsplit_once('-'));
     let is_same = stem.is_some_and(|(name, version)| {
         name.parse::<Project>().is_ok_and(|project| project == file.project)
             && version.parse::<pep440_rs::Version>().is_ok_and(|version| version == file.version)
@@ -98,8 +113,10 @@ fn check_record(names: &BTreeSet<String>, information: &str, record: &[u8]) -> R
     let mut listed = BTreeSet::new();
     for row in rows.records() {
         let row = row.map_err(|error| Flaw::Unreadable(format!("RECORD: {error}")))?;
-        let name = row.get(0).unwrap_or_default();
-        if is_recorded(name) {
+        // Old tools wrote `/a`, `./a` and `a\b`, and listed directories.
+        let name = row.get(0).unwrap_or_default().replace('\\', "/");
+        let name = name.trim_start_matches("./").trim_start_matches('/');
+        if is_recorded(name) && !name.is_empty() && !name.ends_with('/') {
             listed.insert(name.to_owned());
         }
     }

@@ -42,7 +42,7 @@ fn the_registry_keeps_each_project_one_level_below_its_repository() {
     let place = Place::new(team.clone(), "Demo_App".parse().unwrap()).unwrap();
     assert_eq!(place.registry().as_str(), "artifacts/pypi/team/demo-app");
     assert_eq!(Place::of(place.registry()), Some(place.clone()));
-    assert_eq!(team.whole().as_str(), "artifacts/pypi/team/simple.index");
+    assert_eq!(team.content().as_str(), "artifacts/pypi/team/simple.index");
     for other in [
         "artifacts/pypi/team",
         "artifacts/pypi/team/simple.index",

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use axum::body::to_bytes;
 use bytes::Bytes;
-use gossamer_egress::RequestError;
-use gossamer_sdk::{Chain, Descriptor, Digest, Image, Present, Reference};
-use reqwest::{Method, Response, StatusCode, header};
+use gossamer_egress::{RequestError, SendError, read};
+use gossamer_sdk::{Chain, Descriptor, Digest, Image, Precondition, Reference};
+use reqwest::{Method, StatusCode, header};
 use tokio::time::Instant;
 use tracing::warn;
 
@@ -15,10 +15,13 @@ use super::{CONFIG_TYPE, Setting, Upstreams, tag};
 use crate::error::ApiError;
 use crate::names::Place;
 use crate::page::{PAGE_BYTES_MAX, ProjectPage};
-use crate::page_format::JSON_TYPE;
 
 /// The type of the layer that holds an upstream's page.
 const PAGE_TYPE: &str = "application/vnd.gossamer.pypi.upstream.page.v1+json";
+
+/// What pip asks for.
+const ACCEPTED: &str =
+    "application/vnd.pypi.simple.v1+json, application/vnd.pypi.simple.v1+html; q=0.1, text/html; q=0.01";
 
 /// How long a page is valid; PyPI tells its clients the same.
 const PAGE_FRESH: Duration = Duration::from_secs(600);
@@ -63,17 +66,15 @@ enum Answer {
 #[derive(Debug, thiserror::Error)]
 enum NoAnswer {
     #[error(transparent)]
-    Request(#[from] reqwest::Error),
+    Request(#[from] SendError),
     #[error(transparent)]
     Forbidden(#[from] RequestError),
     #[error("it redirects from https to http")]
     Downgrade,
     #[error("it answered {0}")]
     Status(StatusCode),
-    #[error("its page is not JSON as specified by PEP 691")]
-    NotJson(#[source] Option<serde_json::Error>),
-    #[error("its page has more than {PAGE_BYTES_MAX} bytes")]
-    TooLong,
+    #[error("its page is neither HTML nor JSON as specified by PEP 691")]
+    Unreadable(#[source] Option<serde_json::Error>),
 }
 
 // === impl Upstreams ===
@@ -137,11 +138,11 @@ impl Upstreams {
     async fn fetch(&self, place: &Place, setting: &Setting, etag: Option<&str>) -> Result<Answer, NoAnswer> {
         let Some(url) = setting.document.page(&place.project) else { return Ok(Answer::Nothing) };
         let request = self.client.request(Method::GET, &url)?;
-        let mut request = request.header(header::ACCEPT, JSON_TYPE).timeout(ANSWER_MAX);
+        let mut request = request.header(header::ACCEPT, ACCEPTED).timeout(ANSWER_MAX);
         if let Some(etag) = etag {
             request = request.header(header::IF_NONE_MATCH, etag);
         }
-        let answer = request.send().await?;
+        let answer = self.client.send(request).await?;
         if url.scheme() == "https" && answer.url().scheme() != "https" {
             return Err(NoAnswer::Downgrade); // anyone could have changed the hashes on the way
         }
@@ -152,13 +153,13 @@ impl Upstreams {
             status => return Err(NoAnswer::Status(status)),
         }
         let text = |name| answer.headers().get(name).and_then(|value| value.to_str().ok());
-        if !text(header::CONTENT_TYPE).unwrap_or_default().starts_with(JSON_TYPE) {
-            return Err(NoAnswer::NotJson(None));
+        if !["json", "html"].iter().any(|kind| text(header::CONTENT_TYPE).unwrap_or_default().contains(kind))
+        {
+            return Err(NoAnswer::Unreadable(None));
         }
         let (etag, base) = (text(header::ETAG).map(str::to_owned), answer.url().clone());
-        let page: ProjectPage =
-            serde_json::from_slice(&read(answer).await?).map_err(|error| NoAnswer::NotJson(Some(error)))?;
-        Ok(Answer::Page { page: page.of_upstream(&place.project, &base), etag })
+        let page = super::foreign::parse(&read(answer, PAGE_BYTES_MAX).await?, &base, &place.project);
+        Ok(Answer::Page { page: page.map_err(|error| NoAnswer::Unreadable(Some(error)))?, etag })
     }
 
     /// Stores a page in the registry and returns its digest.
@@ -179,7 +180,7 @@ impl Upstreams {
             annotations: BTreeMap::new(),
         };
         if let Some(tag) = tag(setting, "") {
-            self.registry.put_image(place.upstream(), &tag, &image, Present::Anything).await?;
+            self.registry.put_image(place.upstream(), &tag, &image, Precondition::Anything).await?;
         }
         Ok(digest)
     }
@@ -196,15 +197,4 @@ impl Upstreams {
         let content = to_bytes(content, PAGE_BYTES_MAX).await.map_err(ApiError::internal)?;
         Ok(Some(serde_json::from_slice(&content).map_err(ApiError::internal)?))
     }
-}
-
-async fn read(mut answer: Response) -> Result<Vec<u8>, NoAnswer> {
-    let mut content = Vec::new();
-    while let Some(chunk) = answer.chunk().await? {
-        content.extend_from_slice(&chunk);
-        if content.len() > PAGE_BYTES_MAX {
-            return Err(NoAnswer::TooLong);
-        }
-    }
-    Ok(content)
 }

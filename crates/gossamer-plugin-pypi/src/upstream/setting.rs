@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use axum::body::to_bytes;
-use gossamer_sdk::{ClientError, Deleted, Descriptor, Digest, Format, Image, Present, Reference, Tag};
+use gossamer_sdk::{ClientError, Deleted, Descriptor, Digest, Format, Image, Precondition, Reference, Tag};
 use reqwest::Method;
 use serde::{Deserialize, Serialize};
 use tracing::info;
@@ -48,12 +48,12 @@ impl Upstreams {
     pub(crate) async fn setting(&self, repository: &Repository) -> Result<Setting, ApiError> {
         let none = || ApiError::NotFound(format!("an upstream of {repository}"));
         let reference = Reference::Tag(tag()?);
-        let found = self.for_user.manifest(repository.whole(), &reference).await?;
+        let found = self.for_user.manifest(repository.content(), &reference).await?;
         let (_, manifest) = found.ok_or_else(none)?;
         let missing = || ApiError::UnreadableSetting(format!("it has no layer of the type {SETTING_TYPE}"));
         let layer = manifest.layers().iter().find(|layer| layer.media_type == SETTING_TYPE);
         let digest = layer.ok_or_else(missing)?.digest;
-        let content = self.for_user.blob(repository.whole(), &digest).await?.ok_or_else(missing)?;
+        let content = self.for_user.blob(repository.content(), &digest).await?.ok_or_else(missing)?;
         let content = to_bytes(content, BYTES_MAX).await.map_err(ApiError::internal)?;
         let document = Document::parse(&content).map_err(ApiError::UnreadableSetting)?;
         Ok(Setting { document, digest })
@@ -66,7 +66,7 @@ impl Upstreams {
         request.map(drop).map_err(|error| ApiError::Invalid(error.to_string()))?;
         let content = serde_json::to_vec(&document).map_err(ApiError::internal)?;
         let size = content.len() as u64;
-        let digest = self.for_user.put_blob(repository.whole(), content.into()).await?;
+        let digest = self.for_user.put_blob(repository.content(), content.into()).await?;
         let media_type = SETTING_TYPE.parse().map_err(ApiError::internal)?;
         let annotations = BTreeMap::new();
         let image = Image {
@@ -74,16 +74,16 @@ impl Upstreams {
             layers: vec![Descriptor { media_type, digest, size, artifact_type: None, annotations }],
             annotations: BTreeMap::new(),
         };
-        self.for_user.put_image(repository.whole(), &tag()?, &image, Present::Anything).await?;
+        self.for_user.put_image(repository.content(), &tag()?, &image, Precondition::Anything).await?;
         info!(%repository, upstream = %document.url, "The upstream index of a repository was set");
         Ok(())
     }
 
     /// Returns whether there was one.
     pub(crate) async fn unset(&self, repository: &Repository) -> Result<bool, ApiError> {
-        let found = self.for_user.manifest(repository.whole(), &Reference::Tag(tag()?)).await?;
+        let found = self.for_user.manifest(repository.content(), &Reference::Tag(tag()?)).await?;
         let Some((digest, _)) = found else { return Ok(false) };
-        let deleted = self.for_user.delete_manifest(repository.whole(), &digest).await?;
+        let deleted = self.for_user.delete_manifest(repository.content(), &digest).await?;
         info!(%repository, "The upstream index of a repository was removed");
         Ok(matches!(deleted, Deleted::Now(_)))
     }
@@ -104,7 +104,10 @@ impl Document {
             return Err("an upstream's url must begin with https:// or http:// and name a host".to_owned());
         }
         if !url.username().is_empty() || url.password().is_some() {
-            return Err("an upstream's url is not secret: it must not contain credentials".to_owned());
+            return Err(
+                "an upstream's url is not secret: put credentials into the file that GOSSAMER_NETRC names"
+                    .to_owned(),
+            );
         }
         if url.query().is_some() || url.fragment().is_some() {
             return Err("an upstream's url must have neither query nor fragment".to_owned());

@@ -6,7 +6,7 @@ use super::setting::Document;
 use super::wanted;
 use crate::page::ProjectPage;
 
-/// As written by PyPI and others, with a file that cannot be verified and one whose name leaves its directory.
+/// As written by PyPI and others, with null fields, a file that has only an MD5, and one whose name leaves its directory.
 const PAGE: &str = r#"{
   "meta": { "api-version": "1.4", "_last-serial": 1 },
   "name": "Demo",
@@ -17,42 +17,75 @@ const PAGE: &str = r#"{
       "core-metadata": { "sha256": "cc" }, "data-dist-info-metadata": { "sha256": "cc" } },
     { "filename": "demo-1.1.tar.gz", "url": "../../files/demo-1.1.tar.gz#sha256=dd",
       "hashes": { "sha256": "dd" }, "core-metadata": true, "yanked": "old" },
-    { "filename": "demo-1.2.tar.gz", "url": "demo-1.2.tar.gz", "hashes": { "md5": "ee" } },
+    { "filename": "demo-1.2.tar.gz", "url": "demo-1.2.tar.gz", "hashes": { "md5": "ee", "sha256": null }, "yanked": null, "core-metadata": null },
     { "filename": "../demo-1.3.tar.gz", "url": "demo-1.3.tar.gz", "hashes": { "sha256": "ff" } }
   ]
 }"#;
 
-fn page() -> ProjectPage {
+/// The same as a server of plain files has it.
+const HTML: &str = r#"<!DOCTYPE html><base href="/files/"><a href="../">..</a><!-- <a href="demo-0.zip"> -->
+<A HREF='demo-1.0%2Bx.zip#egg=demo&md5=ee' data-requires-python="&gt;=3.8" data-yanked>anything</A>
+<a href=demo-2.0-py3-none-any.whl data-dist-info-metadata="sha256=cc">"#;
+
+/// Makes the hashes as long as real ones.
+fn long(text: &str) -> String {
+    let lengths = [("aa", 32), ("bb", 16), ("cc", 32), ("dd", 32), ("ee", 16), ("ff", 32)];
+    lengths.iter().fold(text.to_owned(), |text, (hex, times)| text.replace(hex, &hex.repeat(*times)))
+}
+
+fn read(text: &str) -> ProjectPage {
     let base: Url = "https://example.org/simple/demo/".parse().unwrap();
-    serde_json::from_str::<ProjectPage>(PAGE).unwrap().of_upstream(&"demo".parse().unwrap(), &base)
+    super::foreign::parse(long(text).as_bytes(), &base, &"demo".parse().unwrap()).unwrap()
 }
 
 #[test]
-fn what_cannot_be_verified_is_left_out() {
-    let page = page();
+fn unsafe_names_and_metadata_that_cannot_be_verified_are_left_out() {
+    let page = read(PAGE);
     let names: Vec<_> = page.files().iter().map(|entry| entry.filename.as_str()).collect();
-    assert_eq!(names, ["demo-1.0-py3-none-any.whl", "demo-1.1.tar.gz"]);
+    assert_eq!(names, ["demo-1.0-py3-none-any.whl", "demo-1.1.tar.gz", "demo-1.2.tar.gz"]);
     assert_eq!(page.files()[1].core_metadata.more(), None);
     assert_eq!(page.relative().files()[0].url, "demo-1.0-py3-none-any.whl");
 }
 
 #[test]
 fn a_file_is_asked_for_where_its_page_says() {
-    let wanted =
-        |name: &str| wanted(&page(), name).map(|wanted| (wanted.url.to_string(), wanted.sha256, wanted.size));
     let wheel = "https://files.example.org/a/demo-1.0-py3-none-any.whl";
-    let expected = |url: String, sha256: &str, size| Some((url, sha256.to_owned(), size));
-    assert_eq!(wanted("demo-1.0-py3-none-any.whl"), expected(format!("{wheel}?x=1"), "aa", Some(5)));
-    assert_eq!(
-        wanted("demo-1.0-py3-none-any.whl.metadata"),
-        expected(format!("{wheel}.metadata?x=1"), "cc", None)
-    );
-    assert_eq!(
-        wanted("demo-1.1.tar.gz"),
-        expected("https://example.org/files/demo-1.1.tar.gz".to_owned(), "dd", None)
-    );
-    assert_eq!(wanted("demo-1.1.tar.gz.metadata"), None);
-    assert_eq!(wanted("demo-2.0.tar.gz"), None);
+    for (page, name, url, checksum, size) in [
+        (PAGE, "demo-1.0-py3-none-any.whl", &*format!("{wheel}?x=1"), Some("sha256:aa"), Some(5)),
+        (
+            PAGE,
+            "demo-1.0-py3-none-any.whl.metadata",
+            &format!("{wheel}.metadata?x=1"),
+            Some("sha256:cc"),
+            None,
+        ),
+        (PAGE, "demo-1.1.tar.gz", "https://example.org/files/demo-1.1.tar.gz", Some("sha256:dd"), None),
+        (PAGE, "demo-1.2.tar.gz", "https://example.org/simple/demo/demo-1.2.tar.gz", Some("md5:ee"), None),
+        (HTML, "demo-1.0+x.zip", "https://example.org/files/demo-1.0%2Bx.zip", Some("md5:ee"), None),
+        (
+            HTML,
+            "demo-2.0-py3-none-any.whl",
+            "https://example.org/files/demo-2.0-py3-none-any.whl",
+            None,
+            None,
+        ),
+    ] {
+        let found = wanted(&read(page), name).unwrap();
+        assert_eq!(
+            (found.url.as_str(), found.checksum.map(|checksum| checksum.to_string()), found.size),
+            (url, checksum.map(long), size)
+        );
+    }
+    assert_eq!(wanted(&read(PAGE), "demo-1.1.tar.gz.metadata"), None);
+    assert_eq!(wanted(&read(PAGE), "demo-2.0.tar.gz"), None);
+}
+
+#[test]
+fn the_attributes_of_a_link_are_read() {
+    let page = read(HTML);
+    let [old, new] = page.files() else { panic!("{page:?}") };
+    assert_eq!((old.requires_python.as_deref(), old.yanked.reason()), (Some(">=3.8"), Some(String::new())));
+    assert_eq!((new.core_metadata.more().unwrap()["sha256"].len(), new.yanked.reason()), (64, None));
 }
 
 #[test]

@@ -2,13 +2,15 @@
 
 use axum::body::{Body, to_bytes};
 use axum::http::{Method, Request, StatusCode};
+use gossamer_sdk::Digest;
+use gossamer_sdk::files::FileFormat as _;
+use gossamer_sdk::layout::FileName;
 use gossamer_sdk::testing::{InProcess, Registry};
 use serde_json::{Value, json};
 use tower::ServiceExt as _;
 
 use crate::Static;
-use crate::event::tests::manifest;
-use crate::repository::FileName;
+use crate::plugin::Format;
 
 const DOCS: &str = "artifacts/static/docs";
 
@@ -55,6 +57,10 @@ impl Plugin {
     }
 }
 
+fn manifest(name: &str, content: &str) -> axum::body::Bytes {
+    Format::image(name, (Digest::sha256(content.as_bytes()), content.len() as u64)).unwrap().1.manifest()
+}
+
 fn tag(name: &str) -> String {
     name.parse::<FileName>().unwrap().tag().unwrap().to_string()
 }
@@ -69,7 +75,7 @@ async fn a_file_that_was_put_is_described_by_name_and_by_tag() {
     let file = &found["repository_file"];
     assert_eq!(file["tag"], tag("hello.txt"));
     assert_eq!(file["size"], 5);
-    assert_eq!(file["id"], gossamer_sdk::Digest::sha256(b"hello").hex());
+    assert_eq!(file["id"], Digest::sha256(b"hello").hex());
     assert_eq!(file["upload_time"], "1970-01-01 00:00:00 UTC");
     let by_tag = json!({ "repository": DOCS, "tag": tag("hello.txt") });
     assert_eq!(plugin.api(Method::GET, "/repository/file:bytag", by_tag).await, (StatusCode::OK, found));
@@ -194,4 +200,31 @@ async fn empty_lists_are_lists_and_the_api_describes_itself() {
     assert_eq!(files, (StatusCode::OK, json!({ "repository_files": [] })));
     let doc = plugin.ask(Method::GET, "/artifacts/static/api/v1/doc/swagger.yaml", "").await;
     assert_eq!(doc.0, StatusCode::OK);
+}
+
+#[tokio::test]
+async fn beskars_client_gets_the_whole_list_since_it_cannot_continue_one() {
+    let plugin = Plugin::start().await;
+    for name in (0..10_001).map(|number| number.to_string()) {
+        plugin.registry.keep_untold(&format!("{DOCS}/files"), &tag(&name), manifest(&name, ""));
+    }
+    for (agent, page) in [("curl/8", Value::Null), ("Go-http-client/1.1", json!({ "Size": 2, "Token": "" }))]
+    {
+        let answer = loop {
+            let request =
+                Request::get("/artifacts/static/api/v1/repository/file:list").header("user-agent", agent);
+            let request =
+                request.body(Body::from(json!({ "repository": DOCS, "page": page }).to_string())).unwrap();
+            let answer = plugin.process.service().oneshot(request).await.unwrap();
+            if answer.status() != StatusCode::SERVICE_UNAVAILABLE {
+                break answer; // it has caught up with the registry
+            }
+        };
+        let list: Value =
+            serde_json::from_slice(&to_bytes(answer.into_body(), usize::MAX).await.unwrap()).unwrap();
+        assert_eq!(
+            (list["repository_files"].as_array().unwrap().len(), list.get("next_page_token")),
+            (10_001, None)
+        );
+    }
 }

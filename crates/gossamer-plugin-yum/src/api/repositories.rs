@@ -1,42 +1,49 @@
 //! The properties of repositories, and the syncs of mirrors.
 
 use axum::extract::State;
-use gossamer_sdk::Present;
-use gossamer_sdk::beskar::{Answer, ApiError, Said};
+use gossamer_sdk::Precondition;
+use gossamer_sdk::beskar::{Answer, ApiError, Parameters};
 use serde_json::json;
 
 use super::{Plugin, Request};
-use crate::answer::SyncStatus;
 use crate::plugin::Yum;
 use crate::properties::{Properties, PropertiesError};
 use crate::repository::Repository;
-use crate::table::mirrors::LastSync;
 
-pub(super) async fn create(State(plugin): Plugin, Said(parameters, _): Request) -> Result<Answer, ApiError> {
+pub(super) async fn create(
+    State(plugin): Plugin,
+    Parameters(parameters, _): Request,
+) -> Result<Answer, ApiError> {
     let (repository, change) = (parameters.repository()?, parameters.properties()?);
     let properties = Properties::default().changed(change)?;
     if plugin.properties(&repository).await?.is_some() {
         return Err(ApiError::AlreadyExists(repository.to_string()));
     }
-    plugin.set_properties(&repository, &properties, Present::Nothing).await
+    plugin.set_properties(&repository, &properties, Precondition::Nothing).await
 }
 
-pub(super) async fn read(State(plugin): Plugin, Said(parameters, _): Request) -> Result<Answer, ApiError> {
+pub(super) async fn read(
+    State(plugin): Plugin,
+    Parameters(parameters, _): Request,
+) -> Result<Answer, ApiError> {
     let repository = parameters.repository()?;
     let found = plugin.properties(&repository).await?;
     let properties = found.ok_or_else(|| ApiError::NotFound(repository.to_string()))?;
     Ok(Answer(json!({ "properties": properties })))
 }
 
-pub(super) async fn change(State(plugin): Plugin, Said(parameters, _): Request) -> Result<Answer, ApiError> {
+pub(super) async fn change(
+    State(plugin): Plugin,
+    Parameters(parameters, _): Request,
+) -> Result<Answer, ApiError> {
     let (repository, change) = (parameters.repository()?, parameters.properties()?);
     let (present, old) = match Properties::read(&plugin.context, &repository).await {
-        Ok(Some((manifest, properties))) => (Present::Only(manifest), properties),
-        Ok(None) if plugin.has_packages(&repository).await? => (Present::Nothing, Properties::default()),
+        Ok(Some((manifest, properties))) => (Precondition::Only(manifest), properties),
+        Ok(None) if plugin.has_packages(&repository).await? => (Precondition::Nothing, Properties::default()),
         Ok(None) => return Err(ApiError::NotFound(repository.to_string())),
         // Force alone must not turn signature checks off.
         Err(PropertiesError::Unreadable { manifest, .. }) if parameters.force() && change.sets_keys() => {
-            (Present::Only(manifest), Properties::default())
+            (Precondition::Only(manifest), Properties::default())
         }
         Err(error) => return Err(error.into()),
     };
@@ -50,32 +57,28 @@ pub(super) async fn change(State(plugin): Plugin, Said(parameters, _): Request) 
     plugin.set_properties(&repository, &new, present).await
 }
 
-pub(super) async fn sync(State(plugin): Plugin, Said(parameters, _): Request) -> Result<Answer, ApiError> {
-    let repository = parameters.repository()?;
-    plugin.ensure_mirror(&repository).await?;
-    plugin.mirrors.sync(&repository, None).await?;
-    plugin.sync_response(&repository, parameters.wait()).await
+pub(super) async fn sync(
+    State(plugin): Plugin,
+    Parameters(parameters, _): Request,
+) -> Result<Answer, ApiError> {
+    plugin.sync(&parameters.repository()?, None, parameters.wait()).await
 }
 
 pub(super) async fn sync_from(
     State(plugin): Plugin,
-    Said(parameters, _): Request,
+    Parameters(parameters, _): Request,
 ) -> Result<Answer, ApiError> {
-    let (repository, url) = (parameters.repository()?, parameters.mirror_url()?);
-    plugin.ensure_mirror(&repository).await?;
-    plugin.mirrors.sync(&repository, Some(vec![url])).await?;
-    plugin.sync_response(&repository, parameters.wait()).await
+    plugin.sync(&parameters.repository()?, Some(parameters.mirror_url()?), parameters.wait()).await
 }
 
 pub(super) async fn sync_status(
     State(plugin): Plugin,
-    Said(parameters, _): Request,
+    Parameters(parameters, _): Request,
 ) -> Result<Answer, ApiError> {
     let repository = parameters.repository()?;
     plugin.ensure_mirror(&repository).await?;
-    plugin.mirrors.ensure_owner(&repository).await?;
     let status = plugin.mirrors.status(&repository).await?;
-    Ok(Answer(json!({ "sync_status": SyncStatus::from(status) })))
+    Ok(Answer(json!({ "sync_status": status.record("packages") })))
 }
 
 impl Yum {
@@ -102,29 +105,24 @@ impl Yum {
         &self,
         repository: &Repository,
         properties: &Properties,
-        present: Present,
+        present: Precondition,
     ) -> Result<Answer, ApiError> {
         let tagged = properties.write(&self.context, repository, present).await?;
-        if let Some(event) = tagged.event {
-            self.until_handled(repository.repodata(), event).await?;
-        }
+        self.reconciler.is_handled(repository.metadata(), tagged.event).await?;
         Ok(Answer(json!({})))
     }
 
-    /// The answer to a request that started a sync.
-    async fn sync_response(&self, repository: &Repository, wait: bool) -> Result<Answer, ApiError> {
+    /// Starts a sync from this URL, or from those in the properties.
+    async fn sync(
+        &self,
+        repository: &Repository,
+        url: Option<String>,
+        wait: bool,
+    ) -> Result<Answer, ApiError> {
+        self.ensure_mirror(repository).await?;
+        self.mirrors.begin(repository, self.mirrors.synchroniser().plan_from(repository, url).await?).await?;
         if wait {
-            self.mirrors.wait(repository).await;
-            let LastSync { ended, error, .. } = self.mirrors.status(repository).await?.last;
-            if !error.is_empty() {
-                return Err(ApiError::FailedPrecondition(format!("the sync failed: {error}")));
-            }
-            if ended.is_none() {
-                let text = format!(
-                    "the sync was interrupted: {repository} is no longer a mirror, or another instance continues it"
-                );
-                return Err(ApiError::Aborted(text));
-            }
+            self.mirrors.outcome(repository).await?;
         }
         Ok(Answer(json!({})))
     }

@@ -1,7 +1,5 @@
 //! The element of a package in the primary list: everything that a dependency solver needs.
 
-use std::collections::HashSet;
-
 use rpm::IndexTag;
 
 use super::xml::Xml;
@@ -50,17 +48,7 @@ fn write_format(xml: &mut Xml, file: &RpmFile) -> Result<(), rpm::Error> {
     let metadata = &file.metadata;
     let files = filelists::files(file)?;
     let files: Vec<_> = files.iter().filter(|(path, _)| is_primary(path)).collect();
-    let provides = metadata.get_provides()?;
-    dependencies::write(xml, "rpm:provides", &provides);
-    let provided = provides.iter().map(|dependency| dependency.name.as_str());
-    let provided: HashSet<&str> = provided.chain(files.iter().map(|(path, _)| path.as_str())).collect();
-    dependencies::write_required(xml, &metadata.get_requires()?, &provided);
-    dependencies::write(xml, "rpm:conflicts", &metadata.get_conflicts()?);
-    dependencies::write(xml, "rpm:obsoletes", &metadata.get_obsoletes()?);
-    dependencies::write(xml, "rpm:suggests", &metadata.get_suggests()?);
-    dependencies::write(xml, "rpm:enhances", &metadata.get_enhances()?);
-    dependencies::write(xml, "rpm:recommends", &metadata.get_recommends()?);
-    dependencies::write(xml, "rpm:supplements", &metadata.get_supplements()?);
+    dependencies::write(xml, metadata, &files.iter().map(|(path, _)| path.as_str()).collect())?;
     for (path, kind) in files {
         filelists::write_file(xml, path, *kind);
     }

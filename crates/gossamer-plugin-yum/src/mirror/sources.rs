@@ -1,12 +1,16 @@
 //! Lists of mirrors: metalinks, and plain lists with one URL per line. Pure.
 
-use gossamer_sdk::Digest;
+use std::collections::BTreeMap;
+
+use gossamer_sdk::Checksum;
 use url::Url;
 
 use super::walk::{Unreadable, Visit, attribute, walk};
 
 /// What the URLs in a metalink end with, since it describes this file.
 const REPOMD: &str = "repodata/repomd.xml";
+
+const SHA256_STRENGTH: usize = 64;
 
 /// Mirrors of one list that are tried. Lists name the best ones first.
 const SERVERS_MAX: usize = 16;
@@ -16,20 +20,54 @@ const SERVERS_MAX: usize = 16;
 pub(super) struct Sources {
     pub(super) bases: Vec<Url>,
     /// Any of these is valid; if empty, nothing is known.
-    pub(super) repomd: Vec<Digest>,
+    pub(super) repomd: Vec<Checksum>,
 }
 
-/// Whether a URL refers to a list of mirrors. Repositories have plain URLs; lists have a query or are named
-/// accordingly.
+/// Whether a URL looks like that of a list of mirrors: it has a query or is named accordingly.
 pub(super) fn is_list(url: &Url) -> bool {
     let name = url.path_segments().and_then(|mut path| path.next_back()).unwrap_or_default();
     url.query().is_some() || name.starts_with("metalink") || name.starts_with("mirrorlist")
 }
 
+/// Replaces `$name` and `${name}`, as dnf does.
+pub(crate) fn expand(text: &str, variables: &BTreeMap<String, String>) -> Result<String, String> {
+    let mut parts = text.split('$');
+    let mut expanded = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let plain = part.split_at(
+            part.find(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_').unwrap_or(part.len()),
+        );
+        let (name, rest) = part.strip_prefix('{').and_then(|part| part.split_once('}')).unwrap_or(plain);
+        match variables.get(name) {
+            Some(value) => expanded.extend([value, rest]),
+            None if ["releasever", "basearch", "arch", "ARCH", "stream", "contentdir"].contains(&name) => {
+                return Err(format!(
+                    "a URL has ${name}; give it a value with --var {name}=… (in the API: variables)"
+                ));
+            }
+            // It may be part of a token.
+            None => expanded.extend(["$", part]),
+        }
+    }
+    Ok(expanded)
+}
+
+/// The URL of a repository, also from that of its metadata.
+pub(super) fn base(mut url: Url) -> Url {
+    let path = url.path().trim_end_matches('/');
+    if let Some(above) =
+        path.strip_suffix(REPOMD).or_else(|| path.strip_suffix("/repodata")).map(str::to_owned)
+    {
+        url.set_path(&above);
+    }
+    url
+}
+
 /// Parses a list of either kind.
-pub(super) fn parse(list: &[u8]) -> Result<Sources, Unreadable> {
+pub(super) fn parse(list: &[u8], variables: &BTreeMap<String, String>) -> Result<Sources, Unreadable> {
+    let list = list.strip_prefix(b"\xef\xbb\xbf").unwrap_or(list);
     let is_xml = list.trim_ascii_start().starts_with(b"<");
-    let mut sources = if is_xml { metalink(list)? } else { lines(list) };
+    let mut sources = if is_xml { metalink(list)? } else { lines(list, variables)? };
     sources.bases.truncate(SERVERS_MAX);
     if sources.bases.is_empty() {
         return Err(Unreadable::Content("it names no mirror that can be reached over http".to_owned()));
@@ -37,16 +75,23 @@ pub(super) fn parse(list: &[u8]) -> Result<Sources, Unreadable> {
     Ok(sources)
 }
 
-fn lines(list: &[u8]) -> Sources {
+fn lines(list: &[u8], variables: &BTreeMap<String, String>) -> Result<Sources, Unreadable> {
     let text = String::from_utf8_lossy(list);
-    let lines = text.lines().map(str::trim).filter(|line| !line.starts_with('#'));
-    Sources { bases: lines.filter_map(server).collect(), repomd: Vec::new() }
+    let lines =
+        text.lines().filter_map(|line| line.split_whitespace().next()).filter(|line| !line.starts_with('#'));
+    let lines: Vec<_> =
+        lines.map(|line| expand(line, variables)).collect::<Result<_, _>>().map_err(Unreadable::Content)?;
+    Ok(Sources {
+        bases: lines.iter().filter_map(|line| server(line)).map(base).collect(),
+        repomd: Vec::new(),
+    })
 }
 
 /// A metalink as written by mirror managers: with the checksums of the current `repomd.xml` and of those that slower
 /// mirrors may still have.
 fn metalink(list: &[u8]) -> Result<Sources, Unreadable> {
-    let (mut ranked, mut repomd, mut preference, mut is_sha256) = (Vec::new(), Vec::new(), 0_u32, false);
+    let (mut ranked, mut repomd, mut preference, mut algorithm) =
+        (Vec::new(), Vec::<Checksum>::new(), 0_u32, String::new());
     walk(list, |visit| {
         match visit {
             Visit::Open(element) => match element.local_name().as_ref() {
@@ -54,19 +99,20 @@ fn metalink(list: &[u8]) -> Result<Sources, Unreadable> {
                     preference =
                         attribute(element, "preference")?.and_then(|text| text.parse().ok()).unwrap_or(0);
                 }
-                b"hash" => is_sha256 = attribute(element, "type")?.as_deref() == Some("sha256"),
+                b"hash" => algorithm = attribute(element, "type")?.unwrap_or_default(),
                 _ => {}
             },
             Visit::Close(b"url", text) => {
                 ranked.extend(text.strip_suffix(REPOMD).and_then(server).map(|url| (preference, url)));
             }
-            Visit::Close(b"hash", text) if is_sha256 => {
-                repomd.extend(format!("sha256:{text}").parse::<Digest>())
-            }
+            Visit::Close(b"hash", text) => repomd.extend(Checksum::new(&algorithm, text)),
             Visit::Close(_, _) => {}
         }
         Ok(())
     })?;
+    // A weak checksum must not let pass what a strong one refuses.
+    let least = repomd.iter().map(Checksum::strength).max().unwrap_or_default().min(SHA256_STRENGTH);
+    repomd.retain(|checksum| checksum.strength() >= least);
     ranked.sort_by_key(|(preference, _)| std::cmp::Reverse(*preference));
     Ok(Sources { bases: ranked.into_iter().map(|(_, url)| url).collect(), repomd })
 }

@@ -13,7 +13,7 @@ const PART_BYTES_MAX: usize = 4 * 1024 * 1024;
 const DEPTH_MAX: usize = 64;
 
 /// A step through the document. Names have no prefix.
-pub(super) enum Visit<'a> {
+pub(crate) enum Visit<'a> {
     Open(&'a BytesStart<'a>),
     /// With the text in it, if it contains no element.
     Close(&'a [u8], &'a str),
@@ -51,7 +51,7 @@ impl<R: Read> Read for InParts<'_, R> {
 }
 
 /// Visits every element of a document, in order.
-pub(super) fn walk(
+pub(crate) fn walk(
     document: impl Read,
     mut visit: impl FnMut(Visit<'_>) -> Result<(), Unreadable>,
 ) -> Result<(), Unreadable> {
@@ -72,10 +72,13 @@ pub(super) fn walk(
                 visit(Visit::Close(element.local_name().as_ref(), text.trim()))?;
                 text.clear();
             }
-            Event::Text(part) => text.push_str(&part.decode().map_err(quick_xml::Error::from)?),
+            Event::Text(part) => text.push_str(&String::from_utf8_lossy(&part)), // old lists are in Latin-1
             Event::GeneralRef(reference) => {
                 let letter = reference.resolve_char_ref()?.or_else(|| predefined(&reference));
                 text.extend(letter);
+            }
+            Event::Eof if depth > 0 => {
+                return Err(Unreadable::Content("it ends within an element".to_owned()));
             }
             Event::Eof => return Ok(()),
             Event::Empty(_)

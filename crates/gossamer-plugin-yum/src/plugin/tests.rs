@@ -6,7 +6,7 @@ use std::time::Duration;
 use axum::body::{Body, to_bytes};
 use axum::http::{Method, Request, StatusCode};
 use gossamer_sdk::testing::{InProcess, Registry};
-use gossamer_sdk::{Digest, Image, Manifest, Present};
+use gossamer_sdk::{Digest, Image, Manifest, Precondition};
 use serde_json::{Value, json};
 use tower::ServiceExt as _;
 
@@ -66,7 +66,7 @@ impl Plugin {
     async fn shown(&self, repository: &str) -> Option<(Digest, Manifest)> {
         let repository: Repository = repository.parse().unwrap();
         let tag: gossamer_sdk::Tag = "repomdxml".parse().unwrap();
-        self.registry.client().manifest(repository.repodata(), &tag.into()).await.unwrap()
+        self.registry.client().manifest(repository.metadata(), &tag.into()).await.unwrap()
     }
 }
 
@@ -109,7 +109,7 @@ async fn a_package_that_something_else_has_replaced_is_no_longer_listed() {
     let config_media_type = PACKAGE_CONFIG_TYPE.parse().unwrap();
     let image = Image { config_media_type, layers: Vec::new(), annotations: BTreeMap::new() };
     let (registry, tag) = (plugin.registry.client(), file.tag().unwrap());
-    registry.put_image(repository.packages(), &tag, &image, Present::Anything).await.unwrap();
+    registry.put_image(repository.content(), &tag, &image, Precondition::Anything).await.unwrap();
     plugin.process.handled(plugin.registry.head()).await.unwrap();
     assert_eq!(listed().await, ["b"]);
 }
@@ -217,7 +217,7 @@ async fn unreadable_properties_accept_no_package_until_they_are_replaced() {
         let image =
             Image { config_media_type, layers: Vec::new(), annotations: annotation.into_iter().collect() };
         let tag = "properties".parse().unwrap();
-        registry.put_image(repository.repodata(), &tag, &image, Present::Anything).await.unwrap();
+        registry.put_image(repository.metadata(), &tag, &image, Precondition::Anything).await.unwrap();
         let path = format!("/{EPEL}/repo/a-1-1.x86_64.rpm");
         let (status, answer) = plugin.ask(Method::PUT, &path, rpm("a", "1")).await;
         assert_eq!(status, StatusCode::BAD_REQUEST, "{text:?}");

@@ -6,8 +6,8 @@ use super::{FileName, Part, Repository};
 fn packages_and_metadata_belong_to_one_repository() {
     let epel: Repository = "artifacts/yum/epel/9".parse().unwrap();
     assert_eq!(epel.as_str(), "artifacts/yum/epel/9");
-    assert_eq!(Repository::of(epel.packages()), Some((epel.clone(), Part::Packages)));
-    assert_eq!(Repository::of(epel.repodata()), Some((epel.clone(), Part::Repodata)));
+    assert_eq!(Part::of(epel.content()), Some((epel.clone(), Part::Packages)));
+    assert_eq!(Part::of(epel.metadata()), Some((epel.clone(), Part::Repodata)));
     assert_eq!(Repository::from_path("epel/9"), Ok(epel));
 }
 
@@ -18,7 +18,7 @@ fn what_is_no_repository_is_refused() {
         assert!(text.parse::<Repository>().is_err(), "{text}");
     }
     for name in ["artifacts/yum/epel", "artifacts/yum/packages", "artifacts/static/epel/packages"] {
-        assert_eq!(Repository::of(&name.parse().unwrap()), None, "{name}");
+        assert_eq!(Part::of(&name.parse().unwrap()), None, "{name}");
     }
 }
 

@@ -14,8 +14,8 @@ const ENTRIES_MAX: usize = 4096;
 const LEAD_BYTES: usize = 96;
 const LEAD_MAGIC: [u8; 4] = [0xed, 0xab, 0xee, 0xdb];
 const HEADER_MAGIC: [u8; 4] = [0x8e, 0xad, 0xe8, 0x01];
-const INTRODUCTION_BYTES: usize = 16;
-const ENTRY_BYTES: usize = 16;
+pub(super) const INTRODUCTION_BYTES: usize = 16;
+pub(super) const ENTRY_BYTES: usize = 16;
 
 /// The main header begins at a multiple of this.
 const ALIGNMENT: usize = 8;
@@ -26,8 +26,12 @@ pub(super) fn end(beginning: &[u8]) -> Result<Option<usize>, NotAnRpm> {
     if magic.clone().any(|(byte, expected)| *byte != expected) {
         return Err(NotAnRpm::Magic);
     }
-    let Some(signature_end) = header_end(beginning, LEAD_BYTES)? else { return Ok(None) };
-    header_end(beginning, signature_end.next_multiple_of(ALIGNMENT))
+    main_start(beginning)?.map_or(Ok(None), |start| header_end(beginning, start))
+}
+
+/// Where the main header begins; none while the signature header is incomplete.
+pub(super) fn main_start(beginning: &[u8]) -> Result<Option<usize>, NotAnRpm> {
+    Ok(header_end(beginning, LEAD_BYTES)?.map(|end| end.next_multiple_of(ALIGNMENT)))
 }
 
 /// The end of the header that begins at `start`, if it is complete and its index is consistent with its data.
@@ -81,7 +85,7 @@ fn item_bytes_min(kind: u32) -> Result<usize, NotAnRpm> {
     }
 }
 
-fn words(bytes: &[u8]) -> Option<[u32; 4]> {
+pub(super) fn words(bytes: &[u8]) -> Option<[u32; 4]> {
     let mut words = bytes.chunks_exact(4).filter_map(|word| Some(u32::from_be_bytes(word.try_into().ok()?)));
     Some([words.next()?, words.next()?, words.next()?, words.next()?])
 }

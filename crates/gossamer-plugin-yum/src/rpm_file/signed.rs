@@ -6,7 +6,7 @@ use rpm::{IndexSignatureTag, IndexTag};
 use sha2::{Digest as _, Sha256};
 
 use super::RpmFile;
-use crate::openpgp::{self, Keyring, NotTrusted};
+use gossamer_openpgp::{self as openpgp, Keyring, NotTrusted};
 
 /// Bytes hashed at a time.
 const PIECE_BYTES: usize = 64 * 1024;
@@ -51,13 +51,13 @@ impl RpmFile {
         digests.first().copied()
     }
 
-    fn header_signature(&self) -> Result<pgp::packet::Signature, NotTrusted> {
+    fn header_signature(&self) -> Result<openpgp::Signature, NotTrusted> {
         let signatures = self.metadata.raw_signatures();
         let signatures = signatures.map_err(|error| NotTrusted::Unreadable(error.to_string()))?;
         openpgp::signature(signatures.first().ok_or(NotTrusted::Unsigned)?)
     }
 
-    fn whole_signature(&self) -> Result<pgp::packet::Signature, NotTrusted> {
+    fn whole_signature(&self) -> Result<openpgp::Signature, NotTrusted> {
         let header = &self.metadata.signature;
         let found = header
             .get_entry_data_as_binary(IndexSignatureTag::RPMSIGTAG_PGP)

@@ -91,10 +91,21 @@ fn take_out(connection: &Connection, filed: &Filed) -> rusqlite::Result<()> {
     chunks::shrank(connection, *chunk, *bytes)
 }
 
-/// Every tag of a repository, with the digest of its file.
-pub(crate) fn ids(connection: &Connection, repository: &Repository) -> rusqlite::Result<Vec<(Tag, Digest)>> {
-    let mut statement = connection.prepare_cached("SELECT tag, id FROM packages WHERE repository = ?1")?;
-    statement.query_map([repository.as_str()], |row| Ok((parsed(row, 0)?, parsed(row, 1)?)))?.collect()
+/// The epoch of a package, which only its metadata has.
+pub(crate) fn epoch(connection: &Connection, repository: &Repository, tag: &Tag) -> rusqlite::Result<String> {
+    let select =
+        "SELECT primaries FROM packages JOIN elements USING (package) WHERE repository = ?1 AND tag = ?2";
+    let packed: Vec<u8> = connection
+        .prepare_cached(select)?
+        .query_row([repository.as_str(), tag.as_str()], |row| row.get(0))?;
+    let element = zstd::decode_all(&*packed).map_err(|error| mistyped(0, Type::Blob, error))?;
+    let element = String::from_utf8_lossy(&element);
+    Ok(element
+        .split("<version epoch=\"")
+        .nth(1)
+        .and_then(|rest| rest.split('"').next())
+        .unwrap_or("0")
+        .to_owned())
 }
 
 pub(crate) fn by_tag(

@@ -44,7 +44,7 @@ async fn reads_are_answered_from_the_registry_and_the_rest_by_the_plugin() {
     let page = |title| sent(blob(DEMO, &layer(HTML, title)), "text/html", "no-cache");
     let file = |kind| {
         let whole = if kind == FILE { layer(FILE, "wheel") } else { layer(METADATA, "metadata") };
-        sent(blob(DEMO, &whole), "application/octet-stream", "max-age=31536000, immutable")
+        sent(blob(DEMO, &whole), "application/octet-stream", "no-cache")
     };
     let root = sent(blob("artifacts/pypi/team/simple.index", &layer(HTML, "root")), "text/html", "no-cache");
     let simple = layer(HTML, "the project called simple");
@@ -129,10 +129,7 @@ async fn only_what_is_not_ours_comes_from_an_upstream() {
     let none = Decision::NotFound { reason: "there is no such project or file".to_owned() };
     let rows = [
         ("simple/other/", team()),
-        (
-            "simple/other/other-1.0.tar.gz",
-            sent(kept, "application/octet-stream", "max-age=31536000, immutable"),
-        ),
+        ("simple/other/other-1.0.tar.gz", sent(kept, "application/octet-stream", "no-cache")),
         ("simple/other/other-0.9.tar.gz", team()),
         ("simple/other/other-1.0-py3-none-any.whl.metadata", team()),
         ("simple/demo/demo-9.0.tar.gz", none),

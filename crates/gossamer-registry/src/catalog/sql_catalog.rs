@@ -221,6 +221,10 @@ impl Catalog for SqlCatalog {
         self.readers.with(|connection| read::contents(connection, (repository, after), limit, bytes_max))
     }
 
+    fn tag_time(&self, repository: &RepositoryName, tag: &Tag) -> Result<Option<OffsetDateTime>, Error> {
+        self.readers.with(|connection| read::tag_time(connection, repository, tag))
+    }
+
     fn tags_of(&self, repository: &RepositoryName, digest: &Digest) -> Result<Vec<Tag>, Error> {
         self.readers.with(|connection| read::tags_of(connection, repository, digest))
     }

@@ -128,6 +128,10 @@ impl CollectionPolicy {
     /// A rule with a glob does not apply, but still shields the repositories that it was meant for from later rules.
     fn rule(&self, repository: &RepositoryName) -> Option<&Rule> {
         let name = repository.as_str();
+        // What caches and snapshots note about other repositories.
+        if ["/gossamer.cache", "/gossamer.snapshot"].iter().any(|own| name.ends_with(own)) {
+            return None;
+        }
         let rule = self.rules.iter().find(|rule| Pattern::of(&rule.repositories).may_match(name))?;
         (rule.repositories.is_match(name) && !rule.patterns().any(|pattern| pattern.is_glob)).then_some(rule)
     }

@@ -80,6 +80,7 @@ impl From<ClientError> for ApiError {
     fn from(error: ClientError) -> Self {
         match error.status() {
             StatusCode::BAD_REQUEST => Self::InvalidArgument(error.to_string()),
+            StatusCode::CONFLICT => Self::Aborted(error.reason()),
             StatusCode::FORBIDDEN => Self::PermissionDenied,
             StatusCode::INSUFFICIENT_STORAGE => Self::ResourceExhausted(error),
             StatusCode::SERVICE_UNAVAILABLE => Self::Unavailable(error),
@@ -101,5 +102,11 @@ impl From<WaitError> for ApiError {
             WaitError::GivenUp(_) => Self::Internal(error.into()),
             WaitError::Database(error) => error.into(),
         }
+    }
+}
+
+impl From<std::io::Error> for ApiError {
+    fn from(error: std::io::Error) -> Self {
+        Self::internal(error)
     }
 }

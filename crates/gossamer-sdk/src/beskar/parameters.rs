@@ -13,7 +13,7 @@ use super::ApiError;
 /// Longest body, in bytes: enough for a repository with the armoured keys of its packagers.
 const BODY_BYTES_MAX: usize = 1024 * 1024;
 
-/// The default and the maximum number of entries in a list: a few megabytes of JSON.
+/// The maximum number of entries in a page: a few megabytes of JSON.
 const PAGE_SIZE_MAX: u32 = 10_000;
 
 /// The parameters of a request, and the page of a list that it asks for. Handlers reject missing parameters that they
@@ -23,7 +23,7 @@ const PAGE_SIZE_MAX: u32 = 10_000;
 /// everything that a policy could read differently is rejected: arrays, which serde accepts for structs, and duplicate
 /// names.
 #[derive(Debug)]
-pub struct Said<T>(pub T, pub Page);
+pub struct Parameters<T>(pub T, pub Page);
 
 /// A window of a list. Beskar's clients capitalise the keys.
 #[derive(Debug, Default, Deserialize)]
@@ -48,16 +48,22 @@ pub fn required<'a>(what: &str, value: Option<&'a str>) -> Result<&'a str, ApiEr
     value.filter(|value| !value.is_empty()).ok_or_else(missing)
 }
 
-// === impl Said ===
+// === impl Parameters ===
 
-impl<S: Sync, T: DeserializeOwned> FromRequest<S> for Said<T> {
+impl<S: Sync, T: DeserializeOwned> FromRequest<S> for Parameters<T> {
     type Rejection = ApiError;
 
     async fn from_request(request: Request, _state: &S) -> Result<Self, ApiError> {
         let (head, body) = request.into_parts();
         let body = to_bytes(body, BODY_BYTES_MAX).await.map_err(invalid)?;
         if !body.is_empty() {
-            return Ok(Self(object(&body)?, object::<Window>(&body)?.into()));
+            let mut window = object::<Window>(&body)?;
+            // Beskar ignores `page`, and its client for Go cannot see that a list goes on.
+            let agent = head.headers.get(axum::http::header::USER_AGENT);
+            if agent.is_some_and(|agent| agent.as_bytes().starts_with(b"Go-http-client/")) {
+                window.page.take_if(|page| page.is_first());
+            }
+            return Ok(Self(object(&body)?, window.into()));
         }
         let Query(said) = Query::try_from_uri(&head.uri).map_err(invalid)?;
         let Query(window) = Query::<Window>::try_from_uri(&head.uri).map_err(invalid)?;
@@ -86,6 +92,11 @@ impl Page {
     /// The maximum number of entries in the answer.
     pub fn limit(&self) -> u32 {
         if self.size == 0 { PAGE_SIZE_MAX } else { self.size.min(PAGE_SIZE_MAX) }
+    }
+
+    /// Whether the client has asked for no page, and so expects the whole list.
+    pub fn is_whole(&self) -> bool {
+        self.size == 0 && self.is_first()
     }
 
     pub fn is_first(&self) -> bool {

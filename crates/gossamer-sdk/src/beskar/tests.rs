@@ -8,18 +8,18 @@ use serde::Deserialize;
 use serde_json::Value;
 use time::OffsetDateTime;
 
-use super::{ApiError, Said, logs};
+use super::{ApiError, Parameters, logs};
 use crate::{ClientError, Database};
 
 #[derive(Debug, Deserialize)]
-struct Parameters {
+struct Fields {
     repository: Option<String>,
     flag: Option<bool>,
 }
 
-async fn said(query: &str, body: &str) -> Result<Said<Parameters>, ApiError> {
+async fn said(query: &str, body: &str) -> Result<Parameters<Fields>, ApiError> {
     let request = Request::get(format!("/api?{query}")).body(Body::from(body.to_owned())).unwrap();
-    Said::from_request(request, &()).await
+    Parameters::from_request(request, &()).await
 }
 
 #[tokio::test]
@@ -28,12 +28,12 @@ async fn parameters_are_an_object_or_a_query() {
         ("repository=a&flag=true&page_size=2&page_token=7", ""),
         ("repository=b", r#" {"repository": "a", "flag": true, "page": {"Size": 2, "Token": "7"}} "#),
     ] {
-        let Said(Parameters { repository, flag }, page) = said(query, body).await.unwrap();
+        let Parameters(Fields { repository, flag }, page) = said(query, body).await.unwrap();
         assert_eq!((repository.as_deref(), flag), (Some("a"), Some(true)));
         assert_eq!((page.limit(), page.after().unwrap()), (2, Some(7)));
         assert!(page.after::<std::net::IpAddr>().is_err());
     }
-    let Said(Parameters { repository, .. }, page) = said("", "null").await.unwrap();
+    let Parameters(Fields { repository, .. }, page) = said("", "null").await.unwrap();
     assert_eq!((repository, page.after::<i64>().unwrap()), (None, None));
 }
 
@@ -62,14 +62,14 @@ async fn a_log_is_bounded_and_comes_by_pages() {
             .try_for_each(|number: u32| logs::add(c, "a", OffsetDateTime::UNIX_EPOCH, &number.to_string()))
     };
     database.write(fill).await.unwrap();
-    let Said(_, mut page) = said("page_size=300", "").await.unwrap();
+    let Parameters(_, mut page) = said("page_size=300", "").await.unwrap();
     let mut messages = Vec::new();
     loop {
         let answer = logs::answer(&database, "a", &page).await.unwrap().0;
         let entries = answer["logs"].as_array().unwrap();
         messages.extend(entries.iter().map(|entry| entry["message"].as_str().unwrap().to_owned()));
         let Some(token) = answer["next_page_token"].as_str() else { break };
-        let Said(_, next) = said(&format!("page_size=300&page_token={token}"), "").await.unwrap();
+        let Parameters(_, next) = said(&format!("page_size=300&page_token={token}"), "").await.unwrap();
         page = next;
     }
     assert_eq!(messages, (100..1100).map(|number| number.to_string()).collect::<Vec<_>>());

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use axum::body::Body;
+use bytes::Bytes;
 use gossamer_oci::{Digest, Manifest, RepositoryName, Tag};
 use gossamer_wire::contents::{self, CONTENTS_PATH};
 use http::Request;
@@ -45,6 +46,15 @@ impl RegistryClient {
         repository: &RepositoryName,
         after: Option<&Tag>,
     ) -> Result<Vec<TagEntry>, ClientError> {
+        Ok(self.originals(repository, after).await?.into_iter().map(|(entry, _)| entry).collect())
+    }
+
+    /// Like [`contents`](Self::contents), with each manifest as it was pushed.
+    pub(crate) async fn originals(
+        &self,
+        repository: &RepositoryName,
+        after: Option<&Tag>,
+    ) -> Result<Vec<(TagEntry, Bytes)>, ClientError> {
         let mut after = after.cloned();
         loop {
             let place = after.as_ref().map(|tag| format!("?after={tag}")).unwrap_or_default();
@@ -72,9 +82,9 @@ impl RegistryClient {
     }
 }
 
-fn entry(wire: contents::Tagged) -> Option<TagEntry> {
-    let contents::Tagged { tag, digest, media_type, manifest } = wire;
-    let is_whole = Digest::of(digest.algorithm(), &manifest) == digest;
-    let manifest = Manifest::parse(&manifest, Some(&media_type)).ok().filter(|_| is_whole)?;
-    Some(TagEntry { tag, digest, manifest })
+fn entry(wire: contents::Tagged) -> Option<(TagEntry, Bytes)> {
+    let contents::Tagged { tag, digest, media_type, manifest: content } = wire;
+    let is_whole = Digest::of(digest.algorithm(), &content) == digest;
+    let manifest = Manifest::parse(&content, Some(&media_type)).ok().filter(|_| is_whole)?;
+    Some((TagEntry { tag, digest, manifest }, content))
 }

@@ -23,7 +23,7 @@ pub struct Image {
 
 /// What a tag must point at to be changed, so that concurrent writers do not overwrite each other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Present {
+pub enum Precondition {
     Anything,
     Nothing,
     /// The manifest that was read before.
@@ -41,6 +41,29 @@ pub struct Tagged {
 // === impl Image ===
 
 impl Image {
+    /// One file: its digest and size, with a title, between the media types of the config and of the layer.
+    pub fn of_file(
+        (config_type, layer_type): (&str, &str),
+        title: &str,
+        (digest, size): (Digest, u64),
+    ) -> Result<Self, gossamer_oci::InvalidMediaType> {
+        let annotations = BTreeMap::from([(crate::layout::TITLE.to_owned(), title.to_owned())]);
+        let layer =
+            Descriptor { media_type: layer_type.parse()?, digest, size, artifact_type: None, annotations };
+        Ok(Self {
+            config_media_type: config_type.parse()?,
+            layers: vec![layer],
+            annotations: BTreeMap::new(),
+        })
+    }
+
+    /// Adds an annotation to the manifest.
+    #[must_use]
+    pub fn annotated(mut self, key: &str, value: impl ToString) -> Self {
+        self.annotations.insert(key.to_owned(), value.to_string());
+        self
+    }
+
     /// The manifest. Equal images have equal manifests.
     pub fn manifest(&self) -> Bytes {
         let Self { config_media_type, layers, annotations } = self;
@@ -57,9 +80,9 @@ impl Image {
     }
 }
 
-// === impl Present ===
+// === impl Precondition ===
 
-impl Present {
+impl Precondition {
     /// Whether `manifest` meets this condition.
     pub fn is(&self, manifest: Option<Digest>) -> bool {
         match self {
@@ -104,7 +127,7 @@ impl RegistryClient {
         repository: &RepositoryName,
         tag: &Tag,
         image: &Image,
-        present: Present,
+        present: Precondition,
     ) -> Result<Tagged, ClientError> {
         self.put_blob(repository, Bytes::new()).await?; // the config
         self.set_tag(repository, tag, image, present).await
@@ -117,7 +140,7 @@ impl RegistryClient {
         repository: &RepositoryName,
         tag: &Tag,
         image: &Image,
-        present: Present,
+        present: Precondition,
     ) -> Result<Option<Tagged>, ClientError> {
         match self.put_image(repository, tag, image, present).await {
             Err(ClientError::Conflict { .. }) => {
@@ -131,18 +154,27 @@ impl RegistryClient {
     }
 
     /// Like [`put_image`](Self::put_image), for a config that exists already.
-    pub(super) async fn set_tag(
+    pub(crate) async fn set_tag(
         &self,
         repository: &RepositoryName,
         tag: &Tag,
         image: &Image,
-        present: Present,
+        present: Precondition,
     ) -> Result<Tagged, ClientError> {
-        let content = image.manifest();
+        self.put_manifest(repository, tag, (media_type::IMAGE_MANIFEST, image.manifest()), present).await
+    }
+
+    pub(super) async fn put_manifest(
+        &self,
+        repository: &RepositoryName,
+        tag: &Tag,
+        (media_type, content): (&str, Bytes),
+        present: Precondition,
+    ) -> Result<Tagged, ClientError> {
         let path = format!("/v2/{repository}/manifests/{tag}");
         let ask = || {
             let mut request = with_fence(Request::put(&path))
-                .header(CONTENT_TYPE, media_type::IMAGE_MANIFEST)
+                .header(CONTENT_TYPE, media_type)
                 .header(CONTENT_LENGTH, content.len());
             if let Some((name, value)) = present.header() {
                 request = request.header(name, value);

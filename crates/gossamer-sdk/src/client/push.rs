@@ -7,7 +7,7 @@ use std::task::{Context, Poll, ready};
 
 use axum::body::{Body, BodyDataStream, HttpBody as _};
 use bytes::Bytes;
-use futures::Stream;
+use futures::{Stream, StreamExt as _, stream};
 use gossamer_oci::{Algorithm, Descriptor, Digest, Hasher, RepositoryName, media_type};
 use gossamer_wire::NodeId;
 use http::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderName, LOCATION};
@@ -16,12 +16,10 @@ use tracing::debug;
 
 use super::transport::TransportError;
 use super::{
-    Artifact, ClientError, Image, Present, Pushed, RegistryClient, Tagged, built, expect, is_elsewhere,
+    Artifact, ClientError, Image, Precondition, Pushed, RegistryClient, Tagged, built, expect, is_elsewhere,
     outage_of,
 };
-
-/// The key of the annotation that carries a file's name (image-spec, "Pre-Defined Annotation Keys").
-const TITLE: &str = "org.opencontainers.image.title";
+use crate::layout::TITLE;
 
 /// Content that is known to be at most this long is kept in memory, and sent in one request.
 const WHOLE_BYTES_MAX: usize = 64 << 10;
@@ -68,7 +66,7 @@ pub(super) async fn push(
     let config = client.put_blob(repository, Bytes::new());
     let (_, (layer, size)) = futures::try_join!(config, client.push_blob(repository, content))?;
     let image = artifact.image(layer, size);
-    let Tagged { manifest, event } = client.set_tag(repository, tag, &image, Present::Anything).await?;
+    let Tagged { manifest, event } = client.set_tag(repository, tag, &image, Precondition::Anything).await?;
     Ok(Pushed { manifest, layer, size, event })
 }
 
@@ -112,6 +110,23 @@ impl RegistryClient {
         }
         let session = self.open_session(repository).await?;
         self.upload(session, content).await
+    }
+
+    /// Like [`push_blob`](Self::push_blob), for content of unknown length that is often small: it waits for the
+    /// beginning, and saves two requests if that is all.
+    pub async fn push_stream(
+        &self,
+        repository: &RepositoryName,
+        content: Body,
+    ) -> Result<(Digest, u64), ClientError> {
+        let (mut rest, mut beginning) = (content.into_data_stream(), Vec::new());
+        while beginning.len() <= WHOLE_BYTES_MAX {
+            let Some(piece) = rest.next().await else {
+                return self.push_blob(repository, beginning.into()).await;
+            };
+            beginning.extend_from_slice(&piece.map_err(|_| ClientError::Content)?);
+        }
+        self.push_blob(repository, Body::from_stream(stream::iter([Ok(beginning.into())]).chain(rest))).await
     }
 
     /// Opens an upload on the first core that accepts it. Unfinished uploads expire.

@@ -13,7 +13,7 @@ use bytes::Bytes;
 use futures::stream;
 use gossamer_oci::{Digest, Manifest, MediaType};
 
-use super::{Artifact, ClientError, Deleted, Image, Present, RegistryClient};
+use super::{Artifact, ClientError, Deleted, Image, Precondition, RegistryClient};
 use crate::testing::Registry;
 
 type Log = Arc<Mutex<Vec<(String, Bytes)>>>;
@@ -156,7 +156,7 @@ async fn whoever_sets_a_tag_learns_whether_another_was_first_or_owns_it_now() {
     };
     let repository = "a".parse().unwrap();
     let set = async |tag: &str| {
-        client.put_image(&repository, &tag.parse().unwrap(), &image, Present::Nothing).await
+        client.put_image(&repository, &tag.parse().unwrap(), &image, Precondition::Nothing).await
     };
     assert_eq!(set("free").await.unwrap().manifest, Digest::sha256(&image.manifest()));
     assert!(matches!(set("taken").await, Err(ClientError::Conflict { .. })));
@@ -181,10 +181,10 @@ async fn a_tag_moves_on_a_condition_only_from_where_it_was_to_be() {
         let (layer, size) = client.push_blob(repository, Body::from(content)).await?;
         client.put_image(repository, tag, &artifact.image(layer, size), present).await
     };
-    let first = push(Present::Nothing, "first").await.unwrap();
-    assert!(matches!(push(Present::Nothing, "second").await, Err(ClientError::Conflict { .. })));
-    push(Present::Only(first.manifest), "second").await.unwrap();
-    let late = push(Present::Only(first.manifest), "third").await;
+    let first = push(Precondition::Nothing, "first").await.unwrap();
+    assert!(matches!(push(Precondition::Nothing, "second").await, Err(ClientError::Conflict { .. })));
+    push(Precondition::Only(first.manifest), "second").await.unwrap();
+    let late = push(Precondition::Only(first.manifest), "third").await;
     assert!(matches!(late, Err(ClientError::Conflict { .. })));
     let blob = client.blob(repository, &Digest::sha256(b"second")).await.unwrap().unwrap();
     assert_eq!(axum::body::to_bytes(blob, 64).await.unwrap(), "second");
@@ -221,9 +221,9 @@ async fn a_repository_is_read_whole_and_ends_at_once() {
 fn a_condition_is_about_the_manifest_that_is_there() {
     let [old, new] = [b"old", b"new"].map(|content| Digest::sha256(content));
     for (present, at_none, at_old, at_new) in [
-        (Present::Anything, true, true, true),
-        (Present::Nothing, true, false, false),
-        (Present::Only(old), false, true, false),
+        (Precondition::Anything, true, true, true),
+        (Precondition::Nothing, true, false, false),
+        (Precondition::Only(old), false, true, false),
     ] {
         let held = [None, Some(old), Some(new)].map(|manifest| present.is(manifest));
         assert_eq!(held, [at_none, at_old, at_new], "{present:?}");

@@ -34,6 +34,8 @@ pub struct ConfigFile {
 pub struct Additions {
     /// The `[admission]` table.
     pub admission: Option<admission::Config>,
+    /// The `[[caches]]` tables.
+    pub caches: Vec<crate::cache::Config>,
     /// `token_file` of `[[access.issuers]]`, by the name of the issuer.
     pub issuer_token_files: BTreeMap<String, PathBuf>,
     /// `access.admin_token_file`.
@@ -91,6 +93,7 @@ impl ConfigFile {
             admission: take(root, "admission")?,
             admin_token_file: take_in(root, "access", "admin_token_file")?,
             ca: take(root, "ca")?,
+            caches: take(root, "caches")?.unwrap_or_default(),
             join: take(root, "join")?.unwrap_or_default(),
             names: Names {
                 listen: take(root, "listen")?,

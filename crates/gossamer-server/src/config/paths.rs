@@ -36,6 +36,7 @@ impl ConfigFile {
         let mut optional = vec![&mut tls.certificate, &mut tls.key, &mut tls.client_authorities];
         optional.extend([&mut config.join_file, &mut access.accounts, &mut access.policy]);
         optional.push(&mut additions.admin_token_file);
+        optional.extend(additions.caches.iter_mut().map(|cache| &mut cache.credentials_file));
         optional.extend(access.issuers.iter_mut().chain(&mut join.issuers).map(|issuer| &mut issuer.ca));
         optional.extend(
             config.registry.postgres.iter_mut().flat_map(|its| [&mut its.password_file, &mut its.ca]),

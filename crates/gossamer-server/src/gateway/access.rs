@@ -91,7 +91,12 @@ fn actions(head: &Parts) -> &'static [Action] {
     let is_management = is_management(head.uri.path());
     match head.method {
         Method::DELETE => &[Action::Delete],
-        _ if is_call(head, "repository/sync") || is_call(head, "repository/sync:url") => MIRROR,
+        _ if ["repository/sync", "repository/sync:url", "repository/sync:config"]
+            .iter()
+            .any(|call| is_call(head, call)) =>
+        {
+            MIRROR
+        }
         Method::GET | Method::HEAD | Method::OPTIONS if is_management => &[Action::Push, Action::Pull],
         Method::GET | Method::HEAD | Method::OPTIONS => &[Action::Pull],
         Method::PUT if is_management => &[Action::Push, Action::Update],
@@ -120,7 +125,7 @@ fn sets_up_mirror(head: &Parts, body: &Body) -> bool {
         Some(Value::Object(properties)) => {
             let is_set = |key| properties.get(key).is_some_and(|value| !value.is_null());
             properties.get("mirror") != Some(&Value::Bool(false))
-                && ["mirror", "mirror_urls", "sync_every_seconds"].into_iter().any(is_set)
+                && ["mirror", "mirror_urls", "mirror_configs", "sync_every_seconds"].into_iter().any(is_set)
         }
         Some(_) => true, // serde reads a struct from an array, too
     }

@@ -46,7 +46,11 @@ pub(super) async fn check_blob(
 }
 
 /// The manifests of `repository` that the router looked into and that may have the blob, with their tags.
-fn sources(trail: &Trail, repository: &RepositoryName, blob: &Digest) -> Vec<(Reference, Option<Tag>)> {
+pub(super) fn sources(
+    trail: &Trail,
+    repository: &RepositoryName,
+    blob: &Digest,
+) -> Vec<(Reference, Option<Tag>)> {
     let here = trail.lookups.iter().filter(|(lookup, _)| lookup.repository() == repository);
     let sources = here.filter_map(|pair| match pair {
         (Lookup::BlobDigest { reference, .. }, Answer::BlobDigest(Some(found))) if found.digest == *blob => {

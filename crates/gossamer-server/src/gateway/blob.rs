@@ -8,6 +8,7 @@ use http::request::Parts;
 use http::{Method, Response, StatusCode};
 
 use super::BlobAnswers;
+use super::modified::Modified;
 use super::record_builder::RecordBuilder;
 use super::redirect;
 use crate::responses::content;
@@ -21,6 +22,7 @@ pub(super) struct Chosen {
     pub(super) digest: Digest,
     pub(super) media_type: Option<MediaType>,
     pub(super) cache_control: Option<String>,
+    pub(super) modified: Option<Modified>,
 }
 
 /// Answers 200, 206, 304 or 416 with the blob's headers, or 307 to its URL below `/v2`.
@@ -41,8 +43,16 @@ pub(super) async fn answer(
             let blob = registry.blob(repository, digest).await.map_err(|error| gone(record, &error))?;
             let content_type =
                 value(chosen.media_type.as_ref().map_or(media_type::OCTET_STREAM, MediaType::as_str));
-            let answered = content::blob(&head.method, &head.headers, &blob, content_type).await;
-            let mut response = answered.map_err(|error| gone(record, &error))?;
+            let mut response = if chosen.modified.is_some_and(|modified| modified.is_known_to(&head.headers))
+            {
+                content::not_modified(&content::etag(digest), digest)
+            } else {
+                let answered = content::blob(&head.method, &head.headers, &blob, content_type).await;
+                answered.map_err(|error| gone(record, &error))?
+            };
+            response
+                .headers_mut()
+                .extend(chosen.modified.map(|modified| (header::LAST_MODIFIED, modified.header())));
             if let Some(cache_control) = &chosen.cache_control {
                 response.headers_mut().insert(header::CACHE_CONTROL, value(cache_control));
             }

@@ -218,6 +218,11 @@ fn for_client(response: Response<Body>) -> Response<Body> {
     strip_keeping_trailers(&mut head.headers);
     head.version = Version::HTTP_11;
     head.extensions.clear();
+    // Some clients, such as twine, show the status line and nothing else. HTTP/2, which plugins speak, has none.
+    let reason = head.headers.remove("gossamer-reason").filter(|_| head.status.is_client_error());
+    if let Some(Ok(reason)) = reason.map(|reason| hyper::ext::ReasonPhrase::try_from(reason.as_bytes())) {
+        head.extensions.insert(reason);
+    }
     Response::from_parts(head, body)
 }
 

@@ -23,6 +23,7 @@ use crate::responses::headers;
 mod admitted;
 mod blobs;
 mod body;
+mod cached;
 mod chunk;
 mod conditions;
 mod dry_run;
@@ -33,6 +34,7 @@ mod query;
 mod referrers;
 mod route;
 mod settings;
+mod snapshots;
 mod uploads;
 
 use body::RequestBody;
@@ -118,6 +120,11 @@ async fn answer(state: &Shared, parts: &Parts, body: RequestBody) -> Result<Resp
     let query = Query::parse(parts.uri.query().unwrap_or_default())?;
     let principal = parts.extensions.get().ok_or(Failure::Unauthorized(None))?;
     let call = Call { state, parts, principal, delegated: parts.extensions.get(), query };
+    if let Some(caches) = parts.extensions.get()
+        && let Some(response) = Box::pin(cached::answer(&call, caches, &route)).await?
+    {
+        return Ok(response);
+    }
     if call.is_dry_run() && !parts.method.is_safe() {
         return dry_run::write(&call, route, body).await;
     }

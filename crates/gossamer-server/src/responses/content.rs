@@ -75,7 +75,7 @@ async fn stream(blob: &Blob, range: Range<u64>) -> Result<Body, Error> {
 }
 
 /// The entity tag of content: its digest in quotes.
-fn etag(digest: &Digest) -> String {
+pub(crate) fn etag(digest: &Digest) -> String {
     format!("\"{digest}\"")
 }
 
@@ -90,7 +90,7 @@ fn mismatch(etag: &str, digest: &Digest) -> Response {
     (StatusCode::PRECONDITION_FAILED, headers).into_response()
 }
 
-fn not_modified(etag: &str, digest: &Digest) -> Response {
+pub(crate) fn not_modified(etag: &str, digest: &Digest) -> Response {
     let headers = [(ETAG, value(etag)), (DOCKER_CONTENT_DIGEST, value(digest))];
     (StatusCode::NOT_MODIFIED, headers).into_response()
 }

@@ -10,6 +10,7 @@ use gossamer_node::Address;
 
 use super::reload::Reloadable;
 use crate::access::Administrators;
+use crate::cache::{self, InvalidCache, Upstream};
 use crate::config::{Additions, Config, ConfigError, ConfigFile};
 use crate::error::StartError;
 use crate::evaluator;
@@ -24,6 +25,7 @@ pub struct Setup {
     pub(super) root: Option<SuppliedRoot>,
     pub(super) administrators: Option<Administrators>,
     pub(super) workloads: Workloads,
+    pub(super) upstreams: Vec<Upstream>,
 }
 
 /// Why no core can run with a configuration.
@@ -40,6 +42,8 @@ pub enum InvalidSetup {
     AdminToken(#[from] WatchError),
     #[error("cannot use `join`")]
     Join(#[from] InvalidJoin),
+    #[error("cannot use `caches`")]
+    Cache(#[from] InvalidCache),
     #[error("cannot listen on {0}")]
     Listen(Address, #[source] io::Error),
     #[error(
@@ -63,7 +67,8 @@ impl ConfigFile {
         if let Some((here, there)) = self.ambiguous_data().filter(|_| token.is_none()) {
             return Err(InvalidSetup::AmbiguousData(here, there));
         }
-        let Self { config, additions: Additions { names, ca, admin_token_file, join, .. }, .. } = &mut self;
+        let Self { config, additions: Additions { names, ca, admin_token_file, join, caches, .. }, .. } =
+            &mut self;
         for (name, address) in [
             (&names.listen, &mut config.listen),
             (&names.mesh_listen, &mut config.mesh_listen),
@@ -76,8 +81,8 @@ impl ConfigFile {
         let root =
             ca.as_ref().map(|ca| SuppliedRoot::read(&config.mesh, &ca.certificate, &ca.key)).transpose()?;
         let administrators = admin_token_file.as_deref().map(Administrators::supplied).transpose()?;
-        let workloads = join.open()?;
-        Ok(Setup { file: self, root, administrators, workloads })
+        let (workloads, upstreams) = (join.open()?, cache::open(caches)?);
+        Ok(Setup { file: self, root, administrators, workloads, upstreams })
     }
 
     /// Like [`Config::adopt_catalog`], for the mesh of the supplied root if there is one.
@@ -123,6 +128,12 @@ impl Setup {
 
 impl From<Config> for Setup {
     fn from(config: Config) -> Self {
-        Self { file: config.into(), root: None, administrators: None, workloads: Workloads::default() }
+        Self {
+            file: config.into(),
+            root: None,
+            administrators: None,
+            workloads: Workloads::default(),
+            upstreams: Vec::new(),
+        }
     }
 }

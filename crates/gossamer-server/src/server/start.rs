@@ -25,6 +25,7 @@ use crate::access::{Access, AccessError, AdminToken, Administrators};
 use crate::admission::Admission;
 use crate::agents::Agents;
 use crate::binding::OwnRegistry;
+use crate::cache::{Caches, Upstream};
 use crate::calls::CoreCalls;
 use crate::config::{Config, ConfigFile};
 use crate::decisions::Decisions;
@@ -61,6 +62,7 @@ struct LocalState {
     sinks: Sinks,
     access: Arc<Access>,
     admission: Option<Admission>,
+    upstreams: Vec<Upstream>,
     decisions: Arc<Decisions>,
     /// Set once the core has joined the cluster.
     directory: Arc<OnceLock<Directory>>,
@@ -114,7 +116,7 @@ impl Setup {
 
     /// Opens everything that is local to this core.
     async fn open_local(self, registry: Registry) -> Result<(ConfigFile, LocalState), StartError> {
-        let Self { file, root, administrators, workloads } = self;
+        let Self { file, root, administrators, workloads, upstreams } = self;
         let (config, names) = (&file.config, &file.additions.names);
         let (layout, mesh, lifetimes) = (config.layout()?, config.mesh.clone(), config.lifetimes()?);
         let own_name = names.cluster_advertise.iter().filter(|name| name.port() != 0);
@@ -158,6 +160,7 @@ impl Setup {
             sinks,
             access,
             admission,
+            upstreams,
             decisions,
             directory: Arc::default(),
             fanout: Arc::default(),
@@ -171,7 +174,7 @@ impl Setup {
 // === impl ConfigFile ===
 
 impl ConfigFile {
-    async fn serve(self, local: LocalState, front: ListenerKind) -> Result<Server, StartError> {
+    async fn serve(self, mut local: LocalState, front: ListenerKind) -> Result<Server, StartError> {
         let (config, background) = (&self.config, Background::new());
         let place = self.locate(&local.layout).await?;
         let has_seeds = !place.network.seeds.is_empty();
@@ -207,7 +210,14 @@ impl ConfigFile {
             Addresses { http: public.address(), mesh: mesh.address(), cluster: cluster.local_addr() };
         let (accepting, connections) = (CancellationToken::new(), TaskTracker::new());
         let kind = ListenerKind::Mesh(local.identity.clone());
-        let [for_clients, for_nodes, for_cores] = http::routers(state, local.admission.as_ref());
+        let caches = Caches::start(
+            std::mem::take(&mut local.upstreams),
+            &local.registry,
+            local.layout.root(),
+            (tasks, closing()),
+        );
+        let [for_clients, for_nodes, for_cores] =
+            http::routers(state, local.admission.as_ref(), caches.as_ref());
         let _admin = Arc::new(for_cores);
         drop(local.admin.set(Arc::downgrade(&_admin))); // set only here
         connections.spawn(public.serve(front, for_clients, connections.clone(), accepting.clone()));

@@ -53,6 +53,12 @@ pub(crate) struct MirrorOptions {
     /// Synchronise automatically, this long after each run: a number with s, m, h or d; `0s` for never.
     #[arg(long, value_name = "DURATION")]
     pub every: Option<String>,
+    /// The value of a variable in a mirror's URLs and lists: `--var releasever=9 --var basearch=x86_64`. Replaces all.
+    #[arg(long = "var", value_name = "NAME=VALUE")]
+    pub variables: Vec<String>,
+    /// Another path of the upstream to mirror, such as a key that nothing links to. Replaces all; `''` for none.
+    #[arg(long = "extra-file", value_name = "PATH")]
+    pub extra_files: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

@@ -1,16 +1,21 @@
 //! `gossamer push`: uploads artifacts through the gateway.
 
+mod ostree;
+mod walk;
+
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
+use futures::{StreamExt as _, TryStreamExt as _, stream};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
 use reqwest::header::CONTENT_LENGTH;
-use reqwest::{Body, Method};
+use reqwest::{Body, Method, StatusCode};
 use serde_json::json;
 use tokio::fs::File;
 use tokio_util::io::ReaderStream;
 
+use super::managed::Managed;
 use crate::api::Api;
 use crate::cli::{Output, Push, PushFiles};
 use crate::print;
@@ -18,20 +23,28 @@ use crate::print;
 /// All characters except the unreserved ones of RFC 3986.
 const SEGMENT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
+/// The files of a directory that are uploaded at a time.
+const JOBS: usize = 8;
+
+/// A file, and the path that it is uploaded to.
+type Upload = (PathBuf, String);
+
 pub(super) async fn run(command: Push, api: &Api, output: Output) -> anyhow::Result<()> {
-    let (plugin, below, PushFiles { repo, files }) = match command {
-        Push::Static(options) => ("static", "file", options),
-        Push::Yum(options) => ("yum", "repo", options),
-    };
-    let prefix = format!("artifacts/{plugin}/");
-    let repo = repo.trim_matches('/');
-    let place = format!("/{prefix}{}/{below}", repo.strip_prefix(&prefix).unwrap_or(repo));
     let mut pushed = Vec::new();
-    for file in &files {
-        let path = push_file(api, &place, file).await?;
-        match output {
-            Output::Text => println!("{}", path),
-            Output::Json => pushed.push(json!({ "file": file, "path": path })),
+    let groups = match command {
+        Push::Static(files) => static_files(api, files)?,
+        Push::Yum { files, kind } => yum_files(api, files, kind.as_deref())?,
+        Push::Ostree { repo, directory } => return ostree::push(api, &repo, &directory, output).await,
+    };
+    for group in groups {
+        let mut uploads = stream::iter(group)
+            .map(|upload| async { put(api, &upload).await.map(|()| upload) })
+            .buffered(JOBS);
+        while let Some((file, path)) = uploads.try_next().await? {
+            match output {
+                Output::Text => println!("{path}"),
+                Output::Json => pushed.push(json!({ "file": file, "path": path })),
+            }
         }
     }
     match output {
@@ -40,21 +53,61 @@ pub(super) async fn run(command: Push, api: &Api, output: Output) -> anyhow::Res
     }
 }
 
-async fn push_file(api: &Api, place: &str, file: &PathBuf) -> anyhow::Result<String> {
+/// The uploads for each argument.
+fn static_files(api: &Api, PushFiles { repo, files }: PushFiles) -> anyhow::Result<Vec<Vec<Upload>>> {
+    let place = format!("/{}/file", Managed::new(api, "static", &repo));
+    let uploads = |given: &PathBuf| {
+        let found = walk::files(given)?;
+        anyhow::ensure!(!found.is_empty(), "{} has no files", given.display());
+        Ok(found.into_iter().map(|(file, name)| (file, below(&place, &name))).collect())
+    };
+    files.iter().map(uploads).collect()
+}
+
+fn yum_files(
+    api: &Api,
+    PushFiles { repo, files }: PushFiles,
+    kind: Option<&str>,
+) -> anyhow::Result<Vec<Vec<Upload>>> {
+    let place = format!("/{}/repo", Managed::new(api, "yum", &repo));
+    let is_package = |name: &str| name.ends_with(".rpm") || name.ends_with(".srpm");
+    let query = kind.map(|kind| format!("?type={}", escaped(kind))).unwrap_or_default();
+    let uploads = |given: &PathBuf| {
+        let mut found = walk::files(given)?;
+        found.retain(|(_, name)| is_package(name) || !given.is_dir());
+        anyhow::ensure!(!found.is_empty(), "{} has no packages", given.display());
+        anyhow::ensure!(
+            kind.is_none() || !found.iter().any(|(_, name)| is_package(name)),
+            "--type is for metadata, not for packages"
+        );
+        let path = |name: &str| {
+            let name = escaped(name.rsplit('/').next().unwrap_or(name)).to_string();
+            if is_package(&name) {
+                format!("{place}/{name}")
+            } else {
+                format!("{place}/repodata/{name}{query}")
+            }
+        };
+        Ok(found.into_iter().map(|(file, name)| (file, path(&name))).collect())
+    };
+    files.iter().map(uploads).collect()
+}
+
+async fn put(api: &Api, (file, path): &Upload) -> anyhow::Result<()> {
     let content = File::open(file).await.with_context(|| format!("cannot open {}", file.display()))?;
-    let about = content.metadata().await.with_context(|| format!("cannot read {}", file.display()))?;
-    anyhow::ensure!(!about.is_dir(), "{} is a directory, not a file", file.display());
-    let (name, size) = (file_name(file)?, about.len());
-    let path = format!("{place}/{}", escaped(&name));
+    let size = content.metadata().await.with_context(|| format!("cannot read {}", file.display()))?.len();
     if std::io::stderr().is_terminal() {
-        eprintln!("Uploading {name} ({size} bytes)");
+        eprintln!("Uploading {} ({size} bytes)", file.display());
     }
     let request = api
-        .request(Method::PUT, &path)
+        .request(Method::PUT, path)
         .header(CONTENT_LENGTH, size)
         .body(Body::wrap_stream(ReaderStream::with_capacity(content, 256 * 1024)));
-    api.send(request).await.with_context(|| format!("cannot upload {}", file.display()))?;
-    Ok(path)
+    let answer = api.send(request).await.with_context(|| format!("cannot upload {}", file.display()))?;
+    if answer.status() == StatusCode::ACCEPTED {
+        eprintln!("{} is stored, but clients do not see it yet.", file.display());
+    }
+    Ok(())
 }
 
 /// The text as one segment of a path.
@@ -62,7 +115,12 @@ pub(super) fn escaped(text: &str) -> PercentEncode<'_> {
     utf8_percent_encode(text, SEGMENT)
 }
 
-fn file_name(file: &Path) -> anyhow::Result<String> {
-    let name = file.file_name().and_then(|name| name.to_str());
-    name.map(str::to_owned).with_context(|| format!("the file name of {} is not UTF-8", file.display()))
+fn below(place: &str, name: &str) -> String {
+    name.split('/').fold(place.to_owned(), |path, segment| format!("{path}/{}", escaped(segment)))
+}
+
+fn file_name(file: &Path) -> anyhow::Result<&str> {
+    file.file_name()
+        .and_then(|name| name.to_str())
+        .with_context(|| format!("the file name of {} is not UTF-8", file.display()))
 }

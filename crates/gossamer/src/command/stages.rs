@@ -31,6 +31,7 @@ fn begin(stage: &str) -> ProgressBar {
     let what = match stage {
         "blobs" => "Copying blobs",
         "rows" => "Copying rows",
+        "import" => "Importing",
         "verify" => "Hashing blobs",
         _ => "Comparing rows",
     };

@@ -1,8 +1,17 @@
-//! Upstreams are not trusted: the files that they name must be on their own server, below their own URL.
+//! What an upstream lists, where each file is, and what is refused.
 
 use gossamer_sdk::Digest;
 
-use super::{FilePath, files, packages};
+use super::{Listed, Unreadable, files};
+
+fn packages(primary: &[u8]) -> Result<Vec<Listed>, Unreadable> {
+    let mut all = Vec::new();
+    super::packages(primary, |package| {
+        all.push(package);
+        Ok(())
+    })?;
+    Ok(all)
+}
 
 fn repomd(href: &str, checksum_type: &str) -> String {
     let checksum = Digest::sha256(b"primary").hex();
@@ -26,57 +35,62 @@ fn primary(location: &str) -> String {
 #[test]
 fn files_and_packages_are_read_with_what_they_must_hash_to() {
     let listed = files(repomd("repodata/ab-primary.xml.gz", "sha256").as_bytes()).unwrap();
-    let [file] = &*listed else { panic!("{listed:?}") };
-    assert_eq!((file.kind.as_str(), file.path.name(), file.size), ("primary", "ab-primary.xml.gz", Some(7)));
-    assert_eq!(file.id, Digest::sha256(b"primary"));
+    let [(kind, file)] = &*listed else { panic!("{listed:?}") };
+    assert_eq!((kind.as_str(), file.location.name(), file.size), ("primary", "ab-primary.xml.gz", Some(7)));
+    assert_eq!(file.checksum.digest(), Some(Digest::sha256(b"primary")));
 
-    let text = primary("<location href=\"Packages/h/hello%2B-1.rpm\"/>");
+    let text = primary("<location href=\"Packages/h/hello+-1.rpm\"/>");
     for compressed in [text.clone().into_bytes(), zstd::encode_all(text.as_bytes(), 1).unwrap()] {
-        let wanted = packages(&*compressed).unwrap();
+        let wanted = packages(&compressed).unwrap();
         let [package] = &*wanted else { panic!("{wanted:?}") };
-        assert_eq!((package.file.as_str(), package.size), ("hello+-1.rpm", Some(3)));
-        assert_eq!((package.path.as_str(), package.id), ("Packages/h/hello+-1.rpm", Digest::sha256(b"rpm")));
+        assert_eq!((package.location.href(), package.size), ("Packages/h/hello+-1.rpm", Some(3)));
+        assert_eq!(package.checksum.digest(), Some(Digest::sha256(b"rpm")));
+    }
+    assert!(files(repomd("repodata/primary.xml", "md5").as_bytes()).is_err(), "not the length of an MD5");
+}
+
+#[test]
+fn a_location_is_a_url_of_the_upstream_and_perhaps_a_path_of_the_mirror() {
+    let server = "https://a.example/el/9/?key=1".parse().unwrap();
+    for (attributes, url, inside) in [
+        (r#"href="./p/../x.rpm""#, "https://a.example/el/9/x.rpm?key=1", Some("x.rpm")),
+        (
+            r#"href="/a b/x+y~1^2?#%41.rpm""#,
+            "https://a.example/el/9/a%20b/x%2By~1%5E2%3F%23%2541.rpm?key=1",
+            Some("a b/x+y~1^2?#%41.rpm"),
+        ),
+        (r#"href="../pool/x.rpm""#, "https://a.example/el/pool/x.rpm?key=1", None),
+        (r#"href="x.rpm" xml:base="http://b.example/p""#, "http://b.example/p/x.rpm", None),
+        (r#"href="x.rpm" xml:base="media://1.2#1""#, "https://a.example/el/9/x.rpm?key=1", None),
+        (r#"href="http://b.example/x.rpm""#, "http://b.example/x.rpm", None),
+    ] {
+        let location =
+            packages(primary(&format!("<location {attributes}/>")).as_bytes()).unwrap().remove(0).location;
+        assert_eq!((location.url(&server).as_str(), location.inside().as_deref()), (url, inside));
     }
 }
 
 #[test]
-fn paths_that_lead_elsewhere_are_refused() {
-    for href in [
-        "../../etc/passwd",
-        "repodata/../../x.xml",
-        "/etc/passwd",
-        "http://169.254.169.254/x",
-        "//other.example/x",
-        "repodata/%2e%2e/x",
-        "repodata/a%2F..%2Fx",
-        "repodata\\x",
-        "repodata/x%00",
-        "repodata/",
-        "",
-    ] {
-        assert!(FilePath::parse(href).is_err(), "{href}");
+fn what_is_no_file_on_the_web_is_refused() {
+    for href in
+        ["file:///etc/passwd", "x.rpm\" xml:base=\"file:///etc", "repodata/x&#10;", "repodata/", "a/..", ""]
+    {
         assert!(files(repomd(href, "sha256").as_bytes()).is_err(), "{href}");
         assert!(packages(primary(&format!("<location href=\"{href}\"/>")).as_bytes()).is_err(), "{href}");
     }
-    let elsewhere = "<location xml:base=\"http://other.example/\" href=\"hello.rpm\"/>";
-    assert!(packages(primary(elsewhere).as_bytes()).is_err());
-    assert!(files(repomd("elsewhere/primary.xml", "sha256").as_bytes()).is_err());
-    assert!(files(repomd("repodata/primary.xml", "md5").as_bytes()).is_err());
-}
-
-#[test]
-fn a_path_stays_below_its_server() {
-    let path = FilePath::parse("Packages/a b/x+y~1^2?#.rpm").unwrap();
-    let url = path.below(&"https://mirror.example/epel/9/".parse().unwrap());
-    assert!(url.as_str().starts_with("https://mirror.example/epel/9/Packages/a%20b/x+y~1"), "{url}");
-    assert_eq!((url.query(), url.fragment()), (None, None));
 }
 
 #[test]
 fn what_is_cut_off_or_no_xml_is_refused() {
     let whole = primary("<location href=\"hello.rpm\"/>");
     assert_eq!(packages(whole.as_bytes()).unwrap().len(), 1);
-    assert!(packages(&b"BZh9"[..]).is_err());
+    for damaged in [
+        &b"BZh9"[..],
+        b"\x04\x22\x4d\x18 another compression",
+        whole.trim_end_matches("</metadata>").as_bytes(),
+    ] {
+        assert!(packages(damaged).is_err());
+    }
     assert!(packages(whole.replace("</package>", "").as_bytes()).is_err());
     assert!(files(b"<html><body>Not found</p>").is_err());
 }

@@ -2,7 +2,19 @@
 
 use gossamer_sdk::Digest;
 
-use super::{is_list, parse};
+use super::{Sources, Unreadable, is_list};
+
+fn parse(list: &[u8]) -> Result<Sources, Unreadable> {
+    super::parse(list, &[("basearch".to_owned(), "s390x".to_owned())].into())
+}
+
+#[test]
+fn a_list_may_have_variables_and_come_from_windows() {
+    let sources =
+        parse("\u{feff}http://a.example/${basearch}x/$basearch/repodata/repomd.xml\r\n".as_bytes()).unwrap();
+    assert_eq!(sources.bases[0].as_str(), "http://a.example/s390xx/s390x/");
+    assert!(parse(b"http://a.example/$releasever/").unwrap_err().to_string().contains("--var releasever="));
+}
 
 #[test]
 fn a_metalink_names_servers_by_preference_and_what_they_may_have() {
@@ -24,7 +36,10 @@ fn a_metalink_names_servers_by_preference_and_what_they_may_have() {
     let hosts: Vec<_> = sources.bases.iter().filter_map(|url| url.host_str()).collect();
     assert_eq!(hosts, ["c.example", "b.example"]);
     assert_eq!(sources.bases[1].as_str(), "http://b.example/epel/");
-    assert_eq!(sources.repomd, [new, old]);
+    assert_eq!(
+        sources.repomd.iter().map(|checksum| checksum.digest().unwrap()).collect::<Vec<_>>(),
+        [new, old]
+    );
 }
 
 #[test]

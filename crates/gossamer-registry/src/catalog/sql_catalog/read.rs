@@ -209,6 +209,18 @@ pub(super) fn contents(
     Ok(Some(tagged))
 }
 
+pub(super) fn tag_time(
+    connection: &Connection,
+    repository: &RepositoryName,
+    tag: &Tag,
+) -> sql::Result<Option<OffsetDateTime>> {
+    let sql = "SELECT t.moved FROM repositories r JOIN tags t ON t.repository = r.id AND t.name = ?2 WHERE r.name = ?1";
+    connection
+        .prepare_cached(sql)?
+        .query_row([repository.as_str(), tag.as_str()], |row| time(row, "moved"))
+        .optional()
+}
+
 pub(super) fn tags_of(
     connection: &Connection,
     repository: &RepositoryName,

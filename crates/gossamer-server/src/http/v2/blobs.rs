@@ -36,6 +36,7 @@ pub(super) async fn answer(
         Method::DELETE => {
             call.require_deletes("GET, HEAD")?;
             call.require(Action::Delete, repository)?;
+            super::snapshots::require_mutable(call, repository).await?;
             call.registry().delete_blob(repository, digest).await?;
             Ok(StatusCode::ACCEPTED.into_response())
         }

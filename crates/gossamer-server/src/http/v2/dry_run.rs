@@ -31,6 +31,7 @@ pub(super) async fn write(call: &Call<'_>, route: Route, body: RequestBody) -> R
         (Route::Blob(repository, digest), &Method::DELETE) => {
             call.require_deletes("GET, HEAD")?;
             call.require(Action::Delete, &repository)?;
+            super::snapshots::require_mutable(call, &repository).await?;
             registry.blob(&repository, &digest).await?;
             StatusCode::ACCEPTED
         }

@@ -67,6 +67,11 @@ pub(super) enum Failure {
     ManifestTooLarge { limit: usize },
     #[error("the Content-Type is not a media type")]
     ContentType,
+    /// A snapshot or a cache.
+    #[error("{0}")]
+    ReadOnly(String),
+    #[error("{reason}")]
+    Upstream { status: StatusCode, code: ErrorCode, reason: String },
     #[error(transparent)]
     Registry(Box<Error>),
 }
@@ -118,6 +123,8 @@ impl Failure {
             Self::ManifestTooLarge { .. } => {
                 response(StatusCode::PAYLOAD_TOO_LARGE, ErrorCode::ManifestInvalid)
             }
+            Self::ReadOnly(_) => response(StatusCode::CONFLICT, ErrorCode::Denied),
+            Self::Upstream { status, code, .. } => response(*status, *code),
             Self::Registry(error) => of_registry(error),
         }
     }
@@ -145,6 +152,8 @@ impl Failure {
             | Self::Parameter(_)
             | Self::TooManyTags
             | Self::ManifestTooLarge { .. }
+            | Self::ReadOnly(_)
+            | Self::Upstream { .. }
             | Self::ContentType => self.to_string(),
         }
     }

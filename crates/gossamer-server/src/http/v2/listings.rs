@@ -26,10 +26,17 @@ struct Catalog {
 pub(super) async fn tags(call: &Call<'_>, repository: &RepositoryName) -> Result<Response, Failure> {
     call.only_read()?;
     call.require(Action::Pull, repository)?;
-    let Listing { items, more } = call.registry().tags(repository, &call.query.page()?).await?;
+    Ok(of_tags(call, repository, call.registry().tags(repository, &call.query.page()?).await?))
+}
+
+pub(super) fn of_tags(
+    call: &Call<'_>,
+    repository: &RepositoryName,
+    Listing { items, more }: Listing<Tag>,
+) -> Response {
     let next = items.last().filter(|_| more).cloned();
     let response = Json(Tags { name: repository, tags: items }).into_response();
-    Ok(linked(response, call, next.as_ref().map(Tag::as_str)))
+    linked(response, call, next.as_ref().map(Tag::as_str))
 }
 
 /// Lists the repositories that the principal may pull from. The link reveals nothing about others: it names the last

@@ -10,7 +10,7 @@ use http::{HeaderMap, Method, StatusCode};
 use super::body::RequestBody;
 use super::error::Failure;
 use super::headers::{DOCKER_CONTENT_DIGEST, OCI_SUBJECT, OCI_TAG, value};
-use super::{Call, admitted, conditions};
+use super::{Call, admitted, conditions, snapshots};
 use crate::access::{Action, Missing, deferred};
 use crate::http::{author, content};
 
@@ -67,6 +67,7 @@ pub(super) async fn checked(
 ) -> Result<PutManifest, Failure> {
     call.require(Action::Push, &repository)?;
     call.require_name(&repository)?;
+    snapshots::require_mutable(call, &repository).await?;
     let content_type = content_type(call.headers())?;
     let tags = tags(call, &reference)?;
     let all: Vec<Tag> = reference.tag().into_iter().chain(&tags).cloned().collect();
@@ -106,7 +107,8 @@ pub(super) async fn require_delete(
         }
     };
     let check = |tag| call.check(Action::Delete, repository, Some(tag));
-    tags.iter().try_for_each(check).map_err(|missing| call.refusal(missing))
+    tags.iter().try_for_each(check).map_err(|missing| call.refusal(missing))?;
+    snapshots::require_mutable(call, repository).await
 }
 
 /// Returns the tags that the client may create but not move; the registry enforces this in the transaction. If the

@@ -35,10 +35,8 @@ pub(super) async fn list(
     let found = call.registry().referrers(repository, subject, artifact_type.as_ref(), &page).await?;
     let Listing { items, more } = found;
     let next = items.last().filter(|_| more).map(|referrer| referrer.digest.to_string());
-    let index = Index { schema_version: 2, media_type: IMAGE_INDEX, manifests: items };
-    let mut response = Json(index).into_response();
+    let mut response = index(items);
     let headers = response.headers_mut();
-    headers.insert(CONTENT_TYPE, HeaderValue::from_static(IMAGE_INDEX));
     if artifact_type.is_some() {
         headers.insert(OCI_FILTERS_APPLIED, HeaderValue::from_static("artifactType"));
     }
@@ -47,6 +45,11 @@ pub(super) async fn list(
         headers.insert(LINK, next_page(call.parts.uri.path(), &last, &kept));
     }
     Ok(response)
+}
+
+pub(super) fn index(manifests: Vec<Descriptor>) -> Response {
+    let index = Index { schema_version: 2, media_type: IMAGE_INDEX, manifests };
+    ([(CONTENT_TYPE, IMAGE_INDEX)], Json(index)).into_response()
 }
 
 fn artifact_type(call: &Call<'_>) -> Result<Option<MediaType>, Failure> {

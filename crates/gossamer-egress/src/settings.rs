@@ -1,0 +1,191 @@
+//! What the operator sets for all outgoing requests of a process: proxies, certificates and credentials.
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::{fmt, fs};
+
+use hyper_util::client::proxy::matcher::{Intercept, Matcher};
+use rustls::crypto::aws_lc_rs::default_provider;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use url::Url;
+
+use crate::netrc::Netrc;
+use crate::{Trust, is_loopback};
+
+const CERTS: &str = "GOSSAMER_EGRESS_CERTS";
+const NETRC: &str = "GOSSAMER_NETRC";
+const PROXIES: [&str; 6] =
+    ["HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy", "ALL_PROXY", "all_proxy"];
+
+type Cause = Box<dyn std::error::Error + Send + Sync>;
+
+/// The default has no proxy, no certificate and no credentials. Cheap to clone.
+#[derive(Clone, Default)]
+pub struct Settings {
+    proxies: Option<Arc<Matcher>>,
+    /// By `host` or `host:port`.
+    hosts: Arc<BTreeMap<String, Certificates>>,
+    netrc: Option<PathBuf>,
+    is_loopback_direct: bool,
+}
+
+/// What is in the directory of one host.
+#[derive(Default)]
+pub(crate) struct Certificates {
+    pub(crate) trust: Option<Trust>,
+    /// The client's certificate.
+    pub(crate) own: Option<Arc<SingleCertAndKey>>,
+}
+
+/// A variable of the environment cannot be used.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot use {what}")]
+pub struct InvalidSettings {
+    what: String,
+    source: Cause,
+}
+
+// === impl Settings ===
+
+impl Settings {
+    /// Reads `HTTPS_PROXY` and its relatives, `GOSSAMER_EGRESS_CERTS` and `GOSSAMER_NETRC`. Blocks.
+    pub fn from_env() -> Result<Self, InvalidSettings> {
+        let hosts = variable(CERTS).map(|directory| hosts(Path::new(&directory))).transpose()?;
+        let proxies = Some(Arc::new(Matcher::from_env()));
+        Self { proxies, hosts: Arc::new(hosts.unwrap_or_default()), ..Self::default() }.netrc_in(NETRC)
+    }
+
+    /// Takes credentials from the file that this variable names, if it is set.
+    pub fn netrc_in(self, name: &str) -> Result<Self, InvalidSettings> {
+        let Some(path) = variable(name).map(PathBuf::from) else { return Ok(self) };
+        gossamer_disk::text::read(&path).map_err(InvalidSettings::in_file(name, &path))?;
+        Ok(Self { netrc: Some(path), ..self })
+    }
+
+    /// Never sends requests for this machine to a proxy, not even to one on this machine.
+    #[must_use]
+    pub fn loopback_direct(self) -> Self {
+        Self { is_loopback_direct: true, ..self }
+    }
+
+    /// Whether requests for this URL go to a proxy.
+    pub fn is_proxied(&self, url: &Url) -> bool {
+        self.proxy(url).is_some()
+    }
+
+    pub(crate) fn proxy(&self, url: &Url) -> Option<Intercept> {
+        let origin = url.origin().ascii_serialization().parse().ok()?;
+        let proxy = self.proxies.as_ref()?.intercept(&origin)?;
+        let is_here = || proxy.uri().to_string().parse().is_ok_and(|proxy| is_loopback(&proxy));
+        (!is_loopback(url) || !self.is_loopback_direct && is_here()).then_some(proxy)
+    }
+
+    /// The name of the proxy's variable that is set to something which is no proxy, if there is one.
+    pub(crate) fn unusable_proxy() -> Option<&'static str> {
+        let anywhere = http::Uri::from_static("https://example.org");
+        PROXIES.into_iter().find(|name| {
+            variable(name).is_some_and(|value| {
+                let proxy =
+                    Matcher::builder().all(value.to_string_lossy().as_ref()).build().intercept(&anywhere);
+                !proxy.is_some_and(|proxy| matches!(proxy.uri().scheme_str(), Some("http" | "https")))
+            })
+        })
+    }
+
+    pub(crate) fn certificates(&self, url: &Url) -> Option<(&String, &Certificates)> {
+        let host = url.host_str()?;
+        let with_port = format!("{host}:{}", url.port_or_known_default()?);
+        self.hosts.get_key_value(&with_port).or_else(|| self.hosts.get_key_value(host))
+    }
+
+    /// Read each time, so that a new password needs no restart.
+    pub(crate) async fn netrc(&self) -> Result<Netrc, InvalidSettings> {
+        let Some(path) = &self.netrc else { return Ok(Netrc::default()) };
+        let text = tokio::fs::read(path).await.and_then(|bytes| gossamer_disk::text::decode(&bytes));
+        Ok(Netrc::parse(&text.map_err(InvalidSettings::in_file("the credentials", path))?))
+    }
+}
+
+fn variable(name: &str) -> Option<OsString> {
+    std::env::var_os(name).filter(|value| !value.is_empty())
+}
+
+fn hosts(directory: &Path) -> Result<BTreeMap<String, Certificates>, InvalidSettings> {
+    let mut hosts = BTreeMap::new();
+    for (name, path) in entries(directory).map_err(InvalidSettings::in_file(CERTS, directory))? {
+        let certificates = Certificates::read(&path).map_err(InvalidSettings::in_file(CERTS, &path))?;
+        hosts.insert(name.to_ascii_lowercase(), certificates);
+    }
+    Ok(hosts)
+}
+
+/// Without hidden entries, such as those of a Kubernetes volume.
+fn entries(directory: &Path) -> std::io::Result<BTreeMap<String, PathBuf>> {
+    let named = |entry: fs::DirEntry| (entry.file_name().to_string_lossy().into_owned(), entry.path());
+    let mut all: BTreeMap<_, _> =
+        fs::read_dir(directory)?.map(|entry| entry.map(named)).collect::<Result<_, _>>()?;
+    all.retain(|name, _| !name.starts_with('.'));
+    Ok(all)
+}
+
+impl fmt::Debug for Settings {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Settings").field("hosts", &self.hosts.keys()).finish_non_exhaustive()
+    }
+}
+
+// === impl Certificates ===
+
+impl Certificates {
+    /// The layout of Docker's `certs.d`.
+    fn read(directory: &Path) -> Result<Self, Cause> {
+        if !directory.is_dir() {
+            return Err("it has a directory for each host, with ca.crt, or client.cert and client.key".into());
+        }
+        let (mut authorities, mut chain, mut key) = (String::new(), String::new(), String::new());
+        for (name, path) in entries(directory)? {
+            let text = match name.rsplit_once('.') {
+                Some((_, "crt")) => &mut authorities,
+                Some((_, "cert")) if chain.is_empty() => &mut chain,
+                Some((_, "key")) if key.is_empty() => &mut key,
+                _ => {
+                    return Err(format!(
+                        "expected any number of *.crt, one *.cert and one *.key, not {name}"
+                    )
+                    .into());
+                }
+            };
+            *text += &(gossamer_disk::text::read(path)? + "\n");
+        }
+        let trust = (!authorities.is_empty()).then(|| Trust::also(&authorities)).transpose()?;
+        if chain.is_empty() != key.is_empty() {
+            return Err("a client's certificate needs both a *.cert and a *.key".into());
+        }
+        if chain.is_empty() {
+            return Ok(Self { trust, own: None });
+        }
+        let certificates = CertificateDer::pem_slice_iter(chain.as_bytes()).collect::<Result<_, _>>()?;
+        let parsed = PrivateKeyDer::from_pem_slice(key.as_bytes())
+            .map_err(|_| "its *.key has no key without a passphrase")?;
+        let certified = CertifiedKey::from_der(certificates, parsed, &default_provider())?;
+        let trust = trust.or_else(Trust::of_process).map_or_else(Trust::of_system, Ok)?;
+        Ok(Self { trust: Some(trust), own: Some(Arc::new(certified.into())) })
+    }
+}
+
+// === impl InvalidSettings ===
+
+impl InvalidSettings {
+    pub(crate) fn new(what: &str, source: impl Into<Cause>) -> Self {
+        Self { what: what.to_owned(), source: source.into() }
+    }
+
+    fn in_file<E: Into<Cause>>(what: &str, path: &Path) -> impl FnOnce(E) -> Self {
+        let what = format!("{what}, {}", path.display());
+        move |source| Self { what, source: source.into() }
+    }
+}

@@ -1,0 +1,114 @@
+//! One download for many readers: it is written to a file without a name, and they follow it.
+
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::FileExt as _;
+use std::path::Path;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures::{Stream, stream};
+use tokio::sync::watch;
+use tokio::task::spawn_blocking;
+
+/// Bytes that a reader gets at a time.
+const CHUNK_BYTES: u64 = 256 << 10;
+
+/// The writing end. Readers get the last byte only after [`finish`](Self::finish), so that none of them accepts content
+/// that turns out to be wrong. If it is dropped before, they get an error.
+#[derive(Debug)]
+pub struct Spool {
+    file: Arc<File>,
+    progress: watch::Sender<Progress>,
+}
+
+/// A reading end.
+#[derive(Clone, Debug)]
+pub struct Follower {
+    file: Arc<File>,
+    progress: watch::Receiver<Progress>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Progress {
+    written: u64,
+    is_whole: bool,
+}
+
+impl Spool {
+    pub fn new(directory: &Path) -> io::Result<Self> {
+        Ok(Self { file: Arc::new(tempfile::tempfile_in(directory)?), progress: watch::Sender::default() })
+    }
+
+    pub fn follower(&self) -> Follower {
+        Follower { file: Arc::clone(&self.file), progress: self.progress.subscribe() }
+    }
+
+    /// Appends. Calls must not overlap.
+    pub async fn write(&self, chunk: Bytes) -> io::Result<()> {
+        let (file, at, length) = (Arc::clone(&self.file), self.written(), chunk.len() as u64);
+        spawn_blocking(move || file.write_all_at(&chunk, at)).await??;
+        self.progress.send_modify(|progress| progress.written += length);
+        Ok(())
+    }
+
+    /// In bytes.
+    pub fn written(&self) -> u64 {
+        self.progress.borrow().written
+    }
+
+    /// Declares the content complete and right.
+    pub fn finish(self) {
+        self.progress.send_modify(|progress| progress.is_whole = true);
+    }
+}
+
+impl Follower {
+    /// Waits until there is something to read. False if the download has failed before.
+    pub async fn has_begun(&mut self) -> bool {
+        self.available(0).await.is_ok()
+    }
+
+    /// The content from its beginning.
+    pub fn into_stream(self) -> impl Stream<Item = io::Result<Bytes>> + Send + 'static {
+        stream::try_unfold((self, 0), async |(mut follower, at)| {
+            let length = follower.available(at).await?.min(CHUNK_BYTES);
+            let (file, mut chunk) = (Arc::clone(&follower.file), vec![0; length as usize]);
+            let chunk = spawn_blocking(move || file.read_exact_at(&mut chunk, at).map(|()| chunk)).await??;
+            Ok((length > 0).then(|| (chunk.into(), (follower, at + length))))
+        })
+    }
+
+    /// How many bytes can be read at this offset; 0 at the end.
+    async fn available(&mut self, at: u64) -> io::Result<u64> {
+        let reached = self.progress.wait_for(|progress| progress.is_whole || progress.written > at + 1).await;
+        let Progress { written, is_whole } =
+            *reached.map_err(|_| io::Error::other("the download has failed"))?;
+        Ok(written.saturating_sub(at + u64::from(!is_whole)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::StreamExt as _;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn the_last_byte_comes_only_with_content_that_is_right() {
+        for is_right in [true, false] {
+            let spool = Spool::new(&std::env::temp_dir()).unwrap();
+            let mut read = std::pin::pin!(spool.follower().into_stream());
+            spool.write("abc".into()).await.unwrap();
+            assert_eq!(read.next().await.unwrap().unwrap(), "ab");
+            if is_right {
+                spool.finish();
+                assert_eq!(read.next().await.unwrap().unwrap(), "c");
+                assert!(read.next().await.is_none());
+            } else {
+                drop(spool);
+                assert!(read.next().await.unwrap().is_err());
+            }
+        }
+    }
+}

@@ -1,0 +1,174 @@
+#![doc = include_str!("../README.md")]
+
+use std::io::{self, Read};
+
+use pgp::composed::{ArmorOptions, Deserializable as _, DetachedSignature, SignedPublicKey, SignedSecretKey};
+use pgp::crypto::hash::HashAlgorithm;
+use pgp::packet::{Packet, PacketParser, SignatureConfig, SignatureType, Subpacket, SubpacketData};
+use pgp::types::{KeyDetails, KeyVersion, Password, SigningKey, Timestamp};
+use time::OffsetDateTime;
+
+pub use pgp::packet::Signature;
+
+/// How an armoured public key begins. A file may contain several.
+const PUBLIC_KEY: &str = "-----BEGIN PGP PUBLIC KEY BLOCK-----";
+
+/// Trusted keys.
+#[derive(Clone, Debug)]
+pub struct Keyring(Vec<SignedPublicKey>);
+
+/// The text contains no usable armoured key.
+#[derive(Debug, thiserror::Error)]
+pub enum InvalidKey {
+    #[error("no armoured public key")]
+    None,
+    #[error("not a valid key: {0}")]
+    Unreadable(#[from] pgp::errors::Error),
+}
+
+/// Why a signature is not trusted.
+#[derive(Debug, thiserror::Error)]
+pub enum NotTrusted {
+    #[error("not signed")]
+    Unsigned,
+    #[error("invalid signature: {0}")]
+    Unreadable(String),
+    #[error("signed with a key that is not the repository's")]
+    Stranger,
+    #[error("signed with MD5, which can be forged")]
+    Weak,
+    #[error("the signature does not match the content")]
+    Wrong,
+    /// The signature may be valid.
+    #[error("the content was cut off during verification")]
+    Interrupted(#[source] io::Error),
+}
+
+/// The signature of a document and the key that verifies it, both armoured.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Signed {
+    pub signature: String,
+    pub public_key: String,
+}
+
+// === impl NotTrusted ===
+
+impl NotTrusted {
+    fn of(error: pgp::errors::Error) -> Self {
+        if let pgp::errors::Error::IO { source, .. } = error {
+            Self::Interrupted(source)
+        } else {
+            Self::Wrong
+        }
+    }
+}
+
+// === impl Keyring ===
+
+impl Keyring {
+    pub fn parse(text: &str) -> Result<Self, InvalidKey> {
+        let mut keys = Vec::new();
+        for block in text.split(PUBLIC_KEY).skip(1) {
+            let block = format!("{PUBLIC_KEY}{block}");
+            let (found, _) = SignedPublicKey::from_string_many(&block)?;
+            for key in found {
+                keys.push(key?);
+            }
+        }
+        if keys.is_empty() { Err(InvalidKey::None) } else { Ok(Self(keys)) }
+    }
+
+    /// Reads a file of keys, armoured or not.
+    pub fn read(content: &[u8]) -> Result<Self, InvalidKey> {
+        if let Ok(text) = std::str::from_utf8(content) {
+            return Self::parse(text);
+        }
+        Ok(Self(SignedPublicKey::from_bytes_many(content)?.collect::<Result<_, _>>()?))
+    }
+
+    /// Verifies `content` with the key that the signature names. The key's expiry date is ignored, as in rpm: packages
+    /// outlive the keys that signed them.
+    pub fn verify(&self, signature: &Signature, content: impl Read) -> Result<(), NotTrusted> {
+        if signature.hash_alg() == Some(HashAlgorithm::Md5) {
+            return Err(NotTrusted::Weak);
+        }
+        for key in &self.0 {
+            if names(signature, &key.primary_key) {
+                return signature.verify(&key.primary_key, content).map_err(NotTrusted::of);
+            }
+            let subkey = key.public_subkeys.iter().find(|subkey| names(signature, &subkey.key));
+            if let Some(subkey) = subkey {
+                subkey.verify_bindings(&key.primary_key).map_err(|_| NotTrusted::Stranger)?;
+                return signature.verify(&subkey.key, content).map_err(NotTrusted::of);
+            }
+        }
+        Err(NotTrusted::Stranger)
+    }
+
+    /// Verifies a document with a detached armoured signature.
+    pub fn verify_document(&self, armoured: &[u8], document: &[u8]) -> Result<(), NotTrusted> {
+        let unreadable = |error: pgp::errors::Error| NotTrusted::Unreadable(error.to_string());
+        let (signatures, _) = DetachedSignature::from_armor_many(armoured).map_err(unreadable)?;
+        let mut refused = NotTrusted::Unsigned;
+        for signature in signatures {
+            match self.verify(&signature.map_err(unreadable)?.signature, document) {
+                Ok(()) => return Ok(()),
+                Err(error) => refused = error,
+            }
+        }
+        Err(refused)
+    }
+}
+
+fn names(signature: &Signature, key: &impl KeyDetails) -> bool {
+    signature.issuer_fingerprint().contains(&&key.fingerprint())
+        || signature.issuer_key_id().contains(&&key.legacy_key_id())
+}
+
+/// Parses a signature packet.
+pub fn signature(packet: &[u8]) -> Result<Signature, NotTrusted> {
+    match PacketParser::new(packet).next() {
+        Some(Ok(Packet::Signature(signature))) => Ok(signature),
+        Some(Err(error)) => Err(NotTrusted::Unreadable(error.to_string())),
+        Some(Ok(_)) | None => Err(NotTrusted::Unreadable("not a signature packet".to_owned())),
+    }
+}
+
+/// Formats a signature like `rpm -qi`.
+pub fn describe(signature: &Signature) -> String {
+    let algorithms = signature.config().map(|config| format!("{:?}/{:?}", config.pub_alg, config.hash_alg));
+    let time = signature.created().and_then(|time| {
+        let time = OffsetDateTime::from_unix_timestamp(i64::from(time.as_secs())).ok()?;
+        time.format(&time::format_description::well_known::Rfc2822).ok()
+    });
+    let key = signature.issuer_key_id().first().map(|id| format!("Key ID {id}"));
+    let parts = [algorithms, time, key].into_iter().flatten();
+    parts.collect::<Vec<_>>().join(", ")
+}
+
+/// Signs a document with an armoured secret key that has no passphrase.
+pub fn sign(armoured_key: &str, document: &[u8]) -> Result<Signed, pgp::errors::Error> {
+    let (key, _) = SignedSecretKey::from_string(armoured_key)?;
+    let may_sign = |signatures: &[Signature]| signatures.iter().any(|signature| signature.key_flags().sign());
+    let subkey = key.secret_subkeys.iter().find(|subkey| may_sign(&subkey.signatures));
+    let signature = match subkey {
+        Some(subkey) => sign_by(&subkey.key, document)?,
+        None => sign_by(&key.primary_key, document)?,
+    };
+    let signature = DetachedSignature::new(signature).to_armored_string(ArmorOptions::default())?;
+    Ok(Signed { signature, public_key: key.to_public_key().to_armored_string(ArmorOptions::default())? })
+}
+
+/// Creates a version 4 signature, which every rpm and dnf supports.
+fn sign_by(key: &impl SigningKey, document: &[u8]) -> Result<Signature, pgp::errors::Error> {
+    if key.version() != KeyVersion::V4 {
+        return Err(io::Error::other("clients support only signatures of version 4 keys").into());
+    }
+    let mut config = SignatureConfig::v4(SignatureType::Binary, key.algorithm(), key.hash_alg());
+    config.hashed_subpackets = vec![
+        Subpacket::regular(SubpacketData::SignatureCreationTime(Timestamp::now()))?,
+        Subpacket::regular(SubpacketData::IssuerFingerprint(key.fingerprint()))?,
+        Subpacket::regular(SubpacketData::IssuerKeyId(key.legacy_key_id()))?,
+    ];
+    config.sign(key, &Password::empty(), document)
+}

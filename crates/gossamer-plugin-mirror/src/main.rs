@@ -1,0 +1,7 @@
+//! The mirror plugin as a separate process.
+
+use std::process::ExitCode;
+
+fn main() -> ExitCode {
+    gossamer_sdk::main::<gossamer_plugin_mirror::Mirror>()
+}

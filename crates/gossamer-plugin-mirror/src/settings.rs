@@ -1,0 +1,178 @@
+//! The properties of a mirror: its upstreams, and when it follows them.
+
+use gossamer_sdk::beskar::ApiError;
+use gossamer_sdk::layout::FileName;
+use gossamer_sdk::{Document, matches_pattern, sync};
+use serde::{Deserialize, Deserializer, Serialize};
+use url::Url;
+
+pub(crate) const SETTINGS_TYPE: &str = "application/vnd.gossamer.mirror.properties.v1+json";
+pub(crate) const SETTINGS: Document =
+    Document::new("properties", SETTINGS_TYPE, "dev.gossamer.mirror.properties")
+        .requiring(sync::RIGHTS, &["/files"]);
+
+const CONFIGS_MAX: usize = 64;
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct Properties {
+    pub(crate) mirror: bool,
+    pub(crate) mirror_configs: Vec<Config>,
+    /// Kept for Beskar's clients. The links of pages are relative, so they hold behind every prefix.
+    web_config: Option<WebConfig>,
+    pub(crate) sync_every_seconds: u64,
+}
+
+/// Absent properties stay as they are.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct Change {
+    mirror: Option<bool>,
+    mirror_configs: Option<Vec<Config>>,
+    web_config: Option<WebConfig>,
+    sync_every_seconds: Option<u64>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct WebConfig {
+    prefix: String,
+}
+
+/// One upstream, as the API has it.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct Config {
+    url: String,
+    http_url: String,
+    destination: String,
+    #[serde(deserialize_with = "or_null")]
+    exclusions: Vec<String>,
+}
+
+/// One upstream, checked.
+#[derive(Clone)]
+pub(crate) struct Source {
+    pub(crate) url: Url,
+    /// With rsync, where the content is downloaded from. With another mirror, where its list is.
+    pub(crate) http_url: Option<Url>,
+    /// Empty, or a directory with its slash.
+    destination: String,
+    pub(crate) exclusions: Vec<String>,
+}
+
+/// Go writes an empty list as `null`.
+fn or_null<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D::Error> {
+    Option::deserialize(deserializer).map(Option::unwrap_or_default)
+}
+
+impl Properties {
+    pub(crate) fn changed(self, change: Change) -> Result<Self, ApiError> {
+        let changed = Self {
+            mirror: change.mirror.unwrap_or(self.mirror),
+            mirror_configs: change.mirror_configs.unwrap_or(self.mirror_configs),
+            web_config: change.web_config.or(self.web_config),
+            sync_every_seconds: change.sync_every_seconds.unwrap_or(self.sync_every_seconds),
+        };
+        sync::check_interval(changed.sync_every_seconds)?;
+        for source in sources(&changed.mirror_configs)? {
+            if source.http_url.iter().chain([&source.url]).any(|url| url.password().is_some()) {
+                let advice =
+                    "put credentials into the file that GOSSAMER_NETRC names, or pass them to sync:config";
+                return Err(ApiError::InvalidArgument(format!(
+                    "a URL has a password, which everyone who may pull could read: {advice}"
+                )));
+            }
+        }
+        Ok(changed)
+    }
+}
+
+pub(crate) fn sources(configs: &[Config]) -> Result<Vec<Source>, ApiError> {
+    if configs.len() > CONFIGS_MAX {
+        return Err(ApiError::InvalidArgument(format!("a mirror has at most {CONFIGS_MAX} upstreams")));
+    }
+    configs.iter().map(|config| config.source().map_err(ApiError::InvalidArgument)).collect()
+}
+
+impl Config {
+    fn source(&self) -> Result<Source, String> {
+        let parse = |text: &str, schemes: &[&str]| match text.trim().parse::<Url>() {
+            Ok(url) if schemes.contains(&url.scheme()) && url.has_host() => Ok(url),
+            Ok(_) | Err(_) => Err(format!(
+                "the URL of an upstream begins with {}:// and names a host",
+                schemes.join(":// or ")
+            )),
+        };
+        let url = parse(&self.url, &["rsync", "http", "https"])?;
+        if url.scheme() == "rsync" && url.path().trim_matches('/').is_empty() {
+            return Err("an rsync URL names a module: rsync://HOST/MODULE/PATH".to_owned());
+        }
+        if self.exclusions.iter().any(|pattern| {
+            pattern.is_empty() || pattern.contains(char::is_control) || pattern.starts_with("+ ")
+        }) {
+            return Err("an exclusion is a pattern, such as *.iso or /debug/".to_owned());
+        }
+        let destination = match self.destination.trim_matches('/') {
+            "" | "." => String::new(),
+            path => format!(
+                "{}/",
+                path.parse::<FileName>().map_err(|error| format!("destination: {error}"))?.as_str()
+            ),
+        };
+        let http_url =
+            (!self.http_url.is_empty()).then(|| parse(&self.http_url, &["http", "https"])).transpose()?;
+        let exclusions = self
+            .exclusions
+            .iter()
+            .map(|pattern| pattern.strip_prefix("- ").unwrap_or(pattern).to_owned())
+            .collect();
+        Ok(Source { url, http_url, destination, exclusions })
+    }
+}
+
+impl Source {
+    /// The name in the mirror of a path of this upstream.
+    pub(crate) fn name(&self, path: &str) -> Result<FileName, String> {
+        format!("{}{path}", self.destination)
+            .parse()
+            .map_err(|error| format!("cannot mirror {path:?}, so exclude it: {error}"))
+    }
+
+    /// As in rsync: a pattern matches the end of a path, or with a leading slash all of it; with a trailing slash only a
+    /// directory. What is below an excluded directory is excluded, too.
+    pub(crate) fn excludes(&self, path: &str, is_directory: bool) -> bool {
+        let above = path.match_indices('/').filter_map(|(end, _)| Some((path.get(..end)?, true)));
+        above.chain([(path, is_directory)]).any(|(path, is_directory)| {
+            self.exclusions.iter().filter(|pattern| is_directory || !pattern.ends_with('/')).any(|pattern| {
+                let pattern = pattern.trim_end_matches('/');
+                match pattern.strip_prefix('/') {
+                    Some(whole) => matches_pattern(whole, path),
+                    None => matches_pattern(pattern, path) || matches_pattern(&format!("**/{pattern}"), path),
+                }
+            })
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn exclusions_mean_what_they_mean_to_rsync() {
+        let exclusions = ["*.iso", "/debug/", "os/images"].map(str::to_owned).into();
+        let source =
+            Config { url: "https://a.example".to_owned(), exclusions, ..Config::default() }.source().unwrap();
+        for (path, is_excluded) in [
+            ("a/b.iso", true),
+            ("debug/a", true),
+            ("debug", false),
+            ("a/debug/b", false),
+            ("9/os/images/x", true),
+            ("chaos/images", false),
+        ] {
+            assert_eq!(source.excludes(path, false), is_excluded, "{path}");
+        }
+    }
+}

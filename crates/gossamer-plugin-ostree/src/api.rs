@@ -1,0 +1,245 @@
+//! The management API under `/artifacts/ostree/api/v1`, compatible with Beskar's clients.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::routing::{get, post};
+use gossamer_sdk::Precondition;
+use gossamer_sdk::beskar::{Answer, ApiError, Parameters, required, swagger};
+use gossamer_sdk::sync::check_interval;
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use serde_json::{Value, json};
+
+use crate::plugin::{Ostree, Repository};
+use crate::settings::{Properties, Remote, Request, SETTINGS};
+
+/// The parameters of a call, whose `properties` are a `P`.
+#[derive(Debug, Deserialize)]
+struct Fields<P = IgnoredAny> {
+    repository: Option<String>,
+    remote_name: Option<String>,
+    properties: Option<P>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Remotes {
+    remotes: Option<Vec<Remote>>,
+}
+
+type Plugin = State<Arc<Ostree>>;
+
+pub(crate) fn router(plugin: Arc<Ostree>) -> Router {
+    let api = Router::new()
+        .route("/repository", get(read).post(create).delete(delete))
+        .route("/repository/refs", get(list_refs))
+        .route("/repository/remote", post(add_remote).put(replace_remote).delete(delete_remote))
+        .route("/repository/summary", post(summarise))
+        .route("/repository/sync", get(status).post(sync))
+        .route("/doc/swagger.yaml", swagger(include_str!("swagger.yaml")));
+    Router::new().nest("/artifacts/ostree/api/v1", api).with_state(plugin)
+}
+
+impl<P> Fields<P> {
+    fn repository(&self) -> Result<Repository, ApiError> {
+        Repository::from_parameter(self.repository.as_deref())
+    }
+
+    fn with_properties(self) -> Result<(Repository, P), ApiError> {
+        Ok((
+            self.repository()?,
+            self.properties.ok_or_else(|| ApiError::InvalidArgument("properties is missing".to_owned()))?,
+        ))
+    }
+}
+
+impl Ostree {
+    async fn write(
+        &self,
+        repository: &Repository,
+        properties: &Properties,
+        precondition: Precondition,
+    ) -> Result<(), ApiError> {
+        let written =
+            SETTINGS.write(self.store.registry(), repository.metadata(), properties, precondition).await?;
+        self.store.0.until_handled(repository, written).await
+    }
+
+    async fn change(
+        &self,
+        repository: &Repository,
+        change: impl FnOnce(&mut Properties) -> Result<(), ApiError>,
+    ) -> Result<Answer, ApiError> {
+        let (mut properties, precondition) = self.store.properties(repository).await?;
+        change(&mut properties)?;
+        self.write(repository, &properties, precondition).await.map(done)
+    }
+
+    async fn refs(&self, repository: &Repository) -> Result<Value, ApiError> {
+        Ok(self
+            .store
+            .refs(repository)
+            .await?
+            .iter()
+            .map(|(name, id)| json!({ "name": name, "commit": id.hex() }))
+            .collect())
+    }
+
+    /// In the words of Beskar, whose clients try again then.
+    fn ensure_idle(&self, repository: &Repository) -> Result<(), ApiError> {
+        self.scheduler
+            .ensure_idle(repository)
+            .map_err(|_| ApiError::Busy("repository is busy: syncing".to_owned()))
+    }
+}
+
+fn done((): ()) -> Answer {
+    Answer(json!({}))
+}
+
+async fn create(
+    State(plugin): Plugin,
+    Parameters(fields, _): Parameters<Fields<Remotes>>,
+) -> Result<Answer, ApiError> {
+    let ((repository, Remotes { remotes }), mut properties) =
+        (fields.with_properties()?, Properties::default());
+    remotes.into_iter().flatten().try_for_each(|remote| properties.add(remote))?;
+    if properties.remotes.is_empty() {
+        return Err(ApiError::InvalidArgument(
+            "remotes is missing; a repository without any is created by pushing it".to_owned(),
+        ));
+    }
+    match plugin.store.properties(&repository).await {
+        Err(ApiError::NotFound(_)) => plugin.write(&repository, &properties, Precondition::Nothing).await?,
+        Err(error) => return Err(error),
+        Ok(_) => return Err(ApiError::AlreadyExists(repository.to_string())),
+    }
+    plugin.store.summarise(&repository).await.map(done)
+}
+
+async fn read(State(plugin): Plugin, Parameters(fields, _): Parameters<Fields>) -> Result<Answer, ApiError> {
+    Ok(Answer(json!({ "properties": plugin.store.properties(&fields.repository()?).await?.0 })))
+}
+
+async fn delete(
+    State(plugin): Plugin,
+    Parameters(fields, _): Parameters<Fields>,
+) -> Result<(StatusCode, Answer), ApiError> {
+    let repository = fields.repository()?;
+    plugin.ensure_idle(&repository)?;
+    if let Err(missing @ ApiError::NotFound(_)) = plugin.store.properties(&repository).await
+        && !plugin.store.0.has_files(&repository).await?
+    {
+        return Err(missing);
+    }
+    plugin.store.0.delete_repository(&repository, true).await?;
+    Ok((StatusCode::ACCEPTED, plugin.scheduler.refresh(&repository).await.map(done)?))
+}
+
+async fn list_refs(
+    State(plugin): Plugin,
+    Parameters(fields, _): Parameters<Fields>,
+) -> Result<Answer, ApiError> {
+    let repository = fields.repository()?;
+    plugin.store.properties(&repository).await?;
+    Ok(Answer(json!({ "refs": plugin.refs(&repository).await? })))
+}
+
+async fn summarise(
+    State(plugin): Plugin,
+    Parameters(fields, _): Parameters<Fields>,
+) -> Result<Answer, ApiError> {
+    let repository = fields.repository()?;
+    plugin.store.properties(&repository).await?;
+    plugin.store.summarise(&repository).await.map(done)
+}
+
+async fn add_remote(
+    State(plugin): Plugin,
+    Parameters(fields, _): Parameters<Fields<Remote>>,
+) -> Result<Answer, ApiError> {
+    let (repository, remote) = fields.with_properties()?;
+    plugin.change(&repository, |properties| properties.add(remote)).await
+}
+
+async fn replace_remote(
+    State(plugin): Plugin,
+    Parameters(fields, _): Parameters<Fields<Remote>>,
+) -> Result<Answer, ApiError> {
+    let name = required("remote_name", fields.remote_name.as_deref())?.to_owned();
+    let (repository, remote) = fields.with_properties()?;
+    let replace = |properties: &mut Properties| {
+        properties.remotes.retain(|remote| remote.name != name);
+        properties.add(remote)
+    };
+    plugin.change(&repository, replace).await
+}
+
+async fn delete_remote(
+    State(plugin): Plugin,
+    Parameters(fields, _): Parameters<Fields>,
+) -> Result<Answer, ApiError> {
+    let name = required("remote_name", fields.remote_name.as_deref())?;
+    let remove = |properties: &mut Properties| {
+        properties.remote(name)?;
+        properties.remotes.retain(|remote| remote.name != name);
+        properties.sync.take_if(|sync| sync.remote == name);
+        Ok(())
+    };
+    plugin.change(&fields.repository()?, remove).await
+}
+
+async fn sync(
+    State(plugin): Plugin,
+    Parameters(fields, _): Parameters<Fields<Request>>,
+) -> Result<(StatusCode, Answer), ApiError> {
+    let (repository, mut request) = fields.with_properties()?;
+    plugin.ensure_idle(&repository)?;
+    let (mut properties, precondition) = plugin.store.properties(&repository).await?;
+    let every = properties.sync.as_ref().and_then(|sync| sync.sync_every_seconds).filter(|every| *every > 0);
+    let remote = match request.ephemeral_remote.take() {
+        Some(_) if request.sync_every_seconds.is_some() => {
+            return Err(ApiError::InvalidArgument("a schedule needs a named remote".to_owned()));
+        }
+        Some(remote) => {
+            properties.sync.take_if(|_| every.is_none());
+            remote
+        }
+        None => {
+            check_interval(request.sync_every_seconds.unwrap_or_default())?;
+            // A single sync leaves the one of a schedule as it is.
+            if request.sync_every_seconds.is_some() || every.is_none() {
+                properties.sync = Some(request.clone());
+            }
+            properties.remote(required("remote", Some(&request.remote))?)?.clone()
+        }
+    };
+    remote.url().and_then(|_| remote.keys()).map_err(ApiError::InvalidArgument)?;
+    plugin.write(&repository, &properties, precondition).await?;
+    let is_scheduled = request.sync_every_seconds.is_some_and(|every| every > 0);
+    match plugin.scheduler.begin(&repository, (remote, request)).await {
+        Err(ApiError::Aborted(_)) if is_scheduled => {} // the new schedule has begun it
+        begun => begun?,
+    }
+    Ok((StatusCode::ACCEPTED, done(())))
+}
+
+async fn status(
+    State(plugin): Plugin,
+    Parameters(fields, _): Parameters<Fields>,
+) -> Result<Answer, ApiError> {
+    let repository = fields.repository()?;
+    plugin.store.properties(&repository).await?;
+    let status = plugin.scheduler.status(&repository).await?;
+    let refs = if status.is_syncing || status.last.succeeded.is_none() {
+        json!([])
+    } else {
+        plugin.refs(&repository).await?
+    };
+    let mut record = status.record("objects");
+    record.insert("synced_refs".to_owned(), refs);
+    Ok(Answer(json!({ "sync_status": record })))
+}

@@ -1,0 +1,17 @@
+#![doc = include_str!("../README.md")]
+
+mod api;
+mod object;
+mod plugin;
+mod pull;
+mod refs;
+mod settings;
+mod variant;
+
+pub use plugin::Ostree;
+
+/// Runs the plugin until it exits. Not generic, so that it is optimised here even if its caller is not.
+#[inline(never)]
+pub fn main_with(options: gossamer_sdk::Options) -> std::process::ExitCode {
+    gossamer_sdk::main_with::<Ostree>(options)
+}

@@ -1,0 +1,127 @@
+//! Uploading and deleting the metadata that is not generated here: groups, advisories, modules …
+
+use std::io::Read;
+
+use axum::body::Body;
+use axum::http::HeaderMap;
+use axum::response::Response;
+use gossamer_sdk::beskar::ApiError;
+use gossamer_sdk::{BodyReader, ClientError, Conditions, Image, Manifest, Precondition, Tag};
+use serde_json::json;
+
+use crate::compressed;
+use crate::content::stored;
+use crate::mirror::walk::{Unreadable, Visit, walk};
+use crate::plugin::{EXTRA_CONFIG_TYPE, EXTRA_TYPE_PREFIX, Yum};
+use crate::repository::{Part, Repository};
+
+/// The tags and types that the plugin makes itself.
+const GENERATED: [&str; 6] = ["repomdxml", "properties", "sync", "primary", "filelists", "other"];
+
+/// Uncompressed. The advisories of a whole distribution have a few hundred megabytes.
+const BYTES_MAX: u64 = 4 << 30;
+
+/// How much of a file is read to find out what it is.
+const BEGINNING_BYTES: u64 = 64 << 10;
+
+impl Yum {
+    /// Replaces the repository's metadata of the type that is given, or that the content shows.
+    pub(crate) async fn put_extra(
+        &self,
+        (repository, name): (&Repository, &str),
+        kind: Option<String>,
+        headers: &HeaderMap,
+        body: Body,
+    ) -> Result<Response, ApiError> {
+        self.may_change(repository).await?;
+        let (registry, part) = (&self.context.registry, repository.metadata());
+        let (id, size) = registry.push_blob(part, body).await?;
+        let content = registry.blob(part, &id).await?.ok_or(ClientError::Nonsense("a blob is gone"))?;
+        let refuse = |reason: &str| ApiError::InvalidArgument(format!("{name:?} is refused: {reason}"));
+        let (found, ending) =
+            BodyReader::run(content, recognise).await?.map_err(|error| refuse(&error.to_string()))?;
+        let unknown = || {
+            refuse(
+                "it is neither a package nor comps, updateinfo or modules; name another type with --type (in the API: ?type=)",
+            )
+        };
+        let tag = tag(kind.as_deref().or(found.map(|(kind, _)| kind)).ok_or_else(unknown)?)?;
+        // Clients tell the compression from the name.
+        let title = format!("{tag}{}{ending}", found.map_or("", |(_, extension)| extension));
+        let image =
+            Image::of_file((EXTRA_CONFIG_TYPE, &format!("{EXTRA_TYPE_PREFIX}{tag}")), &title, (id, size));
+        let precondition = self.extra_precondition(repository, &tag, headers).await?;
+        let tagged =
+            registry.put_image_if(part, &tag, &image.map_err(ApiError::internal)?, precondition).await?;
+        let tagged = tagged.ok_or(ApiError::PreconditionFailed)?;
+        let is_listed =
+            self.until_listed((repository, Part::Repodata), (&tag, tagged.manifest), tagged.event).await?;
+        Ok(stored(is_listed, id, json!({ "type": tag, "id": id.hex(), "size": size })))
+    }
+
+    pub(crate) async fn delete_extra(
+        &self,
+        repository: &Repository,
+        kind: &str,
+        headers: &HeaderMap,
+    ) -> Result<(), ApiError> {
+        self.may_change(repository).await?;
+        let tag = tag(kind)?;
+        let precondition = self.extra_precondition(repository, &tag, headers).await?;
+        if !self.reconciler.delete(repository.metadata(), tag, precondition).await? {
+            return Err(ApiError::NotFound(format!("metadata of the type {kind}")));
+        }
+        self.publisher.until_visible(repository).await
+    }
+
+    async fn extra_precondition(
+        &self,
+        repository: &Repository,
+        tag: &Tag,
+        headers: &HeaderMap,
+    ) -> Result<Precondition, ApiError> {
+        let content = |manifest: &Manifest| manifest.layers().first().map(|layer| layer.digest);
+        Conditions::of(headers).present(&self.context.registry, (repository.metadata(), tag), content).await
+    }
+}
+
+fn tag(kind: &str) -> Result<Tag, ApiError> {
+    let tag = if kind == "group" { "comps" } else { kind }
+        .parse()
+        .ok()
+        .filter(|_| kind.len() <= 64 && !GENERATED.contains(&kind));
+    tag.ok_or_else(|| {
+        ApiError::InvalidArgument(format!("{kind:?} is not a type of metadata that can be uploaded"))
+    })
+}
+
+/// The type and the extension of a known kind of metadata.
+type Known = Option<(&'static str, &'static str)>;
+
+/// What a file is, and the ending for its compression. XML is read to its end: a broken file would stop every client.
+fn recognise(content: impl Read) -> Result<(Known, &'static str), Unreadable> {
+    let (content, ending) = compressed::open(content)?;
+    let (mut content, mut beginning) = (content.take(BYTES_MAX), Vec::new());
+    content.by_ref().take(BEGINNING_BYTES).read_to_end(&mut beginning)?;
+    let text = String::from_utf8_lossy(&beginning);
+    if !text.trim_start_matches('\u{feff}').trim_start().starts_with('<') {
+        let is_modules = text
+            .lines()
+            .any(|line| line.strip_prefix("document:").is_some_and(|rest| rest.contains("modulemd")));
+        std::io::copy(&mut content, &mut std::io::sink())?;
+        return Ok((is_modules.then_some(("modules", ".yaml")), ending));
+    }
+    let mut root = None;
+    walk(beginning.as_slice().chain(content), |visit| {
+        if let Visit::Open(element) = visit {
+            root.get_or_insert_with(|| element.local_name().as_ref().to_vec());
+        }
+        Ok(())
+    })?;
+    let kind = match root.as_deref() {
+        Some(b"comps") => Some("comps"),
+        Some(b"updates") => Some("updateinfo"),
+        _ => None,
+    };
+    Ok((kind.map(|kind| (kind, ".xml")), ending))
+}

@@ -1,0 +1,132 @@
+//! What promotion, snapshots and retention need to know about packages.
+
+use std::sync::Arc;
+
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use gossamer_sdk::beskar::ApiError;
+use gossamer_sdk::layout::Layout as _;
+use gossamer_sdk::lifecycle::{Hosted, Item, Newest, Role};
+use gossamer_sdk::reconcile::Reconciler;
+use gossamer_sdk::{Context, RepositoryName, TagEntry};
+use rpm_version::Evr;
+use time::OffsetDateTime;
+
+use crate::catchup::KnownContent;
+use crate::event::{self, Gone};
+use crate::intake;
+use crate::mirror::SYNC_TAG;
+use crate::package::Package;
+use crate::properties::{self, PROPERTIES_TAG};
+use crate::publisher::Publisher;
+use crate::repository::{Format, Part, Repository};
+use crate::table::{self, packages};
+
+const VERIFIED_AT_ONCE: usize = 4;
+
+/// Packages that are read at a time.
+const BATCH: u32 = 1_000;
+
+#[derive(Debug)]
+pub(crate) struct Packages {
+    pub(crate) context: Context,
+    pub(crate) reconciler: Reconciler<KnownContent>,
+    pub(crate) publisher: Publisher,
+}
+
+impl Hosted for Packages {
+    type Layout = Format;
+    type Version = Evr<'static>;
+
+    fn role(part: &str, entry: &TagEntry) -> Role {
+        match (part, entry.tag.as_str()) {
+            (Format::CONTENT, _) => Role::Content,
+            (Format::METADATA, PROPERTIES_TAG | SYNC_TAG) => Role::Private,
+            _ => Role::Index,
+        }
+    }
+
+    async fn ensure_hosted(&self, repository: &Repository) -> Result<(), ApiError> {
+        properties::for_uploads(&self.context, repository).await.map(drop)
+    }
+
+    async fn admit(
+        &self,
+        target: &Repository,
+        from: &RepositoryName,
+        entries: Vec<TagEntry>,
+    ) -> Result<(), ApiError> {
+        let Some(keys) = properties::for_uploads(&self.context, target).await? else { return Ok(()) };
+        let checks = entries.into_iter().map(|entry| {
+            let keys = Arc::clone(&keys);
+            async move {
+                let pushed =
+                    event::package(&entry.manifest, entry.digest, &entry.tag, OffsetDateTime::UNIX_EPOCH);
+                let pushed = pushed.map_err(|reason| {
+                    ApiError::FailedPrecondition(format!("{} is refused: {reason}", entry.tag))
+                })?;
+                match intake::verify(&self.context, (from, (pushed.id, pushed.size)), keys).await {
+                    Err(error) if error.is_final() => {
+                        Err(ApiError::FailedPrecondition(format!("{} is refused: {error}", pushed.file)))
+                    }
+                    verified => Ok(verified.map(drop)?),
+                }
+            }
+        });
+        stream::iter(checks).buffer_unordered(VERIFIED_AT_ONCE).try_collect().await
+    }
+
+    async fn settle(&self, repository: &Repository, _: &[RepositoryName]) -> Result<(), ApiError> {
+        let registry = &self.context.registry;
+        if registry.digests(repository.content(), None).await?.is_empty()
+            && registry.digests(repository.metadata(), None).await?.is_empty()
+        {
+            let repository = repository.clone();
+            self.context
+                .database
+                .write(move |c| table::remove(c, &repository, Part::Repodata, &Gone::Everything))
+                .await?;
+        }
+        for part in repository.parts() {
+            self.reconciler.recheck(part).await?;
+        }
+        self.publisher.until_visible(repository).await
+    }
+
+    async fn versions(
+        &self,
+        repository: &Repository,
+        newest: &mut Newest<Evr<'static>>,
+    ) -> Result<(), ApiError> {
+        self.reconciler.recheck(repository.content()).await?;
+        let mut after = String::new();
+        loop {
+            let name = repository.clone();
+            let read = move |c: &_| {
+                let with_epoch =
+                    |package: Package| Ok((packages::epoch(c, &name, &package.pushed.tag)?, package));
+                packages::list(c, &name, &after, BATCH)?
+                    .into_iter()
+                    .map(with_epoch)
+                    .collect::<Result<Vec<_>, _>>()
+            };
+            let batch = self.context.database.read(read).await?;
+            let Some((_, last)) = batch.last() else { return Ok(()) };
+            after = last.pushed.file.to_string();
+            // The streams of a module have their own versions of one name, and its metadata lists the packages.
+            for (epoch, Package { pushed, about }) in
+                batch.into_iter().filter(|(_, package)| !package.about.release.contains(".module"))
+            {
+                let item = Item {
+                    name: pushed.file.to_string(),
+                    part: repository.content().clone(),
+                    manifest: pushed.manifest,
+                };
+                newest.add(
+                    format!("{}.{}", about.name, about.architecture),
+                    Evr::new(epoch, about.version, about.release),
+                    item,
+                );
+            }
+        }
+    }
+}

@@ -1,0 +1,185 @@
+//! Downloads a file into the registry. If one server breaks off, another continues.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use axum::body::Body;
+use axum::http::StatusCode;
+use bytes::{Buf as _, Bytes};
+use futures::stream;
+use gossamer_egress::SendError;
+use gossamer_sdk::{Checksum, PluginError, RegistryClient, RepositoryName, Verifier};
+use reqwest::Response;
+
+use super::location::Location;
+use super::upstream::{ATTEMPTS_MAX, FetchError, Upstream, pause};
+use crate::repomd::Blob;
+
+/// How often a file with a wrong checksum is downloaded, each time from a server that has not sent a wrong one.
+const MISMATCHES_MAX: usize = 3;
+
+/// A file of the upstream, and what is known about it.
+#[derive(Clone, Copy)]
+pub(super) struct Wanted<'a> {
+    pub(super) location: &'a Location,
+    pub(super) checksum: Option<&'a Checksum>,
+    pub(super) size: Option<u64>,
+}
+
+struct Download {
+    upstream: Arc<Upstream>,
+    location: Location,
+    size: Option<u64>,
+    /// Bytes received.
+    offset: u64,
+    attempts: u32,
+    /// The server that is sending, its response, and how many bytes of it we already have.
+    sending: Option<(usize, Response, u64)>,
+    report: Report,
+}
+
+/// What the registry's client, which sees only the content, cannot tell about a download.
+#[derive(Clone, Default)]
+struct Report(Arc<Mutex<Facts>>);
+
+#[derive(Default)]
+struct Facts {
+    servers: BTreeSet<usize>,
+    verifier: Option<Verifier>,
+    ended: Option<FetchError>,
+}
+
+/// Stores a file in a repository of the registry, unless it is there.
+pub(super) async fn fetch(
+    upstream: &Arc<Upstream>,
+    (registry, to): (&RegistryClient, &RepositoryName),
+    Wanted { location, checksum, size }: Wanted<'_>,
+) -> Result<Blob, PluginError> {
+    // The registry computes this one anyway.
+    let digest = checksum.and_then(Checksum::digest);
+    if let Some(digest) = digest
+        && let Some(size) = registry.blob_size(to, &digest).await?
+    {
+        return Ok((digest, size));
+    }
+    let mut error = FetchError::NoServer;
+    for _ in 0..MISMATCHES_MAX {
+        let report = Report::default();
+        report.facts().verifier = checksum.filter(|_| digest.is_none()).map(Checksum::verifier);
+        let (upstream, location) = (Arc::clone(upstream), location.clone());
+        let download = Download {
+            upstream: Arc::clone(&upstream),
+            location: location.clone(),
+            size,
+            offset: 0,
+            attempts: 0,
+            sending: None,
+            report: report.clone(),
+        };
+        let pushed = registry.push_stream(to, download.into_body()).await;
+        let Facts { servers, verifier, ended } = std::mem::take(&mut *report.facts());
+        let pushed = pushed.map_err(|error| ended.map_or_else(|| PluginError::from(error), Into::into))?;
+        if digest.is_none_or(|digest| digest == pushed.0) && verifier.is_none_or(Verifier::matches) {
+            return Ok(pushed);
+        }
+        for index in servers {
+            error = FetchError::Checksum {
+                host: upstream.host(index, &location),
+                path: location.href().to_owned(),
+            };
+            upstream.failed(index, &error);
+        }
+    }
+    Err(error.into())
+}
+
+impl Report {
+    fn facts(&self) -> MutexGuard<'_, Facts> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Download {
+    fn into_body(self) -> Body {
+        Body::from_stream(stream::try_unfold(self, |mut download| async {
+            let next = download.next().await;
+            let report = download.report.clone();
+            let mut facts = report.facts();
+            match next {
+                Ok(piece) => {
+                    facts
+                        .verifier
+                        .iter_mut()
+                        .for_each(|verifier| verifier.update(piece.as_deref().unwrap_or_default()));
+                    Ok(piece.map(|piece| (piece, download)))
+                }
+                Err(error) => Err(io::Error::other(facts.ended.insert(error).to_string())),
+            }
+        }))
+    }
+
+    async fn next(&mut self) -> Result<Option<Bytes>, FetchError> {
+        loop {
+            let (index, ended) = match &mut self.sending {
+                Some((index, answer, known)) => match answer.chunk().await {
+                    Ok(Some(mut piece)) => {
+                        // A server without support for ranges starts from the beginning.
+                        let skipped = (*known).min(piece.len() as u64);
+                        *known -= skipped;
+                        piece.advance(skipped as usize);
+                        self.offset += piece.len() as u64;
+                        if self.size.is_some_and(|size| self.offset > size) {
+                            let (host, path) =
+                                (self.upstream.host(*index, &self.location), self.location.href().to_owned());
+                            return Err(FetchError::TooLong { host, path });
+                        }
+                        if piece.is_empty() {
+                            continue;
+                        }
+                        return Ok(Some(piece));
+                    }
+                    Ok(None) if self.size.is_none_or(|size| size == self.offset) => return Ok(None),
+                    Ok(None) => {
+                        (*index, SendError::connection(answer.url(), "the download was cut off").into())
+                    }
+                    Err(error) => (*index, SendError::lost(answer.url(), &error).into()),
+                },
+                None => match self.connect().await {
+                    Ok(()) => continue,
+                    Err(failed) => failed,
+                },
+            };
+            self.release();
+            self.upstream.failed(index, &ended);
+            self.attempts += 1;
+            if self.attempts >= ATTEMPTS_MAX {
+                return Err(ended);
+            }
+            tokio::time::sleep(pause(self.attempts - 1)).await;
+        }
+    }
+
+    async fn connect(&mut self) -> Result<(), (usize, FetchError)> {
+        let index = self.upstream.best();
+        let answer =
+            self.upstream.ask(index, &self.location, self.offset).await.map_err(|error| (index, error))?;
+        let known = if answer.status() == StatusCode::PARTIAL_CONTENT { 0 } else { self.offset };
+        self.report.facts().servers.insert(index);
+        self.upstream.busy(index, true);
+        self.sending = Some((index, answer, known));
+        Ok(())
+    }
+
+    fn release(&mut self) {
+        if let Some((index, ..)) = self.sending.take() {
+            self.upstream.busy(index, false);
+        }
+    }
+}
+
+impl Drop for Download {
+    fn drop(&mut self) {
+        self.release();
+    }
+}

@@ -1,0 +1,46 @@
+//! Gives the packages of a primary list locations in the mirror, where the upstream's would lead clients away. Pure.
+
+use std::io::{BufReader, Read, Write};
+
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use gossamer_sdk::Digest;
+use quick_xml::events::{BytesStart, Event};
+use quick_xml::{Reader, Writer};
+
+use super::index::PRIMARY_BYTES_MAX;
+use super::location::Location;
+use super::walk::Unreadable;
+use crate::compressed;
+
+/// The path at which the mirror serves a package.
+pub(super) fn path(location: &Location) -> String {
+    location.inside().unwrap_or_else(|| {
+        let origin = Digest::sha256(location.identity().as_bytes()).hex();
+        format!("Packages/{origin:.16}/{}", location.name())
+    })
+}
+
+/// Copies a list that has been read once already, into gzip.
+pub(super) fn rewrite(primary: impl Read, to: impl Write) -> Result<(), Unreadable> {
+    let mut reader =
+        Reader::from_reader(BufReader::new(compressed::open(primary)?.0.take(PRIMARY_BYTES_MAX)));
+    let (mut writer, mut buffer) = (Writer::new(GzEncoder::new(to, Compression::default())), Vec::new());
+    let relocated = |element: &BytesStart<'_>| {
+        Location::of(element)
+            .map(|location| BytesStart::new("location").with_attributes([("href", path(&location).as_str())]))
+    };
+    loop {
+        let mut event = reader.read_event_into(&mut buffer)?;
+        if event == Event::Eof {
+            return Ok(writer.into_inner().finish()?.flush()?);
+        }
+        if let Event::Empty(element) | Event::Start(element) = &mut event
+            && element.name().as_ref() == b"location"
+        {
+            *element = relocated(element)?;
+        }
+        writer.write_event(event)?;
+        buffer.clear();
+    }
+}

@@ -1,0 +1,278 @@
+//! Promotions and snapshots. Both copy tags, with the rights of the user who asks for it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use super::{Fields, Hosted, Lifecycle, Of, Role, SNAPSHOT_PART, last, parts};
+use crate::beskar::ApiError;
+use crate::layout::{Layout, Repository, TITLE};
+use crate::{
+    ClientError, Context, Digest, Document, Manifest, Precondition, RepositoryName, Tag, TagEntry,
+    matches_pattern,
+};
+
+const MARK_TYPE: &str = "application/vnd.gossamer.snapshot.v1+json";
+
+/// Written before the first tag is copied, so that an interrupted snapshot can be continued.
+const BEGUN: Document = Document::new("begun", MARK_TYPE, "dev.gossamer.snapshot");
+
+/// Written after the last one. From then on, cores refuse every change by a user.
+const FROZEN: Document = Document::new("frozen", MARK_TYPE, "dev.gossamer.snapshot");
+
+/// How often a snapshot is compared with a source that keeps changing.
+const PASSES_MAX: usize = 5;
+
+#[derive(PartialEq, Serialize, Deserialize)]
+struct Mark {
+    from: String,
+}
+
+/// The tags of a part, which are asked for in rising order.
+struct Tags<'a> {
+    context: &'a Context,
+    part: &'a RepositoryName,
+    /// None before the first page; empty after the last.
+    page: Option<BTreeMap<Tag, Digest>>,
+}
+
+/// Whether a repository is a snapshot, or is becoming one.
+pub async fn is_snapshot<L: Layout>(
+    context: &Context,
+    repository: &Repository<L>,
+) -> Result<bool, ClientError> {
+    let Ok(part) = repository.part(SNAPSHOT_PART) else { return Ok(false) };
+    Ok(!context.registry.digests(&part, None).await?.is_empty())
+}
+
+impl<H: Hosted> Lifecycle<H> {
+    /// Returns how many files were copied, and how many the target had already. A refusal changes nothing.
+    pub(super) async fn promote(
+        &self,
+        source: &Of<H>,
+        target: &Of<H>,
+        fields: &Fields,
+    ) -> Result<(u64, u64), ApiError> {
+        if is_snapshot(&self.context, target).await? {
+            return Err(ApiError::Aborted(format!("{target} is a snapshot, and does not change")));
+        }
+        self.format.ensure_hosted(target).await?;
+        let pairs = self.pairs(source, target).await?;
+        let (mut counts, mut unmatched) = ((0, 0), fields.names.iter().collect::<BTreeSet<_>>());
+        let mut changed = Vec::new();
+        for (from, to) in &pairs {
+            let (mut pages, mut present, before) =
+                (Pages::of(self, from), Tags::of(&self.context, to), counts.0);
+            while let Some(mut page) = pages.next().await? {
+                page.retain(|(entry, _)| {
+                    matches!(role::<H>(from, entry), Role::Content | Role::Pointer)
+                        && is_named(entry, &fields.names)
+                });
+                unmatched.retain(|pattern| {
+                    !page.iter().any(|(entry, _)| matches_pattern(pattern, title(&entry.manifest)))
+                });
+                let (named, due) = (page.len() as u64, self.due(page, &mut present, fields.force).await?);
+                counts = (counts.0 + due.len() as u64, counts.1 + named - due.len() as u64);
+                self.format.admit(target, from, due.into_iter().map(|(entry, ..)| entry).collect()).await?;
+            }
+            changed.extend((counts.0 > before).then(|| to.clone()));
+        }
+        if let Some(pattern) = unmatched.first() {
+            return Err(ApiError::NotFound(format!("{pattern:?} in {source}")));
+        }
+        if counts == (0, 0) {
+            return Err(ApiError::NotFound(format!("anything to promote in {source}")));
+        }
+        if fields.dry_run {
+            return Ok(counts);
+        }
+        for wanted in [Role::Content, Role::Pointer] {
+            for (from, to) in pairs.iter().filter(|(_, to)| changed.contains(to)).collect::<Vec<_>>() {
+                let (mut pages, mut present) = (Pages::of(self, from), Tags::of(&self.context, to));
+                while let Some(mut page) = pages.next().await? {
+                    page.retain(|(entry, _)| {
+                        role::<H>(from, entry) == wanted && is_named(entry, &fields.names)
+                    });
+                    let due = self.due(page, &mut present, fields.force).await?;
+                    self.context.registry.copy((from, to), due).await?;
+                }
+            }
+        }
+        self.format.settle(target, &changed).await.map(|()| counts)
+    }
+
+    /// Those of the entries that the target lacks.
+    async fn due(
+        &self,
+        page: Vec<(TagEntry, Bytes)>,
+        present: &mut Tags<'_>,
+        force: bool,
+    ) -> Result<Vec<(TagEntry, Bytes, Precondition)>, ApiError> {
+        let mut due = Vec::new();
+        for (entry, content) in page {
+            let Some(other) = present.at(&entry.tag).await? else {
+                due.push((entry, content, Precondition::Nothing));
+                continue;
+            };
+            let file = |manifest: &Manifest| manifest.layers().first().map(|layer| layer.digest);
+            if other == entry.digest
+                || self
+                    .context
+                    .registry
+                    .manifest(present.part, &other.into())
+                    .await?
+                    .is_some_and(|(_, other)| file(&other) == file(&entry.manifest))
+            {
+                continue;
+            }
+            if !(force && H::REPLACES) && role::<H>(present.part, &entry) != Role::Pointer {
+                let advice = if H::REPLACES {
+                    "to replace it, use --force (in the API: force)"
+                } else {
+                    "published files are never replaced"
+                };
+                return Err(ApiError::Aborted(format!(
+                    "the target has another {:?}; {advice}",
+                    title(&entry.manifest)
+                )));
+            }
+            due.push((entry, content, Precondition::Only(other)));
+        }
+        Ok(due)
+    }
+
+    /// Returns how many tags were copied.
+    pub(super) async fn snapshot(&self, source: &Of<H>, target: &Of<H>) -> Result<u64, ApiError> {
+        let (registry, marks, mark) =
+            (&self.context.registry, target.part(SNAPSHOT_PART)?, Mark { from: source.to_string() });
+        if !self.has_tags(source).await? {
+            return Err(ApiError::NotFound(source.to_string()));
+        }
+        let is_continued =
+            BEGUN.read::<Mark>(registry, &marks).await?.is_some_and(|(_, begun)| begun == mark)
+                && FROZEN.read::<Mark>(registry, &marks).await?.is_none();
+        if !is_continued {
+            if self.has_tags(target).await? {
+                return Err(ApiError::AlreadyExists(target.to_string()));
+            }
+            BEGUN.write(registry, &marks, &mark, Precondition::Nothing).await?;
+        }
+        let mut copied = 0;
+        for _ in 0..PASSES_MAX {
+            let (pairs, mut changes) = (self.pairs(source, target).await?, 0);
+            for (from, to) in &pairs {
+                let (added, removed) = self.make_equal(from, to).await?;
+                (copied, changes) = (copied + added, changes + added + removed);
+            }
+            if changes == 0 {
+                FROZEN.write(registry, &marks, &mark, Precondition::Nothing).await?;
+                return self
+                    .format
+                    .settle(target, &parts(&self.context, target).await?)
+                    .await
+                    .map(|()| copied);
+            }
+        }
+        Err(ApiError::Busy(format!("{source} keeps changing")))
+    }
+
+    /// Returns how many tags were copied, and how many removed.
+    async fn make_equal(&self, from: &RepositoryName, to: &RepositoryName) -> Result<(u64, u64), ApiError> {
+        let (mut pages, mut present, mut counts) =
+            (Pages::of(self, from), Tags::of(&self.context, to), (0, 0));
+        while let Some(page) = pages.next().await? {
+            let mut due = Vec::new();
+            for (entry, content) in page {
+                if role::<H>(from, &entry) != Role::Private
+                    && present.at(&entry.tag).await? != Some(entry.digest)
+                {
+                    due.push((entry, content, Precondition::Anything));
+                }
+            }
+            counts.0 += due.len() as u64;
+            self.context.registry.copy((from, to), due).await?;
+        }
+        let (mut pages, mut original) = (Pages::of(self, to), Tags::of(&self.context, from));
+        while let Some(page) = pages.next().await? {
+            for (entry, _) in page {
+                if role::<H>(to, &entry) != Role::Private && original.at(&entry.tag).await?.is_none() {
+                    self.context.registry.delete(to, &entry.tag.into()).await?;
+                    counts.1 += 1;
+                }
+            }
+        }
+        Ok(counts)
+    }
+
+    /// Each part that either repository has, in the source and in the target.
+    async fn pairs(
+        &self,
+        source: &Of<H>,
+        target: &Of<H>,
+    ) -> Result<Vec<(RepositoryName, RepositoryName)>, ApiError> {
+        let all = [parts(&self.context, source).await?, parts(&self.context, target).await?].concat();
+        let names: BTreeSet<_> = all
+            .iter()
+            .map(last)
+            .filter(|name| !name.starts_with("gossamer.") && !name.ends_with(".staged"))
+            .collect();
+        names.into_iter().map(|name| Ok((source.part(name)?, target.part(name)?))).collect()
+    }
+
+    async fn has_tags(&self, repository: &Of<H>) -> Result<bool, ApiError> {
+        for part in parts(&self.context, repository).await? {
+            if !self.context.registry.digests(&part, None).await?.is_empty() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}
+
+fn role<H: Hosted>(part: &RepositoryName, entry: &TagEntry) -> Role {
+    H::role(last(part), entry)
+}
+
+fn title(manifest: &Manifest) -> &str {
+    manifest.layers().first().and_then(|layer| layer.annotations.get(TITLE)).map_or("", String::as_str)
+}
+
+fn is_named(entry: &TagEntry, patterns: &[String]) -> bool {
+    patterns.is_empty() || patterns.iter().any(|pattern| matches_pattern(pattern, title(&entry.manifest)))
+}
+
+/// The tags of a part with their manifests, page by page.
+struct Pages<'a> {
+    context: &'a Context,
+    part: &'a RepositoryName,
+    after: Option<Tag>,
+}
+
+impl<'a> Pages<'a> {
+    fn of<H>(lifecycle: &'a Lifecycle<H>, part: &'a RepositoryName) -> Self {
+        Self { context: &lifecycle.context, part, after: None }
+    }
+
+    async fn next(&mut self) -> Result<Option<Vec<(TagEntry, Bytes)>>, ClientError> {
+        let page = self.context.registry.originals(self.part, self.after.as_ref()).await?;
+        self.after = page.last().map(|(entry, _)| entry.tag.clone());
+        Ok(self.after.is_some().then_some(page))
+    }
+}
+
+impl<'a> Tags<'a> {
+    fn of(context: &'a Context, part: &'a RepositoryName) -> Self {
+        Self { context, part, page: None }
+    }
+
+    async fn at(&mut self, tag: &Tag) -> Result<Option<Digest>, ClientError> {
+        loop {
+            let last = self.page.as_ref().map(|page| page.last_key_value().map(|(last, _)| last));
+            if last.is_some_and(|last| last.is_none_or(|last| tag <= last)) {
+                return Ok(self.page.as_ref().and_then(|page| page.get(tag)).copied());
+            }
+            self.page = Some(self.context.registry.digests(self.part, last.flatten()).await?);
+        }
+    }
+}

@@ -1,0 +1,140 @@
+//! Deletes the versions beyond those that a repository keeps: when that is set, and after each push.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, sleep};
+use tracing::{info, warn};
+
+use super::{Hosted, Item, Lifecycle, Newest, Of, is_snapshot};
+use crate::beskar::ApiError;
+use crate::{Chain, Document, Precondition};
+
+const PART: &str = "gossamer.retention";
+const SETTING: Document =
+    Document::new("retention", "application/vnd.gossamer.retention.v1+json", "dev.gossamer.retention")
+        .requiring("delete", &[""]);
+
+/// A burst of pushes is looked at once. Large repositories wait longer, so that this takes a fifth of the time at most.
+const PAUSE_MIN: Duration = Duration::from_secs(1);
+const PAUSE_FACTOR: u32 = 4;
+const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(10);
+
+const DELETES_AT_ONCE: usize = 16;
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Setting {
+    /// 0 for all.
+    keep_versions: u32,
+}
+
+impl<H: Hosted> Lifecycle<H> {
+    /// Reports that the repository with this name may have more versions than it keeps.
+    pub fn changed(&self, repository: &str) {
+        let mut changes = self.changes.lock().unwrap_or_else(PoisonError::into_inner);
+        if !changes.contains(repository) {
+            changes.insert(repository.to_owned());
+            self.changed.notify_one();
+        }
+    }
+
+    /// Reports the repository of an event once this effect is committed. It replaces the effect's own callback.
+    pub fn after(self: &Arc<Self>, event: &crate::Event, effect: crate::Effect) -> crate::Effect {
+        let (this, repository) = (Arc::clone(self), event.repository.clone());
+        effect.then(move || this.changed(gossamer_events::owner_key(&repository)))
+    }
+
+    pub(super) async fn kept(&self, repository: &Of<H>) -> Result<u32, ApiError> {
+        let Ok(part) = repository.part(PART) else { return Ok(0) };
+        Ok(SETTING
+            .read(&self.context.registry, &part)
+            .await?
+            .map_or(0, |(_, Setting { keep_versions })| keep_versions))
+    }
+
+    pub(super) async fn keep(
+        &self,
+        repository: &Of<H>,
+        keep_versions: u32,
+        is_dry_run: bool,
+    ) -> Result<Vec<Item>, ApiError> {
+        let surplus = self.surplus(repository, keep_versions).await?;
+        if !is_dry_run {
+            SETTING
+                .write(
+                    &self.context.registry,
+                    &repository.part(PART)?,
+                    &Setting { keep_versions },
+                    Precondition::Anything,
+                )
+                .await?;
+            self.delete(repository, &surplus).await?;
+        }
+        Ok(surplus)
+    }
+
+    async fn surplus(&self, repository: &Of<H>, keep: u32) -> Result<Vec<Item>, ApiError> {
+        let mut newest = Newest::new(keep as usize);
+        if keep > 0 {
+            if is_snapshot(&self.context, repository).await? {
+                return Err(ApiError::FailedPrecondition(format!(
+                    "{repository} is a snapshot, and keeps all that it has"
+                )));
+            }
+            self.format.ensure_hosted(repository).await?;
+            self.format.versions(repository, &mut newest).await?;
+        }
+        Ok(newest.surplus())
+    }
+
+    async fn delete(&self, repository: &Of<H>, items: &[Item]) -> Result<(), ApiError> {
+        if items.is_empty() {
+            return Ok(());
+        }
+        let deletes: Vec<_> = items
+            .iter()
+            .map(|Item { name, part, manifest }| async move {
+                self.context
+                    .registry
+                    .delete_manifest(part, manifest)
+                    .await
+                    .map(|_| info!(%repository, name, "Deleted an old version"))
+            })
+            .collect();
+        stream::iter(deletes).buffer_unordered(DELETES_AT_ONCE).try_collect::<()>().await?;
+        let parts: BTreeSet<_> = items.iter().map(|item| item.part.clone()).collect();
+        self.format.settle(repository, &Vec::from_iter(parts)).await
+    }
+
+    pub(super) async fn keep_trimming(self: Arc<Self>) {
+        let mut pause = PAUSE_MIN;
+        loop {
+            self.changed.notified().await;
+            sleep(pause).await;
+            let (began, mut least) = (Instant::now(), PAUSE_MIN);
+            let changes = std::mem::take(&mut *self.changes.lock().unwrap_or_else(PoisonError::into_inner));
+            for repository in changes.iter().filter_map(|name| name.parse::<Of<H>>().ok()).collect::<Vec<_>>()
+            {
+                let Err(error) = self.trim(&repository).await else { continue };
+                warn!(%repository, error = %Chain(&error), "Cannot delete old versions");
+                if matches!(error, ApiError::Unavailable(_) | ApiError::Busy(_)) {
+                    least = PAUSE_AFTER_FAILURE;
+                    self.changed(repository.as_str());
+                }
+            }
+            pause = (began.elapsed() * PAUSE_FACTOR).max(least);
+        }
+    }
+
+    async fn trim(&self, repository: &Of<H>) -> Result<(), ApiError> {
+        if !self.context.inbox.owns(repository.content()).await? {
+            return Ok(());
+        }
+        let surplus = self.surplus(repository, self.kept(repository).await?).await?;
+        self.context.inbox.as_owner(repository.content(), self.delete(repository, &surplus)).await?
+    }
+}

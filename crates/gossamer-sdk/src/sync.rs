@@ -1,0 +1,108 @@
+//! Repositories that follow an upstream, on demand and on a schedule. A format says only what one sync does.
+
+mod inventory;
+mod scheduler;
+mod staging;
+mod table;
+
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use serde_json::{Map, Value};
+
+pub use self::inventory::Inventory;
+pub use self::scheduler::Scheduler;
+pub use self::staging::Staging;
+pub use self::table::LastSync;
+use crate::beskar::{ApiError, written};
+use crate::layout::{Layout, Repository};
+use crate::{Digest, Document, PluginError};
+
+/// The rights that settings with a schedule require of their author.
+pub const RIGHTS: &str = "create,update,delete";
+
+/// The shortest interval between syncs, in seconds: upstreams block clients that ask more often.
+const EVERY_MIN: u64 = 60;
+
+/// What is particular to the syncs of one format.
+pub trait Synchroniser: Send + Sync + 'static {
+    type Layout: Layout;
+    /// What one sync is to do.
+    type Plan: Send + 'static;
+    /// Where the state of the last sync is kept for the next owner, in the metadata part.
+    const RECORD: Document;
+
+    /// The manifest of the repository's settings, and the seconds between its syncs, 0 without a schedule. None if it has
+    /// no upstream.
+    fn schedule(
+        &self,
+        repository: &Repository<Self::Layout>,
+    ) -> impl Future<Output = Result<Option<(Digest, u64)>, ApiError>> + Send;
+
+    /// The sync that the repository's settings describe.
+    fn plan(
+        &self,
+        repository: &Repository<Self::Layout>,
+    ) -> impl Future<Output = Result<Self::Plan, ApiError>> + Send;
+
+    /// Carries it out. It may be dropped at any await, and is then repeated. Users see the text of its error.
+    fn run(
+        &self,
+        repository: &Repository<Self::Layout>,
+        plan: Self::Plan,
+        progress: &Progress,
+    ) -> impl Future<Output = Result<(), PluginError>> + Send;
+}
+
+/// How far a sync is, in files.
+#[derive(Debug, Default)]
+pub struct Progress {
+    total: AtomicU64,
+    synced: AtomicU64,
+}
+
+/// The running sync of a repository, or else the last one.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Status {
+    pub is_syncing: bool,
+    pub last: LastSync,
+}
+
+/// Refuses an interval that is too short.
+pub fn check_interval(seconds: u64) -> Result<(), ApiError> {
+    let invalid =
+        || ApiError::InvalidArgument(format!("sync_every_seconds must be 0 or at least {EVERY_MIN}"));
+    (seconds == 0 || seconds >= EVERY_MIN).then_some(()).ok_or_else(invalid)
+}
+
+impl Progress {
+    /// Counts files that the upstream has.
+    pub fn found(&self, files: u64) {
+        self.total.fetch_add(files, Ordering::Relaxed);
+    }
+
+    /// Counts one that is stored here.
+    pub fn stored(&self) {
+        self.synced.fetch_add(1, Ordering::Relaxed);
+    }
+
+    fn counts(&self) -> [u64; 2] {
+        [&self.total, &self.synced].map(|count| count.load(Ordering::Relaxed))
+    }
+}
+
+impl Status {
+    /// Beskar's `sync_status`, with `total_{unit}` and `synced_{unit}`. Times are empty for what has not happened.
+    pub fn record(&self, unit: &str) -> Map<String, Value> {
+        let LastSync { started, ended, succeeded, total, synced, error } = &self.last;
+        let times = [("start_time", started), ("end_time", ended), ("success_time", succeeded)];
+        let times = times.map(|(key, time)| (key.to_owned(), time.map(written).unwrap_or_default().into()));
+        let others = [
+            ("syncing".to_owned(), self.is_syncing.into()),
+            (format!("total_{unit}"), (*total).into()),
+            (format!("synced_{unit}"), (*synced).into()),
+            ("sync_error".to_owned(), error.as_str().into()),
+        ];
+        times.into_iter().chain(others).collect()
+    }
+}

@@ -1,0 +1,332 @@
+//! Starts the syncs of the repositories that this instance owns, and continues those that were interrupted.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use futures::FutureExt as _;
+use futures::stream::{self, StreamExt as _};
+use time::OffsetDateTime;
+use tokio::sync::{Notify, watch};
+use tokio_util::sync::CancellationToken;
+use tracing::{Instrument as _, info, info_span, warn};
+
+use super::{LastSync, Progress, Status, Synchroniser, inventory, table};
+use crate::beskar::ApiError;
+use crate::layout::Repository;
+use crate::{Context, DocumentError, PluginError};
+
+/// How often the schedule is checked.
+const LOOK_EVERY: Duration = Duration::from_secs(10);
+
+/// Concurrent syncs that the schedule starts. Syncs started by people are not limited.
+const SYNCS_MAX: usize = 4;
+
+/// Repositories that are looked up concurrently after this instance has become their owner.
+const RESOLVED_AT_ONCE: usize = 8;
+
+/// How long an instance may take to learn that it owns a repository, after cores have begun to send it requests for it.
+const OWNED_WITHIN: Duration = Duration::from_secs(5);
+const OWNER_LOOK_EVERY: Duration = Duration::from_millis(100);
+
+type Of<S> = Repository<<S as Synchroniser>::Layout>;
+
+/// The syncs of one plugin, in its table `mirrors`. The plugin passes `on_start` and `on_stop` on, and calls
+/// [`refresh`](Self::refresh) for each event of a repository's settings.
+#[derive(Debug)]
+pub struct Scheduler<S> {
+    context: Context,
+    synchroniser: S,
+    running: Mutex<BTreeMap<String, Running>>,
+    changed: Notify,
+}
+
+#[derive(Clone, Debug)]
+struct Running {
+    started: OffsetDateTime,
+    progress: Arc<Progress>,
+    stop: CancellationToken,
+    /// Closed once the sync has ended.
+    ended: watch::Receiver<()>,
+}
+
+impl<S: Synchroniser> Scheduler<S> {
+    pub async fn start(context: &Context, synchroniser: S) -> Result<Arc<Self>, PluginError> {
+        context.database.migrate(table::SCHEMA).await?;
+        inventory::clear(context)?;
+        let scheduler = Arc::new(Self {
+            context: context.clone(),
+            synchroniser,
+            running: Mutex::default(),
+            changed: Notify::new(),
+        });
+        context.spawn(Arc::clone(&scheduler).keep_schedule());
+        Ok(scheduler)
+    }
+
+    pub fn synchroniser(&self) -> &S {
+        &self.synchroniser
+    }
+
+    /// The repository may have an upstream, and another instance may have synced it.
+    pub async fn on_start(&self, key: &str) {
+        self.write_or_warn(key, table::doubt).await;
+        self.changed.notify_one();
+    }
+
+    /// Returns once its sync no longer runs. The next owner continues it.
+    pub async fn on_stop(&self, key: &str) {
+        self.write_or_warn(key, table::forget).await; // first, or the schedule would continue it here
+        if let Some(running) = self.running(key) {
+            running.stop.cancel();
+            running.end().await;
+        }
+    }
+
+    async fn write_or_warn(&self, key: &str, write: fn(&rusqlite::Connection, &str) -> rusqlite::Result<()>) {
+        let Ok(repository) = key.parse::<Of<S>>() else { return };
+        if let Err(error) = self.context.database.write(move |c| write(c, repository.as_str())).await {
+            warn!(repository = key, %error, "Cannot record which instance syncs this repository");
+        }
+    }
+
+    /// Calls [`refresh`](Self::refresh) for an event of a repository's metadata.
+    pub async fn on_event(&self, event: &crate::Event) -> Result<(), crate::Retry> {
+        match Of::<S>::of(&event.repository)
+            .filter(|(repository, _)| *repository.metadata() == event.repository)
+        {
+            Some((repository, _)) => self.refresh(&repository).await.map_err(crate::Retry::later),
+            None => Ok(()),
+        }
+    }
+
+    /// Takes over the current settings. A sync of what no longer has an upstream stops: it would remove what users push.
+    pub async fn refresh(&self, repository: &Of<S>) -> Result<(), ApiError> {
+        let schedule = match self.synchroniser.schedule(repository).await {
+            Err(ApiError::FailedPrecondition(_)) => return Ok(()), // the next sync reports that they are unreadable
+            schedule => schedule?,
+        };
+        let (name, now) = (repository.to_string(), OffsetDateTime::now_utc());
+        self.context.database.write(move |c| table::learn(c, &name, schedule, now)).await?;
+        if let (None, Some(running)) = (schedule, self.running(repository.as_str())) {
+            running.stop.cancel();
+        }
+        self.changed.notify_one();
+        Ok(())
+    }
+
+    /// Starts a sync, with the rights of the user who asks for it.
+    pub async fn begin(self: &Arc<Self>, repository: &Of<S>, plan: S::Plan) -> Result<(), ApiError> {
+        self.ensure_owner(repository).await?;
+        let (ending, ended) = watch::channel(());
+        let started = OffsetDateTime::now_utc();
+        let running = Running { started, progress: Arc::default(), stop: CancellationToken::new(), ended };
+        // A new owner may not have handled the event of the settings yet.
+        let (name, schedule) = (repository.to_string(), self.synchroniser.schedule(repository).await?);
+        self.context.database.write(move |c| table::learn(c, &name, schedule, started)).await?;
+        self.resolve(repository).await?;
+        {
+            let mut all = self.all();
+            if all.contains_key(repository.as_str()) {
+                return Err(ApiError::Aborted(format!("{repository} is being synced")));
+            }
+            all.insert(repository.to_string(), running.clone());
+        }
+        let (this, repository) = (Arc::clone(self), repository.clone());
+        let span = info_span!("sync", %repository);
+        let work = async move {
+            this.run(&repository, plan, running).await;
+            this.all().remove(repository.as_str());
+            drop(ending);
+            this.changed.notify_one();
+        };
+        self.context.spawn(work.instrument(span).boxed());
+        Ok(())
+    }
+
+    /// Waits for the end of the running sync, and fails unless it has succeeded.
+    pub async fn outcome(&self, repository: &Of<S>) -> Result<(), ApiError> {
+        if let Some(running) = self.running(repository.as_str()) {
+            running.end().await;
+        }
+        let LastSync { ended, error, .. } = self.known_status(repository).await?.last;
+        if !error.is_empty() {
+            return Err(ApiError::FailedPrecondition(format!("the sync failed: {error}")));
+        }
+        let interrupted = || {
+            ApiError::Aborted(format!(
+                "the sync was interrupted: {repository} is no longer a mirror, or another instance continues it"
+            ))
+        };
+        ended.map(drop).ok_or_else(interrupted)
+    }
+
+    /// Refuses a change while the repository is being synced.
+    pub fn ensure_idle(&self, repository: &Of<S>) -> Result<(), ApiError> {
+        self.running(repository.as_str())
+            .map_or(Ok(()), |_| Err(ApiError::Aborted(format!("{repository} is being synced"))))
+    }
+
+    /// Fails while the repository changes hands: only the owner knows.
+    pub async fn status(&self, repository: &Of<S>) -> Result<Status, ApiError> {
+        self.ensure_owner(repository).await?;
+        self.known_status(repository).await
+    }
+
+    async fn known_status(&self, repository: &Of<S>) -> Result<Status, ApiError> {
+        self.resolve(repository).await?;
+        // Before the table is read: a sync that ends in between is then in one of them.
+        let (running, name) = (self.running(repository.as_str()), repository.to_string());
+        let last = self.context.database.read(move |c| table::last(c, &name)).await?;
+        // A new owner may be asked before `on_start` has told it to look.
+        let last = match last.filter(|last| last.started.is_some() || last.ended.is_some()) {
+            Some(last) => last,
+            None => self.recorded(repository).await?.unwrap_or_default(),
+        };
+        if let Some(Running { started, progress, .. }) = running {
+            let [total, synced] = progress.counts();
+            let last =
+                LastSync { started: Some(started), ended: None, total, synced, error: String::new(), ..last };
+            return Ok(Status { is_syncing: true, last });
+        }
+        // After an interruption, such as a change of the owner, it continues within moments.
+        Ok(Status { is_syncing: last.started.is_some() && last.ended.is_none(), last })
+    }
+
+    async fn ensure_owner(&self, repository: &Of<S>) -> Result<(), ApiError> {
+        let waiting = async {
+            while !self.context.inbox.owns(repository.content()).await? {
+                tokio::time::sleep(OWNER_LOOK_EVERY).await;
+            }
+            Ok(())
+        };
+        let elsewhere = |_| Err(ApiError::Busy(format!("the owner of {repository} is changing")));
+        tokio::time::timeout(OWNED_WITHIN, waiting).await.unwrap_or_else(elsewhere)
+    }
+
+    /// Reads schedule and last sync from the registry, unless that was done since this instance is the owner.
+    async fn resolve(&self, repository: &Of<S>) -> Result<(), ApiError> {
+        let name = repository.to_string();
+        if !self.context.database.read(move |c| table::is_doubtful(c, &name)).await? {
+            return Ok(());
+        }
+        let (schedule, last) =
+            (self.synchroniser.schedule(repository).await?, self.recorded(repository).await?);
+        let (name, now) = (repository.to_string(), OffsetDateTime::now_utc());
+        Ok(self
+            .context
+            .database
+            .write(move |c| table::resolve(c, &name, (schedule, last.as_ref()), now))
+            .await?)
+    }
+
+    /// The last sync, by whichever instance.
+    async fn recorded(&self, repository: &Of<S>) -> Result<Option<LastSync>, ApiError> {
+        match S::RECORD.read(&self.context.registry, repository.metadata()).await {
+            // Losing a damaged record costs no more than an early sync. One of a newer release must not be replaced.
+            Err(DocumentError::Unreadable { reason, .. }) if !reason.contains("format version") => Ok(None),
+            read => Ok(read?.map(|(_, last)| last)),
+        }
+    }
+
+    async fn run(&self, repository: &Of<S>, plan: S::Plan, Running { started, progress, stop, .. }: Running) {
+        let attempt = async {
+            let name = repository.to_string();
+            self.context.database.write(move |c| table::started(c, &name, started)).await?;
+            self.share(repository).await?;
+            // What a former owner publishes is refused.
+            self.context
+                .inbox
+                .as_owner(repository.content(), self.synchroniser.run(repository, plan, &progress))
+                .await?
+        };
+        let Some(outcome) = stop.run_until_cancelled(attempt.boxed()).await else { return };
+        let [total, synced] = progress.counts();
+        let error = outcome.err().map(|error: PluginError| crate::Chain(error.as_ref()).to_string());
+        match &error {
+            None => info!(total, "Synced"),
+            Some(error) => warn!(error, total, synced, "A sync failed"),
+        }
+        self.record_end(repository, (total, synced, error.unwrap_or_default())).await;
+    }
+
+    /// Failures are only logged: at worst the sync is repeated.
+    async fn record_end(&self, repository: &Of<S>, (total, synced, error): (u64, u64, String)) {
+        let (name, now) = (repository.to_string(), OffsetDateTime::now_utc());
+        let recorded = async {
+            self.context
+                .database
+                .write(move |c| table::ended(c, &name, (total, synced, &error), now))
+                .await?;
+            self.share(repository).await
+        };
+        if let Err(error) = recorded.await {
+            warn!(%repository, error = %crate::Chain(&error), "Cannot record the result of a sync");
+        }
+    }
+
+    /// Stores the state of the last sync in the registry, for the next owner.
+    async fn share(&self, repository: &Of<S>) -> Result<(), ApiError> {
+        let name = repository.to_string();
+        let Some(last) = self.context.database.read(move |c| table::last(c, &name)).await? else {
+            return Ok(());
+        };
+        let record = S::RECORD;
+        let write = record.replace(&self.context.registry, repository.metadata(), &last);
+        self.context.inbox.as_owner(repository.content(), write).await?
+    }
+
+    async fn keep_schedule(self: Arc<Self>) {
+        loop {
+            if let Err(error) = self.begin_due().await {
+                warn!(%error, "Cannot read which syncs are due");
+            }
+            tokio::select! {
+                () = self.changed.notified() => {}
+                () = tokio::time::sleep(LOOK_EVERY) => {}
+            }
+        }
+    }
+
+    async fn begin_due(self: &Arc<Self>) -> Result<(), crate::DatabaseError> {
+        let parsed =
+            |names: Vec<String>| names.iter().filter_map(|name| name.parse().ok()).collect::<Vec<Of<S>>>();
+        let doubtful = parsed(self.context.database.read(table::doubtful).await?);
+        let resolve = |repository: Of<S>| async move {
+            if let Err(error) = self.resolve(&repository).await {
+                warn!(%repository, %error, "Cannot determine whether this is a mirror, will retry");
+            }
+        };
+        stream::iter(doubtful).for_each_concurrent(RESOLVED_AT_ONCE, resolve).await;
+        let now = OffsetDateTime::now_utc();
+        for repository in parsed(self.context.database.read(move |c| table::due(c, now)).await?) {
+            let is_busy = self.all().len() >= SYNCS_MAX || self.running(repository.as_str()).is_some();
+            if is_busy || !self.context.inbox.owns(repository.content()).await? {
+                continue;
+            }
+            match async { self.begin(&repository, self.synchroniser.plan(&repository).await?).await }.await {
+                Ok(()) => {}
+                // Its settings have to change first, so whoever asks for the status should know.
+                Err(ApiError::FailedPrecondition(reason)) => {
+                    self.record_end(&repository, (0, 0, reason)).await
+                }
+                Err(error) => warn!(%repository, %error, "Cannot start a sync that is due"),
+            }
+        }
+        Ok(())
+    }
+
+    fn running(&self, repository: &str) -> Option<Running> {
+        self.all().get(repository).cloned()
+    }
+
+    fn all(&self) -> MutexGuard<'_, BTreeMap<String, Running>> {
+        self.running.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Running {
+    async fn end(mut self) {
+        while self.ended.changed().await.is_ok() {}
+    }
+}

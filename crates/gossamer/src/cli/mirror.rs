@@ -1,0 +1,50 @@
+//! What can be typed after `gossamer mirror`.
+
+use clap::{Args, Subcommand};
+
+#[derive(Clone, Debug, Subcommand)]
+pub(crate) enum Mirror {
+    /// Create a mirror, or change its upstream. With `--every`, the first sync begins at once.
+    Set(MirrorSet),
+    /// List what a sync would add and remove.
+    Plan {
+        /// The mirror: `rocky`.
+        repository: String,
+    },
+    /// Synchronise a mirror and wait for it. Only what has changed is downloaded.
+    Sync {
+        /// The mirror: `rocky`.
+        repository: String,
+        /// Start the synchronisation and return at once.
+        #[arg(long)]
+        detach: bool,
+    },
+    /// Show the progress of a running synchronisation, or the result of the last one.
+    Status {
+        /// The mirror: `rocky`.
+        repository: String,
+    },
+}
+
+#[derive(Clone, Debug, Args)]
+pub(crate) struct MirrorSet {
+    /// The mirror: `rocky`.
+    pub repository: String,
+    /// `rsync://HOST/MODULE/PATH`, an HTTP directory with index pages, or another mirror's `/artifacts/mirror/web/v1/NAME`.
+    pub url: String,
+    /// With rsync: where the same tree is served over HTTP, for downloads in parallel.
+    #[arg(long, value_name = "URL")]
+    pub http_url: Option<String>,
+    /// The directory of the mirror that gets this upstream. Upstreams with other destinations stay.
+    #[arg(long, value_name = "DIRECTORY")]
+    pub destination: Option<String>,
+    /// Leave out what matches, as rsync would: `*.iso`, `/debug/`. May be repeated.
+    #[arg(long = "exclude", value_name = "PATTERN")]
+    pub exclusions: Vec<String>,
+    /// Synchronise automatically, this long after each run: a number with s, m, h or d; `0s` for never.
+    #[arg(long, value_name = "DURATION")]
+    pub every: Option<String>,
+    /// Proceed even if the repository has pushed files. The first sync deletes those that the upstream lacks.
+    #[arg(long)]
+    pub force: bool,
+}

@@ -1,0 +1,44 @@
+//! What can be typed after `gossamer repo`.
+
+use clap::Subcommand;
+
+#[derive(Clone, Debug, Subcommand)]
+pub(crate) enum Repo {
+    /// Add the files of one repository to another of the same format. No bytes are copied.
+    Promote {
+        /// The source, with its plugin: `yum/testing`.
+        from: String,
+        /// The target: `yum/stable`.
+        to: String,
+        /// Only the files with these names; `*` matches any characters but a slash.
+        names: Vec<String>,
+        /// Replace files of the target that have other content.
+        #[arg(long)]
+        force: bool,
+        /// Check and count, but change nothing.
+        #[arg(long)]
+        dry_run: bool,
+    },
+    /// Make a repository that has what another has now, and never changes.
+    Snapshot {
+        /// The source, with its plugin: `yum/stable`.
+        from: String,
+        /// The new repository: `yum/stable-2026-q1`.
+        to: String,
+    },
+    /// Delete a snapshot with everything in it.
+    DeleteSnapshot {
+        /// The snapshot, with its plugin: `yum/stable-2026-q1`.
+        repository: String,
+    },
+    /// Show or set how many versions of each package or file a repository keeps. Older ones are deleted, now and later.
+    Keep {
+        /// The repository, with its plugin: `yum/nightly`.
+        repository: String,
+        /// 0 for all.
+        versions: Option<u32>,
+        /// Only list what would be deleted.
+        #[arg(long, requires = "versions")]
+        dry_run: bool,
+    },
+}

@@ -1,0 +1,229 @@
+//! One repository of a plugin with Beskar's API: its properties and its syncs.
+
+use std::fmt;
+use std::io::IsTerminal as _;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use reqwest::{Method, RequestBuilder};
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+use super::answer::text;
+use crate::api::Api;
+use crate::cli::Output;
+use crate::exit::{Class, Failure};
+use crate::print;
+
+/// Interval between status requests while waiting for a sync.
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+
+/// How long the status may be unavailable while waiting for a sync: another instance of the plugin has to take over the
+/// repository, or the core restarts.
+const ABSENT_MAX: Duration = Duration::from_secs(60);
+
+pub(super) struct Managed<'a> {
+    api: &'a Api,
+    plugin: &'a str,
+    /// `artifacts/<plugin>/…`
+    pub(super) name: String,
+}
+
+/// The syncs of a repository.
+pub(super) struct Syncs<'a> {
+    pub(super) repository: Managed<'a>,
+    /// The call that reports the status.
+    pub(super) status: &'static str,
+    /// What the status counts.
+    pub(super) unit: &'static str,
+}
+
+impl<'a> Managed<'a> {
+    /// `repository` may be given in full.
+    pub(super) fn new(api: &'a Api, plugin: &'a str, repository: &str) -> Self {
+        let (prefix, repository) = (format!("artifacts/{plugin}/"), repository.trim_matches('/'));
+        Self {
+            api,
+            plugin,
+            name: format!("{prefix}{}", repository.strip_prefix(&prefix).unwrap_or(repository)),
+        }
+    }
+
+    /// `call` is empty, or begins with a slash.
+    fn request(&self, method: Method, call: &str) -> RequestBuilder {
+        self.api.request(method, &format!("/artifacts/{}/api/v1/repository{call}", self.plugin))
+    }
+
+    fn get(&self, call: &str) -> RequestBuilder {
+        self.request(Method::GET, call).query(&[("repository", &self.name)])
+    }
+
+    pub(super) async fn read(&self, call: &str) -> anyhow::Result<Value> {
+        self.api.send(self.get(call)).await?.json().await.context("the plugin's answer is not JSON")
+    }
+
+    /// Sends these fields and the repository's name.
+    pub(super) async fn call(&self, method: Method, call: &str, fields: Value) -> anyhow::Result<Value> {
+        let answer = self.api.send(self.request(method, call).json(&self.named(fields))).await?;
+        answer.json().await.context("the plugin's answer is not JSON")
+    }
+
+    fn named(&self, mut fields: Value) -> Value {
+        fields
+            .as_object_mut()
+            .into_iter()
+            .for_each(|fields| drop(fields.insert("repository".to_owned(), json!(self.name))));
+        fields
+    }
+
+    /// None if there is no such repository.
+    pub(super) async fn properties(&self) -> anyhow::Result<Option<Value>> {
+        let Some(answer) = self.api.find(self.get("")).await? else { return Ok(None) };
+        let mut answer: Value = answer.json().await.context("the plugin's answer is not JSON")?;
+        Ok(Some(answer.get_mut("properties").map(Value::take).unwrap_or_default()))
+    }
+
+    /// Changes the properties, and creates the repository if it does not exist. Returns what was sent.
+    pub(super) async fn change(&self, properties: Value, force: bool) -> anyhow::Result<Value> {
+        let fields = if force {
+            json!({ "properties": properties, "force": true })
+        } else {
+            json!({ "properties": properties })
+        };
+        let method = match self.properties().await {
+            Ok(Some(_)) => Method::PUT,
+            Ok(None) => Method::POST,
+            Err(_) if force => Method::PUT, // the stored ones may be unreadable
+            Err(error) => return Err(error),
+        };
+        self.call(method, "", fields.clone()).await.map(|_| self.named(fields))
+    }
+
+    /// Says that it is a mirror now, and what to do next.
+    pub(super) fn announce(&self, sent: &Value, output: Output) -> anyhow::Result<()> {
+        let Self { plugin, name, .. } = self;
+        let is_scheduled = sent
+            .pointer("/properties/sync_every_seconds")
+            .and_then(Value::as_u64)
+            .is_some_and(|every| every > 0);
+        match output {
+            Output::Text if is_scheduled => {
+                println!("{name} is a mirror, and syncs by itself. See `gossamer {plugin} status {name}`.")
+            }
+            Output::Text => println!("{name} is a mirror. Update it with `gossamer {plugin} sync {name}`."),
+            Output::Json => print::json(sent)?,
+        }
+        Ok(())
+    }
+}
+
+impl fmt::Display for Managed<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.name)
+    }
+}
+
+impl Syncs<'_> {
+    /// Awaits `begin`, unless a sync is running already, perhaps on schedule. Then shows how it goes.
+    pub(super) async fn run(
+        &self,
+        begin: impl Future<Output = anyhow::Result<Value>>,
+        detach: bool,
+        output: Output,
+    ) -> anyhow::Result<()> {
+        let before = self.status().await?;
+        if !is_syncing(&before)
+            && let Err(error) = begin.await
+        {
+            // The schedule may have started one in the meantime.
+            let has_begun =
+                |now: Value| is_syncing(&now) || now.get("start_time") != before.get("start_time");
+            if !self.status().await.is_ok_and(has_begun) {
+                return Err(error.context(format!("cannot sync {}", self.repository)));
+            }
+        }
+        self.watch(detach, output).await
+    }
+
+    /// Shows the status: now, or when the sync has ended. Then its failure is the command's.
+    pub(super) async fn watch(&self, now: bool, output: Output) -> anyhow::Result<()> {
+        let status = if now { self.status().await? } else { self.follow().await? };
+        match output {
+            Output::Json => print::json(&status)?,
+            Output::Text => println!("{}", self.described(&status)),
+        }
+        let (error, advice) = (
+            text(&status, "sync_error"),
+            "Clients still see the previous state. Sync again to continue where it stopped.",
+        );
+        if now || error.is_empty() {
+            Ok(())
+        } else {
+            Err(Failure::new(Class::Failed, error).advise(advice).into())
+        }
+    }
+
+    async fn status(&self) -> anyhow::Result<Value> {
+        let status = self.repository.read(self.status).await?.get_mut("sync_status").map(Value::take);
+        status.context("the plugin's answer is not a status")
+    }
+
+    /// Waits until the sync ends, and shows its progress on a terminal.
+    async fn follow(&self) -> anyhow::Result<Value> {
+        let is_watched = std::io::stderr().is_terminal();
+        let is_unavailable = |error: &anyhow::Error| {
+            error.downcast_ref::<Failure>().is_some_and(|failure| failure.class == Class::Unavailable)
+        };
+        let mut answered = Instant::now();
+        loop {
+            match self.status().await {
+                Ok(status) => {
+                    answered = Instant::now();
+                    if is_watched {
+                        eprint!(
+                            "\r{} {}",
+                            self.progress(&status),
+                            if is_syncing(&status) { "" } else { "\n" }
+                        );
+                    }
+                    if !is_syncing(&status) {
+                        return Ok(status);
+                    }
+                }
+                Err(error) if is_unavailable(&error) && answered.elapsed() < ABSENT_MAX => {}
+                Err(error) => return Err(error),
+            }
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+    }
+
+    fn progress(&self, status: &Value) -> String {
+        let [synced, total] =
+            ["synced", "total"].map(|count| text(status, &format!("{count}_{}", self.unit)));
+        format!("{synced} of {total} {}", self.unit)
+    }
+
+    /// The status for people.
+    fn described(&self, status: &Value) -> String {
+        let [started, ended, succeeded, error] =
+            ["start_time", "end_time", "success_time", "sync_error"].map(|key| text(status, key));
+        let seen = if succeeded.is_empty() {
+            String::new()
+        } else {
+            format!("\nClients see the state of {succeeded}.")
+        };
+        if is_syncing(status) {
+            format!("Syncing since {started}: {}.{seen}", self.progress(status))
+        } else if started.is_empty() {
+            "Never synced.".to_owned()
+        } else if error.is_empty() {
+            format!("Synced {} {} at {ended}.", text(status, &format!("total_{}", self.unit)), self.unit)
+        } else {
+            format!("Failed at {ended} after {}: {error}{seen}", self.progress(status))
+        }
+    }
+}
+
+fn is_syncing(status: &Value) -> bool {
+    status.get("syncing") == Some(&Value::Bool(true))
+}

@@ -1,0 +1,66 @@
+//! `gossamer mirror`: mirrors of trees of files, with the API of the mirror plugin.
+
+use serde_json::{Map, Value, json};
+
+use super::answer::{items, text};
+use super::managed::{Managed, Syncs};
+use super::token::seconds;
+use crate::api::Api;
+use crate::cli::{Mirror, MirrorSet, Output};
+use crate::print;
+
+pub(super) async fn run(command: Mirror, api: &Api, output: Output) -> anyhow::Result<()> {
+    let syncs = |name: &str| Syncs {
+        repository: Managed::new(api, "mirror", name),
+        status: "/sync:status",
+        unit: "files",
+    };
+    match command {
+        Mirror::Set(options) => set(options, api, output).await,
+        Mirror::Plan { repository } => plan(&syncs(&repository).repository, output).await,
+        Mirror::Sync { repository, detach } => {
+            let syncs = syncs(&repository);
+            syncs.run(syncs.repository.read("/sync"), detach, output).await
+        }
+        Mirror::Status { repository } => syncs(&repository).watch(true, output).await,
+    }
+}
+
+async fn set(options: MirrorSet, api: &Api, output: Output) -> anyhow::Result<()> {
+    let MirrorSet { repository, url, http_url, destination, exclusions, every, force } = options;
+    let (repository, destination) =
+        (Managed::new(api, "mirror", &repository), destination.unwrap_or_default());
+    let present = repository
+        .properties()
+        .await
+        .or_else(|error| if force { Ok(None) } else { Err(error) })?
+        .unwrap_or_default();
+    let mut configs: Vec<_> = items(&present, "mirror_configs").cloned().collect();
+    let new = json!({ "url": url, "http_url": http_url.unwrap_or_default(), "destination": destination, "exclusions": exclusions });
+    match configs
+        .iter_mut()
+        .find(|config| text(config, "destination").trim_matches('/') == destination.trim_matches('/'))
+    {
+        Some(config) => *config = new,
+        None => configs.push(new),
+    }
+    let mut properties =
+        Map::from_iter([("mirror".to_owned(), json!(true)), ("mirror_configs".to_owned(), json!(configs))]);
+    if let Some(every) = every {
+        properties.insert("sync_every_seconds".to_owned(), seconds(&every)?.into());
+    }
+    repository.announce(&repository.change(properties.into(), force).await?, output)
+}
+
+async fn plan(repository: &Managed<'_>, output: Output) -> anyhow::Result<()> {
+    let answer = repository.read("/sync:plan").await?;
+    let plan = answer.get("sync_plan").unwrap_or(&Value::Null);
+    if output == Output::Json {
+        return print::json(plan);
+    }
+    for (key, sign) in [("add", '+'), ("remove", '-')] {
+        items(plan, key).filter_map(Value::as_str).for_each(|name| println!("{sign} {name}"));
+    }
+    eprintln!("{} to add, {} to remove.", items(plan, "add").count(), items(plan, "remove").count());
+    Ok(())
+}

@@ -1,0 +1,85 @@
+//! `gossamer repo`: promotion, snapshots and retention, which the plugins of all formats have.
+
+use anyhow::Context as _;
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::answer::{items, text};
+use super::managed::Managed;
+use crate::api::Api;
+use crate::cli::{Output, Repo};
+use crate::print;
+
+pub(super) async fn run(command: Repo, api: &Api, output: Output) -> anyhow::Result<()> {
+    let (answer, sentence) = match &command {
+        Repo::Promote { from, to, names, force, dry_run } => {
+            let (from, to) = pair(api, from, to)?;
+            let fields = json!({ "from": from.name, "names": names, "force": force, "dry_run": dry_run });
+            let answer = to.call(Method::POST, "/promote", fields).await?;
+            let (done, copied, present) = (
+                if *dry_run { "Would promote" } else { "Promoted" },
+                text(&answer, "copied"),
+                text(&answer, "present"),
+            );
+            (answer, format!("{done} {copied} files to {to}, which had {present} already."))
+        }
+        Repo::Snapshot { from, to } => {
+            let (from, to) = pair(api, from, to)?;
+            (
+                to.call(Method::POST, "/snapshot", json!({ "from": from.name })).await?,
+                format!("{to} is a snapshot of {from}."),
+            )
+        }
+        Repo::DeleteSnapshot { repository } => {
+            let repository = named(api, repository)?;
+            (repository.call(Method::DELETE, "/snapshot", json!({})).await?, format!("Deleted {repository}."))
+        }
+        Repo::Keep { repository, versions, dry_run } => {
+            let repository = named(api, repository)?;
+            let answer = match versions {
+                Some(keep) => {
+                    repository
+                        .call(Method::PUT, "/retention", json!({ "keep_versions": keep, "dry_run": dry_run }))
+                        .await?
+                }
+                None => repository.read("/retention").await?,
+            };
+            let (deleted, keeps) =
+                if *dry_run { ("Would delete", "would keep") } else { ("Deleted", "keeps") };
+            let lines: String = items(&answer, "deleted")
+                .filter_map(Value::as_str)
+                .map(|name| format!("{deleted} {name}\n"))
+                .collect();
+            let kept = answer.get("keep_versions").and_then(Value::as_u64).filter(|kept| *kept > 0);
+            (
+                answer,
+                format!(
+                    "{lines}{repository} {keeps} {} versions.",
+                    kept.map_or("all".to_owned(), |kept| format!("the last {kept}"))
+                ),
+            )
+        }
+    };
+    match output {
+        Output::Json => print::json(&answer)?,
+        Output::Text => println!("{sentence}"),
+    }
+    Ok(())
+}
+
+fn split(name: &str) -> anyhow::Result<(&str, &str)> {
+    let name = name.trim_matches('/');
+    let split = name.strip_prefix("artifacts/").unwrap_or(name).split_once('/');
+    split
+        .filter(|(plugin, _)| plugin.parse::<gossamer_oci::PluginName>().is_ok())
+        .with_context(|| format!("name {name:?} with its plugin, as in yum/{name}"))
+}
+
+fn named<'a>(api: &'a Api, name: &'a str) -> anyhow::Result<Managed<'a>> {
+    split(name).map(|(plugin, repository)| Managed::new(api, plugin, repository))
+}
+
+fn pair<'a>(api: &'a Api, from: &'a str, to: &'a str) -> anyhow::Result<(Managed<'a>, Managed<'a>)> {
+    anyhow::ensure!(split(from)?.0 == split(to)?.0, "{from} and {to} belong to different plugins");
+    Ok((named(api, from)?, named(api, to)?))
+}

@@ -1,0 +1,42 @@
+# Routes requests for mirrored trees of files.
+#
+#   GET HEAD  /artifacts/mirror/web/v1/<repository>/<path>              a file: the blob, directly from the registry;
+#                                                                       a directory or a link: the plugin
+#   GET HEAD  /artifacts/mirror/<repository>/<directories>/file/<name>  the same, in Beskar's other form
+#   any       /artifacts/mirror/api/v1/...                              see management.rego
+#
+# A file is tagged with the MD5 of its path, in the OCI repository artifacts/mirror/<repository>/files.
+package router
+
+import rego.v1
+
+default output := {
+	"action": "not_found",
+	"reason": "no such path: files are at /artifacts/mirror/web/v1/REPOSITORY/PATH, and repositories have lower-case names",
+}
+
+output := data.management.decision if {
+	startswith(input.path, "/artifacts/mirror/api/v1/")
+} else := {"action": "deny", "status": 405, "reason": "a mirror has what its upstream has"} if {
+	not input.method in {"GET", "HEAD"}
+} else := entry(name, path) if {
+	[_, name, path] := regex.find_all_string_submatch_n(web, input.path, 1)[0]
+} else := entry(name, concat("", [directories, file])) if {
+	[_, name, directories, file] := regex.find_all_string_submatch_n(direct, input.path, 1)[0]
+}
+
+web := `^/artifacts/mirror/web/v1/([a-z0-9]+(?:[._-][a-z0-9]+)*)(?:/(.*))?$`
+
+direct := `^/artifacts/mirror/([a-z0-9]+(?:[._-][a-z0-9]+)*)/(.*/)?file/([^/]+)$`
+
+entry(name, path) := {
+	"found": true,
+	"redirect_url": sprintf("/v2/%s/blobs/sha256:%s", [files, digest]),
+	"cache_control": "no-cache",
+} if {
+	files := sprintf("artifacts/mirror/%s/files", [name])
+	count(files) <= 255
+	digest := oci.blob_digest(concat(":", [files, crypto.md5(path)]), "mediatype", "application/vnd.ciq.mirror.v1.file")
+	digest != ""
+} else := {"action": "forward", "repository": sprintf("artifacts/mirror/%s", [name])}
+
