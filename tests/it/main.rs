@@ -32,6 +32,7 @@ mod explain;
 mod failures;
 mod faults;
 mod files;
+mod formats;
 mod forwarding;
 mod goplugin;
 mod governed;

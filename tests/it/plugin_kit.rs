@@ -40,6 +40,8 @@ fn the_examples_and_the_bundled_plugins_keep_the_contract() {
     for (plugin, events) in [
         (GREETER, "skipped"),
         (LEDGER, "passed"),
+        ("mirror", "passed"),
+        ("ostree", "passed"),
         ("pypi", "passed"),
         ("static", "passed"),
         ("yum", "passed"),

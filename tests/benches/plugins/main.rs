@@ -85,7 +85,10 @@ async fn yum() -> Value {
             print!("{wall:>18.1}{cpu:>10.1}");
             row[name] = json!({ "ms": wall, "cpu_ms": cpu });
         }
-        println!();
+        let (began, target) = (Instant::now(), format!("yum/promoted-{size}"));
+        tool::run(mesh.command().args(["repo", "promote", REPO.trim_end_matches("/repo"), &target]));
+        row["promotion_ms"] = json!(began.elapsed().as_millis());
+        println!("   promoting all: {} ms", row["promotion_ms"]);
         rows.push(row);
     }
     println!();

@@ -1,0 +1,191 @@
+//! Each format with its real clients and real upstreams, on a host of its own on which `mirror.example.org` is loopback.
+
+mod cache;
+mod import;
+mod lifecycle;
+mod manual;
+mod outgoing;
+mod trees;
+mod yum;
+
+use std::ops::Deref;
+
+use gossamer_tests::process::Process;
+use gossamer_tests::python::{self, Distribution};
+use gossamer_tests::rpms::Rpm;
+use gossamer_tests::site::Site;
+use gossamer_tests::tool;
+
+use crate::PROGRAMS;
+
+const HOST: &str = "host";
+
+/// The core, for clients that take a password in the URL.
+const CORE: &str = "http://ada:a-long-password@127.0.0.1:5000";
+
+const TLS: &str = "tls: { certificate: server.crt, key: server.key }";
+
+/// A host, and what runs on it.
+struct World {
+    processes: Vec<Process>,
+    site: Site,
+}
+
+impl Deref for World {
+    type Target = Site;
+
+    fn deref(&self) -> &Site {
+        &self.site
+    }
+}
+
+impl World {
+    /// With an authority, and a certificate of it for the upstreams. Clients keep their state in the host's directory.
+    fn new(programs: &[&str]) -> Option<Self> {
+        for program in ["jq", "openssl", "socat", "python3"].iter().chain(programs) {
+            tool::find(program)?;
+        }
+        let world = Self { processes: Vec::new(), site: Site::of(PROGRAMS.gossamer, &[HOST])? };
+        world
+            .name(&["mirror.example.org", "registry.example.org"].map(|name| (name, "127.0.0.1".to_owned())));
+        world.write_secrets(HOST);
+        world.write("env", "export SSL_CERT_FILE=$HOME/ca.crt GOSSAMER_EGRESS_ALLOW=127.0.0.1\n");
+        world.sh("mkdir www; openssl req -x509 -CA ca.crt -CAkey ca.key -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=upstream \
+            -addext subjectAltName=DNS:mirror.example.org,DNS:registry.example.org -addext basicConstraints=CA:FALSE -keyout server.key -out server.crt");
+        world.wrap("dnf", "--installroot=$HOME/${ROOT:-root} --releasever=9 --setopt=reposdir=/dev/null '--disableplugin=*'");
+        world.wrap("podman", "--root $HOME/podman --runroot $HOME/run --tmpdir $HOME/tmp --storage-driver vfs --cgroup-manager cgroupfs --events-backend none");
+        world.write(".config/containers/policy.json", r#"{"default":[{"type":"insecureAcceptAnything"}]}"#);
+        Some(world)
+    }
+
+    fn wrap(&self, program: &str, options: &str) {
+        self.write(
+            format!("bin/{program}"),
+            format!("#!/bin/sh\nexec /usr/bin/{program} {options} \"$@\"\n"),
+        );
+        self.sh(&format!("chmod +x bin/{program}"));
+    }
+
+    /// Puts pip and twine on the path. pip installs into `installed`.
+    fn with_python(self) -> Option<Self> {
+        for name in ["pip", "twine"] {
+            std::os::unix::fs::symlink(python::program(name)?.get_program(), self.path("bin").join(name))
+                .unwrap();
+        }
+        self.sh("echo 'export PIP_TARGET=$HOME/installed PIP_CONFIG_FILE=/dev/null PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_NO_CACHE_DIR=1' >>env");
+        Some(self)
+    }
+
+    #[track_caller]
+    fn sh(&self, script: &str) -> String {
+        self.run(HOST, &format!(". ./env\n{script}"))
+    }
+
+    #[track_caller]
+    fn refuses(&self, script: &str, cause: &str) {
+        let said = self.fails(HOST, &format!(". ./env\n{script}"));
+        assert!(said.contains(cause), "{script}: expected {cause:?} in: {said}");
+    }
+
+    #[track_caller]
+    fn eventually(&self, script: &str) {
+        self.until(HOST, &format!(". ./env\n{script}"));
+    }
+
+    /// Starts a server, and waits until it listens.
+    fn listen(&self, name: &str, port: u16, command: &str) -> Process {
+        let process = self.start(HOST, &format!("{name}.log"), &format!(". ./env\nexec {command}"));
+        self.eventually(&format!("ss -Hltn 'sport = {port}' | grep -q ."));
+        process
+    }
+
+    /// `www` at https://mirror.example.org, and without TLS at port 8000.
+    fn with_web(mut self) -> Self {
+        self.processes.push(self.listen("web", 8000, "python3 -m http.server -b 127.0.0.1 -d www 8000"));
+        self.processes.push(self.listen("tls", 443, "socat openssl-listen:443,reuseaddr,fork,backlog=64,cert=server.crt,key=server.key,verify=0 tcp:127.0.0.1:8000"));
+        self
+    }
+
+    /// `www` as the module `pub`, and for the user `bob` as `private`.
+    fn with_rsync(mut self) -> Self {
+        let (www, secrets) = (self.path("www"), self.path("rsync.secrets"));
+        let (www, secrets) = (www.display(), secrets.display());
+        let modules = format!(
+            "[pub]\npath = {www}\n[private]\npath = {www}\nauth users = bob\nsecrets file = {secrets}\n"
+        );
+        self.write(
+            "rsyncd.conf",
+            format!("use chroot = no\nmunge symlinks = no\nlog file = /dev/stderr\n{modules}"),
+        );
+        self.sh("echo bob:the-secret >rsync.secrets; chmod 600 rsync.secrets");
+        self.processes.push(self.listen("rsync", 873, "rsync --daemon --no-detach --config rsyncd.conf"));
+        self
+    }
+
+    /// docker-registry at https://registry.example.org. It logs each request.
+    fn registry(&self, more: &str) -> Process {
+        let storage = "storage: { filesystem: { rootdirectory: registry }, delete: { enabled: true } }";
+        self.write("registry.yaml", format!("version: 0.1\nlog: {{ level: error }}\n{storage}\nhttp: {{ addr: '127.0.0.1:443', {TLS} }}\n{more}"));
+        self.listen("registry", 443, "docker-registry serve registry.yaml")
+    }
+
+    /// A private core with these settings and plugins. `ada` may do everything and is logged in; `bob` may pull.
+    fn with_core(mut self, settings: &str, plugins: &[&str]) -> Self {
+        let rule = |user: &str, actions: &str| {
+            format!("{{ principals = ['user/{user}'], actions = [{actions}], repositories = ['**'] }}")
+        };
+        let rules =
+            [rule("ada", "'pull', 'push', 'create', 'update', 'delete', 'list'"), rule("bob", "'pull'")]
+                .join(", ");
+        let access = format!(
+            "access.admin_token_file = 'admin.token'\naccess.accounts = 'accounts'\naccess.rules = [{rules}]"
+        );
+        let listeners = "mesh_listen = '127.0.0.1:5001'\ncluster.listen = '127.0.0.1:5002'";
+        self.write(
+            "core.toml",
+            format!("mesh = 'test'\ndata = {:?}\n{listeners}\n{access}\n{settings}", self.path("core")),
+        );
+        self.sh("echo a-long-password >password; for user in ada bob; do gossamer user add $user --accounts accounts --password-file password; done");
+        self.processes.push(self.listen("core", 5000, "gossamer core --config core.toml"));
+        self.eventually("gossamer login --token-file admin.token");
+        for plugin in plugins {
+            self.sh(&format!("gossamer token create --plugin {plugin} >{plugin}.token"));
+            let run = format!(
+                ". ./env\nexec gossamer plugin run {plugin} --data {plugin}-data --join-file {plugin}.token"
+            );
+            self.processes.push(self.start(HOST, &format!("{plugin}.log"), &run));
+        }
+        plugins.iter().for_each(|plugin| self.until_instances(HOST, plugin, 1));
+        self.sh("gossamer login --user ada --password-file password");
+        self
+    }
+
+    /// The content at a path of the core, after redirects.
+    #[track_caller]
+    fn get(&self, path: &str) -> String {
+        self.sh(&format!("curl -fsSL '{CORE}{path}'"))
+    }
+
+    fn status(&self, options: &str, path: &str) -> String {
+        self.sh(&format!("curl -so /dev/null -w '%{{http_code}}' {options} '{CORE}{path}'"))
+    }
+
+    /// Writes a package into a directory.
+    fn rpm(&self, directory: &str, name: &str, version: &str) {
+        let rpm = Rpm::new(name, version);
+        self.write(format!("{directory}/{}", rpm.file()), &rpm.content);
+    }
+
+    fn wheel(&self, directory: &str, name: &str, version: &str) {
+        Distribution::wheel(name, version, &[]).write_to(&self.path(directory));
+    }
+
+    /// A key in `upstream.asc`, and a repository in `www/ostree` with two commits that it has signed.
+    fn signed_ostree(&self) {
+        self.sh("mkdir -m 700 .gnupg; gpg --batch --passphrase '' --quick-generate-key os@example.org rsa2048 sign never
+            gpg --armor --export >upstream.asc
+            ostree init --repo=www/ostree --mode=archive; mkdir -p os/usr/bin os/empty; ln -s usr/bin os/bin; head -c 300000 /dev/urandom >os/usr/bin/big
+            for version in 1 2; do echo $version >os/version; ostree commit --repo=www/ostree -b linux/stable --gpg-sign=os@example.org os; done
+            ostree summary --repo=www/ostree -u; gpgconf --kill gpg-agent");
+    }
+}

@@ -1,0 +1,77 @@
+//! `gossamer import`, from docker-registry and from another mesh.
+
+use gossamer_tests::rpms::{Packager, Rpm};
+
+use super::{CORE, HOST, World};
+use crate::registry::image_layout;
+
+/// An open core beside the first one.
+pub(super) const SECOND: &str = "mesh = 'second'\ndata = 'second'\nlisten = '127.0.0.1:6000'\nmesh_listen = '127.0.0.1:6001'\n\
+    cluster.listen = '127.0.0.1:6002'\naccess.mode = 'open'\n";
+
+#[test]
+fn an_import_continues_where_it_failed_and_replaces_a_tag_only_on_request() {
+    let Some(world) = World::new(&["docker-registry", "skopeo", "crane"]) else { return };
+    let _registry = world.registry("");
+    let world = world.with_core("", &[]);
+    (1..=3).for_each(|layers| image_layout(&world.path(format!("image-{layers}")), layers));
+    world.sh("for n in 1 2 3; do skopeo copy --preserve-digests oci:image-$n:latest docker://registry.example.org/team/app:$n; done
+        crane index append -t registry.example.org/team/both:all -m registry.example.org/team/app:1 -m registry.example.org/team/app:2
+        for n in $(seq 110); do crane copy registry.example.org/team/app:1 registry.example.org/many/r$n:1; done 2>/dev/null");
+    let import = |options: &str| {
+        format!(
+            "gossamer import registry.example.org {options} --output json | jq -c '[.copied, .present, .kept]'"
+        )
+    };
+    let last = "registry/docker/registry/v2/blobs/sha256/*/$(crane manifest registry.example.org/team/app:3 | jq -r '.layers[2].digest[7:]')/data";
+    world.sh(&format!("ls {last} >last; cp $(cat last) good; printf x | dd of=$(cat last) conv=notrunc"));
+
+    world.refuses("gossamer import registry.example.org team", "team/app:3");
+    assert_eq!(world.sh(&format!("cp good $(cat last); {}", import(""))), "[111,3,[]]");
+    world.sh("skopeo copy --all --src-tls-verify=false --src-creds bob:a-long-password docker://127.0.0.1:5000/team/both:all oci:pulled:all");
+
+    world.sh("crane tag registry.example.org/team/app:3 1");
+    assert_eq!(world.sh(&import("team/app")), r#"[0,2,["team/app:1"]]"#);
+    assert_eq!(world.sh(&import("team/app --overwrite")), "[1,2,[]]");
+    assert_eq!(
+        world.get("/v2/team/app/manifests/1"),
+        world.sh("crane manifest registry.example.org/team/app:3")
+    );
+}
+
+#[test]
+fn keys_mirrors_snapshots_and_referrers_arrive() {
+    let Some(world) = World::new(&["dnf", "createrepo_c", "oras"]) else { return };
+    let Some(packager) = Packager::find(&world.path("packager")) else { return };
+    let world = world.with_web().with_core("", &["yum", "mirror"]);
+    let dev = "unshare --pid --fork --mount-proc --kill-child gossamer dev --listen 127.0.0.1:6000 --instances 1 --plugins yum,mirror";
+    let source = world.listen("source", 6000, dev);
+    let signed = packager.sign(Rpm::new("a", "1.0"));
+    world.write(signed.file(), signed.content);
+    world.write("key.asc", packager.public_key());
+    world.rpm("www/epel", "b", "1.0");
+    world.until(HOST, "gossamer --address 127.0.0.1:6000 mesh plugins --output json | jq -e '[.plugins[].instances[].state] == [\"admitted\", \"admitted\"]'");
+    world.sh("export GOSSAMER_ADDRESS=127.0.0.1:6000; createrepo_c www/epel
+        gossamer yum settings own --key key.asc; gossamer push yum --repo own a-*.rpm; gossamer repo snapshot yum/own yum/then
+        gossamer yum mirror epel https://mirror.example.org/epel; gossamer yum sync epel
+        gossamer mirror set tree https://mirror.example.org/; gossamer mirror sync tree
+        oras push --plain-http 127.0.0.1:6000/app:1 key.asc; oras attach --plain-http --artifact-type example/report 127.0.0.1:6000/app:1 env");
+
+    world.sh("gossamer import 127.0.0.1:6000");
+    drop(source);
+    for (repository, package) in [("own", "a"), ("then", "a"), ("epel", "b")] {
+        world.eventually(&format!("ROOT={repository} dnf -y --refresh --nogpgcheck --repofrompath=r,{CORE}/artifacts/yum/{repository}/repo install {package}"));
+    }
+    assert_eq!(
+        world.get("/artifacts/yum/epel/repo/repodata/repomd.xml"),
+        world.read("www/epel/repodata/repomd.xml").trim()
+    );
+    world.refuses("gossamer push yum --repo own www/epel", "not signed");
+    world.refuses("gossamer push yum --repo then a-*.rpm", "is a snapshot");
+    assert_eq!(world.sh("gossamer yum sync epel >&2; gossamer mirror plan tree"), "");
+    assert!(
+        world
+            .sh("oras discover --plain-http -u bob -p a-long-password 127.0.0.1:5000/app:1")
+            .contains("example/report")
+    );
+}

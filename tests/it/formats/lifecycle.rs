@@ -1,0 +1,75 @@
+//! Promotion, snapshots and retention, for users of a private core.
+
+use super::{CORE, World};
+
+#[test]
+fn nobody_changes_a_snapshot_and_a_refused_promotion_changes_nothing() {
+    let Some(world) = World::new(&[]) else { return };
+    let world = world.with_core("", &["static"]);
+    world.sh("mkdir new old; echo 1 >new/a; echo 2 >new/b; echo 0 >old/b; gossamer push static --repo new new; gossamer push static --repo old old");
+    world.refuses("gossamer repo promote static/new static/old", "--force");
+    world.refuses("gossamer repo promote static/new static/old a missing", "\"missing\"");
+    world.refuses("GOSSAMER_TOKEN=bob:a-long-password gossamer repo promote static/new static/old a", "403");
+    assert_eq!(world.status("", "/artifacts/static/old/file/a"), "404");
+
+    world.sh(
+        "gossamer repo snapshot static/old static/then; gossamer repo promote static/new static/old --force",
+    );
+    assert_eq!(
+        ["old", "then"].map(|name| world.get(&format!("/artifacts/static/{name}/file/b"))),
+        ["2", "0"]
+    );
+    let [tag, blob] =
+        ["printf b | md5sum", "sha256sum <old/b"].map(|sum| world.sh(&format!("{sum} | cut -d' ' -f1")));
+    for (options, path) in [
+        ("-T new/a", "/artifacts/static/then/file/a"),
+        ("-X DELETE", "/artifacts/static/then/file/b"),
+        ("-X DELETE", &format!("/v2/artifacts/static/then/files/manifests/{tag}")),
+        ("-X DELETE", &format!("/v2/artifacts/static/then/files/blobs/sha256:{blob}")),
+        ("-T new/a", "/v2/artifacts/static/then/files/manifests/other"),
+        ("-X DELETE", "/v2/artifacts/static/then/gossamer.snapshot/manifests/frozen"),
+        ("-T new/a", "/v2/artifacts/static/old/gossamer.snapshot/manifests/frozen"),
+    ] {
+        assert_eq!(world.status(options, path), "409", "{options} {path}");
+    }
+    world.refuses("gossamer repo promote static/new static/then a", "is a snapshot");
+    world.refuses("gossamer repo keep static/then 1", "is a snapshot");
+    world.refuses("gossamer repo snapshot static/new static/then", "exists");
+    world.refuses("gossamer repo delete-snapshot static/old", "404");
+    assert_eq!(world.get("/artifacts/static/then/file/b"), "0");
+
+    world.sh("gossamer repo delete-snapshot static/then; gossamer push static --repo then new/a");
+    assert_eq!(world.status("", "/artifacts/static/then/file/b"), "404");
+}
+
+#[test]
+fn dnf_and_pip_see_promotions_snapshots_and_only_the_last_versions() {
+    let Some(world) = World::new(&["dnf"]).and_then(World::with_python) else { return };
+    let world = world.with_core("", &["yum", "pypi"]);
+    let upload = |version: &str| {
+        world.rpm(version, "demo", version);
+        world.wheel(version, "demo", version);
+        world.sh(&format!("gossamer push yum --repo new {version}; twine upload -u ada -p a-long-password --repository-url http://127.0.0.1:5000/artifacts/pypi/new/ {version}/*.whl"));
+    };
+    let versions = |name: &str| {
+        let dnf = format!(
+            "dnf -q --refresh --repofrompath=r,{CORE}/artifacts/yum/{name}/repo repoquery --qf '%{{version}}' | sort -rV | xargs"
+        );
+        let pip = format!(
+            "pip index versions demo --index-url {CORE}/artifacts/pypi/{name}/simple/ | sed -n 's/Available versions: //p' | tr -d ,"
+        );
+        format!("echo $({dnf}) / $({pip})")
+    };
+    ["1.10", "1.9", "1.8"].into_iter().for_each(upload);
+    for plugin in ["yum", "pypi"] {
+        world.sh(&format!("gossamer repo promote {plugin}/new {plugin}/stable 'demo-1.9*'; gossamer repo snapshot {plugin}/new {plugin}/then; gossamer repo keep {plugin}/new 2"));
+    }
+    assert_eq!(["new", "stable"].map(|name| world.sh(&versions(name))), ["1.10 1.9 / 1.10 1.9", "1.9 / 1.9"]);
+
+    upload("2.0");
+    world.eventually(&format!("{} | grep -x '2.0 1.10 / 2.0 1.10'", versions("new")));
+    assert_eq!(world.sh(&versions("then")), "1.10 1.9 1.8 / 1.10 1.9 1.8");
+    world.refuses("gossamer push yum --repo then 2.0", "is a snapshot");
+    world.refuses("COLUMNS=300 twine upload -u ada -p a-long-password --repository-url http://127.0.0.1:5000/artifacts/pypi/then/ 2.0/*.whl", "is a snapshot");
+    world.sh(&format!("dnf -y --nogpgcheck --repofrompath=r,{CORE}/artifacts/yum/then/repo install demo-1.8; pip install --index-url {CORE}/artifacts/pypi/then/simple/ demo==1.8"));
+}

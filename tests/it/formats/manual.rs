@@ -1,0 +1,107 @@
+//! The commands in the manual's pages, as they are written.
+
+use super::{HOST, World};
+use crate::registry::image_layout;
+
+/// The blocks of a page in one language.
+pub(super) fn blocks(page: &str, language: &str) -> String {
+    let text = std::fs::read_to_string(format!("{}/../docs/{page}.md", env!("CARGO_MANIFEST_DIR"))).unwrap();
+    text.split(&format!("```{language}\n")).skip(1).map(|rest| rest.split("```").next().unwrap()).collect()
+}
+
+/// Pastes a page's commands beside `dev`, and returns what they print.
+fn paste(world: &mut World, page: &str, plugin: &str) -> String {
+    let dev = format!(
+        "unshare --pid --fork --mount-proc --kill-child gossamer dev --instances 1 --plugins {plugin}"
+    );
+    world.processes.push(world.listen("dev", 5000, &dev));
+    world.until_instances(HOST, plugin, 1);
+    world.sh(&format!("export LANG=C.UTF-8\n{}", blocks(page, "sh")))
+}
+
+#[test]
+fn files_go_up_as_a_directory_and_come_down_with_wget_only_when_they_have_changed() {
+    let Some(mut world) = World::new(&["wget"]) else { return };
+    assert_eq!(paste(&mut world, "static", "static").matches(": OK").count(), 3);
+    assert_eq!(world.read("copy/guides/Grüße aus Köln.txt"), "servus\n");
+
+    let wget = "wget -N -S -P again http://127.0.0.1:5000/artifacts/static/docs/file/index.txt 2>&1";
+    world.eventually(&format!("{wget} | grep '304 Not Modified'"));
+    world.sh(&format!("echo HELLO >site/index.txt; gossamer push static --repo docs site/index.txt; {wget}"));
+    assert_eq!(world.read("again/index.txt"), "HELLO\n");
+    world.refuses(
+        "ln -s .. site/guides/up; gossamer push static --repo docs site",
+        "a link to a directory that it is in",
+    );
+}
+
+#[test]
+fn the_page_on_promotion_works() {
+    let Some(mut world) = World::new(&[]) else { return };
+    let said = paste(&mut world, "lifecycle", "static");
+    assert!(
+        said.contains("Promoted 2 files")
+            && said.contains("Would delete app-1.8.tar\n")
+            && said.contains("Deleted app-1.8.tar\n"),
+        "{said}"
+    );
+    assert_eq!(world.sh("curl -f 127.0.0.1:5000/artifacts/static/stable-2026/file/app-1.10.tar"), "1.10");
+}
+
+#[test]
+fn the_page_on_rpm_repositories_works() {
+    let Some(mut world) = World::new(&["dnf", "createrepo_c"]).map(World::with_web) else { return };
+    world.rpm(".", "hello", "1.0");
+    world.rpm("www/epel/9", "goodbye", "1.0");
+    world.write("comps.xml", "<comps><group><id>greeters</id><name>Greeters</name><packagelist><packagereq>hello</packagereq></packagelist></group></comps>");
+    world.sh("createrepo_c --general-compress-type xz www/epel/9");
+    paste(&mut world, "yum", "yum");
+    assert_eq!(world.read("root/opt/hello") + &world.read("root/opt/goodbye"), "hello 1.0\ngoodbye 1.0\n");
+    assert!(
+        world
+            .sh("dnf --repofrompath=tools,http://127.0.0.1:5000/artifacts/yum/tools/repo group info greeters")
+            .contains("hello")
+    );
+}
+
+#[test]
+fn the_page_on_python_packages_works_and_twine_shows_why_it_is_refused() {
+    let Some(mut world) = World::new(&[]).and_then(World::with_python).map(World::with_web) else { return };
+    world.wheel("dist", "demo", "1.0");
+    world.wheel("www/simple/other", "other", "2.0");
+    paste(&mut world, "pypi", "pypi");
+    assert_eq!(
+        world.read("installed/demo.py") + &world.read("installed/other.py"),
+        "what = 'demo 1.0'\nwhat = 'other 2.0'\n"
+    );
+
+    super::Distribution::wheel("demo", "1.0", &["more"]).write_to(&world.path("dist"));
+    world.refuses("COLUMNS=300 twine upload -u '' -p '' --repository-url http://127.0.0.1:5000/artifacts/pypi/team/ dist/*", "already exists");
+}
+
+#[test]
+fn the_page_on_mirrors_works() {
+    let Some(mut world) = World::new(&["rsync"]).map(World::with_rsync) else { return };
+    world.sh("echo read me >www/README; touch www/disk.iso");
+    let said = paste(&mut world, "mirror", "mirror");
+    assert!(said.contains("+ README\n") && !said.contains("iso") && said.ends_with("read me"), "{said}");
+}
+
+#[test]
+fn the_page_on_ostree_works() {
+    let Some(mut world) = World::new(&["ostree", "gpg"]).map(World::with_web) else { return };
+    world.signed_ostree();
+    let said = paste(&mut world, "ostree", "ostree");
+    assert!(said.contains(&world.sh("ostree rev-parse --repo=www/ostree linux/stable")), "{said}");
+    assert_eq!(world.sh("ostree cat --repo=client demo/stable /greeting"), "hello");
+}
+
+#[test]
+fn the_page_on_importing_works() {
+    let Some(mut world) = World::new(&["docker-registry", "skopeo"]) else { return };
+    let _registry = world.registry("");
+    image_layout(&world.path("image"), 2);
+    world.sh("skopeo copy oci:image:latest docker://registry.example.org/team/app:1");
+    let said = paste(&mut world, "import", "static");
+    assert!(said.contains("team/app    1") && said.contains("Copied 1 tags"), "{said}");
+}
