@@ -26,8 +26,9 @@ plugins:
       url: ./dist
 
     # A bucket of Amazon S3, or with `url` of another server with its protocol. `service_account` is a file like
-    # ~/.aws/credentials: in base64, or as env:NAME or file:PATH. `ambient` uses the credentials of the environment or of
-    # the machine. Without it, requests are anonymous, for public buckets.
+    # ~/.aws/credentials: in base64, or as env:NAME or file:PATH. Its profile is AWS_PROFILE, `default` or the first.
+    # `ambient` uses the credentials of the environment, of the user's ~/.aws/credentials or of the machine. Without it,
+    # requests are anonymous, for public buckets.
     - type: s3
       name: team-s3
       bucket: team-plugins

@@ -1,5 +1,9 @@
 //! Jobs with the real binary: the example, surveys, orders of hooks, and plugins built with Optimus's own package.
 
+mod installed;
+mod manifests;
+mod projects;
+
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
@@ -58,6 +62,28 @@ impl Project {
         let Output { status, stdout, stderr } = tool::output(&mut self.command(arguments));
         let text = |bytes: Vec<u8>| String::from_utf8(bytes).unwrap();
         (status.code().unwrap(), text(stdout), text(stderr))
+    }
+
+    /// Runs a script in which `gossamer` is the program under test. Returns its exit code and all that it prints.
+    fn sh(&self, script: &str) -> (i32, String) {
+        let mut command = Command::new("sh");
+        command
+            .arg("-ec")
+            .arg(format!("exec 2>&1; gossamer() {{ \"$0\" \"$@\"; }}\n{script}"))
+            .arg(PROGRAMS.gossamer);
+        let output = tool::output(
+            command.current_dir(&self.0).env("HOME", self.0.path()).env_remove("XDG_STATE_HOME"),
+        );
+        (output.status.code().unwrap(), String::from_utf8_lossy(&output.stdout).into_owned())
+    }
+
+    #[track_caller]
+    fn says(&self, script: &str, code: i32, expected: &[&str]) {
+        let (found, said) = self.sh(script);
+        assert!(
+            found == code && expected.iter().all(|text| said.contains(text)),
+            "{script}: {found}, expected {expected:?} in: {said}"
+        );
     }
 }
 
@@ -502,7 +528,7 @@ async fn a_container_finds_its_context_its_secret_and_its_host() {
     let Some(docker) = Daemon::docker().await else { return };
     let mesh = crate::core().await;
     let Some(()) = push_shell(&mesh) else { return };
-    let script = "cat /tmp/key.json $JOB_DIR/in/q.sql\n\
+    let script = "cat /tmp/key.json $JOB_DIR/in/q.sql /data/in/q.sql\n\
         busybox wget -q -O - --post-data '{\"scheduled_at\": \"2021-05-26T02:00:00Z\", \"instance_type\": \"TASK\"}' \
         http://$OPTIMUS_HOSTNAME/api/v1/project/$PROJECT/job/$JOB_NAME/instance | grep -o jobName\n\
         echo x > /tmp/key.json || echo protected";
@@ -523,5 +549,5 @@ async fn a_container_finds_its_context_its_secret_and_its_host() {
         ),
     ]);
     let (code, said, complaints) = project.gossamer(&["job", "run", "j", "--drivers", "drivers.toml"]);
-    assert_eq!((code, said.as_str()), (0, "s3cretselect 1\njobName\nprotected\n"), "{complaints}");
+    assert_eq!((code, said.as_str()), (0, "s3cretselect 1\nselect 1\njobName\nprotected\n"), "{complaints}");
 }

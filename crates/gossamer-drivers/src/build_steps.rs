@@ -62,6 +62,9 @@ struct Order {
     build: Build,
     home: std::path::PathBuf,
     shared: std::path::PathBuf,
+    /// The variables of the builder that the steps get.
+    #[serde(default)]
+    variables: Vec<String>,
 }
 
 fn scratch() -> String {
@@ -132,7 +135,8 @@ fn prepare(task: Task) -> Result<Task, Error> {
         serde_json::from_value(build).map_err(|error| Error::refused("config", error.to_string()))?;
     check(&build)?;
     let executor = executor()?;
-    let order = Order { build, home: task.home.clone(), shared: task.shared.clone() };
+    let variables = task.environment.keys().chain(task.credentials.keys()).cloned().collect();
+    let order = Order { build, home: task.home.clone(), shared: task.shared.clone(), variables };
     let order = serde_json::to_string(&order).map_err(Error::failed("encode the build"))?;
     let mut credentials = task.credentials.clone();
     // A credential, because the task's own environment cannot override it.

@@ -11,6 +11,7 @@
 
 mod api;
 mod exec;
+mod logins;
 mod options;
 mod runner;
 mod stats;
@@ -20,7 +21,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use http::{Method, StatusCode};
+use http::StatusCode;
 use serde::Deserialize;
 use serde_json::Value;
 use tokio::sync::{broadcast, oneshot, watch};
@@ -116,7 +117,7 @@ impl Container {
         let tagged = image.rsplit('/').next().is_some_and(|name| name.contains([':', '@']));
         let tag = if tagged { "" } else { "&tag=latest" };
         let path = format!("/images/create?fromImage={}{tag}", part(image));
-        let mut news = self.api.ask(Method::POST, &path, None).await?;
+        let mut news = self.api.pull(&path, logins::of(image).await?).await?;
         while let Some(news) = news.line().await? {
             if let Some(error) = news.get("error").and_then(Value::as_str) {
                 return Err(ApiError::Nonsense(error.to_owned()));

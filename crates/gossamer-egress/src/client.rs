@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use reqwest::header::{AUTHORIZATION, LOCATION};
+use reqwest::header::{AUTHORIZATION, CONTENT_LENGTH, LOCATION, RETRY_AFTER};
 use reqwest::redirect::{Attempt, Policy};
 use reqwest::{ClientBuilder, Method, Request, RequestBuilder, Response, StatusCode};
 use url::Url;
@@ -17,6 +17,12 @@ pub(crate) const CONNECT_MAX: Duration = Duration::from_secs(10);
 /// A server that sends nothing for this long is considered unreachable.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
 
+/// The slowest upload, in bytes per second.
+const UPLOAD_RATE_MIN: u64 = 16 << 10;
+
+/// How long a request waits in total for a server that answers 429.
+const PATIENCE: Duration = Duration::from_secs(180);
+
 /// Download servers redirect clients to a mirror, which may redirect them again.
 const REDIRECTS_MAX: usize = 5;
 
@@ -25,6 +31,8 @@ const REDIRECTS_MAX: usize = 5;
 pub struct Client {
     http: reqwest::Client,
     pub(crate) routes: Routes,
+    /// Without a limit on silence, which counts from the beginning of a request.
+    uploads: Routes,
 }
 
 /// Why a request was not sent.
@@ -59,14 +67,19 @@ impl Client {
             Some(trust) => trust.apply(guarded(&guard)).build()?,
             None => guarded(&guard).build().or_else(|_| guarded(&guard).tls_certs_only([]).build())?,
         };
-        Ok(Self { http, routes: Routes::new(guard, Settings::default(), None, builder) })
+        Ok(Self::routed(http, guard, Settings::default()))
     }
 
     /// The settings apply to [`send`](Self::send).
     pub fn with(guard: Guard, settings: Settings) -> Result<Self, InvalidSettings> {
         let Self { http, .. } =
             Self::new(guard.clone()).map_err(|error| InvalidSettings::new("TLS", error))?;
-        Ok(Self { http, routes: Routes::new(guard, settings, None, builder) })
+        Ok(Self::routed(http, guard, settings))
+    }
+
+    fn routed(http: reqwest::Client, guard: Guard, settings: Settings) -> Self {
+        let uploads = Routes::new(guard.clone(), settings.clone(), None, unlimited);
+        Self { http, routes: Routes::new(guard, settings, None, builder), uploads }
     }
 
     /// With the guard and the settings of the environment.
@@ -118,11 +131,20 @@ impl Client {
         Err(SendError::answer(&first, "too many redirects"))
     }
 
-    async fn send_once(&self, request: Request, login: Option<&Login>) -> Result<Response, SendError> {
+    async fn send_once(&self, mut request: Request, login: Option<&Login>) -> Result<Response, SendError> {
         let url = request.url().clone();
         self.routes.check(&url).await?;
         let lost = |error| SendError::lost(&url, &error);
-        let mut request = RequestBuilder::from_parts(self.routes.client(&url).map_err(lost)?, request);
+        let size =
+            request.headers().get(CONTENT_LENGTH).and_then(|size| size.to_str().ok()?.parse::<u64>().ok());
+        let size = size.filter(|_| request.body().is_some_and(|body| body.as_bytes().is_none()));
+        if let Some(size) = size {
+            request
+                .timeout_mut()
+                .get_or_insert(10 * SILENCE_MAX + Duration::from_secs(size / UPLOAD_RATE_MIN));
+        }
+        let routes = if size.is_some() { &self.uploads } else { &self.routes };
+        let mut request = RequestBuilder::from_parts(routes.client(&url).map_err(lost)?, request);
         if let Some(Login { user, password }) = login {
             request = request.basic_auth(user, Some(password));
         }
@@ -133,6 +155,27 @@ impl Client {
     pub async fn login(&self, host: &str) -> Result<Option<Login>, SendError> {
         let netrc = self.routes.settings.netrc().await?;
         Ok(netrc.of(host).or(netrc.fallback()).cloned())
+    }
+}
+
+/// Sends a request again while the answer is 429, when the server says or after growing pauses. For commands: it may
+/// take minutes.
+pub async fn patiently<E, F: Future<Output = Result<Response, E>>>(
+    send: impl Fn() -> F,
+) -> Result<Response, E> {
+    let (mut waited, mut least) = (Duration::ZERO, Duration::from_millis(500));
+    loop {
+        let answer = send().await?;
+        let said = answer
+            .headers()
+            .get(RETRY_AFTER)
+            .and_then(|seconds| seconds.to_str().ok()?.trim().parse::<u32>().ok());
+        let pause = Duration::from_secs(said.unwrap_or_default().into()).max(least);
+        (waited, least) = (waited + pause, 2 * least);
+        if answer.status() != StatusCode::TOO_MANY_REQUESTS || waited > PATIENCE {
+            return Ok(answer);
+        }
+        tokio::time::sleep(pause).await;
     }
 }
 
@@ -157,10 +200,13 @@ fn target(answer: &Response) -> Option<Url> {
 }
 
 fn builder() -> ClientBuilder {
+    unlimited().read_timeout(SILENCE_MAX)
+}
+
+fn unlimited() -> ClientBuilder {
     reqwest::Client::builder()
         .user_agent(concat!("gossamer/", env!("CARGO_PKG_VERSION")))
         .connect_timeout(CONNECT_MAX)
-        .read_timeout(SILENCE_MAX)
         .tcp_nodelay(true)
 }
 

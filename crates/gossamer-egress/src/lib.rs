@@ -10,7 +10,7 @@ mod spool;
 mod trust;
 mod tunnel;
 
-pub use client::{Client, RequestError, SendError, read};
+pub use client::{Client, RequestError, SendError, patiently, read};
 pub use guard::{Forbidden, Guard, GuardedResolver, InvalidNetwork, Network};
 pub use netrc::Login;
 pub use registry::{MANIFEST_TYPES, RemoteRegistry, authorization};

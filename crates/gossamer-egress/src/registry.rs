@@ -13,7 +13,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 use url::Url;
 
-use crate::{Client, Login, SendError, read};
+use crate::{Client, Login, SendError, patiently, read};
 
 /// The value of `Accept` for every kind of manifest that a core stores.
 pub const MANIFEST_TYPES: &str = "application/vnd.oci.image.manifest.v1+json, application/vnd.oci.image.index.v1+json, \
@@ -35,6 +35,7 @@ pub struct RemoteRegistry {
     credentials: Option<String>,
     /// By repository.
     tokens: Mutex<HashMap<String, String>>,
+    is_patient: bool,
 }
 
 /// The answer of a token server. Some give the token under both names.
@@ -60,7 +61,13 @@ pub fn authorization(secret: &str) -> String {
 impl RemoteRegistry {
     /// `credentials` is the value of `Authorization`. Without it, those of the client's settings count.
     pub fn new(client: Client, base: Url, credentials: Option<String>) -> Self {
-        Self { client, base, credentials, tokens: Mutex::default() }
+        Self { client, base, credentials, tokens: Mutex::default(), is_patient: false }
+    }
+
+    /// Sends every request [`patiently`].
+    #[must_use]
+    pub fn patient(self) -> Self {
+        Self { is_patient: true, ..self }
     }
 
     pub fn base(&self) -> &Url {
@@ -73,6 +80,16 @@ impl RemoteRegistry {
         method: Method,
         path: &str,
         finish: impl Fn(RequestBuilder) -> io::Result<RequestBuilder>,
+    ) -> Result<Response, SendError> {
+        let send = || self.send_once(&method, path, &finish);
+        if self.is_patient { patiently(send).await } else { send().await }
+    }
+
+    async fn send_once(
+        &self,
+        method: &Method,
+        path: &str,
+        finish: &impl Fn(RequestBuilder) -> io::Result<RequestBuilder>,
     ) -> Result<Response, SendError> {
         let url = self.base.join(path).map_err(|error| SendError::answer(&self.base, error))?;
         let end = ["/manifests/", "/blobs/", "/tags/", "/referrers/"]

@@ -130,7 +130,7 @@ impl Remote {
                     }
                     http.send(range(request, from, validator)).await.map_err(Error::unsent(&place))
                 };
-                let mut response = ask(from).await?;
+                let mut response = gossamer_egress::patiently(|| ask(from)).await?;
                 // The content has become shorter.
                 if response.status() == StatusCode::RANGE_NOT_SATISFIABLE {
                     response = ask(0).await?;
@@ -185,7 +185,7 @@ pub(crate) fn reply(response: Response, from: u64, place: &str) -> Result<Reply,
         StatusCode::OK => 0,
         StatusCode::PARTIAL_CONTENT => begin(response.headers()).unwrap_or(from),
         StatusCode::NOT_FOUND | StatusCode::GONE => return Err(Error::Missing(place.to_owned())),
-        status if status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS => {
+        status if status.is_server_error() => {
             return Err(Error::download(place)(format!("the answer was {status}")));
         }
         status => return Err(Error::Refused { place: place.to_owned(), status: status.as_u16() }),

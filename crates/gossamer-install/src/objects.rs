@@ -59,15 +59,12 @@ impl Bucket<'_> {
 
     fn open_s3(&self, endpoint: Option<&Url>, account: &Account) -> Result<Arc<dyn ObjectStore>, Cause> {
         let mut builder = match account {
-            Account::Ambient => AmazonS3Builder::from_env(),
+            Account::Ambient => match shared_credentials() {
+                Some(text) => with_profile(AmazonS3Builder::from_env(), &text, self.name)?,
+                None => AmazonS3Builder::from_env(),
+            },
             Account::Anonymous => AmazonS3Builder::new().with_skip_signature(true),
-            Account::Key(secret) => {
-                let mut builder = AmazonS3Builder::new();
-                for (key, value) in profile(&secret.decoded()?) {
-                    builder = builder.with_config(key.parse()?, value);
-                }
-                builder
-            }
+            Account::Key(secret) => with_profile(AmazonS3Builder::new(), &secret.decoded()?, self.name)?,
         };
         if let Some(region) = self.region {
             builder = builder.with_region(region);
@@ -123,16 +120,58 @@ impl HttpConnector for Connector {
     }
 }
 
-/// The settings of the first profile in a file such as `~/.aws/credentials`.
-fn profile(text: &str) -> impl Iterator<Item = (String, String)> {
-    let lines = text
+/// The user's `~/.aws/credentials`, unless the environment has credentials, which take precedence.
+fn shared_credentials() -> Option<String> {
+    let variable = std::env::var_os;
+    let home = || Some(std::path::Path::new(&variable("HOME")?).join(".aws/credentials").into());
+    let path = variable("AWS_SHARED_CREDENTIALS_FILE").or_else(home)?;
+    let has_others =
+        ["AWS_ACCESS_KEY_ID", "AWS_WEB_IDENTITY_TOKEN_FILE"].into_iter().any(|name| variable(name).is_some());
+    let is_meant =
+        |text: &String| variable("AWS_PROFILE").is_some() || profile(text, Some("default")).is_some();
+    gossamer_disk::text::read(path).ok().filter(|text| !has_others && is_meant(text))
+}
+
+/// Keys for other programs, such as `output`, are skipped.
+fn with_profile(builder: AmazonS3Builder, text: &str, bucket: &str) -> Result<AmazonS3Builder, Error> {
+    let wanted = std::env::var("AWS_PROFILE").ok().filter(|name| !name.is_empty());
+    let settings = profile(text, wanted.as_deref()).unwrap_or_default();
+    if !settings.iter().any(|(key, _)| key.ends_with("access_key_id")) {
+        let which =
+            wanted.map_or("the profile".to_owned(), |name| format!("the profile {name:?} of AWS_PROFILE"));
+        return Err(Error::unsuitable(
+            &format!("the bucket {bucket}"),
+            format!("{which} has no aws_access_key_id"),
+        ));
+    }
+    Ok(settings
+        .into_iter()
+        .filter_map(|(key, value)| Some((key.parse().ok()?, value)))
+        .fold(builder, |builder, (key, value)| builder.with_config(key, value)))
+}
+
+/// The settings of a profile in a file such as `~/.aws/credentials`. Without a name: `default`, or else the first.
+fn profile(text: &str, name: Option<&str>) -> Option<Vec<(String, String)>> {
+    let mut profiles: Vec<(&str, Vec<_>)> = vec![("", Vec::new())];
+    for line in text
         .trim_start_matches('\u{feff}')
         .lines()
         .map(str::trim)
-        .filter(|line| !line.starts_with(['#', ';']));
-    let lines = lines.skip_while(|line| line.is_empty() || line.starts_with('['));
-    let settings = lines.take_while(|line| !line.starts_with('[')).filter_map(|line| line.split_once('='));
-    settings.map(|(key, value)| (key.trim().to_owned(), value.trim().to_owned()))
+        .filter(|line| !line.starts_with(['#', ';']))
+    {
+        if let Some((name, _)) = line.strip_prefix('[').and_then(|line| line.split_once(']')) {
+            profiles.push((name.trim().trim_start_matches("profile ").trim(), Vec::new()));
+        } else if let (Some((key, value)), Some((_, settings))) = (line.split_once('='), profiles.last_mut())
+        {
+            settings.push((key.trim().to_ascii_lowercase(), value.trim().to_owned()));
+        }
+    }
+    profiles.retain(|(_, settings)| !settings.is_empty());
+    let at = profiles
+        .iter()
+        .position(|(known, _)| *known == name.unwrap_or("default"))
+        .or(name.is_none().then_some(0))?;
+    profiles.into_iter().nth(at).map(|(_, settings)| settings)
 }
 
 fn retries() -> RetryConfig {
@@ -173,5 +212,24 @@ pub(crate) fn failure(error: object_store::Error, place: &str) -> Error {
         is(403)
     } else {
         Error::download(place)(error)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::profile;
+
+    #[test]
+    fn the_profile_is_the_named_one_or_the_default_or_the_first() {
+        let text = "\u{feff}; keys\r\n[work]\r\naws_access_key_id = w\r\n\r\n[default] # mine\r\nAWS_ACCESS_KEY_ID=d\r\n[profile ci]\r\naws_access_key_id = c=\r\n";
+        let key = |text: &str, name| {
+            profile(text, name).map(|settings| format!("{}:{}", settings[0].0, settings[0].1))
+        };
+        for (name, expected) in
+            [(None, Some("d")), (Some("work"), Some("w")), (Some("ci"), Some("c=")), (Some("other"), None)]
+        {
+            assert_eq!(key(text, name), expected.map(|value| format!("aws_access_key_id:{value}")));
+        }
+        assert_eq!(key(&text.replace("default", "home"), None).unwrap(), "aws_access_key_id:w");
     }
 }

@@ -102,17 +102,14 @@ impl Entry {
     }
 }
 
-/// Splits `repository:tag` and `repository@digest`. Without either, the tag is `latest`.
+/// Splits `repository:tag`, `repository@digest` and `repository:tag@digest`, in which the digest counts. Without either,
+/// the tag is `latest`.
 pub(crate) fn split(text: &str) -> Result<(RepositoryName, Reference), crate::Cause> {
-    let last_slash = text.rfind('/').unwrap_or_default();
-    let (name, reference) = match text.split_once('@') {
-        Some(parts) => parts,
-        None => match text.rfind(':').filter(|colon| *colon > last_slash) {
-            Some(colon) => (text.get(..colon).unwrap_or_default(), text.get(colon + 1..).unwrap_or_default()),
-            None => (text, "latest"),
-        },
-    };
-    Ok((name.parse()?, reference.parse()?))
+    let (tagged, digest) =
+        text.split_once('@').map_or((text, None), |(tagged, digest)| (tagged, Some(digest)));
+    let (name, tag) =
+        tagged.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).unwrap_or((tagged, "latest"));
+    Ok((name.parse()?, digest.unwrap_or(tag).parse()?))
 }
 
 /// A client that may reach the host that the user names, wherever it is. Redirects may lead to the same host, to public

@@ -52,7 +52,7 @@ impl Registry {
     pub(crate) async fn open(base: &Url, credentials: Option<Credentials>) -> Result<Self, Error> {
         let credentials = credentials.as_ref().map(Credentials::header);
         Ok(Self {
-            remote: RemoteRegistry::new(client(base).await?, base.clone(), credentials),
+            remote: RemoteRegistry::new(client(base).await?, base.clone(), credentials).patient(),
             base: base.clone(),
         })
     }

@@ -97,6 +97,8 @@ pub(crate) fn unpack(
         tree.tar(file()?)?;
     } else if let Some((_, format)) = FOREIGN.iter().find(|(magic, _)| head.starts_with(magic)) {
         return Err(InvalidArchive::Format(format));
+    } else if let Some(format) = unexpected(name, &head) {
+        return Err(InvalidArchive::Format(format));
     } else {
         let name = Path::new(name);
         if name.components().count() != 1 {
@@ -106,6 +108,21 @@ pub(crate) fn unpack(
         return Ok(root.to_owned());
     }
     tree.finish()
+}
+
+/// What a file that is no archive is, if its name promises something else. Servers answer 200 with a page to sign in.
+fn unexpected(name: &str, head: &[u8]) -> Option<&'static str> {
+    let (name, text) = (name.to_ascii_lowercase(), String::from_utf8_lossy(head).to_ascii_lowercase());
+    let text = text.trim_start_matches('\u{feff}').trim_start();
+    if ["<!doctype html", "<html", "<head", "<body"].iter().any(|tag| text.starts_with(tag))
+        && !name.ends_with(".html")
+    {
+        return Some("that of a web page, perhaps an error or a login");
+    }
+    [".tar", ".gz", ".tgz", ".zip", ".xz", ".bz2", ".zst"]
+        .iter()
+        .any(|ending| name.ends_with(ending))
+        .then_some("not what its name says")
 }
 
 /// Archives that would otherwise be taken for programs.

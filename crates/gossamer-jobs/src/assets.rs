@@ -2,14 +2,16 @@
 
 use std::collections::BTreeMap;
 
-/// The files of a job or of a run, by name. All fit into one directory, and none leaves it.
+/// The files of a job or of a run, by their paths in one directory, which none leaves.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Assets(BTreeMap<String, String>);
 
 /// Why a file cannot be an asset.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidAsset {
-    #[error("{0:?} cannot be the name of an asset: it must be a file name without a directory, and not .env")]
+    #[error(
+        "{0:?} cannot be the name of an asset: it must be a path inside the directory of assets, and not .env or .secret"
+    )]
     Name(String),
     #[error("there are two assets called {0:?}")]
     Duplicate(String),
@@ -27,6 +29,9 @@ const NAME_BYTES_MAX: usize = 255;
 
 /// The file with the variables, which a task finds beside its assets.
 pub const VARIABLES_FILE: &str = ".env";
+
+/// The same for the variables that are made from secrets.
+pub const SECRETS_FILE: &str = ".secret";
 
 impl Assets {
     /// Adds a file.
@@ -66,14 +71,16 @@ impl Assets {
     }
 }
 
-/// Returns an error unless `name` is that of a file directly in a directory.
+/// Returns an error unless `name` is the path of a file inside a directory.
 ///
 /// # Errors
 ///
 /// [`InvalidAsset::Name`].
 pub fn check_name(name: &str) -> Result<(), InvalidAsset> {
-    let leaves = name.contains(['/', '\0']) || ["", ".", "..", VARIABLES_FILE].contains(&name);
-    if leaves || name.len() > NAME_BYTES_MAX {
+    let is_invalid =
+        |part: &str| ["", ".", ".."].contains(&part) || part.contains('\0') || part.len() > NAME_BYTES_MAX;
+    let first = name.split('/').next().unwrap_or_default();
+    if name.split('/').any(is_invalid) || [VARIABLES_FILE, SECRETS_FILE].contains(&first) {
         return Err(InvalidAsset::Name(name.to_owned()));
     }
     Ok(())
@@ -85,7 +92,7 @@ mod tests {
 
     #[test]
     fn assets_have_unique_names_and_stay_in_their_directory() {
-        for name in ["", ".", "..", "../x", "/etc/passwd", "a/b", ".env", "a\0b"] {
+        for name in ["", ".", "..", "../x", "/etc/passwd", "a/../../b", "a//b", ".env", "a\0b"] {
             let added = Assets::default().add(name.to_owned(), String::new());
             assert_eq!(added, Err(InvalidAsset::Name(name.to_owned())));
         }

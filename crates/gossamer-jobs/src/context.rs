@@ -8,14 +8,16 @@
 use std::collections::BTreeMap;
 
 use gossamer_drivers::manifest::Name;
+use gossamer_gotime::{Civil, Zone, layout};
 use serde::Deserialize;
 use time::UtcDateTime;
 
 use crate::assets::Assets;
-use crate::job::{Job, Unit};
+use crate::job::{Job, Spec, Unit};
 use crate::plugin::{Kind, rfc3339};
 use crate::project::Project;
 use crate::template::{self, Values};
+use crate::window::{Calendar, Period};
 
 #[cfg(test)]
 mod tests;
@@ -73,28 +75,65 @@ impl Instance {
     /// Creates the run of `job` that is scheduled at `scheduled_at` and begins `now`. `destination` is what it writes
     /// to. `None` if the time is beyond the calendar.
     pub fn new(job: &Job, destination: String, scheduled_at: UtcDateTime, now: UtcDateTime) -> Option<Self> {
-        let period = job.window.period(scheduled_at)?;
-        let variable = |name: &str, value| Datum { name: name.to_owned(), value, kind: DatumKind::Variable };
+        Self::covering((job.window.period(scheduled_at)?, &Zone::default()), destination, scheduled_at, now)
+    }
+
+    /// Like [`new`](Self::new), for every version.
+    pub fn of(spec: &Spec, destination: String, scheduled_at: UtcDateTime, now: UtcDateTime) -> Option<Self> {
+        let (period, zone) = (
+            spec.period(scheduled_at)?,
+            spec.window.as_ref().and_then(Calendar::zone).cloned().unwrap_or_default(),
+        );
+        let mut instance = Self::covering((period, &zone), destination, scheduled_at, now)?;
+        if spec.version >= 3 {
+            let day = |time, zone| written(time, zone, "2006-01-02");
+            instance.data.extend([
+                variable("START_DATE", day(period.start, &zone)?),
+                variable("END_DATE", day(period.end, &zone)?),
+                variable("SCHEDULE_TIME", rfc3339(scheduled_at)),
+                variable("SCHEDULE_DATE", crate::job::format_date(scheduled_at.date())),
+            ]);
+        }
+        Some(instance)
+    }
+
+    fn covering(
+        (period, zone): (Period, &Zone),
+        destination: String,
+        scheduled_at: UtcDateTime,
+        now: UtcDateTime,
+    ) -> Option<Self> {
         let data = vec![
             variable("EXECUTION_TIME", rfc3339(now)),
-            variable("DSTART", rfc3339(period.start)),
-            variable("DEND", rfc3339(period.end)),
+            variable("DSTART", written(period.start, zone, layout::named("RFC3339"))?),
+            variable("DEND", written(period.end, zone, layout::named("RFC3339"))?),
             variable("JOB_DESTINATION", destination),
         ];
         Some(Self { scheduled_at, data })
     }
 
-    /// Returns what the configuration of a task can refer to.
+    /// Returns what the configuration of a task can refer to, besides secrets.
     pub(crate) fn values(&self, project: &Project) -> Values {
-        let mut values = self.all(DatumKind::Variable);
-        values.extend(project.values());
-        values
+        let own = self
+            .all(DatumKind::Variable)
+            .into_iter()
+            .flat_map(|(name, value)| [(format!("inst.{name}"), value.clone()), (name, value)]);
+        own.chain(project.values()).collect()
     }
 
     fn all(&self, kind: DatumKind) -> Values {
         let data = self.data.iter().filter(|datum| datum.kind == kind);
         data.map(|datum| (datum.name.clone(), datum.value.clone())).collect()
     }
+}
+
+pub(crate) fn variable(name: &str, value: String) -> Datum {
+    Datum { name: name.to_owned(), value, kind: DatumKind::Variable }
+}
+
+fn written(time: UtcDateTime, zone: &Zone, layout: &str) -> Option<String> {
+    let (offset, name) = zone.at(time.unix_timestamp()).ok()?;
+    Some(layout::format(layout, &Civil::of(time.unix_timestamp() + offset, 0).ok()?, offset, name))
 }
 
 // === impl Instances ===
@@ -132,27 +171,45 @@ impl Context {
         instance: &Instance,
         assets: &Assets,
     ) -> Result<Self, ContextError> {
-        let base = instance.values(project);
-        let task = configuration("task.config", &job.task, &base)?;
-        let mut envs = match kind {
-            Kind::Task => task,
-            Kind::Hook => {
-                let hook = job.hook(name);
-                let hook = hook
-                    .ok_or_else(|| ContextError::NoHook { job: job.name.to_string(), hook: name.clone() })?;
-                let task = task.into_iter().map(|(name, value)| (format!("{TASK_PREFIX}{name}"), value));
-                let mut envs: Values = task.collect();
-                let values = base.clone().into_iter().chain(envs.clone()).collect();
-                envs.extend(configuration(&format!("hooks.{name}.config"), hook, &values)?);
-                envs
-            }
+        Self::filled((job, kind, name), instance, assets, instance.values(project))
+    }
+
+    /// The same with these values for the templates.
+    pub(crate) fn filled(
+        (job, kind, name): (&Job, Kind, &Name),
+        instance: &Instance,
+        assets: &Assets,
+        mut values: Values,
+    ) -> Result<Self, ContextError> {
+        let task = configuration("task.config", &job.task, &values)?;
+        let prefixed = |prefix: &str| {
+            task.iter().map(|(name, value)| (format!("{prefix}{name}"), value.clone())).collect::<Values>()
         };
+        values.extend([TASK_PREFIX, "task."].into_iter().flat_map(prefixed));
+        let mut envs = prefixed(if kind == Kind::Hook { TASK_PREFIX } else { "" });
+        if kind == Kind::Hook {
+            let hook = job
+                .hook(name)
+                .ok_or_else(|| ContextError::NoHook { job: job.name.to_string(), hook: name.clone() })?;
+            envs.extend(configuration(&format!("hooks.{name}.config"), hook, &values)?);
+        }
         envs.extend(instance.all(DatumKind::Variable));
         let mut files = instance.all(DatumKind::File);
         files.extend(assets.iter().map(|(name, content)| (name.to_owned(), content.to_owned())));
-        let files = template::render_files(&files, &base);
+        let files = template::render_files(&files, &values);
         let files = files.map_err(|reason| ContextError::Template { path: "asset".to_owned(), reason })?;
         Ok(Self { envs, files })
+    }
+
+    /// Keeps what is the same in `other`, and returns the rest.
+    pub(crate) fn split_off_differences(&mut self, other: &Self) -> Self {
+        let split = |own: &mut Values, other: &Values| {
+            let different;
+            (*own, different) =
+                std::mem::take(own).into_iter().partition(|(name, value)| other.get(name) == Some(value));
+            different
+        };
+        Self { envs: split(&mut self.envs, &other.envs), files: split(&mut self.files, &other.files) }
     }
 }
 

@@ -42,7 +42,19 @@ pub(crate) fn read<T>(
     yaml: &str,
     root: impl FnOnce(Place<'_>, Node) -> Option<T>,
 ) -> Result<Checked<T>, InvalidDocument> {
-    let document = Node::from_yaml(yaml).map_err(InvalidDocument::whole)?;
+    read_node(parse(yaml)?, root)
+}
+
+/// An empty file is an empty object.
+pub(crate) fn parse(yaml: &str) -> Result<Node, InvalidDocument> {
+    let node = Node::from_yaml_except(yaml, &[&["manifest", "config"]]).map_err(InvalidDocument::whole)?;
+    Ok(if node == Node::Null { Node::Object(Vec::new()) } else { node })
+}
+
+pub(crate) fn read_node<T>(
+    document: Node,
+    root: impl FnOnce(Place<'_>, Node) -> Option<T>,
+) -> Result<Checked<T>, InvalidDocument> {
     let mut findings = Findings::default();
     let value = root(Place::root(&mut findings), document);
     let Findings { errors: problems, warnings } = findings;
@@ -52,23 +64,23 @@ pub(crate) fn read<T>(
     }
 }
 
-/// Reads a string. Whole numbers and booleans are converted, as people forget the quotes.
+/// Reads a string. Numbers and booleans are converted, as people forget the quotes.
 pub(crate) fn text(mut place: Place<'_>, node: Node) -> Option<String> {
-    place.hear(scalar(node))
-}
-
-fn scalar(node: Node) -> Result<String, String> {
-    if matches!(&node, Node::Number(number) if number.is_f64()) {
-        return Err(
-            "must be in quotes: as a number it could lose digits, such as the last one of 1.10".to_owned()
-        );
-    }
-    node.scalar()
+    place.hear(node.scalar())
 }
 
 pub(crate) fn word<T: FromStr<Err: fmt::Display>>(mut place: Place<'_>, node: Node) -> Option<T> {
-    let text = place.hear(scalar(node))?;
+    let text = place.hear(node.scalar())?;
     place.hear(text.parse())
+}
+
+/// Optimus writes an empty string for what is not set.
+pub(crate) fn word_unless_empty<T: FromStr<Err: fmt::Display>>(place: Place<'_>, node: Node) -> Option<T> {
+    if node == Node::Text(String::new()) { None } else { word(place, node) }
+}
+
+pub(crate) fn warn(place: &mut Place<'_>, reason: &str) {
+    place.findings.warnings.push(Problem { path: place.path.clone(), reason: reason.to_owned() });
 }
 
 pub(crate) fn boolean(mut place: Place<'_>, node: Node) -> Option<bool> {
@@ -90,6 +102,8 @@ pub(crate) fn pairs(mut place: Place<'_>, node: Node) -> Option<Vec<(String, Str
         let mut place = place.key(&key);
         if pairs.iter().any(|(known, _)| *known == key) {
             place.wrong("is given twice");
+        } else if node == Node::Null {
+            pairs.push((key, String::new()));
         } else if let Some(value) = text(place, node) {
             pairs.push((key, value));
         }

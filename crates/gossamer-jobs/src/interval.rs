@@ -8,11 +8,20 @@ use croner::parser::{CronParser, Seconds, Year};
 use croner::{CivilDate, CivilDateTime, CivilTime, Cron, CronDateTime, Resolution, Weekday};
 use time::{Date, Duration, Month, Time, UtcDateTime};
 
-/// When a job is due: five fields in crontab notation, or `@daily` and its like. In UTC.
+use crate::window::parse_duration;
+
+/// When a job is due: five fields in crontab notation, `@daily` and its like, or `@every 90m`, counted from 1970. In UTC.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Interval {
     text: String,
-    cron: Cron,
+    times: Times,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Times {
+    Cron(Box<Cron>),
+    /// In seconds.
+    Every(i64),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -29,8 +38,26 @@ impl Interval {
     /// Returns the last time at or before `now` at which the job was due. `None` if there was none, as for the 30th of
     /// February.
     pub fn latest(&self, now: UtcDateTime) -> Option<UtcDateTime> {
-        let now = Moment(now.truncate_to_second());
-        self.cron.find_previous_occurrence(&now, true).ok().map(|Moment(moment)| moment)
+        match &self.times {
+            Times::Cron(cron) => cron
+                .find_previous_occurrence(&Moment(now.truncate_to_second()), true)
+                .ok()
+                .map(|Moment(moment)| moment),
+            Times::Every(seconds) => {
+                UtcDateTime::from_unix_timestamp(now.unix_timestamp().div_euclid(*seconds) * seconds).ok()
+            }
+        }
+    }
+
+    /// Returns the first time after `time` at which the job is due.
+    pub fn next(&self, time: UtcDateTime) -> Option<UtcDateTime> {
+        match &self.times {
+            Times::Cron(cron) => cron
+                .find_next_occurrence(&Moment(time.truncate_to_second()), false)
+                .ok()
+                .map(|Moment(moment)| moment),
+            Times::Every(seconds) => self.latest(time)?.checked_add(Duration::seconds(*seconds)),
+        }
     }
 }
 
@@ -38,9 +65,23 @@ impl FromStr for Interval {
     type Err = InvalidInterval;
 
     fn from_str(text: &str) -> Result<Self, InvalidInterval> {
-        let parser = CronParser::builder().seconds(Seconds::Disallowed).year(Year::Disallowed).build();
-        let cron = parser.parse(text).map_err(|error| InvalidInterval(text.to_owned(), error.to_string()))?;
-        Ok(Self { text: text.to_owned(), cron })
+        let invalid = |reason: String| InvalidInterval(text.to_owned(), reason);
+        let times = if let Some(every) = text.trim().strip_prefix("@every ") {
+            let seconds =
+                parse_duration(every.trim()).map(Duration::whole_seconds).filter(|seconds| *seconds > 0);
+            Times::Every(
+                seconds.ok_or_else(|| invalid("@every takes a second or more, such as 1h30m".to_owned()))?,
+            )
+        } else {
+            let parser = CronParser::builder()
+                .seconds(Seconds::Disallowed)
+                .year(Year::Disallowed)
+                .sloppy_ranges(true)
+                .build();
+            let cron = parser.parse(if text.trim() == "@midnight" { "@daily" } else { text });
+            Times::Cron(Box::new(cron.map_err(|error| invalid(error.to_string()))?))
+        };
+        Ok(Self { text: text.to_owned(), times })
     }
 }
 
@@ -103,6 +144,10 @@ mod tests {
             ("*/15 * * * *", Some(utc_datetime!(2021-05-26 01:45))),
             ("0 0 29 2 *", Some(utc_datetime!(2020-02-29 00:00))),
             ("@daily", Some(utc_datetime!(2021-05-26 00:00))),
+            ("0/15 * * * *", Some(utc_datetime!(2021-05-26 01:45))),
+            ("5/20 1 ? * *", Some(utc_datetime!(2021-05-26 01:45))),
+            ("@midnight", Some(utc_datetime!(2021-05-26 00:00))),
+            ("@every 1h30m", Some(utc_datetime!(2021-05-26 01:30))),
             ("@weekly", Some(utc_datetime!(2021-05-23 00:00))),
             // Either the 13th or a Monday, as in every cron.
             ("0 0 13 * 1", Some(utc_datetime!(2021-05-24 00:00))),
@@ -115,7 +160,9 @@ mod tests {
 
     #[test]
     fn an_interval_has_five_fields() {
-        for invalid in ["", "0 2 * *", "0 0 2 * * *", "60 2 * * *", "a b c d e", "@hello"] {
+        for invalid in
+            ["", "0 2 * *", "0 0 2 * * *", "60 2 * * *", "a b c d e", "@hello", "@every 0s", "@every day"]
+        {
             assert!(invalid.parse::<Interval>().is_err(), "{invalid}");
         }
     }

@@ -1,6 +1,8 @@
-//! The specification of a job: what its author writes into `job.yaml`, version 1.
+//! The specification of a job: what its author writes into `job.yaml`.
 
+mod defaults;
 mod read;
+mod spec;
 mod write;
 
 #[cfg(test)]
@@ -17,7 +19,10 @@ use time::macros::format_description;
 use crate::assets::Assets;
 use crate::document::{Checked, InvalidDocument};
 use crate::interval::Interval;
+use crate::project::Project;
 use crate::window::Window;
+
+pub use spec::{Retry, Spec};
 
 /// What to run, when, and on which data.
 #[derive(Clone, Debug, PartialEq)]
@@ -90,13 +95,13 @@ pub struct InvalidDependencyKind(String);
 
 const DATE: StaticFormatDescription = format_description!("[year]-[month]-[day]");
 
-/// The only version there is.
+/// The version whose meaning a [`Job`] has by itself.
 const VERSION: &str = "1";
 
 // === impl Job ===
 
 impl Job {
-    /// Parses `job.yaml`. `files` are those in the directory `assets` beside it.
+    /// Parses `job.yaml` of version 1; [`Spec::read`] takes all. `files` are those in the directory `assets` beside it.
     ///
     /// # Errors
     ///
@@ -105,7 +110,7 @@ impl Job {
         text: &str,
         files: impl IntoIterator<Item = (String, String)>,
     ) -> Result<Checked<Self>, InvalidDocument> {
-        read::job(text, files)
+        Spec::read(&[text], files, &Project::unnamed())?.into_job()
     }
 
     /// Returns `job.yaml`. The assets are not in it: they are files beside it.
@@ -133,6 +138,15 @@ pub(crate) fn check_owner(owner: &str) -> Result<(), String> {
 pub(crate) fn format_date(date: Date) -> String {
     // Only years beyond 9999 have no such form.
     date.format(DATE).unwrap_or_default()
+}
+
+// === impl Schedule ===
+
+impl Schedule {
+    /// Whether a time lies on a day from the first to the last.
+    pub fn includes(&self, time: time::UtcDateTime) -> bool {
+        self.start_date <= time.date() && self.end_date.is_none_or(|end| time.date() <= end)
+    }
 }
 
 // === impl JobName ===

@@ -5,7 +5,7 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
-use crate::assets::{VARIABLES_FILE, check_name};
+use crate::assets::{SECRETS_FILE, VARIABLES_FILE, check_name};
 use crate::context::Context;
 
 /// The directory with the files, in the directory of the task.
@@ -24,16 +24,19 @@ pub fn write(directory: &Path, context: &Context) -> io::Result<Vec<String>> {
     }
     let directory = directory.join(DIRECTORY);
     fs::create_dir_all(&directory)?;
-    for (name, content) in files {
-        fs::write(directory.join(name), content)?;
+    for (path, content) in files.iter().map(|(name, content)| (directory.join(name), content)) {
+        fs::create_dir_all(path.parent().unwrap_or(&directory))?;
+        fs::write(path, content)?;
     }
+    // Images read it whether or not there are secrets. One that the host has written stays.
+    fs::File::options().create(true).append(true).open(directory.join(SECRETS_FILE))?;
     let (lines, left_out) = variables(envs);
     fs::write(directory.join(VARIABLES_FILE), lines)?;
     Ok(left_out)
 }
 
 /// Returns the variables as lines for a shell to read, and the names that cannot be variables.
-fn variables(envs: &BTreeMap<String, String>) -> (String, Vec<String>) {
+pub(crate) fn variables(envs: &BTreeMap<String, String>) -> (String, Vec<String>) {
     let mut lines = String::new();
     let mut left_out = Vec::new();
     for (name, value) in envs {
@@ -78,7 +81,7 @@ mod tests {
     #[test]
     fn no_file_is_written_outside_of_the_directory() {
         let directory = tempfile::tempdir().unwrap();
-        for name in ["../escaped", "/tmp/escaped", ".env", "a/b"] {
+        for name in ["../escaped", "/tmp/escaped", ".env", "a/../../b"] {
             let context = Context { files: pairs(&[(name, "x")]), ..Context::default() };
             assert!(write(directory.path(), &context).is_err(), "{name}");
         }

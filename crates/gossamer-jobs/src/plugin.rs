@@ -120,6 +120,22 @@ impl Plugin {
         }
     }
 
+    /// The schema for the version that a job asks for.
+    ///
+    /// # Errors
+    ///
+    /// The plugin has no such version.
+    pub fn schema_at(&self, version: Option<&str>) -> Result<&Schema, PluginError> {
+        let Some(version) = version.filter(|version| *version != "default") else { return Ok(self.schema()) };
+        let found = if let Self::Declared(plugin) = self { plugin.version(version) } else { None };
+        found.ok_or_else(|| {
+            PluginError::Schema(format!(
+                "{} has no version {version:?} in plugin_versions",
+                self.schema().name
+            ))
+        })
+    }
+
     /// Returns what to ask the author of `job`.
     ///
     /// # Errors
@@ -171,7 +187,7 @@ impl Plugin {
     /// Returns what `job` writes to, such as a table. Empty if the plugin does not know.
     pub async fn destination(&self, job: &Job) -> Result<String, PluginError> {
         match self {
-            Self::Declared(_) => Ok(String::new()),
+            Self::Declared(plugin) => Ok(plugin.destination(&job.task.config)),
             Self::Program(plugin) => plugin.destination(job).await,
         }
     }

@@ -1,6 +1,7 @@
 //! Runs a job on this machine: its steps one after the other, each by a driver.
 
 mod capture;
+mod secrets;
 mod step;
 
 use std::collections::BTreeMap;
@@ -167,13 +168,16 @@ impl Run<'_> {
         report
     }
 
-    /// Runs a step as often as its manifest allows.
+    /// Runs a step as often as its job allows, or else its manifest.
     async fn attempts(&self, step: &Step, position: usize, attempts: &mut Attempts) -> Result<(), StepError> {
         loop {
             // A plugin can take minutes to answer, and nobody should have to wait for that to stop.
             let prepared = self.stop.run_until_cancelled(self.prepare(step, position, attempts.runs));
             let Some(prepared) = prepared.await else { return Ok(()) };
-            let (manifest, task) = prepared?;
+            let (mut manifest, task) = prepared?;
+            let retry = self.runtime.spec().retry;
+            manifest.retry_attempts =
+                Some(retry.count).filter(|count| *count > 0).unwrap_or(manifest.retry_attempts);
             let capture =
                 Capture::open(&self.directory.join(format!("{position}-{}.log", step.name)), self.is_loud)
                     .await
@@ -189,6 +193,7 @@ impl Run<'_> {
             }
             let next = format!("{exit}; run {} of {}", attempts.runs + 1, manifest.retry_attempts + 1);
             self.tell(step, &next);
+            self.stop.run_until_cancelled(tokio::time::sleep(retry.pause(attempts.runs))).await;
         }
     }
 

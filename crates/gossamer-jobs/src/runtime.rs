@@ -4,6 +4,7 @@ pub(crate) mod answer;
 mod grpc;
 mod rest;
 
+use std::collections::BTreeSet;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -18,10 +19,10 @@ use tonic::service::Routes;
 
 use crate::assets::Assets;
 use crate::context::{Context, ContextError, Instance, Instances};
-use crate::job::Job;
+use crate::job::{Job, Spec};
 use crate::plugin::{Kind, Phase, PluginError, Plugins, Role};
 use crate::project::Project;
-use crate::template;
+use crate::template::{self, Values};
 
 /// One job, its project and its plugins. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -29,8 +30,7 @@ pub struct Runtime(Arc<Shared>);
 
 #[derive(Debug)]
 struct Shared {
-    project: Project,
-    job: Job,
+    spec: Spec,
     plugins: Plugins,
     instances: Mutex<Instances>,
 }
@@ -81,30 +81,107 @@ pub struct Server {
 
 impl Runtime {
     pub fn new(project: Project, job: Job, plugins: Plugins) -> Self {
-        Self(Arc::new(Shared { project, job, plugins, instances: Mutex::default() }))
+        Self::of(Spec::new(project, job), plugins)
+    }
+
+    pub fn of(spec: Spec, plugins: Plugins) -> Self {
+        Self(Arc::new(Shared { spec, plugins, instances: Mutex::default() }))
+    }
+
+    pub fn spec(&self) -> &Spec {
+        &self.0.spec
     }
 
     pub fn project(&self) -> &Project {
-        &self.0.project
+        &self.0.spec.project
     }
 
     pub fn job(&self) -> &Job {
-        &self.0.job
+        &self.0.spec.job
     }
 
     pub fn plugins(&self) -> &Plugins {
         &self.0.plugins
     }
 
-    /// Registers a task or hook that begins `now`, and returns its context.
+    /// Registers a task or hook that begins `now`, and returns its context. Anybody on the machine can ask for that, so
+    /// what is made from secrets is left out: a step has it from its start.
     ///
     /// # Errors
     ///
     /// See [`RegisterError`].
     pub async fn register(&self, request: &Request, now: UtcDateTime) -> Result<Registered, RegisterError> {
+        let mut registered = self.register_with(request, now, &self.stand_ins(request, "1")).await?;
+        if !self.secrets(request).is_empty() {
+            let other = self.register_with(request, now, &self.stand_ins(request, "22")).await?;
+            registered.context.split_off_differences(&other.context);
+        }
+        Ok(registered)
+    }
+
+    /// The names of the secrets in the templates that a task or hook depends on.
+    pub(crate) fn secrets(&self, request: &Request) -> BTreeSet<&str> {
+        let hook = self
+            .job()
+            .hooks
+            .iter()
+            .find(|hook| request.kind == Kind::Hook && hook.name.as_str() == request.name);
+        let configs = hook
+            .into_iter()
+            .chain([&self.job().task])
+            .flat_map(|unit| &unit.config)
+            .map(|(_, value)| value.as_str());
+        configs
+            .chain(self.job().assets.iter().map(|(_, content)| content))
+            .flat_map(template::secrets)
+            .collect()
+    }
+
+    fn stand_ins(&self, request: &Request, value: &str) -> Values {
+        self.secrets(request).into_iter().map(|name| (format!("secret.{name}"), value.to_owned())).collect()
+    }
+
+    /// Fills in every template of the job without running or registering anything, and returns what is wrong with them.
+    pub fn check_templates(&self, scheduled_at: UtcDateTime) -> Vec<ContextError> {
+        let (job, mut errors) = (self.job(), Vec::new());
+        let Some(instance) = Instance::of(self.spec(), String::new(), scheduled_at, scheduled_at) else {
+            return errors;
+        };
+        for (kind, unit) in
+            [(Kind::Task, &job.task)].into_iter().chain(job.hooks.iter().map(|hook| (Kind::Hook, hook)))
+        {
+            let request = Request {
+                project: String::new(),
+                job: String::new(),
+                kind,
+                name: unit.name.to_string(),
+                scheduled_at,
+            };
+            let values =
+                instance.values(self.project()).into_iter().chain(self.stand_ins(&request, "1")).collect();
+            let error = Context::filled((job, kind, &unit.name), &instance, &job.assets, values).err();
+            errors.extend(error.filter(|error| !errors.contains(error)));
+        }
+        errors
+    }
+
+    /// `secrets` are named as templates name them.
+    pub(crate) async fn register_with(
+        &self,
+        request: &Request,
+        now: UtcDateTime,
+        secrets: &Values,
+    ) -> Result<Registered, RegisterError> {
         let (project, job) = (self.project(), self.job());
         let Request { project: asked_project, job: asked_job, kind, name, scheduled_at } = request;
-        if *asked_project != project.name {
+        // Images pass on the variable PROJECT, which a configuration may have set to something else.
+        let has_own = job
+            .hooks
+            .iter()
+            .chain([&job.task])
+            .flat_map(|unit| &unit.config)
+            .any(|(name, _)| name == "PROJECT");
+        if *asked_project != project.name && !has_own {
             return Err(RegisterError::NoProject(asked_project.clone()));
         }
         if asked_job != job.name.as_str() {
@@ -115,10 +192,10 @@ impl Runtime {
             Kind::Task => job.task.name.clone(),
             Kind::Hook => name.parse().map_err(|_| RegisterError::Name(name.clone()))?,
         };
-        let registered = self.register_with_task((*kind, &name), *scheduled_at, now).await;
+        let registered = self.register_with_task((*kind, &name), (*scheduled_at, now), secrets).await;
         if registered.is_err() && *kind == Kind::Hook && self.is_for_failures(&name).await {
             // What keeps the task from running must not keep this hook from reporting it.
-            return self.register_without_task(&name, *scheduled_at, now).or(registered);
+            return self.register_without_task(&name, (*scheduled_at, now), secrets).or(registered);
         }
         registered
     }
@@ -126,16 +203,17 @@ impl Runtime {
     async fn register_with_task(
         &self,
         (kind, name): (Kind, &Name),
-        scheduled_at: UtcDateTime,
-        now: UtcDateTime,
+        (scheduled_at, now): (UtcDateTime, UtcDateTime),
+        secrets: &Values,
     ) -> Result<Registered, RegisterError> {
         let (project, job) = (self.project(), self.job());
         let task = self.plugins().get(Kind::Task, &job.task.name).await?;
         let destination = task.destination(job).await?;
-        let new = Instance::new(job, destination, scheduled_at, now).ok_or(RegisterError::Time)?;
+        let new = Instance::of(self.spec(), destination, scheduled_at, now).ok_or(RegisterError::Time)?;
         let instance = self.instance(kind, new);
         let assets = task.compile_assets(job, &instance).await?;
-        let context = Context::new((project, job), (kind, name), &instance, &assets)?;
+        let values = instance.values(project).into_iter().chain(secrets.clone()).collect();
+        let context = Context::filled((job, kind, name), &instance, &assets, values)?;
         Ok(Registered { instance, context })
     }
 
@@ -143,15 +221,15 @@ impl Runtime {
     fn register_without_task(
         &self,
         hook: &Name,
-        scheduled_at: UtcDateTime,
-        now: UtcDateTime,
+        (scheduled_at, now): (UtcDateTime, UtcDateTime),
+        secrets: &Values,
     ) -> Result<Registered, RegisterError> {
         let (project, mut job) = (self.project(), self.job().clone());
-        let new = Instance::new(&job, String::new(), scheduled_at, now).ok_or(RegisterError::Time)?;
+        let new = Instance::of(self.spec(), String::new(), scheduled_at, now).ok_or(RegisterError::Time)?;
         let instance = self.instance(Kind::Hook, new);
-        let values = instance.values(project);
+        let values: Values = instance.values(project).into_iter().chain(secrets.clone()).collect();
         job.task.config.retain(|(_, value)| template::render(value, &values).is_ok());
-        let context = Context::new((project, &job), (Kind::Hook, hook), &instance, &Assets::default())?;
+        let context = Context::filled((&job, Kind::Hook, hook), &instance, &Assets::default(), values)?;
         Ok(Registered { instance, context })
     }
 

@@ -1,4 +1,4 @@
-//! Fills in templates: Go's `text/template`, with `Date` and the most used functions of sprig.
+//! Fills in templates: Go's `text/template`, with the functions of Optimus and the most used ones of sprig.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -9,11 +9,14 @@ use time::format_description::well_known::Rfc3339;
 
 use crate::job;
 
+mod dates;
 #[cfg(test)]
 mod tests;
 
-/// The values that templates refer to, by name.
+/// The values that templates refer to, by name. Those of the [`SCOPES`] have theirs before a dot.
 pub(crate) type Values = BTreeMap<String, String>;
+
+const SCOPES: [&str; 4] = ["inst", "proj", "task", "secret"];
 
 /// The most bytes of one rendered text. Assets have 5 MiB at most, and macros are replaced by short values.
 const RENDERED_BYTES_MAX: usize = 16 * 1024 * 1024;
@@ -71,8 +74,27 @@ pub(crate) fn render_files(
 }
 
 fn data(values: &Values) -> Value {
-    let values = values.iter().map(|(name, value)| (name.clone(), Value::from(value.as_str())));
-    Value::from(values.collect::<BTreeMap<_, _>>())
+    let below = |prefix: &str| {
+        let values = values.iter().filter_map(|(name, value)| {
+            Some((name.strip_prefix(prefix)?.to_owned(), Value::from(value.as_str())))
+        });
+        values.collect::<BTreeMap<_, _>>()
+    };
+    let mut all = below("");
+    all.retain(|name, _| name.split_once('.').is_none_or(|(scope, _)| !SCOPES.contains(&scope)));
+    all.extend(SCOPES.map(|scope| (scope.to_owned(), Value::from(below(&format!("{scope}."))))));
+    Value::from(all)
+}
+
+/// The secrets that a template names, as `.secret.NAME` or `index .secret "NAME"`.
+pub(crate) fn secrets(text: &str) -> impl Iterator<Item = &str> {
+    let actions = text.split("{{").skip(1).filter_map(|rest| rest.split("}}").next());
+    actions.flat_map(|action| action.split(".secret").skip(1)).filter_map(|rest| {
+        match rest.strip_prefix('.') {
+            Some(name) => name.split(|letter: char| !letter.is_alphanumeric() && letter != '_').next(),
+            None => rest.trim_start().strip_prefix('"')?.split('"').next(),
+        }
+    })
 }
 
 fn write(render: impl FnOnce(&mut Bounded) -> gotmpl::Result<()>) -> Result<String, String> {
@@ -106,7 +128,7 @@ impl fmt::Write for Bounded {
 
 fn engine(name: &str) -> Template {
     let mut engine = Template::new(name).missing_key(MissingKey::Error).max_range_iters(ROUNDS_MAX);
-    for (name, arguments, function) in FUNCTIONS {
+    for (name, arguments, function) in FUNCTIONS.into_iter().chain(dates::FUNCTIONS) {
         engine = engine.func(name, move |given| {
             if given.len() != arguments {
                 return Err(TemplateError::ArgCount {
@@ -119,7 +141,7 @@ fn engine(name: &str) -> Template {
             function(&texts.iter().map(String::as_str).collect::<Vec<_>>())
         });
     }
-    engine.func("dict", dict)
+    engine.func("dict", dict).func("list", |given| Ok(given.to_vec().into())).func("join", join)
 }
 
 type Function = fn(&[&str]) -> gotmpl::Result<Value>;
@@ -183,8 +205,24 @@ fn truncate(given: &[&str]) -> gotmpl::Result<Value> {
     let [length, text] = given else {
         return Err(TemplateError::Exec("two arguments are needed".to_owned()));
     };
-    let length = length.parse().map_err(|_| TemplateError::Exec(format!("{length:?} is not a length")))?;
-    Ok(text.chars().take(length).collect::<String>().into())
+    let length: i64 =
+        length.parse().map_err(|_| TemplateError::Exec(format!("{length:?} is not a length")))?;
+    Ok(text.chars().take(length.try_into().unwrap_or(usize::MAX)).collect::<String>().into())
+}
+
+fn join(given: &[Value]) -> gotmpl::Result<Value> {
+    let [separator, Value::List(items)] = given else {
+        return Err(TemplateError::Exec("join needs a separator and a list".to_owned()));
+    };
+    let (separator, mut joined) = (separator.to_string(), Bounded(String::new()));
+    for (number, item) in items.iter().enumerate() {
+        fmt::Write::write_fmt(
+            &mut joined,
+            format_args!("{}{item}", if number == 0 { "" } else { &separator }),
+        )
+        .map_err(|_| TemplateError::Write)?;
+    }
+    Ok(joined.0.into())
 }
 
 /// Returns an object of alternating names and values, to pass several values to an included file.

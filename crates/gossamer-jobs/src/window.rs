@@ -5,8 +5,11 @@ use std::str::FromStr;
 
 use time::{Date, Duration, Month, UtcDateTime};
 
+mod calendar;
 #[cfg(test)]
 mod tests;
+
+pub(crate) use calendar::Calendar;
 
 /// Which time a run covers, relative to when it is scheduled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -165,7 +168,7 @@ fn parse_months(text: &str) -> Option<Duration> {
 }
 
 /// Parses a duration as Go does.
-fn parse_duration(text: &str) -> Option<Duration> {
+pub(crate) fn parse_duration(text: &str) -> Option<Duration> {
     let (is_negative, mut rest) = match text.strip_prefix('-') {
         Some(rest) => (true, rest),
         None => (false, text.strip_prefix('+').unwrap_or(text)),

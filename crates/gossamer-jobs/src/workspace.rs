@@ -1,19 +1,26 @@
 //! The jobs below a directory, as their authors keep them: each in a directory with `job.yaml` and `assets/`.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
+use gossamer_drivers::manifest::Problem;
+
 use crate::assets::BYTES_MAX;
 use crate::document::{Checked, InvalidDocument};
-use crate::job::Job;
-use crate::project::{FILES, Project, ProjectFile};
+use crate::job::{Job, Spec};
+use crate::project::{self, FILES, Project, ProjectFile};
+use crate::window::Calendar;
 
 #[cfg(test)]
 mod tests;
 
 /// The file with the specification.
 pub const JOB_FILE: &str = "job.yaml";
+
+/// The file with defaults for the jobs in its directory and below it.
+pub const DEFAULTS_FILE: &str = "this.yaml";
 
 /// The directory with the files of a job, beside its specification.
 pub const ASSETS_DIRECTORY: &str = "assets";
@@ -31,6 +38,7 @@ pub struct Workspace {
     /// The directory of the project's file, or the one where the search began.
     root: PathBuf,
     file: Option<ProjectFile>,
+    presets: BTreeMap<String, Calendar>,
 }
 
 /// A job and where it is.
@@ -59,15 +67,31 @@ impl Workspace {
     pub fn around(directory: &Path) -> Result<Self, ReadError> {
         let directory =
             directory.canonicalize().map_err(|error| ReadError::Read(directory.to_owned(), error))?;
-        let candidates = directory.ancestors().flat_map(|above| FILES.map(|file| above.join(file)));
-        match candidates.into_iter().find(|file| file.is_file()) {
-            Some(path) => {
-                let file = ProjectFile::from_yaml(&typed(&path)?)
-                    .map_err(|invalid| ReadError::Invalid(path.clone(), invalid))?;
-                Ok(Self { root: path.parent().unwrap_or(&directory).to_owned(), file: Some(file) })
+        let mut found = None;
+        // A file that describes only a namespace belongs to a project further up.
+        for above in directory.ancestors() {
+            let Some(file) = project_file(above)? else { continue };
+            let is_root = !file.is_only_namespace();
+            if is_root || found.is_none() {
+                found = Some((above.to_owned(), file));
             }
-            None => Ok(Self { root: directory, file: None }),
+            if is_root {
+                break;
+            }
         }
+        let Some((root, file)) = found else {
+            return Ok(Self { root: directory, file: None, presets: BTreeMap::new() });
+        };
+        let read = |path: PathBuf| {
+            project::presets(&typed(&path)?).map_err(|invalid| ReadError::Invalid(path, invalid))
+        };
+        let presets = file.preset_path().map(|path| read(root.join(path))).transpose()?.unwrap_or_default();
+        Ok(Self { root, file: Some(file), presets })
+    }
+
+    /// The directory of the project's file, or else the one where the search began.
+    pub fn root(&self) -> &Path {
+        &self.root
     }
 
     /// Returns whether there is a project's file, so that [`jobs`](Self::jobs) are all jobs of the project.
@@ -78,29 +102,92 @@ impl Workspace {
     /// Returns the project of the job in `directory`.
     pub fn project(&self, directory: &Path) -> Project {
         let directory = directory.canonicalize().unwrap_or_else(|_| directory.to_owned());
-        let file = self.file.clone().unwrap_or_default();
-        file.of_job(directory.strip_prefix(&self.root).unwrap_or(&directory))
+        self.project_of(&directory)
+            .unwrap_or_else(|_| self.file.clone().unwrap_or_default().of_job(Path::new("")))
     }
 
-    /// Reads all jobs of the project. One that cannot be read does not hide the others.
-    pub fn jobs(&self) -> Vec<Result<Located, ReadError>> {
-        let mut open = vec![(self.root.clone(), 0)];
-        let mut jobs = Vec::new();
-        let mut seen = 0;
-        while let Some((directory, depth)) = open.pop() {
-            seen += 1;
-            if seen > DIRECTORIES_MAX {
+    /// `directory` is canonical.
+    fn project_of(&self, directory: &Path) -> Result<Project, ReadError> {
+        let mut project = self
+            .file
+            .clone()
+            .unwrap_or_default()
+            .of_job(directory.strip_prefix(&self.root).unwrap_or(directory));
+        for above in
+            directory.ancestors().take_while(|above| *above != self.root && above.starts_with(&self.root))
+        {
+            if let Some(file) = project_file(above)?.filter(ProjectFile::is_only_namespace) {
+                project.namespace = file.of_job(directory.strip_prefix(above).unwrap_or(directory)).namespace;
                 break;
             }
-            if directory.join(JOB_FILE).is_file() {
-                jobs.push(Located::read(&directory));
+        }
+        Ok(project)
+    }
+
+    /// Reads the job in `directory`, with its defaults and its project.
+    ///
+    /// # Errors
+    ///
+    /// See [`ReadError`].
+    pub fn spec(&self, directory: &Path) -> Result<Checked<Spec>, ReadError> {
+        let path = directory.join(JOB_FILE);
+        let (mut texts, mut warnings) = (vec![typed(&path)?], Vec::new());
+        let real = directory.canonicalize().map_err(|error| ReadError::Read(directory.to_owned(), error))?;
+        // Without a project, the directories that were named to reach the job are all that is known to belong to it.
+        let top = if self.is_project() {
+            self.root.clone()
+        } else {
+            std::env::current_dir().ok().filter(|here| real.starts_with(here)).unwrap_or(real.clone())
+        };
+        for defaults in real.ancestors().map(|above| above.join(DEFAULTS_FILE)).filter(|file| file.is_file())
+        {
+            if !defaults.starts_with(&top) {
+                warnings.push(Problem {
+                    path: defaults.display().to_string(),
+                    reason: format!("has no effect: it is outside {}", top.display()),
+                });
+                continue;
             }
+            let text = typed(&defaults)?;
+            crate::document::parse(&text).map_err(|invalid| ReadError::Invalid(defaults, invalid))?;
+            texts.push(text);
+        }
+        let files = files(&directory.join(ASSETS_DIRECTORY), &mut warnings)?;
+        let (texts, project): (Vec<_>, _) =
+            (texts.iter().map(String::as_str).collect(), self.project_of(&real)?);
+        let mut spec = Spec::with_presets(&texts, files, (&project, &self.presets))
+            .map_err(|invalid| ReadError::Invalid(path, invalid))?;
+        spec.warnings.append(&mut warnings);
+        Ok(spec)
+    }
+
+    /// Reads all jobs of version 1. One that cannot be read does not hide the others.
+    pub fn jobs(&self) -> Vec<Result<Located, ReadError>> {
+        self.directories().iter().map(|directory| Located::within(self, directory)).collect()
+    }
+
+    /// The directories of all jobs of the project, in order.
+    pub fn directories(&self) -> Vec<PathBuf> {
+        let (mut open, mut found) = (vec![(self.root.clone(), 0)], Vec::new());
+        for _ in 0..DIRECTORIES_MAX {
+            let Some((directory, depth)) = open.pop() else { break };
             if depth < DEPTH_MAX {
                 open.extend(directories(&directory).map(|below| (below, depth + 1)));
             }
+            found.extend(directory.join(JOB_FILE).is_file().then_some(directory));
         }
-        jobs
+        found.sort();
+        found
     }
+}
+
+fn project_file(directory: &Path) -> Result<Option<ProjectFile>, ReadError> {
+    let names = FILES.into_iter().chain(["optimus.yml", ".optimus.yml"]);
+    let Some(path) = names.map(|name| directory.join(name)).find(|path| path.is_file()) else {
+        return Ok(None);
+    };
+    let file = ProjectFile::from_yaml(&typed(&path)?).map_err(|invalid| ReadError::Invalid(path, invalid))?;
+    Ok(Some(file.within(directory)))
 }
 
 /// The directories in `directory` that can contain jobs. Links are not followed, as they may lead in circles.
@@ -116,17 +203,21 @@ fn directories(directory: &Path) -> impl Iterator<Item = PathBuf> {
 // === impl Located ===
 
 impl Located {
-    /// Reads the job in `directory`.
+    /// Reads the job of version 1 in `directory`; [`Workspace::spec`] takes all.
     ///
     /// # Errors
     ///
     /// See [`ReadError`].
     pub fn read(directory: &Path) -> Result<Self, ReadError> {
-        let path = directory.join(JOB_FILE);
-        let text = typed(&path)?;
-        let assets = directory.join(ASSETS_DIRECTORY);
-        let job =
-            Job::from_yaml(&text, files(&assets)?).map_err(|invalid| ReadError::Invalid(path, invalid))?;
+        let alone = |_| Workspace { root: directory.to_owned(), file: None, presets: BTreeMap::new() };
+        Self::within(&Workspace::around(directory).unwrap_or_else(alone), directory)
+    }
+
+    fn within(workspace: &Workspace, directory: &Path) -> Result<Self, ReadError> {
+        let job = workspace
+            .spec(directory)?
+            .into_job()
+            .map_err(|invalid| ReadError::Invalid(directory.join(JOB_FILE), invalid))?;
         Ok(Self { directory: directory.to_owned(), job })
     }
 }
@@ -141,31 +232,36 @@ pub fn create(directory: &Path, job: &Job) -> io::Result<()> {
         fs::create_dir_all(parent)?;
     }
     fs::create_dir(directory)?;
-    if !job.assets.is_empty() {
-        let assets = directory.join(ASSETS_DIRECTORY);
-        fs::create_dir(&assets)?;
-        job.assets.iter().try_for_each(|(name, content)| fs::write(assets.join(name), content))?;
+    for (name, content) in job.assets.iter() {
+        let path = directory.join(ASSETS_DIRECTORY).join(name);
+        fs::create_dir_all(path.parent().unwrap_or(directory))?;
+        fs::write(path, content)?;
     }
     fs::write(directory.join(JOB_FILE), job.to_yaml())
 }
 
-/// Reads the files of `directory`, which may not exist.
-fn files(directory: &Path) -> Result<Vec<(String, String)>, ReadError> {
-    let at = |error| ReadError::Read(directory.to_owned(), error);
-    let entries = match directory.read_dir() {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-        entries => entries.map_err(at)?,
-    };
-    let mut files = Vec::new();
+/// Reads the text files in and below `directory`, which may not exist. File managers and editors leave others there.
+fn files(directory: &Path, warnings: &mut Vec<Problem>) -> Result<Vec<(String, String)>, ReadError> {
+    let (mut open, mut files) =
+        (Vec::from_iter(directory.exists().then(|| directory.to_owned())), Vec::new());
     // One byte more than allowed is an error later, and the rest need not be read for that.
     let mut left = BYTES_MAX as u64 + 1;
-    for entry in entries {
-        let path = entry.map_err(at)?.path();
-        if path.is_file() {
-            let content = read(&path, left)?;
-            left = left.saturating_sub(content.len() as u64);
-            let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-            files.push((name, content));
+    while let Some(below) = open.pop() {
+        for entry in below.read_dir().map_err(|error| ReadError::Read(below.clone(), error))? {
+            let path = entry.map_err(|error| ReadError::Read(below.clone(), error))?.path();
+            let name = path.strip_prefix(directory).unwrap_or(&path).to_string_lossy().into_owned();
+            let content = if path.is_file() { read(&path, left)? } else { None };
+            if let Some(content) = content {
+                left = left.saturating_sub(content.len() as u64);
+                files.push((name, content));
+            } else if path.is_dir() && !path.is_symlink() {
+                open.push(path);
+            } else {
+                warnings.push(Problem {
+                    path: format!("{ASSETS_DIRECTORY}/{name}"),
+                    reason: "is left out: assets are files of text in UTF-8".to_owned(),
+                });
+            }
         }
     }
     files.sort();
@@ -178,10 +274,15 @@ fn typed(path: &Path) -> Result<String, ReadError> {
     text.map_err(|error| ReadError::Read(path.to_owned(), error))
 }
 
-/// Reads the first `bytes_max` bytes of a text file.
-fn read(path: &Path, bytes_max: u64) -> Result<String, ReadError> {
+/// Reads the first `bytes_max` bytes of a file. None if it is not text.
+fn read(path: &Path, bytes_max: u64) -> Result<Option<String>, ReadError> {
     let mut bytes = Vec::new();
-    let read = File::open(path).and_then(|file| file.take(bytes_max).read_to_end(&mut bytes));
-    let text = read.and_then(|_| String::from_utf8(bytes).map_err(io::Error::other));
-    text.map_err(|error| ReadError::Read(path.to_owned(), error))
+    File::open(path)
+        .and_then(|file| file.take(bytes_max).read_to_end(&mut bytes))
+        .map_err(|error| ReadError::Read(path.to_owned(), error))?;
+    let is_cut = |error: std::str::Utf8Error| error.error_len().is_none() && bytes.len() as u64 == bytes_max;
+    Ok(std::str::from_utf8(&bytes)
+        .err()
+        .is_none_or(is_cut)
+        .then(|| String::from_utf8_lossy(&bytes).into_owned()))
 }

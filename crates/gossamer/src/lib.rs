@@ -11,6 +11,7 @@ mod contract;
 mod dev;
 mod exit;
 mod instance;
+mod locations;
 mod logging;
 mod logins;
 mod program;

@@ -16,7 +16,7 @@ const UPSTREAMS: &[(&str, &str)] = &[
     ),
     (
         "zstd",
-        "createrepo_c --no-database .; zcat repodata/*primary.xml.gz | zstd >../primary.xml.zst; modifyrepo_c --remove primary repodata; modifyrepo_c --no-compress --mdtype primary ../primary.xml.zst repodata",
+        r#"createrepo_c --no-database .; cd repodata; f=$(ls *primary.xml.gz); zcat $f | zstd >primary.xml.zst; sed -i "s|>${f%%-*}<|>$(sha256sum <primary.xml.zst | cut -c-64)<|; s|$f|primary.xml.zst|; /<size>/d" repomd.xml"#,
     ),
     (
         "sha1",
@@ -44,7 +44,7 @@ fn world() -> Option<World> {
 /// What dnf knows of the packages at a URL, and what it installs.
 fn installed(world: &World, root: &str, url: &str) -> String {
     let dnf = format!("ROOT={root} dnf -qy --repofrompath=r,{url} --nogpgcheck");
-    world.sh(&format!("{dnf} install a b >&2; cat {root}/opt/a {root}/opt/b; {dnf} repoquery --qf '%{{name}} %{{evr}} %{{size}} %{{provides}}'"))
+    world.sh(&format!("{dnf} install a >&2; {dnf} install b >&2; cat {root}/opt/a {root}/opt/b; {dnf} repoquery --qf '%{{name}} %{{evr}} %{{size}} %{{provides}}'"))
 }
 
 #[test]

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::{ExitCode, ExitStatus, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process};
+use tokio::io::AsyncWriteExt as _;
 use tokio::process::Command;
 use tokio::signal::unix::{Signal as Heard, SignalKind, signal};
 
@@ -19,9 +20,16 @@ const ANNOTATION: &str = "dev.gossamer.build.exit-code";
 /// The tag of the image in its layout.
 const TAG: &str = "latest";
 
+/// Runs `$1` with the variables that standard input exports. Other users could read arguments, the image would keep its
+/// configuration, and it may have no program but the shell.
+const WITH_VARIABLES: &str =
+    "_all=; while IFS= read -r _line; do _all=\"$_all$_line\n\"; done; eval \"$_all\"; exec sh -c \"$1\"";
+
 /// buildah, with storage for this task only.
 struct Buildah {
     home: PathBuf,
+    /// For [`WITH_VARIABLES`].
+    exports: String,
 }
 
 /// Receives the request to stop: the running step then ends, and the image is committed as it is.
@@ -46,9 +54,9 @@ pub(crate) fn main() -> Option<ExitCode> {
     })
 }
 
-async fn build(Order { build, home, shared }: Order) -> io::Result<u8> {
+async fn build(Order { build, home, shared, variables }: Order) -> io::Result<u8> {
     let Build { base, step: steps, output, push } = build;
-    let buildah = Buildah { home };
+    let buildah = Buildah { home, exports: exports(&variables) };
     let mut stop =
         Stop { terminated: signal(SignalKind::terminate())?, interrupted: signal(SignalKind::interrupt())? };
     let base = match base.strip_prefix("oci:") {
@@ -85,6 +93,17 @@ async fn build(Order { build, home, shared }: Order) -> io::Result<u8> {
     buildah.ask(&["rm", "--all"]).await?;
     buildah.ask(&["rmi", "--all", "--force"]).await?;
     Ok(code)
+}
+
+/// Shells know no other names than those of letters, digits and `_`.
+fn exports(names: &[String]) -> String {
+    let is_known = |name: &&String| {
+        name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+            && !name.starts_with(|first: char| first.is_ascii_digit())
+    };
+    let export =
+        |name: &String| Some(format!("export {name}='{}'\n", env::var(name).ok()?.replace('\'', r"'\''")));
+    names.iter().filter(is_known).filter_map(export).collect()
 }
 
 /// Creates or replaces the symbolic link `name`.
@@ -128,8 +147,23 @@ impl Buildah {
         let source = step.add.as_ref().map(|path| shared.join(path).display().to_string());
         let mut child = match (step, &source) {
             (Step { run: Some(script), .. }, _) => {
-                let run = ["run", "--isolation", "chroot", container, "--", "sh", "-c", script];
-                self.command(&run).spawn()?
+                let run = [
+                    "run",
+                    "--isolation",
+                    "chroot",
+                    container,
+                    "--",
+                    "sh",
+                    "-c",
+                    WITH_VARIABLES,
+                    "sh",
+                    script,
+                ];
+                let mut child = self.command(&run).stdin(Stdio::piped()).spawn()?;
+                if let Some(mut input) = child.stdin.take() {
+                    drop(input.write_all(self.exports.as_bytes()).await); // without a shell, the exit code tells
+                }
+                child
             }
             (step, source) => {
                 let (source, to) = (source.as_deref().unwrap_or_default(), step.to.as_deref().unwrap_or("/"));

@@ -82,10 +82,23 @@ impl Api {
         path: &str,
         body: Option<Value>,
     ) -> Result<Answer, ApiError> {
+        self.send(request(method, path, body)?).await
+    }
+
+    /// Like [`ask`](Self::ask), with the value of `X-Registry-Auth`.
+    pub(super) async fn pull(&self, path: &str, login: Option<HeaderValue>) -> Result<Answer, ApiError> {
+        let mut request = request(Method::POST, path, None)?;
+        request
+            .headers_mut()
+            .extend(login.map(|login| (header::HeaderName::from_static("x-registry-auth"), login)));
+        self.send(request).await
+    }
+
+    async fn send(&self, request: Request<Full<Bytes>>) -> Result<Answer, ApiError> {
         let (mut sender, connection) = self.connect().await?;
         // Errors of the connection also show up as errors of the answer.
         let mut connection = connection.map(|_| ()).boxed().fuse();
-        let mut response = std::pin::pin!(sender.send_request(request(method, path, body)?));
+        let mut response = std::pin::pin!(sender.send_request(request));
         let response = loop {
             tokio::select! {
                 biased;

@@ -27,6 +27,8 @@ struct Options {
     init: bool,
     /// Files and directories of this machine that the container can read, but not change.
     mounts: Vec<Mount>,
+    /// A second place for the task's own directory, for images that expect it there.
+    local_also_at: Option<PathBuf>,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -81,7 +83,7 @@ pub(super) fn prepare(
     let image =
         image.ok_or_else(|| Error::refused("image_and_tag", "is missing: this driver only runs images"))?;
     let image = located(image.as_str(), registry);
-    let Options { network, working_directory, init, mounts } =
+    let Options { network, working_directory, init, mounts, local_also_at } =
         serde_json::from_value(config.into()).map_err(|error| Error::refused("config", error.to_string()))?;
 
     let directories = (LOCAL.to_owned(), SHARED.to_owned());
@@ -93,6 +95,9 @@ pub(super) fn prepare(
     let memory = memory.map(|memory| memory.bytes());
     let program = command.as_ref().and_then(|command| command.first().cloned());
 
+    let binds = [(&local, Path::new(LOCAL)), (&shared, Path::new(SHARED))]
+        .into_iter()
+        .chain(local_also_at.as_deref().map(|also| (&local, also)));
     let mut container = json!({
         "Image": image,
         "Env": variables.collect::<Vec<_>>(),
@@ -100,7 +105,7 @@ pub(super) fn prepare(
         "User": user.unwrap_or_default(),
         "WorkingDir": working_directory.unwrap_or_default(),
         "HostConfig": {
-            "Binds": [format!("{}:{LOCAL}", local.display()), format!("{}:{SHARED}", shared.display())],
+            "Binds": binds.map(|(here, there)| format!("{}:{}", here.display(), there.display())).collect::<Vec<_>>(),
             "Devices": devices.iter().map(device).collect::<Vec<_>>(),
             "ExtraHosts": hosts.collect::<Vec<_>>(),
             "Init": init,

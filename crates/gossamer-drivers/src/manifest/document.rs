@@ -2,6 +2,8 @@
 //!
 //! Other formats that people write by hand are read with it, too, so that their errors look the same.
 
+mod typed;
+
 use std::fmt;
 
 use serde::de::{Deserialize, Deserializer, Error, MapAccess, SeqAccess, Visitor};
@@ -43,15 +45,23 @@ pub struct Fields<'a> {
 // === impl Node ===
 
 impl Node {
-    /// Parses YAML.
+    /// Parses a manifest in YAML. A scalar that would not be written back as it was typed, such as `3.10` or `007`, is
+    /// text, except among the options that others parse.
     ///
     /// # Errors
     ///
     /// The text is not valid YAML; the reason names the line.
     pub fn from_yaml(text: &str) -> Result<Self, String> {
-        // `yes` and `no` are strings, as in YAML 1.2.
-        let options = serde_saphyr::options! { strict_booleans: true };
-        serde_saphyr::from_str_with_options(text, options).map_err(|error| format!("invalid YAML: {error}"))
+        Self::from_yaml_except(text, &[&["config"], &["mesh"]])
+    }
+
+    /// Like [`from_yaml`](Self::from_yaml) for any document. Below these paths, all numbers stay numbers.
+    ///
+    /// # Errors
+    ///
+    /// The same.
+    pub fn from_yaml_except(text: &str, paths: &[&[&str]]) -> Result<Self, String> {
+        typed::parse(text, paths).map_err(|error| format!("invalid YAML: {error}"))
     }
 
     /// Returns the kind of value, for error messages.

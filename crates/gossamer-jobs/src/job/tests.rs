@@ -76,7 +76,6 @@ fn problems_name_their_paths() {
         ("0 2 * * *", "sometimes", "schedule.interval: \"sometimes\" is not an interval"),
         ("2021-05-25", "25.5.2021", "schedule.start_date: \"25.5.2021\" is not a date"),
         ("LIMIT: 10", "LIMIT: [10]", "task.config.LIMIT: must be a string, not a list"),
-        ("LIMIT: 10", "LIMIT: 1.10", "task.config.LIMIT: must be in quotes"),
         ("size: 24h", "size: 1d", "task.window.size: \"1d\" is not a length of time"),
         ("truncate_to: h", "truncate_to: y", "task.window.truncate_to: \"y\" is none of"),
         ("job: other/weather", "job: telescope", "dependencies: telescope is given twice"),

@@ -11,6 +11,7 @@ use crate::document::{self, InvalidDocument, boolean, list, text, word};
 
 #[cfg(test)]
 mod tests;
+mod versioned;
 
 /// A plugin that is described completely by its file.
 #[derive(Clone, Debug)]
@@ -19,6 +20,8 @@ pub struct Declared {
     questions: Vec<Question>,
     config: Vec<(String, String)>,
     assets: Assets,
+    /// None before version 2 of the format.
+    versioned: Option<versioned::Versioned>,
 }
 
 /// The shell that runs the script of an entry point.
@@ -45,6 +48,34 @@ impl Declared {
         &self.schema
     }
 
+    pub(super) fn version(&self, version: &str) -> Option<&Schema> {
+        self.versioned.as_ref()?.schemas.get(version)
+    }
+
+    /// Fills the task's configuration into `destination_urn_template`. Empty if a value is missing.
+    pub(super) fn destination(&self, config: &[(String, String)]) -> String {
+        let template =
+            self.versioned.as_ref().map(|versioned| versioned.destination.clone()).unwrap_or_default();
+        let filled =
+            config.iter().fold(template, |text, (name, value)| text.replace(&format!("<{name}>"), value));
+        if filled.contains('<') { String::new() } else { filled }
+    }
+
+    /// A file of version 2 does not say its kind. As a hook it runs after the task.
+    pub(super) fn as_hook(&self) -> Option<Self> {
+        let mut hook = self.clone();
+        for schema in hook.versioned.as_mut()?.schemas.values_mut().chain([&mut hook.schema]) {
+            schema.role = Role::Hook { phase: super::Phase::Post, depends_on: Vec::new() };
+        }
+        Some(hook)
+    }
+
+    /// What its file asks for in vain.
+    pub(super) fn remark(&self) -> Option<&'static str> {
+        let has_parsers = self.versioned.as_ref()?.has_parsers;
+        has_parsers.then_some("asset_parsers has no effect: jobs name their dependencies")
+    }
+
     pub fn questions(&self) -> &[Question] {
         &self.questions
     }
@@ -67,6 +98,9 @@ impl Declared {
 }
 
 fn root(place: Place<'_>, node: Node) -> Option<Declared> {
+    if matches!(&node, Node::Object(entries) if entries.iter().any(|(key, _)| key == "plugin_versions")) {
+        return versioned::read(place, node);
+    }
     let mut fields = place.fields(node)?;
     let name = fields.required("name", word::<Name>);
     let description = fields.optional("description", text).unwrap_or_default();
@@ -101,10 +135,13 @@ fn root(place: Place<'_>, node: Node) -> Option<Declared> {
     fields.end();
     let secret_path = secret_path.map(Into::into);
     let schema = Schema { name: name?, role: role?, description, image, command, secret_path, manifest };
-    Some(Declared { schema, questions, config, assets: assets? })
+    Some(Declared { schema, questions, config, assets: assets?, versioned: None })
 }
 
 fn entrypoint(place: Place<'_>, node: Node) -> Option<Vec<String>> {
+    if let Node::Text(script) = node {
+        return Some(vec![SHELL.to_owned(), "-c".to_owned(), script]);
+    }
     let mut fields = place.fields(node)?;
     let shell = fields.optional("shell", text).unwrap_or_else(|| SHELL.to_owned());
     let script = fields.required("script", text);

@@ -48,7 +48,7 @@ pub struct Listed {
 
 /// The file of a declared plugin is `optimus-plugin-NAME.yaml`.
 const PREFIX: &str = "optimus-plugin-";
-const SUFFIX: &str = ".yaml";
+const SUFFIXES: [&str; 2] = [".yaml", ".yml"];
 
 /// The largest file of a declared plugin, in bytes. Its assets are small, too.
 const FILE_BYTES_MAX: u64 = 8 * 1024 * 1024;
@@ -59,18 +59,39 @@ const ENTRIES_MAX: usize = 100_000;
 // === impl Plugins ===
 
 impl Plugins {
-    /// Finds the declared plugins in `directories`, of which earlier ones win, and adds `programs`. A declared plugin
+    /// Finds the declared plugins in `directories`, of which earlier ones win, and adds `programs` and those called
+    /// `optimus-NAME_OS_ARCH`. A declared plugin
     /// is preferred to a program of the same name.
     pub fn find(directories: &[PathBuf], programs: impl IntoIterator<Item = Installed>) -> Self {
         let mut plugins = Self::default();
-        for path in directories.iter().flat_map(|directory| declared_in(directory)) {
+        let files: Vec<_> = directories.iter().flat_map(|directory| files_in(directory)).collect();
+        for path in files
+            .iter()
+            .filter(|path| {
+                file_name(path).starts_with(PREFIX)
+                    && SUFFIXES.iter().any(|suffix| file_name(path).ends_with(suffix))
+            })
+            .cloned()
+        {
             match read(&path) {
-                Ok(plugin) => plugins.add_declared(path, plugin),
+                Ok(plugin) => plugin
+                    .as_hook()
+                    .into_iter()
+                    .chain([plugin])
+                    .for_each(|plugin| plugins.add_declared(path.clone(), plugin)),
                 Err(error) => plugins.unusable.push((path, error)),
             }
         }
         for Installed { kind, name, path } in programs {
             plugins.known.entry((kind, name)).or_insert(Source { path, plugin: OnceCell::new() });
+        }
+        // Only the program knows its kind.
+        for (name, path) in files.iter().filter_map(|path| Some((program_name(path)?, path))) {
+            if !plugins.known.keys().any(|(_, known)| *known == name) {
+                plugins.known.extend([Kind::Task, Kind::Hook].map(|kind| {
+                    ((kind, name.clone()), Source { path: path.clone(), plugin: OnceCell::new() })
+                }));
+            }
         }
         plugins
     }
@@ -111,6 +132,16 @@ impl Plugins {
         let mut assets: BTreeMap<String, &Name> = BTreeMap::new();
         for ((kind, name), source) in &self.known {
             let loaded = source.load(*kind, name).await;
+            let other = if *kind == Kind::Task { Kind::Hook } else { Kind::Task };
+            let twin = self
+                .known
+                .get(&(other, name.clone()))
+                .filter(|twin| twin.path == source.path && loaded.is_err());
+            if let Some(twin) = twin
+                && (*kind == Kind::Hook || twin.load(other, name).await.is_ok())
+            {
+                continue;
+            }
             let mut problem = loaded.as_ref().err().map(|error| chain(error));
             if let (Ok(plugin), Kind::Task) = (&loaded, kind) {
                 match plugin.default_assets(&[], true).await {
@@ -123,6 +154,9 @@ impl Plugins {
                     }
                     Err(error) => problem = Some(chain(&error)),
                 }
+            }
+            if let Ok(Plugin::Declared(plugin)) = &loaded {
+                problem = problem.or(plugin.remark().map(str::to_owned));
             }
             let schema = loaded.ok().map(Plugin::schema);
             listed.push(Listed {
@@ -162,16 +196,36 @@ impl Source {
     }
 }
 
-fn declared_in(directory: &Path) -> Vec<PathBuf> {
-    let Ok(entries) = directory.read_dir() else { return Vec::new() };
-    let is_plugin = |path: &PathBuf| {
-        let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
-        name.starts_with(PREFIX) && name.ends_with(SUFFIX)
-    };
-    let mut found: Vec<_> =
-        entries.take(ENTRIES_MAX).flatten().map(|entry| entry.path()).filter(is_plugin).collect();
-    found.sort();
+/// What is in a directory, and in the current release of each plugin that is installed there.
+fn files_in(directory: &Path) -> Vec<PathBuf> {
+    let entries = |directory: &Path| directory.read_dir().into_iter().flatten().take(ENTRIES_MAX).flatten();
+    let releases = entries(directory).filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
+    let installed = releases.flat_map(|plugin| entries(&plugin.path().join("current")));
+    let mut found: Vec<_> = entries(directory)
+        .chain(installed)
+        .map(|entry| entry.path())
+        .filter(|path| file_name(path).starts_with("optimus-"))
+        .collect();
+    found.sort_by_key(|path| (path.components().count(), path.clone()));
     found
+}
+
+fn file_name(path: &Path) -> &str {
+    path.file_name().and_then(|name| name.to_str()).unwrap_or_default()
+}
+
+/// `NAME` of a program `optimus-NAME_OS_ARCH` for this machine.
+fn program_name(path: &Path) -> Option<Name> {
+    let arch = std::env::consts::ARCH;
+    let go = [("x86_64", "amd64"), ("aarch64", "arm64")]
+        .into_iter()
+        .find(|(ours, _)| *ours == arch)
+        .map_or(arch, |(_, go)| go);
+    let rest = file_name(path).strip_prefix("optimus-")?;
+    let name = [arch, go]
+        .into_iter()
+        .find_map(|arch| rest.strip_suffix(&format!("_{}_{arch}", std::env::consts::OS)))?;
+    name.parse().ok().filter(|_| !name.starts_with("task-") && !name.starts_with("hook-") && path.is_file())
 }
 
 fn read(path: &Path) -> Result<Declared, PluginError> {

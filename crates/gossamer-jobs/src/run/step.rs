@@ -11,6 +11,7 @@ use gossamer_drivers::{Error, InvalidTaskId, Manifest, Task, container};
 use serde_json::{Value, json};
 
 use super::Run;
+use crate::assets::SECRETS_FILE;
 use crate::context::Context;
 use crate::output;
 use crate::plan::Step;
@@ -52,6 +53,9 @@ const VALUE_BYTES_MAX: usize = 64 * 1024;
 /// The file with the secret, in the directory of a step.
 const SECRET_FILE: &str = "secret";
 
+/// Where Optimus has `JOB_DIR`, which many images rely on.
+const DATA: &str = "/data";
+
 /// For this process's user, and for others who know the name of a file in it.
 const PRIVATE: u32 = 0o700;
 const PASSABLE: u32 = 0o711;
@@ -65,7 +69,8 @@ impl Run<'_> {
         runs: u32,
     ) -> Result<(Manifest, Task), StepError> {
         let plugin = self.runtime.plugins().get(step.kind, &step.name).await?;
-        let schema = plugin.schema();
+        let version = self.runtime.spec().plugin_versions.get(&(step.kind, step.name.clone()));
+        let schema = plugin.schema_at(version.map(String::as_str))?;
         let mut manifest = manifest(schema, self.manifests.get(&step.name));
         let request = Request {
             project: self.runtime.project().name.clone(),
@@ -74,38 +79,55 @@ impl Run<'_> {
             name: step.name.to_string(),
             scheduled_at: self.scheduled_at,
         };
-        let context = self.runtime.register(&request, time::UtcDateTime::now()).await?.context;
+        let (mut context, hidden) = self.contexts(&request, &schema.role).await?;
 
         let directory = self.place(step, position);
         let is_container = manifest.image_and_tag.is_some();
         let mode = if manifest.user.is_some() && !is_container { PASSABLE } else { PRIVATE };
         create(&directory, mode).map_err(StepError::Files)?;
         if mode == PASSABLE {
+            if hidden != Context::default() {
+                return Err(StepError::SecretOfUser);
+            }
             let_pass(&self.directory).map_err(StepError::Files)?;
         }
         let secret = self.secret(schema, &manifest, &directory).await?;
         if is_container {
             adapt(&mut manifest, self.address.ip().is_loopback(), secret.as_ref());
         }
-        let credentials = self.secrets.resolve(&manifest.credentials).await?;
+        let mut credentials = self.secrets.resolve(&manifest.credentials).await?;
+        let variables = hidden.envs.clone().into_iter().filter(fits);
+        credentials.extend(variables.map(|(name, value)| (name, gossamer_drivers::Secret::new(value))));
+        context.files.extend(hidden.files);
         let id = format!("job-{}-{position}-{runs}", std::process::id()).parse()?;
         let mut task = Task::new(&manifest, id, directory, &BTreeMap::new(), credentials)?;
         // Hooks find there what the task has left for them.
         task.shared = self.directory.join("alloc");
         let local = task.local();
-        write(&local, &context).map_err(StepError::Files)?;
+        write(&local, &context, &hidden.envs).map_err(StepError::Files)?;
         let seen = if is_container { container::LOCAL.into() } else { local };
         let secret = secret.map(|Secret { here, there }| if is_container { there } else { here });
         task.environment.extend(self.variables(step, context, &seen, secret.as_deref()));
         Ok((manifest, task))
     }
 
-    /// Removes the secret of a step that has ended, as its directory may be kept.
+    /// Removes the secrets of a step that has ended, as its directory may be kept.
     pub(super) fn forget_secret(&self, step: &Step, position: usize) -> Result<(), StepError> {
-        match fs::remove_file(self.place(step, position).join(SECRET_FILE)) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(StepError::Forget(error)),
-            _ => Ok(()),
-        }
+        let (place, job) = (self.place(step, position), self.runtime.job());
+        let request = Request {
+            project: String::new(),
+            job: job.name.to_string(),
+            kind: step.kind,
+            name: step.name.to_string(),
+            scheduled_at: self.scheduled_at,
+        };
+        let context = (!self.runtime.secrets(&request).is_empty())
+            .then(|| fs::remove_dir_all(place.join("task/local").join(output::DIRECTORY)));
+        let removed = context.into_iter().chain([fs::remove_file(place.join(SECRET_FILE))]);
+        removed
+            .filter_map(Result::err)
+            .find(|error| error.kind() != io::ErrorKind::NotFound)
+            .map_or(Ok(()), |error| Err(StepError::Forget(error)))
     }
 
     /// The directory of a step, with everything that belongs to it.
@@ -145,9 +167,6 @@ impl Run<'_> {
         secret: Option<&Path>,
     ) -> BTreeMap<String, String> {
         let job = self.runtime.job();
-        let fits = |(name, value): &(String, String)| {
-            output::is_variable(name) && value.len() <= VALUE_BYTES_MAX && !value.contains('\0')
-        };
         let mut variables: BTreeMap<_, _> = context.envs.into_iter().filter(fits).collect();
         let labels: Vec<_> = job.labels.iter().map(|(name, value)| format!("{name}={value}")).collect();
         let host = self.address.to_string();
@@ -156,7 +175,6 @@ impl Run<'_> {
             ("JOB_NAME", job.name.to_string()),
             ("JOB_LABELS", labels.join(",")),
             ("JOB_DIR", job_directory.display().to_string()),
-            ("PROJECT", self.runtime.project().name.clone()),
             ("SCHEDULED_AT", rfc3339(self.scheduled_at)),
             ("OPTIMUS_HOSTNAME", host.clone()),
             ("OPTIMUS_HOST", host),
@@ -167,10 +185,15 @@ impl Run<'_> {
             ("TASK_NAME", name),
         ];
         variables.extend(own.map(|(name, value)| (name.to_owned(), value)));
+        variables.entry("PROJECT".to_owned()).or_insert_with(|| self.runtime.project().name.clone());
         let secret = secret.map(|path| path.display().to_string());
         variables.extend(secret.map(|path| ("GOOGLE_APPLICATION_CREDENTIALS".to_owned(), path)));
         variables
     }
+}
+
+fn fits((name, value): &(String, String)) -> bool {
+    output::is_variable(name) && value.len() <= VALUE_BYTES_MAX && !value.contains('\0')
 }
 
 /// The file with a secret, on this machine and in a container.
@@ -197,6 +220,12 @@ fn adapt(manifest: &mut Manifest, is_loopback: bool, secret: Option<&Secret>) {
     if is_loopback {
         // Only the machine's own network has the address at which the runtime listens.
         manifest.config.entry("network").or_insert_with(|| "host".into());
+    }
+    let mut mounts = manifest.config.get("mounts").and_then(Value::as_array).into_iter().flatten();
+    if manifest.driver_name() == "container"
+        && !mounts.any(|mount| mount.get("target").is_some_and(|target| target == DATA))
+    {
+        manifest.config.entry("local_also_at").or_insert_with(|| DATA.into());
     }
     if let Some(Secret { here, there }) = secret {
         let mounts = manifest.config.entry("mounts").or_insert_with(|| json!([]));
@@ -225,16 +254,21 @@ fn write_secret(file: &Path, text: &str) -> io::Result<()> {
 }
 
 /// Writes the context for a step of any user, instead of that of an earlier attempt.
-fn write(local: &Path, context: &Context) -> io::Result<()> {
+fn write(local: &Path, context: &Context, secrets: &BTreeMap<String, String>) -> io::Result<()> {
     let directory = local.join(output::DIRECTORY);
     match fs::remove_dir_all(&directory) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
         _ => {}
     }
     output::write(local, context)?;
-    fs::set_permissions(&directory, Permissions::from_mode(0o755))?;
-    for file in directory.read_dir()? {
-        fs::set_permissions(file?.path(), Permissions::from_mode(0o644))?;
+    fs::write(directory.join(SECRETS_FILE), output::variables(secrets).0)?;
+    let_read(&directory)
+}
+
+fn let_read(path: &Path) -> io::Result<()> {
+    if !path.is_dir() {
+        return fs::set_permissions(path, Permissions::from_mode(0o644));
     }
-    Ok(())
+    fs::set_permissions(path, Permissions::from_mode(0o755))?;
+    path.read_dir()?.try_for_each(|entry| let_read(&entry?.path()))
 }

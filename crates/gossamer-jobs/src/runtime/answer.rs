@@ -33,7 +33,7 @@ pub(super) fn answer(runtime: &Runtime, registered: Registered) -> RegisterInsta
     };
     RegisterInstanceResponse {
         project: Some(wire::project(project)),
-        job: Some(specification(job)),
+        job: Some(JobSpecification { version: runtime.spec().version.into(), ..specification(job) }),
         instance: Some(instance),
         namespace: Some(NamespaceSpecification { name: namespace.name, config: namespace.config }),
         context: Some(InstanceContext { envs, files }),

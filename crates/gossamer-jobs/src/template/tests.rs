@@ -29,6 +29,17 @@ fn values_are_rendered_as_by_go() {
         (r#"{{ range splitList "," "a,b" }}<{{ . }}>{{ end }}"#, "<a><b>"),
         (r#"{{ .GLOBAL__BUCKET | trimPrefix "gs://" | upper | quote }}"#, "\"SOME_FOLDER\""),
         (r#"{{ "" | default "x" }}{{ trunc 3 "abcdef" }}{{ replace "a" "b" "aa" }}"#, "xabcbb"),
+        (r#"{{ date "20060102" (date_modify "48h" (toDate "2006-01-02" (Date .DEND))) }}"#, "20210213"),
+        (
+            r#"{{ toDate "02.01.06 15:04 -07" "01.03.21 01:00 +07" | date_modify "-1.5h" }}"#,
+            "2021-02-28 23:30:00 +0700 +0700",
+        ),
+        (r#"{{ toDate "2006" "1971" | unixEpoch }} {{ date "Jan _2, 3pm" .DEND }}"#, "31536000 Feb 11, 10am"),
+        (
+            r#"{{ dateFromStr "0" "" .DEND }} {{ dateFrom "1" "-2" (toDate "2006-01-02" "2021-01-31") }}"#,
+            "2021-01-31 2020-11-01 00:00:00 +0000 UTC",
+        ),
+        (r#"{{ list "a" .TASK__LIMIT | join "_" }} {{ trunc -1 "ab" }}"#, "a_10 ab"),
     ];
     for (template, expected) in table {
         assert_eq!(render(template, &values()), Ok(expected.to_owned()), "{template}");

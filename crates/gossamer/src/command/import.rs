@@ -95,7 +95,7 @@ fn source(options: &Import) -> anyhow::Result<RemoteRegistry> {
         .transpose()
         .context("cannot read --credentials-file")?;
     let client = Client::with(Guard::open(), Settings::from_env()?.loopback_direct())?;
-    Ok(RemoteRegistry::new(client, url, secret.as_deref().map(authorization)))
+    Ok(RemoteRegistry::new(client, url, secret.as_deref().map(authorization)).patient())
 }
 
 /// The repositories that are asked for. Many registries show no catalog, and a new mirror of Beskar is not in it.

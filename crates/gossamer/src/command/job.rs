@@ -4,6 +4,7 @@ mod check;
 mod create;
 mod run;
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -12,8 +13,9 @@ use gossamer_agent::discovery::{self, Discovery, Found};
 use gossamer_jobs::plugin::{Installed, Kind, Plugins};
 use gossamer_jobs::workspace::JOB_FILE;
 
-use crate::cli::{Job, Output};
-use crate::print;
+use super::plugin::Place;
+use crate::cli::{self, Job, Output};
+use crate::{locations, print};
 
 pub(super) async fn run(command: Job, output: Output) -> anyhow::Result<ExitCode> {
     match command {
@@ -42,7 +44,22 @@ fn plugins() -> anyhow::Result<Plugins> {
 fn places() -> anyhow::Result<Vec<PathBuf>> {
     let here = std::env::current_dir().context("cannot determine the working directory")?;
     let home = std::env::var_os("HOME").map(PathBuf::from);
-    Ok(discovery::places(&here, std::env::current_exe().ok().as_deref(), home.as_deref()))
+    let usual = discovery::places(&here, std::env::current_exe().ok().as_deref(), home.as_deref());
+    // Where `plugin install` would install, which comes before all but the working directory, and where it has.
+    let chosen = Place::open(cli::Place {
+        config: None,
+        location: std::env::var_os("GOSSAMER_PLUGINS").map(PathBuf::from),
+    })
+    .ok();
+    let chosen = chosen.map(|place| here.join(place.location)).filter(|location| !usual.contains(location));
+    let mut seen = BTreeSet::new();
+    let all = [here.clone()]
+        .into_iter()
+        .chain(chosen)
+        .chain(usual)
+        .chain([here.join(".plugins")])
+        .chain(locations::all());
+    Ok(all.filter(|place| place.canonicalize().is_ok_and(|real| seen.insert(real))).collect())
 }
 
 /// The directory of a job that is given by it or by its file.

@@ -8,6 +8,8 @@ mod new;
 mod share;
 mod steps;
 
+pub(super) use install::Place;
+
 use std::process::ExitCode;
 
 use crate::api::Api;

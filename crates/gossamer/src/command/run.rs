@@ -1,9 +1,10 @@
 //! `gossamer manifest run`: runs a manifest on this machine until it ends.
 
+mod relay;
+
 use std::collections::BTreeMap;
 use std::fs::Permissions;
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
-use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
@@ -73,13 +74,10 @@ async fn attempt(driver: &Arc<dyn Driver>, task: Task, output: Output) -> anyhow
     // The container driver makes the directory private, unless others may list it.
     let created = std::fs::DirBuilder::new().recursive(true).mode(PASSABLE).create(directory);
     created.with_context(|| format!("cannot create {}", directory.display()))?;
-    // The task writes directly to this process's own outputs.
-    let ours = |descriptor: u8| PathBuf::from(format!("/proc/{}/fd/{descriptor}", std::process::id()));
-    let stdout = match output {
-        Output::Text => ours(1),
-        Output::Json => ours(2), // standard output is for the result alone
-    };
-    let task = Task { stdout, stderr: ours(2), survival: Survival::None, ..task };
+    // With JSON, standard output is for the result alone.
+    let outputs = relay::Outputs::open(output == Output::Json).context("cannot pass on the task's output")?;
+    let (stdout, stderr) = outputs.paths();
+    let task = Task { stdout, stderr, survival: Survival::None, ..task };
     let stopping = stop_signal()?;
     let id = driver.start(task).await?.task;
     let (exit, stopped) = tokio::select! {
@@ -90,6 +88,7 @@ async fn attempt(driver: &Arc<dyn Driver>, task: Task, output: Output) -> anyhow
         }
     };
     driver.destroy(&id, false).await?;
+    outputs.end().await;
     Ok((exit, stopped))
 }
 

@@ -1,22 +1,16 @@
 //! Dates and times, as nanoseconds since 1970. Nothing here knows the present time or the machine's zone.
 
+use gossamer_gotime::{Civil, NANOSECONDS, Zone, layout};
 use regorus::Value;
 
 use super::types::{ARRAY, NUMBER, STRING, Type};
 use super::values::{self, array_of};
 use super::{Builtin, Call, OrUndefined, Outcome, Stop, builtin, numbers};
 
-mod calendar;
 mod duration;
-mod layout;
-pub(super) mod parse;
-
-use calendar::{Civil, Zone};
 
 /// `ns`, `[ns, zone]` or `[ns, zone, layout]`.
 const TIME: Type = NUMBER.or(ARRAY);
-
-const NANOSECONDS: i64 = 1_000_000_000;
 
 pub(super) const BUILTINS: &[Builtin] = &[
     builtin("time.add_date", &[NUMBER, NUMBER, NUMBER, NUMBER], add_date),
@@ -50,9 +44,18 @@ impl<'a> Time<'a> {
     }
 }
 
+impl From<gossamer_gotime::Error> for Stop {
+    fn from(error: gossamer_gotime::Error) -> Self {
+        match error {
+            gossamer_gotime::Error::Invalid => Self::Undefined,
+            gossamer_gotime::Error::Unsupported(what) => Self::Unsupported(what),
+        }
+    }
+}
+
 fn civil(call: &Call<'_>) -> Outcome<Civil> {
     let time = Time::of(call.value(0)?)?;
-    time.zone.civil(time.nanoseconds)
+    Ok(time.zone.civil(time.nanoseconds)?)
 }
 
 fn format(nanoseconds: i64, zone: &Zone, layout: &str) -> Outcome<String> {
@@ -72,7 +75,7 @@ fn nanoseconds(seconds: i64, fraction: i64) -> Outcome {
 }
 
 fn parse_ns(layout: &str, text: &str) -> Outcome {
-    let (at, offset) = parse::parse(layout::named(layout), text)?;
+    let (at, offset) = gossamer_gotime::parse(layout::named(layout), text)?;
     nanoseconds(at.seconds()? - offset, at.nanosecond)
 }
 
@@ -86,10 +89,7 @@ fn add_date(call: &mut Call<'_>) -> Outcome {
         return Err(Stop::Unsupported("more than two billion years, months or days"));
     }
     (at.year, at.month, at.day) = (at.year + years, at.month + months, at.day + days);
-    // In an hour that is skipped or repeated, the offset is the one at a first guess.
-    let wall = at.seconds()?;
-    let guess = wall - zone.at(wall)?.0;
-    nanoseconds(wall - zone.at(guess)?.0, at.nanosecond)
+    nanoseconds(zone.seconds(&at)?, at.nanosecond)
 }
 
 /// Years, months, days, hours, minutes and seconds between two times, by the clock of the first one's zone.

@@ -102,7 +102,7 @@ fn key_pair(call: &mut Call<'_>) -> Outcome {
         let found = || {
             pem::all(&lossy(&bytes)).filter(|block| wanted(block.label)).map(|block| block.bytes).collect()
         };
-        Ok(if bytes.starts_with(b"-----BEGIN ") { found() } else { vec![bytes] })
+        Outcome::Ok(if bytes.starts_with(b"-----BEGIN ") { found() } else { vec![bytes] })
     };
     let chain: Vec<Vec<u8>> = blocks(0, |label| label == "CERTIFICATE")?;
     let private = blocks(1, |label| label == "PRIVATE KEY" || label.ends_with(" PRIVATE KEY"))?;

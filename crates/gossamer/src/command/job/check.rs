@@ -4,13 +4,14 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use gossamer_drivers::manifest::Problem;
+use gossamer_jobs::context::ContextError;
 use gossamer_jobs::dependencies::{Dependencies, Known, resolve};
-use gossamer_jobs::job::{Job, JobName};
+use gossamer_jobs::job::{Job, JobName, Spec};
 use gossamer_jobs::plan::Step;
-use gossamer_jobs::plugin::{Kind, PluginError, Plugins};
+use gossamer_jobs::plugin::{Kind, Plugin, PluginError, Plugins};
 use gossamer_jobs::run::{PlanError, plan};
 use gossamer_jobs::runtime::Runtime;
-use gossamer_jobs::workspace::{Located, ReadError, Workspace};
+use gossamer_jobs::workspace::{ReadError, Workspace};
 use serde::Serialize;
 
 use crate::cli::Output;
@@ -33,13 +34,15 @@ pub(super) async fn check(path: &Path, output: Output) -> anyhow::Result<ExitCod
     let directory = super::directory(path);
     let workspace = Workspace::around(directory)?;
     let mut findings = Findings::default();
-    match Located::read(directory) {
-        Ok(located) => {
-            findings.job = Some(located.job.value.name.to_string());
-            findings.warnings = located.job.warnings;
-            findings.examine(&workspace, directory, located.job.value).await?;
+    match workspace.spec(directory) {
+        Ok(spec) => {
+            findings.job = Some(spec.value.job.name.to_string());
+            findings.warnings = spec.warnings;
+            findings.examine(&workspace, directory, spec.value).await?;
         }
-        Err(ReadError::Invalid(_, invalid)) => findings.problems = invalid.problems,
+        Err(ReadError::Invalid(file, invalid)) if file.ends_with(gossamer_jobs::workspace::JOB_FILE) => {
+            findings.problems = invalid.problems
+        }
         Err(error) => return Err(error.into()),
     }
     let is_valid = findings.problems.is_empty();
@@ -52,9 +55,21 @@ pub(super) async fn check(path: &Path, output: Output) -> anyhow::Result<ExitCod
 
 impl Findings {
     /// Asks the job's plugins. One that is not installed is a warning: the machine that runs the job may have it.
-    async fn examine(&mut self, workspace: &Workspace, directory: &Path, job: Job) -> anyhow::Result<()> {
-        let project = workspace.project(directory);
-        let runtime = Runtime::new(project, job, super::plugins()?);
+    async fn examine(&mut self, workspace: &Workspace, directory: &Path, spec: Spec) -> anyhow::Result<()> {
+        let (runtime, own) = (Runtime::of(spec, super::plugins()?), directory.canonicalize()?);
+        let others: Vec<_> = workspace
+            .directories()
+            .into_iter()
+            .filter_map(|other| Some((workspace.spec(&other).ok()?.value.job, other)))
+            .collect();
+        for (_, other) in others.iter().filter(|(job, other)| job.name == runtime.job().name && *other != own)
+        {
+            self.problems.push(Problem {
+                path: "name".to_owned(),
+                reason: format!("is also that of {}", other.display()),
+            });
+        }
+        self.examine_templates(&runtime).await;
         match plan(&runtime).await {
             Ok(plan) => self.steps = plan.steps().to_vec(),
             Err(PlanError::Plugin(error)) => self.warn("hooks", error),
@@ -62,7 +77,7 @@ impl Findings {
                 self.problems.push(Problem { path: "hooks".to_owned(), reason: error.to_string() });
             }
         }
-        match depends_on(workspace, &runtime).await {
+        match depends_on(others.into_iter().map(|(job, _)| job), &runtime).await {
             Ok((destination, dependencies)) => {
                 let unknown = |job| Problem {
                     path: "dependencies".to_owned(),
@@ -83,6 +98,23 @@ impl Findings {
             Err(error) => self.warn("task", error),
         }
         Ok(())
+    }
+
+    async fn examine_templates(&mut self, runtime: &Runtime) {
+        let task = runtime.plugins().get(Kind::Task, &runtime.job().task.name).await;
+        for error in runtime.check_templates(time::UtcDateTime::now().truncate_to_second()) {
+            let ContextError::Template { path, reason } = error else { continue };
+            // A program rewrites the assets before their macros are filled in.
+            let is_certain = path != "asset" || matches!(task, Ok(Plugin::Declared(_)));
+            if is_certain { &mut self.problems } else { &mut self.warnings }.push(Problem { path, reason });
+        }
+        for ((kind, name), version) in &runtime.spec().plugin_versions {
+            if let Ok(Err(error)) =
+                runtime.plugins().get(*kind, name).await.map(|plugin| plugin.schema_at(Some(version)))
+            {
+                self.problems.push(Problem { path: format!("{kind}.version"), reason: error.to_string() });
+            }
+        }
     }
 
     fn warn(&mut self, path: &str, error: PluginError) {
@@ -112,14 +144,16 @@ impl Findings {
 }
 
 /// Returns what the job writes to, and which jobs of its project must run before.
-async fn depends_on(workspace: &Workspace, runtime: &Runtime) -> Result<(String, Dependencies), PluginError> {
+async fn depends_on(
+    jobs: impl Iterator<Item = Job>,
+    runtime: &Runtime,
+) -> Result<(String, Dependencies), PluginError> {
     let (job, project, plugins) = (runtime.job(), runtime.project(), runtime.plugins());
     let task = plugins.get(Kind::Task, &job.task.name).await?;
     let destination = task.destination(job).await?;
     let reads = task.dependencies(job, project).await?;
     let mut others: Vec<(JobName, String)> = Vec::new();
-    for located in workspace.jobs().into_iter().flatten() {
-        let other = located.job.value;
+    for other in jobs {
         let destination = written_by(&other, plugins).await.unwrap_or_default();
         others.push((other.name, destination));
     }

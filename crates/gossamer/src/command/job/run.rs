@@ -9,9 +9,11 @@ use std::process::ExitCode;
 use anyhow::{Context as _, bail};
 use gossamer_drivers::Manifest;
 use gossamer_drivers::manifest::Name;
+use gossamer_jobs::document::Checked;
+use gossamer_jobs::job::Spec;
 use gossamer_jobs::run::{Report, Run, State, plan};
 use gossamer_jobs::runtime::{Runtime, parse_time};
-use gossamer_jobs::workspace::{Located, Workspace};
+use gossamer_jobs::workspace::Workspace;
 use tempfile::TempDir;
 use time::UtcDateTime;
 use tokio_util::sync::CancellationToken;
@@ -26,16 +28,19 @@ const PRIVATE: u32 = 0o700;
 
 pub(super) async fn run(options: JobRun, output: Output) -> anyhow::Result<ExitCode> {
     let JobRun { job, scheduled_at, project, manifests, drivers, directory, listen } = options;
-    let (workspace, located) = find(&job)?;
-    let mut of_project = workspace.project(&located.directory);
-    of_project.name = project.unwrap_or(of_project.name);
-    let job = located.job.value;
-    let scheduled_at = match scheduled_at {
-        Some(time) => parse_time(&time).map_err(anyhow::Error::msg)?,
-        None => job.schedule.interval.latest(UtcDateTime::now()).context("the job is never due")?,
+    let Checked { value: mut spec, warnings } = find(&job)?;
+    warnings.iter().for_each(|warning| eprintln!("gossamer: {}: warning: {warning}", job.display()));
+    spec.project.name = project.unwrap_or(spec.project.name);
+    let Some(scheduled_at) = time_of(&spec, scheduled_at.as_deref())? else {
+        if output == Output::Json {
+            print::json(
+                &serde_json::json!({ "project": spec.project.name, "job": spec.job.name.as_str(), "state": "not_due", "steps": [] }),
+            )?;
+        }
+        return Ok(ExitCode::SUCCESS);
     };
     let manifests = manifests.iter().map(|given| read(given)).collect::<Result<BTreeMap<_, _>, _>>()?;
-    let runtime = Runtime::new(of_project, job, super::plugins()?);
+    let runtime = Runtime::of(spec, super::plugins()?);
     let plan = plan(&runtime).await?;
     let (config, drivers) = driver::open(drivers.as_deref()).await?;
     let (directory, temporary) = prepare(directory)?;
@@ -66,6 +71,30 @@ pub(super) async fn run(options: JobRun, output: Output) -> anyhow::Result<ExitC
     conclude(&report, output)
 }
 
+/// None outside the job's dates, which is no failure: cron goes on asking. A time that is given is a deliberate choice.
+fn time_of(spec: &Spec, given: Option<&str>) -> anyhow::Result<Option<UtcDateTime>> {
+    let (name, schedule) = (&spec.job.name, &spec.job.schedule);
+    let time = match given {
+        Some(time) => parse_time(time).map_err(anyhow::Error::msg)?,
+        None => schedule.interval.latest(UtcDateTime::now()).context("the job is never due")?,
+    };
+    if schedule.includes(time) {
+        return Ok(Some(time));
+    }
+    let dates = format!(
+        "from {}{}",
+        schedule.start_date,
+        schedule.end_date.map(|end| format!(" to {end}")).unwrap_or_default()
+    );
+    match given {
+        Some(given) => eprintln!("gossamer: warning: {name} is due {dates}, not at {given}"),
+        None => {
+            eprintln!("gossamer: {name} is not due: it runs {dates}. To run it anyway, give --scheduled-at.")
+        }
+    }
+    Ok(given.map(|_| time))
+}
+
 fn conclude(report: &Report, output: Output) -> anyhow::Result<ExitCode> {
     if output == Output::Json {
         print::json(report)?;
@@ -80,21 +109,31 @@ fn conclude(report: &Report, output: Output) -> anyhow::Result<ExitCode> {
 }
 
 /// Finds the job by its place, or by its name in the project around the working directory.
-fn find(job: &Path) -> anyhow::Result<(Workspace, Located)> {
+fn find(job: &Path) -> anyhow::Result<Checked<Spec>> {
     if job.exists() {
         let directory = super::directory(job);
-        return Ok((Workspace::around(directory)?, Located::read(directory)?));
+        return Ok(Workspace::around(directory)?.spec(directory)?);
     }
     let workspace = Workspace::around(Path::new("."))?;
-    let mut broken = Vec::new();
-    for found in workspace.jobs() {
-        match found {
-            Ok(located) if Path::new(located.job.value.name.as_str()) == job => {
-                return Ok((workspace, located));
+    let (mut named, mut broken) = (Vec::new(), Vec::new());
+    for directory in workspace.directories() {
+        match workspace.spec(&directory) {
+            Ok(spec) => {
+                named.extend((Path::new(spec.value.job.name.as_str()) == job).then_some((directory, spec)))
             }
-            Ok(_) => {}
             Err(error) => broken.push(error),
         }
+    }
+    if let [(one, _), (other, _), ..] = named.as_slice() {
+        bail!(
+            "{} and {} are both called {}: give a directory",
+            one.display(),
+            other.display(),
+            job.display()
+        );
+    }
+    if let Some((_, spec)) = named.pop() {
+        return Ok(spec);
     }
     let failure = Failure::new(Class::NotFound, format!("there is no job {}", job.display()));
     Err(match broken.first() {

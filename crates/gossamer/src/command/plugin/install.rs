@@ -22,9 +22,10 @@ const CONFIG: &str = "plugins.yaml";
 const LOCATION: &str = ".optimus/plugins";
 
 /// The plugins of a machine, and what says which.
-pub(super) struct Place {
+pub(in crate::command) struct Place {
     pub(super) config: Option<Config>,
     pub(super) store: Store,
+    pub(in crate::command) location: PathBuf,
     pub(super) lock: Lock,
     pub(super) lock_file: PathBuf,
 }
@@ -32,7 +33,7 @@ pub(super) struct Place {
 // === impl Place ===
 
 impl Place {
-    pub(super) fn open(place: cli::Place) -> anyhow::Result<Self> {
+    pub(in crate::command) fn open(place: cli::Place) -> anyhow::Result<Self> {
         let cli::Place { config, location } = place;
         let file = config.or_else(|| Some(PathBuf::from(CONFIG)).filter(|file| file.is_file()));
         let config = file.as_deref().map(Config::read).transpose()?;
@@ -46,7 +47,7 @@ impl Place {
         };
         let store = Store::at(&location)?;
         let lock_file = file.map_or_else(|| store.lock_file(), |file| file.with_extension("lock"));
-        Ok(Self { config, store, lock: Lock::read(&lock_file)?, lock_file })
+        Ok(Self { config, store, location, lock: Lock::read(&lock_file)?, lock_file })
     }
 
     /// Opens a place for commands that judge what is installed. If nothing says what is wanted, they would judge that
@@ -93,6 +94,7 @@ pub(super) async fn run(options: PluginInstall, api: &Api, output: Output) -> an
     let installer =
         Installer { store: &place.store, origin: Origin::Config(config), progress: &bars.watch() };
     let installed = installer.install(&place.lock_file, &options).await.map_err(failure)?;
+    crate::locations::remember(&place.location);
     report(installed, output)
 }
 

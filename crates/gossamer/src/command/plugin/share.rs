@@ -39,7 +39,9 @@ pub(super) async fn sync(options: PluginShare, api: &Api, output: Output) -> any
     let bars = Bars::default();
     let installer =
         Installer { store: &place.store, origin: Origin::Published(&published), progress: &bars.watch() };
-    match installer.install(&place.store.lock_file(), &Options::default()).await {
+    let installed = installer.install(&place.store.lock_file(), &Options::default()).await;
+    crate::locations::remember(&place.location);
+    match installed {
         Err(Error::Missing(_)) => {
             let message = format!("{} has no {reference}", api.address());
             let advice = "Publish the plugins of a configuration with `gossamer plugin publish`.";

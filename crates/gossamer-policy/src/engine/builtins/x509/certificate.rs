@@ -8,7 +8,7 @@ use super::{Fields, bytes, key, list, names, nulls};
 use crate::engine::builtins::keys::der::{BITS, EXPLICIT, Element, IMPLICIT, INTEGER, Reader, SEQUENCE, SET};
 use crate::engine::builtins::keys::{Key, encoded};
 use crate::engine::builtins::values::{array_of, object_of};
-use crate::engine::builtins::{OrUndefined, Outcome, Stop, numbers, require, time};
+use crate::engine::builtins::{OrUndefined, Outcome, Stop, numbers, require};
 
 const UTC_TIME: u8 = 0x17;
 const GENERALIZED_TIME: u8 = 0x18;
@@ -179,5 +179,5 @@ fn moment(element: Element<'_>) -> Outcome {
     if century.len() + text.len() != 15 || text.contains(['+', '-']) {
         return Err(Stop::Unsupported("a validity that is not given in UTC and to the second"));
     }
-    Ok(time::parse::parse("20060102150405Z", &format!("{century}{text}"))?.0.timestamp().into())
+    Ok(gossamer_gotime::parse("20060102150405Z", &format!("{century}{text}"))?.0.timestamp().into())
 }

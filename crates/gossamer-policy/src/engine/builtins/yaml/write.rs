@@ -6,7 +6,7 @@ use regorus::Value;
 
 use super::scalar::{self, Plain};
 use crate::engine::builtins::budget::deeper;
-use crate::engine::builtins::{Budget, Call, Outcome, Stop, json, numbers, require, time, unicode, values};
+use crate::engine::builtins::{Budget, Call, Outcome, Stop, json, numbers, require, unicode, values};
 
 /// The longest key that Go writes without `?`, in bytes.
 const KEY_BYTES_MAX: usize = 128;
@@ -127,7 +127,7 @@ fn looks_like_another_type(text: &str) -> bool {
     Plain::of(text) != Plain::Text
         || OLD_BOOLEANS.split(' ').any(|word| word == text)
         || (numeric && base_60 && digits(fraction))
-        || (numeric && TIMESTAMPS.iter().any(|layout| time::parse::parse(layout, text).is_ok()))
+        || (numeric && TIMESTAMPS.iter().any(|layout| gossamer_gotime::parse(layout, text).is_ok()))
 }
 
 fn escaped(c: char) -> String {

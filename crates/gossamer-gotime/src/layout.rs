@@ -4,7 +4,7 @@ use super::calendar::Civil;
 
 /// What a part of a layout stands for. How it is written there says how the value is written.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Field {
+pub(crate) enum Field {
     /// A character that stands for itself.
     Literal,
     Year,
@@ -42,7 +42,7 @@ const FIELDS: [(&str, Field); 14] = [
 ];
 
 /// The layout that OPA knows by this name, or else the name itself.
-pub(super) fn named(layout: &str) -> &str {
+pub fn named(layout: &str) -> &str {
     match layout {
         "ANSIC" => "Mon Jan _2 15:04:05 2006",
         "UnixDate" => "Mon Jan _2 15:04:05 MST 2006",
@@ -59,7 +59,7 @@ pub(super) fn named(layout: &str) -> &str {
 }
 
 /// The parts of a layout, each with its spelling.
-pub(super) fn parts(mut layout: &str) -> impl Iterator<Item = (Field, &str)> + Clone {
+pub(crate) fn parts(mut layout: &str) -> impl Iterator<Item = (Field, &str)> + Clone {
     std::iter::from_fn(move || {
         let (field, length) = field(layout).unwrap_or((Field::Literal, layout.chars().next()?.len_utf8()));
         let written;
@@ -85,7 +85,7 @@ fn field(layout: &str) -> Option<(Field, usize)> {
 }
 
 /// `offset` is that of the zone from UTC, in seconds.
-pub(super) fn format(layout: &str, at: &Civil, offset: i64, zone: &str) -> String {
+pub fn format(layout: &str, at: &Civil, offset: i64, zone: &str) -> String {
     let part = |(field, written): (Field, &str)| {
         let width = written.len();
         let number = |number: i64| {

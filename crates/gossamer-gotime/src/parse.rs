@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 use super::calendar::{Civil, MONTHS, WEEKDAYS};
 use super::layout::{self, Field};
-use crate::engine::builtins::{OrUndefined, Outcome, require};
+use crate::{OrInvalid, Outcome, require};
 
 #[derive(Default)]
 struct Reader<'a> {
@@ -21,7 +21,7 @@ struct Reader<'a> {
 
 /// The time as written, and its offset from UTC in seconds. The abbreviation of a zone counts as UTC, as it does in an
 /// OPA that runs in UTC.
-pub(crate) fn parse(layout: &str, text: &str) -> Outcome<(Civil, i64)> {
+pub fn parse(layout: &str, text: &str) -> Outcome<(Civil, i64)> {
     let mut reader = Reader { rest: text, ..Reader::default() };
     let mut parts = layout::parts(layout);
     while let Some((field, written)) = parts.next() {
@@ -49,7 +49,7 @@ pub(crate) fn parse(layout: &str, text: &str) -> Outcome<(Civil, i64)> {
 impl<'a> Reader<'a> {
     fn take(&mut self, bytes: usize) -> Outcome<&'a str> {
         let taken;
-        (taken, self.rest) = self.rest.split_at_checked(bytes).or_undefined()?;
+        (taken, self.rest) = self.rest.split_at_checked(bytes).or_invalid()?;
         Ok(taken)
     }
 
@@ -64,7 +64,7 @@ impl<'a> Reader<'a> {
         }
         let length = self.rest.bytes().take(most).take_while(u8::is_ascii_digit).count();
         require(length == most || !written.starts_with('0'))?;
-        self.take(length)?.parse().ok().filter(|number| range.contains(number)).or_undefined()
+        self.take(length)?.parse().ok().filter(|number| range.contains(number)).or_invalid()
     }
 
     /// The position of the name that comes next, from 1. Case does not matter.
@@ -72,7 +72,7 @@ impl<'a> Reader<'a> {
         let spelled = names.iter().map(|name| if written.len() == 3 { name.split_at(3).0 } else { name });
         let comes =
             |name: &str| self.rest.get(..name.len()).is_some_and(|next| next.eq_ignore_ascii_case(name));
-        let (name, position) = spelled.zip(1..).find(|(name, _)| comes(name)).or_undefined()?;
+        let (name, position) = spelled.zip(1..).find(|(name, _)| comes(name)).or_invalid()?;
         self.take(name.len()).map(|_| position)
     }
 
@@ -80,7 +80,7 @@ impl<'a> Reader<'a> {
         match field {
             Field::Literal => require(self.eat(written))?,
             Field::Year if written == "06" => {
-                let year: i64 = self.take(2)?.parse().or_undefined()?;
+                let year: i64 = self.take(2)?.parse().or_invalid()?;
                 self.at.year = year + if year >= 69 { 1900 } else { 2000 };
             }
             Field::Year => self.at.year = self.number("0", 4, 0..=9999)?,
@@ -102,7 +102,7 @@ impl<'a> Reader<'a> {
             Field::Offset if written.starts_with('Z') && self.eat("Z") => self.utc = true,
             Field::Offset => self.offset(written)?,
             Field::ZoneName if self.eat("UTC") => self.utc = true,
-            Field::ZoneName => drop(self.take(zone_length(self.rest).or_undefined()?)?),
+            Field::ZoneName => drop(self.take(zone_length(self.rest).or_invalid()?)?),
         }
         Ok(())
     }
@@ -117,10 +117,10 @@ impl<'a> Reader<'a> {
 
     /// A separator and digits, of which the first nine count.
     fn fraction(&mut self, bytes: usize) -> Outcome<()> {
-        let digits = self.take(bytes)?.strip_prefix(['.', ',']).or_undefined()?;
+        let digits = self.take(bytes)?.strip_prefix(['.', ',']).or_invalid()?;
         require(digits.starts_with(|c: char| c.is_ascii_digit()) || digits.len() > 1)?;
         self.at.nanosecond =
-            format!("{digits:0<9.9}").parse().ok().filter(|parsed| *parsed >= 0).or_undefined()?;
+            format!("{digits:0<9.9}").parse().ok().filter(|parsed| *parsed >= 0).or_invalid()?;
         Ok(())
     }
 

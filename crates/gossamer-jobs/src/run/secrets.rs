@@ -1,0 +1,50 @@
+//! The part of a step's context that is made from secrets.
+
+use gossamer_drivers::manifest::Credential;
+use time::UtcDateTime;
+
+use super::{Run, StepError};
+use crate::context::{Context, ContextError};
+use crate::plugin::Role;
+use crate::runtime::{RegisterError, Request};
+use crate::template::Values;
+
+impl Run<'_> {
+    /// Returns what anybody may see of the context, and the rest.
+    pub(super) async fn contexts(
+        &self,
+        request: &Request,
+        role: &Role,
+    ) -> Result<(Context, Context), StepError> {
+        let now = UtcDateTime::now();
+        let open = self.runtime.register(request, now).await?.context;
+        let (names, mut secrets) = (self.runtime.secrets(request), Values::new());
+        if names.is_empty() {
+            return Ok((open, Context::default()));
+        }
+        for name in names {
+            let credential = Credential { name: "SECRET".parse()?, secret: name.to_owned() };
+            match self.secrets.resolve(&[credential]).await {
+                Ok(resolved) => secrets.extend(
+                    resolved.values().map(|value| (format!("secret.{name}"), value.expose().to_owned())),
+                ),
+                // It reports that the task lacks its secret.
+                Err(_) if matches!(role, Role::Hook { phase: crate::plugin::Phase::Fail, .. }) => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+        let mut whole = self.runtime.register_with(request, now, &secrets).await.map_err(discreet)?.context;
+        let secret = whole.split_off_differences(&open);
+        Ok((whole, secret))
+    }
+}
+
+/// The reason why a template fails may quote a secret.
+fn discreet(error: RegisterError) -> RegisterError {
+    let RegisterError::Context(ContextError::Template { path, .. }) = error else { return error };
+    ContextError::Template {
+        path,
+        reason: "a secret is missing, or the template cannot work with its value".to_owned(),
+    }
+    .into()
+}
