@@ -17,6 +17,9 @@ pub(crate) const CONNECT_MAX: Duration = Duration::from_secs(10);
 /// A server that sends nothing for this long is considered unreachable.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
 
+/// Servers and address translators drop a connection that has been idle for longer, some without telling.
+const IDLE_MAX: Duration = Duration::from_secs(15);
+
 /// The slowest upload, in bytes per second.
 const UPLOAD_RATE_MIN: u64 = 16 << 10;
 
@@ -207,6 +210,7 @@ fn unlimited() -> ClientBuilder {
     reqwest::Client::builder()
         .user_agent(concat!("gossamer/", env!("CARGO_PKG_VERSION")))
         .connect_timeout(CONNECT_MAX)
+        .pool_idle_timeout(IDLE_MAX)
         .tcp_nodelay(true)
 }
 
@@ -263,7 +267,63 @@ fn innermost(error: &reqwest::Error) -> String {
 
 #[cfg(test)]
 mod tests {
+    use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+    use tokio::net::{TcpListener, TcpStream};
+
     use super::*;
+
+    async fn let_pass(time: Duration) {
+        tokio::time::pause();
+        tokio::time::advance(time).await;
+        tokio::time::resume();
+    }
+
+    /// Reads a request up to this line.
+    async fn accept(listener: &TcpListener, last: &str) -> TcpStream {
+        let mut lines = BufReader::new(listener.accept().await.unwrap().0).lines();
+        while lines.next_line().await.unwrap().unwrap() != last {}
+        lines.into_inner().into_inner()
+    }
+
+    async fn local() -> (Client, TcpListener, Url) {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}/", listener.local_addr().unwrap()).parse().unwrap();
+        (Client::new(Guard::open()).unwrap(), listener, url)
+    }
+
+    const ANSWER: &[u8] = b"HTTP/1.1 204 No Content\r\n\r\n";
+
+    #[tokio::test]
+    async fn an_upload_may_take_longer_than_an_answer() {
+        let (client, listener, url) = local().await;
+        let body = reqwest::Body::wrap_stream(futures::stream::iter([std::io::Result::Ok("end\n")]));
+        let request = client.request(Method::PUT, &url).unwrap().header(CONTENT_LENGTH, 4).body(body);
+        let server = async {
+            let mut connection = accept(&listener, "end").await;
+            let_pass(2 * SILENCE_MAX).await;
+            tokio::time::sleep(Duration::from_millis(10)).await;
+            connection.write_all(ANSWER).await.unwrap();
+        };
+        assert_eq!(tokio::join!(client.send(request), server).0.unwrap().status(), 204);
+    }
+
+    #[tokio::test]
+    async fn a_connection_that_was_idle_for_long_is_not_used_again() {
+        let (client, listener, url) = local().await;
+        let mut forgotten = Vec::new();
+        for _ in 0..2 {
+            let server = async {
+                let mut connection = accept(&listener, "").await;
+                connection.write_all(ANSWER).await.unwrap();
+                Ok(connection)
+            };
+            let (answer, connection) = tokio::try_join!(client.get(&url), server).unwrap();
+            assert_eq!(answer.status(), 204);
+            forgotten.push(connection);
+            tokio::time::sleep(Duration::from_millis(10)).await;
+            let_pass(Duration::from_secs(25)).await;
+        }
+    }
 
     #[test]
     fn addresses_that_stand_in_the_url_are_judged() {
