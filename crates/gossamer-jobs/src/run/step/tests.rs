@@ -45,11 +45,15 @@ fn a_container_reaches_the_runtime_and_its_secret() {
     adapt(&mut container, true, Some(&secret));
     assert_eq!(
         serde_json::Value::from(container.config),
-        json!({ "network": "host", "mounts": [{ "source": "/run/x/secret", "target": "/tmp/key.json" }] })
+        json!({
+            "network": "host",
+            "local_also_at": "/data",
+            "mounts": [{ "source": "/run/x/secret", "target": "/tmp/key.json" }],
+        })
     );
     let mut own = given(&json!({ "name": "x", "image_and_tag": "x", "config": { "network": "mine" } }));
     adapt(&mut own, true, None);
-    assert_eq!(serde_json::Value::from(own.config), json!({ "network": "mine" }));
+    assert_eq!(serde_json::Value::from(own.config), json!({ "network": "mine", "local_also_at": "/data" }));
 }
 
 #[test]
