@@ -25,10 +25,15 @@ fn the_example_names_every_key() {
     }
 }
 
-/// Each commented setting on its own, in place of the default above it, and the table of an issuer.
+/// Each commented setting on its own, in place of the default above it, and the tables of an issuer and a cache.
 #[test]
 fn the_commented_settings_can_be_parsed() {
     let (settings, _) = EXAMPLE.split_once("# [[webhooks]]").unwrap();
+    let (settings, cache) = settings.split_once("# [[caches]]").unwrap();
+    let cache = cache.split_once("\n\n").unwrap().0.replace("\n# ", "\n");
+    let caches = ConfigFile::parse(&format!("{settings}[[caches]]{cache}")).unwrap().additions.caches;
+    assert_eq!(caches.iter().map(|cache| cache.prefix.as_str()).collect::<Vec<_>>(), ["hub"]);
+
     let (before, rest) = settings.split_once("# [[access.issuers]]").unwrap();
     let (issuer, after) = rest.split_once("\n\n").unwrap();
     let (others, issuer) = (before.replace("issuers = []", ""), issuer.replace("\n# ", "\n"));
