@@ -57,7 +57,9 @@ fn keys_mirrors_snapshots_and_referrers_arrive() {
         gossamer mirror set tree https://mirror.example.org/; gossamer mirror sync tree
         oras push --plain-http 127.0.0.1:6000/app:1 key.asc; oras attach --plain-http --artifact-type example/report 127.0.0.1:6000/app:1 env");
 
-    world.sh("gossamer import 127.0.0.1:6000");
+    // A user who could mark a repository as a snapshot could keep everyone from writing to it.
+    world.refuses("gossamer import 127.0.0.1:6000", "only its plugin makes a snapshot");
+    world.sh("GOSSAMER_TOKEN_FILE=admin.token gossamer import 127.0.0.1:6000");
     drop(source);
     for (repository, package) in [("own", "a"), ("then", "a"), ("epel", "b")] {
         world.eventually(&format!("ROOT={repository} dnf -y --refresh --nogpgcheck --repofrompath=r,{CORE}/artifacts/yum/{repository}/repo install {package}"));
