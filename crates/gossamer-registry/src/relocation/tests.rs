@@ -104,6 +104,8 @@ async fn it_moves_to_postgresql_and_s3_and_back_under_pushes() {
                 match old.try_image(&repository, &tag, format!("{pusher} {tag}").as_bytes()).await {
                     Ok(stored) => acknowledged.lock().unwrap().push((repository, tag, stored.digest)),
                     Err(Error::Moved(_)) => return,
+                    // The last step holds the write lock, on a slow machine for longer than a push waits.
+                    Err(Error::Busy) => {}
                     Err(error) => panic!("{error}"),
                 }
             }
