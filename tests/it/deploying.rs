@@ -7,6 +7,7 @@ mod joining;
 mod kubernetes;
 mod nomad;
 mod programs;
+mod providers;
 
 use gossamer_tests::process::Process;
 use gossamer_tests::site::Site;

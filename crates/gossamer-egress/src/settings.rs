@@ -34,7 +34,7 @@ pub struct Settings {
 }
 
 /// What is in the directory of one host.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Certificates {
     pub(crate) trust: Option<Trust>,
     /// The client's certificate.
@@ -64,6 +64,30 @@ impl Settings {
         let Some(path) = variable(name).map(PathBuf::from) else { return Ok(self) };
         gossamer_disk::text::read(&path).map_err(InvalidSettings::in_file(name, &path))?;
         Ok(Self { netrc: Some(path), ..self })
+    }
+
+    /// Uses these texts in PEM format for the host of `url`, unless all are empty: authorities to trust, and the
+    /// client's certificate and key.
+    pub fn certificates_for(
+        self,
+        url: &Url,
+        authorities: &str,
+        chain: &str,
+        key: &str,
+    ) -> Result<Self, InvalidSettings> {
+        if [authorities, chain, key].concat().is_empty() {
+            return Ok(self);
+        }
+        let host = format!(
+            "{}:{}",
+            url.host_str().unwrap_or_default(),
+            url.port_or_known_default().unwrap_or_default()
+        );
+        let certificates = Certificates::parse(authorities, chain, key)
+            .map_err(|error| InvalidSettings::new(&format!("the certificates for {host}"), error))?;
+        let mut hosts = Arc::unwrap_or_clone(self.hosts);
+        hosts.insert(host, certificates);
+        Ok(Self { hosts: Arc::new(hosts), ..self })
     }
 
     /// Never sends requests for this machine to a proxy, not even to one on this machine.
@@ -161,7 +185,11 @@ impl Certificates {
             };
             *text += &(gossamer_disk::text::read(path)? + "\n");
         }
-        let trust = (!authorities.is_empty()).then(|| Trust::also(&authorities)).transpose()?;
+        Self::parse(&authorities, &chain, &key)
+    }
+
+    fn parse(authorities: &str, chain: &str, key: &str) -> Result<Self, Cause> {
+        let trust = (!authorities.is_empty()).then(|| Trust::also(authorities)).transpose()?;
         if chain.is_empty() != key.is_empty() {
             return Err("a client's certificate needs both a *.cert and a *.key".into());
         }

@@ -35,7 +35,7 @@ pub(crate) use install::{
     DEFAULT_REFERENCE, Mode, Place, PluginClean, PluginInstall, PluginShare, PluginVerify,
 };
 pub(crate) use job::{Admin, AdminBuild, BuildInstance, Job, JobCreate, JobRun};
-pub(crate) use manifest::{Manifest, ManifestRun};
+pub(crate) use manifest::{AtProvider, Manifest, ManifestRun, ProviderRun};
 pub(crate) use mirror::{Mirror, MirrorSet};
 pub(crate) use ostree::{Ostree, OstreeMirror};
 pub(crate) use policy::{Policy, PolicyCanary, PolicyDiff, PolicyTest, PolicyVersion};
@@ -169,7 +169,7 @@ pub(crate) enum Command {
     /// List, create and test drivers, the ways to run a program.
     #[command(subcommand)]
     Driver(Driver),
-    /// Check or run a manifest.
+    /// Check a manifest, or run it here or at a compute provider.
     #[command(subcommand)]
     Manifest(Manifest),
     /// Create, check and run jobs: a transformation by a task plugin, with hooks before and after it.

@@ -27,6 +27,7 @@ mod new_crate;
 mod ostree;
 mod plugin;
 mod policy;
+mod provider;
 mod push;
 mod pypi;
 mod reference;
@@ -62,6 +63,7 @@ pub(crate) fn run(given: Typed) -> anyhow::Result<ExitCode> {
         Command::Driver(Driver::Run { name }) => driver::serve(&name),
         Command::Driver(command) => finish(driver::run(command, output)),
         Command::Manifest(Manifest::Run(options)) => finish(run::run(options, output)),
+        Command::Manifest(Manifest::AtProvider(command)) => finish(provider::run(command, output)),
         Command::Manifest(command) => manifest::run(command, output),
         Command::Job(command) => finish(job::run(command, output)),
         Command::Plugin(command) => plugin::run(command, &address, output),

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::{CONFIG, CURL, site};
 
-const API: &str = "api";
+pub(super) const API: &str = "api";
 
 const VALUES: &str = "
 core: { access: { rules: [{ principals: [anonymous], repositories: ['**'], actions: [pull] }] } }
@@ -31,7 +31,7 @@ core:
   config: '[gateway]'
 ";
 
-fn control_plane(site: &Site) -> [Process; 3] {
+pub(super) fn control_plane(site: &Site) -> [Process; 3] {
     let ip = site.net.address(API);
     site.run(API, "openssl genrsa -out sa.key 2048; echo $(cat admin.token),admin,1,system:masters >tokens");
     let etcd = site.start(API, "etcd.log", "exec etcd --data-dir etcd --unsafe-no-fsync --log-level warn");
@@ -51,7 +51,7 @@ fn control_plane(site: &Site) -> [Process; 3] {
     ));
     let controllers = "exec kube-controller-manager --kubeconfig .kube/config --leader-elect=false --secure-port 0 \
                        --flex-volume-plugin-dir flex --root-ca-file certs/apiserver.crt \
-                       --controllers deployment,replicaset,statefulset,serviceaccount,root-ca-cert-publisher";
+                       --controllers deployment,job,replicaset,statefulset,serviceaccount,root-ca-cert-publisher";
     [site.start(API, "controllers.log", controllers), server, etcd]
 }
 

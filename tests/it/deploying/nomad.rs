@@ -8,10 +8,10 @@ use gossamer_tests::site::Site;
 
 use super::{CONFIG, CURL, site};
 
-const HOST: &str = "nomad";
+pub(super) const HOST: &str = "nomad";
 
 /// The fingerprints on the list would call the metadata addresses of clouds.
-const AGENT: &str = r#"
+pub(super) const AGENT: &str = r#"
 bind_addr = "127.0.0.1"
 disable_update_check = true
 log_level = "warn"
@@ -38,6 +38,13 @@ plugin "raw_exec" {
 "#;
 
 const VARIABLES: &str = "-detach -var cores=cores.test -var gossamer=$PWD/gossamer -var user=nobody";
+
+/// Starts the agent of `agent.hcl`.
+pub(super) fn start(site: &Site) -> Process {
+    // In a namespace of processes, so that the tasks end with the agent.
+    let agent = "exec unshare --pid --fork --mount-proc --kill-child nomad agent -dev -config agent.hcl -data-dir $PWD/nomad";
+    site.start(HOST, "nomad.log", agent)
+}
 
 /// Uploads and downloads files of many repositories, one after the other, until there is a file `enough`.
 fn load(site: &Site, client: u8) -> Process {
@@ -81,9 +88,7 @@ fn under_nomad_a_python_sidecar_scales_moves_and_is_upgraded_without_a_token_a_f
         HOST,
         "ln -L bin/gossamer gossamer || cp -L bin/gossamer gossamer; install -d -o nobody core; mkdir nomad",
     );
-    // In a namespace of processes, so that the tasks end with the agent.
-    let agent = "exec unshare --pid --fork --mount-proc --kill-child nomad agent -dev -config agent.hcl -data-dir $PWD/nomad";
-    let _nomad = site.start(HOST, "nomad.log", agent);
+    let _nomad = start(&site);
     site.until(HOST, "nomad var put -force nomad/jobs/gossamer ca_certificate=@ca.crt ca_key=@ca.key admin_token=@admin.token");
     let core = r#"-var nomad=http://127.0.0.1:4646 -var data=$PWD/core -var 'plugins={static=[], notes=["application/vnd.notes.*"]}'"#;
     site.run(HOST, &format!("nomad job run {VARIABLES} {core} {CONFIG}/nomad/core.nomad.hcl"));

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
+use gossamer_compute::Kind;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Manifest {
@@ -11,10 +12,45 @@ pub(crate) enum Manifest {
         /// The manifest in JSON, or in YAML if its name ends in .yaml or .yml; `-` reads standard input.
         file: PathBuf,
     },
-    /// Run a manifest on this machine, with its retries, timeout and secrets; exits with the program's exit code.
+    /// Run a manifest, with its retries, timeout and secrets; exits with the program's exit code.
     Run(ManifestRun),
     /// Print the JSON Schema of manifests, for editors and other programs.
     Schema,
+    #[command(flatten)]
+    AtProvider(AtProvider),
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum AtProvider {
+    /// Store a manifest at a compute provider, as the newest revision of its name.
+    Register {
+        /// The manifest, as for `check`.
+        file: PathBuf,
+        /// nomad, kubernetes or aws-batch.
+        #[arg(long)]
+        provider: Kind,
+    },
+    /// Show the state of a run at a compute provider.
+    Status(ProviderRun),
+    /// Print the output of a run at a compute provider.
+    Logs {
+        #[command(flatten)]
+        run: ProviderRun,
+        /// Go on until the run has ended.
+        #[arg(long, short)]
+        follow: bool,
+    },
+    /// End a run at a compute provider, and wait until it has ended.
+    Cancel(ProviderRun),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ProviderRun {
+    /// What `manifest run` has printed.
+    pub run: String,
+    /// nomad, kubernetes or aws-batch.
+    #[arg(long)]
+    pub provider: Kind,
 }
 
 #[derive(Debug, Args)]
@@ -33,4 +69,10 @@ pub(crate) struct ManifestRun {
     /// Working directory, kept afterwards. Default: a temporary one.
     #[arg(long)]
     pub directory: Option<PathBuf>,
+    /// Register it and run it there instead of on this machine: nomad, kubernetes or aws-batch.
+    #[arg(long, conflicts_with_all = ["driver", "directory"])]
+    pub provider: Option<Kind>,
+    /// Print the name of the run, and do not wait for it.
+    #[arg(long, requires = "provider")]
+    pub detach: bool,
 }

@@ -18,7 +18,7 @@ use crate::print;
 pub(super) fn run(command: cli::Manifest, output: Output) -> anyhow::Result<ExitCode> {
     match command {
         cli::Manifest::Check { file } => check(&file, output),
-        cli::Manifest::Run(_) => anyhow::bail!("running a manifest needs a runtime"),
+        cli::Manifest::Run(_) | cli::Manifest::AtProvider(_) => anyhow::bail!("this command needs a runtime"),
         cli::Manifest::Schema => {
             print!("{SCHEMA}");
             Ok(ExitCode::SUCCESS)
@@ -74,6 +74,15 @@ fn check_mesh(file: &Path, text: String) -> Result<(), Problem> {
 
 pub(super) fn read(file: &Path) -> anyhow::Result<Result<Checked, InvalidManifest>> {
     Ok(parse(file, &text(file)?))
+}
+
+/// Prints the warnings of a manifest, and fails if it is invalid.
+pub(super) fn usable(file: &Path) -> anyhow::Result<Manifest> {
+    let checked = read(file)?.with_context(|| format!("{} cannot be used", file.display()))?;
+    for warning in &checked.warnings {
+        eprintln!("gossamer: {}: {warning}", file.display());
+    }
+    Ok(checked.manifest)
 }
 
 fn text(file: &Path) -> anyhow::Result<String> {

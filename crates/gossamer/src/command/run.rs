@@ -25,15 +25,20 @@ const GRACE: Duration = Duration::from_secs(10);
 const PASSABLE: u32 = 0o711;
 
 pub(super) async fn run(options: ManifestRun, output: Output) -> anyhow::Result<ExitCode> {
-    let ManifestRun { file, driver: named, drivers, parameters, directory } = options;
-    let checked = manifest::read(&file)?.with_context(|| format!("{} cannot be used", file.display()))?;
-    for warning in &checked.warnings {
-        eprintln!("gossamer: {}: {warning}", file.display());
-    }
-    let manifest = checked.manifest;
+    let ManifestRun { file, driver: named, drivers, parameters, directory, provider, detach } = options;
+    let manifest = manifest::usable(&file)?;
     let parameters = parameters.iter().map(|pair| parameter(pair)).collect::<Result<BTreeMap<_, _>, _>>()?;
     for unused in manifest.unused_parameters(&parameters) {
         eprintln!("gossamer: the command has no Ref::{unused}");
+    }
+    if let Some(kind) = provider {
+        if let Some(drivers) = drivers {
+            eprintln!(
+                "gossamer: {} is not read, since {kind} has its own drivers and secrets",
+                drivers.display()
+            );
+        }
+        return super::provider::submit(kind, (&manifest, &parameters), detach, output).await;
     }
     let (config, drivers) = driver::open(drivers.as_deref()).await?;
     let driver = drivers.get(named.as_deref().unwrap_or(manifest.driver_name()))?;

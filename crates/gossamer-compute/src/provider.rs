@@ -1,0 +1,145 @@
+//! What every provider does, and how a run is followed.
+
+use std::collections::{BTreeMap, HashMap};
+use std::fmt;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use gossamer_drivers::Manifest;
+use serde::Serialize;
+use tokio::time::{Instant, sleep};
+
+use crate::Error;
+
+const POLL: Duration = Duration::from_secs(1);
+
+/// How long a run is followed without an answer: an election or a restart of the scheduler takes less.
+const OUTAGE_MAX: Duration = Duration::from_secs(120);
+
+/// Values of the `Ref::` arguments of a command.
+pub type Parameters = BTreeMap<String, String>;
+
+/// Takes the output of a run.
+pub type Sink<'a> = dyn FnMut(Stream, &[u8]) + Send + 'a;
+
+/// A scheduler. It names each run with a text of its own.
+#[async_trait]
+pub trait Provider: Send + Sync {
+    /// Stores the manifest as the newest revision of its name, unless it is that already.
+    async fn register(&self, manifest: &Manifest) -> Result<Registration, Error>;
+
+    /// Registers the manifest, and starts a run of it.
+    async fn submit(&self, manifest: &Manifest, parameters: &Parameters) -> Result<String, Error>;
+
+    async fn status(&self, run: &str) -> Result<Status, Error>;
+
+    /// Passes on the output of all attempts that `cursor` has not seen.
+    async fn logs(&self, run: &str, cursor: &mut Cursor, sink: &mut Sink<'_>) -> Result<(), Error>;
+
+    /// Asks for the end of a run. Does nothing to one that has ended.
+    async fn cancel(&self, run: &str) -> Result<(), Error>;
+
+    /// Returns when it is worth asking about the run again.
+    async fn changed(&self, _run: &str) {
+        sleep(POLL).await;
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Registration {
+    /// The name at the provider.
+    pub name: String,
+    /// From 1.
+    pub revision: u64,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Status {
+    pub state: State,
+    /// How many have begun.
+    pub attempts: u64,
+    /// Of the last attempt that ended.
+    pub exit_code: Option<i64>,
+    /// Why it waits or has failed, in the provider's words.
+    pub reason: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum State {
+    #[default]
+    Pending,
+    Running,
+    Succeeded,
+    Failed,
+    Cancelled,
+}
+
+/// Providers that merge the two pass everything as `Stdout`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Stream {
+    Stdout,
+    Stderr,
+}
+
+/// How far each log of a run has been read.
+#[derive(Debug, Default)]
+pub struct Cursor {
+    /// Whether a provider may wait for more output.
+    pub(crate) follows: bool,
+    pub(crate) offsets: HashMap<String, usize>,
+    pub(crate) tokens: HashMap<String, String>,
+}
+
+impl dyn Provider {
+    /// Passes on the output of a run and each new status, until the run has ended.
+    pub async fn follow(
+        &self,
+        run: &str,
+        sink: &mut Sink<'_>,
+        mut report: impl FnMut(&Status) + Send,
+    ) -> Result<Status, Error> {
+        let mut cursor = Cursor { follows: true, ..Cursor::default() };
+        let (mut known, mut failing_since) = (None, None);
+        loop {
+            // In this order, the output of a run that has ended is complete.
+            let step = async {
+                let status = self.status(run).await?;
+                if known.as_ref() != Some(&status) && !status.state.has_ended() {
+                    report(known.insert(status.clone()));
+                }
+                self.logs(run, &mut cursor, sink).await.map(|()| status)
+            };
+            match step.await {
+                Ok(status) if status.state.has_ended() => return Ok(status),
+                Ok(_) => failing_since = None,
+                Err(Error::Unavailable(_))
+                    if failing_since.get_or_insert_with(Instant::now).elapsed() < OUTAGE_MAX => {}
+                Err(error) => return Err(error),
+            }
+            self.changed(run).await;
+        }
+    }
+}
+
+impl State {
+    pub fn has_ended(self) -> bool {
+        !matches!(self, Self::Pending | Self::Running)
+    }
+}
+
+impl fmt::Display for Status {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&format!("{:?}", self.state).to_lowercase())?;
+        if self.attempts > 1 {
+            write!(f, " in attempt {}", self.attempts)?;
+        }
+        if let Some(code) = self.exit_code.filter(|_| self.state == State::Failed) {
+            write!(f, " with exit code {code}")?;
+        }
+        self.reason.iter().try_for_each(|reason| write!(f, ": {reason}"))
+    }
+}

@@ -1,0 +1,259 @@
+//! Manifests at compute providers: a real Nomad, a real Kubernetes control plane, and moto for AWS Batch.
+
+use gossamer_tests::site::Site;
+use serde_json::{Value, json};
+
+use super::{kubernetes, nomad, site};
+
+/// A text that each scheduler would like to interpret.
+const AWKWARD: &str = "${HOME} $${NOMAD_TASK_NAME} %{if} $(PLAIN) $$ {{ x }} \"q\" \\ é #";
+
+/// A shell with the commands of one provider.
+struct User<'a> {
+    site: &'a Site,
+    host: &'a str,
+    /// Sets the variables of the provider, and the function `m` for `gossamer manifest`.
+    prelude: String,
+}
+
+impl<'a> User<'a> {
+    fn of(site: &'a Site, host: &'a str, provider: &str, variables: &str) -> Self {
+        let prelude = format!("{variables}\nm() {{ gossamer manifest \"$@\" --provider {provider}; }}\n");
+        Self { site, host, prelude }
+    }
+
+    #[track_caller]
+    fn run(&self, script: &str) -> String {
+        self.site.run(self.host, &format!("{}{script}", self.prelude))
+    }
+
+    #[track_caller]
+    fn json(&self, script: &str) -> Value {
+        serde_json::from_str(&self.run(script)).unwrap()
+    }
+
+    #[track_caller]
+    fn is_refused(&self, script: &str, because: &str) {
+        let said = self.site.fails(self.host, &format!("{}{script}", self.prelude));
+        assert!(said.contains(because), "{script}: {said}");
+    }
+
+    #[track_caller]
+    fn until(&self, script: &str) {
+        self.site.until(self.host, &format!("{}{script}", self.prelude));
+    }
+
+    /// Writes `manifest.json`, and registers it.
+    #[track_caller]
+    fn revision(&self, manifest: &Value) -> Value {
+        self.site.write("manifest.json", manifest.to_string());
+        self.json("m register manifest.json --output json")["revision"].clone()
+    }
+
+    /// The same manifest keeps its revision, and another gets the next.
+    fn counts_revisions(&self, manifest: &Value) {
+        let mut older = manifest.clone();
+        older["retry_attempts"] = json!(7);
+        assert_eq!([&older, &older, manifest].map(|manifest| self.revision(manifest)), [1, 1, 2]);
+    }
+}
+
+#[test]
+fn nomad_runs_retries_and_cancels_a_manifest_and_reads_its_secrets_itself() {
+    let Some(site) = site(&[nomad::HOST], &["nomad", "unshare"]) else { return };
+    site.write("agent.hcl", format!("{}acl {{ enabled = true }}\n", nomad::AGENT));
+    let _nomad = nomad::start(&site);
+    site.until(nomad::HOST, "nomad acl bootstrap -json >acl.json");
+    let user = User::of(&site, nomad::HOST, "nomad", "export NOMAD_TOKEN=$(jq -r .SecretID acl.json)");
+    let script = "printf '%s\\n' \"$1\" \"$2\" \"$PLAIN\" \"$KEY\"; echo attempt >&2; exit $3";
+    let manifest = json!({
+        "name": "Report_1", "driver": "raw_exec", "command": ["/bin/sh", "-c", script, "sh", AWKWARD, "Ref::day", "Ref::code"],
+        "parameters": { "code": "0" }, "environment": { "PLAIN": AWKWARD }, "retry_attempts": 1,
+        "credentials": [{ "name": "KEY", "value": "secretsmanager:API_KEY::" }], "compute_environment": { "memory": 64 },
+    });
+    user.counts_revisions(&manifest);
+    user.is_refused("NOMAD_TOKEN= m register manifest.json", "access is denied");
+    user.is_refused("m run manifest.json", "no value for the parameter \"day\"");
+    let run = "m run manifest.json --parameter 'day=the \"$first\"'";
+    user.is_refused(run, "credentials.KEY: the variable nomad/jobs/Report_1 has no API_KEY");
+    let secret = format!("swordfish\n{AWKWARD}");
+    site.write("secret", &secret);
+    user.until("nomad var put -force nomad/jobs/Report_1 API_KEY=@secret");
+    let printed = format!("{AWKWARD}\nthe \"$first\"\n{AWKWARD}\n{secret}");
+    assert_eq!(user.run(run), printed);
+    assert!(!user.run("nomad job inspect Report_1").contains("swordfish"));
+
+    let failed = user.json(&format!("{run} --parameter code=3 --output json || test $? = 3"));
+    assert_eq!(
+        [&failed["state"], &failed["attempts"], &failed["exit_code"]],
+        [&json!("failed"), &json!(2), &json!(3)]
+    );
+    assert_eq!(user.run(&format!("m logs {} 2>errors", failed["run"])), format!("{printed}\n{printed}"));
+    assert_eq!(site.read("errors"), "attempt\nattempt\n");
+    assert_eq!(user.json(&format!("m cancel {} --output json", failed["run"])), failed);
+
+    let long = json!({ "name": "long", "driver": "raw_exec", "command": ["/bin/sh", "-c", "echo begun; exec sleep 600"] });
+    site.write("long.json", long.to_string());
+    let detached = user.run("m run long.json --detach");
+    user.until(&format!("m logs {detached} | grep begun"));
+    assert_eq!(user.run(&format!("m cancel {detached}")), format!("{detached}: cancelled"));
+    let command = format!("{}exec gossamer manifest run long.json --provider nomad", user.prelude);
+    let mut attached = site.start(nomad::HOST, "attached.log", &command);
+    user.until(&format!("grep begun attached.log; kill -INT {}", attached.id()));
+    assert!(!attached.wait().success() && attached.logged().contains(": cancelled"), "{}", attached.logged());
+
+    user.revision(&json!({ "name": "image", "image_and_tag": "a:1", "privileged": true }));
+    let unplaced = user.run("m run manifest.json --detach");
+    user.until(&format!("m status {unplaced} | grep 'pending: no node fits: missing drivers'"));
+    user.is_refused("m cancel long", "knows no run");
+    user.run("nomad job inspect long | jq '.Job.Meta = {}' | nomad job run -json -");
+    user.is_refused("m register long.json", "name: a job has this name");
+}
+
+/// Stands in for a kubelet: it answers every request for a log with one line.
+const KUBELET: &str = r"printf 'HTTP/1.1 200 OK\r\nContent-Length: 7\r\nConnection: close\r\n\r\noutput\n' >answer
+    exec socat OPENSSL-LISTEN:10250,fork,reuseaddr,cert=ca.crt,key=ca.key,verify=0 SYSTEM:'sed -u /^.$/q >/dev/null; cat answer'";
+
+/// Reports for the next pod that it ran and exited.
+fn end_pod(user: &User<'_>, code: u8) {
+    let phase = if code == 0 { "Succeeded" } else { "Failed" };
+    let state = json!({ "terminated": { "exitCode": code } });
+    let container = json!({ "name": "main", "image": "a:1", "imageID": "", "ready": false, "restartCount": 0, "state": state });
+    let status = json!({ "status": { "phase": phase, "containerStatuses": [container] } });
+    user.until(
+        "kubectl get pods --field-selector status.phase=Pending -o json | jq -e '.items[0]' >pod.json",
+    );
+    user.run(&format!(
+        "name=$(jq -r .metadata.name pod.json)
+         jq '{{apiVersion: \"v1\", kind: \"Binding\", metadata: {{name: .metadata.name}}, target: {{name: \"node\"}}}}' pod.json |
+           kubectl create -f -
+         kubectl patch pod $name --subresource status --type merge -p '{status}'"
+    ));
+}
+
+#[test]
+fn kubernetes_admits_retries_and_cancels_the_job_of_a_manifest() {
+    let programs = ["etcd", "kube-apiserver", "kube-controller-manager", "kubectl", "socat"];
+    let Some(site) = site(&[kubernetes::API], &programs) else { return };
+    let _plane = kubernetes::control_plane(&site);
+    let _kubelet = site.start(kubernetes::API, "kubelet.log", KUBELET);
+    let user = User::of(&site, kubernetes::API, "kubernetes", "");
+    let address = json!({ "type": "InternalIP", "address": site.net.address(kubernetes::API).to_string() });
+    let node = json!({ "apiVersion": "v1", "kind": "Node", "metadata": { "name": "node" }, "status": { "addresses": [address] } });
+    user.run(&format!("echo '{node}' | kubectl create -f -"));
+    user.until("kubectl get serviceaccount default");
+    let mut manifest = json!({
+        "name": "Report_1", "image_and_tag": "a:1", "command": ["report", "$(PLAIN)", "Ref::day"], "user": "1000",
+        "environment": { "PLAIN": "$$" }, "credentials": [{ "name": "KEY", "value": "secretsmanager:db:password::" }],
+        "compute_environment": { "vcpu": "0.5", "memory": 64, "extraHosts": ["db:10.0.0.1"] },
+        "retry_attempts": 1, "execution_timeout": 600,
+    });
+    user.counts_revisions(&manifest);
+    let command = "gossamer manifest run manifest.json --provider kubernetes --parameter day=1 --output json";
+    let mut attached = site.start(kubernetes::API, "attached.log", &format!("exec {command} >result.json"));
+    end_pod(&user, 3);
+    let pod = &user.json("cat pod.json")["spec"];
+    let container = &pod["containers"][0];
+    assert_eq!(container["command"], json!(["report", "$$(PLAIN)", "1"]));
+    let secret =
+        json!({ "name": "KEY", "valueFrom": { "secretKeyRef": { "name": "db", "key": "password" } } });
+    assert_eq!(container["env"], json!([{ "name": "PLAIN", "value": "$$$$" }, secret]));
+    assert_eq!(container["resources"]["limits"], json!({ "cpu": "500m", "memory": "64Mi" }));
+    assert_eq!(pod["hostAliases"], json!([{ "ip": "10.0.0.1", "hostnames": ["db"] }]));
+    assert_eq!(pod["activeDeadlineSeconds"], 600);
+    end_pod(&user, 0);
+    assert!(attached.wait().success(), "{}", attached.logged());
+    assert_eq!(attached.logged().matches("output\n").count(), 2, "{}", attached.logged());
+    let result = user.json("cat result.json");
+    assert_eq!([&result["state"], &result["attempts"]], [&json!("succeeded"), &json!(2)]);
+    assert_eq!(user.run(&format!("m logs {}", result["run"])), "output\noutput");
+
+    manifest["privileged"] = json!(true);
+    manifest["linux_parameters"] =
+        json!({ "devices": [{ "host_path": "/dev/fuse", "container_path": "/dev/fuse" }] });
+    assert_eq!(user.revision(&manifest), 3);
+    let forbidden = user.run("m run manifest.json --parameter day=2 --detach");
+    user.until(&format!("m status {forbidden} | grep 'pending: .*violates PodSecurity'"));
+    assert_eq!(user.run(&format!("m cancel {forbidden}")), format!("{forbidden}: cancelled"));
+    user.run(
+        "kubectl create job other --image a:1; kubectl create cronjob other --image a:1 --schedule @yearly",
+    );
+    user.is_refused("m cancel other", "knows no run");
+    site.write("other.json", json!({ "name": "other", "image_and_tag": "a:1" }).to_string());
+    user.is_refused("m register other.json", "name: a CronJob has this name");
+}
+
+const AWS: &str = r#"export AWS_ENDPOINT_URL=http://127.0.0.1:5000 AWS_EC2_METADATA_DISABLED=true AWS_PROFILE=work
+    export GOSSAMER_BATCH_QUEUE=queue GOSSAMER_BATCH_EXECUTION_ROLE=arn:aws:iam::123456789012:role/batch
+    aws() { service=$1 path=$2; shift 2; curl -sS --fail-with-body --aws-sigv4 aws:amz:eu-west-1:$service -u a:b $AWS_ENDPOINT_URL/$path "$@"; }
+    batch() { aws batch v1/$1 --json "$2"; }
+    target() { aws $1 '' -H "X-Amz-Target: $2" -H 'Content-Type: application/x-amz-json-1.1' -d "$3"; }"#;
+
+/// Jobs succeed at once, without a container.
+const ACCOUNT: &str = r#"curl -sSf $AWS_ENDPOINT_URL/moto-api/config --json '{"batch": {"use_docker": false}}'
+    aws iam '' -d 'Action=CreateRole&RoleName=batch&AssumeRolePolicyDocument={}'
+    batch createcomputeenvironment '{"computeEnvironmentName": "own", "type": "UNMANAGED", "state": "ENABLED",
+      "serviceRole": "arn:aws:iam::123456789012:role/batch"}' >environment.json
+    batch createjobqueue "$(jq '{jobQueueName: "queue", state: "ENABLED", priority: 1,
+      computeEnvironmentOrder: [{order: 1, computeEnvironment: .computeEnvironmentArn}]}' environment.json)""#;
+
+#[test]
+fn batch_gets_revisions_and_the_arns_of_secrets_and_gives_status_and_logs() {
+    let Some(site) = site(&["aws"], &["moto_server"]) else { return };
+    let moto =
+        "AWS_EC2_METADATA_DISABLED=true DOCKER_HOST=unix://$PWD/none exec moto_server -H 127.0.0.1 -p 5000";
+    let _moto = site.start("aws", "moto.log", moto);
+    let user = User::of(&site, "aws", "aws-batch", AWS);
+    user.until("mkdir -p .aws; curl -sf $AWS_ENDPOINT_URL/moto-api/data.json");
+    user.run(ACCOUNT);
+    site.write(".aws/config", "[profile work]\nregion = eu-west-1\n");
+    site.write(
+        ".aws/credentials",
+        "\u{feff}[work]\r\naws_access_key_id = a\r\naws_secret_access_key = b\r\n",
+    );
+    let manifest = json!({
+        "name": "Report_1", "image_and_tag": "a:1", "command": ["report", "Ref::day"], "retry_attempts": 2,
+        "compute_environment": { "vcpu": "2", "memory": "2000" }, "execution_timeout": 600,
+        "credentials": [{ "name": "KEY", "value": "secretsmanager:db:password::" }],
+    });
+    site.write("manifest.json", manifest.to_string());
+    user.is_refused("m register manifest.json", "credentials.KEY: Secrets Manager has no secret db");
+    let secret = user.json(
+        r#"target secretsmanager secretsmanager.CreateSecret '{"Name": "db", "SecretString": "swordfish"}'"#,
+    );
+    user.counts_revisions(&manifest);
+    let stored = user.json("batch describejobdefinitions '{}' | jq '.jobDefinitions | max_by(.revision)'");
+    let arn = format!("{}:password::", secret["ARN"].as_str().unwrap());
+    assert_eq!(stored["containerProperties"]["secrets"], json!([{ "name": "KEY", "valueFrom": arn }]));
+    assert_eq!(
+        [&stored["retryStrategy"]["attempts"], &stored["timeout"]["attemptDurationSeconds"]],
+        [3, 600]
+    );
+
+    let result = user.json("m run manifest.json --parameter day=1 --output json");
+    let (run, state) = (&result["run"], &result["state"]);
+    assert_eq!(state, "succeeded");
+    let job = &user.json(&format!("batch describejobs '{{\"jobs\": [{run}]}}'"))["jobs"][0];
+    assert_eq!(
+        [&job["jobDefinition"], &job["parameters"]],
+        [&stored["jobDefinitionArn"], &json!({ "day": "1" })]
+    );
+    let stream =
+        json!({ "logGroupName": "/aws/batch/job", "logStreamName": job["container"]["logStreamName"] });
+    site.write("stream.json", stream.to_string());
+    user.run(
+        "target logs Logs_20140328.CreateLogGroup @stream.json; target logs Logs_20140328.CreateLogStream @stream.json
+         for first in 0 6000; do
+           jq \".logEvents = [range($first; $first + 6000) | {timestamp: (now * 1000 | floor), message: tostring}]\" stream.json >lines.json
+           target logs Logs_20140328.PutLogEvents @lines.json
+         done",
+    );
+    assert_eq!(user.run(&format!("m logs {run}")), user.run("seq 0 11999"));
+    assert_eq!(user.json(&format!("m cancel {run} --output json")), result);
+    user.is_refused("m status unknown", "knows no run");
+    user.is_refused(
+        "GOSSAMER_BATCH_QUEUE=other m run manifest.json --parameter day=1",
+        "other does not exist",
+    );
+    user.is_refused("rm .aws/credentials; m status unknown", "set AWS_PROFILE or AWS_ACCESS_KEY_ID");
+}
