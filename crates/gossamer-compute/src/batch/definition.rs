@@ -30,7 +30,7 @@ pub(crate) fn of(manifest: &Manifest, roles: &Roles, arns: &BTreeMap<&str, Strin
         description,
         command,
         parameters,
-        compute_environment: ComputeEnvironment { vcpu, memory, extra_hosts },
+        compute_environment: ComputeEnvironment { vcpu, memory, extra_hosts: _ },
         environment,
         credentials,
         retry_attempts,
@@ -38,9 +38,51 @@ pub(crate) fn of(manifest: &Manifest, roles: &Roles, arns: &BTreeMap<&str, Strin
         privileged,
         linux_parameters,
         user,
+        driver: _,
+        config: _,
+    } = manifest;
+    check(manifest, roles)?;
+    let plain = variables(environment, credentials);
+    let secrets = credentials.iter();
+    let secrets =
+        secrets.map(|of| json!({ "name": of.name.as_str(), "valueFrom": arns.get(of.secret.as_str()) }));
+    let devices = linux_parameters.devices.iter();
+    let devices =
+        devices.map(|device| json!({ "hostPath": device.host_path, "containerPath": device.container_path }));
+    let container = json!({
+        "image": image_and_tag.as_ref().map(|image| image.as_str()),
+        "command": command.as_ref().map(|command| command.iter().map(ToString::to_string).collect::<Vec<_>>()),
+        "resourceRequirements": [
+            { "type": "VCPU", "value": vcpu.map(|vcpu| vcpu.to_string()) },
+            { "type": "MEMORY", "value": memory.map(|memory| memory.to_string()) },
+        ],
+        "environment": plain.iter().map(|(name, value)| json!({ "name": name, "value": value })).collect::<Vec<_>>(),
+        "secrets": secrets.collect::<Vec<_>>(), "linuxParameters": { "devices": devices.collect::<Vec<_>>() },
+        "privileged": privileged, "user": user, "executionRoleArn": roles.execution, "jobRoleArn": roles.job,
+    });
+    let tagged = |digest: Option<String>| {
+        without_nulls(json!({
+            "jobDefinitionName": name, "type": "container", "containerProperties": container, "parameters": parameters,
+            "retryStrategy": { "attempts": retry_attempts.saturating_add(1) },
+            "timeout": execution_timeout.map(|timeout| json!({ "attemptDurationSeconds": timeout.as_secs() })),
+            "tags": { "description": description.as_deref().map(tag), DIGEST: digest },
+        }))
+    };
+    Ok(tagged(Some(sha256(tagged(None).to_string().as_bytes()))))
+}
+
+fn check(manifest: &Manifest, roles: &Roles) -> Result<(), Error> {
+    let Manifest {
+        image_and_tag,
+        environment,
+        credentials,
+        retry_attempts,
+        execution_timeout,
         driver,
         config,
+        ..
     } = manifest;
+    let ComputeEnvironment { vcpu, memory, extra_hosts } = &manifest.compute_environment;
     let mut refusals = Refusals::default();
     refusals.local(driver.as_deref(), &["container"], config);
     let plain = variables(environment, credentials);
@@ -74,32 +116,7 @@ pub(crate) fn of(manifest: &Manifest, roles: &Roles, arns: &BTreeMap<&str, Strin
     for credential in credentials.iter().filter(|_| roles.execution.is_none()) {
         refusals.add(path(credential), format!("set {EXECUTION_ROLE} to the ARN of a role that may read it"));
     }
-    let secrets = credentials.iter();
-    let secrets =
-        secrets.map(|of| json!({ "name": of.name.as_str(), "valueFrom": arns.get(of.secret.as_str()) }));
-    let devices = linux_parameters.devices.iter();
-    let devices =
-        devices.map(|device| json!({ "hostPath": device.host_path, "containerPath": device.container_path }));
-    let container = json!({
-        "image": image_and_tag.as_ref().map(|image| image.as_str()),
-        "command": command.as_ref().map(|command| command.iter().map(ToString::to_string).collect::<Vec<_>>()),
-        "resourceRequirements": [
-            { "type": "VCPU", "value": vcpu.map(|vcpu| vcpu.to_string()) },
-            { "type": "MEMORY", "value": memory.map(|memory| memory.to_string()) },
-        ],
-        "environment": plain.iter().map(|(name, value)| json!({ "name": name, "value": value })).collect::<Vec<_>>(),
-        "secrets": secrets.collect::<Vec<_>>(), "linuxParameters": { "devices": devices.collect::<Vec<_>>() },
-        "privileged": privileged, "user": user, "executionRoleArn": roles.execution, "jobRoleArn": roles.job,
-    });
-    let tagged = |digest: Option<String>| {
-        without_nulls(json!({
-            "jobDefinitionName": name, "type": "container", "containerProperties": container, "parameters": parameters,
-            "retryStrategy": { "attempts": retry_attempts.saturating_add(1) },
-            "timeout": execution_timeout.map(|timeout| json!({ "attemptDurationSeconds": timeout.as_secs() })),
-            "tags": { "description": description.as_deref().map(tag), DIGEST: digest },
-        }))
-    };
-    refusals.or(tagged(Some(sha256(tagged(None).to_string().as_bytes()))))
+    refusals.or(())
 }
 
 /// A text within the limits of a tag's value.
