@@ -5,7 +5,8 @@
 #     name  anonymous, admin, core, plugin/<name>, user/<name>, oidc/<issuer>/<subject>, certificate/<name>
 #     groups  <group> of the accounts file, <issuer>/<group>, certificate/<unit>
 # input.access.action     pull; push (content without a tag, a plugin's management API); create (a new tag);
-#                         update (a tag moves to another manifest); delete; list; administer
+#                         update (a tag moves to another manifest); delete; list; administer; deploy (what a
+#                         plugin runs as code)
 # input.access.repository undefined for the mesh as a whole: the catalog, the admin API, and pull of /v2/ itself
 # input.access.tag        for create, update, and delete of a tag. Undefined for these where a request to a plugin, such
 #                         as a sync of a mirror, may change any tag of the repository
@@ -148,5 +149,6 @@ implied := {
 	"delete": {"delete"},
 	"list": {"list"},
 	"administer": {"administer"},
+	"deploy": {"deploy"},
 	"*": {"pull", "push", "create", "update", "delete", "list"},
 }

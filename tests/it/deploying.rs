@@ -3,6 +3,7 @@
 mod addresses;
 mod cores;
 mod first_hour;
+mod jobs;
 mod joining;
 mod kubernetes;
 mod nomad;

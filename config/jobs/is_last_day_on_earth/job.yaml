@@ -8,10 +8,10 @@ schedule:
   start_date: "2021-05-25"
   # end_date: "2031-05-25"
   interval: "0 2 * * *"
-# For schedulers: whether a run needs the one before it to succeed, and whether missed runs are made up for.
+# Once deployed: whether a run needs the one before it to succeed, and whether every slot since the start date runs.
 behavior:
   depends_on_past: false
-  catch_up: true
+  catch_up: false
 task:
   name: neo
   config:

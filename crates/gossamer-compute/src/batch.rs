@@ -50,6 +50,14 @@ struct Definition {
 #[serde(rename_all = "camelCase")]
 struct Submitted {
     job_id: String,
+    #[serde(default)]
+    job_name: String,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Summaries {
+    job_summary_list: Vec<Submitted>,
 }
 
 #[derive(Deserialize)]
@@ -121,6 +129,10 @@ impl Batch {
     }
 }
 
+fn queue() -> Result<String, Error> {
+    variable(QUEUE).ok_or_else(|| Error::Settings(format!("set {QUEUE} to the name of a job queue")))
+}
+
 #[async_trait]
 impl Provider for Batch {
     async fn register(&self, manifest: &Manifest) -> Result<Registration, Error> {
@@ -143,12 +155,31 @@ impl Provider for Batch {
     }
 
     async fn submit(&self, manifest: &Manifest, parameters: &Parameters) -> Result<String, Error> {
-        let queue = variable(QUEUE)
-            .ok_or_else(|| Error::Settings(format!("set {QUEUE} to the name of a job queue")))?;
+        let queue = queue()?;
         let values = manifest::values(manifest, parameters)?;
         let Registration { name, revision } = self.register(manifest).await?;
         let job = json!({
             "jobName": name, "jobQueue": queue, "jobDefinition": format!("{name}:{revision}"), "parameters": values,
+        });
+        Ok(self.batch.call::<Submitted>("v1/submitjob", &job).await?.job_id)
+    }
+
+    async fn start_once(&self, manifest: &Manifest, key: &str) -> Result<String, Error> {
+        let (queue, run) = (queue()?, manifest::run_name(manifest, key));
+        let named = json!({ "jobQueue": queue, "filters": [{ "name": "JOB_NAME", "values": [run] }] });
+        let Summaries { job_summary_list: known } = self.batch.call("v1/listjobs", &named).await?;
+        if let Some(known) = known.into_iter().find(|known| known.job_name == run) {
+            return Ok(known.job_id);
+        }
+        // Runs that differ only in their variables share a revision.
+        let Registration { name, revision } =
+            self.register(&Manifest { environment: Vec::new(), ..manifest.clone() }).await?;
+        let variables = manifest::variables(&manifest.environment, &manifest.credentials).into_iter();
+        let variables: Vec<_> =
+            variables.map(|(name, value)| json!({ "name": name, "value": value })).collect();
+        let job = json!({
+            "jobName": run, "jobQueue": queue, "jobDefinition": format!("{name}:{revision}"),
+            "containerOverrides": { "environment": variables },
         });
         Ok(self.batch.call::<Submitted>("v1/submitjob", &job).await?.job_id)
     }

@@ -104,6 +104,19 @@ impl Provider for Kubernetes {
         Ok(answer(self.jobs.create(&PostParams::default(), &job)).await?.name_any())
     }
 
+    async fn start_once(&self, manifest: &Manifest, key: &str) -> Result<String, Error> {
+        let (name, job) = (
+            manifest::run_name(manifest, key),
+            definition::job(manifest, &manifest::values(manifest, &Parameters::new())?)?,
+        );
+        let mut job: Job = serde_json::from_value(job).map_err(|error| Error::Rejected(error.to_string()))?;
+        (job.metadata.name, job.metadata.generate_name) = (Some(name.clone()), None);
+        if crate::error::optional(self.job(&name).await)?.is_none() {
+            answer(self.jobs.create(&PostParams::default(), &job)).await?;
+        }
+        Ok(name)
+    }
+
     async fn status(&self, run: &str) -> Result<Status, Error> {
         let job = self.job(run).await?;
         let mut status = status::of(&job, &self.pods(&job).await?);

@@ -85,6 +85,13 @@ pub(crate) fn values(manifest: &Manifest, given: &Parameters) -> Result<Paramete
     references(manifest.command.as_deref()).map(value).collect()
 }
 
+/// The name of the one run with this key, which every provider accepts.
+pub(crate) fn run_name(manifest: &Manifest, key: &str) -> String {
+    let letters = manifest.name.as_str().chars().filter(char::is_ascii_alphanumeric).take(30);
+    let name: String = letters.chain(['-']).chain(sha256(key.as_bytes()).chars().take(24)).collect();
+    name.trim_start_matches('-').to_ascii_lowercase()
+}
+
 /// The object without its null members, at any depth.
 pub(crate) fn without_nulls(mut value: Value) -> Value {
     fn strip(value: &mut Value) {

@@ -90,7 +90,9 @@ impl Nomad {
     /// Refuses any other job, so that a mistyped name cancels no service.
     async fn run(&self, run: &str) -> Result<(Job, Vec<Allocation>), Error> {
         let job = optional(self.get::<Job>(&["job", run]).await)?;
-        let job = job.filter(|job| job.dispatched && job.is_ours()).ok_or_else(|| Error::no_run(run))?;
+        let job = job
+            .filter(|job| job.parameterized_job.as_ref().is_none_or(|_| job.dispatched) && job.is_ours())
+            .ok_or_else(|| Error::no_run(run))?;
         let mut allocations: Vec<Allocation> = self.get(&["job", run, "allocations"]).await?;
         allocations.sort_by_key(|allocation| allocation.create_index);
         Ok((job, allocations))
@@ -149,6 +151,22 @@ impl Provider for Nomad {
         }
         let Registration { name, .. } = self.store(manifest.name.as_str(), definition.job).await?;
         Ok(self.post::<Dispatched>(&["job", &name, "dispatch"], &json!({ "Meta": values })).await?.id)
+    }
+
+    async fn start_once(&self, manifest: &Manifest, key: &str) -> Result<String, Error> {
+        let (name, mut definition) = (manifest::run_name(manifest, key), definition::of(manifest)?);
+        manifest::values(manifest, &Parameters::new())?;
+        if optional(self.run(&name).await)?.is_some() {
+            return Ok(name);
+        }
+        for item in &definition.secrets {
+            self.check(item).await?;
+        }
+        if let Some(job) = definition.job.as_object_mut() {
+            job.remove("ParameterizedJob");
+            job.insert("ID".to_owned(), name.as_str().into());
+        }
+        Ok(self.store(&name, definition.job).await?.name)
     }
 
     async fn status(&self, run: &str) -> Result<Status, Error> {

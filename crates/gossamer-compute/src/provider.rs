@@ -31,6 +31,9 @@ pub trait Provider: Send + Sync {
     /// Registers the manifest, and starts a run of it.
     async fn submit(&self, manifest: &Manifest, parameters: &Parameters) -> Result<String, Error>;
 
+    /// Starts a run of a manifest that is not registered, or finds the one that was started with the same key.
+    async fn start_once(&self, manifest: &Manifest, key: &str) -> Result<String, Error>;
+
     async fn status(&self, run: &str) -> Result<Status, Error>;
 
     /// Passes on the output of all attempts that `cursor` has not seen.

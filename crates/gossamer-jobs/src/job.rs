@@ -3,6 +3,7 @@
 mod defaults;
 mod read;
 mod spec;
+mod trigger;
 mod write;
 
 #[cfg(test)]
@@ -23,6 +24,7 @@ use crate::project::Project;
 use crate::window::Window;
 
 pub use spec::{Retry, Spec};
+pub use trigger::Trigger;
 
 /// What to run, when, and on which data.
 #[derive(Clone, Debug, PartialEq)]
@@ -57,7 +59,7 @@ pub struct Schedule {
     pub interval: Interval,
 }
 
-/// For schedulers. `gossamer job run` runs a job once, whatever it says here.
+/// For deployed jobs. `gossamer job run` runs a job once, whatever it says here.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Behavior {
     pub depends_on_past: bool,

@@ -1,12 +1,15 @@
 #![doc = include_str!("../README.md")]
 
 pub mod assets;
+pub mod bundle;
+pub mod check;
 pub mod context;
 pub mod dependencies;
 pub mod document;
 mod error;
 pub mod interval;
 pub mod job;
+mod lines;
 pub mod output;
 pub mod plan;
 pub mod plugin;

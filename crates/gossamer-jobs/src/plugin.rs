@@ -24,6 +24,7 @@ use crate::job::{Job, JobName};
 use crate::project::Project;
 
 pub use declared::Declared;
+pub(crate) use plugins::declared_files;
 pub use plugins::{Installed, Listed, Plugins};
 pub use program::Program;
 pub use question::{Answer, Question, Rules, SubQuestions};

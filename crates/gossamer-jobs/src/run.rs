@@ -1,6 +1,7 @@
 //! Runs a job on this machine: its steps one after the other, each by a driver.
 
 mod capture;
+mod remote;
 mod secrets;
 mod step;
 
@@ -10,7 +11,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use gossamer_drivers::manifest::Name;
-use gossamer_drivers::{Drivers, Exit, Manifest, Secrets, Signal, Task};
+use gossamer_drivers::{Drivers, Exit, Manifest, Secret, Secrets, Signal, Task};
 use serde::Serialize;
 use time::UtcDateTime;
 use tokio_util::sync::CancellationToken;
@@ -21,6 +22,7 @@ use crate::plugin::{Kind, PluginError, Role, rfc3339};
 use crate::runtime::Runtime;
 use capture::Capture;
 
+pub use remote::Remote;
 pub use step::StepError;
 
 /// Everything that one run of a job needs.
@@ -41,6 +43,17 @@ pub struct Run<'a> {
     pub tell: &'a (dyn Fn(&str) + Sync),
     /// Ends the run, with all that it has started.
     pub stop: CancellationToken,
+}
+
+/// What the host of a deployed job adds to a run.
+#[derive(Default)]
+#[non_exhaustive]
+pub struct Extras<'a> {
+    /// For all steps.
+    pub variables: BTreeMap<String, String>,
+    pub credentials: BTreeMap<String, Secret>,
+    /// Runs the steps in place of the drivers.
+    pub remote: Option<&'a dyn Remote>,
 }
 
 /// What became of a run.
@@ -120,6 +133,11 @@ pub async fn plan(runtime: &Runtime) -> Result<Plan, PlanError> {
 impl Run<'_> {
     /// Runs all steps of `plan` that can run, and returns what became of each.
     pub async fn run(&self, plan: &Plan) -> Report {
+        self.run_with(plan, &Extras::default()).await
+    }
+
+    /// Like [`run`](Self::run).
+    pub async fn run_with(&self, plan: &Plan, extras: &Extras<'_>) -> Report {
         let mut outcomes = Vec::new();
         let mut steps = Vec::new();
         while !self.stop.is_cancelled() {
@@ -131,7 +149,7 @@ impl Run<'_> {
                     }
                     StepReport::new(step, Outcome::Skipped(why), Attempts::default())
                 }
-                Next::Run(step) => self.step(step, outcomes.len()).await,
+                Next::Run(step) => self.step((step, outcomes.len()), extras).await,
             };
             outcomes.push(report.outcome.clone());
             steps.push(report);
@@ -150,16 +168,21 @@ impl Run<'_> {
         }
     }
 
-    async fn step(&self, step: &Step, position: usize) -> StepReport {
+    async fn step(&self, (step, position): (&Step, usize), extras: &Extras<'_>) -> StepReport {
         let mut attempts = Attempts::default();
-        let failed = self.attempts(step, position, &mut attempts).await.err();
+        let failed = match extras.remote {
+            Some(remote) => self.remotely(remote, (step, position), extras, &mut attempts).await.err(),
+            None => {
+                self.attempts((step, position), extras, &mut attempts).await.err().map(|error| chain(&error))
+            }
+        };
         if let Err(error) = self.forget_secret(step, position) {
             self.tell(step, &chain(&error));
         }
         let succeeded = failed.is_none() && attempts.exit.is_some_and(Exit::is_success);
         let outcome = if succeeded { Outcome::Succeeded } else { Outcome::Failed };
         let mut report = StepReport::new(step, outcome, attempts);
-        report.error = failed.map(|error| chain(&error));
+        report.error = failed;
         match (&report.error, &report.exit) {
             (Some(error), _) => self.tell(step, &format!("cannot run: {error}")),
             (None, Some(exit)) if !succeeded => self.tell(step, &exit.to_string()),
@@ -169,19 +192,24 @@ impl Run<'_> {
     }
 
     /// Runs a step as often as its job allows, or else its manifest.
-    async fn attempts(&self, step: &Step, position: usize, attempts: &mut Attempts) -> Result<(), StepError> {
+    async fn attempts(
+        &self,
+        (step, position): (&Step, usize),
+        extras: &Extras<'_>,
+        attempts: &mut Attempts,
+    ) -> Result<(), StepError> {
         loop {
             // A plugin can take minutes to answer, and nobody should have to wait for that to stop.
             let prepared = self.stop.run_until_cancelled(self.prepare(step, position, attempts.runs));
             let Some(prepared) = prepared.await else { return Ok(()) };
-            let (mut manifest, task) = prepared?;
+            let (mut manifest, mut task) = prepared?;
+            task.environment.extend(extras.variables.clone());
+            task.credentials.extend(extras.credentials.clone());
             let retry = self.runtime.spec().retry;
             manifest.retry_attempts =
                 Some(retry.count).filter(|count| *count > 0).unwrap_or(manifest.retry_attempts);
             let capture =
-                Capture::open(&self.directory.join(format!("{position}-{}.log", step.name)), self.is_loud)
-                    .await
-                    .map_err(StepError::Output)?;
+                Capture::open(&self.log(step, position), self.is_loud).await.map_err(StepError::Output)?;
             let (stdout, stderr) = capture.paths();
             let ended = self.attempt(manifest.driver_name(), Task { stdout, stderr, ..task }).await;
             attempts.output = capture.end().await;
@@ -218,6 +246,10 @@ impl Run<'_> {
         };
         driver.destroy(&id, false).await?;
         Ok(Some(exit))
+    }
+
+    fn log(&self, step: &Step, position: usize) -> PathBuf {
+        self.directory.join(format!("{position}-{}.log", step.name))
     }
 
     fn tell(&self, step: &Step, what: &str) {

@@ -31,7 +31,7 @@ pub struct Runtime(Arc<Shared>);
 #[derive(Debug)]
 struct Shared {
     spec: Spec,
-    plugins: Plugins,
+    plugins: Arc<Plugins>,
     instances: Mutex<Instances>,
 }
 
@@ -85,6 +85,10 @@ impl Runtime {
     }
 
     pub fn of(spec: Spec, plugins: Plugins) -> Self {
+        Self::sharing(spec, Arc::new(plugins))
+    }
+
+    pub(crate) fn sharing(spec: Spec, plugins: Arc<Plugins>) -> Self {
         Self(Arc::new(Shared { spec, plugins, instances: Mutex::default() }))
     }
 
@@ -248,10 +252,20 @@ impl Runtime {
     ///
     /// The address is in use, or not one of this machine.
     pub async fn serve(&self, address: SocketAddr) -> io::Result<Server> {
+        self.serve_with(address, axum::Router::new()).await
+    }
+
+    /// Like [`serve`](Self::serve), with further routes.
+    ///
+    /// # Errors
+    ///
+    /// The same.
+    pub async fn serve_with(&self, address: SocketAddr, more: axum::Router) -> io::Result<Server> {
         let listener = TcpListener::bind(address).await?;
         let address = listener.local_addr()?;
         let stopping = CancellationToken::new();
-        let routes = Routes::from(rest::router(self.clone())).add_service(grpc::service(self.clone()));
+        let routes =
+            Routes::from(rest::router(self.clone()).merge(more)).add_service(grpc::service(self.clone()));
         let serving = axum::serve(listener, routes.into_axum_router())
             .with_graceful_shutdown(stopping.clone().cancelled_owned());
         let tasks = TaskTracker::new();

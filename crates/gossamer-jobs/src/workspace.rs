@@ -1,6 +1,6 @@
 //! The jobs below a directory, as their authors keep them: each in a directory with `job.yaml` and `assets/`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
@@ -10,6 +10,7 @@ use gossamer_drivers::manifest::Problem;
 use crate::assets::BYTES_MAX;
 use crate::document::{Checked, InvalidDocument};
 use crate::job::{Job, Spec};
+use crate::plugin::declared_files;
 use crate::project::{self, FILES, Project, ProjectFile};
 use crate::window::Calendar;
 
@@ -24,6 +25,8 @@ pub const DEFAULTS_FILE: &str = "this.yaml";
 
 /// The directory with the files of a job, beside its specification.
 pub const ASSETS_DIRECTORY: &str = "assets";
+
+const PROJECT_FILES: [&str; 4] = [FILES[0], FILES[1], "optimus.yml", ".optimus.yml"];
 
 /// The deepest directory that is searched for jobs, and the most directories. A project has some thousand jobs.
 const DEPTH_MAX: usize = 16;
@@ -161,6 +164,33 @@ impl Workspace {
         Ok(spec)
     }
 
+    /// The texts that the jobs and their declared plugins are read from, by their paths below the root.
+    pub(crate) fn sources(&self) -> Result<BTreeMap<String, String>, ReadError> {
+        let (directories, mut sources) = (self.directories(), BTreeMap::new());
+        let above =
+            directories.iter().flat_map(|job| job.ancestors()).filter(|above| above.starts_with(&self.root));
+        let above: BTreeSet<_> = above.chain([self.root.as_path()]).collect();
+        let named = above.iter().flat_map(|above| {
+            PROJECT_FILES.iter().chain(&[DEFAULTS_FILE, JOB_FILE]).map(|name| above.join(name))
+        });
+        let presets = self.file.as_ref().and_then(ProjectFile::preset_path).map(|path| self.root.join(path));
+        let name = |path: &Path| {
+            let inside =
+                path.strip_prefix(&self.root).ok().filter(|inside| inside.iter().all(|part| part != ".."));
+            let outside = || ReadError::Read(path.to_owned(), io::Error::other("it is outside the project"));
+            Ok(inside.ok_or_else(outside)?.components().collect::<PathBuf>().to_string_lossy().into_owned())
+        };
+        for path in named.filter(|path| path.is_file()).chain(presets).chain(declared_files(&self.root)) {
+            sources.insert(name(&path)?, typed(&path)?);
+        }
+        for assets in directories.iter().map(|job| job.join(ASSETS_DIRECTORY)) {
+            for (file, content) in files(&assets, &mut Vec::new())? {
+                sources.insert(name(&assets.join(file))?, content);
+            }
+        }
+        Ok(sources)
+    }
+
     /// Reads all jobs of version 1. One that cannot be read does not hide the others.
     pub fn jobs(&self) -> Vec<Result<Located, ReadError>> {
         self.directories().iter().map(|directory| Located::within(self, directory)).collect()
@@ -181,9 +211,13 @@ impl Workspace {
     }
 }
 
+pub(crate) fn is_project_file(name: &str) -> bool {
+    PROJECT_FILES.contains(&name)
+}
+
 fn project_file(directory: &Path) -> Result<Option<ProjectFile>, ReadError> {
-    let names = FILES.into_iter().chain(["optimus.yml", ".optimus.yml"]);
-    let Some(path) = names.map(|name| directory.join(name)).find(|path| path.is_file()) else {
+    let Some(path) = PROJECT_FILES.into_iter().map(|name| directory.join(name)).find(|path| path.is_file())
+    else {
         return Ok(None);
     };
     let file = ProjectFile::from_yaml(&typed(&path)?).map_err(|invalid| ReadError::Invalid(path, invalid))?;

@@ -22,6 +22,7 @@ use crate::Delegation;
 
 mod contents;
 mod copy;
+mod feed;
 mod image;
 mod mesh;
 mod push;

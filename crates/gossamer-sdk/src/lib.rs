@@ -74,5 +74,5 @@ pub use gossamer_oci::{
     Descriptor, Digest, InvalidManifest, InvalidMediaType, Manifest, MediaType, Reference, RepositoryName,
     Tag,
 };
-pub use gossamer_wire::{NodeId, Policy};
+pub use gossamer_wire::{NodeId, Policy, feed};
 pub use {axum, rusqlite};

@@ -17,6 +17,7 @@ mod rules;
 mod tests;
 mod tokens;
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
 
 use arc_swap::ArcSwap;
@@ -55,6 +56,9 @@ static ANY_TAG: LazyLock<Option<Tag>> = LazyLock::new(|| "latest".parse().ok());
 /// The user name with which a token of a configured issuer is accepted as a password, for clients that support only
 /// passwords.
 pub const TOKEN_USER: &str = "jwt";
+
+/// The right to store what a plugin runs as code. Programs match on [`Action`], so it cannot get a further variant.
+pub(crate) const DEPLOY: &str = "deploy";
 
 /// The kind of access that a request needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
@@ -150,7 +154,7 @@ impl Access {
     /// Loads the policy and the accounts.
     pub fn new(policies: Policies, config: &Config, proofs: Proofs) -> Result<Self, AccessError> {
         let Proofs { admin, identity } = proofs;
-        let rules = Rules::new(policies, config, &std::collections::BTreeMap::new(), true)?;
+        let rules = Rules::new(policies, (config, &BTreeSet::new()), &BTreeMap::new(), true)?;
         Ok(Self::with(rules, &config.tokens, Administrators::of_own(admin), identity))
     }
 
@@ -200,6 +204,12 @@ impl Access {
         self.answer(principal, question)
     }
 
+    pub(crate) fn allows_deploy(&self, principal: &Principal, repository: &RepositoryName) -> bool {
+        let question =
+            Question { is_deploy: true, ..Question::of(principal, Action::Push, Some(repository)) };
+        self.rules.load().authz.evaluate(&question) == Some(true)
+    }
+
     /// Whether `principal` may perform `action` on the mesh as a whole: list the catalog, use the
     /// admin API.
     pub fn allows_everywhere(&self, principal: &Principal, action: Action) -> bool {
@@ -223,7 +233,11 @@ impl Access {
     /// Like [`trail`](Self::trail), for the very question that was refused.
     pub(crate) async fn trail_of(&self, missing: &Missing) -> Option<Arc<Trail>> {
         let question = Question::of(&missing.principal, missing.action, missing.repository.as_ref());
-        self.rules.load_full().authz.trail(&Question { tag: missing.tag.as_ref(), ..question }).await
+        self.rules
+            .load_full()
+            .authz
+            .trail(&Question { tag: missing.tag.as_ref(), is_deploy: missing.is_deploy, ..question })
+            .await
     }
 
     /// The access policy that this was created with.

@@ -8,6 +8,7 @@ mod challenge;
 mod contents;
 mod delegated;
 mod denied;
+mod feed;
 mod given_up;
 pub mod health;
 pub mod metrics;
@@ -77,6 +78,7 @@ pub fn mesh(state: AppState) -> Router {
     let AppState { v2, gateway, admin: _, health } = state;
     let given_up = given_up::router(v2.registry.clone());
     let contents = contents::router(&v2);
+    let feed = feed::router(&v2);
     let seen = from_fn_with_state(v2.registry.clone(), seen::name);
     let delegated = from_fn_with_state(Arc::clone(&v2.access), delegated::read);
     v2::router(v2)
@@ -85,5 +87,6 @@ pub fn mesh(state: AppState) -> Router {
         .layer(seen)
         .merge(artifacts::router(gateway))
         .merge(given_up)
+        .merge(feed)
         .merge(health::router(health))
 }

@@ -12,6 +12,7 @@ mod enrol;
 mod error;
 pub mod event;
 mod events_wanted;
+pub mod feed;
 mod generation;
 pub mod handshake;
 mod inbox_report;

@@ -3,6 +3,7 @@
 use std::process::ExitCode;
 
 use gossamer_identity::GrantPattern;
+use gossamer_plugin_jobs::Jobs;
 use gossamer_plugin_mirror::Mirror;
 use gossamer_plugin_ostree::Ostree;
 use gossamer_plugin_pypi::Pypi;
@@ -34,6 +35,8 @@ const PLUGINS: &[Bundled] = &[
         gossamer_plugin_ostree::main_with,
         &["application/vnd.ciq.ostree.*", "application/vnd.gossamer.ostree.*"],
     ),
+    // Deployed jobs.
+    Bundled::new::<Jobs>(crate::command::serve_jobs, &["application/vnd.gossamer.jobs.*"]),
 ];
 
 /// A plugin that this program can run.

@@ -34,7 +34,7 @@ pub(crate) use import::Import;
 pub(crate) use install::{
     DEFAULT_REFERENCE, Mode, Place, PluginClean, PluginInstall, PluginShare, PluginVerify,
 };
-pub(crate) use job::{Admin, AdminBuild, BuildInstance, Job, JobCreate, JobRun};
+pub(crate) use job::{Admin, AdminBuild, BuildInstance, Deployed, InProject, Job, JobCreate, JobRun};
 pub(crate) use manifest::{AtProvider, Manifest, ManifestRun, ProviderRun};
 pub(crate) use mirror::{Mirror, MirrorSet};
 pub(crate) use ostree::{Ostree, OstreeMirror};
@@ -172,7 +172,7 @@ pub(crate) enum Command {
     /// Check a manifest, or run it here or at a compute provider.
     #[command(subcommand)]
     Manifest(Manifest),
-    /// Create, check and run jobs: a transformation by a task plugin, with hooks before and after it.
+    /// Create, check, run and deploy jobs: a transformation by a task plugin, with hooks before and after it.
     #[command(subcommand)]
     Job(Job),
     /// Upload artifacts.

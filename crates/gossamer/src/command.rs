@@ -39,6 +39,8 @@ mod token;
 mod user;
 mod yum;
 
+pub(crate) use job::serve as serve_jobs;
+
 pub(crate) use self::token::create as create_token;
 pub(crate) use gossamer_node::signals::stop as stop_signal;
 
@@ -65,7 +67,7 @@ pub(crate) fn run(given: Typed) -> anyhow::Result<ExitCode> {
         Command::Manifest(Manifest::Run(options)) => finish(run::run(options, output)),
         Command::Manifest(Manifest::AtProvider(command)) => finish(provider::run(command, output)),
         Command::Manifest(command) => manifest::run(command, output),
-        Command::Job(command) => finish(job::run(command, output)),
+        Command::Job(command) => finish(job::run(command, &address, output)),
         Command::Plugin(command) => plugin::run(command, &address, output),
         Command::User(options) => user::run(options, output),
         Command::Completions { shell } => reference::completions(shell),

@@ -36,6 +36,13 @@ fn files_go_up_as_a_directory_and_come_down_with_wget_only_when_they_have_change
 }
 
 #[test]
+fn the_page_on_jobs_works() {
+    let Some(mut world) = World::new(&[]) else { return };
+    let said = paste(&mut world, "jobs", "jobs");
+    assert!(said.contains("Hello, 20") && said.contains("greet.20260101T020000Z"), "{said}");
+}
+
+#[test]
 fn the_page_on_promotion_works() {
     let Some(mut world) = World::new(&[]) else { return };
     let said = paste(&mut world, "lifecycle", "static");

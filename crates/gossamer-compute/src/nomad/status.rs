@@ -12,6 +12,7 @@ use crate::{State, Status};
 pub(super) struct Job {
     pub(super) version: u64,
     pub(super) dispatched: bool,
+    pub(super) parameterized_job: Option<Value>,
     stop: bool,
     meta: Option<BTreeMap<String, String>>,
 }

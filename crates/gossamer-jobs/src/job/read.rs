@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use gossamer_drivers::manifest::document::{Fields, Node, Place};
-use time::Date;
+use time::{Date, UtcDateTime};
 
-use super::{Behavior, Dependency, Job, Retry, Schedule, Spec, Unit, check_owner, parse_date};
+use super::{Behavior, Dependency, Job, Retry, Schedule, Spec, Trigger, Unit, check_owner, parse_date};
 use crate::assets::Assets;
 use crate::document::{boolean, list, pairs, text, warn, word, word_unless_empty};
 use crate::plugin::Kind;
@@ -34,7 +34,7 @@ pub(super) fn spec(
     let name = fields.required("name", word);
     let owner = fields.required("owner", owner);
     let description = fields.optional("description", text).unwrap_or_default();
-    let schedule = fields.required("schedule", schedule);
+    let (on, schedule, has_schedule) = starts(&mut fields);
     let (behavior, retry) = fields.optional("behavior", behavior).unwrap_or_default();
     let task = fields.required("task", |place, node| task(place, node, version.unwrap_or(1), presets));
     let inline = fields.optional("asset", pairs).unwrap_or_default();
@@ -68,7 +68,33 @@ pub(super) fn spec(
         dependencies,
         hooks: hooks.into_iter().map(|(hook, _)| hook).collect(),
     };
-    Some(Spec { job, project: project.clone(), version: version?, retry, plugin_versions, window: calendar })
+    Some(Spec {
+        job,
+        project: project.clone(),
+        version: version?,
+        retry,
+        plugin_versions,
+        on,
+        has_schedule,
+        window: calendar,
+    })
+}
+
+/// `on`, `schedule`, and whether that was written.
+fn starts(fields: &mut Fields<'_>) -> (Option<Trigger>, Option<Schedule>, bool) {
+    let Some(on) = fields.optional("on", |place, node| Some(Trigger::read(place, node))) else {
+        return (None, fields.required("schedule", schedule), true);
+    };
+    let daily = || {
+        Some(Schedule {
+            start_date: UtcDateTime::UNIX_EPOCH.date(),
+            end_date: None,
+            interval: "@daily".parse().ok()?,
+        })
+    };
+    let written = fields.optional("schedule", schedule);
+    let has_schedule = written.is_some();
+    (on, written.or_else(daily), has_schedule)
 }
 
 fn version(mut place: Place<'_>, node: Node) -> Option<u8> {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use gossamer_drivers::manifest::{Name, Problem};
 use time::UtcDateTime;
 
-use super::{Job, defaults, read};
+use super::{Job, Trigger, defaults, read};
 use crate::document::{self, Checked, InvalidDocument};
 use crate::plugin::Kind;
 use crate::project::Project;
@@ -25,6 +25,10 @@ pub struct Spec {
     pub retry: Retry,
     /// The versions of plugins that the job asks for.
     pub plugin_versions: BTreeMap<(Kind, Name), String>,
+    /// The pushes that start it.
+    pub on: Option<Trigger>,
+    /// Without one, only pushes start it, and the job has a daily schedule for its windows alone.
+    pub has_schedule: bool,
     /// In place of the job's window.
     pub(crate) window: Option<Calendar>,
 }
@@ -73,6 +77,8 @@ impl Spec {
             version: 1,
             retry: Retry::default(),
             plugin_versions: BTreeMap::new(),
+            on: None,
+            has_schedule: true,
             window: None,
         }
     }
@@ -88,15 +94,24 @@ impl Spec {
 
 impl Checked<Spec> {
     pub(crate) fn into_job(self) -> Result<Checked<Job>, InvalidDocument> {
-        let Self { value: Spec { job, version, retry, plugin_versions, window, .. }, mut warnings } = self;
+        let Self {
+            value: Spec { job, version, retry, plugin_versions, window, on, has_schedule, .. },
+            mut warnings,
+        } = self;
         let problem = |path: &str, reason: String| Problem { path: path.to_owned(), reason };
         if window.is_some() {
             let reason =
                 format!("version {version} is not known to `Job`, nor are presets; read it as a `Spec`");
             return Err(InvalidDocument { problems: vec![problem("version", reason)] });
         }
-        let lost =
-            [(retry != Retry::default(), "behavior.retry"), (!plugin_versions.is_empty(), "task.version")];
+        if !has_schedule {
+            return Err(InvalidDocument { problems: vec![problem("schedule", "is missing".to_owned())] });
+        }
+        let lost = [
+            (retry != Retry::default(), "behavior.retry"),
+            (!plugin_versions.is_empty(), "task.version"),
+            (on.is_some(), "on"),
+        ];
         warnings.extend(
             lost.into_iter()
                 .filter(|(is_set, _)| *is_set)

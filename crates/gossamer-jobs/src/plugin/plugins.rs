@@ -65,14 +65,7 @@ impl Plugins {
     pub fn find(directories: &[PathBuf], programs: impl IntoIterator<Item = Installed>) -> Self {
         let mut plugins = Self::default();
         let files: Vec<_> = directories.iter().flat_map(|directory| files_in(directory)).collect();
-        for path in files
-            .iter()
-            .filter(|path| {
-                file_name(path).starts_with(PREFIX)
-                    && SUFFIXES.iter().any(|suffix| file_name(path).ends_with(suffix))
-            })
-            .cloned()
-        {
+        for path in files.iter().filter(|path| is_declared(path)).cloned() {
             match read(&path) {
                 Ok(plugin) => plugin
                     .as_hook()
@@ -119,6 +112,10 @@ impl Plugins {
             return Err(PluginError::Missing(kind, name.clone(), known));
         };
         source.load(kind, name).await
+    }
+
+    pub(crate) fn unusable(&self) -> &[(PathBuf, PluginError)] {
+        &self.unusable
     }
 
     pub fn names(&self, kind: Kind) -> impl Iterator<Item = &Name> {
@@ -208,6 +205,18 @@ fn files_in(directory: &Path) -> Vec<PathBuf> {
         .collect();
     found.sort_by_key(|path| (path.components().count(), path.clone()));
     found
+}
+
+/// The declared plugins in `directory` itself.
+pub(crate) fn declared_files(directory: &Path) -> Vec<PathBuf> {
+    files_in(directory)
+        .into_iter()
+        .filter(|path| is_declared(path) && path.parent() == Some(directory))
+        .collect()
+}
+
+fn is_declared(path: &Path) -> bool {
+    file_name(path).starts_with(PREFIX) && SUFFIXES.iter().any(|suffix| file_name(path).ends_with(suffix))
 }
 
 fn file_name(path: &Path) -> &str {

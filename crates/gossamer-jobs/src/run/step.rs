@@ -5,6 +5,7 @@ use std::fs::{self, DirBuilder, Permissions};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use gossamer_drivers::manifest::{Argument, Credential, InvalidWord};
 use gossamer_drivers::{Error, InvalidTaskId, Manifest, Task, container};
@@ -60,6 +61,9 @@ const DATA: &str = "/data";
 const PRIVATE: u32 = 0o700;
 const PASSABLE: u32 = 0o711;
 
+/// Keeps the tasks of runs in one process apart.
+static STARTED: AtomicU64 = AtomicU64::new(0);
+
 impl Run<'_> {
     /// Prepares one run of a step. Each has a context of its own.
     pub(super) async fn prepare(
@@ -68,17 +72,8 @@ impl Run<'_> {
         position: usize,
         runs: u32,
     ) -> Result<(Manifest, Task), StepError> {
-        let plugin = self.runtime.plugins().get(step.kind, &step.name).await?;
-        let version = self.runtime.spec().plugin_versions.get(&(step.kind, step.name.clone()));
-        let schema = plugin.schema_at(version.map(String::as_str))?;
-        let mut manifest = manifest(schema, self.manifests.get(&step.name));
-        let request = Request {
-            project: self.runtime.project().name.clone(),
-            job: self.runtime.job().name.to_string(),
-            kind: step.kind,
-            name: step.name.to_string(),
-            scheduled_at: self.scheduled_at,
-        };
+        let (schema, mut manifest) = self.manifest(step).await?;
+        let request = self.request(step);
         let (mut context, hidden) = self.contexts(&request, &schema.role).await?;
 
         let directory = self.place(step, position);
@@ -99,7 +94,12 @@ impl Run<'_> {
         let variables = hidden.envs.clone().into_iter().filter(fits);
         credentials.extend(variables.map(|(name, value)| (name, gossamer_drivers::Secret::new(value))));
         context.files.extend(hidden.files);
-        let id = format!("job-{}-{position}-{runs}", std::process::id()).parse()?;
+        let id = format!(
+            "job-{}-{position}-{runs}-{}",
+            std::process::id(),
+            STARTED.fetch_add(1, Ordering::Relaxed)
+        )
+        .parse()?;
         let mut task = Task::new(&manifest, id, directory, &BTreeMap::new(), credentials)?;
         // Hooks find there what the task has left for them.
         task.shared = self.directory.join("alloc");
@@ -111,16 +111,26 @@ impl Run<'_> {
         Ok((manifest, task))
     }
 
-    /// Removes the secrets of a step that has ended, as its directory may be kept.
-    pub(super) fn forget_secret(&self, step: &Step, position: usize) -> Result<(), StepError> {
-        let (place, job) = (self.place(step, position), self.runtime.job());
-        let request = Request {
-            project: String::new(),
-            job: job.name.to_string(),
+    pub(super) async fn manifest(&self, step: &Step) -> Result<(&Schema, Manifest), StepError> {
+        let plugin = self.runtime.plugins().get(step.kind, &step.name).await?;
+        let version = self.runtime.spec().plugin_versions.get(&(step.kind, step.name.clone()));
+        let schema = plugin.schema_at(version.map(String::as_str))?;
+        Ok((schema, manifest(schema, self.manifests.get(&step.name))))
+    }
+
+    pub(super) fn request(&self, step: &Step) -> Request {
+        Request {
+            project: self.runtime.project().name.clone(),
+            job: self.runtime.job().name.to_string(),
             kind: step.kind,
             name: step.name.to_string(),
             scheduled_at: self.scheduled_at,
-        };
+        }
+    }
+
+    /// Removes the secrets of a step that has ended, as its directory may be kept.
+    pub(super) fn forget_secret(&self, step: &Step, position: usize) -> Result<(), StepError> {
+        let (place, request) = (self.place(step, position), self.request(step));
         let context = (!self.runtime.secrets(&request).is_empty())
             .then(|| fs::remove_dir_all(place.join("task/local").join(output::DIRECTORY)));
         let removed = context.into_iter().chain([fs::remove_file(place.join(SECRET_FILE))]);
@@ -159,7 +169,7 @@ impl Run<'_> {
     }
 
     /// Returns the environment of a step: its context, and what it needs to ask for that itself.
-    fn variables(
+    pub(super) fn variables(
         &self,
         step: &Step,
         context: Context,

@@ -1,5 +1,6 @@
 //! Evaluates `authz.rego`, one question at a time.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -25,6 +26,8 @@ pub(super) struct Question<'a> {
     /// `None` stands for the mesh as a whole.
     pub(super) repository: Option<&'a RepositoryName>,
     pub(super) tag: Option<&'a Tag>,
+    /// In place of `action`.
+    pub(super) is_deploy: bool,
 }
 
 /// Why `authz.rego` could not be loaded.
@@ -61,11 +64,21 @@ pub(crate) fn read_policy(path: &Path) -> Result<String, AuthzError> {
 // === impl Authz ===
 
 impl Authz {
-    pub(super) fn new(policies: Policies, config: &Config) -> Result<Self, AuthzError> {
+    pub(super) fn new(
+        policies: Policies,
+        config: &Config,
+        deploying: &BTreeSet<usize>,
+    ) -> Result<Self, AuthzError> {
+        let mut rules = json!(config.rules);
+        for place in deploying {
+            if let Some(Value::Array(actions)) = rules.pointer_mut(&format!("/{place}/actions")) {
+                actions.push(super::DEPLOY.into());
+            }
+        }
         let data = json!({
             "open": config.mode == Mode::Open,
             "anonymous_pull": config.anonymous_pull,
-            "rules": config.rules,
+            "rules": rules,
         });
         let module = match &config.policy {
             Some(path) => read_policy(path)?,
@@ -113,7 +126,7 @@ impl std::fmt::Debug for Authz {
 impl<'a> Question<'a> {
     /// Asks about the principal itself. The caller has already checked the scope of its token.
     pub(super) fn of(principal: &Principal, action: Action, repository: Option<&'a RepositoryName>) -> Self {
-        Self { principal: principal.holder(), action, repository, tag: None }
+        Self { principal: principal.holder(), action, repository, tag: None, is_deploy: false }
     }
 
     fn input(&self) -> Input {
@@ -130,7 +143,10 @@ impl<'a> Question<'a> {
         let named =
             json!({ "name": principal.name(), "kind": principal.kind(), "groups": principal.groups() });
         access.insert("principal".to_owned(), named);
-        access.insert("action".to_owned(), json!(self.action));
+        access.insert(
+            "action".to_owned(),
+            json!(if self.is_deploy { super::DEPLOY } else { self.action.word() }),
+        );
         if let Some(repository) = self.repository {
             access.insert("repository".to_owned(), json!(repository.as_str()));
         }

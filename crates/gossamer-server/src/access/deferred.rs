@@ -6,7 +6,7 @@
 use gossamer_oci::{Manifest, RepositoryName, Tag};
 use serde_json::Value;
 
-use super::Action;
+use super::{Action, DEPLOY};
 
 /// The annotation in which a manifest says what it causes: `<repository>:<right>,<right>`, separated by spaces.
 pub(crate) const ANNOTATION: &str = "dev.gossamer.access.requires";
@@ -20,8 +20,8 @@ pub(crate) const SYNC: [Action; 3] = [Action::Create, Action::Update, Action::De
 /// The annotation cannot be parsed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "the annotation {ANNOTATION} lists up to {REPOSITORIES_MAX} repositories with rights among pull, create, update and \
-     delete, such as `a/b:update,delete a/c:create`"
+    "the annotation {ANNOTATION} lists up to {REPOSITORIES_MAX} repositories with rights among pull, create, update, \
+     delete and deploy, such as `a/b:update,delete a/c:create`"
 )]
 pub(crate) struct InvalidRequirement;
 
@@ -43,9 +43,19 @@ pub(crate) fn required(
     Ok(all)
 }
 
+/// The repositories in which storing `manifest` requires the right to deploy.
+pub(crate) fn deployed(manifest: &Manifest) -> impl Iterator<Item = RepositoryName> {
+    let declared =
+        manifest.annotations().get(ANNOTATION).into_iter().flat_map(|text| text.split_whitespace());
+    let deploying = declared
+        .filter_map(|text| text.split_once(':'))
+        .filter(|(_, words)| words.split(',').any(|word| word == DEPLOY));
+    deploying.filter_map(|(repository, _)| repository.parse().ok())
+}
+
 fn requirement(text: &str) -> Result<Requirement, InvalidRequirement> {
     let (repository, words) = text.split_once(':').ok_or(InvalidRequirement)?;
-    let words: Vec<&str> = words.split(',').collect();
+    let words: Vec<&str> = words.split(',').filter(|word| *word != DEPLOY).collect();
     let known = [Action::Pull, Action::Create, Action::Update, Action::Delete];
     let actions: Vec<_> = known.into_iter().filter(|action| words.contains(&action.word())).collect();
     let repository = repository.parse().ok().filter(|_| actions.len() == words.len());

@@ -25,7 +25,7 @@ impl Memo {
     /// Returns the remembered decision, or calls `evaluate`. If that returns `None`, the policy has failed: this counts
     /// as a refusal and is not remembered.
     pub(super) fn get_or(&self, question: &Question<'_>, evaluate: impl FnOnce() -> Option<bool>) -> bool {
-        let Question { principal, action, repository, tag } = question;
+        let Question { principal, action, repository, tag, is_deploy: _ } = question;
         let key = (principal.clone(), *action, repository.cloned(), tag.cloned());
         if let Some(answer) = self.answers.read().unwrap_or_else(PoisonError::into_inner).get(&key) {
             return *answer;

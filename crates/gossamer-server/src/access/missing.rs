@@ -11,6 +11,8 @@ use super::{Action, Principal};
 pub(crate) struct Missing {
     pub(crate) principal: Principal,
     pub(crate) action: Action,
+    /// In place of `action`.
+    pub(crate) is_deploy: bool,
     /// Further rights that are missing in the same repository.
     pub(crate) further: Vec<Action>,
     /// `None` stands for the mesh as a whole.
@@ -25,7 +27,15 @@ pub(crate) struct Missing {
 impl Missing {
     pub(crate) fn new(principal: &Principal, action: Action, repository: Option<&RepositoryName>) -> Self {
         let (principal, repository) = (principal.clone(), repository.cloned());
-        Self { principal, action, further: Vec::new(), repository, tag: None, purpose: None }
+        Self {
+            principal,
+            action,
+            is_deploy: false,
+            further: Vec::new(),
+            repository,
+            tag: None,
+            purpose: None,
+        }
     }
 
     /// Fails with all of `needed` that are not allowed, so that one refusal is enough to write the rule.
@@ -54,9 +64,14 @@ impl Missing {
 
 impl fmt::Display for Missing {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { principal, action, further, repository, tag, purpose } = self;
+        let Self { principal, action, is_deploy, further, repository, tag, purpose } = self;
         let plural = if further.is_empty() { "" } else { "s" };
-        write!(f, "{} lacks the right{plural} `{}`", principal.name(), action.word())?;
+        write!(
+            f,
+            "{} lacks the right{plural} `{}`",
+            principal.name(),
+            if *is_deploy { super::DEPLOY } else { action.word() }
+        )?;
         for (place, action) in further.iter().enumerate() {
             let joint = if place + 1 == further.len() { " and" } else { "," };
             write!(f, "{joint} `{}`", action.word())?;

@@ -1,6 +1,6 @@
 //! What a reload replaces at once: policy, rules, accounts and issuers, with the decisions that were made by them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use gossamer_access::oidc::Issuers;
@@ -28,7 +28,7 @@ impl Rules {
     /// Reads the files. `token_files` has the bearer tokens with which keys are fetched, by the name of the issuer.
     pub(crate) fn new(
         policies: Policies,
-        config: &Config,
+        (config, deploying): (&Config, &BTreeSet<usize>),
         token_files: &BTreeMap<String, PathBuf>,
         accepts_certificates: bool,
     ) -> Result<Self, AccessError> {
@@ -37,7 +37,7 @@ impl Rules {
             warn!(mistake, "An access rule does not do what it seems to");
         }
         Ok(Self {
-            authz: Authz::new(policies, config)?,
+            authz: Authz::new(policies, config, deploying)?,
             memo: Memo::default(),
             logins: config.accounts.clone().map(Logins::open).transpose()?,
             issuers: Issuers::with_token_files(config.issuers.clone(), token_files)?,

@@ -3,7 +3,7 @@
 //! Programs construct `Config` and its tables field by field, so a new field would break them. New keys go into
 //! [`Additions`] instead, wherever they stand in the file.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
@@ -15,6 +15,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue, Deserializer, Error, ValueDeserializer};
 
 use super::{Config, ConfigError};
+use crate::access::DEPLOY;
 use crate::admission;
 use crate::issuer::workloads;
 
@@ -40,6 +41,8 @@ pub struct Additions {
     pub issuer_token_files: BTreeMap<String, PathBuf>,
     /// `access.admin_token_file`.
     pub admin_token_file: Option<PathBuf>,
+    /// The places in `access.rules` of the rules that grant `deploy`. In [`Config`] they have the rights that it implies.
+    pub deploying_rules: BTreeSet<usize>,
     pub ca: Option<Ca>,
     /// The `[join]` table.
     pub join: workloads::Config,
@@ -92,6 +95,7 @@ impl ConfigFile {
         let mut additions = Additions {
             admission: take(root, "admission")?,
             admin_token_file: take_in(root, "access", "admin_token_file")?,
+            deploying_rules: deploying_rules(root),
             ca: take(root, "ca")?,
             caches: take(root, "caches")?.unwrap_or_default(),
             join: take(root, "join")?.unwrap_or_default(),
@@ -156,11 +160,42 @@ fn take_in<'i, T: Deserialize<'i>>(
 
 /// Removes `token_file` from each of `[[<name>.issuers]]`.
 fn token_files(root: &mut DeTable<'_>, name: &str) -> Result<Vec<Option<PathBuf>>, Error> {
-    let issuers = root.get_mut(name).and_then(table).and_then(|table| table.get_mut("issuers"));
-    let issuers = issuers.and_then(|issuers| {
-        if let DeValue::Array(issuers) = issuers.get_mut() { Some(issuers.iter_mut()) } else { None }
-    });
-    issuers.into_iter().flatten().filter_map(table).map(|issuer| take(issuer, "token_file")).collect()
+    items(root.get_mut(name), "issuers").filter_map(table).map(|issuer| take(issuer, "token_file")).collect()
+}
+
+/// Replaces `deploy` by the rights that it implies, and returns where it stood.
+fn deploying_rules(root: &mut DeTable<'_>) -> BTreeSet<usize> {
+    let mut places = BTreeSet::new();
+    for (place, rule) in items(root.get_mut("access"), "rules").enumerate() {
+        let Some(DeValue::Array(actions)) =
+            table(rule).and_then(|rule| rule.get_mut("actions")).map(Spanned::get_mut)
+        else {
+            continue;
+        };
+        let mut span = None;
+        for action in actions.iter_mut().filter(|action| action.get_ref().as_str() == Some(DEPLOY)) {
+            (*action.get_mut(), span) = (DeValue::String("push".into()), Some(action.span()));
+        }
+        if let Some(span) = span {
+            actions.push(Spanned::new(span, DeValue::String("pull".into())));
+            places.insert(place);
+        }
+    }
+    places
+}
+
+/// The items of the array at `key` of a table.
+fn items<'t, 'i>(
+    parent: Option<&'t mut Spanned<DeValue<'i>>>,
+    key: &str,
+) -> impl Iterator<Item = &'t mut Spanned<DeValue<'i>>> + use<'t, 'i> {
+    let array = parent.and_then(table).and_then(|table| table.get_mut(key));
+    array
+        .and_then(
+            |array| if let DeValue::Array(items) = array.get_mut() { Some(items.iter_mut()) } else { None },
+        )
+        .into_iter()
+        .flatten()
 }
 
 fn by_name(

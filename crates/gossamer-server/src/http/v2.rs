@@ -74,6 +74,10 @@ trait Guard: Send + Sync {
     ) -> bool {
         self.allows(principal, action, Some(repository))
     }
+
+    fn allows_deploy(&self, _principal: &Principal, _repository: &RepositoryName) -> bool {
+        false
+    }
 }
 
 /// State shared by all requests.
@@ -170,6 +174,10 @@ impl Guard for Access {
         (repository, tag): (&RepositoryName, &Tag),
     ) -> bool {
         self.allows_tag(principal, action, repository, tag)
+    }
+
+    fn allows_deploy(&self, principal: &Principal, repository: &RepositoryName) -> bool {
+        self.allows_deploy(principal, repository)
     }
 }
 

@@ -43,7 +43,7 @@ impl Reloadable {
         Ok(Self {
             rules: Rules::new(
                 policies.clone(),
-                &config.access,
+                (&config.access, &additions.deploying_rules),
                 &additions.issuer_token_files,
                 accepts_certificates,
             )?,

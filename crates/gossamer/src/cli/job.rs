@@ -18,6 +18,76 @@ pub(crate) enum Job {
     Run(JobRun),
     /// List the installed task and hook plugins, and what is wrong with any.
     Plugins,
+    /// Push a project to the jobs plugin, which runs its jobs from then on. An invalid one is refused whole.
+    Deploy {
+        /// A directory of the project.
+        #[arg(default_value = ".")]
+        directory: PathBuf,
+        /// Name to deploy it under. Default: the one in `optimus.yaml`.
+        #[arg(long)]
+        project: Option<String>,
+    },
+    #[command(flatten)]
+    Deployed(Deployed),
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Deployed {
+    /// Show the deployed jobs, when each runs next, and what keeps any from running.
+    Status(InProject),
+    /// List the runs of deployed jobs, the newest first.
+    Runs {
+        /// Only those of this job.
+        job: Option<String>,
+        /// Only those in this state.
+        #[arg(long, value_parser = ["waiting", "running", "success", "failed", "upstream_failed", "cancelled"])]
+        state: Option<String>,
+        /// The most runs to list.
+        #[arg(long, default_value_t = 50)]
+        limit: usize,
+        /// List all runs.
+        #[arg(long, conflicts_with = "limit")]
+        all: bool,
+        #[command(flatten)]
+        project: InProject,
+    },
+    /// Print the output of a run.
+    Logs {
+        /// The ID of a run, or the name of a job for its newest.
+        run: String,
+        /// Go on until it has ended, and exit with 7 unless it has succeeded.
+        #[arg(long, short)]
+        follow: bool,
+        #[command(flatten)]
+        project: InProject,
+    },
+    /// Run again, with the project as it is deployed now. What did not run because of a failure follows.
+    Replay {
+        /// The ID of a run, or with --from the name of a job.
+        run: String,
+        /// The first slot or push, such as 2021-05-25 or 2021-05-25T02:00:00Z.
+        #[arg(long, value_name = "TIME")]
+        from: Option<String>,
+        /// The last one; a day counts whole. Default: now.
+        #[arg(long, value_name = "TIME", requires = "from")]
+        to: Option<String>,
+        #[command(flatten)]
+        project: InProject,
+    },
+    /// End a run that waits or goes on.
+    Cancel {
+        /// The ID of a run.
+        run: String,
+        #[command(flatten)]
+        project: InProject,
+    },
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct InProject {
+    /// Name of the deployed project. Default: that of the project around the working directory, or the only one.
+    #[arg(long)]
+    pub project: Option<String>,
 }
 
 #[derive(Debug, Args)]

@@ -35,7 +35,7 @@ pub(super) fn serve(name: &str) -> anyhow::Result<ExitCode> {
 }
 
 /// This program, as the executor of the tasks that drivers start.
-fn executor() -> anyhow::Result<exec::Config> {
+pub(super) fn executor() -> anyhow::Result<exec::Config> {
     let executor = std::env::current_exe().context("cannot find this program's own file")?;
     Ok(exec::Config { executor, arguments: vec!["executor".into()] })
 }

@@ -1,7 +1,9 @@
-//! `gossamer job`: creates, checks and runs jobs, and lists their plugins.
+//! `gossamer job`: creates, checks, runs and deploys jobs, and lists their plugins.
 
 mod check;
 mod create;
+mod deploy;
+mod deployed;
 mod run;
 
 use std::collections::BTreeSet;
@@ -14,21 +16,45 @@ use gossamer_jobs::plugin::{Installed, Kind, Plugins};
 use gossamer_jobs::workspace::JOB_FILE;
 
 use super::plugin::Place;
+use crate::api::Api;
 use crate::cli::{self, Job, Output};
 use crate::{locations, print};
 
-pub(super) async fn run(command: Job, output: Output) -> anyhow::Result<ExitCode> {
+pub(super) async fn run(command: Job, address: &str, output: Output) -> anyhow::Result<ExitCode> {
     match command {
         Job::Create(options) => create::create(options, output).await.map(|()| ExitCode::SUCCESS),
         Job::Check { job } => check::check(&job, output).await,
         Job::Run(options) => run::run(options, output).await,
         Job::Plugins => list(output).await.map(|()| ExitCode::SUCCESS),
+        Job::Deploy { directory, project } => {
+            deploy::deploy(&directory, project, &Api::new(address)?, output).await
+        }
+        Job::Deployed(command) => deployed::run(command, &Api::new(address)?, output).await,
+    }
+}
+
+/// Runs the jobs plugin in this process until it exits.
+pub(crate) fn serve(options: gossamer_sdk::Options) -> ExitCode {
+    match super::driver::executor() {
+        Ok(executor) => gossamer_plugin_jobs::main_with(
+            options,
+            gossamer_plugin_jobs::Program::new(executor, plugins_from),
+        ),
+        Err(error) => {
+            eprintln!("jobs: {error:#}");
+            ExitCode::FAILURE
+        }
     }
 }
 
 /// The plugins of this machine: those that are files, and those that are programs.
 fn plugins() -> anyhow::Result<Plugins> {
-    let places = places()?;
+    Ok(plugins_from(&std::env::current_dir().context("cannot determine the working directory")?))
+}
+
+/// The same, with those in a project's directory first.
+fn plugins_from(project: &Path) -> Plugins {
+    let places = places(project);
     let Discovery { found, passed_over: _ } = discovery::discover(&places);
     let installed = |Found { kind, name, version: _, path }: Found| {
         let kind = match kind {
@@ -38,11 +64,11 @@ fn plugins() -> anyhow::Result<Plugins> {
         // Both have the same letters, but a plugin of the mesh can have a shorter name.
         Some(Installed { kind, name: name.as_str().parse().ok()?, path })
     };
-    Ok(Plugins::find(&places, found.into_iter().filter_map(installed)))
+    Plugins::find(&places, found.into_iter().filter_map(installed))
 }
 
-fn places() -> anyhow::Result<Vec<PathBuf>> {
-    let here = std::env::current_dir().context("cannot determine the working directory")?;
+fn places(project: &Path) -> Vec<PathBuf> {
+    let here = std::env::current_dir().unwrap_or_else(|_| project.to_owned());
     let home = std::env::var_os("HOME").map(PathBuf::from);
     let usual = discovery::places(&here, std::env::current_exe().ok().as_deref(), home.as_deref());
     // Where `plugin install` would install, which comes before all but the working directory, and where it has.
@@ -53,13 +79,13 @@ fn places() -> anyhow::Result<Vec<PathBuf>> {
     .ok();
     let chosen = chosen.map(|place| here.join(place.location)).filter(|location| !usual.contains(location));
     let mut seen = BTreeSet::new();
-    let all = [here.clone()]
+    let all = [project.to_owned(), here.clone()]
         .into_iter()
         .chain(chosen)
         .chain(usual)
         .chain([here.join(".plugins")])
         .chain(locations::all());
-    Ok(all.filter(|place| place.canonicalize().is_ok_and(|real| seen.insert(real))).collect())
+    all.filter(|place| place.canonicalize().is_ok_and(|real| seen.insert(real))).collect()
 }
 
 /// The directory of a job that is given by it or by its file.

@@ -156,6 +156,12 @@ fn require_deferred(
         let purpose = "store settings by which a plugin changes it later, such as those of a mirror";
         checked.map_err(|missing| call.refusal(Box::new(missing.needed_to(purpose))))?;
     }
+    for project in deferred::deployed(&manifest) {
+        if ![call.principal, &user].into_iter().all(|who| call.state.guard.allows_deploy(who, &project)) {
+            let missing = Missing { is_deploy: true, ..Missing::new(&user, Action::Push, Some(&project)) };
+            return Err(call.refusal(Box::new(missing.needed_to("have a plugin run code"))));
+        }
+    }
     Ok(())
 }
 

@@ -76,6 +76,7 @@ fn time_of(spec: &Spec, given: Option<&str>) -> anyhow::Result<Option<UtcDateTim
     let (name, schedule) = (&spec.job.name, &spec.job.schedule);
     let time = match given {
         Some(time) => parse_time(time).map_err(anyhow::Error::msg)?,
+        None if !spec.has_schedule => UtcDateTime::now().truncate_to_second(),
         None => schedule.interval.latest(UtcDateTime::now()).context("the job is never due")?,
     };
     if schedule.includes(time) {

@@ -1,0 +1,60 @@
+//! `on`: the pushes that start a job.
+
+use gossamer_drivers::manifest::document::{Node, Place};
+use gossamer_events::RepositoryPattern;
+use gossamer_oci::{MediaType, RepositoryName};
+
+use crate::document::{list, word};
+
+/// The pushes that start a deployed job.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Trigger {
+    repositories: Vec<RepositoryPattern>,
+    /// In lower case, perhaps ending in `*`. Empty for all.
+    media_types: Vec<String>,
+}
+
+impl Trigger {
+    pub fn matches(&self, repository: &RepositoryName, media_type: Option<&MediaType>) -> bool {
+        let pushed = media_type.map(|pushed| pushed.as_str().to_ascii_lowercase()).unwrap_or_default();
+        let fits = |wanted: &String| {
+            wanted.strip_suffix('*').map_or(pushed == *wanted, |start| pushed.starts_with(start))
+        };
+        self.repositories.iter().any(|pattern| pattern.matches(repository))
+            && (self.media_types.is_empty() || self.media_types.iter().any(fits))
+    }
+
+    pub fn repositories(&self) -> impl Iterator<Item = &str> {
+        self.repositories.iter().map(RepositoryPattern::as_str)
+    }
+
+    pub(super) fn read(place: Place<'_>, node: Node) -> Option<Self> {
+        let (known, findings) = (place.findings.warnings.len(), place.findings);
+        let mut fields = Place { path: place.path, findings: &mut *findings }.fields(node)?;
+        let repositories = fields.required("repositories", |place, node| some(place, node, word));
+        let media_types =
+            fields.optional("media_types", |place, node| some(place, node, media_type)).unwrap_or_default();
+        fields.end();
+        // A mistyped key would start the job for more than its author means.
+        let unknown = findings.warnings.split_off(known);
+        findings.errors.extend(unknown);
+        Some(Self { repositories: repositories?, media_types })
+    }
+}
+
+/// One value, or a list that is not empty.
+fn some<T>(mut place: Place<'_>, node: Node, read: impl Fn(Place<'_>, Node) -> Option<T>) -> Option<Vec<T>> {
+    if node == Node::List(Vec::new()) {
+        place.wrong("must not be empty");
+    }
+    if matches!(node, Node::List(_)) { list(place, node, read) } else { Some(vec![read(place, node)?]) }
+}
+
+fn media_type(mut place: Place<'_>, node: Node) -> Option<String> {
+    let text = place.hear(node.scalar())?;
+    let example = text.strip_suffix('*').map_or(text.clone(), |start| format!("{start}x"));
+    place.hear(
+        example.parse::<MediaType>().map_err(|_| format!("{text:?} is not a media type, which may end in *")),
+    )?;
+    Some(text.to_ascii_lowercase())
+}

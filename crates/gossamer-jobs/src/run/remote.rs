@@ -1,0 +1,132 @@
+//! A step on another machine. It shares no files with this one, so its manifest has to carry all that it needs.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use futures::future::BoxFuture;
+use gossamer_drivers::manifest::{Argument, Credential, Variable};
+use gossamer_drivers::{Exit, Manifest};
+use time::UtcDateTime;
+
+use super::{Attempts, Extras, Run};
+use crate::assets::VARIABLES_FILE;
+use crate::context::Context;
+use crate::error::chain;
+use crate::output;
+use crate::plan::Step;
+use crate::runtime::Request;
+
+/// Runs steps elsewhere.
+pub trait Remote: Sync {
+    /// Runs the step at this position to its end, and appends its output to `log`. Returns how often it ran and how it
+    /// ended, or why that is not known.
+    fn run(
+        &self,
+        manifest: Manifest,
+        position: usize,
+        log: PathBuf,
+    ) -> BoxFuture<'_, Result<(u32, Exit), String>>;
+}
+
+/// The assets travel in variables, which the kernel and the providers limit.
+const FILES_BYTES_MAX: usize = 96 * 1024;
+
+/// Writes the files from their variables, and becomes the step's own command.
+const PROLOGUE: &str = r#"set -e
+[ -d "$JOB_DIR" ] && [ -w "$JOB_DIR" ] || JOB_DIR=$(mktemp -d "${NOMAD_TASK_DIR:-${TMPDIR:-/tmp}}/job.XXXXXX")
+mkdir -p "$JOB_DIR/in"; : >>"$JOB_DIR/in/.secret"; number=0
+while eval "name=\${GOSSAMER_NAME_$number-}"; [ -n "$name" ]; do
+  mkdir -p "$(dirname "$JOB_DIR/in/$name")"; eval "printf %s \"\${GOSSAMER_FILE_$number-}\"" >"$JOB_DIR/in/$name"
+  unset "GOSSAMER_NAME_$number" "GOSSAMER_FILE_$number"; number=$((number + 1))
+done
+if [ -n "${GOSSAMER_SECRET+set}" ]; then
+  file=${GOOGLE_APPLICATION_CREDENTIALS:-$JOB_DIR/secret}; mkdir -p "$(dirname "$file")"
+  (umask 077; printf %s "$GOSSAMER_SECRET" >"$file"); unset GOSSAMER_SECRET; export GOOGLE_APPLICATION_CREDENTIALS="$file"
+fi
+exec "$@""#;
+
+impl Run<'_> {
+    pub(super) async fn remotely(
+        &self,
+        remote: &dyn Remote,
+        (step, position): (&Step, usize),
+        extras: &Extras<'_>,
+        attempts: &mut Attempts,
+    ) -> Result<(), String> {
+        let Some(manifest) = self.stop.run_until_cancelled(self.portable(step, extras)).await else {
+            return Ok(());
+        };
+        let (runs, exit) = remote.run(manifest?, position, self.log(step, position)).await?;
+        (attempts.runs, attempts.exit) = (runs, Some(exit));
+        Ok(())
+    }
+
+    async fn portable(&self, step: &Step, extras: &Extras<'_>) -> Result<Manifest, String> {
+        let (schema, mut manifest) = self.manifest(step).await.map_err(|error| chain(&error))?;
+        let (mut context, mut secrets) = self.named_secrets(&self.request(step)).await?;
+        let mut files = std::mem::take(&mut context.files);
+        files.insert(VARIABLES_FILE.to_owned(), output::variables(&context.envs).0);
+        let secret_path = schema.secret_path.as_deref().filter(|_| manifest.image_and_tag.is_some());
+        let mut variables = self.variables(step, context, Path::new("/data"), secret_path);
+        variables.extend(extras.variables.clone());
+        variables
+            .extend(extras.credentials.iter().map(|(name, value)| (name.clone(), value.expose().to_owned())));
+        if schema.secret_path.is_some() {
+            secrets.insert("GOSSAMER_SECRET".to_owned(), format!("optimus-{}-{}", step.kind, step.name));
+        }
+        if let Some(command) = &mut manifest.command {
+            command
+                .splice(..0, ["/bin/sh", "-c", PROLOGUE, "sh"].map(|word| Argument::Text(word.to_owned())));
+            if files.values().map(String::len).sum::<usize>() > FILES_BYTES_MAX {
+                return Err(format!(
+                    "on a provider, its assets and variables can have {FILES_BYTES_MAX} bytes in total"
+                ));
+            }
+            for (number, (name, content)) in files.into_iter().enumerate() {
+                variables.extend([
+                    (format!("GOSSAMER_NAME_{number}"), name),
+                    (format!("GOSSAMER_FILE_{number}"), content),
+                ]);
+            }
+        } else if schema.secret_path.is_some() {
+            return Err("on a provider, a plugin with a secretpath needs an entrypoint".to_owned());
+        }
+        for (name, value) in variables {
+            manifest.environment.push(Variable { name: name.parse().map_err(|error| chain(&error))?, value });
+        }
+        for (name, secret) in secrets {
+            manifest
+                .credentials
+                .push(Credential { name: name.parse().map_err(|error| chain(&error))?, secret });
+        }
+        let count = self.runtime.spec().retry.count;
+        manifest.retry_attempts = if count > 0 { count } else { manifest.retry_attempts };
+        Ok(manifest)
+    }
+
+    /// The context without secrets, and the name of the secret of each variable that is one. The provider reads them.
+    async fn named_secrets(&self, request: &Request) -> Result<(Context, BTreeMap<String, String>), String> {
+        let now = UtcDateTime::now();
+        let open = self.runtime.register(request, now).await.map_err(|error| chain(&error))?.context;
+        let marks: BTreeMap<_, _> = self
+            .runtime
+            .secrets(request)
+            .into_iter()
+            .map(|name| (format!("secret.{name}"), format!("\0{name}\0")))
+            .collect();
+        if marks.is_empty() {
+            return Ok((open, BTreeMap::new()));
+        }
+        let mut whole =
+            self.runtime.register_with(request, now, &marks).await.map_err(|error| chain(&error))?.context;
+        let Context { envs, files } = whole.split_off_differences(&open);
+        let partial =
+            envs.iter().find(|(_, value)| !marks.values().any(|mark| mark == *value)).map(|(name, _)| name);
+        if let Some(name) = partial.or(files.keys().next()) {
+            return Err(format!(
+                "{name} is made from a secret; on a provider, a secret must be the whole value of a variable"
+            ));
+        }
+        Ok((whole, envs.into_iter().map(|(name, mark)| (name, mark.replace('\0', ""))).collect()))
+    }
+}

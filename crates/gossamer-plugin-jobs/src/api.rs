@@ -1,0 +1,187 @@
+//! The routes below `/artifacts/jobs/PROJECT`. Cores send them to the project's owner.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::{Bytes, to_bytes};
+use axum::extract::{Path, Query, State};
+use axum::http::header;
+use axum::response::{IntoResponse, Response};
+use axum::routing::{get, post};
+use axum::{Json, Router};
+use gossamer_sdk::beskar::ApiError;
+use serde::Deserialize;
+use time::OffsetDateTime;
+use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep};
+
+use crate::Jobs;
+use crate::execution::log;
+use crate::history::Decision;
+use crate::record::{self, Run};
+use crate::store::{self, Error};
+use crate::types::{Job, ProjectName, Replay, Runs, Status, Wanted};
+use crate::worker::{Command, Order, Project, View};
+
+const LIMIT: usize = 50;
+const LIMIT_MAX: usize = 1000;
+
+/// How long a request waits for this instance to become the owner and to load the project.
+const LOADED_WITHIN: Duration = Duration::from_secs(5);
+
+type Shared = State<Arc<Jobs>>;
+
+#[derive(Deserialize)]
+struct Offset {
+    #[serde(default)]
+    from: u64,
+}
+
+pub(crate) fn router(jobs: Arc<Jobs>) -> Router {
+    Router::new()
+        .route("/artifacts/jobs/{project}", get(status))
+        .route("/artifacts/jobs/{project}/runs", get(runs))
+        .route("/artifacts/jobs/{project}/runs/{id}", get(run))
+        .route("/artifacts/jobs/{project}/runs/{id}/log", get(output))
+        .route("/artifacts/jobs/{project}/runs/{id}/cancel", post(cancel))
+        .route("/artifacts/jobs/{project}/replay", post(replay))
+        .with_state(jobs)
+}
+
+async fn loaded(jobs: &Jobs, name: &str) -> Result<Arc<Project>, ApiError> {
+    // Cores authorise the name as it is written.
+    let parsed = name.parse::<ProjectName>().ok().filter(|parsed| parsed.to_string() == name);
+    let (unknown, deadline) =
+        (|| ApiError::NotFound(format!("the deployed project {name}")), Instant::now() + LOADED_WITHIN);
+    let name = parsed.ok_or_else(unknown)?;
+    if jobs.owned(&name).is_none() && jobs.host.context.registry.tags(name.pushed()).await?.is_empty() {
+        return Err(unknown());
+    }
+    loop {
+        let project = jobs.owned(&name);
+        if let Some(project) = project.as_ref().filter(|project| project.view.borrow().is_loaded) {
+            return Ok(Arc::clone(project));
+        }
+        if Instant::now() >= deadline {
+            let problem = project.and_then(|project| {
+                project.view.borrow().problem.clone().or(project.trouble.borrow().clone())
+            });
+            return Err(ApiError::Busy(
+                problem.unwrap_or_else(|| format!("the owner of {name} is changing")),
+            ));
+        }
+        sleep(Duration::from_millis(20)).await;
+    }
+}
+
+async fn status(State(jobs): Shared, Path(name): Path<String>) -> Result<Json<Status>, ApiError> {
+    let (project, now) = (loaded(&jobs, &name).await?, OffsetDateTime::now_utc());
+    let (view, trouble) = (project.view.borrow(), project.trouble.borrow().clone());
+    let jobs = view.deployment.iter().flat_map(|deployment| &deployment.jobs).map(|(name, job)| Job {
+        name: name.clone(),
+        interval: job.spec.has_schedule.then(|| job.spec.job.schedule.interval.to_string()),
+        next: view.history.next_slot(&job.spec, now),
+        on: job.spec.on.iter().flat_map(|on| on.repositories()).map(str::to_owned).collect(),
+        upstream: job.upstream.iter().cloned().collect(),
+    });
+    Ok(Json(Status {
+        deployed: view.saved.deployed,
+        last: view.saved.last.clone(),
+        problem: trouble.or(view.problem.clone()).or(view.feed_problem.clone()),
+        missed_pushes_at: view.saved.missed_pushes_at,
+        jobs: jobs.collect(),
+    }))
+}
+
+async fn runs(
+    State(jobs): Shared,
+    Path(name): Path<String>,
+    Query(wanted): Query<Wanted>,
+) -> Result<Json<Runs>, ApiError> {
+    let project = loaded(&jobs, &name).await?;
+    let (view, limit) = (project.view.borrow(), wanted.limit.unwrap_or(LIMIT).clamp(1, LIMIT_MAX));
+    let is_known = |job: &&String| {
+        view.deployment.iter().any(|deployment| deployment.jobs.contains_key(*job))
+            || view.history.all().any(|run| run.job == **job)
+    };
+    if let Some(job) = wanted.job.as_ref().filter(|job| !is_known(job)) {
+        return Err(ApiError::NotFound(format!("the job {job}")));
+    }
+    let after = wanted.after.as_deref().map(|id| view.run(id)).transpose()?;
+    let is_wanted = |run: &&Run| {
+        wanted.job.as_ref().is_none_or(|job| *job == run.job)
+            && wanted.state.is_none_or(|state| state == run.state)
+            && after.is_none_or(|after| (run.key(), &run.id) < (after.key(), &after.id))
+    };
+    let mut found: Vec<_> = view.history.all().filter(is_wanted).collect();
+    found.sort_by_key(|run| Reverse((run.key(), &run.id)));
+    let runs: Vec<_> = found.iter().take(limit).map(|run| explained(&view, run)).collect();
+    Ok(Json(Runs { next: runs.last().filter(|_| found.len() > limit).map(|last| last.id.clone()), runs }))
+}
+
+async fn run(State(jobs): Shared, Path((name, id)): Path<(String, String)>) -> Result<Json<Run>, ApiError> {
+    let project = loaded(&jobs, &name).await?;
+    let view = project.view.borrow();
+    Ok(Json(explained(&view, view.run(&id)?)))
+}
+
+fn explained(view: &View, run: &Run) -> Run {
+    let deployment = view.deployment.as_ref().filter(|_| run.state == record::State::Waiting);
+    match deployment.map(|deployment| view.history.decide(run, &deployment.jobs, OffsetDateTime::now_utc())) {
+        Some(Decision::Wait(reason)) => Run { reason: Some(reason), ..run.clone() },
+        Some(Decision::Start | Decision::End(..)) | None => run.clone(),
+    }
+}
+
+async fn output(
+    State(jobs): Shared,
+    Path((name, id)): Path<(String, String)>,
+    Query(Offset { from }): Query<Offset>,
+) -> Result<Response, ApiError> {
+    let project = loaded(&jobs, &name).await?;
+    let run = project.view.borrow().run(&id)?.clone();
+    let output = match run.log {
+        Some(blob) => {
+            let body = jobs.host.context.registry.blob(&project.name.runs, &blob).await?;
+            let whole =
+                to_bytes(body.ok_or_else(|| ApiError::NotFound(format!("the log of {id}")))?, usize::MAX)
+                    .await
+                    .map_err(ApiError::internal)?;
+            whole.slice(usize::try_from(from).unwrap_or(usize::MAX).min(whole.len())..)
+        }
+        // Its files go once its end is recorded, and the next request gets the rest.
+        None if run.state == record::State::Running => {
+            log::so_far(&project.directory_of(&run), from).await.unwrap_or_default().into()
+        }
+        None => Bytes::new(),
+    };
+    Ok(([(header::CONTENT_TYPE, "text/plain; charset=utf-8")], output).into_response())
+}
+
+async fn cancel(
+    State(jobs): Shared,
+    Path((name, id)): Path<(String, String)>,
+) -> Result<Json<Runs>, ApiError> {
+    order(&jobs, &name, Order::Cancel(id)).await
+}
+
+async fn replay(
+    State(jobs): Shared,
+    Path(name): Path<String>,
+    Json(replay): Json<Replay>,
+) -> Result<Json<Runs>, ApiError> {
+    order(&jobs, &name, Order::Replay(replay)).await
+}
+
+async fn order(jobs: &Jobs, name: &str, order: Order) -> Result<Json<Runs>, ApiError> {
+    let project = loaded(jobs, name).await?;
+    store::authorise(&jobs.host.context.registry, &project.name).await.map_err(|error| match error {
+        Error::Registry(error) => error.into(),
+        Error::Superseded | Error::Io(_) => ApiError::internal(error),
+    })?;
+    let (answer, answered) = oneshot::channel();
+    let gone = || ApiError::Busy(format!("the owner of {name} is changing"));
+    project.commands.try_send(Command { order, answer }).map_err(|_| gone())?;
+    Ok(Json(Runs { runs: answered.await.map_err(|_| gone())??, next: None }))
+}

@@ -1,0 +1,115 @@
+//! What all projects of an instance share: its settings, drivers and provider.
+
+use std::net::{IpAddr, Ipv4Addr};
+use std::num::NonZeroU16;
+use std::path::{Path, PathBuf};
+use std::str::FromStr;
+use std::sync::{Arc, OnceLock};
+use std::{env, fmt, io};
+
+use gossamer_compute::{Kind, Provider};
+use gossamer_drivers::{Config, Drivers, Secrets, exec};
+use gossamer_jobs::plugin::Plugins;
+use gossamer_sdk::{Context, PluginError};
+use tokio::sync::Semaphore;
+
+const PARALLEL: u16 = 8;
+
+/// The settings. Any other with their prefix is a mistake.
+const KNOWN: [&str; 3] = ["GOSSAMER_JOBS_PROVIDER", "GOSSAMER_JOBS_ADDRESS", "GOSSAMER_JOBS_PARALLEL"];
+
+pub(crate) static PROGRAM: OnceLock<Program> = OnceLock::new();
+
+/// What the program that runs the plugin knows.
+#[derive(Clone, Debug)]
+pub struct Program {
+    executor: exec::Config,
+    plugins: fn(&Path) -> Plugins,
+}
+
+pub(crate) struct Host {
+    pub(crate) context: Context,
+    pub(crate) drivers: Drivers,
+    pub(crate) secrets: Secrets,
+    pub(crate) provider: Option<(Kind, Box<dyn Provider>)>,
+    /// Where steps reach this machine.
+    pub(crate) address: IpAddr,
+    /// One for each run that goes on.
+    pub(crate) permits: Arc<Semaphore>,
+    plugins: fn(&Path) -> Plugins,
+}
+
+impl Program {
+    /// `plugins` finds those of a project's directory and of this machine.
+    pub fn new(executor: exec::Config, plugins: fn(&Path) -> Plugins) -> Self {
+        Self { executor, plugins }
+    }
+}
+
+impl Host {
+    pub(crate) async fn open(context: Context) -> Result<Self, PluginError> {
+        let Program { executor, plugins } =
+            PROGRAM.get().ok_or("start this plugin with `main_with`")?.clone();
+        let names: Vec<_> = env::vars_os().filter_map(|(name, _)| name.into_string().ok()).collect();
+        // Kubernetes describes a service called gossamer-jobs in variables with the same prefix.
+        let is_ours = |name: &str| {
+            name.strip_prefix("GOSSAMER_JOBS_")
+                .is_some_and(|rest| !rest.starts_with("PORT") && !rest.starts_with("SERVICE_"))
+        };
+        if let Some(name) = names.iter().find(|name| is_ours(name) && !KNOWN.contains(&name.as_str())) {
+            return Err(format!("{name} is no setting; there are {}", KNOWN.join(", ")).into());
+        }
+        let [provider, address, parallel] = KNOWN;
+        let (provider, address, parallel) =
+            (setting::<Kind>(provider)?, setting::<IpAddr>(address)?, setting::<NonZeroU16>(parallel)?);
+        if address.map_or(provider.is_some(), |address| address.is_unspecified()) {
+            return Err(
+                "set GOSSAMER_JOBS_ADDRESS to the IP address at which the steps of jobs reach this machine"
+                    .into(),
+            );
+        }
+        let config = match setting::<PathBuf>("GOSSAMER_DRIVERS")? {
+            Some(file) => read(&file).map_err(|error| format!("cannot use {}: {error}", file.display()))?,
+            None => Config::default(),
+        };
+        let (drivers, failures) = Drivers::open(&config, executor).await;
+        if let Some(failure) = failures.into_iter().next() {
+            return Err(failure.into());
+        }
+        let provider = match provider {
+            Some(kind) => Some((kind, kind.connect().await?)),
+            None => None,
+        };
+        let permits = Arc::new(Semaphore::new(parallel.map_or(PARALLEL, NonZeroU16::get).into()));
+        Ok(Self {
+            context,
+            drivers,
+            secrets: config.secrets,
+            provider,
+            address: address.unwrap_or(Ipv4Addr::LOCALHOST.into()),
+            permits,
+            plugins,
+        })
+    }
+
+    /// Anew each time, so that what was installed since counts, and a program that has crashed starts again.
+    pub(crate) async fn plugins(&self, project: &Path) -> io::Result<Plugins> {
+        let (find, project) = (self.plugins, project.to_owned());
+        Ok(tokio::task::spawn_blocking(move || find(&project)).await?)
+    }
+
+    /// With a directory for each project that this instance has owned.
+    pub(crate) fn projects(&self) -> io::Result<PathBuf> {
+        std::path::absolute(self.context.directory.join("projects"))
+    }
+}
+
+fn read(file: &Path) -> Result<Config, PluginError> {
+    Ok(toml::from_str(&gossamer_sdk::text::read(file)?)?)
+}
+
+fn setting<T: FromStr<Err: fmt::Display>>(name: &str) -> Result<Option<T>, String> {
+    let text = env::var_os(name).filter(|value| !value.is_empty());
+    text.map(|text| text.to_string_lossy().trim().parse().map_err(|error| format!("{name}: {error}")))
+        .transpose()
+}

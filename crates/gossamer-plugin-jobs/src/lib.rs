@@ -1,0 +1,23 @@
+#![doc = include_str!("../README.md")]
+
+mod api;
+mod deployment;
+mod execution;
+mod history;
+mod host;
+mod plugin;
+mod provider;
+mod record;
+mod relay;
+mod store;
+pub mod types;
+mod worker;
+
+pub use host::Program;
+pub use plugin::Jobs;
+
+/// Runs the plugin until it exits.
+pub fn main_with(options: gossamer_sdk::Options, program: Program) -> std::process::ExitCode {
+    host::PROGRAM.get_or_init(|| program);
+    gossamer_sdk::main_with::<Jobs>(options)
+}

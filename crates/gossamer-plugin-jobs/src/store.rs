@@ -1,0 +1,239 @@
+//! A project's state and runs in the registry.
+
+use std::collections::HashMap;
+use std::io;
+use std::time::Duration;
+
+use bytes::Bytes;
+use gossamer_jobs::bundle;
+use gossamer_sdk::{
+    Chain, ClientError, Digest, Format, Image, Manifest, Precondition, RegistryClient, RepositoryName, Tag,
+};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use time::OffsetDateTime;
+use tokio::sync::watch;
+use tracing::{debug, warn};
+
+use crate::record::{self, Run};
+use crate::types::{LATEST, ProjectName, REQUIRES, Verdict};
+
+const FORMAT: Format = Format::new("the record", 1);
+const RECORD: &str = "dev.gossamer.jobs.record";
+const STATE_TYPE: &str = "application/vnd.gossamer.jobs.state.v1+json";
+const RUN_TYPE: &str = "application/vnd.gossamer.jobs.run.v1+json";
+const DEPLOYED: &str = "deployed";
+const ASKED: &str = "asked";
+
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Saved {
+    pub(crate) deployed: Option<Digest>,
+    /// The blob of the accepted project, and its size.
+    pub(crate) bundle: Option<(Digest, u64)>,
+    pub(crate) last: Option<Verdict>,
+    /// Of the feed, while a job has `on`.
+    pub(crate) cursor: Option<String>,
+    #[serde(with = "time::serde::rfc3339::option")]
+    pub(crate) missed_pushes_at: Option<OffsetDateTime>,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Error {
+    #[error("another instance has changed the project")]
+    Superseded,
+    #[error("{}", .0.reason())]
+    Registry(#[from] ClientError),
+    #[error(transparent)]
+    Io(#[from] io::Error),
+}
+
+#[derive(Debug)]
+pub(crate) struct Store {
+    registry: RegistryClient,
+    name: ProjectName,
+    /// What the tags of state and runs point at. No run is called like the state.
+    manifests: HashMap<String, Digest>,
+    /// Why a write is being repeated.
+    trouble: watch::Sender<Option<String>>,
+}
+
+impl Store {
+    pub(crate) fn new(
+        registry: RegistryClient,
+        name: ProjectName,
+        trouble: watch::Sender<Option<String>>,
+    ) -> Self {
+        Self { registry, name, manifests: HashMap::new(), trouble }
+    }
+
+    pub(crate) async fn load(&mut self) -> Result<(Saved, Vec<Run>), Error> {
+        let mut saved = Saved::default();
+        if let Some((digest, manifest)) =
+            self.registry.manifest(&self.name.state, &tag(DEPLOYED)?.into()).await?
+        {
+            saved = record(&self.name, &manifest)?.unwrap_or_default();
+            self.manifests.insert(DEPLOYED.to_owned(), digest);
+        }
+        let runs = self.runs(&self.name, None).await?;
+        self.manifests.extend(runs.iter().map(|(digest, run)| (run.id.clone(), *digest)));
+        Ok((saved, runs.into_iter().map(|(_, run)| run).collect()))
+    }
+
+    /// The runs of any project, or of one job there.
+    pub(crate) async fn runs(
+        &self,
+        project: &ProjectName,
+        job: Option<&str>,
+    ) -> Result<Vec<(Digest, Run)>, Error> {
+        let prefix = job.map(record::prefix).unwrap_or_default();
+        let (mut after, mut runs) = (prefix.parse::<Tag>().ok(), Vec::new());
+        loop {
+            let page = self.registry.contents(&project.runs, after.as_ref()).await?;
+            after =
+                page.last().map(|last| last.tag.clone()).filter(|last| last.as_str().starts_with(&prefix));
+            for entry in page {
+                let run: Option<Run> = record(project, &entry.manifest)?;
+                runs.extend(
+                    run.filter(|run| run.id == entry.tag.as_str() && job.is_none_or(|job| job == run.job))
+                        .map(|run| (entry.digest, run)),
+                );
+            }
+            if after.is_none() {
+                return Ok(runs);
+            }
+        }
+    }
+
+    /// The project that was pushed last, and its manifest if its author had the right to deploy.
+    pub(crate) async fn pushed(&self) -> Result<Option<(Digest, Option<Manifest>)>, Error> {
+        let found = self.registry.manifest(self.name.pushed(), &tag(LATEST)?.into()).await?;
+        Ok(found.map(|(digest, manifest)| (digest, is_checked(&self.name, &manifest).then_some(manifest))))
+    }
+
+    pub(crate) async fn bundle(&self, repository: &RepositoryName, digest: &Digest) -> Result<Bytes, Error> {
+        let body = self
+            .registry
+            .blob(repository, digest)
+            .await?
+            .ok_or(ClientError::Nonsense("the project's files are gone"))?;
+        let content = axum::body::to_bytes(body, bundle::BYTES_MAX).await.map_err(io::Error::other)?;
+        let is_whole = Digest::of(digest.algorithm(), &content) == *digest;
+        Ok(is_whole.then_some(content).ok_or(ClientError::Nonsense("the project's files are damaged"))?)
+    }
+
+    /// `new` is the content of a bundle that was not saved before.
+    pub(crate) async fn save(&mut self, saved: &Saved, new: Option<Bytes>) -> Result<(), Error> {
+        let image =
+            image(&self.name, STATE_TYPE, saved.bundle.map(|bundle| ("application/json", bundle)), saved)?;
+        self.put(self.name.state.clone(), DEPLOYED, &image, new).await
+    }
+
+    pub(crate) async fn save_run(&mut self, run: &mut Run, log: Option<Bytes>) -> Result<(), Error> {
+        let layer = log.as_ref().map(|log| (Digest::sha256(log), log.len() as u64));
+        run.log = layer.map(|(digest, _)| digest);
+        let image = image(&self.name, RUN_TYPE, layer.map(|layer| ("text/plain", layer)), run)?;
+        self.put(self.name.runs.clone(), &run.id, &image, log).await
+    }
+
+    /// A registry that deletes nothing keeps the record, which does no harm.
+    pub(crate) async fn forget(&mut self, run: &Run) {
+        if let Some(manifest) = self.manifests.remove(&run.id) {
+            self.delete(&self.name.runs, manifest).await;
+        }
+    }
+
+    /// Repeats until it is stored or can never be: runs go on while a core restarts, and their ends must not be lost.
+    async fn put(
+        &mut self,
+        repository: RepositoryName,
+        name: &str,
+        image: &Image,
+        blob: Option<Bytes>,
+    ) -> Result<(), Error> {
+        let old = self.manifests.get(name).copied();
+        let new = loop {
+            match self.try_put(&repository, (&tag(name)?, old), image, blob.clone()).await {
+                Ok(Some(new)) => break new,
+                Ok(None) | Err(ClientError::Fenced { .. }) => return Err(Error::Superseded),
+                Err(error) => {
+                    if self
+                        .trouble
+                        .send_replace(Some(format!("cannot write to {repository}: {}", error.reason())))
+                        .is_none()
+                    {
+                        warn!(%repository, error = %Chain(&error), "Cannot write a record, will retry");
+                    }
+                    tokio::time::sleep(RETRY_AFTER).await;
+                }
+            }
+        };
+        self.trouble.send_replace(None);
+        self.manifests.insert(name.to_owned(), new);
+        if let Some(old) = old.filter(|old| *old != new) {
+            self.delete(&repository, old).await;
+        }
+        Ok(())
+    }
+
+    async fn try_put(
+        &self,
+        repository: &RepositoryName,
+        (tag, old): (&Tag, Option<Digest>),
+        image: &Image,
+        blob: Option<Bytes>,
+    ) -> Result<Option<Digest>, ClientError> {
+        if let Some(blob) = blob {
+            self.registry.put_blob(repository, blob).await?;
+        }
+        let mut put = self
+            .registry
+            .put_image_if(repository, tag, image, old.map_or(Precondition::Nothing, Precondition::Only))
+            .await?;
+        // What a user has put there or deleted is no record of another owner.
+        if put.is_none() {
+            let found = self.registry.manifest(repository, &tag.clone().into()).await?;
+            if found.as_ref().is_none_or(|(_, manifest)| !is_checked(&self.name, manifest)) {
+                let present = found.map_or(Precondition::Nothing, |(digest, _)| Precondition::Only(digest));
+                put = self.registry.put_image_if(repository, tag, image, present).await?;
+            }
+        }
+        Ok(put.map(|put| put.manifest))
+    }
+
+    async fn delete(&self, repository: &RepositoryName, manifest: Digest) {
+        if let Err(error) = self.registry.delete_manifest(repository, &manifest).await {
+            debug!(%repository, %error, "An old record stays in the registry");
+        }
+    }
+}
+
+/// Has the core check that the user of the running request may deploy.
+pub(crate) async fn authorise(registry: &RegistryClient, name: &ProjectName) -> Result<(), Error> {
+    let image = name.image(STATE_TYPE, None).map_err(io::Error::other)?;
+    Ok(registry.put_image(&name.state, &tag(ASKED)?, &image, Precondition::Anything).await.map(drop)?)
+}
+
+fn is_checked(name: &ProjectName, manifest: &Manifest) -> bool {
+    manifest.annotations().get(REQUIRES) == Some(&name.requirement())
+}
+
+/// None for what is no record. One that cannot be read is an error: without it, its run would be repeated.
+fn record<T: DeserializeOwned>(name: &ProjectName, manifest: &Manifest) -> io::Result<Option<T>> {
+    let text = manifest.annotations().get(RECORD).filter(|_| is_checked(name, manifest));
+    text.map(|text| FORMAT.from_json(text.as_bytes())).transpose()
+}
+
+fn image(
+    name: &ProjectName,
+    kind: &str,
+    layer: Option<(&str, (Digest, u64))>,
+    record: &impl Serialize,
+) -> io::Result<Image> {
+    Ok(name.image(kind, layer).map_err(io::Error::other)?.annotated(RECORD, serde_json::to_string(record)?))
+}
+
+fn tag(text: &str) -> io::Result<Tag> {
+    text.parse().map_err(io::Error::other)
+}

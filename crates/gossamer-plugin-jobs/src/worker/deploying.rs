@@ -1,0 +1,101 @@
+//! Accepts or refuses what was pushed.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use gossamer_jobs::bundle;
+use gossamer_jobs::check::Finding;
+use gossamer_sdk::{Chain, Digest, Manifest};
+use tracing::{info, warn};
+
+use super::Worker;
+use crate::deployment::Deployment;
+use crate::store::{Error, Saved};
+use crate::types::Verdict;
+
+impl Worker {
+    /// Opens the accepted project unless it is open. It may need a plugin that this machine lacks.
+    pub(super) async fn reopen(&mut self) {
+        let Saved { deployed, bundle, .. } = self.project.view.borrow().saved.clone();
+        let (Some(manifest), Some((bundle, _)), None) = (deployed, bundle, self.deployment()) else { return };
+        let opened =
+            async { self.open(manifest, &self.store.bundle(&self.project.name.state, &bundle).await?).await };
+        let opened = opened.await.map_err(|error| Chain(&error).to_string());
+        let opened =
+            opened.and_then(|opened| opened.problems.first().map(Finding::to_string).map_or(Ok(opened), Err));
+        self.project.view.send_modify(|view| {
+            view.problem = opened
+                .as_ref()
+                .err()
+                .map(|problem| format!("the deployed project cannot run on this instance: {problem}"));
+            view.deployment = opened.ok().map(Arc::new);
+        });
+    }
+
+    /// A core that is away ends no run: the next upkeep looks again.
+    pub(super) async fn look_at_push(&mut self) -> Result<(), Error> {
+        match self.judge_push().await {
+            Err(error @ (Error::Registry(_) | Error::Io(_))) => {
+                warn!(project = %self.project.name, error = %Chain(&error), "Cannot look at the pushed project, will retry");
+                Ok(())
+            }
+            judged => judged,
+        }
+    }
+
+    async fn judge_push(&mut self) -> Result<(), Error> {
+        let mut saved = self.project.view.borrow().saved.clone();
+        let is_new =
+            |(pushed, _): &(Digest, _)| saved.last.as_ref().is_none_or(|last| last.manifest != *pushed);
+        let Some((manifest, content)) = self.store.pushed().await?.filter(is_new) else { return Ok(()) };
+        let (mut verdict, mut accepted) =
+            (Verdict { manifest, problems: Vec::new(), warnings: Vec::new() }, None);
+        match layer(content.as_ref()) {
+            Err(reason) => verdict.problems.push(Finding::whole(reason)),
+            Ok(layer) => {
+                let bundle = self.store.bundle(self.project.name.pushed(), &layer).await?;
+                let mut deployment = self.open(manifest, &bundle).await?;
+                deployment.warn_of_rights(&self.host).await;
+                (verdict.problems, verdict.warnings) =
+                    (deployment.problems.clone(), deployment.warnings.clone());
+                accepted = verdict.problems.is_empty().then_some((deployment, bundle));
+            }
+        }
+        if let Some((deployment, bundle)) = &accepted {
+            (saved.deployed, saved.bundle) =
+                (Some(manifest), Some((Digest::sha256(bundle), bundle.len() as u64)));
+            saved.cursor = match self.cursor.clone() {
+                _ if !deployment.follows_pushes() => None,
+                None => Some(self.host.context.registry.feed(None).await?.cursor),
+                known => known,
+            };
+        }
+        info!(project = %self.project.name, %manifest, is_accepted = accepted.is_some(), "Checked a pushed project");
+        saved.last = Some(verdict);
+        self.store.save(&saved, accepted.as_ref().map(|(_, bundle)| bundle.clone())).await?;
+        if accepted.is_some() {
+            (self.cursor, self.page) = (saved.cursor.clone(), tokio::task::JoinSet::new());
+        }
+        self.project.view.send_modify(|view| {
+            view.saved = saved;
+            if let Some((deployment, _)) = accepted {
+                (view.deployment, view.problem, view.feed_problem) = (Some(Arc::new(deployment)), None, None);
+            }
+        });
+        Ok(())
+    }
+
+    async fn open(&self, manifest: Digest, bundle: &Bytes) -> Result<Deployment, Error> {
+        Ok(Deployment::open(&self.host, &self.project.directory.join("files"), manifest, bundle).await?)
+    }
+}
+
+fn layer(manifest: Option<&Manifest>) -> Result<Digest, &'static str> {
+    match manifest.map(Manifest::layers) {
+        None => {
+            Err("it was stored without a check of the right `deploy`; push it with `gossamer job deploy`")
+        }
+        Some([layer]) if layer.size <= bundle::BYTES_MAX as u64 => Ok(layer.digest),
+        Some(_) => Err("a project is one layer of at most 64 MiB"),
+    }
+}

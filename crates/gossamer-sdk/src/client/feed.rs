@@ -1,0 +1,33 @@
+//! Follows the pushes to repositories of other plugins and of users.
+
+use axum::body::Body;
+use gossamer_wire::feed::{FEED_PATH, PUSHES_MAX, Page};
+use http::{Request, StatusCode};
+
+use super::{ClientError, RegistryClient, built, read, refused};
+
+const PAGE_BYTES_MAX: usize = PUSHES_MAX * 2048;
+
+impl RegistryClient {
+    /// Waits a moment for pushes after the cursor of an earlier page. Without one, returns the end of the log.
+    ///
+    /// Unlike events, which go to the one plugin that claims them, any plugin can read these. It keeps the cursor itself,
+    /// and the log does not wait for it.
+    pub async fn feed(&self, after: Option<&str>) -> Result<Page, ClientError> {
+        let path =
+            format!("{FEED_PATH}{}", after.map(|cursor| format!("?after={cursor}")).unwrap_or_default());
+        let mut last = ClientError::Unreachable(None);
+        for core in self.transport.cores().await {
+            match self.send_in_time(core, built(Request::get(&path).body(Body::empty()))?).await {
+                Ok(answer) if answer.status() == StatusCode::OK => {
+                    let page = read(answer, PAGE_BYTES_MAX).await?;
+                    return serde_json::from_slice(&page)
+                        .map_err(|_| ClientError::Nonsense("not a page of the feed"));
+                }
+                Ok(answer) => last = refused(answer).await,
+                Err(error) => last = ClientError::Unreachable(Some(error)),
+            }
+        }
+        Err(last)
+    }
+}

@@ -1,0 +1,424 @@
+//! Deployed jobs on a private core: schedules, rights, pushes, crashes, and Nomad.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use gossamer_tests::process::Process;
+use gossamer_tests::python::{self, Distribution};
+use gossamer_tests::site::Site;
+use rand::{RngExt as _, SeedableRng as _};
+use serde_json::{Value, json};
+
+use super::nomad::HOST;
+use super::{CONFIG, CURL, LOOPBACK, core, nomad, site};
+
+const RULES: &str = "access.accounts = 'accounts'\naccess.rules = [
+    { principals = ['user/ada'], repositories = ['artifacts/jobs/**'], actions = ['deploy'] },
+    { principals = ['user/bob'], repositories = ['**'], actions = ['*'] },
+    { principals = ['plugin/jobs'], repositories = ['artifacts/pypi/**', 'team/*'], actions = ['create'] },
+]";
+
+/// Before a command, makes it that of a user with every right but `deploy`.
+const BOB: &str = "GOSSAMER_TOKEN=bob:a-long-password";
+
+struct Mesh {
+    core: Process,
+    site: Site,
+}
+
+impl Mesh {
+    /// `ada` is logged in.
+    fn new(programs: &[&str], settings: &str) -> Option<Self> {
+        let site = site(&[HOST], programs)?;
+        site.run(HOST, "echo a-long-password >password; for user in ada bob; do gossamer user add $user --accounts accounts --password-file password; done");
+        let core = core(&site, HOST, &format!("{LOOPBACK}{RULES}\n{settings}"));
+        site.run(HOST, "gossamer login --user ada --password-file password");
+        Some(Self { core, site })
+    }
+
+    /// Starts an instance, or starts it again.
+    fn plugin(&self, plugin: &str, instance: &str, variables: &str) -> Process {
+        self.sh(&format!("[ -e {instance}.token ] || GOSSAMER_TOKEN_FILE=admin.token gossamer token create --plugin {plugin} >{instance}.token"));
+        let command = format!(
+            "{variables} exec gossamer plugin run {plugin} --data {instance} --join-file {instance}.token"
+        );
+        self.site.start(HOST, &format!("{instance}.log"), &command)
+    }
+
+    #[track_caller]
+    fn sh(&self, script: &str) -> String {
+        self.site.run(HOST, script)
+    }
+
+    #[track_caller]
+    fn refuses(&self, script: &str, causes: &[&str]) {
+        let said = self.site.fails(HOST, script);
+        assert!(causes.iter().all(|cause| said.contains(cause)), "{script}: expected {causes:?} in: {said}");
+    }
+
+    /// Waits until jq finds this true of all runs, and returns them, the oldest first.
+    #[track_caller]
+    fn runs_when(&self, condition: &str) -> Vec<Value> {
+        self.site.until(HOST, &format!("gossamer job runs --all --output json >runs.json; jq -e 'reverse | {condition}' runs.json || {{ gossamer job runs; false; }}"));
+        serde_json::from_str(&self.sh("jq reverse runs.json")).unwrap()
+    }
+
+    /// Writes the project `demo`. Its task runs the variable SCRIPT, with the test's directory in TOP.
+    fn project(&self, jobs: &[(&str, Value, &str)]) {
+        self.site.write("demo/optimus.yaml", "project: { name: demo }\n");
+        let manifest = json!({ "command": ["sh", "-c", "eval \"$SCRIPT\""], "environment": { "TOP": self.site.path("") } });
+        self.site.write(
+            "demo/optimus-plugin-shell.yaml",
+            json!({ "name": "shell", "plugintype": "task", "manifest": manifest }).to_string(),
+        );
+        for (name, more, script) in jobs {
+            let mut job = json!({ "version": 1, "name": name, "owner": "team", "task": { "name": "shell", "config": { "SCRIPT": script } } });
+            job.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
+            self.site.write(format!("demo/{name}/job.yaml"), format!("{job:#}"));
+        }
+    }
+
+    /// Tags one manifest so many times, which are as many pushes. Each is repeated until the core has answered.
+    fn push(&self, repository: &str, count: usize) -> String {
+        let empty = gossamer_tests::oci::digest(b"");
+        let config = json!({ "mediaType": "application/vnd.example.v1", "digest": empty, "size": 0 });
+        self.site.write(
+            "manifest.json",
+            json!({ "schemaVersion": 2, "config": config, "layers": [] }).to_string(),
+        );
+        format!(
+            "{CURL} -X POST '127.0.0.1:5000/v2/{repository}/blobs/uploads/?digest={empty}'
+             {CURL} --rate 25/s -X PUT -H 'Content-Type: application/vnd.oci.image.manifest.v1+json' -d @manifest.json '127.0.0.1:5000/v2/{repository}/manifests/t[1-{count}]'"
+        )
+    }
+}
+
+fn three_days() -> Value {
+    json!({ "schedule": { "start_date": "2021-05-25", "end_date": "2021-05-27", "interval": "@daily" }, "behavior": { "catch_up": true } })
+}
+
+#[test]
+fn jobs_catch_up_wait_for_upstream_and_are_replayed_by_those_who_may_deploy() {
+    let Some(mesh) = Mesh::new(&[], "") else { return };
+    let mut after = three_days();
+    after["dependencies"] = json!([{ "job": "raw" }]);
+    let raw = "echo raw $SCHEDULED_AT | tee -a $TOP/order; [ -e $TOP/mended -o $SCHEDULED_AT != 2021-05-26T00:00:00Z ]";
+    mesh.project(&[
+        ("raw", three_days(), raw),
+        ("aggregate", after, "echo aggregate $SCHEDULED_AT >>$TOP/order"),
+    ]);
+    mesh.site.write("demo/key.json", "swordfish");
+    let _jobs = mesh.plugin("jobs", "one", "");
+    mesh.refuses(
+        &format!("{BOB} gossamer job deploy demo"),
+        &["user/bob lacks the right `deploy` on artifacts/jobs/demo"],
+    );
+    assert!(mesh.sh("gossamer job deploy demo/raw").contains("deployed demo as sha256:"));
+    let runs = mesh.runs_when("length == 6 and all(.ended_at)");
+    let states: Vec<_> = runs.iter().map(|run| run["state"].as_str().unwrap()).collect();
+    assert_eq!(states, ["success", "success", "upstream_failed", "failed", "success", "success"]);
+    assert_eq!(runs[3]["reason"], "task shell: exited with code 1");
+    let order = mesh.site.read("order");
+    assert!(
+        order.find("raw 2021-05-27") < order.find("aggregate 2021-05-27")
+            && !order.contains("aggregate 2021-05-26"),
+        "{order}"
+    );
+    assert_eq!(mesh.sh("gossamer job logs raw.20210526T000000Z"), "raw 2021-05-26T00:00:00Z");
+    mesh.refuses("gossamer job runs rwa", &["the job rwa not found"]);
+    mesh.sh("! grep -r swordfish one");
+
+    mesh.refuses(&format!("{BOB} gossamer job replay raw.20210526T000000Z"), &["lacks the right `deploy`"]);
+    mesh.sh("touch mended; gossamer job replay raw --from 2021-05-26 --to 2021-05-26");
+    mesh.runs_when("length == 6 and all(.state == \"success\")");
+    assert_eq!(
+        mesh.site.read("order"),
+        format!("{order}raw 2021-05-26T00:00:00Z\naggregate 2021-05-26T00:00:00Z\n")
+    );
+
+    // Without the annotation the core does not ask for the right, and the plugin does not obey.
+    let url = "127.0.0.1:5000/v2/artifacts/jobs/demo/project/manifests/latest -H 'Content-Type: application/vnd.oci.image.manifest.v1+json'";
+    let deployed = mesh.sh("gossamer job status --output json | jq .deployed");
+    mesh.sh(&format!(
+        "{CURL} {url} | jq 'del(.annotations)' | curl -fsS -u bob:a-long-password -X PUT -d @- {url}"
+    ));
+    mesh.site.until(HOST, "gossamer job status | grep 'refused: it was stored without a check of the right'");
+    assert_eq!(mesh.sh("gossamer job status --output json | jq .deployed"), deployed);
+}
+
+#[test]
+fn an_invalid_project_is_refused_whole_with_file_and_line_and_the_deployed_one_stays() {
+    let Some(mesh) = Mesh::new(&[], "") else { return };
+    let daily = json!({ "schedule": { "start_date": "2021-05-25", "interval": "@yearly" } });
+    mesh.project(&[("long", daily, "echo begun; sleep 600")]);
+    let _jobs = mesh.plugin("jobs", "one", "");
+    mesh.sh("gossamer job deploy demo");
+    let status = mesh.sh("gossamer job status --output json | jq '[.deployed, .jobs[].name]'");
+    let job = |more: &str| {
+        format!(
+            "version: 1\nname: new\nowner: team\ntask:\n  name: shell\non: {{ repositories: team/* }}\n{more}"
+        )
+    };
+    for (file, content, cause) in [
+        (
+            "new/job.yaml",
+            job("schedule:\n  start_date: 2021-05-25\n  interval: 61 * * * *\n"),
+            "new/job.yaml:9: schedule.interval",
+        ),
+        ("new/job.yaml", job("labels:\n  a: b\n    c: d\n"), "new/job.yaml:9: invalid YAML"),
+        (
+            "new/job.yaml",
+            job("").replace("name: shell", "name: absent"),
+            "new/job.yaml:4: task: there is no task plugin called absent",
+        ),
+        ("new/job.yaml", job("").replace("/* ", "/*, media_type: a/b "), "new/job.yaml:6: on.media_type"),
+        (
+            "new/job.yaml",
+            job("dependencies:\n  - job: new\n"),
+            "new/job.yaml:7: dependencies: these jobs wait for each other: new",
+        ),
+        (
+            "new/job.yaml",
+            job("dependencies:\n  - job: gone\n"),
+            "new/job.yaml:7: dependencies: there is no job \"gone\"",
+        ),
+        (
+            "new/job.yaml",
+            job("").replace("name: new", "name: long"),
+            "new/job.yaml:2: name: is also that of long",
+        ),
+        (
+            "new/this.yaml",
+            "\nbehavior:\n  catch_up: perhaps\n".to_owned(),
+            "new/this.yaml:3: behavior.catch_up",
+        ),
+        ("new/assets/query.sql", "select\n{{ .DSTRAT }}\n".to_owned(), "new/assets/query.sql:2: asset"),
+        ("new/assets/query.sql", "select\n\n{{ end }}\n".to_owned(), "new/assets/query.sql:3: asset"),
+        (
+            "optimus-plugin-new.yaml",
+            "name: new\nimage: a\nplugintype: tusk\n".to_owned(),
+            "optimus-plugin-new.yaml:3: plugintype",
+        ),
+    ] {
+        mesh.site.write("demo/new/job.yaml", job(""));
+        mesh.site.write(format!("demo/{file}"), content);
+        mesh.refuses("gossamer job deploy demo", &[cause, "what was deployed before stays"]);
+        mesh.sh("rm -rf demo/new demo/optimus-plugin-new.yaml");
+    }
+    assert_eq!(mesh.sh("gossamer job status --output json | jq '[.deployed, .jobs[].name]'"), status);
+    mesh.site.until(HOST, "gossamer job logs long | grep begun");
+    let id = mesh.runs_when("length == 1")[0]["id"].clone();
+    assert!(mesh.sh(&format!("gossamer job cancel {id}")).contains("cancelled"));
+    mesh.refuses("gossamer job logs long --follow", &["begun", "cancelled"]);
+}
+
+#[test]
+fn each_slot_has_one_run_across_restarts_and_changes_of_owner() {
+    let Some(mut mesh) = Mesh::new(&[], "") else { return };
+    let often = |catch_up| json!({ "schedule": { "start_date": "2021-05-25", "interval": "@every 1s" }, "behavior": { "catch_up": catch_up } });
+    mesh.project(&[("tick", often(false), "echo $GOSSAMER_RUN >>$TOP/ticks")]);
+    let mut one = mesh.plugin("jobs", "one", "");
+    mesh.sh("gossamer job deploy demo");
+    mesh.runs_when("any(.ended_at)");
+    mesh.project(&[("tick", often(true), "echo $GOSSAMER_RUN >>$TOP/ticks")]);
+    mesh.sh("gossamer job deploy demo");
+    let since = mesh.runs_when("true").len();
+    let goes_on = |mesh: &Mesh| {
+        let now = mesh.sh("date -u +%FT%TZ");
+        mesh.runs_when(&format!("any(.state == \"success\" and .scheduled_at > \"{now}\")"))
+    };
+    one.kill();
+    one = mesh.plugin("jobs", "one", "");
+    goes_on(&mesh);
+    let mut two = mesh.plugin("jobs", "two", "");
+    mesh.site.until(HOST, "grep -q Ready two.log");
+    one.kill();
+    goes_on(&mesh);
+    mesh.core.kill();
+    mesh.core = mesh.site.start(HOST, "again.log", &format!("exec gossamer core --config {HOST}.toml"));
+    goes_on(&mesh);
+    let _three = mesh.plugin("jobs", "three", "");
+    mesh.site.until(HOST, "grep -q Ready three.log");
+    assert!(two.stop().success());
+    let (runs, ticks) = (goes_on(&mesh), mesh.site.read("ticks"));
+    let gaps = mesh.sh(&format!(
+        "jq -c '[reverse | .[{since}:][].scheduled_at | fromdate] | . == [range(.[0]; .[-1] + 1)]' runs.json"
+    ));
+    assert_eq!(gaps, "true", "{runs:?}");
+    for run in runs.iter().filter(|run| !run["ended_at"].is_null()) {
+        let count = ticks.lines().filter(|line| run["id"] == *line).count() as u64;
+        assert!(
+            run["state"] == "success" && (1..=run["attempts"].as_u64().unwrap()).contains(&count),
+            "{count}: {run}"
+        );
+    }
+}
+
+#[test]
+fn a_thousand_pushes_give_a_thousand_runs_although_the_plugin_is_killed() {
+    let Some(mesh) = Mesh::new(&[], "") else { return };
+    let on = |media_type| json!({ "on": { "repositories": ["team/*"], "media_types": [media_type] } });
+    mesh.project(&[
+        ("each", on("application/vnd.example.*"), "echo $GOSSAMER_TAG >>$TOP/tags"),
+        ("never", on("text/plain"), "false"),
+    ]);
+    let mut jobs = mesh.plugin("jobs", "one", "");
+    mesh.sh(&mesh.push("team/early", 1));
+    mesh.sh("gossamer job deploy demo");
+    mesh.sh(&mesh.push("other/app", 1));
+    let mut pushes = mesh.site.start(HOST, "pushes.log", &mesh.push("team/app", 1000));
+    let mut random = rand::rngs::StdRng::seed_from_u64(19);
+    for _ in 0..12 {
+        std::thread::sleep(Duration::from_millis(random.random_range(300..6000)));
+        jobs.kill();
+        jobs = mesh.plugin("jobs", "one", "");
+    }
+    assert!(pushes.wait().success(), "{}", pushes.logged());
+    // Each wait is bounded, and a slow machine needs several.
+    for count in (100..=1000).step_by(100) {
+        mesh.site.until(HOST, &format!("sleep 1; [ $(sort -u tags | wc -l) -ge {count} ]"));
+    }
+    let runs = mesh.runs_when("all(.ended_at)");
+    let tags: BTreeSet<_> = runs
+        .iter()
+        .filter(|run| run["state"] == "success")
+        .map(|run| run["push"]["tag"].as_str().unwrap())
+        .collect();
+    assert_eq!((runs.len(), tags.len()), (1000, 1000));
+}
+
+#[test]
+fn a_run_can_attach_to_its_artifact_with_oras_and_do_nothing_else() {
+    let Some(mesh) = Mesh::new(&["oras"], "") else { return };
+    let oras = gossamer_tests::tool::find("oras").unwrap();
+    let script = format!(
+        "set -e; export HOME=$PWD; o() {{ echo $GOSSAMER_REGISTRY_PASSWORD | {} \"$@\" --plain-http -u run --password-stdin; }}
+         echo fine >report; o attach --artifact-type text/x.report $GOSSAMER_ARTIFACT report
+         o tag $GOSSAMER_ARTIFACT mine || o manifest fetch ${{GOSSAMER_ARTIFACT%%/*}}/team/other:t1 || curl -f $GOSSAMER_REGISTRY/v2/ || echo confined",
+        oras.display()
+    );
+    mesh.project(&[("attach", json!({ "on": { "repositories": ["team/app", "closed/**"] } }), &script)]);
+    let _jobs = mesh.plugin("jobs", "one", "");
+    let said = mesh.sh("gossamer job deploy demo 2>&1");
+    assert!(
+        said.contains("cannot attach results in closed/**") && !said.contains("results in team"),
+        "{said}"
+    );
+    ["team/other", "team/app", "closed/app"]
+        .into_iter()
+        .for_each(|repository| drop(mesh.sh(&mesh.push(repository, 1))));
+    let runs = mesh.runs_when("length == 2 and all(.ended_at)");
+    let logs = |place: usize| mesh.sh(&format!("gossamer job logs {}", runs[place]["id"]));
+    assert!(
+        logs(0).ends_with("confined") && logs(1).contains("plugin/jobs lacks the right"),
+        "{}\n{}",
+        logs(0),
+        logs(1)
+    );
+    let digest = runs[0]["push"]["digest"].as_str().unwrap();
+    assert!(
+        mesh.sh(&format!("{CURL} 127.0.0.1:5000/v2/team/app/referrers/{digest}")).contains("text/x.report")
+    );
+}
+
+#[test]
+fn the_example_checks_each_package_and_the_policy_demands_its_report() {
+    let Some((pip, twine)) = python::program("pip").zip(python::program("twine")) else { return };
+    let Some(mesh) =
+        Mesh::new(&["python3"], &format!("admission.policy = '{CONFIG}/../policies/reports.rego'"))
+    else {
+        return;
+    };
+    let (mut jobs, _pypi) = (mesh.plugin("jobs", "one", ""), mesh.plugin("pypi", "pypi", ""));
+    mesh.sh(&format!("gossamer job deploy {CONFIG}/checks"));
+    assert!(jobs.stop().success());
+    ["clean", "leaky"]
+        .into_iter()
+        .for_each(|name| drop(Distribution::wheel(name, "1.0", &[]).write_to(&mesh.site.path("dist"))));
+    mesh.sh(
+        "python3 -c 'import sys, zipfile; zipfile.ZipFile(sys.argv[1], \"a\").write(\"ca.key\")' dist/leaky*",
+    );
+    let (index, pip) =
+        ("http://bob:a-long-password@127.0.0.1:5000/artifacts/pypi/team", pip.get_program().display());
+    mesh.site.until(
+        HOST,
+        &format!(
+            "{} upload --repository-url {index}/legacy/ -u bob -p a-long-password dist/*",
+            twine.get_program().display()
+        ),
+    );
+    let download = format!(
+        "{pip} download --isolated --disable-pip-version-check --no-cache-dir --index-url {index}/simple/"
+    );
+    mesh.refuses(&format!("{download} clean"), &["403"]);
+    let _jobs = mesh.plugin("jobs", "one", "");
+    let runs = mesh.runs_when("length == 2 and all(.state == \"success\")");
+    let logs: BTreeSet<_> =
+        runs.iter().map(|run| mesh.sh(&format!("gossamer job logs {}", run["id"]))).collect();
+    assert_eq!(logs, BTreeSet::from(["failed ca.key", "passed"].map(str::to_owned)));
+    mesh.sh(&format!("{download} clean"));
+    mesh.refuses(&format!("{download} leaky"), &["403"]);
+}
+
+/// Copies the example, to be due every ten seconds and to ask a feed on this host.
+fn neo(mesh: &Mesh) -> Process {
+    let object = json!({ "name": "(2014 KP4)", "is_potentially_hazardous_asteroid": true });
+    mesh.site.write(
+        "www/feed",
+        json!({ "element_count": 1, "near_earth_objects": { "2021-05-25": [object] } }).to_string(),
+    );
+    mesh.site.write("key.json", r#"{ "key": "s3cret" }"#);
+    mesh.sh(&format!("cp -r {CONFIG}/jobs sky; sed -i 's|https://api.nasa.*|http://127.0.0.1:8000/feed|' sky/optimus.yaml; sed -i 's/0 2 . . ./@every 10s/' sky/*/job.yaml"));
+    let feed = mesh.site.start(HOST, "feed.log", "exec python3 -m http.server -b 127.0.0.1 -d www 8000");
+    mesh.site.until(HOST, "curl -f 127.0.0.1:8000/feed");
+    feed
+}
+
+fn neo_fires_twice(mesh: &Mesh, feed: &Process) {
+    mesh.sh("gossamer job deploy sky");
+    for run in mesh.runs_when("map(select(.ended_at)) | length >= 2").iter().take(2) {
+        let said = mesh.sh(&format!("gossamer job logs {} 2>&1", run["id"]));
+        assert!(run["state"] == "success" && said.contains("Name: (2014 KP4)\nDear mankind"), "{said}");
+    }
+    assert!(feed.logged().contains("api_key=s3cret"));
+}
+
+#[test]
+fn the_neo_job_fires_on_schedule() {
+    let Some(mesh) = Mesh::new(&["python3"], "") else { return };
+    let feed = neo(&mesh);
+    mesh.site.write("drivers.toml", "secrets.optimus-task-neo.file = 'key.json'");
+    let _jobs = mesh.plugin("jobs", "one", "GOSSAMER_DRIVERS=drivers.toml");
+    neo_fires_twice(&mesh, &feed);
+    let said = mesh.plugin("jobs", "two", "GOSSAMER_JOBS_PROVIDR=nomad");
+    mesh.site.until(HOST, "grep 'GOSSAMER_JOBS_PROVIDR is no setting' two.log");
+    drop(said);
+}
+
+#[test]
+fn under_nomad_the_neo_job_fires_and_a_step_outlives_the_plugin() {
+    let Some(mesh) = Mesh::new(&["python3", "nomad", "unshare"], "") else { return };
+    mesh.site.write("agent.hcl", nomad::AGENT);
+    let (_nomad, feed) = (nomad::start(&mesh.site), neo(&mesh));
+    mesh.site.until(HOST, "nomad var put -force nomad/jobs/neo optimus-task-neo=@key.json && nomad var put -force db password=swordfish");
+    mesh.sh("sed -i 's/^manifest:/&\\n  driver: raw_exec/' sky/optimus-plugin-*.yaml");
+    let settings =
+        format!("GOSSAMER_JOBS_PROVIDER=nomad GOSSAMER_JOBS_ADDRESS={}", mesh.site.net.address(HOST));
+    let mut jobs = mesh.plugin("jobs", "one", &settings);
+    neo_fires_twice(&mesh, &feed);
+
+    let script = "echo begun >>$TOP/steps; until [ -e $TOP/go ]; do sleep 0.1; done; cat \"$JOB_DIR/in/a b/c\"; echo $KEY
+        curl -fsS -o /dev/null -u run:$GOSSAMER_REGISTRY_PASSWORD $GOSSAMER_REGISTRY/v2/$GOSSAMER_REPOSITORY/manifests/$GOSSAMER_DIGEST";
+    let task = json!({ "name": "shell", "config": { "SCRIPT": script, "KEY": "{{ index .secret \"db:password\" }}" } });
+    mesh.project(&[("slow", json!({ "on": { "repositories": "team/app" }, "task": task }), "")]);
+    mesh.site.write("demo/slow/assets/a b/c", "${x} '$y'\n");
+    mesh.sh("rm -r sky/is_*; gossamer job deploy sky; sed -i 's/\"command\"/\"driver\":\"raw_exec\",&/' demo/optimus-plugin-shell.yaml; gossamer job deploy demo");
+    mesh.sh(&mesh.push("team/app", 1));
+    mesh.site.until(HOST, "[ -e steps ]");
+    jobs.kill();
+    let _jobs = mesh.plugin("jobs", "one", &settings);
+    mesh.site.until(HOST, "cd demo; gossamer job runs --output json | jq -e '.[0].attempts == 2'; sleep 1");
+    assert_eq!(mesh.sh("touch go; gossamer job logs slow --project demo --follow"), "${x} '$y'\nswordfish");
+    assert_eq!(mesh.site.read("steps"), "begun\n");
+    mesh.sh("for job in $(curl -s 127.0.0.1:4646/v1/jobs | jq -r .[].ID); do nomad job inspect $job; done >definitions; grep -q shell definitions; ! grep -e swordfish -e s3cret definitions");
+}
