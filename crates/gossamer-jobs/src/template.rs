@@ -33,7 +33,7 @@ pub(crate) fn render(text: &str, values: &Values) -> Result<String, String> {
     if !text.contains("{{") {
         return Ok(text.trim().to_owned());
     }
-    let template = engine("value").parse(text).map_err(|error| explain(&error))?;
+    let template = parse("value", text)?;
     let rendered = write(|output| template.execute_fmt(output, &data(values)))?;
     Ok(rendered.trim().to_owned())
 }
@@ -46,7 +46,7 @@ pub(crate) fn render_files(
     let is_rendered = |name: &str| !UNRENDERED.iter().any(|ending| name.ends_with(ending));
     let mut all = engine("files");
     for (name, content) in files {
-        match engine(name).parse(content) {
+        match parse(name, content) {
             Ok(file) => {
                 for part in file.templates() {
                     if let Some(tree) = file.lookup(part) {
@@ -54,7 +54,7 @@ pub(crate) fn render_files(
                     }
                 }
             }
-            Err(error) if is_rendered(name) => return Err(explain(&error)),
+            Err(error) if is_rendered(name) => return Err(error),
             // It is written in another language.
             Err(_) => {}
         }
@@ -71,6 +71,18 @@ pub(crate) fn render_files(
         rendered.map(|rendered| (name.clone(), rendered)).map_err(|reason| format!("{name}: {reason}"))
     };
     files.iter().map(render).collect()
+}
+
+/// gotmpl takes an `end` or `else` that closes nothing for the end of the template. Then it misses a fault after it too.
+fn parse(name: &str, text: &str) -> Result<Template, String> {
+    let template = engine(name).parse(text).map_err(|error| explain(&error))?;
+    let ends_early = |text: &str| engine(name).parse(&format!("{text}\n{{{{ if }}}}")).is_ok();
+    if !text.contains("{{") || !ends_early(text) {
+        return Ok(template);
+    }
+    let ends: Vec<_> = text.match_indices('\n').map(|(place, _)| place).collect();
+    let line = ends.partition_point(|end| !ends_early(text.get(..*end).unwrap_or_default())) + 1;
+    Err(format!("template: {name}:{line}: an `end` or `else` closes nothing"))
 }
 
 fn data(values: &Values) -> Value {

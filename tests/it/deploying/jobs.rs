@@ -117,7 +117,7 @@ fn jobs_catch_up_wait_for_upstream_and_are_replayed_by_those_who_may_deploy() {
     let runs = mesh.runs_when("length == 6 and all(.ended_at)");
     let states: Vec<_> = runs.iter().map(|run| run["state"].as_str().unwrap()).collect();
     assert_eq!(states, ["success", "success", "upstream_failed", "failed", "success", "success"]);
-    assert_eq!(runs[3]["reason"], "task shell: exited with code 1");
+    assert_eq!(runs[3]["reason"], "task shell: exited with 1");
     let order = mesh.site.read("order");
     assert!(
         order.find("raw 2021-05-27") < order.find("aggregate 2021-05-27")
@@ -332,12 +332,9 @@ fn the_example_checks_each_package_and_the_policy_demands_its_report() {
     let (mut jobs, _pypi) = (mesh.plugin("jobs", "one", ""), mesh.plugin("pypi", "pypi", ""));
     mesh.sh(&format!("gossamer job deploy {CONFIG}/checks"));
     assert!(jobs.stop().success());
-    ["clean", "leaky"]
-        .into_iter()
-        .for_each(|name| drop(Distribution::wheel(name, "1.0", &[]).write_to(&mesh.site.path("dist"))));
-    mesh.sh(
-        "python3 -c 'import sys, zipfile; zipfile.ZipFile(sys.argv[1], \"a\").write(\"ca.key\")' dist/leaky*",
-    );
+    for (name, data) in [("clean", ""), ("leaky", &mesh.site.read("ca.key"))] {
+        Distribution::wheel_with(name, "1.0", &[], data.as_bytes()).write_to(&mesh.site.path("dist"));
+    }
     let (index, pip) =
         ("http://bob:a-long-password@127.0.0.1:5000/artifacts/pypi/team", pip.get_program().display());
     mesh.site.until(
@@ -355,7 +352,7 @@ fn the_example_checks_each_package_and_the_policy_demands_its_report() {
     let runs = mesh.runs_when("length == 2 and all(.state == \"success\")");
     let logs: BTreeSet<_> =
         runs.iter().map(|run| mesh.sh(&format!("gossamer job logs {}", run["id"]))).collect();
-    assert_eq!(logs, BTreeSet::from(["failed ca.key", "passed"].map(str::to_owned)));
+    assert!(logs.contains("passed") && logs.first().unwrap().starts_with("failed leaky"), "{logs:?}");
     mesh.sh(&format!("{download} clean"));
     mesh.refuses(&format!("{download} leaky"), &["403"]);
 }

@@ -37,7 +37,7 @@ pub(super) fn control_plane(site: &Site) -> [Process; 3] {
     let etcd = site.start(API, "etcd.log", "exec etcd --data-dir etcd --unsafe-no-fsync --log-level warn");
     let server = format!(
         "exec kube-apiserver --etcd-servers http://127.0.0.1:2379 --cert-dir certs --advertise-address {ip} --secure-port 443 \
-         --token-auth-file tokens --authorization-mode RBAC --service-cluster-ip-range 10.79.0.0/24 \
+         --token-auth-file tokens --authorization-mode RBAC --allow-privileged --service-cluster-ip-range 10.79.0.0/24 \
          --service-account-key-file sa.key --service-account-signing-key-file sa.key \
          --service-account-issuer https://kubernetes.default.svc.cluster.local"
     );

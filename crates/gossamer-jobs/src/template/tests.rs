@@ -92,3 +92,12 @@ fn a_file_that_cannot_be_rendered_is_named() {
     assert!(files(&[("query.sql", "ok\n{{ .NO }}")]).unwrap_err().starts_with("query.sql: "));
     assert!(files(&[("query.sql", "{{ nonsense }}")]).unwrap_err().contains("query.sql"));
 }
+
+#[test]
+fn an_end_that_closes_nothing_does_not_cut_the_text_short() {
+    for stray in ["end", "else", "- end -", "else if true"] {
+        let text = format!("delete from t\n{{{{ if true }}}}\n{{{{ end }}}}{{{{{stray}}}}}\nwhere old");
+        let error = super::render(&text, &super::Values::new()).unwrap_err();
+        assert!(error.contains("value:3: an `end`"), "{stray}: {error}");
+    }
+}
