@@ -326,9 +326,13 @@ impl Access {
         if !is_ours {
             return self.foreign(text).await;
         }
-        let tokens = self.token_server().ok_or_else(|| refused(Refused::Issuer.word()))?;
+        let tokens = self.tokens.as_ref().ok_or_else(|| refused(Refused::Issuer.word()))?;
         let claims = tokens.verify(text, Use::Access).map_err(|reason| refused(reason.word()))?;
         let holder = self.holder(&claims).map_err(|reason| refused(reason.word()))?;
+        if claims.access.iter().any(tokens::is_session) {
+            return Ok(Authenticated { principal: holder.principal(), until: Some(claims.exp) });
+        }
+        self.token_server().ok_or_else(|| refused(Refused::Issuer.word()))?;
         let scoped = Scoped { holder, access: claims.access.clone() };
         Ok(Authenticated { principal: Principal::Scoped(Arc::new(scoped)), until: Some(claims.exp) })
     }
@@ -407,9 +411,19 @@ impl Access {
         &self,
         principal: &Principal,
         until: Option<u64>,
-        (usage, access): (Use, Vec<Scope>),
+        wanted: (Use, Vec<Scope>),
     ) -> Result<Option<Issued>, IssueError> {
-        let Some(tokens) = self.token_server() else { return Ok(None) };
+        self.issue_by(self.token_server(), (principal, until), wanted)
+    }
+
+    /// A token with all rights of a user, which ends no later than their credentials.
+    pub(crate) fn begin_session(&self, principal: &Principal, until: Option<u64>) -> Result<Option<Issued>, IssueError> {
+        let tokens = self.tokens.as_ref().filter(|_| !principal.is_anonymous());
+        self.issue_by(tokens, (principal, until), (Use::Access, vec![tokens::session()]))
+    }
+
+    fn issue_by(&self, tokens: Option<&Tokens>, (principal, until): (&Principal, Option<u64>), (usage, access): (Use, Vec<Scope>)) -> Result<Option<Issued>, IssueError> {
+        let Some(tokens) = tokens else { return Ok(None) };
         let stamp = match principal {
             Principal::User(user) if user.kind == UserKind::Password => {
                 let known = self.rules.load().find(&user.name);

@@ -94,6 +94,16 @@ impl Decisions {
             .collect()
     }
 
+    /// The newest records of any kind, the newest first.
+    pub(crate) fn newest(&self, max: usize) -> Vec<Record> {
+        let rings = [&self.recent, &self.denied, &self.failed].into_iter();
+        // Parts fill only about evenly.
+        let mut all: Vec<_> = rings.flat_map(|ring| ring.newest(2 * max + DecisionId::PLACES, |record| Some(record.clone()))).collect();
+        all.sort_by_key(|record| std::cmp::Reverse(record.time));
+        all.truncate(max);
+        all
+    }
+
     /// Whether one of the latest failures is a request for `plugin`.
     pub(crate) fn has_failed_for(&self, plugin: &PluginName) -> bool {
         let its =

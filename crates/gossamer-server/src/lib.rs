@@ -3,6 +3,7 @@
 pub mod access;
 pub mod admission;
 pub mod agents;
+pub mod api;
 pub mod backup;
 mod binding;
 pub mod cache;

@@ -7,8 +7,10 @@ use gossamer_egress::Trust;
 use gossamer_node::Chain;
 use reqwest::{Method, RequestBuilder, Response, StatusCode};
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+use crate::cli::Output;
 use crate::exit::{Class, Failure};
 use crate::logins::{Login, Logins};
 
@@ -129,10 +131,37 @@ impl Api {
         }
     }
 
+    /// Makes a call of the admin API.
+    pub(crate) async fn call<T: DeserializeOwned>(&self, request: RequestBuilder) -> anyhow::Result<Answer<T>> {
+        let json: Value = self.send(request).await?.json().await.context("the core's answer is not JSON")?;
+        Ok(Answer { typed: T::deserialize(&json).context("cannot read the core's answer")?, json })
+    }
+
+    pub(crate) async fn read<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<Answer<T>> {
+        self.call(self.request(Method::GET, path)).await
+    }
+
     /// Sends a GET request for `path` and parses the JSON of the answer.
     pub(crate) async fn get(&self, path: &str) -> anyhow::Result<Value> {
         let response = self.send(self.request(Method::GET, path)).await?;
         response.json().await.context("the core's answer is not JSON")
+    }
+}
+
+/// An answer of the admin API. Its JSON also has what only a newer core knows.
+pub(crate) struct Answer<T> {
+    pub(crate) typed: T,
+    pub(crate) json: Value,
+}
+
+impl<T> Answer<T> {
+    /// Prints the JSON, or has `text` print it for people.
+    pub(crate) fn print(&self, output: Output, text: impl FnOnce(&T)) -> anyhow::Result<()> {
+        match output {
+            Output::Json => crate::print::json(&self.json)?,
+            Output::Text => text(&self.typed),
+        }
+        Ok(())
     }
 }
 

@@ -118,12 +118,8 @@ async fn start(
 /// Waits until the core routes to all started instances, or prints where to look.
 async fn until_routed(api: &Api, instances: usize) -> anyhow::Result<()> {
     for _ in 0..ROUTED_CHECKS_MAX {
-        let answer = api.get("/api/v1/plugins").await?;
-        let items =
-            |value: &Value, key: &str| value.get(key).and_then(Value::as_array).cloned().unwrap_or_default();
-        let known = items(&answer, "plugins").into_iter().flat_map(|plugin| items(&plugin, "instances"));
-        let admitted =
-            known.filter(|instance| instance.get("state").is_some_and(|state| state == "admitted"));
+        let plugins = api.read::<gossamer_server::api::Plugins>("/api/v1/plugins").await?.typed.plugins;
+        let admitted = plugins.iter().flat_map(|plugin| &plugin.instances).filter(|instance| instance.state == "admitted");
         if admitted.count() >= instances {
             return Ok(());
         }

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use gossamer_access::jws::{Refused, Unverified};
-use gossamer_access::scope::Scope;
+use gossamer_access::scope::{Kind, Scope};
 use gossamer_access::token::{self, Claims, Use};
 use gossamer_identity::{Identity, SignError};
 use gossamer_oci::Digest;
@@ -20,6 +20,12 @@ const VERIFIED_MAX: usize = 4_096;
 /// How long a verified token is trusted before its signature is checked again. After that, tokens signed by an evicted
 /// core are refused.
 const BELIEVED_SECONDS: u64 = 10;
+
+/// How long a login to the console lasts.
+const SESSION_SECONDS: u64 = 8 * 60 * 60;
+
+/// A token with this scope has all rights of its holder. The token server never grants it.
+const SESSION: &str = "session";
 
 /// Random bytes in the id of a token.
 const ID_BYTES: usize = 16;
@@ -99,6 +105,7 @@ impl Tokens {
 
     pub(super) fn issue(&self, usage: Use, holder: Bearer, access: Vec<Scope>) -> Result<Issued, IssueError> {
         let lifetime = match usage {
+            Use::Access if access.iter().any(is_session) => SESSION_SECONDS,
             Use::Access => self.seconds,
             Use::Refresh => self.refresh_seconds,
         };
@@ -170,6 +177,15 @@ impl std::fmt::Debug for Issued {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Issued(..)")
     }
+}
+
+pub(super) fn session() -> Scope {
+    Scope { kind: Kind::Registry, name: SESSION.to_owned(), actions: Vec::new() }
+}
+
+/// The token server leaves out scopes without actions, so no token of an older core is one.
+pub(super) fn is_session(scope: &Scope) -> bool {
+    *scope == session()
 }
 
 fn seconds(at: OffsetDateTime) -> u64 {

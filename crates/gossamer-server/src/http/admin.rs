@@ -1,5 +1,6 @@
 //! `/api/v1`: the state of this core, for operators and the command line.
 
+mod browse;
 mod ca;
 mod conflicts;
 mod doctor;
@@ -8,6 +9,7 @@ pub mod events;
 mod explain;
 mod gc;
 mod inboxes;
+mod input;
 mod members;
 pub(crate) mod other_cores;
 mod plugins;
@@ -15,6 +17,7 @@ mod policies;
 mod processes;
 mod repositories;
 mod routes;
+mod session;
 mod tokens;
 mod why_not;
 
@@ -28,11 +31,11 @@ use axum::{Json, Router};
 use gossamer_cluster::{Cluster, ExaminerSlot};
 use http::StatusCode;
 use percent_encoding::percent_decode_str;
-use serde_json::{Value, json};
 
 use super::problem::Problem;
 use crate::access::{Access, Action, Missing, Principal};
 use crate::agents::Agents;
+use crate::api;
 use crate::decisions::Refusal;
 use crate::gateway::Gateway;
 use crate::issuer::Issuer;
@@ -50,7 +53,7 @@ pub struct Admin {
     pub deletes: bool,
 }
 
-/// Serves `/api/v1`. Everything except the version requires a principal with admin rights.
+/// Serves `/api/v1`. Everything before the layer requires a principal with admin rights.
 pub fn router(admin: Arc<Admin>) -> Router {
     Router::new()
         .route("/api/v1/members", get(members::list))
@@ -59,6 +62,7 @@ pub fn router(admin: Arc<Admin>) -> Router {
         .route("/api/v1/routes", get(routes::list))
         .route("/api/v1/doctor", get(doctor::examine))
         .route("/api/v1/explain", get(explain::explain))
+        .route("/api/v1/decisions", get(explain::recent))
         .route("/api/v1/decisions/{id}", get(explain::decision))
         .route("/api/v1/members/{node}/evict", post(ca::evict))
         .route("/api/v1/ca", get(ca::show))
@@ -71,6 +75,10 @@ pub fn router(admin: Arc<Admin>) -> Router {
         .merge(gc::router())
         .layer(from_fn_with_state(Arc::clone(&admin), administer))
         .route("/api/v1/version", get(version))
+        .route("/api/v1/openapi.json", get(async || Json(api::openapi())))
+        .route("/api/v1/session", get(session::show).post(session::begin))
+        .route("/api/v1/browse", get(browse::repositories))
+        .route("/api/v1/browse/{*name}", get(browse::artifacts))
         .route("/api/{*rest}", axum::routing::any(unknown))
         .with_state(admin)
 }
@@ -105,8 +113,8 @@ fn check(access: &Access, principal: &Principal, path: &str) -> Result<(), Box<M
     Missing::among(principal, (&[Action::Administer, Action::Delete], &repository), is_allowed)
 }
 
-async fn version() -> Json<Value> {
-    Json(json!({ "name": "gossamer", "version": env!("CARGO_PKG_VERSION") }))
+async fn version() -> Json<api::Version> {
+    Json(api::Version { name: "gossamer".to_owned(), version: env!("CARGO_PKG_VERSION").to_owned() })
 }
 
 async fn unknown() -> Problem {

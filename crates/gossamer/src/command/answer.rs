@@ -1,6 +1,8 @@
-//! Lenient access to the fields of an admin API response: an older or newer core may omit some.
+//! Values as text for tables, and lenient access to the fields of plugins' answers.
 
 use serde_json::Value;
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
 
 /// The elements of the list under `key`; none if there is no list.
 pub(in crate::command) fn items<'a>(value: &'a Value, key: &str) -> impl Iterator<Item = &'a Value> {
@@ -16,13 +18,18 @@ pub(in crate::command) fn text(value: &Value, key: &str) -> String {
     }
 }
 
-/// A policy's decision as text: the action, then its fields.
-pub(in crate::command) fn sentence(decision: Option<&Value>) -> String {
-    let Some(Value::Object(fields)) = decision else { return String::new() };
-    let action = fields.get("action").and_then(Value::as_str).unwrap_or_default().to_owned();
-    let rest = fields.iter().filter(|(name, value)| *name != "action" && !value.is_null());
-    rest.fold(action, |sentence, (name, value)| {
-        let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-        format!("{sentence} {name}={value}")
-    })
+/// Empty if there is none.
+pub(in crate::command) fn cell(value: &Option<impl ToString>) -> String {
+    value.as_ref().map(ToString::to_string).unwrap_or_default()
+}
+
+/// The beginning of a digest, which is enough to recognise it.
+pub(in crate::command) fn short(digest: &str) -> String {
+    digest.chars().take(19).collect()
+}
+
+/// A time that is given in seconds since 1970.
+pub(in crate::command) fn date(seconds: impl TryInto<i64> + ToString + Copy) -> String {
+    let moment = seconds.try_into().ok().and_then(|seconds| OffsetDateTime::from_unix_timestamp(seconds).ok());
+    moment.and_then(|moment| moment.format(&Rfc3339).ok()).unwrap_or_else(|| seconds.to_string())
 }

@@ -1,52 +1,40 @@
 //! `gossamer explain`: explains how a request is routed.
 
 use anyhow::{Context as _, ensure};
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use gossamer_server::api::{DecisionQuery, ExplainQuery, Explanation, Replay, Replica, RuleBody, WhyNot};
+use reqwest::{Method, RequestBuilder};
 use serde_json::Value;
 
-use super::answer::sentence;
+use super::answer::cell;
 use crate::api::Api;
 use crate::cli::{Explain, Output};
 use crate::exit::{Class, Failure};
-use crate::print;
 
 pub(super) async fn run(options: Explain, api: &Api, output: Output) -> anyhow::Result<()> {
-    let record = api.get(&path(&options)?).await?;
-    match output {
-        Output::Json => print::json(&record),
-        Output::Text => {
-            print!("{}", describe(&record));
-            Ok(())
-        }
-    }
+    api.call(request(options, api)?).await?.print(output, |record| print!("{}", describe(record)))
 }
 
 /// The most that fits into the target of a request when every byte is escaped.
 const DATA_BYTES_MAX: usize = 8 << 10;
 
-fn path(options: &Explain) -> anyhow::Result<String> {
+fn request(options: Explain, api: &Api) -> anyhow::Result<RequestBuilder> {
     let Explain { why_not, headers, user, groups, data, subject, url } = options;
-    let is_id = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_hexdigit());
-    let lines = |lines: &[String]| (!lines.is_empty()).then(|| lines.join("\n"));
-    let parameters = [
-        ("method", url.as_ref().map(|_| subject.to_ascii_uppercase())),
-        ("url", url.clone()),
-        ("principal", user.as_deref().map(principal)),
-        ("groups", lines(groups)),
-        ("headers", lines(headers)),
-        ("body", data.as_deref().map(body).transpose()?),
-        ("why_not", why_not.clone()),
-    ];
-    let given = parameters.into_iter().filter_map(|(name, value)| {
-        Some(format!("{name}={}", utf8_percent_encode(&value?, NON_ALPHANUMERIC)))
-    });
-    let query = given.collect::<Vec<_>>().join("&");
-    match url {
-        Some(_) => Ok(format!("/api/v1/explain?{query}")),
-        None if is_id(subject) => Ok(format!("/api/v1/decisions/{subject}?{query}")),
-        None => Err(Failure::new(Class::Failed, format!("{subject:?} is not the id of a decision"))
-            .advise("Give the value of a Gossamer-Decision header, or a method and a URL: explain GET /artifacts/static/docs/file/x").into()),
-    }
+    let lines = |lines: Vec<String>| (!lines.is_empty()).then(|| lines.join("\n"));
+    let Some(url) = url else {
+        if subject.is_empty() || !subject.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+            let advice = "Give the value of a Gossamer-Decision header, or a method and a URL: explain GET /artifacts/static/docs/file/x";
+            return Err(Failure::new(Class::Failed, format!("{subject:?} is not the id of a decision")).advise(advice).into());
+        }
+        ensure!(headers.is_empty() && groups.is_empty() && user.is_none() && data.is_none(), "a past decision has its own user, headers and body");
+        let mut query = DecisionQuery::default();
+        query.why_not = why_not;
+        return Ok(api.request(Method::GET, &format!("/api/v1/decisions/{subject}")).query(&query));
+    };
+    let mut query = ExplainQuery::default();
+    (query.method, query.url, query.principal) = (Some(subject.to_ascii_uppercase()), url, user.as_deref().map(principal));
+    (query.groups, query.headers, query.why_not) = (lines(groups), lines(headers), why_not);
+    query.body = data.as_deref().map(body).transpose()?;
+    Ok(api.request(Method::GET, "/api/v1/explain").query(&query))
 }
 
 /// A plain name is that of an account.
@@ -66,37 +54,32 @@ fn body(data: &str) -> anyhow::Result<String> {
     Ok(body)
 }
 
-/// The status, unless it is a plugin's answer to a request that was never sent.
-fn status(record: &Value) -> String {
-    let is_open = record.get("handler").is_some() && text(record, "/decision/action") == "forward";
-    match text(record, "/status") {
-        status if is_open && status == "200" => String::new(),
-        status => status,
-    }
-}
-
 /// The record as text: the request, then the decision, then everything that it is based on.
-fn describe(record: &Value) -> String {
+fn describe(record: &Explanation) -> String {
     let mut page = Page::default();
-    page.head(&format!("{} {}", text(record, "/method"), text(record, "/target")));
-    page.why_not(record.get("why_not"));
-    page.field("user", &text(record, "/principal"));
-    page.field("status", &status(record));
-    page.field("handler", &text(record, "/handler").replace("admin_api", "admin API"));
-    page.field("denied by", &text(record, "/denied_by/policy"));
-    page.field("decision", &sentence(record.get("decision")));
-    page.field("replay", &replay(record));
-    page.field("message", &text(record, "/detail"));
-    page.field("failure", &text(record, "/failure"));
-    page.field("plugin", &with(record, "/selected/plugin", "/selected/version"));
-    page.field("reason", &text(record, "/selected/because"));
-    page.field("policy", &text(record, "/selected/policy"));
-    page.field("evaluated", &with(record, "/trail/how", "/trail/micros"));
-    page.list("rules that held", items(record, "/rules").map(rule_line));
-    page.list("bodies", items(record, "/bodies").map(body_line));
-    page.list("lookups", items(record, "/trail/lookups").map(lookup_line));
-    page.list("replicas", items(record, "/replicas").map(replica_line));
-    page.list("skipped", items(record, "/passed_over").map(|one| with_because(one, "/plugin")));
+    page.head(&format!("{} {}", record.method, record.target));
+    record.why_not.iter().for_each(|why_not| page.why_not(why_not));
+    page.field("user", &record.principal);
+    // A plugin's answer to a request that was never sent is not known.
+    let is_open = record.handler.is_some() && record.status == 200 && record.decision.as_ref().is_some_and(|decision| decision.action == "forward");
+    page.field("status", &cell(&Some(record.status).filter(|status| *status != 0 && !is_open)));
+    page.field("handler", &cell(&record.handler).replace("admin_api", "admin API"));
+    page.field("denied by", &cell(&record.denied_by.as_ref().map(|by| &by.policy)));
+    page.field("decision", &cell(&record.decision));
+    page.field("replay", &cell(&record.replay.as_ref().and_then(replay)));
+    page.field("message", &cell(&record.detail));
+    page.field("failure", &cell(&record.failure));
+    if let Some(selected) = &record.selected {
+        page.field("plugin", &format!("{} {}", selected.plugin, selected.version));
+        page.field("reason", &selected.because);
+        page.field("policy", &selected.policy);
+    }
+    page.field("evaluated", &cell(&record.trail.as_ref().map(|trail| format!("{} {} µs", trail.how, trail.micros))));
+    page.list("rules that held", record.rules.iter().flatten().map(|rule| rule.rule.clone()));
+    page.list("bodies", record.bodies.iter().flatten().map(body_line));
+    page.list("lookups", record.trail.iter().flat_map(|trail| &trail.lookups).map(lookup_line));
+    page.list("replicas", record.replicas.iter().map(|Replica { node, service, verdict, .. }| format!("{node} at {service}: {} ({})", verdict.verdict, verdict.because)));
+    page.list("skipped", record.passed_over.iter().flatten().map(|one| format!("{}: {}", one.plugin, one.because)));
     page.text
 }
 
@@ -111,20 +94,12 @@ impl Page {
     }
 
     /// The conditions in the order in which they were checked, up to the first that failed.
-    fn why_not(&mut self, answer: Option<&Value>) {
-        let Some(answer) = answer else { return };
-        let summary = match answer.get("first_failed") {
-            Some(Value::Null) | None => "no condition failed: it receives the request".to_owned(),
-            Some(failed) => format!("{}: {}", text(failed, "/condition"), text(failed, "/because")),
-        };
-        self.head(&format!("  why not {}", text(answer, "/plugin")));
-        self.head(&format!("    {summary}"));
-        let sign = |one: &Value| if one.get("held") == Some(&Value::Bool(true)) { "ok" } else { "no" };
-        let line =
-            |one: &Value| format!("{} {}: {}", sign(one), text(one, "/condition"), text(one, "/because"));
-        self.list("conditions", items(answer, "/conditions").map(line));
-        let version = |one: &Value| with_because(one, "/version");
-        self.list("other versions", items(answer, "/versions").map(version));
+    fn why_not(&mut self, answer: &WhyNot) {
+        let failed = answer.first_failed.as_ref().map(|failed| format!("{}: {}", failed.condition, failed.because));
+        self.head(&format!("  why not {}", answer.plugin));
+        self.head(&format!("    {}", failed.as_deref().unwrap_or("no condition failed: it receives the request")));
+        self.list("conditions", answer.conditions.iter().map(|one| format!("{} {}: {}", if one.held { "ok" } else { "no" }, one.condition, one.because)));
+        self.list("other versions", answer.versions.iter().map(|one| format!("{}: {}", one.version, one.because)));
     }
 
     fn field(&mut self, name: &str, value: &str) {
@@ -145,40 +120,27 @@ impl Page {
 }
 
 /// Whether replaying the decision from its record gives the same result.
-fn replay(record: &Value) -> String {
-    let policy = match record.pointer("/replay/policy_is_active").and_then(Value::as_bool) {
-        Some(false) => ", with a policy that is no longer active",
-        Some(true) | None => "",
-    };
-    match record.pointer("/replay/equal").and_then(Value::as_bool) {
+fn replay(replay: &Replay) -> Option<String> {
+    let policy = if replay.policy_is_active == Some(false) { ", with a policy that is no longer active" } else { "" };
+    Some(match replay.equal {
         Some(true) => format!("the same{policy}"),
-        Some(false) => format!("DIFFERENT{policy}: {}", sentence(record.pointer("/replay/decision"))),
-        None => match text(record, "/replay/impossible") {
-            because if because.is_empty() => because,
-            because => format!("impossible: {because}"),
-        },
-    }
+        Some(false) => format!("DIFFERENT{policy}: {}", cell(&replay.decision)),
+        None => format!("impossible: {}", replay.impossible.as_ref()?),
+    })
 }
 
-fn body_line(body: &Value) -> String {
-    let at = format!("{} (line {})", text(body, "/rule"), text(body, "/line"));
-    match text(body, "/verdict").as_str() {
+fn body_line(body: &RuleBody) -> String {
+    let at = format!("{} (line {})", body.rule, body.line);
+    match body.verdict.as_str() {
         "held" => format!("{at}: held"),
-        "failed" => {
-            format!("{at}: line {} did not hold: {}", text(body, "/failed_line"), text(body, "/condition"))
-        }
-        "not_reached" => format!("{at}: not reached, line {} held", text(body, "/held")),
-        _ => format!("{at}: unknown: {}", text(body, "/because")),
+        "failed" => format!("{at}: line {} did not hold: {}", cell(&body.failed_line), cell(&body.condition)),
+        "not_reached" => format!("{at}: not reached, line {} held", cell(&body.held)),
+        _ => format!("{at}: unknown: {}", cell(&body.because)),
     }
-}
-
-fn rule_line(rule: &Value) -> String {
-    rule.as_str().map_or_else(|| with_because(rule, "/rule"), str::to_owned)
 }
 
 /// A registry lookup as written in a policy, and its result.
-fn lookup_line(pair: &Value) -> String {
-    let (question, answer) = (pair.get(0).unwrap_or(&Value::Null), pair.get(1).unwrap_or(&Value::Null));
+fn lookup_line((question, answer): &(Value, Value)) -> String {
     let arguments = match question.pointer("/BlobDigest/selector") {
         Some(selector) if selector.get("MediaType").is_some() => {
             vec!["mediatype".to_owned(), text(selector, "/MediaType")]
@@ -205,31 +167,6 @@ fn lookup_line(pair: &Value) -> String {
     };
     let found = if found.is_empty() { "nothing" } else { &found };
     format!("{function}({}) → {found}", arguments.join(", "))
-}
-
-fn replica_line(replica: &Value) -> String {
-    let verdict = text(replica, "/verdict/verdict");
-    let because = text(replica, "/verdict/because");
-    format!("{} at {}: {verdict} ({because})", text(replica, "/node"), text(replica, "/service"))
-}
-
-fn with_because(value: &Value, name: &str) -> String {
-    match text(value, "/because") {
-        because if because.is_empty() => plain(value.pointer(name).unwrap_or(value)),
-        because => format!("{}: {because}", text(value, name)),
-    }
-}
-
-fn with(record: &Value, first: &str, second: &str) -> String {
-    let unit = if second.ends_with("micros") { " µs" } else { "" };
-    match (text(record, first), text(record, second)) {
-        (first, second) if second.is_empty() => first,
-        (first, second) => format!("{first} {second}{unit}"),
-    }
-}
-
-fn items<'a>(record: &'a Value, pointer: &str) -> impl Iterator<Item = &'a Value> {
-    record.pointer(pointer).and_then(Value::as_array).into_iter().flatten()
 }
 
 fn text(value: &Value, pointer: &str) -> String {
@@ -263,7 +200,7 @@ mod tests {
             "replicas": [], "passed_over": [],
         });
         assert_eq!(
-            describe(&record),
+            describe(&serde_json::from_value(record).unwrap()),
             "GET /artifacts/static/d/file/x\n  decision   blob digest=sha256:00\n  plugin     static 0.1.0\n  \
              reason     its name is in the path\n  policy     sha256:11\n  evaluated  memo 3 µs\n  lookups:\n    \
              oci.blob_digest(\"a:b\", \"mediatype\", \"x/y\") → nothing\n    oci.tags(\"a\") → 1 tags\n"

@@ -2,14 +2,11 @@
 
 use anyhow::Context;
 use gossamer_identity::TokenId;
+use gossamer_server::api::{self, CreatedToken, NewToken, Revoked, Tokens, Uses};
 use reqwest::Method;
-use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
 
-use super::answer::{items, text};
-use crate::api::Api;
+use super::answer::{cell, date};
+use crate::api::{Answer, Api};
 use crate::cli::{Output, Token, TokenCreate};
 use crate::exit::{Class, Failure};
 use crate::print;
@@ -20,77 +17,25 @@ pub(super) async fn run(command: Token, api: &Api, output: Output) -> anyhow::Re
         Token::List => return list(api, output).await,
         Token::Revoke { id } => return revoke(&id, api, output).await,
     };
-    let wanted = [
-        ("plugin", plugin.map(Value::from)),
-        ("core", Some(core.into())),
-        ("agent", agent.map(Value::from)),
-        ("media_types", Some(media_types.into())),
-        ("ttl_seconds", Some(seconds(&ttl)?.into())),
-        ("uses", uses.map(|uses| uses.parse::<u64>().map_or_else(|_| uses.into(), Value::from))),
-        ("no_names", no_names.then_some(true.into())),
-    ];
-    // Cores of 0.1.0 refuse keys that they do not know, even with null.
-    let answer =
-        ask(api, wanted.into_iter().filter_map(|(key, value)| Some((key, value?))).collect()).await?;
-    match output {
-        Output::Text => println!("{}", answer.token),
-        Output::Json => print::json(&answer)?,
-    }
-    Ok(())
+    let mut wanted = NewToken::default();
+    (wanted.plugin, wanted.core, wanted.agent, wanted.media_types) = (plugin, core, agent, media_types);
+    (wanted.ttl_seconds, wanted.no_names) = (Some(seconds(&ttl)?), no_names.then_some(true));
+    wanted.uses = uses.map(|uses| uses.parse().map_or(Uses::Word(uses), Uses::Number));
+    ask(api, &wanted).await?.print(output, |created| println!("{}", created.token))
 }
 
 async fn list(api: &Api, output: Output) -> anyhow::Result<()> {
-    let answer = api.get("/api/v1/tokens").await?;
-    if output == Output::Json {
-        return print::json(&answer);
-    }
-    let row = |token: &Value| {
-        let expires = token
-            .get("expires")
-            .and_then(Value::as_i64)
-            .and_then(|at| OffsetDateTime::from_unix_timestamp(at).ok());
-        let expires = expires.and_then(|at| at.format(&Rfc3339).ok()).unwrap_or_default();
-        let grants: Vec<_> = items(token, "grants").filter_map(Value::as_str).collect();
-        [
-            text(token, "id"),
-            text(token, "role"),
-            text(token, "used"),
-            text(token, "uses"),
-            expires,
-            grants.join(","),
-        ]
-    };
-    print::table(
-        ["ID", "ROLE", "USED", "OF", "EXPIRES", "GRANTS"],
-        &items(&answer, "tokens").map(row).collect::<Vec<_>>(),
-    );
-    for core in items(&answer, "unheard").filter_map(Value::as_str) {
-        println!("The core {core} did not answer, so its tokens are missing.");
-    }
-    Ok(())
+    let row = |one: &api::Token| [one.id.clone(), one.role.clone(), one.used.to_string(), cell(&one.uses), date(one.expires), one.grants.join(",")];
+    api.read("/api/v1/tokens").await?.print(output, |Tokens { tokens, unheard, .. }| {
+        print::table(["ID", "ROLE", "USED", "OF", "EXPIRES", "GRANTS"], &tokens.iter().map(row).collect::<Vec<_>>());
+        unheard.iter().for_each(|core| println!("The core {core} did not answer, so its tokens are missing."));
+    })
 }
 
 async fn revoke(id: &str, api: &Api, output: Output) -> anyhow::Result<()> {
     // Not repeated in the error: it may be the token itself.
     let id: TokenId = id.parse().ok().context("this is not the id of a token: see `gossamer token list`")?;
-    let answer: Value =
-        api.send(api.request(Method::DELETE, &format!("/api/v1/tokens/{id}"))).await?.json().await?;
-    match output {
-        Output::Text => println!("revoked {id}"),
-        Output::Json => print::json(&answer)?,
-    }
-    Ok(())
-}
-
-/// A new token. The core returns it only once.
-#[derive(Deserialize, Serialize)]
-pub(crate) struct Created {
-    pub token: String,
-    id: String,
-    role: String,
-    plugin: Option<String>,
-    ttl_seconds: u64,
-    uses: Option<Value>,
+    api.call::<Revoked>(api.request(Method::DELETE, &format!("/api/v1/tokens/{id}"))).await?.print(output, |_| println!("revoked {id}"))
 }
 
 /// Asks the core for a token that lets one instance of `plugin`, or else an additional core, join within
@@ -100,16 +45,15 @@ pub(crate) async fn create(
     plugin: Option<&str>,
     media_types: &[String],
     ttl_seconds: u64,
-) -> anyhow::Result<Created> {
-    let body = json!({
-        "plugin": plugin, "core": plugin.is_none(), "media_types": media_types, "ttl_seconds": ttl_seconds,
-    });
-    ask(api, body).await
+) -> anyhow::Result<CreatedToken> {
+    let mut wanted = NewToken::default();
+    (wanted.plugin, wanted.core) = (plugin.map(str::to_owned), plugin.is_none());
+    (wanted.media_types, wanted.ttl_seconds) = (media_types.to_vec(), Some(ttl_seconds));
+    Ok(ask(api, &wanted).await?.typed)
 }
 
-async fn ask(api: &Api, body: Value) -> anyhow::Result<Created> {
-    let response = api.send(api.request(Method::POST, "/api/v1/tokens").json(&body)).await?;
-    response.json().await.context("the core's answer is not a token")
+async fn ask(api: &Api, wanted: &NewToken) -> anyhow::Result<Answer<CreatedToken>> {
+    api.call(api.request(Method::POST, "/api/v1/tokens").json(wanted)).await
 }
 
 /// Parses a duration, a number with a unit, into seconds.

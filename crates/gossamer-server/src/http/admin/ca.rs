@@ -7,9 +7,9 @@ use axum::extract::{Path, State};
 use gossamer_identity::RotateError;
 use gossamer_wire::{Eviction, NodeId};
 use http::StatusCode;
-use serde_json::{Value, json};
 use tracing::error;
 
+use crate::api::{self, texts};
 use super::Admin;
 use crate::http::problem::Problem;
 use crate::issuer::delegation::RotationError;
@@ -17,12 +17,12 @@ use crate::issuer::evicting::EvictError;
 use gossamer_node::Chain;
 
 /// `GET /api/v1/ca`: this core's role as a certificate authority, the roots that it trusts, and the evicted nodes.
-pub(super) async fn show(State(admin): State<Arc<Admin>>) -> Result<Json<Value>, Problem> {
+pub(super) async fn show(State(admin): State<Arc<Admin>>) -> Result<Json<api::Authority>, Problem> {
     shown(&admin).map(Json)
 }
 
 /// `POST /api/v1/ca/rotate`: creates the next root.
-pub(super) async fn rotate(State(admin): State<Arc<Admin>>) -> Result<Json<Value>, Problem> {
+pub(super) async fn rotate(State(admin): State<Arc<Admin>>) -> Result<Json<api::Authority>, Problem> {
     if admin.issuer.has_supplied_root() {
         return Err(Problem::new(
             StatusCode::CONFLICT,
@@ -37,30 +37,29 @@ pub(super) async fn rotate(State(admin): State<Arc<Admin>>) -> Result<Json<Value
 pub(super) async fn evict(
     State(admin): State<Arc<Admin>>,
     Path(node): Path<String>,
-) -> Result<Json<Value>, Problem> {
+) -> Result<Json<api::Evicted>, Problem> {
     let node: NodeId = node.parse().map_err(|_| {
         Problem::new(StatusCode::BAD_REQUEST, format!("{node:?} is not a node id: 32 hexadecimal digits"))
     })?;
     let evicted = admin.issuer.evict(node).await.map_err(|error| not_evicted(&error))?;
-    Ok(Json(json!({ "evicted": eviction(evicted) })))
+    Ok(Json(api::Evicted { evicted: eviction(evicted) }))
 }
 
-fn shown(admin: &Admin) -> Result<Value, Problem> {
+fn shown(admin: &Admin) -> Result<api::Authority, Problem> {
     let unreadable = || Problem::new(StatusCode::INTERNAL_SERVER_ERROR, "cannot read the CA certificate");
     let standing = admin.issuer.standing().ok_or_else(unreadable)?;
-    let roots: Vec<_> = standing.roots.iter().map(ToString::to_string).collect();
-    Ok(json!({
-        "is_root": standing.is_root,
-        "pin": standing.pin.to_string(),
-        "not_after": standing.validity.not_after.unix_timestamp(),
-        "roots": roots,
-        "retires": standing.retires.map(time::OffsetDateTime::unix_timestamp),
-        "evicted": admin.issuer.evictions().into_iter().map(eviction).collect::<Vec<_>>(),
-    }))
+    Ok(api::Authority {
+        is_root: standing.is_root,
+        pin: standing.pin.to_string(),
+        not_after: standing.validity.not_after.unix_timestamp(),
+        roots: texts(&standing.roots),
+        retires: standing.retires.map(time::OffsetDateTime::unix_timestamp),
+        evicted: admin.issuer.evictions().into_iter().map(eviction).collect(),
+    })
 }
 
-fn eviction(Eviction { node, until }: Eviction) -> Value {
-    json!({ "node": node, "until": until })
+fn eviction(Eviction { node, until }: Eviction) -> api::Eviction {
+    api::Eviction { node: node.to_string(), until }
 }
 
 fn not_rotated(error: &RotationError) -> Problem {

@@ -4,17 +4,8 @@ use std::fmt::Display;
 
 use serde::Serialize;
 
-/// A conflict with a summary in one sentence.
-#[derive(Debug, Serialize)]
-pub(super) struct WithSummary<'a, T> {
-    summary: String,
-    #[serde(flatten)]
-    conflict: &'a T,
-}
+use crate::api::{Conflict, mirror};
 
-pub(super) fn with_summaries<'a, T: Display>(
-    conflicts: impl IntoIterator<Item = &'a T>,
-) -> Vec<WithSummary<'a, T>> {
-    let with_summary = |conflict: &'a T| WithSummary { summary: conflict.to_string(), conflict };
-    conflicts.into_iter().map(with_summary).collect()
+pub(super) fn with_summaries<'a, T: Display + Serialize + 'a>(conflicts: impl IntoIterator<Item = &'a T>) -> Vec<Conflict> {
+    conflicts.into_iter().map(|conflict| Conflict { summary: conflict.to_string(), ..mirror(conflict) }).collect()
 }

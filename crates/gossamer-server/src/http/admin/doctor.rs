@@ -10,8 +10,8 @@ use axum::extract::State;
 use gossamer_cluster::diagnosis::diagnose;
 use gossamer_registry::Outage;
 use http::StatusCode;
-use serde_json::{Value, json};
 
+use crate::api::{self, mirror, texts};
 use super::Admin;
 use crate::doctor::consult;
 use crate::http::problem::Problem;
@@ -19,7 +19,7 @@ use gossamer_node::Chain;
 
 const AUTHORITY_NOTICE: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
-pub(super) async fn examine(State(admin): State<Arc<Admin>>) -> Result<Json<Value>, Problem> {
+pub(super) async fn examine(State(admin): State<Arc<Admin>>) -> Result<Json<api::Diagnosis>, Problem> {
     let examiner = admin.examiner_slot.examiner().ok_or_else(|| {
         Problem::new(StatusCode::SERVICE_UNAVAILABLE, "this core has not joined the cluster yet")
     })?;
@@ -38,17 +38,13 @@ pub(super) async fn examine(State(admin): State<Arc<Admin>>) -> Result<Json<Valu
             "Correct the rule in the configuration, and send the core SIGHUP.",
         )
     }));
-    findings.extend(diagnose(&observations).iter().map(|finding| json!(finding)));
-    Ok(Json(json!({
-        "findings": findings,
-        "heard": observations.reports.len(),
-        "unheard": observations.unheard,
-        "observations": observations,
-    })))
+    findings.extend(diagnose(&observations).iter().map(|finding| mirror(finding)));
+    let (heard, unheard) = (observations.reports.len(), texts(&observations.unheard));
+    Ok(Json(api::Diagnosis { findings, heard, unheard, observations: mirror(&observations) }))
 }
 
 /// The authorities that end soon. A healthy intermediate is renewed 45 days before its end.
-fn authorities(admin: &Admin) -> Vec<Value> {
+fn authorities(admin: &Admin) -> Vec<api::Finding> {
     let ending = admin.issuer.authorities().into_iter().filter_map(|(name, validity)| {
         let end = validity?.not_after;
         (end - time::OffsetDateTime::now_utc() < AUTHORITY_NOTICE).then_some((name, end))
@@ -67,7 +63,7 @@ fn authorities(admin: &Admin) -> Vec<Value> {
 }
 
 /// What is wrong with this core's catalog and bucket.
-async fn storage(admin: &Admin) -> Vec<Value> {
+async fn storage(admin: &Admin) -> Vec<api::Finding> {
     let registry = &admin.gateway.registry;
     let (catalog, bucket) = tokio::join!(registry.probe_catalog(), registry.probe_bucket(Duration::ZERO));
     let errors =
@@ -82,10 +78,10 @@ async fn storage(admin: &Admin) -> Vec<Value> {
 }
 
 /// A fault of this core, in the form of the cluster's findings.
-fn finding(admin: &Admin, cause: &str, evidence: &str, advice: &str) -> Value {
+fn finding(admin: &Admin, cause: &str, evidence: &str, advice: &str) -> api::Finding {
     finding_of(&[admin.cluster.node()], cause, &[evidence.to_owned()], advice)
 }
 
-fn finding_of(nodes: &[gossamer_wire::NodeId], cause: &str, evidence: &[String], advice: &str) -> Value {
-    json!({ "cause": cause, "confidence": 100, "nodes": nodes, "evidence": evidence, "advice": advice })
+fn finding_of(nodes: &[gossamer_wire::NodeId], cause: &str, evidence: &[String], advice: &str) -> api::Finding {
+    api::Finding { cause: cause.to_owned(), confidence: 100, nodes: texts(nodes), evidence: evidence.to_vec(), advice: advice.to_owned() }
 }

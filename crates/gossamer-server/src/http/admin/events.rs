@@ -1,21 +1,4 @@
 //! `/api/v1/events`: the event log of the repositories, and its delivery to subscribers.
-//!
-//! | request | response |
-//! |---|---|
-//! | `GET /api/v1/events?subscriber&repository&after&since&until&order&limit` | `{log, events: [Event], next}`; `next` is the `after` of the next page, null at the end |
-//! | `GET /api/v1/events/{sequence}` | `{log, event: Event, manifest, subscribers: [{subscriber, state, attempts, reason}]}` |
-//! | `GET /api/v1/events/tail?subscriber&repository&after&since` | `application/x-ndjson`: one Event per line, an empty line when nothing happens |
-//! | `POST /api/v1/events/replay` `{subscriber, repository?, after? or since?, through?}` | `{replayed, through, next}`; `next` is the `after` to continue with |
-//! | `POST /api/v1/events/verify` `{after}` | `{checked, damaged: [{sequence, reason}], gaps: [Gap], next}` |
-//! | `GET /api/v1/events/lanes?subscriber` | `{log, subscribers: [Subscriber], gaps: [Gap], damaged: [Damage]}` |
-//! | `POST /api/v1/events/lanes/give-up` `{subscriber, repository}` | 202 `{subscriber, repository, sequence}`: resumes a lane that is held |
-//! | `DELETE /api/v1/events/subscribers/{name}` | `{forgotten}`: the log no longer keeps events for this subscriber; 409 while it has an instance or is configured |
-//! | `GET /api/v1/events/dead?subscriber&repository&sequence&after&limit` | `{letters: [Letter], next}` |
-//! | `POST /api/v1/events/dead/redrive` `{subscriber or all, repository?, sequence?}` | `{redriven}` |
-//! | `POST /api/v1/events/dead/drop`, the same | `{dropped}` |
-//!
-//! Times are RFC 3339; `since` and `until` may also be an age: a number with s, m, h or d. A repository that ends
-//! in `/**` stands for itself and all below it. A subscriber is the name of a plugin, or `sink:` and that of a sink.
 
 mod dead;
 mod lanes;

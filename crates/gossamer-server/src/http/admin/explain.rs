@@ -3,15 +3,14 @@
 use std::sync::Arc;
 
 use axum::body::Body;
-use axum::extract::rejection::QueryRejection;
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, State};
 use axum::{Extension, Json};
 use gossamer_oci::PluginName;
 use gossamer_policy::{Attempt, Explanation, Input, Policy, Request, Trail, WhyNot};
 use http::{HeaderMap, StatusCode, Uri};
-use serde::Deserialize;
-use serde_json::{Map, Value, json};
 
+use crate::api::{self, mirror, text};
+use super::input::{QueryOf, bad as invalid, field, query};
 use super::dry_run::{self, Handler};
 use super::other_cores::{self, Answers};
 use super::{Admin, why_not};
@@ -23,37 +22,23 @@ use crate::gateway::{Gateway, input::input};
 use crate::http::problem::Problem;
 use gossamer_node::Chain;
 
-/// The request to explain.
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct Question {
-    #[serde(default = "get")]
-    method: String,
-    /// A path with its query, or a complete URL, whose host is then used.
-    url: String,
-    /// The principal of the request, such as `anonymous` or `user/ann`. Defaults to the caller.
-    principal: Option<String>,
-    /// The groups of a user without an account, one per line.
-    #[serde(default)]
-    groups: String,
-    /// `Name: value`, one per line.
-    #[serde(default)]
-    headers: String,
-    #[serde(default)]
-    body: String,
-    /// A plugin that does not get the request, to explain why.
-    why_not: Option<PluginName>,
-}
+const RECENT: usize = 100;
+const RECENT_MAX: usize = 1000;
 
-/// Options for explaining a past decision.
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct WhyNotQuestion {
-    why_not: Option<PluginName>,
-}
-
-fn get() -> String {
-    "GET".to_owned()
+pub(super) async fn recent(State(admin): State<Arc<Admin>>, wanted: QueryOf<api::DecisionsQuery>) -> Result<Json<api::Decisions>, Problem> {
+    let limit = query(wanted)?.limit.unwrap_or(RECENT).min(RECENT_MAX);
+    let summary = |record: &Record| api::DecisionSummary {
+        id: record.id.to_string(),
+        time: record.time.format(&time::format_description::well_known::Rfc3339).unwrap_or_default(),
+        method: record.method.to_string(),
+        target: record.target.clone(),
+        principal: record.principal.to_string(),
+        plugin: text(record.selected.as_ref().map(|chosen| &chosen.plugin)),
+        action: mirror::<Option<api::Decision>>(&record.decision).map(|decision| decision.action),
+        status: record.status.as_u16(),
+        micros: record.micros,
+    };
+    Ok(Json(api::Decisions { decisions: admin.gateway.decisions.newest(limit).iter().map(summary).collect() }))
 }
 
 /// Decides the request as if it had been made, without sending anything, and explains the decision in full.
@@ -61,9 +46,10 @@ pub(super) async fn explain(
     State(admin): State<Arc<Admin>>,
     Extension(asker): Extension<Principal>,
     admission: Option<Extension<Admission>>,
-    question: Result<Query<Question>, QueryRejection>,
-) -> Result<Json<Value>, Problem> {
-    let Query(question) = question.map_err(|rejection| malformed(&rejection))?;
+    question: QueryOf<api::ExplainQuery>,
+) -> Result<Json<api::Explanation>, Problem> {
+    let question = query(question)?;
+    let why_not: Option<PluginName> = field("why_not", &question.why_not)?;
     let admission = admission.map(|Extension(admission)| admission);
     let mut request = question.request()?;
     let (principal, is_known) = question.principal(&admin.gateway.access, asker)?;
@@ -77,19 +63,16 @@ pub(super) async fn explain(
         let (status, detail) = (StatusCode::UNAUTHORIZED, Some("there is no such account".to_owned()));
         (Handler::Core, Record { status, detail, ..dry_run::begin(&request) })
     };
-    let mut shown = shown(&admin.gateway, admission.as_ref(), &record, question.why_not.as_ref()).await?;
-    shown.as_object_mut().map(|fields| fields.insert("handler".to_owned(), json!(handler)));
-    Ok(Json(shown))
+    let shown = shown(&admin.gateway, admission.as_ref(), &record, why_not.as_ref()).await;
+    Ok(Json(api::Explanation { handler: mirror(&handler), ..shown }))
 }
 
-// === impl Question ===
-
-impl Question {
+impl api::ExplainQuery {
     fn request(&self) -> Result<http::Request<Body>, Problem> {
         let Self { method, url, headers, body, .. } = self;
         let uri: Uri = url.parse().map_err(|error| invalid(format!("{url:?} is not a URL: {error}")))?;
-        let mut request = http::Request::builder().method(method.as_str()).uri(uri);
-        for line in headers.lines() {
+        let mut request = http::Request::builder().method(method.as_deref().unwrap_or("GET")).uri(uri);
+        for line in headers.iter().flat_map(|headers| headers.lines()) {
             let (name, value) =
                 line.split_once(':').ok_or_else(|| invalid("a header must be NAME: VALUE"))?;
             if name.trim().eq_ignore_ascii_case("authorization") {
@@ -97,7 +80,7 @@ impl Question {
             }
             request = request.header(name.trim(), value.trim());
         }
-        request.body(Body::from(body.clone())).map_err(|error| invalid(error.to_string()))
+        request.body(Body::from(body.clone().unwrap_or_default())).map_err(|error| invalid(error.to_string()))
     }
 
     /// The principal with its groups, and whether it could log in.
@@ -106,7 +89,7 @@ impl Question {
             .principal
             .as_ref()
             .map(|name| name.parse().map_err(|error| invalid(format!("{name:?}: {error}"))));
-        let groups: Vec<String> = self.groups.lines().map(str::to_owned).collect();
+        let groups: Vec<String> = self.groups.iter().flat_map(|groups| groups.lines()).map(str::to_owned).collect();
         match named.transpose()? {
             Some(Principal::User(user)) if user.kind != UserKind::Password => {
                 Ok((Principal::User(Arc::new(User { groups, ..User::clone(&user) })), true))
@@ -122,19 +105,15 @@ impl Question {
     }
 }
 
-fn invalid(detail: impl Into<String>) -> Problem {
-    Problem::new(StatusCode::BAD_REQUEST, detail)
-}
-
 /// A recent decision of any core, by id.
 pub(super) async fn decision(
     State(admin): State<Arc<Admin>>,
     Path(id): Path<String>,
     admission: Option<Extension<Admission>>,
-    question: Result<Query<WhyNotQuestion>, QueryRejection>,
+    question: QueryOf<api::DecisionQuery>,
     head: http::request::Parts,
-) -> Result<Json<Value>, Problem> {
-    let Query(WhyNotQuestion { why_not }) = question.map_err(|rejection| malformed(&rejection))?;
+) -> Result<Json<api::Explanation>, Problem> {
+    let why_not: Option<PluginName> = field("why_not", &query(question)?.why_not)?;
     let id: DecisionId =
         id.parse().map_err(|error| Problem::new(StatusCode::BAD_REQUEST, format!("{id:?}: {error}")))?;
     let Some(record) = admin.gateway.decisions.get(id) else {
@@ -143,11 +122,7 @@ pub(super) async fn decision(
         let detail = format!("decision {id} is not known to any core, or is no longer kept{silent}");
         return found.pop().map(Json).ok_or_else(|| Problem::new(StatusCode::NOT_FOUND, detail));
     };
-    shown(&admin.gateway, admission.as_deref(), &record, why_not.as_ref()).await.map(Json)
-}
-
-fn malformed(rejection: &QueryRejection) -> Problem {
-    Problem::new(StatusCode::BAD_REQUEST, rejection.body_text())
+    Ok(Json(shown(&admin.gateway, admission.as_deref(), &record, why_not.as_ref()).await))
 }
 
 /// Describes a record. The decision is replayed in the policy that made it, active or not, with the rules that held. If
@@ -157,42 +132,38 @@ async fn shown(
     admission: Option<&Admission>,
     record: &Record,
     plugin: Option<&PluginName>,
-) -> Result<Value, Problem> {
+) -> api::Explanation {
     let (admission, access) = (admission.map(Admission::policy), gateway.access.current_policy());
     let admission = admission.as_ref();
-    let mut shown = serde_json::to_value(record)
-        .map_err(|_| Problem::new(StatusCode::INTERNAL_SERVER_ERROR, "cannot write the decision as JSON"))?;
+    let mut shown = api::Explanation { passed_over: passed_over(record), ..mirror(record) };
     let explained = match &record.trail {
         Some(trail) => Some(replayed(gateway, admission, trail).await),
         None => None,
     };
-    let Value::Object(fields) = &mut shown else { return Ok(shown) };
     if let Some(attempt) = &record.attempt {
-        fields.insert("replay".to_owned(), retried(gateway, attempt).await);
+        shown.replay = Some(retried(gateway, attempt).await);
     }
-    fields.insert("passed_over".to_owned(), passed_over(record));
     if let Some(plugin) = plugin {
         let explanation = explained.as_ref().and_then(|(_, explanation)| explanation.as_ref().ok());
-        let why_not = why_not::why_not(&gateway.directory.snapshot(), record, plugin, explanation);
-        fields.insert("why_not".to_owned(), why_not);
+        shown.why_not = Some(why_not::why_not(&gateway.directory.snapshot(), record, plugin, explanation));
     }
     if let Some((replay, explanation)) = explained {
-        fields.insert("replay".to_owned(), replay);
+        shown.replay = Some(replay);
         match explanation {
             Ok(explanation) => {
-                insert(fields, &explanation);
+                insert(&mut shown, &explanation);
                 let decided = record.trail.as_ref().map(|trail| trail.policy);
                 let ours = [("authz", Some(&access)), ("admission", admission)];
                 let is_it =
                     |(_, policy): &(_, Option<&Arc<Policy>>)| policy.map(|policy| policy.digest()) == decided;
                 if let Some((name, _)) = ours.into_iter().find(is_it) {
-                    fields.insert("denied_by".to_owned(), denied_by(name, record, &explanation));
+                    shown.denied_by = Some(denied_by(name, record, &explanation));
                 }
             }
-            Err(reason) => drop(fields.insert("rules_unknown".to_owned(), Value::String(reason))),
+            Err(reason) => shown.rules_unknown = Some(reason),
         }
     }
-    Ok(shown)
+    shown
 }
 
 /// Repeats the decision from its record alone. Returns the result and what the policy did.
@@ -200,7 +171,7 @@ async fn replayed(
     gateway: &Gateway,
     admission: Option<&Arc<Policy>>,
     trail: &Trail,
-) -> (Value, Result<Explanation, String>) {
+) -> (api::Replay, Result<Explanation, String>) {
     let access = gateway.access.current_policy();
     let mut ours = admission.into_iter().chain([&access]);
     let of_access = ours.find(|policy| policy.digest() == trail.policy);
@@ -208,79 +179,73 @@ async fn replayed(
     let is_active = active.is_some();
     let Some(policy) = active.or_else(|| gateway.decisions.policy(trail.policy)) else {
         let reason = "the policy is no longer loaded".to_owned();
-        return (json!({ "impossible": reason }), Err(reason));
+        return (impossible(&reason, None), Err(reason));
     };
     let replay = match gateway.policies.replay(&policy, trail).await {
-        Ok(again) => json!({
-            "equal": again == trail.decision, "decision": again, "policy_is_active": is_active,
-        }),
-        Err(error) => json!({ "impossible": Chain(&error).to_string(), "policy_is_active": is_active }),
+        Ok(again) => repeated(again == trail.decision, &again, is_active),
+        Err(error) => impossible(&Chain(&error).to_string(), Some(is_active)),
     };
     let explanation = gateway.policies.explain(&policy, trail).await;
     (replay, explanation.map_err(|error| Chain(&error).to_string()))
 }
 
+fn repeated(equal: bool, decision: &gossamer_policy::Decision, is_active: bool) -> api::Replay {
+    api::Replay { equal: Some(equal), decision: Some(mirror(decision)), policy_is_active: Some(is_active), ..api::Replay::default() }
+}
+
+fn impossible(reason: &str, policy_is_active: Option<bool>) -> api::Replay {
+    api::Replay { impossible: Some(reason.to_owned()), policy_is_active, ..api::Replay::default() }
+}
+
 /// The rule of the core's own policy that refused the request, and the allowing rules that did not hold.
-fn denied_by(policy: &str, record: &Record, explanation: &Explanation) -> Value {
+fn denied_by(policy: &str, record: &Record, explanation: &Explanation) -> api::DeniedBy {
     let held = |name: &str| {
         let rule = explanation.rules.iter().find(|rule| rule.name == name)?;
         rule.value.as_ref().map(|_| rule.line)
     };
     let allows = explanation.bodies.iter().filter(|body| body.rule == "allow");
-    json!({
-        "policy": policy,
-        "rule": "output",
-        "line": held("output"),
-        "allow": held("allow").is_some(),
-        "allow_bodies": allows.collect::<Vec<_>>(),
-        "decision": record.decision,
-    })
+    api::DeniedBy {
+        policy: policy.to_owned(),
+        rule: "output".to_owned(),
+        line: held("output"),
+        allow: held("allow").is_some(),
+        allow_bodies: allows.map(mirror).collect(),
+        decision: mirror(&record.decision),
+    }
 }
 
 /// Repeats a failed evaluation from its record alone.
-async fn retried(gateway: &Gateway, attempt: &Attempt) -> Value {
+async fn retried(gateway: &Gateway, attempt: &Attempt) -> api::Replay {
     let active = gateway.directory.snapshot().policy(attempt.policy);
     let is_active = active.is_some();
     let Some(policy) = active.or_else(|| gateway.decisions.policy(attempt.policy)) else {
-        return json!({ "impossible": "the policy is no longer loaded" });
+        return impossible("the policy is no longer loaded", None);
     };
     if !attempt.was_run() {
         let reason = format!("the policy was not run: {}", attempt.error);
-        return json!({ "impossible": reason, "policy_is_active": is_active });
+        return impossible(&reason, Some(is_active));
     }
     match gateway.policies.retry(&policy, attempt).await {
-        Ok(decision) => json!({ "equal": false, "decision": decision, "policy_is_active": is_active }),
-        Err(error) => json!({
-            "equal": error == attempt.error, "error": Chain(&error).to_string(), "policy_is_active": is_active,
-        }),
+        Ok(decision) => repeated(false, &decision, is_active),
+        Err(error) => api::Replay { equal: Some(error == attempt.error), error: Some(Chain(&error).to_string()), policy_is_active: Some(is_active), ..api::Replay::default() },
     }
 }
 
-fn insert(fields: &mut Map<String, Value>, explanation: &Explanation) {
+fn insert(shown: &mut api::Explanation, explanation: &Explanation) {
     let held = explanation.rules.iter().filter(|rule| rule.value.is_some());
-    let rules: Vec<Value> =
-        held.map(|rule| json!({ "rule": rule.name, "line": rule.line, "value": rule.value })).collect();
-    fields.insert("rules".to_owned(), Value::Array(rules));
-    fields.insert("bodies".to_owned(), json!(explanation.bodies));
-    fields.insert("lines".to_owned(), json!(explanation.lines));
-    fields.insert("prints".to_owned(), json!(explanation.prints));
+    shown.rules = Some(held.map(|rule| api::Rule { rule: rule.name.clone(), line: rule.line, value: rule.value.clone() }).collect());
+    (shown.bodies, shown.lines) = (mirror(&explanation.bodies), mirror(&explanation.lines));
+    shown.prints = Some(explanation.prints.clone());
 }
 
 /// All other plugins, and why they were not selected.
-fn passed_over(record: &Record) -> Value {
-    let Some(input) = asked(record) else { return Value::Null };
+fn passed_over(record: &Record) -> Option<Vec<api::PassedOver>> {
+    let input = asked(record)?;
     let media_types = media_types(&input);
     let request = Request { path: &input.path, host: &input.host, media_types: &media_types };
     let others = record.routes.iter().flat_map(|routes| routes.why_not(&request));
-    others
-        .map(|other| {
-            json!({
-                "plugin": other.route.plugin,
-                "version": other.route.version.to_string(),
-                "because": because(&other.why),
-            })
-        })
-        .collect()
+    let shown = others.map(|other| api::PassedOver { plugin: other.route.plugin.to_string(), version: other.route.version.to_string(), because: because(&other.why) });
+    Some(shown.collect())
 }
 
 /// The input of a record. If the request was refused before it had one, the input is derived from its target.

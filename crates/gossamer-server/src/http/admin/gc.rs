@@ -7,9 +7,9 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 use gossamer_registry::{CollectionOptions, Error};
 use http::StatusCode;
-use serde_json::{Value, json};
 use tracing::error;
 
+use crate::api::{self, mirror};
 use super::Admin;
 use crate::http::problem::Problem;
 use crate::maintenance::{COLLECTION, COLLECTION_MAX};
@@ -25,8 +25,9 @@ pub(super) fn router() -> Router<Arc<Admin>> {
 /// Collects garbage on this core now. With `dry_run`, only returns what would be removed.
 async fn collect(
     State(admin): State<Arc<Admin>>,
-    Json(options): Json<CollectionOptions>,
-) -> Result<Json<Value>, Problem> {
+    Json(options): Json<api::Collect>,
+) -> Result<Json<api::Collection>, Problem> {
+    let options: CollectionOptions = super::input::field("options", &options)?;
     let registry = &admin.gateway.registry;
     if !options.dry_run
         && !registry.lease(COLLECTION, COLLECTION_MAX).await.map_err(|error| failed(&error))?
@@ -40,19 +41,19 @@ async fn collect(
     let collected = collected.map_err(|error| failed(&error))?;
     match collected.needs_force {
         Some(reason) if !options.dry_run => Err(Problem::new(StatusCode::CONFLICT, reason)),
-        Some(_) | None => Ok(Json(json!(collected))),
+        Some(_) | None => Ok(Json(mirror(&collected))),
     }
 }
 
 /// Restores the tags and manifests that the last collection removed.
-async fn undo(State(admin): State<Arc<Admin>>) -> Result<Json<Value>, Problem> {
-    Ok(Json(json!(admin.gateway.registry.undo_collection().await.map_err(|error| failed(&error))?)))
+async fn undo(State(admin): State<Arc<Admin>>) -> Result<Json<api::Restored>, Problem> {
+    Ok(Json(mirror(&admin.gateway.registry.undo_collection().await.map_err(|error| failed(&error))?)))
 }
 
 /// The blobs that are damaged or missing and have not been pushed again.
-async fn damaged(State(admin): State<Arc<Admin>>) -> Result<Json<Value>, Problem> {
+async fn damaged(State(admin): State<Arc<Admin>>) -> Result<Json<api::DamagedBlobs>, Problem> {
     let damaged = admin.gateway.registry.damaged_blobs().await.map_err(|error| failed(&error))?;
-    Ok(Json(json!({ "damaged": damaged })))
+    Ok(Json(api::DamagedBlobs { damaged: mirror(&damaged) }))
 }
 
 /// The registry failed. The reason is logged here.

@@ -5,9 +5,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::join_all;
 use gossamer_wire::{InboxReport, StuckEvent, method};
-use serde_json::{Value, json};
 use tokio::time::timeout;
 
+use crate::api;
 use super::Admin;
 use crate::directory::Instance;
 
@@ -26,11 +26,9 @@ pub(super) async fn ask(admin: &Admin) -> Vec<(Instance, InboxReport)> {
     join_all(reports).await.into_iter().flatten().collect()
 }
 
-pub(super) fn show((instance, report): &(Instance, InboxReport)) -> Value {
-    let stuck = report.stuck.iter().map(|StuckEvent { repository, sequence, attempts, seconds, reason }| {
-        json!({
-            "repository": repository, "sequence": sequence.get(), "attempts": attempts, "seconds": seconds, "reason": reason,
-        })
+pub(super) fn show((instance, report): &(Instance, InboxReport)) -> api::Inbox {
+    let stuck = report.stuck.iter().cloned().map(|StuckEvent { repository, sequence, attempts, seconds, reason }| {
+        api::StuckEvent { repository: repository.to_string(), sequence: sequence.get(), attempts, seconds, reason }
     });
-    json!({ "node": instance.node, "pending": report.pending, "stuck": stuck.collect::<Vec<_>>() })
+    api::Inbox { node: instance.node.to_string(), pending: report.pending, stuck: stuck.collect() }
 }

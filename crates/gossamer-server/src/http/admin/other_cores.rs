@@ -11,7 +11,7 @@ use gossamer_cluster::{Cluster, Refusal, RefusalKind};
 use gossamer_wire::{AdminRequest, AdminResponse, NodeId, Role, method};
 use http::request::Parts;
 use http::{Request, StatusCode};
-use serde_json::Value;
+use serde::de::DeserializeOwned;
 use tokio::time::timeout;
 use tower::ServiceExt as _;
 
@@ -27,15 +27,14 @@ const BODY_BYTES_MAX: usize = 3 << 20;
 struct Relayed;
 
 /// What the other cores have answered.
-#[derive(Debug, Default)]
-pub(super) struct Answers {
-    pub(super) found: Vec<Value>,
+pub(super) struct Answers<T> {
+    pub(super) found: Vec<T>,
     /// The cores that answered neither with 200 nor with 404.
     pub(super) unheard: Vec<NodeId>,
 }
 
 /// Makes the same call at every other core, unless it came from one. The caller must be an administrator.
-pub(super) async fn ask(cluster: &Cluster, head: &Parts) -> Answers {
+pub(super) async fn ask<T: DeserializeOwned>(cluster: &Cluster, head: &Parts) -> Answers<T> {
     let target = head.uri.path_and_query().map(ToString::to_string).unwrap_or_default();
     let request = AdminRequest { method: head.method.to_string(), target }.encode();
     let (view, is_relayed) = (cluster.view(), head.extensions.get::<Relayed>().is_some());
@@ -45,7 +44,7 @@ pub(super) async fn ask(cluster: &Cluster, head: &Parts) -> Answers {
         .filter(|core| !is_relayed && *core != view.me())
         .collect();
     let calls = cores.into_iter().map(|core| call(cluster, core, request.clone()));
-    let mut answers = Answers::default();
+    let mut answers = Answers { found: Vec::new(), unheard: Vec::new() };
     for (core, answer) in join_all(calls.collect::<Vec<_>>()).await {
         match answer.map(|AdminResponse { status, body }| (status, serde_json::from_slice(&body))) {
             Some((200, Ok(found))) => answers.found.push(found),

@@ -4,51 +4,43 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use serde_json::{Value, json};
 
+use crate::api::{self, text, texts};
 use super::Admin;
 use super::conflicts::with_summaries;
 use crate::directory::{Announced, Hint, Plugin, Shelved, Standing};
 
-pub(super) async fn list(State(admin): State<Arc<Admin>>) -> Json<Value> {
+pub(super) async fn list(State(admin): State<Arc<Admin>>) -> Json<api::Plugins> {
     let snapshot = admin.gateway.directory.snapshot();
-    let plugins: Vec<Value> =
-        snapshot.plugins().iter().map(|(name, plugin)| show(name.as_str(), plugin)).collect();
-    Json(json!({
-        "plugins": plugins,
-        "conflicts": with_summaries(snapshot.conflicts()),
-        "route_table": snapshot.digest(),
-    }))
-}
-
-fn show(name: &str, plugin: &Plugin) -> Value {
-    let active = plugin.active.as_ref().map(|active| {
-        json!({
-            "version": active.announcement.version.to_string(),
-            "policy": active.policy_digest,
-            "media_types": active.announcement.media_types,
-            "kinds": active.announcement.kinds,
-            "trusted": active.policy.is_trusted(),
-        })
-    });
-    let instances: Vec<Value> =
-        plugin.announced.iter().map(|(hint, announced)| instance(hint, announced)).collect();
-    let held_back: Vec<Value> = plugin.shelved.iter().map(shelved).collect();
-    json!({ "name": name, "active": active, "instances": instances, "held_back": held_back })
-}
-
-/// A version that is not used for routing, and why.
-pub(super) fn shelved(shelved: &Shelved) -> Value {
-    let Shelved { announcement, reason } = shelved;
-    json!({
-        "version": announcement.version.to_string(),
-        "policy": announcement.policy.digest(),
-        "media_types": announcement.media_types,
-        "reason": reason,
+    Json(api::Plugins {
+        plugins: snapshot.plugins().iter().map(|(name, plugin)| show(name.as_str(), plugin)).collect(),
+        conflicts: with_summaries(snapshot.conflicts()),
+        route_table: snapshot.digest().to_string(),
     })
 }
 
-fn instance(hint: &Hint, announced: &Announced) -> Value {
+fn show(name: &str, plugin: &Plugin) -> api::Plugin {
+    let active = plugin.active.as_ref().map(|active| api::ActiveVersion {
+        version: active.announcement.version.to_string(),
+        policy: active.policy_digest.to_string(),
+        media_types: texts(&active.announcement.media_types),
+        kinds: active.announcement.kinds.clone(),
+        trusted: active.policy.is_trusted(),
+    });
+    let instances = plugin.announced.iter().map(|(hint, announced)| instance(hint, announced)).collect();
+    api::Plugin { name: name.to_owned(), active, instances, held_back: plugin.shelved.iter().map(shelved).collect() }
+}
+
+fn shelved(Shelved { announcement, reason }: &Shelved) -> api::HeldBack {
+    api::HeldBack {
+        version: announcement.version.to_string(),
+        policy: announcement.policy.digest().to_string(),
+        media_types: texts(&announcement.media_types),
+        reason: reason.to_string(),
+    }
+}
+
+fn instance(hint: &Hint, announced: &Announced) -> api::Announcement {
     let (state, attempts, reason) = match &announced.standing {
         Standing::Pulling => ("pulling", None, None),
         Standing::HeldBack(obstacle) => ("held_back", None, Some(obstacle.to_string())),
@@ -58,15 +50,15 @@ fn instance(hint: &Hint, announced: &Announced) -> Value {
         Standing::Refused { reason } => ("refused", None, Some(reason.clone())),
     };
     let announcement = announced.announcement.as_deref();
-    json!({
-        "node": hint.node,
-        "announcement": hint.announcement,
-        "state": state,
-        "attempts": attempts,
-        "reason": reason,
-        "version": announcement.map(|announcement| announcement.version.to_string()),
-        "generation": announcement.map(|announcement| announcement.generation.get()),
-        "service": announcement.map(|announcement| announcement.service),
-        "policy": announcement.map(|announcement| announcement.policy.digest()),
-    })
+    api::Announcement {
+        node: hint.node.to_string(),
+        announcement: hint.announcement.to_string(),
+        state: state.to_owned(),
+        attempts,
+        reason,
+        version: text(announcement.map(|announcement| &announcement.version)),
+        generation: announcement.map(|announcement| announcement.generation.get()),
+        service: text(announcement.map(|announcement| announcement.service)),
+        policy: text(announcement.map(|announcement| announcement.policy.digest())),
+    }
 }

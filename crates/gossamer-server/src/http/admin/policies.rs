@@ -2,20 +2,20 @@
 
 use std::sync::Arc;
 
-use axum::extract::rejection::{JsonRejection, QueryRejection};
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, State};
 use axum::routing::{get, post};
-use axum::{Json, Router};
+use axum::{Extension, Json, Router};
 use gossamer_oci::PluginName;
-use gossamer_policy::rollout::{Canary, Command, Guard, Percent, Plan, Versions};
+use gossamer_policy::rollout::{Canary, Command, Plan, Versions};
 use gossamer_policy::{Difference, Input};
 use http::StatusCode;
 use semver::Version;
-use serde::Deserialize;
-use serde_json::{Value, json};
 use tracing::error;
 
+use crate::api::{self, mirror, text};
 use super::Admin;
+use super::input::{BodyOf, QueryOf, body, field, query};
+use crate::http::logs;
 use super::conflicts::with_summaries;
 use crate::directory::{Active, Held, Plugin, Shelved};
 use crate::http::problem::Problem;
@@ -28,40 +28,6 @@ const COMPARED_MAX: usize = 256;
 /// Differing requests that are returned.
 const SHOWN_MAX: usize = 20;
 
-/// What an operator can request for a plugin's versions.
-#[derive(Debug, Deserialize)]
-#[serde(tag = "command", rename_all = "snake_case")]
-enum Wish {
-    Pin {
-        version: Version,
-    },
-    Unpin,
-    Shadow {
-        version: Version,
-    },
-    Unshadow,
-    Canary {
-        version: Version,
-        percent: Percent,
-        #[serde(default)]
-        guard: Guard,
-    },
-    Promote,
-    Rollback {
-        #[serde(default)]
-        reason: Option<String>,
-    },
-}
-
-/// Two versions to compare.
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Pair {
-    /// Defaults to the active version.
-    from: Option<Version>,
-    to: Version,
-}
-
 pub(super) fn router() -> Router<Arc<Admin>> {
     Router::new()
         .route("/api/v1/policies", get(list))
@@ -70,59 +36,52 @@ pub(super) fn router() -> Router<Arc<Admin>> {
         .route("/api/v1/policies/{plugin}/diff", get(diff))
 }
 
-async fn list(State(admin): State<Arc<Admin>>) -> Json<Value> {
+async fn list(State(admin): State<Arc<Admin>>) -> Json<api::Policies> {
     let snapshot = admin.gateway.directory.snapshot();
     let plans = admin.gateway.trials.plans().table();
-    let policies: Vec<Value> = snapshot
+    let policies = snapshot
         .plugins()
         .iter()
         .map(|(name, plugin)| outline(name, plugin, plans.get(name).unwrap_or(&Plan::default())))
         .collect();
     let overlaps = admin.gateway.directory.overlaps();
-    Json(json!({
-        "policies": policies,
-        "conflicts": with_summaries(snapshot.conflicts()),
-        "overlaps": with_summaries(overlaps.iter()),
-    }))
+    Json(api::Policies { policies, conflicts: with_summaries(snapshot.conflicts()), overlaps: with_summaries(overlaps.iter()) })
 }
 
 /// One plugin: its versions with their sources, its plan, the counts of its canary's guard, differing decisions of its
 /// shadows, and conflicting plugins.
-async fn show(State(admin): State<Arc<Admin>>, Path(name): Path<String>) -> Result<Json<Value>, Problem> {
+async fn show(State(admin): State<Arc<Admin>>, Path(name): Path<String>) -> Result<Json<api::PolicyDetails>, Problem> {
     let snapshot = admin.gateway.directory.snapshot();
     let (name, plugin) = known(snapshot.plugins(), &name)?;
     let trials = &admin.gateway.trials;
     let plan = trials.plans().table().get(name).cloned().unwrap_or_default();
-    let mut shown = outline(name, plugin, &plan);
-    if let Value::Object(fields) = &mut shown {
-        let guard = trials.plans().tallies(name);
-        let guard = guard.map(|(canary, active)| json!({ "canary": canary, "active": active }));
-        fields.insert("guard".to_owned(), guard.unwrap_or(Value::Null));
-        fields.insert("shadows".to_owned(), trials.shadows().differences(name));
-        fields.insert("sources".to_owned(), plugin.versions.values().map(source).collect());
-        let overlaps = admin.gateway.directory.overlaps();
-        let concerned = overlaps.iter().filter(|overlap| overlap.concerns(name));
-        fields.insert("overlaps".to_owned(), json!(with_summaries(concerned)));
-    }
-    Ok(Json(shown))
+    let overlaps = admin.gateway.directory.overlaps();
+    Ok(Json(api::PolicyDetails {
+        policy: outline(name, plugin, &plan),
+        guard: trials.plans().tallies(name).map(|(canary, active)| api::Tallies { canary: mirror(&canary), active: mirror(&active) }),
+        shadows: mirror(&trials.shadows().differences(name)),
+        sources: plugin.versions.values().map(source).collect(),
+        overlaps: with_summaries(overlaps.iter().filter(|overlap| overlap.concerns(name))),
+    }))
 }
 
 /// Carries out an operator's request. The plan is in force and on disk when this returns.
 async fn ask(
     State(admin): State<Arc<Admin>>,
     Path(name): Path<String>,
-    wish: Result<Json<Wish>, JsonRejection>,
-) -> Result<Json<Value>, Problem> {
-    let Json(wish) = wish.map_err(|error| Problem::new(StatusCode::BAD_REQUEST, error.body_text()))?;
+    wish: BodyOf<api::PolicyCommand>,
+) -> Result<(Extension<logs::Change>, Json<api::Planned>), Problem> {
+    let wish = body(wish)?;
+    let (change, command) = (logs::Change::of(&wish), command(wish)?);
     let snapshot = admin.gateway.directory.snapshot();
     let (name, plugin) = known(snapshot.plugins(), &name)?;
     let versions = Versions {
         active: plugin.active.as_ref().map(|active| active.announcement.version.clone()),
         admitted: plugin.versions.keys().cloned().collect(),
     };
-    let asked = admin.gateway.trials.plans().ask(name.clone(), wish.into(), versions).await;
+    let asked = admin.gateway.trials.plans().ask(name.clone(), command, versions).await;
     match asked {
-        Ok(plan) => Ok(Json(json!({ "name": name, "plan": plan }))),
+        Ok(plan) => Ok((Extension(change), Json(api::Planned { name: name.to_string(), plan: mirror(&plan) }))),
         Err(AskError::Unwanted(unwanted)) => Err(Problem::new(StatusCode::CONFLICT, unwanted.to_string())),
         Err(error @ AskError::Kept(_)) => {
             error!(%name, error = %Chain(&error), "A plan is in force but not stored, so a restart loses it");
@@ -135,10 +94,10 @@ async fn ask(
 async fn diff(
     State(admin): State<Arc<Admin>>,
     Path(name): Path<String>,
-    pair: Result<Query<Pair>, QueryRejection>,
-) -> Result<Json<Value>, Problem> {
-    let Query(Pair { from, to }) =
-        pair.map_err(|error| Problem::new(StatusCode::BAD_REQUEST, error.body_text()))?;
+    pair: QueryOf<api::DiffQuery>,
+) -> Result<Json<api::Diff>, Problem> {
+    let pair = query(pair)?;
+    let (from, to): (Option<Version>, Version) = (field("from", &pair.from)?, field("to", &pair.to)?);
     let snapshot = admin.gateway.directory.snapshot();
     let (name, plugin) = known(snapshot.plugins(), &name)?;
     let version = |version: &Version| {
@@ -161,14 +120,7 @@ async fn diff(
     let (compared, mut differences) = compare(&admin, name, from, to).await;
     let different = differences.len();
     differences.truncate(SHOWN_MAX);
-    Ok(Json(json!({
-        "name": name,
-        "from": source(from),
-        "to": source(to),
-        "requests": compared,
-        "different": different,
-        "differences": differences,
-    })))
+    Ok(Json(api::Diff { name: name.to_string(), from: source(from), to: source(to), requests: compared, different, differences: mirror(&differences) }))
 }
 
 /// Decides recent requests again with both versions. Denials come first.
@@ -200,58 +152,54 @@ fn known<'a>(
         .ok_or_else(|| Problem::new(StatusCode::NOT_FOUND, format!("this core knows no plugin {name}")))
 }
 
-fn outline(name: &PluginName, plugin: &Plugin, plan: &Plan) -> Value {
-    let active = plugin.active.as_ref().map(|active| active.announcement.version.to_string());
-    let versions: Vec<Value> = plugin.versions.values().map(version).collect();
-    let shelved: Vec<Value> = plugin.shelved.iter().map(|shelved| not_routed(plugin, shelved)).collect();
-    json!({ "name": name, "active": active, "plan": plan, "versions": versions, "not_routed": shelved })
+fn outline(name: &PluginName, plugin: &Plugin, plan: &Plan) -> api::Policy {
+    api::Policy {
+        name: name.to_string(),
+        active: text(plugin.active.as_ref().map(|active| &active.announcement.version)),
+        plan: mirror(plan),
+        versions: plugin.versions.values().map(version).collect(),
+        not_routed: plugin.shelved.iter().map(|shelved| not_routed(plugin, shelved)).collect(),
+    }
 }
 
 /// A version that was refused, or held back because another plugin holds one of its media types.
-fn not_routed(plugin: &Plugin, shelved: &Shelved) -> Value {
+fn not_routed(plugin: &Plugin, shelved: &Shelved) -> api::NotRouted {
     let Shelved { announcement, reason } = shelved;
     let held = plugin.held.iter().find(|held| held.active.announcement == *announcement);
-    let obstacle = held
-        .map(|Held { obstacle, .. }| json!({ "media_type": obstacle.media_type, "holder": obstacle.holder }));
-    json!({
-        "version": announcement.version.to_string(),
-        "policy": announcement.policy.digest(),
-        "standing": if held.is_some() { "held_back" } else { "not_routed" },
-        "reason": reason,
-        "obstacle": obstacle,
-    })
-}
-
-fn version(active: &Active) -> Value {
-    json!({
-        "version": active.announcement.version.to_string(),
-        "policy": active.policy_digest,
-        "trusted": active.policy.is_trusted(),
-        "quarantined_s": active.policy.quarantined().map(|left| left.as_secs()),
-    })
-}
-
-fn source(active: &Active) -> Value {
-    json!({
-        "version": active.announcement.version.to_string(),
-        "policy": active.policy_digest,
-        "module": active.announcement.policy.module,
-        "data": active.announcement.policy.data,
-    })
-}
-
-impl From<Wish> for Command {
-    fn from(wish: Wish) -> Self {
-        match wish {
-            Wish::Pin { version } => Self::Pin(version),
-            Wish::Unpin => Self::Unpin,
-            Wish::Shadow { version } => Self::Shadow(version),
-            Wish::Unshadow => Self::Unshadow,
-            Wish::Canary { version, percent, guard } => Self::Canary(Canary { version, percent, guard }),
-            Wish::Promote => Self::Promote,
-            Wish::Rollback { reason } => {
-                Self::Rollback { reason: reason.unwrap_or_else(|| "an operator asked for it".to_owned()) }
-            }
-        }
+    api::NotRouted {
+        version: announcement.version.to_string(),
+        policy: announcement.policy.digest().to_string(),
+        standing: if held.is_some() { "held_back" } else { "not_routed" }.to_owned(),
+        reason: reason.to_string(),
+        obstacle: held.map(|Held { obstacle, .. }| api::Obstacle { media_type: obstacle.media_type.to_string(), holder: obstacle.holder.to_string() }),
     }
+}
+
+fn version(active: &Active) -> api::PolicyVersion {
+    api::PolicyVersion {
+        version: active.announcement.version.to_string(),
+        policy: active.policy_digest.to_string(),
+        trusted: active.policy.is_trusted(),
+        quarantined_s: active.policy.quarantined().map(|left| left.as_secs()),
+    }
+}
+
+fn source(active: &Active) -> api::Source {
+    let gossamer_wire::Policy { module, data } = active.announcement.policy.clone();
+    api::Source { version: active.announcement.version.to_string(), policy: active.policy_digest.to_string(), module, data }
+}
+
+fn command(wish: api::PolicyCommand) -> Result<Command, Problem> {
+    use api::PolicyCommand as Wish;
+    Ok(match wish {
+        Wish::Pin { version } => Command::Pin(field("version", &version)?),
+        Wish::Unpin => Command::Unpin,
+        Wish::Shadow { version } => Command::Shadow(field("version", &version)?),
+        Wish::Unshadow => Command::Unshadow,
+        Wish::Canary { version, percent, guard } => {
+            Command::Canary(Canary { version: field("version", &version)?, percent: field("percent", &percent)?, guard: field("guard", &guard)? })
+        }
+        Wish::Promote => Command::Promote,
+        Wish::Rollback { reason } => Command::Rollback { reason: reason.unwrap_or_else(|| "an operator asked for it".to_owned()) },
+    })
 }

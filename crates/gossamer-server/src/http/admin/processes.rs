@@ -8,16 +8,16 @@ use axum::extract::State;
 use bytes::Bytes;
 use gossamer_cluster::{CallError, Cluster, Member};
 use gossamer_wire::{AgentAnnouncement, DriverReport, Process, Processes, Role, method};
-use serde_json::{Value, json};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
+use crate::api::{self, text, texts};
 use super::Admin;
 
 /// How long an agent may take to respond. It has the data in memory.
 const ANSWER_MAX: Duration = Duration::from_secs(3);
 
-pub(super) async fn list(State(admin): State<Arc<Admin>>) -> Json<Value> {
+pub(super) async fn list(State(admin): State<Arc<Admin>>) -> Json<api::Agents> {
     let announced = admin.agents.announced();
     let mut asked = JoinSet::new();
     for member in admin.cluster.view().having(&Role::Agent) {
@@ -28,7 +28,7 @@ pub(super) async fn list(State(admin): State<Arc<Admin>>) -> Json<Value> {
     let agents = answers
         .into_iter()
         .map(|(member, answer)| agent(&member, announced.get(&member.node).map(Arc::as_ref), answer));
-    Json(json!({ "agents": agents.collect::<Vec<_>>() }))
+    Json(api::Agents { agents: agents.collect() })
 }
 
 async fn ask(cluster: Cluster, agent: Arc<Member>) -> (Arc<Member>, Result<Processes, String>) {
@@ -43,23 +43,23 @@ async fn ask(cluster: Cluster, agent: Arc<Member>) -> (Arc<Member>, Result<Proce
 }
 
 /// What an agent has announced is included even if it does not respond.
-fn agent(member: &Member, announced: Option<&AgentAnnouncement>, answer: Result<Processes, String>) -> Value {
+fn agent(member: &Member, announced: Option<&AgentAnnouncement>, answer: Result<Processes, String>) -> api::Agent {
     let version = member.record.as_ref().and_then(|record| record.version.as_ref());
     let (processes, reason) = match answer {
         Ok(Processes { processes }) => (Some(processes.into_iter().map(process).collect::<Vec<_>>()), None),
         Err(reason) => (None, Some(reason)),
     };
-    json!({
-        "node": member.node,
-        "version": version.map(ToString::to_string),
-        "kinds": announced.map(|announced| &announced.kinds),
-        "drivers": announced.map(|announced| announced.drivers.iter().map(driver).collect::<Vec<_>>()),
-        "processes": processes,
-        "reason": reason,
-    })
+    api::Agent {
+        node: member.node.to_string(),
+        version: text(version),
+        kinds: announced.map(|announced| texts(&announced.kinds)),
+        drivers: announced.map(|announced| announced.drivers.iter().map(driver).collect()),
+        processes,
+        reason,
+    }
 }
 
-fn process(process: Process) -> Value {
+fn process(process: Process) -> api::Process {
     let Process {
         name,
         instance,
@@ -74,14 +74,11 @@ fn process(process: Process) -> Value {
         memory_bytes,
         cpu_percent,
     } = process;
-    json!({
-        "name": name, "instance": instance, "state": state, "reason": reason, "failures": failures,
-        "driver": driver, "plugin": plugin, "node": node, "pid": pid, "running_seconds": running.as_secs(),
-        "memory_bytes": memory_bytes, "cpu_percent": cpu_percent,
-    })
+    let (plugin, node, running_seconds) = (text(plugin), text(node), running.as_secs());
+    api::Process { name, instance, state, reason, failures, driver, plugin, node, pid, running_seconds, memory_bytes, cpu_percent }
 }
 
-fn driver(driver: &DriverReport) -> Value {
-    let DriverReport { name, health, description, attributes } = driver;
-    json!({ "name": name, "health": health, "description": description, "attributes": attributes })
+fn driver(driver: &DriverReport) -> api::Driver {
+    let DriverReport { name, health, description, attributes } = driver.clone();
+    api::Driver { name, health, description, attributes }
 }

@@ -11,9 +11,9 @@ use gossamer_oci::RepositoryName;
 use gossamer_registry::{Author, Error};
 use http::header::ALLOW;
 use http::{HeaderMap, StatusCode};
-use serde_json::json;
 use tracing::error;
 
+use crate::api;
 use super::Admin;
 use crate::access::Principal;
 use crate::http::problem::Problem;
@@ -45,7 +45,7 @@ async fn remove(
     match admin.gateway.registry.delete_repository(&repository, author).await {
         Ok(sequence) => {
             let sequence = sequence.map(gossamer_events::Sequence::get);
-            (StatusCode::ACCEPTED, axum::Json(json!({ "repository": repository, "sequence": sequence })))
+            (StatusCode::ACCEPTED, axum::Json(api::DeletedRepository { repository: name, sequence }))
                 .into_response()
         }
         Err(Error::NameUnknown(_)) => {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::Json;
+use axum::{Extension, Json};
 use axum::body::Bytes;
 use axum::extract::{Path, State};
 use gossamer_identity::{OpenToken, TokenId, Uses};
@@ -12,11 +12,12 @@ use gossamer_oci::PluginName;
 use gossamer_wire::Role;
 use http::StatusCode;
 use http::request::Parts;
-use serde::Deserialize;
-use serde_json::{Value, json};
 use tracing::error;
 
+use crate::api::{self, text, texts};
 use super::Admin;
+use super::input::field;
+use crate::http::logs::Change;
 use super::other_cores::{self, Answers};
 use crate::http::problem::Problem;
 use crate::issuer::TokenError;
@@ -31,41 +32,14 @@ const STANDING_DAYS_MAX: u64 = 366;
 /// The default suits a token that is created by hand and used at once.
 const TTL_SECONDS_DEFAULT: u64 = 15 * 60;
 
-/// The kind of node that may join with the token.
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Wanted {
-    /// The node may join as an instance of this plugin.
-    plugin: Option<PluginName>,
-    /// The node may join as a core. Excludes `plugin`.
-    #[serde(default)]
-    core: bool,
-    /// The node may join as an agent whose processes join as these plugins. A name that ends in `*` is a prefix.
-    /// Excludes `plugin`.
-    agent: Option<Vec<String>>,
-    /// The media types that the plugin may claim. One that ends in `*` is a prefix.
-    #[serde(default)]
-    media_types: Vec<String>,
-    #[serde(default = "ttl_default")]
-    ttl_seconds: u64,
-    /// How many nodes may join: a number, or `"unlimited"`. By default one.
-    uses: Option<Value>,
-    /// Leaves out the DNS names of the cores, which nodes of 0.1.0 cannot read.
-    #[serde(default)]
-    no_names: bool,
-}
-
-fn ttl_default() -> u64 {
-    TTL_SECONDS_DEFAULT
-}
-
 pub(super) async fn create(
     State(admin): State<Arc<Admin>>,
     body: Bytes,
-) -> Result<(StatusCode, Json<Value>), Problem> {
+) -> Result<(StatusCode, Extension<Change>, Json<api::CreatedToken>), Problem> {
     let refuse = |detail: String| Problem::new(StatusCode::BAD_REQUEST, detail);
-    let Wanted { plugin, core, agent, media_types, ttl_seconds, uses, no_names } =
+    let api::NewToken { plugin, core, agent, media_types, ttl_seconds, uses, no_names } =
         serde_json::from_slice(&body).map_err(|error| refuse(error.to_string()))?;
+    let (plugin, ttl_seconds): (Option<PluginName>, _) = (field("plugin", &plugin)?, ttl_seconds.unwrap_or(TTL_SECONDS_DEFAULT));
     let role = match (plugin.clone(), core, &agent) {
         (Some(plugin), false, None) => Role::Plugin(plugin),
         (None, true, None) => Role::Core,
@@ -81,34 +55,27 @@ pub(super) async fn create(
         )));
     }
     let grant = tokens::grant(role.clone(), &agent.unwrap_or_default(), &media_types).map_err(refuse)?;
-    let terms = Terms { ttl: Duration::from_secs(ttl_seconds), uses, has_names: !no_names };
+    let terms = Terms { ttl: Duration::from_secs(ttl_seconds), uses, has_names: no_names != Some(true) };
     let token = admin.issuer.create_token_with(admin.issuer.completed(grant), terms).await;
     let token = token.map_err(|error| refusal(&error))?;
-    let answer = json!({
-        "token": token.reveal(),
-        "id": token.id().to_string(),
-        "plugin": plugin,
-        "role": role.to_string(),
-        "ttl_seconds": ttl_seconds,
-        "uses": write_uses(uses),
-    });
-    Ok((StatusCode::CREATED, Json(answer)))
+    let change = Change(format!("token {} for {role}", token.id()));
+    let (token, id, plugin, role) = (token.reveal(), token.id().to_string(), text(plugin), role.to_string());
+    Ok((StatusCode::CREATED, Extension(change), Json(api::CreatedToken { token, id, plugin, role, ttl_seconds, uses: Some(write_uses(uses)) })))
 }
 
 /// The tokens of all cores that still let a node in, without their secrets.
-pub(super) async fn list(State(admin): State<Arc<Admin>>, head: Parts) -> Json<Value> {
-    let Answers { found, unheard } = other_cores::ask(&admin.cluster, &head).await;
+pub(super) async fn list(State(admin): State<Arc<Admin>>, head: Parts) -> Json<api::Tokens> {
+    let Answers { found, unheard } = other_cores::ask::<api::Tokens>(&admin.cluster, &head).await;
     let own = admin.issuer.tokens().await;
-    let others = found.iter().filter_map(|answer| answer.get("tokens")?.as_array()).flatten().cloned();
-    let tokens: Vec<_> = own.iter().map(show).chain(others).collect();
-    Json(json!({ "tokens": tokens, "unheard": unheard }))
+    let tokens = own.iter().map(show).chain(found.into_iter().flat_map(|answer| answer.tokens)).collect();
+    Json(api::Tokens { tokens, unheard: texts(unheard) })
 }
 
 pub(super) async fn revoke(
     State(admin): State<Arc<Admin>>,
     Path(id): Path<String>,
     head: Parts,
-) -> Result<Json<Value>, Problem> {
+) -> Result<Json<api::Revoked>, Problem> {
     // Not repeated in the answer: it may be the token itself.
     let no_id =
         |_| Problem::new(StatusCode::BAD_REQUEST, "this is not the id of a token; see `gossamer token list`");
@@ -117,7 +84,7 @@ pub(super) async fn revoke(
         (id.maker(), || Problem::new(StatusCode::NOT_FOUND, format!("no core knows the token {id}")));
     if maker == admin.cluster.node() {
         let is_known = admin.issuer.revoke(id).await.map_err(|error| refusal(&error))?;
-        return is_known.then(|| Json(json!({ "revoked": id.to_string() }))).ok_or_else(unknown);
+        return is_known.then(|| Json(api::Revoked { revoked: id.to_string() })).ok_or_else(unknown);
     }
     let Answers { mut found, unheard } = other_cores::ask(&admin.cluster, &head).await;
     if found.is_empty() && (unheard.contains(&maker) || admin.cluster.view().get(maker).is_none()) {
@@ -129,27 +96,28 @@ pub(super) async fn revoke(
     found.pop().map(Json).ok_or_else(unknown)
 }
 
-fn show(token: &OpenToken) -> Value {
-    json!({
-        "id": token.id.to_string(),
-        "role": token.grant.role.to_string(),
-        "grants": token.grant.media_types.iter().map(ToString::to_string).collect::<Vec<_>>(),
-        "uses": write_uses(token.uses),
-        "used": token.used,
-        "expires": token.expires.unix_timestamp(),
-    })
+fn show(token: &OpenToken) -> api::Token {
+    api::Token {
+        id: token.id.to_string(),
+        role: token.grant.role.to_string(),
+        grants: texts(&token.grant.media_types),
+        uses: Some(write_uses(token.uses)),
+        used: token.used,
+        expires: token.expires.unix_timestamp(),
+    }
 }
 
-fn read_uses(uses: &Value) -> Option<Uses> {
-    let number =
-        uses.as_u64().and_then(|number| number.try_into().ok()).filter(|uses| (1..=USES_MAX).contains(uses));
-    number.map(Uses::Limited).or((uses == "unlimited").then_some(Uses::Unlimited))
-}
-
-fn write_uses(uses: Uses) -> Value {
+fn read_uses(uses: &api::Uses) -> Option<Uses> {
     match uses {
-        Uses::Limited(uses) => uses.into(),
-        Uses::Unlimited => "unlimited".into(),
+        api::Uses::Number(number) => u16::try_from(*number).ok().filter(|uses| (1..=USES_MAX).contains(uses)).map(Uses::Limited),
+        api::Uses::Word(word) => (word == "unlimited").then_some(Uses::Unlimited),
+    }
+}
+
+fn write_uses(uses: Uses) -> api::Uses {
+    match uses {
+        Uses::Limited(uses) => api::Uses::Number(uses.into()),
+        Uses::Unlimited => api::Uses::Word("unlimited".to_owned()),
     }
 }
 

@@ -5,8 +5,8 @@ use gossamer_policy::{
     BodyOutcome, BodyVerdict, Decision, Explanation, Request, RouteTable, Selection, WhyNot,
 };
 use http::StatusCode;
-use serde_json::{Value, json};
 
+use crate::api::{self, mirror};
 use super::explain::{asked, because};
 use crate::decisions::Record;
 use crate::directory::{Snapshot, Standing, media_types};
@@ -23,7 +23,7 @@ pub(super) fn why_not(
     record: &Record,
     plugin: &PluginName,
     explanation: Option<&Explanation>,
-) -> Value {
+) -> api::WhyNot {
     let now = snapshot.table();
     let table = record.routes.as_ref().unwrap_or(&now);
     let is_chosen = record.selected.as_ref().is_some_and(|chosen| chosen.plugin == *plugin);
@@ -46,21 +46,21 @@ pub(super) fn why_not(
         }
     }
     let failed = conditions.iter().find(|condition| condition.outcome.is_err()).map(Condition::shown);
-    json!({
-        "plugin": plugin,
-        "first_failed": failed,
-        "conditions": conditions.iter().map(Condition::shown).collect::<Vec<_>>(),
-        "versions": versions(table, plugin),
-        "bodies": explanation.map(|explanation| &explanation.bodies),
-    })
+    api::WhyNot {
+        plugin: plugin.to_string(),
+        first_failed: failed,
+        conditions: conditions.iter().map(Condition::shown).collect(),
+        versions: versions(table, plugin),
+        bodies: explanation.map(|explanation| mirror(&explanation.bodies)),
+    }
 }
 
 // === impl Condition ===
 
 impl Condition {
-    fn shown(&self) -> Value {
+    fn shown(&self) -> api::Condition {
         let (Ok(because) | Err(because)) = &self.outcome;
-        json!({ "condition": self.name, "held": self.outcome.is_ok(), "because": because })
+        api::Condition { condition: self.name.to_owned(), held: self.outcome.is_ok(), because: because.clone() }
     }
 }
 
@@ -186,14 +186,8 @@ fn answered(record: &Record) -> Condition {
 }
 
 /// The announced versions that are not active.
-fn versions(table: &RouteTable, plugin: &PluginName) -> Vec<Value> {
+fn versions(table: &RouteTable, plugin: &PluginName) -> Vec<api::OtherVersion> {
     let others = table.passed_over().iter().filter(|other| other.route.plugin == *plugin);
-    let shown = others.map(|other| {
-        json!({
-            "version": other.route.version.to_string(),
-            "policy": other.route.policy,
-            "because": because(&other.why),
-        })
-    });
+    let shown = others.map(|other| api::OtherVersion { version: other.route.version.to_string(), policy: other.route.policy.to_string(), because: because(&other.why) });
     shown.collect()
 }

@@ -1,9 +1,9 @@
 //! `gossamer events dead`: events that a plugin or sink rejected.
 
-use reqwest::Method;
-use serde_json::{Value, json};
+use gossamer_server::api::{self, ChosenLetters, Dropped, Letter, LettersQuery, Redriven};
+use reqwest::{Method, RequestBuilder};
 
-use super::{items, second, text, which_query};
+use super::second;
 use crate::api::Api;
 use crate::cli::{Dead, Letters, Output};
 use crate::print;
@@ -11,41 +11,28 @@ use crate::print;
 pub(super) async fn run(command: Dead, api: &Api, output: Output) -> anyhow::Result<()> {
     match command {
         Dead::List { which, limit } => {
-            let mut query = which_query(&which);
-            query.push(("limit", limit.to_string()));
-            let request = api.request(Method::GET, "/api/v1/events/dead").query(&query);
-            let answer: Value = api.send(request).await?.json().await?;
-            if output == Output::Json {
-                return print::json(&answer);
-            }
-            let row = |letter: &Value| {
-                let [whose, sequence, repository, cause, attempts, since, reason] =
-                    ["subscriber", "sequence", "repository", "cause", "attempts", "since", "reason"]
-                        .map(|key| text(letter, key));
-                [whose, sequence, repository, cause, attempts, second(&since), reason]
-            };
-            let rows: Vec<_> = items(&answer, "letters").map(row).collect();
-            print::table(["FOR", "SEQUENCE", "REPOSITORY", "CAUSE", "ATTEMPTS", "SINCE", "REASON"], &rows);
-            if answer.get("next").is_some_and(|next| !next.is_null()) {
-                println!("There are more: select a plugin or repository, or raise --limit.");
-            }
-            Ok(())
+            let mut query = LettersQuery::default();
+            (query.subscriber, query.repository, query.limit) = (which.plugin, which.repository, Some(limit));
+            api.call(api.request(Method::GET, "/api/v1/events/dead").query(&query)).await?.print(output, list)
         }
-        Dead::Redrive(letters) => act("redrive", "redriven", letters, api, output).await,
-        Dead::Drop(letters) => act("drop", "dropped", letters, api, output).await,
+        Dead::Redrive(letters) => api.call(request(api, "redrive", letters)).await?.print(output, |done: &Redriven| println!("{} dead letters redriven", done.redriven)),
+        Dead::Drop(letters) => api.call(request(api, "drop", letters)).await?.print(output, |done: &Dropped| println!("{} dead letters dropped", done.dropped)),
     }
 }
 
-async fn act(verb: &str, done: &str, letters: Letters, api: &Api, output: Output) -> anyhow::Result<()> {
-    let Letters { plugin, all, repository, sequence } = letters;
-    let body = json!({ "subscriber": plugin, "all": all, "repository": repository, "sequence": sequence });
-    let request = api.request(Method::POST, &format!("/api/v1/events/dead/{verb}")).json(&body);
-    let answer: Value = api.send(request).await?.json().await?;
-    match output {
-        Output::Json => print::json(&answer),
-        Output::Text => {
-            println!("{} dead letters {done}", text(&answer, done));
-            Ok(())
-        }
+fn list(answer: &api::Letters) {
+    let row = |Letter { subscriber, sequence, repository, cause, attempts, since, reason, .. }| {
+        [subscriber, sequence.to_string(), repository, cause, attempts.to_string(), second(&since), reason]
+    };
+    let rows: Vec<_> = answer.letters.iter().cloned().map(row).collect();
+    print::table(["FOR", "SEQUENCE", "REPOSITORY", "CAUSE", "ATTEMPTS", "SINCE", "REASON"], &rows);
+    if answer.next.is_some() {
+        println!("There are more: select a plugin or repository, or raise --limit.");
     }
+}
+
+fn request(api: &Api, verb: &str, Letters { plugin, all, repository, sequence }: Letters) -> RequestBuilder {
+    let mut chosen = ChosenLetters::default();
+    (chosen.subscriber, chosen.all, chosen.repository, chosen.sequence) = (plugin, all, repository, sequence);
+    api.request(Method::POST, &format!("/api/v1/events/dead/{verb}")).json(&chosen)
 }

@@ -3,11 +3,11 @@
 use std::io::{self, Write as _};
 use std::time::Duration;
 
+use gossamer_server::api::{Event, TailQuery};
 use reqwest::{Method, Response};
-use serde_json::Value;
 use tokio::time::{sleep, timeout};
 
-use super::{row, which_query};
+use super::row;
 use crate::api::Api;
 use crate::cli::{EventsTail, Output};
 
@@ -72,12 +72,9 @@ pub(super) async fn run(options: EventsTail, api: &Api, output: Output) -> anyho
 
 impl Tail {
     async fn open(&mut self, api: &Api) -> anyhow::Result<Response> {
-        let mut query = which_query(&self.options.which);
-        match (self.after, &self.options.since) {
-            (Some(after), _) => query.push(("after", after.to_string())),
-            (None, Some(since)) => query.push(("since", since.clone())),
-            (None, None) => {}
-        }
+        let (mut query, which) = (TailQuery::default(), &self.options.which);
+        (query.subscriber, query.repository) = (which.plugin.clone(), which.repository.clone());
+        (query.after, query.since) = (self.after, self.options.since.clone().filter(|_| self.after.is_none()));
         let request = api.request(Method::GET, "/api/v1/events/tail").query(&query);
         let answer = api.send(request.header(SEEN, self.seen.join(","))).await?;
         let header = |name| answer.headers().get(name).and_then(|value| value.to_str().ok());
@@ -94,7 +91,7 @@ impl Tail {
             pending.extend_from_slice(&chunk);
             while let Some(end) = pending.iter().position(|byte| *byte == b'\n') {
                 let line: Vec<u8> = pending.drain(..=end).collect();
-                if let Ok(event) = serde_json::from_slice::<Value>(&line)
+                if let Ok(event) = serde_json::from_slice::<Event>(&line)
                     && !self.print(&event)?
                 {
                     return Ok(End::Done);
@@ -118,12 +115,10 @@ impl Tail {
     }
 
     /// Records an event as printed.
-    fn pass(&mut self, event: &Value) {
-        if let Some(sequence) = event.get("sequence").and_then(Value::as_u64) {
-            self.continue_after(sequence.saturating_sub(1));
-            self.after = Some(sequence);
-        }
-        if let Some(id) = event.get("id").and_then(Value::as_str)
+    fn pass(&mut self, event: &Event) {
+        self.continue_after(event.sequence.saturating_sub(1));
+        self.after = Some(event.sequence);
+        if let Some(id) = &event.id
             && let Some((timeline, _)) = id.split_once('-')
         {
             self.seen.retain(|known| !known.starts_with(timeline));
@@ -133,7 +128,7 @@ impl Tail {
     }
 
     /// Prints one event. Returns whether to continue.
-    fn print(&mut self, event: &Value) -> anyhow::Result<bool> {
+    fn print(&mut self, event: &Event) -> anyhow::Result<bool> {
         let line = match self.output {
             Output::Json => serde_json::to_string(event)?,
             Output::Text => {

@@ -1,9 +1,9 @@
 //! `gossamer events verify`: verifies the checksum of every event in the log.
 
+use gossamer_server::api::{Damage, Gap, Verified, VerifyEvents};
 use reqwest::Method;
-use serde_json::{Value, json};
+use serde_json::json;
 
-use super::{items, text};
 use crate::api::Api;
 use crate::cli::Output;
 use crate::exit::{Class, Failure};
@@ -12,24 +12,19 @@ use crate::print;
 /// What was found so far. The core checks a part of the log per request.
 #[derive(Default)]
 struct Findings {
-    checked: u64,
-    damaged: Vec<Value>,
-    gaps: Vec<Value>,
+    checked: usize,
+    damaged: Vec<Damage>,
+    gaps: Vec<Gap>,
 }
 
 pub(super) async fn run(after: Option<u64>, api: &Api, output: Output) -> anyhow::Result<()> {
-    let mut after = after.unwrap_or_default();
-    let mut findings = Findings::default();
-    loop {
-        let request = api.request(Method::POST, "/api/v1/events/verify").json(&json!({ "after": after }));
-        let answer: Value = api.send(request).await?.json().await?;
-        findings.checked += answer.get("checked").and_then(Value::as_u64).unwrap_or_default();
-        findings.damaged.extend(items(&answer, "damaged").cloned());
-        findings.gaps = items(&answer, "gaps").cloned().collect();
-        match answer.get("next").and_then(Value::as_u64) {
-            Some(next) => after = next,
-            None => break,
-        }
+    let (mut next, mut body, mut findings) = (Some(after.unwrap_or_default()), VerifyEvents::default(), Findings::default());
+    while let Some(after) = next {
+        body.after = after;
+        let answer = api.call::<Verified>(api.request(Method::POST, "/api/v1/events/verify").json(&body)).await?.typed;
+        findings.checked += answer.checked;
+        findings.damaged.extend(answer.damaged);
+        (findings.gaps, next) = (answer.gaps, answer.next);
     }
     report(&findings, output)
 }
@@ -41,10 +36,9 @@ fn report(findings: &Findings, output: Output) -> anyhow::Result<()> {
         Output::Text => {
             println!("{checked} events checked, {} damaged", damaged.len());
             for one in damaged {
-                println!("event {}: {}", text(one, "sequence"), text(one, "reason"));
+                println!("event {}: {}", one.sequence, one.reason);
             }
-            for gap in gaps {
-                let [first, last, whose] = ["first", "last", "subscriber"].map(|key| text(gap, key));
+            for Gap { first, last, subscriber: whose, .. } in gaps {
                 println!("events {first} to {last} were dropped before {whose} received them");
             }
         }

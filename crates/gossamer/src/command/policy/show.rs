@@ -3,146 +3,89 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use serde_json::Value;
+use gossamer_server::api::{Diff, Difference, NotRouted, Plan, Policies, Policy, PolicyDetails, RuleValue, Shadow, Tally};
 
-use super::super::answer::{items, sentence, text};
+use super::super::answer::cell;
 use super::super::conflicts;
 
 /// One line per plugin.
-pub(super) fn list(answer: &Value) -> String {
+pub(super) fn list(answer: &Policies) -> String {
     let mut page = String::new();
-    for policy in items(answer, "policies") {
-        let versions: Vec<String> =
-            items(policy, "versions").map(|version| text(version, "version")).collect();
-        let _ = writeln!(
-            page,
-            "{}: active {}, admitted {}",
-            text(policy, "name"),
-            or_none(text(policy, "active")),
-            or_none(versions.join(", "))
-        );
-        page.push_str(&plan(policy.get("plan").unwrap_or(&Value::Null)));
-        not_routed(policy, &mut page);
+    for policy in &answer.policies {
+        let versions: Vec<_> = policy.versions.iter().map(|version| version.version.as_str()).collect();
+        let _ = writeln!(page, "{}: active {}, admitted {}", policy.name, or_none(cell(&policy.active)), or_none(versions.join(", ")));
+        rollout(policy, &mut page);
     }
-    page.push_str(&conflicts::describe(answer));
-    page
+    page + &conflicts::describe(answer.conflicts.iter().chain(&answer.overlaps))
 }
 
-pub(super) fn plugin(answer: &Value) -> String {
-    let mut page = format!("{}: active {}\n", text(answer, "name"), or_none(text(answer, "active")));
-    for version in items(answer, "versions") {
-        let _ =
-            writeln!(page, "  version {} with policy {}", text(version, "version"), text(version, "policy"));
+pub(super) fn plugin(PolicyDetails { policy, guard, shadows, overlaps, .. }: &PolicyDetails) -> String {
+    let mut page = format!("{}: active {}\n", policy.name, or_none(cell(&policy.active)));
+    for version in &policy.versions {
+        let _ = writeln!(page, "  version {} with policy {}", version.version, version.policy);
     }
-    page.push_str(&plan(answer.get("plan").unwrap_or(&Value::Null)));
-    not_routed(answer, &mut page);
-    for who in ["canary", "active"] {
-        if let Some(tally) = answer.get("guard").and_then(|guard| guard.get(who)) {
-            let _ = writeln!(
-                page,
-                "  {who}: {} requests, {} failed evaluations, {} 5xx responses",
-                text(tally, "requests"),
-                text(tally, "evaluation_failures"),
-                text(tally, "server_errors")
-            );
+    rollout(policy, &mut page);
+    for (who, tally) in guard.iter().flat_map(|guard| [("canary", &guard.canary), ("active", &guard.active)]) {
+        let Tally { requests, evaluation_failures, server_errors, .. } = tally;
+        let _ = writeln!(page, "  {who}: {requests} requests, {evaluation_failures} failed evaluations, {server_errors} 5xx responses");
+    }
+    for Shadow { shadow, active, different, requests, differences, .. } in shadows {
+        let _ = writeln!(page, "  shadow {shadow} compared with {active}: {different} of {requests} requests differ");
+        for group in differences {
+            let change = (group.from != group.to).then(|| format!(" {} instead of {}", group.to, group.from));
+            let _ = writeln!(page, "    {} times{}:", group.count, cell(&change));
+            difference(&group.witness, &mut page);
         }
     }
-    for pair in items(answer, "shadows") {
-        let _ = writeln!(
-            page,
-            "  shadow {} compared with {}: {} of {} requests differ",
-            text(pair, "shadow"),
-            text(pair, "active"),
-            text(pair, "different"),
-            text(pair, "requests")
-        );
-        for group in items(pair, "differences") {
-            let (from, to) = (text(group, "from"), text(group, "to"));
-            let change = if from == to { String::new() } else { format!(" {to} instead of {from}") };
-            let _ = writeln!(page, "    {} times{change}:", text(group, "count"));
-            difference(group.get("witness").unwrap_or(&Value::Null), &mut page);
-        }
-    }
-    page.push_str(&conflicts::describe(answer));
-    page
+    page + &conflicts::describe(overlaps)
 }
 
-/// The versions that are refused or held back, with the reason.
-fn not_routed(plugin: &Value, page: &mut String) {
-    for version in items(plugin, "not_routed") {
-        let (number, reason) = (text(version, "version"), text(version, "reason"));
-        let _ =
-            writeln!(page, "  version {number} is {}: {reason}", text(version, "standing").replace('_', " "));
+/// The plan, and the versions that are refused or held back.
+fn rollout(policy: &Policy, page: &mut String) {
+    page.push_str(&plan(&policy.plan));
+    for NotRouted { version, standing, reason, .. } in &policy.not_routed {
+        let _ = writeln!(page, "  version {version} is {}: {reason}", standing.replace('_', " "));
     }
 }
 
 /// A rollout plan; empty if there is none.
-pub(super) fn plan(plan: &Value) -> String {
-    let mut page = String::new();
-    for (key, what) in [("pin", "pinned to"), ("shadow", "shadowed by"), ("previous", "previously")] {
-        let version = text(plan, key);
-        if !version.is_empty() {
-            let _ = writeln!(page, "  {what} {version}");
-        }
+pub(super) fn plan(plan: &Plan) -> String {
+    let versions = [(&plan.pin, "pinned to"), (&plan.shadow, "shadowed by"), (&plan.previous, "previously")];
+    let mut page: String = versions.into_iter().filter_map(|(version, what)| Some(format!("  {what} {}\n", version.as_ref()?))).collect();
+    if let Some(canary) = &plan.canary {
+        let _ = writeln!(page, "  canary {} for {} % of the repositories", canary.version, canary.percent);
     }
-    if let Some(canary) = plan.get("canary") {
-        let _ = writeln!(
-            page,
-            "  canary {} for {} % of the repositories",
-            text(canary, "version"),
-            text(canary, "percent")
-        );
-    }
-    if let Some(ended) = plan.get("ended") {
-        let _ = writeln!(
-            page,
-            "  canary {} was {}: {}",
-            text(ended, "version"),
-            text(ended, "verdict").replace('_', " "),
-            text(ended, "reason")
-        );
+    if let Some(ended) = &plan.ended {
+        let _ = writeln!(page, "  canary {} was {}: {}", ended.version, ended.verdict.replace('_', " "), ended.reason);
     }
     page
 }
 
 /// The lines that only one version has, then the requests that they decide differently.
-pub(super) fn diff(answer: &Value) -> String {
-    let side = |key: &str| answer.get(key).cloned().unwrap_or(Value::Null);
-    let (from, to) = (side("from"), side("to"));
-    let mut page = format!("--- {}\n+++ {}\n", text(&from, "version"), text(&to, "version"));
-    let (old, new) = (text(&from, "module"), text(&to, "module"));
-    let (old_lines, new_lines): (BTreeSet<&str>, BTreeSet<&str>) =
-        (old.lines().collect(), new.lines().collect());
-    for line in old.lines().filter(|line| !new_lines.contains(line)) {
-        let _ = writeln!(page, "- {line}");
+pub(super) fn diff(Diff { from, to, requests, different, differences, .. }: &Diff) -> String {
+    let mut page = format!("--- {}\n+++ {}\n", from.version, to.version);
+    for (sign, one, other) in [('-', from, to), ('+', to, from)] {
+        let others: BTreeSet<&str> = other.module.lines().collect();
+        page.extend(one.module.lines().filter(|line| !others.contains(line)).map(|line| format!("{sign} {line}\n")));
     }
-    for line in new.lines().filter(|line| !old_lines.contains(line)) {
-        let _ = writeln!(page, "+ {line}");
-    }
-    if text(&from, "data") != text(&to, "data") {
+    if from.data != to.data {
         page.push_str("the data documents differ\n");
     }
-    let differences: Vec<&Value> = items(answer, "differences").collect();
-    let different = answer.get("different").map_or_else(|| differences.len().to_string(), Value::to_string);
-    let _ = writeln!(page, "{different} of {} recent requests differ", text(answer, "requests"));
-    differences.into_iter().for_each(|one| difference(one, &mut page));
+    let _ = writeln!(page, "{} of {requests} recent requests differ", differences.len().max(*different));
+    differences.iter().for_each(|one| difference(one, &mut page));
     page
 }
 
-fn difference(difference: &Value, page: &mut String) {
-    let _ = writeln!(page, "    {} {}", text(difference, "method"), text(difference, "path"));
-    let _ = writeln!(page, "      - {}", sentence(difference.get("ours")));
-    let theirs = match difference.pointer("/theirs/Err") {
-        Some(_) => format!("fails: {}", text(difference.get("theirs").unwrap_or(&Value::Null), "Err")),
-        None => sentence(difference.pointer("/theirs/Ok")),
+fn difference(Difference { method, path, ours, theirs, rules, .. }: &Difference, page: &mut String) {
+    let theirs = theirs.error.as_ref().map_or_else(|| cell(&theirs.decision), |error| format!("fails: {error}"));
+    let _ = writeln!(page, "    {method} {path}\n      - {ours}\n      + {theirs}");
+    let shown = |RuleValue { line, value, .. }: &RuleValue| {
+        let value = value.as_ref().map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned));
+        format!("line {line}: {}", or_none(cell(&value)))
     };
-    let _ = writeln!(page, "      + {theirs}");
-    for rule in items(difference, "rules") {
-        let value = |side: &str| match rule.get(side) {
-            None => "missing".to_owned(),
-            Some(outcome) => format!("line {}: {}", text(outcome, "line"), or_none(text(outcome, "value"))),
-        };
-        let _ = writeln!(page, "      rule {}: {} → {}", text(rule, "rule"), value("ours"), value("theirs"));
+    for rule in rules {
+        let [ours, theirs] = [&rule.ours, &rule.theirs].map(|side| side.as_ref().map_or("missing".to_owned(), shown));
+        let _ = writeln!(page, "      rule {}: {ours} → {theirs}", rule.rule);
     }
 }
 

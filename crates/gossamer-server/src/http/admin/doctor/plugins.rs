@@ -2,13 +2,13 @@
 
 use gossamer_oci::PluginName;
 use gossamer_wire::{InboxReport, StuckEvent};
-use serde_json::Value;
 
+use crate::api;
 use super::finding_of;
 use crate::directory::{Instance, Plugin, Standing};
 use crate::http::admin::{Admin, inboxes};
 
-pub(super) async fn findings(admin: &Admin) -> Vec<Value> {
+pub(super) async fn findings(admin: &Admin) -> Vec<api::Finding> {
     let inboxes = inboxes::ask(admin).await;
     let mut findings: Vec<_> = inboxes.iter().filter_map(stuck).collect();
     let marks = admin.gateway.registry.low_water_marks().await.unwrap_or_default();
@@ -25,7 +25,7 @@ pub(super) async fn findings(admin: &Admin) -> Vec<Value> {
     findings
 }
 
-fn stuck((instance, report): &(Instance, InboxReport)) -> Option<Value> {
+fn stuck((instance, report): &(Instance, InboxReport)) -> Option<api::Finding> {
     report.stuck.first()?;
     let events = report.stuck.iter().map(|StuckEvent { repository, sequence, attempts, seconds, reason }| {
         format!("event {sequence} of {repository}, for {seconds} s and {attempts} attempts: {reason}")
@@ -36,7 +36,7 @@ fn stuck((instance, report): &(Instance, InboxReport)) -> Option<Value> {
     Some(finding_of(&[instance.node], "plugin-stuck", &evidence, advice))
 }
 
-fn refused<'a>(name: &'a PluginName, plugin: &'a Plugin) -> impl Iterator<Item = Value> + 'a {
+fn refused<'a>(name: &'a PluginName, plugin: &'a Plugin) -> impl Iterator<Item = api::Finding> + 'a {
     plugin.announced.iter().filter_map(move |(hint, announced)| {
         let reason = match &announced.standing {
             Standing::Refused { reason } => reason.clone(),

@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
-use axum::Json;
-use axum::extract::rejection::{JsonRejection, QueryRejection};
-use axum::extract::{Query, State};
+use axum::{Extension, Json};
+use axum::extract::State;
 use gossamer_events::{Sequence, SubscriberName};
-use gossamer_oci::RepositoryName;
 use gossamer_registry::{LetterCount, LettersFilter};
 use serde::Deserialize;
-use serde_json::{Value, json};
 use tracing::info;
 
-use super::types::{bad, letter};
+use crate::api;
+use super::types::letter;
+use crate::http::logs::Change;
+use crate::http::admin::input::{BodyOf, QueryOf, bad, body, field, query};
 use super::{failed, somebody};
 use crate::http::admin::Admin;
 use crate::http::problem::Problem;
@@ -20,38 +20,18 @@ use crate::http::problem::Problem;
 /// The default number of letters per page.
 const LIMIT_DEFAULT: usize = 100;
 
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct Wanted {
-    subscriber: Option<SubscriberName>,
-    repository: Option<RepositoryName>,
-    sequence: Option<u64>,
-    after: Option<Place>,
-    limit: Option<usize>,
-}
-
 /// The position of a letter in the order of letters: `<subscriber>/<sequence>`.
 #[derive(Debug, Deserialize)]
 #[serde(try_from = "String")]
 struct Place(SubscriberName, Sequence);
 
-/// Selects letters. Those of all subscribers are selected only if the request says so explicitly.
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct Chosen {
-    subscriber: Option<SubscriberName>,
-    #[serde(default)]
-    all: bool,
-    repository: Option<RepositoryName>,
-    sequence: Option<u64>,
-}
-
 pub(super) async fn list(
     State(admin): State<Arc<Admin>>,
-    wanted: Result<Query<Wanted>, QueryRejection>,
-) -> Result<Json<Value>, Problem> {
-    let Query(wanted) = wanted.map_err(|error| bad(error.body_text()))?;
-    let Wanted { subscriber, repository, sequence, after, limit } = wanted;
+    wanted: QueryOf<api::LettersQuery>,
+) -> Result<Json<api::Letters>, Problem> {
+    let api::LettersQuery { subscriber, repository, sequence, after, limit } = query(wanted)?;
+    let (subscriber, repository): (Option<SubscriberName>, _) = (field("subscriber", &subscriber)?, field("repository", &repository)?);
+    let after: Option<Place> = field("after", &after)?;
     somebody(&admin, subscriber.as_ref()).await?;
     let filter = LettersFilter {
         subscriber,
@@ -65,14 +45,15 @@ pub(super) async fn list(
     let next = listing.items.last().filter(|_| listing.more);
     let next = next.map(|last| format!("{}/{}", last.lane.subscriber, last.sequence));
     let letters: Vec<_> = listing.items.iter().map(letter).collect();
-    Ok(Json(json!({ "letters": letters, "next": next })))
+    Ok(Json(api::Letters { letters, next }))
 }
 
 pub(super) async fn redrive(
     State(admin): State<Arc<Admin>>,
-    chosen: Result<Json<Chosen>, JsonRejection>,
-) -> Result<Json<Value>, Problem> {
-    let filter = filter(chosen)?;
+    chosen: BodyOf<api::ChosenLetters>,
+) -> Result<(Extension<Change>, Json<api::Redriven>), Problem> {
+    let chosen = body(chosen)?;
+    let filter = filter(&chosen)?;
     somebody(&admin, filter.subscriber.as_ref()).await?;
     let registry = &admin.gateway.registry;
     let redriven = registry.redrive(&filter).await.map_err(|error| failed(&error))?;
@@ -83,24 +64,24 @@ pub(super) async fn redrive(
             admin.events.fanout.redriven(subscriber).await;
         }
     }
-    Ok(Json(json!({ "redriven": redriven })))
+    Ok((Extension(Change::of(&chosen)), Json(api::Redriven { redriven })))
 }
 
 pub(super) async fn drop(
     State(admin): State<Arc<Admin>>,
-    chosen: Result<Json<Chosen>, JsonRejection>,
-) -> Result<Json<Value>, Problem> {
-    let filter = filter(chosen)?;
+    chosen: BodyOf<api::ChosenLetters>,
+) -> Result<(Extension<Change>, Json<api::Dropped>), Problem> {
+    let chosen = body(chosen)?;
+    let filter = filter(&chosen)?;
     somebody(&admin, filter.subscriber.as_ref()).await?;
     let dropped = admin.gateway.registry.drop_letters(&filter).await.map_err(|error| failed(&error))?;
     info!(?filter, dropped, "Dead letters were dropped");
-    Ok(Json(json!({ "dropped": dropped })))
+    Ok((Extension(Change::of(&chosen)), Json(api::Dropped { dropped })))
 }
 
-fn filter(chosen: Result<Json<Chosen>, JsonRejection>) -> Result<LettersFilter, Problem> {
-    let Json(chosen) = chosen.map_err(|error| bad(error.body_text()))?;
-    let Chosen { subscriber, all, repository, sequence } = chosen;
-    if subscriber.is_some() == all {
+fn filter(api::ChosenLetters { subscriber, all, repository, sequence }: &api::ChosenLetters) -> Result<LettersFilter, Problem> {
+    let (subscriber, repository): (Option<SubscriberName>, _) = (field("subscriber", subscriber)?, field("repository", repository)?);
+    if subscriber.is_some() == *all {
         return Err(bad("give either subscriber or all"));
     }
     let sequence = sequence.map(Sequence::new);

@@ -2,31 +2,24 @@
 
 use std::sync::Arc;
 
-use axum::Json;
-use axum::extract::rejection::{JsonRejection, QueryRejection};
-use axum::extract::{Query, State};
+use axum::{Extension, Json};
+use axum::extract::State;
 use gossamer_events::delivery::Parking;
 use gossamer_events::{EventLog, Lane, Sequence, SubscriberName};
-use gossamer_oci::RepositoryName;
 use gossamer_registry::{EventsFilter, Extent, LetterCount, Registry};
 use gossamer_wire::InboxReport;
 use http::StatusCode;
-use serde::Deserialize;
-use serde_json::{Value, json};
 use time::OffsetDateTime;
 
-use super::types::{bad, damage, gap, number, rfc3339};
+use crate::api;
+use super::types::{damage, gap, number, rfc3339};
 use super::{Interests, failed};
 use crate::directory::Instance;
 use crate::fanout;
+use crate::http::logs::Change;
+use crate::http::admin::input::{BodyOf, QueryOf, body, field, query};
 use crate::http::admin::{Admin, inboxes};
 use crate::http::problem::Problem;
-
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct Wanted {
-    subscriber: Option<SubscriberName>,
-}
 
 /// What is known about all subscribers.
 struct Known {
@@ -39,9 +32,9 @@ struct Known {
 
 pub(super) async fn list(
     State(admin): State<Arc<Admin>>,
-    wanted: Result<Query<Wanted>, QueryRejection>,
-) -> Result<Json<Value>, Problem> {
-    let Query(Wanted { subscriber }) = wanted.map_err(|error| bad(error.body_text()))?;
+    wanted: QueryOf<api::LanesQuery>,
+) -> Result<Json<api::Lanes>, Problem> {
+    let subscriber: Option<SubscriberName> = field("subscriber", &query(wanted)?.subscriber)?;
     let registry = &admin.gateway.registry;
     let known = Known {
         marks: registry.low_water_marks().await.map_err(|error| failed(&error))?,
@@ -64,23 +57,12 @@ pub(super) async fn list(
     }
     let gaps = registry.gaps().await.map_err(|error| failed(&error))?;
     let damaged = registry.damaged_events().await.map_err(|error| failed(&error))?;
-    Ok(Json(json!({
-        "log": log(registry, &known.extent),
-        "subscribers": subscribers,
-        "gaps": gaps.iter().map(gap).collect::<Vec<_>>(),
-        "damaged": damaged.iter().map(damage).collect::<Vec<_>>(),
-    })))
+    Ok(Json(api::Lanes { log: log(registry, &known.extent), subscribers, gaps: gaps.iter().map(gap).collect(), damaged: damaged.iter().map(damage).collect() }))
 }
 
-fn log(registry: &Registry, extent: &Extent) -> Value {
-    let Extent { head, events, bytes, oldest } = extent;
-    json!({
-        "id": registry.id().to_string(),
-        "head": head.get(),
-        "events": events,
-        "bytes": bytes,
-        "oldest": oldest.map(|(sequence, time)| json!({ "sequence": sequence.get(), "time": rfc3339(time) })),
-    })
+fn log(registry: &Registry, Extent { head, events, bytes, oldest }: &Extent) -> api::Log {
+    let oldest = oldest.map(|(sequence, time)| api::Oldest { sequence: sequence.get(), time: rfc3339(time) });
+    api::Log { id: registry.id().to_string(), head: head.get(), events: *events, bytes: *bytes, oldest }
 }
 
 /// One subscriber. Its lanes are included only if the request names the subscriber.
@@ -89,7 +71,7 @@ async fn one(
     name: &SubscriberName,
     known: &Known,
     with_lanes: bool,
-) -> Result<Value, Problem> {
+) -> Result<api::Subscriber, Problem> {
     let progress = known.state.progress.iter().find(|progress| progress.subscriber == *name);
     let mark = known.marks.iter().find(|(known, _)| known == name).map(|(_, low)| *low);
     let low = mark.max(progress.map(|progress| progress.low));
@@ -99,21 +81,21 @@ async fn one(
     let lanes = if with_lanes { Some(lanes(registry, name).await?) } else { None };
     let inboxes =
         known.inboxes.iter().filter(|(instance, _)| name.plugin().as_ref() == Some(&instance.plugin));
-    Ok(json!({
-        "subscriber": name,
-        "attached": progress.map(|progress| progress.attached),
-        "low": number(low),
-        "lag": lag,
-        "oldest_seconds": oldest_seconds(registry, low, head).await?,
-        "open_lanes": progress.map(|progress| progress.lanes),
-        "in_flight": progress.map(|progress| progress.in_flight),
-        "waiting": progress.map(|progress| progress.waiting),
-        "held": held(&known.state.held, name),
-        "dead": letters.map_or(0, |count| count.parked),
-        "due": letters.map_or(0, |count| count.due),
-        "lanes": lanes,
-        "inboxes": inboxes.map(inboxes::show).collect::<Vec<_>>(),
-    }))
+    Ok(api::Subscriber {
+        subscriber: name.to_string(),
+        attached: progress.map(|progress| progress.attached),
+        low: number(low),
+        lag,
+        oldest_seconds: oldest_seconds(registry, low, head).await?,
+        open_lanes: progress.map(|progress| progress.lanes),
+        in_flight: progress.map(|progress| progress.in_flight),
+        waiting: progress.map(|progress| progress.waiting),
+        held: held(&known.state.held, name),
+        dead: letters.map_or(0, |count| count.parked),
+        due: letters.map_or(0, |count| count.due),
+        lanes,
+        inboxes: inboxes.map(inboxes::show).collect(),
+    })
 }
 
 /// The age of the oldest event that the subscriber has not passed, even if the event is for another one. `None` if it
@@ -133,52 +115,39 @@ async fn oldest_seconds(
 }
 
 /// The repositories in which the subscriber is ahead of its low-water mark.
-async fn lanes(registry: &Registry, name: &SubscriberName) -> Result<Vec<Value>, Problem> {
+async fn lanes(registry: &Registry, name: &SubscriberName) -> Result<Vec<api::Cursor>, Problem> {
     let cursors = registry.cursors(name).await.map_err(|error| failed(&error))?.unwrap_or_default();
-    let lane =
-        |(repository, cursor): (_, Sequence)| json!({ "repository": repository, "cursor": cursor.get() });
-    Ok(cursors.lanes.into_iter().map(lane).collect())
+    Ok(cursors.lanes.iter().map(|(repository, cursor)| api::Cursor { repository: repository.to_string(), cursor: cursor.get() }).collect())
 }
 
 /// Lanes that are held at an event that was given up.
-fn held(all: &[Parking], name: &SubscriberName) -> Vec<Value> {
+fn held(all: &[Parking], name: &SubscriberName) -> Vec<api::HeldLane> {
     let own = all.iter().filter(|parking| parking.lane.subscriber == *name);
-    let shown = own.map(|Parking { lane, sequence, attempts, cause, reason }| {
-        json!({
-            "repository": lane.repository,
-            "sequence": sequence.get(),
-            "attempts": attempts,
-            "cause": cause.as_str(),
-            "reason": reason,
-        })
+    let shown = own.map(|Parking { lane, sequence, attempts, cause, reason }| api::HeldLane {
+        repository: lane.repository.to_string(),
+        sequence: sequence.get(),
+        attempts: *attempts,
+        cause: cause.as_str().to_owned(),
+        reason: reason.clone(),
     });
     shown.collect()
 }
 
 // === giving up ===
 
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct Held {
-    subscriber: SubscriberName,
-    repository: RepositoryName,
-}
-
 /// Resumes a held lane. The event that held it becomes a dead letter.
 pub(super) async fn give_up(
     State(admin): State<Arc<Admin>>,
-    held: Result<Json<Held>, JsonRejection>,
-) -> Result<(StatusCode, Json<Value>), Problem> {
-    let Json(Held { subscriber, repository }) = held.map_err(|error| bad(error.body_text()))?;
-    let lane = Lane { subscriber, repository };
+    held: BodyOf<api::Lane>,
+) -> Result<(StatusCode, Extension<Change>, Json<api::GivenUp>), Problem> {
+    let api::Lane { subscriber, repository } = body(held)?;
+    let lane = Lane { subscriber: field("subscriber", &subscriber)?, repository: field("repository", &repository)? };
     let state = admin.events.fanout.state_of_all(&admin.cluster).await;
     let Some(parking) = state.held.iter().find(|parking| parking.lane == lane) else {
         let detail = format!("{lane} is not held");
         return Err(Problem::new(StatusCode::NOT_FOUND, detail));
     };
     admin.events.fanout.give_up(&admin.cluster, lane.clone()).await;
-    let answer = json!({
-        "subscriber": lane.subscriber, "repository": lane.repository, "sequence": parking.sequence.get(),
-    });
-    Ok((StatusCode::ACCEPTED, Json(answer)))
+    let answer = api::GivenUp { subscriber, repository, sequence: parking.sequence.get() };
+    Ok((StatusCode::ACCEPTED, Extension(Change::of(&answer)), Json(answer)))
 }

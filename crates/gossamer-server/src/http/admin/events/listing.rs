@@ -3,17 +3,16 @@
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::rejection::QueryRejection;
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, State};
 use gossamer_events::{DeadLetter, Event, EventLog, Found, Sequence, SubscriberName};
 use gossamer_registry::{EventsFilter, LettersFilter, ListedEvent, Registry};
 use http::StatusCode;
 use serde::Deserialize;
-use serde_json::value::RawValue;
-use serde_json::{Value, json};
 use time::OffsetDateTime;
 
-use super::types::{Moment, Repositories, bad, listed, number, shown};
+use crate::api;
+use super::types::{Moment, Repositories, listed, number};
+use crate::http::admin::input::{QueryOf, field, query};
 use super::{Interests, failed, somebody};
 use crate::http::admin::Admin;
 use crate::http::problem::Problem;
@@ -26,19 +25,6 @@ const LOOKED_AT_MAX: usize = 10_000;
 
 /// Dead letters of one event: one per subscriber.
 const LETTERS_MAX: usize = 256;
-
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct Wanted {
-    subscriber: Option<SubscriberName>,
-    repository: Option<Repositories>,
-    after: Option<u64>,
-    since: Option<Moment>,
-    until: Option<Moment>,
-    #[serde(default)]
-    order: Order,
-    limit: Option<usize>,
-}
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -56,10 +42,12 @@ pub(super) struct Page {
 
 pub(super) async fn list(
     State(admin): State<Arc<Admin>>,
-    wanted: Result<Query<Wanted>, QueryRejection>,
-) -> Result<Json<Value>, Problem> {
-    let Query(wanted) = wanted.map_err(|error| bad(error.body_text()))?;
-    let Wanted { subscriber, repository, after, since, until, order, limit } = wanted;
+    wanted: QueryOf<api::EventsQuery>,
+) -> Result<Json<api::Events>, Problem> {
+    let api::EventsQuery { subscriber, repository, after, since, until, order, limit } = query(wanted)?;
+    let (subscriber, repository): (Option<SubscriberName>, Option<Repositories>) = (field("subscriber", &subscriber)?, field("repository", &repository)?);
+    let (since, until): (Option<Moment>, Option<Moment>) = (field("since", &since)?, field("until", &until)?);
+    let order = field::<Option<Order>>("order", &order)?.unwrap_or_default();
     somebody(&admin, subscriber.as_ref()).await?;
     let now = OffsetDateTime::now_utc();
     let mut filter = EventsFilter {
@@ -75,7 +63,7 @@ pub(super) async fn list(
     let registry = &admin.gateway.registry;
     let page = page(&admin, filter, subscriber.as_ref(), limit.unwrap_or(LIMIT_DEFAULT)).await?;
     let events: Vec<_> = page.events.iter().map(listed).collect();
-    Ok(Json(json!({ "log": registry.id().to_string(), "events": events, "next": number(page.next) })))
+    Ok(Json(api::Events { log: registry.id().to_string(), events, next: number(page.next) }))
 }
 
 /// Up to `limit` events that match the filter and, if a subscriber is named, are for that subscriber. Damaged events
@@ -119,26 +107,19 @@ pub(super) async fn page(
 pub(super) async fn show(
     State(admin): State<Arc<Admin>>,
     Path(sequence): Path<u64>,
-) -> Result<Json<Value>, Problem> {
+) -> Result<Json<api::EventDetails>, Problem> {
     let registry = &admin.gateway.registry;
     let sequence = Sequence::new(sequence);
     let listed = one(registry, sequence).await?;
-    let Some(event) = &listed.event else {
-        return Ok(Json(json!({ "log": registry.id().to_string(), "event": super::types::listed(&listed) })));
-    };
+    let mut details = api::EventDetails { log: registry.id().to_string(), event: super::types::listed(&listed), ..api::EventDetails::default() };
+    let Some(event) = &listed.event else { return Ok(Json(details)) };
     let found = registry.event(&event.repository, sequence).await.map_err(|error| failed(&error))?;
-    let (payload, damage) = match found {
-        Found::Whole(whole) => (Some(whole.payload), listed.damage),
-        Found::Damaged { reason } => (None, Some(reason)),
-        Found::Gone => (None, listed.damage),
-    };
-    let manifest = payload.as_deref().and_then(|bytes| serde_json::from_slice::<Box<RawValue>>(bytes).ok());
-    Ok(Json(json!({
-        "log": registry.id().to_string(),
-        "event": shown(event, listed.bytes, damage.as_deref()),
-        "manifest": manifest,
-        "subscribers": standing(&admin, event).await?,
-    })))
+    match found {
+        Found::Whole(whole) => details.manifest = serde_json::from_slice(&whole.payload).ok(),
+        Found::Damaged { reason } => details.event.damage = Some(reason),
+        Found::Gone => {}
+    }
+    Ok(Json(api::EventDetails { subscribers: standing(&admin, event).await?, ..details }))
 }
 
 async fn one(registry: &Registry, sequence: Sequence) -> Result<ListedEvent, Problem> {
@@ -151,7 +132,7 @@ async fn one(registry: &Registry, sequence: Sequence) -> Result<ListedEvent, Pro
 }
 
 /// The delivery state of the event for each subscriber.
-async fn standing(admin: &Admin, event: &Event) -> Result<Vec<Value>, Problem> {
+async fn standing(admin: &Admin, event: &Event) -> Result<Vec<api::Delivery>, Problem> {
     let registry = &admin.gateway.registry;
     let interests = Interests::now(admin);
     let filter = LettersFilter { sequence: Some(event.sequence), ..LettersFilter::default() };
@@ -176,16 +157,14 @@ async fn state(
     name: &SubscriberName,
     event: &Event,
     letter: Option<&DeadLetter>,
-) -> Result<Value, Problem> {
+) -> Result<api::Delivery, Problem> {
     if let Some(letter) = letter {
         let DeadLetter { state, attempts, reason, .. } = letter;
-        return Ok(json!({
-            "subscriber": name, "state": state.as_str(), "attempts": attempts, "reason": reason,
-        }));
+        return Ok(api::Delivery { subscriber: name.to_string(), state: state.as_str().to_owned(), attempts: Some(*attempts), reason: Some(reason.clone()) });
     }
     let cursors = registry.cursors(name).await.map_err(|error| failed(&error))?.unwrap_or_default();
     let lane = cursors.lanes.iter().find(|(repository, _)| *repository == event.repository);
     let through = lane.map_or(cursors.low, |(_, cursor)| cursors.low.max(*cursor));
     let state = if event.sequence <= through { "delivered" } else { "waiting" };
-    Ok(json!({ "subscriber": name, "state": state, "attempts": null, "reason": null }))
+    Ok(api::Delivery { subscriber: name.to_string(), state: state.to_owned(), attempts: None, reason: None })
 }

@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
-use axum::Json;
+use axum::{Extension, Json};
 use axum::extract::State;
-use axum::extract::rejection::JsonRejection;
 use gossamer_events::{LetterCause, Sequence, SubscriberName};
 use gossamer_registry::EventsFilter;
-use serde::Deserialize;
-use serde_json::{Value, json};
 use time::OffsetDateTime;
 
-use super::types::{Moment, Repositories, bad, number};
+use crate::api;
+use super::types::{Moment, Repositories, number};
+use crate::http::logs::Change;
+use crate::http::admin::input::{BodyOf, bad, body, field};
 use super::{failed, listing, somebody};
 use crate::http::admin::Admin;
 use crate::http::problem::Problem;
@@ -19,23 +19,14 @@ use crate::http::problem::Problem;
 /// Events that one request replays, in one transaction. The response says where to continue.
 const REPLAYED_MAX: usize = 1_000;
 
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct Wanted {
-    subscriber: SubscriberName,
-    repository: Option<Repositories>,
-    after: Option<u64>,
-    since: Option<Moment>,
-    /// Defaults to the current end of the log.
-    through: Option<u64>,
-}
-
 pub(super) async fn replay(
     State(admin): State<Arc<Admin>>,
-    wanted: Result<Json<Wanted>, JsonRejection>,
-) -> Result<Json<Value>, Problem> {
-    let Json(wanted) = wanted.map_err(|error| bad(error.body_text()))?;
-    let Wanted { subscriber, repository, after, since, through } = wanted;
+    wanted: BodyOf<api::ReplayEvents>,
+) -> Result<(Extension<Change>, Json<api::Replayed>), Problem> {
+    let wanted = body(wanted)?;
+    let (subscriber, after, through): (SubscriberName, _, _) = (field("subscriber", &wanted.subscriber)?, wanted.after, wanted.through);
+    let (repository, since): (Option<Repositories>, Option<Moment>) = (field("repository", &wanted.repository)?, field("since", &wanted.since)?);
+    let change = Change::of(&wanted);
     if after.is_none() && since.is_none() {
         return Err(bad("give a starting point: after or since"));
     }
@@ -58,5 +49,5 @@ pub(super) async fn replay(
     let replayed = registry.make_due(&subscriber, events, LetterCause::Replay).await;
     let replayed = replayed.map_err(|error| failed(&error))?;
     admin.events.fanout.redriven(subscriber).await;
-    Ok(Json(json!({ "replayed": replayed, "through": through.get(), "next": number(next) })))
+    Ok((Extension(change), Json(api::Replayed { replayed, through: through.get(), next: number(next) })))
 }

@@ -6,10 +6,10 @@ use axum::Json;
 use axum::extract::{Path, State};
 use gossamer_events::SubscriberName;
 use http::StatusCode;
-use serde_json::{Value, json};
 use tracing::info;
 
-use super::types::bad;
+use crate::api;
+use crate::http::admin::input::bad;
 use super::{failed, somebody};
 use crate::http::admin::Admin;
 use crate::http::problem::Problem;
@@ -17,7 +17,7 @@ use crate::http::problem::Problem;
 pub(super) async fn forget(
     State(admin): State<Arc<Admin>>,
     Path(name): Path<String>,
-) -> Result<Json<Value>, Problem> {
+) -> Result<Json<api::Forgotten>, Problem> {
     let subscriber: SubscriberName =
         name.parse().map_err(|error| bad(format!("{name:?} is not a plugin or sink: {error}")))?;
     somebody(&admin, Some(&subscriber)).await?;
@@ -33,7 +33,7 @@ pub(super) async fn forget(
     admin.events.fanout.forget(subscriber.clone()).await;
     admin.gateway.registry.forget_subscriber(&subscriber).await.map_err(|error| failed(&error))?;
     info!(%subscriber, "Forgot a subscriber; events are no longer kept for it");
-    Ok(Json(json!({ "forgotten": subscriber })))
+    Ok(Json(api::Forgotten { forgotten: name }))
 }
 
 /// Whether this core knows an instance of the subscriber or has the sink, or another core that shares the log delivers

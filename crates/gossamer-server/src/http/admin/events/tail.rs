@@ -6,21 +6,21 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use axum::body::{Body, Bytes};
-use axum::extract::rejection::QueryRejection;
-use axum::extract::{Query, State};
+use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use futures::stream::unfold;
 use gossamer_events::{EventId, EventLog as _, History, Sequence, Span, SubscriberName};
 use gossamer_registry::EventsFilter;
 use http::{HeaderMap, StatusCode, header};
 use metrics::{counter, gauge};
-use serde::Deserialize;
 use time::OffsetDateTime;
 use tokio::sync::{OwnedSemaphorePermit, watch};
 use tokio::time::{Instant, timeout};
 use tracing::warn;
 
-use super::types::{Moment, Repositories, bad, listed};
+use crate::api;
+use super::types::{Moment, Repositories, listed};
+use crate::http::admin::input::{QueryOf, bad, field, query};
 use super::{failed, listing};
 use crate::http::admin::Admin;
 use crate::http::problem::Problem;
@@ -44,15 +44,6 @@ const LOOK: Duration = Duration::from_millis(500);
 /// Events read from the log at once.
 const READ_MAX: usize = 256;
 
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct Wanted {
-    subscriber: Option<SubscriberName>,
-    repository: Option<Repositories>,
-    after: Option<u64>,
-    since: Option<Moment>,
-}
-
 /// One stream. It ends when the core stops or the reader disconnects.
 struct Tail {
     admin: Arc<Admin>,
@@ -72,10 +63,11 @@ struct Open(#[expect(dead_code, reason = "released on drop")] OwnedSemaphorePerm
 pub(super) async fn tail(
     State(admin): State<Arc<Admin>>,
     headers: HeaderMap,
-    wanted: Result<Query<Wanted>, QueryRejection>,
+    wanted: QueryOf<api::TailQuery>,
 ) -> Result<Response, Problem> {
-    let Query(Wanted { subscriber, repository, after, since }) =
-        wanted.map_err(|error| bad(error.body_text()))?;
+    let api::TailQuery { subscriber, repository, after, since } = query(wanted)?;
+    let (repository, since): (Option<Repositories>, Option<Moment>) = (field("repository", &repository)?, field("since", &since)?);
+    let subscriber = field("subscriber", &subscriber)?;
     let open = Open::take(&admin)?;
     let head = admin.gateway.registry.events_head();
     let after = match (after, since) {
@@ -169,11 +161,8 @@ impl Tail {
 fn lines(page: &listing::Page, history: &History) -> Bytes {
     let mut text = String::new();
     for event in &page.events {
-        let mut line = listed(event);
-        if let Some((fields, id)) = line.as_object_mut().zip(history.event(event.sequence)) {
-            fields.insert("id".to_owned(), id.to_string().into());
-        }
-        text.push_str(&line.to_string());
+        let line = api::Event { id: api::text(history.event(event.sequence)), ..listed(event) };
+        text.push_str(&serde_json::to_string(&line).unwrap_or_default());
         text.push('\n');
     }
     text.into()

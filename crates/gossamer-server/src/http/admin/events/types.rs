@@ -1,17 +1,15 @@
-//! The requests and responses of the event API, as types and as JSON.
+//! The requests and responses of the event API, as the core works with them.
 
 use std::time::Duration;
 
-use gossamer_events::{DeadLetter, Event, Origin, Sequence};
+use gossamer_events::{DeadLetter, Origin, Sequence};
 use gossamer_oci::RepositoryName;
 use gossamer_registry::{Damage, EventsFilter, Gap, ListedEvent};
-use http::StatusCode;
 use serde::Deserialize;
-use serde_json::{Value, json};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-use crate::http::problem::Problem;
+use crate::api::{self, text};
 
 /// One repository, or, with `/**` at the end, a repository and all below it.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -84,70 +82,51 @@ impl TryFrom<String> for Moment {
     }
 }
 
-// === JSON ===
+// === answers ===
 
-/// A 400 response with this detail.
-pub(super) fn bad(detail: impl std::fmt::Display) -> Problem {
-    Problem::new(StatusCode::BAD_REQUEST, detail.to_string())
-}
-
-/// An event in a listing. For one that cannot be read, only the sequence and the damage are given.
-pub(super) fn listed(listed: &ListedEvent) -> Value {
+pub(super) fn listed(listed: &ListedEvent) -> api::Event {
     let ListedEvent { event, sequence, bytes, damage } = listed;
-    match event {
-        Some(event) => shown(event, *bytes, damage.as_deref()),
-        None => json!({ "sequence": sequence.get(), "bytes": bytes, "damage": damage }),
+    let event = event.as_ref();
+    let origin = event.map(|event| match &event.origin {
+        Origin::External { principal } => api::Origin { principal: Some(principal.clone()), plugin: None },
+        Origin::Plugin { name } => api::Origin { principal: None, plugin: Some(name.to_string()) },
+    });
+    api::Event {
+        sequence: sequence.get(),
+        id: None,
+        time: event.map(|event| rfc3339(event.time)),
+        action: text(event.map(|event| event.action)),
+        repository: text(event.map(|event| &event.repository)),
+        digest: text(event.map(|event| event.digest)),
+        tag: text(event.and_then(|event| event.tag.as_ref())),
+        media_type: text(event.and_then(|event| event.media_type.as_ref())),
+        origin,
+        traceparent: event.and_then(|event| event.traceparent.clone()),
+        bytes: *bytes,
+        damage: damage.clone(),
     }
 }
 
-pub(super) fn shown(event: &Event, bytes: u64, damage: Option<&str>) -> Value {
-    let origin = match &event.origin {
-        Origin::External { principal } => json!({ "principal": principal }),
-        Origin::Plugin { name } => json!({ "plugin": name }),
-    };
-    json!({
-        "sequence": event.sequence.get(),
-        "time": rfc3339(event.time),
-        "action": event.action.as_str(),
-        "repository": event.repository,
-        "digest": event.digest,
-        "tag": event.tag,
-        "media_type": event.media_type,
-        "origin": origin,
-        "traceparent": event.traceparent,
-        "bytes": bytes,
-        "damage": damage,
-    })
-}
-
-pub(super) fn letter(letter: &DeadLetter) -> Value {
+pub(super) fn letter(letter: &DeadLetter) -> api::Letter {
     let DeadLetter { lane, sequence, state, cause, attempts, reason, since } = letter;
-    json!({
-        "subscriber": lane.subscriber,
-        "repository": lane.repository,
-        "sequence": sequence.get(),
-        "state": state.as_str(),
-        "cause": cause.as_str(),
-        "attempts": attempts,
-        "reason": reason,
-        "since": rfc3339(*since),
-    })
+    api::Letter {
+        subscriber: lane.subscriber.to_string(),
+        repository: lane.repository.to_string(),
+        sequence: sequence.get(),
+        state: state.as_str().to_owned(),
+        cause: cause.as_str().to_owned(),
+        attempts: *attempts,
+        reason: reason.clone(),
+        since: rfc3339(*since),
+    }
 }
 
-pub(super) fn gap(gap: &Gap) -> Value {
-    let Gap { subscriber, first, last, events, at } = gap;
-    json!({
-        "subscriber": subscriber,
-        "first": first.get(),
-        "last": last.get(),
-        "events": events,
-        "at": rfc3339(*at),
-    })
+pub(super) fn gap(Gap { subscriber, first, last, events, at }: &Gap) -> api::Gap {
+    api::Gap { subscriber: subscriber.to_string(), first: first.get(), last: last.get(), events: *events, at: rfc3339(*at) }
 }
 
-pub(super) fn damage(damage: &Damage) -> Value {
-    let Damage { sequence, reason, found } = damage;
-    json!({ "sequence": sequence.get(), "reason": reason, "found": rfc3339(*found) })
+pub(super) fn damage(Damage { sequence, reason, found }: &Damage) -> api::Damage {
+    api::Damage { sequence: sequence.get(), reason: reason.clone(), found: Some(rfc3339(*found)) }
 }
 
 pub(super) fn number(sequence: Option<Sequence>) -> Option<u64> {

@@ -4,13 +4,12 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use axum::extract::rejection::JsonRejection;
 use gossamer_events::{EventLog, Found, Sequence};
 use gossamer_registry::{EventsFilter, ListedEvent, Registry};
-use serde::Deserialize;
-use serde_json::{Value, json};
 
-use super::types::{bad, gap, number};
+use crate::api;
+use super::types::{gap, number};
+use crate::http::admin::input::{BodyOf, body};
 use super::{failed, listing};
 use crate::http::admin::Admin;
 use crate::http::problem::Problem;
@@ -18,34 +17,22 @@ use crate::http::problem::Problem;
 /// Events that one request reads in full. The response says where to continue.
 const VERIFIED_MAX: usize = 1_000;
 
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct Wanted {
-    #[serde(default)]
-    after: u64,
-}
-
 pub(super) async fn verify(
     State(admin): State<Arc<Admin>>,
-    wanted: Result<Json<Wanted>, JsonRejection>,
-) -> Result<Json<Value>, Problem> {
-    let Json(Wanted { after }) = wanted.map_err(|error| bad(error.body_text()))?;
+    wanted: BodyOf<api::VerifyEvents>,
+) -> Result<Json<api::Verified>, Problem> {
+    let api::VerifyEvents { after } = body(wanted)?;
     let registry = &admin.gateway.registry;
     let filter = EventsFilter { from: Some(Sequence::new(after)), ..EventsFilter::default() };
     let page = listing::page(&admin, filter, None, VERIFIED_MAX).await?;
     let mut damaged = Vec::new();
     for item in &page.events {
         if let Some(reason) = wrong(registry, item).await? {
-            damaged.push(json!({ "sequence": item.sequence.get(), "reason": reason }));
+            damaged.push(api::Damage { sequence: item.sequence.get(), reason, found: None });
         }
     }
     let gaps = registry.gaps().await.map_err(|error| failed(&error))?;
-    Ok(Json(json!({
-        "checked": page.events.len(),
-        "damaged": damaged,
-        "gaps": gaps.iter().map(gap).collect::<Vec<_>>(),
-        "next": number(page.next),
-    })))
+    Ok(Json(api::Verified { checked: page.events.len(), damaged, gaps: gaps.iter().map(gap).collect(), next: number(page.next) }))
 }
 
 /// Returns what is wrong with an event, including its payload.

@@ -1,0 +1,267 @@
+//! The event log and its delivery. Times are in RFC 3339; `since` and `until` may also be an age, such as `15m`. A
+//! repository that ends in `/**` stands for all below it. A subscriber is a plugin, or `sink:` and a sink.
+
+use serde_json::Value;
+
+answers! {
+    struct Events {
+        log: String,
+        events: Vec<Event>,
+        /// The `after` of the next page.
+        next: Option<u64>,
+    }
+
+    /// Of one that cannot be read, only sequence, size and damage are known.
+    struct Event {
+        sequence: u64,
+        /// In a stream: unique even if the log goes back in time.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        id: Option<String>,
+        time: Option<String>,
+        action: Option<String>,
+        repository: Option<String>,
+        digest: Option<String>,
+        tag: Option<String>,
+        media_type: Option<String>,
+        origin: Option<Origin>,
+        traceparent: Option<String>,
+        bytes: u64,
+        damage: Option<String>,
+    }
+
+    struct Origin {
+        #[serde(skip_serializing_if = "Option::is_none")]
+        principal: Option<String>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        plugin: Option<String>,
+    }
+
+    struct EventDetails {
+        log: String,
+        event: Event,
+        manifest: Option<Value>,
+        subscribers: Vec<Delivery>,
+    }
+
+    struct Delivery {
+        subscriber: String,
+        state: String,
+        attempts: Option<u32>,
+        reason: Option<String>,
+    }
+
+    struct Lanes {
+        log: Log,
+        subscribers: Vec<Subscriber>,
+        gaps: Vec<Gap>,
+        damaged: Vec<Damage>,
+    }
+
+    struct Log {
+        id: String,
+        head: u64,
+        events: u64,
+        bytes: u64,
+        oldest: Option<Oldest>,
+    }
+
+    struct Oldest {
+        sequence: u64,
+        time: String,
+    }
+
+    struct Subscriber {
+        subscriber: String,
+        attached: Option<bool>,
+        /// It has received everything up to this sequence.
+        low: Option<u64>,
+        lag: Option<u64>,
+        oldest_seconds: Option<f64>,
+        open_lanes: Option<usize>,
+        in_flight: Option<usize>,
+        waiting: Option<usize>,
+        held: Vec<HeldLane>,
+        dead: u64,
+        due: u64,
+        /// Only if the request names the subscriber.
+        lanes: Option<Vec<Cursor>>,
+        inboxes: Vec<Inbox>,
+    }
+
+    struct HeldLane {
+        repository: String,
+        sequence: u64,
+        attempts: u32,
+        cause: String,
+        reason: String,
+    }
+
+    struct Cursor {
+        repository: String,
+        cursor: u64,
+    }
+
+    /// What an instance has accepted and not handled.
+    struct Inbox {
+        node: String,
+        pending: u64,
+        stuck: Vec<StuckEvent>,
+    }
+
+    struct StuckEvent {
+        repository: String,
+        sequence: u64,
+        attempts: u32,
+        seconds: u64,
+        reason: String,
+    }
+
+    /// Events that were dropped before a subscriber received them.
+    struct Gap {
+        subscriber: String,
+        first: u64,
+        last: u64,
+        events: u64,
+        at: String,
+    }
+
+    struct Damage {
+        sequence: u64,
+        reason: String,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        found: Option<String>,
+    }
+
+    struct GivenUp {
+        subscriber: String,
+        repository: String,
+        sequence: u64,
+    }
+
+    struct Forgotten {
+        forgotten: String,
+    }
+
+    struct Replayed {
+        replayed: u64,
+        through: u64,
+        /// The `after` to continue with.
+        next: Option<u64>,
+    }
+
+    struct Verified {
+        checked: usize,
+        damaged: Vec<Damage>,
+        gaps: Vec<Gap>,
+        next: Option<u64>,
+    }
+
+    struct Letters {
+        letters: Vec<Letter>,
+        next: Option<String>,
+    }
+
+    struct Letter {
+        subscriber: String,
+        repository: String,
+        sequence: u64,
+        state: String,
+        cause: String,
+        attempts: u32,
+        reason: String,
+        since: String,
+    }
+
+    struct Redriven {
+        redriven: u64,
+    }
+
+    struct Dropped {
+        dropped: u64,
+    }
+}
+
+requests! {
+    struct EventsQuery {
+        #[serde(skip_serializing_if = "Option::is_none")]
+        subscriber: Option<String>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        repository: Option<String>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        after: Option<u64>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        since: Option<String>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        until: Option<String>,
+        /// `oldest` or `newest`.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        order: Option<String>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        limit: Option<usize>,
+    }
+
+    struct TailQuery {
+        #[serde(skip_serializing_if = "Option::is_none")]
+        subscriber: Option<String>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        repository: Option<String>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        after: Option<u64>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        since: Option<String>,
+    }
+
+    struct LanesQuery {
+        #[serde(skip_serializing_if = "Option::is_none")]
+        subscriber: Option<String>,
+    }
+
+    struct Lane {
+        subscriber: String,
+        repository: String,
+    }
+
+    /// Needs `after` or `since`.
+    struct ReplayEvents {
+        subscriber: String,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        repository: Option<String>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        after: Option<u64>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        since: Option<String>,
+        /// By default the end of the log.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        through: Option<u64>,
+    }
+
+    struct VerifyEvents {
+        #[serde(default)]
+        after: u64,
+    }
+
+    struct LettersQuery {
+        #[serde(skip_serializing_if = "Option::is_none")]
+        subscriber: Option<String>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        repository: Option<String>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        sequence: Option<u64>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        after: Option<String>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        limit: Option<usize>,
+    }
+
+    /// Needs `subscriber` or `all`.
+    struct ChosenLetters {
+        #[serde(skip_serializing_if = "Option::is_none")]
+        subscriber: Option<String>,
+        #[serde(default)]
+        all: bool,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        repository: Option<String>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        sequence: Option<u64>,
+    }
+}

@@ -1,0 +1,116 @@
+//! The admin API in OpenAPI 3.1, generated from its types.
+
+use schemars::generate::{SchemaGenerator, SchemaSettings};
+use schemars::{JsonSchema, Schema};
+use serde_json::{Map, Value, json};
+
+use super::*;
+
+type Describe = fn(&mut SchemaGenerator) -> Schema;
+
+/// One call, as `METHOD PATH STATUS`. Its input is the query of a `GET`, and the body of any other.
+struct Operation(&'static str, &'static str, Option<Describe>, Describe);
+
+const fn plain<T: JsonSchema>(call: &'static str, summary: &'static str) -> Operation {
+    Operation(call, summary, None, SchemaGenerator::subschema_for::<T>)
+}
+
+const fn with<I: JsonSchema, T: JsonSchema>(call: &'static str, summary: &'static str) -> Operation {
+    Operation(call, summary, Some(I::json_schema), SchemaGenerator::subschema_for::<T>)
+}
+
+const OPERATIONS: &[Operation] = &[
+    plain::<Version>("get version 200", "The version of the core. Open to all"),
+    plain::<Value>("get openapi.json 200", "This document. Open to all"),
+    plain::<Session>("get session 200", "Who sends the request. Open to all"),
+    plain::<Session>("post session 200", "Exchanges the credentials of any user for a token"),
+    with::<RepositoriesQuery, Repositories>("get browse 200", "Searches repositories. Needs `list`"),
+    with::<ArtifactsQuery, Artifacts>("get browse/{name} 200", "The tags of a repository. Needs `pull`"),
+    plain::<DeletedRepository>("delete repositories/{name} 202", "Deletes a repository with all that it has"),
+    plain::<Members>("get members 200", "The members of the cluster"),
+    plain::<Evicted>("post members/{node}/evict 200", "Removes a node from the mesh"),
+    plain::<Plugins>("get plugins 200", "What plugins have announced, and what became of it"),
+    plain::<Agents>("get processes 200", "The processes and drivers of agents"),
+    plain::<Routes>("get routes 200", "The route table, and the cores whose tables differ"),
+    plain::<Diagnosis>("get doctor 200", "The likely causes of problems"),
+    with::<ExplainQuery, Explanation>("get explain 200", "Decides a request without making it"),
+    with::<DecisionsQuery, Decisions>("get decisions 200", "The recent decisions of this core"),
+    with::<DecisionQuery, Explanation>("get decisions/{id} 200", "A recent decision of any core"),
+    plain::<Authority>("get ca 200", "The certificate authority"),
+    plain::<Authority>("post ca/rotate 200", "Creates the next root"),
+    plain::<Tokens>("get tokens 200", "The tokens that still let a node join"),
+    with::<NewToken, CreatedToken>("post tokens 201", "Creates a token with which nodes join"),
+    plain::<Revoked>("delete tokens/{id} 200", "Revokes a token"),
+    plain::<Policies>("get policies 200", "The versions and rollouts of all plugins"),
+    plain::<PolicyDetails>("get policies/{plugin} 200", "Those of one plugin, with sources and shadows"),
+    with::<PolicyCommand, Planned>("post policies/{plugin} 200", "Changes a rollout"),
+    with::<DiffQuery, Diff>("get policies/{plugin}/diff 200", "Compares two versions on recent requests"),
+    with::<EventsQuery, Events>("get events 200", "A page of the event log"),
+    plain::<EventDetails>("get events/{sequence} 200", "One event, with its delivery"),
+    with::<TailQuery, Event>("get events/tail 200", "Streams events, one per line, with empty lines while there is none"),
+    with::<LanesQuery, Lanes>("get events/lanes 200", "How far each subscriber has come"),
+    with::<Lane, GivenUp>("post events/lanes/give-up 202", "Resumes a held lane; its event becomes a dead letter"),
+    plain::<Forgotten>("delete events/subscribers/{name} 200", "Keeps no more events for a retired subscriber"),
+    with::<ReplayEvents, Replayed>("post events/replay 200", "Delivers up to 1 000 events again"),
+    with::<VerifyEvents, Verified>("post events/verify 200", "Checks up to 1 000 events"),
+    with::<LettersQuery, Letters>("get events/dead 200", "Dead letters"),
+    with::<ChosenLetters, Redriven>("post events/dead/redrive 200", "Delivers dead letters again"),
+    with::<ChosenLetters, Dropped>("post events/dead/drop 200", "Drops dead letters"),
+    with::<Collect, Collection>("post gc 200", "Collects garbage"),
+    plain::<Restored>("post gc/undo 200", "Restores the tags and manifests that the last collection removed"),
+    plain::<DamagedBlobs>("get scrub 200", "The blobs that are damaged or missing"),
+];
+
+/// The document that cores serve at `/api/v1/openapi.json`.
+pub fn openapi() -> Value {
+    let settings = SchemaSettings::draft2020_12().with(|settings| settings.definitions_path = "/components/schemas".into());
+    let (mut answers, mut requests) = (settings.clone().for_serialize().into_generator(), settings.with(|settings| settings.inline_subschemas = true).into_generator());
+    let mut paths = Map::new();
+    for operation in OPERATIONS {
+        let mut words = operation.0.split(' ');
+        let [method, path, status] = [(); 3].map(|()| words.next().unwrap_or_default());
+        if let Value::Object(methods) = paths.entry(format!("/api/v1/{path}")).or_insert_with(|| json!({})) {
+            methods.insert(method.to_owned(), operation.describe([method, path, status], &mut requests, &mut answers));
+        }
+    }
+    json!({
+        "openapi": "3.1.0",
+        "info": {
+            "title": "Gossamer admin API", "version": env!("CARGO_PKG_VERSION"),
+            "description": "A call needs the right `administer` unless it says otherwise.",
+        },
+        "security": [{ "password": [] }, { "token": [] }, {}],
+        "paths": paths,
+        "components": {
+            "schemas": answers.take_definitions(true),
+            "securitySchemes": { "password": { "type": "http", "scheme": "basic" }, "token": { "type": "http", "scheme": "bearer" } },
+        },
+    })
+}
+
+impl Operation {
+    fn describe(&self, [method, path, status]: [&str; 3], requests: &mut SchemaGenerator, answers: &mut SchemaGenerator) -> Value {
+        let Self(_, summary, input, output) = self;
+        let (query, body) = input.map(|input| input(requests)).map_or((None, None), |input| if method == "get" { (Some(input), None) } else { (None, Some(input)) });
+        let names = path.split('/').filter_map(|part| part.strip_prefix('{')?.strip_suffix('}'));
+        let mut parameters: Vec<_> = names.map(|name| json!({ "name": name, "in": "path", "required": true, "schema": { "type": "string" } })).collect();
+        let required = query.as_ref().and_then(|query| query.get("required")?.as_array());
+        for (name, schema) in query.as_ref().and_then(|query| query.get("properties")?.as_object()).into_iter().flatten() {
+            let is_required = required.is_some_and(|required| required.iter().any(|one| one == name));
+            parameters.push(json!({ "name": name, "in": "query", "required": is_required, "schema": schema }));
+        }
+        let media_type = if path.ends_with("tail") { "application/x-ndjson" } else { "application/json" };
+        let words = [method].into_iter().chain(path.split(['/', '-', '.', '{', '}'])).filter(|word| !word.is_empty());
+        let mut described = json!({
+            "operationId": words.collect::<Vec<_>>().join("_"), "summary": summary, "parameters": parameters,
+            "responses": {
+                status: { "description": "Success", "content": { media_type: { "schema": output(answers) } } },
+                "default": { "description": "Failure", "content": { "application/problem+json": { "schema": answers.subschema_for::<Problem>() } } },
+            },
+        });
+        if let Some((fields, body)) = described.as_object_mut().zip(body) {
+            fields.insert("requestBody".to_owned(), json!({ "required": true, "content": { "application/json": { "schema": body } } }));
+        }
+        described
+    }
+}
