@@ -108,7 +108,10 @@ impl Yum {
         present: Precondition,
     ) -> Result<Answer, ApiError> {
         let tagged = properties.write(&self.context, repository, present).await?;
-        self.reconciler.is_handled(repository.metadata(), tagged.event).await?;
+        // A mirror's metadata comes with its next sync.
+        if self.reconciler.is_handled(repository.metadata(), tagged.event).await? && !properties.mirror {
+            self.publisher.until_visible(repository).await?;
+        }
         Ok(Answer(json!({})))
     }
 

@@ -83,7 +83,8 @@ async fn every_route_of_yum_needs_the_rights_that_v2_needs() {
     mesh.check("yum", &[put(&ours)], &routes).await;
     mesh.check("yum", &[], &[(api("POST /repository", zstd.clone()), "create")]).await;
     let created = api("POST /repository", json!({ "properties": {} }));
-    mesh.check("yum", &[created], &[(api("PUT /repository", zstd), "update")]).await;
+    let served_at_once = call("GET /{r}/repo/repodata/repomd.xml", "");
+    mesh.check("yum", &[created, served_at_once], &[(api("PUT /repository", zstd), "update")]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
