@@ -1,8 +1,10 @@
 //! Private meshes as operators set them up: with `init`, on schedulers, with names for addresses, in any language.
 
 mod addresses;
+mod console;
 mod cores;
 mod first_hour;
+mod installed;
 mod jobs;
 mod joining;
 mod kubernetes;

@@ -44,6 +44,7 @@ mod lifecycle;
 mod migrate;
 mod mounts;
 mod network;
+mod observability;
 mod ownership;
 mod plugin_kit;
 mod policies;

@@ -6,7 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt as _;
-use gossamer_drivers::{Driver, Ended, Error, Exit, Secrets, Signal, Survival, TaskId, UsageStream};
+use gossamer_drivers::{
+    Driver, Ended, Error, Exit, Secret, Secrets, Signal, Survival, Task, TaskId, UsageStream,
+};
 use gossamer_goplugin::process::{Process, start_time};
 use gossamer_sdk::Chain;
 use rustix::process::Pid;
@@ -142,6 +144,9 @@ impl Run {
         let mut task = workload.task(parameters, &self.context.sidecar).map_err(|error| refused(&error))?;
         if let Some(host) = crate::mesh::advertised_host().filter(|_| workload.claim.is_some()) {
             task.environment.entry("GOSSAMER_ADVERTISE".to_owned()).or_insert(host);
+        }
+        if workload.claim.is_some() {
+            pass_on_tracing(&mut task);
         }
         // If the agent dies before it knows more, the next one finds the run by this record.
         self.context.ledger.keep(&self.record).map_err(unwritable)?;
@@ -398,3 +403,17 @@ impl crate::supervision::SeatName {
 
 #[cfg(test)]
 mod tests;
+
+/// Gives a plugin the agent's variables of OpenTelemetry that its manifest does not set; as secrets, because headers
+/// may have a key. It keeps its own name.
+fn pass_on_tracing(task: &mut Task) {
+    let variables =
+        std::env::vars_os().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
+    for (name, value) in
+        variables.filter(|(name, _)| name.starts_with("OTEL_") && name != "OTEL_SERVICE_NAME")
+    {
+        if !task.environment.contains_key(&name) {
+            task.credentials.entry(name).or_insert(Secret::new(value));
+        }
+    }
+}

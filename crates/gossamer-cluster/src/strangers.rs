@@ -89,7 +89,7 @@ impl Strangers {
                 (Round::Unanswered, Patience::Rounds(most)) if rounds >= most => return round,
                 (Round::Unanswered, Patience::Rounds(_) | Patience::Endless) => sleep(wait).await,
             }
-            wait = (wait * 2).min(WAIT_LAST);
+            wait = gossamer_failure::backoff(wait, WAIT_LAST, 1);
             rounds = rounds.saturating_add(1);
         }
     }

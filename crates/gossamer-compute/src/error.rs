@@ -38,7 +38,7 @@ impl Error {
     }
 
     pub(crate) fn settings(error: impl std::error::Error) -> Self {
-        Self::Settings(with_causes(&error))
+        Self::Settings(gossamer_failure::chain(&error))
     }
 
     pub(crate) fn unreadable(error: impl std::fmt::Display) -> Self {
@@ -61,16 +61,6 @@ impl From<SendError> for Error {
         let is_lost = matches!(error, SendError::Connection { .. });
         if is_lost { Self::Unavailable(error.to_string()) } else { Self::settings(error) }
     }
-}
-
-pub(crate) fn with_causes(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    for cause in std::iter::successors(error.source(), |cause| cause.source()).map(ToString::to_string) {
-        if !text.contains(&cause) {
-            text = format!("{text}: {cause}");
-        }
-    }
-    text
 }
 
 /// `None` for what does not exist.

@@ -17,7 +17,6 @@ use serde_json::json;
 use tokio::time::{sleep, timeout};
 
 use self::definition::LABEL;
-use crate::error::with_causes;
 use crate::{Cursor, Error, Parameters, Provider, Registration, Sink, State, Status, Stream, manifest};
 
 /// The client itself would wait for ever.
@@ -181,10 +180,11 @@ async fn answer<T>(request: impl Future<Output = kube::Result<T>>) -> Result<T, 
     match timeout(ANSWER_MAX, request).await {
         Ok(Ok(answer)) => Ok(answer),
         Ok(Err(kube::Error::Api(status))) => Err(Error::of_status(status.code, status.message)),
-        Ok(Err(error @ kube::Error::Auth(_))) => Err(Error::Denied(with_causes(&error))),
-        Ok(Err(error)) => {
-            Err(Error::Unavailable(format!("Kubernetes cannot be reached: {}", with_causes(&error))))
-        }
+        Ok(Err(error @ kube::Error::Auth(_))) => Err(Error::Denied(gossamer_failure::chain(&error))),
+        Ok(Err(error)) => Err(Error::Unavailable(format!(
+            "Kubernetes cannot be reached: {}",
+            gossamer_failure::chain(&error)
+        ))),
         Err(_) => Err(Error::Unavailable(format!("Kubernetes did not answer in {} s", ANSWER_MAX.as_secs()))),
     }
 }

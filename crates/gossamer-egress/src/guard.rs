@@ -11,6 +11,7 @@ use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::str::FromStr;
 
+use ipnet::IpNet;
 use serde::Deserialize;
 
 pub use resolver::GuardedResolver;
@@ -24,10 +25,7 @@ pub struct Guard {
 /// An address range in CIDR notation: `10.1.0.0/16`, `fd00::/8`, or one address.
 #[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "String")]
-pub struct Network {
-    address: IpAddr,
-    bits: u8,
-}
+pub struct Network(IpNet);
 
 /// The address must not be reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -80,7 +78,7 @@ impl Guard {
 
     /// Allows every address, for URLs that only the operator chooses.
     pub fn open() -> Self {
-        let all = |address| Network { address, bits: 0 };
+        let all = |address| Network(IpNet::new_assert(address, 0));
         Self::allowing([all(Ipv4Addr::UNSPECIFIED.into()), all(Ipv6Addr::UNSPECIFIED.into())])
     }
 
@@ -116,14 +114,14 @@ impl Guard {
 
 fn v4_kind(address: Ipv4Addr) -> Option<&'static str> {
     let within = |(network, bits, _): &&(Ipv4Addr, u8, &str)| {
-        Network { address: IpAddr::V4(*network), bits: *bits }.contains(IpAddr::V4(address))
+        ipnet::Ipv4Net::new_assert(*network, *bits).contains(&address)
     };
     V4.iter().find(within).map(|(.., kind)| *kind)
 }
 
 fn v6_kind(address: Ipv6Addr) -> Option<&'static str> {
     let within = |(network, bits, _): &&(Ipv6Addr, u8, &str)| {
-        Network { address: IpAddr::V6(*network), bits: *bits }.contains(IpAddr::V6(address))
+        ipnet::Ipv6Net::new_assert(*network, *bits).contains(&address)
     };
     let [first, ..] = address.segments();
     match first {
@@ -151,28 +149,14 @@ fn embedded(address: Ipv6Addr) -> Option<Ipv4Addr> {
 
 impl Network {
     pub fn contains(&self, address: IpAddr) -> bool {
-        match (self.address, address) {
-            (IpAddr::V4(network), IpAddr::V4(address)) => {
-                leading(network.to_bits().into(), 32, self.bits)
-                    == leading(address.to_bits().into(), 32, self.bits)
-            }
-            (IpAddr::V6(network), IpAddr::V6(address)) => {
-                leading(network.to_bits(), 128, self.bits) == leading(address.to_bits(), 128, self.bits)
-            }
-            (IpAddr::V4(_), IpAddr::V6(_)) | (IpAddr::V6(_), IpAddr::V4(_)) => false,
-        }
+        self.0.contains(&address)
     }
-}
-
-/// The first `bits` of an address of `width` bits.
-fn leading(address: u128, width: u8, bits: u8) -> u128 {
-    address.checked_shr(u32::from(width.saturating_sub(bits))).unwrap_or_default()
 }
 
 /// The network of one address.
 impl From<IpAddr> for Network {
     fn from(address: IpAddr) -> Self {
-        Self { address, bits: if address.is_ipv4() { 32 } else { 128 } }
+        Self(address.into())
     }
 }
 
@@ -183,14 +167,9 @@ impl FromStr for Network {
         let (address, bits) =
             text.split_once('/').map_or((text, None), |(address, bits)| (address, Some(bits)));
         let address: IpAddr = address.parse().map_err(|_| InvalidNetwork)?;
-        let (width, all): (u8, u128) = match address {
-            IpAddr::V4(v4) => (32, u128::from(v4.to_bits())),
-            IpAddr::V6(v6) => (128, v6.to_bits()),
-        };
-        let bits = bits.map_or(Ok(width), |bits| bits.parse().map_err(|_| InvalidNetwork))?;
-        let beyond = width.checked_sub(bits).ok_or(InvalidNetwork)?;
-        let rest = leading(all, width, bits).checked_shl(u32::from(beyond)).unwrap_or_default();
-        if rest == all { Ok(Self { address, bits }) } else { Err(InvalidNetwork) }
+        let Some(bits) = bits else { return Ok(address.into()) };
+        let network = bits.parse().ok().and_then(|bits| IpNet::new(address, bits).ok());
+        network.filter(|network| network.network() == address).map(Self).ok_or(InvalidNetwork)
     }
 }
 
@@ -204,7 +183,7 @@ impl TryFrom<String> for Network {
 
 impl fmt::Debug for Network {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.address, self.bits)
+        fmt::Display::fmt(&self.0, f)
     }
 }
 

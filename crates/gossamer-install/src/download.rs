@@ -84,7 +84,7 @@ impl Remote {
             fruitless = if partial.length > before { 0 } else { fruitless + 1 };
             match result {
                 Err(Error::Download { .. }) if fruitless < FRUITLESS_MAX && attempts < ATTEMPTS_MAX => {
-                    tokio::time::sleep(PAUSE * 2_u32.pow(fruitless)).await;
+                    tokio::time::sleep(gossamer_failure::backoff(PAUSE, Duration::MAX, fruitless)).await;
                 }
                 result => return result.map(|()| None),
             }

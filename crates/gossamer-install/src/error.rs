@@ -30,7 +30,7 @@ pub enum Error {
     #[error("{place} answered {status}")]
     Refused { place: String, status: u16 },
     /// A later attempt may succeed.
-    #[error("cannot download {place}")]
+    #[error("cannot transfer {place}")]
     Download { place: String, source: Cause },
     #[error("{place} cannot be installed: {reason}")]
     Unsuitable { place: String, reason: String },

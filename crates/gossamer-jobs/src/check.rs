@@ -12,12 +12,12 @@ pub use project::{CheckedJob, CheckedProject, Finding, Missing};
 
 use crate::context::ContextError;
 use crate::dependencies::{Dependencies, Known, resolve};
-use crate::error::chain;
 use crate::job::{Job, JobName};
 use crate::plan::Step;
 use crate::plugin::{Kind, Plugin, PluginError, Plugins};
 use crate::run::{PlanError, plan};
 use crate::runtime::Runtime;
+use gossamer_failure::chain;
 
 /// What was found out about a job.
 #[derive(Debug, Default, Serialize)]

@@ -6,7 +6,6 @@ pub mod check;
 pub mod context;
 pub mod dependencies;
 pub mod document;
-mod error;
 pub mod interval;
 pub mod job;
 mod lines;

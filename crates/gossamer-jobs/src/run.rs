@@ -16,11 +16,11 @@ use serde::Serialize;
 use time::UtcDateTime;
 use tokio_util::sync::CancellationToken;
 
-use crate::error::chain;
 use crate::plan::{Circle, HookOrder, Next, Outcome, Plan, Skip, Step};
 use crate::plugin::{Kind, PluginError, Role, rfc3339};
 use crate::runtime::Runtime;
 use capture::Capture;
+use gossamer_failure::chain;
 
 pub use remote::Remote;
 pub use step::StepError;

@@ -21,6 +21,7 @@ mod presence;
 pub mod readiness;
 pub mod renewing;
 pub mod signals;
+pub mod traces;
 pub mod trusting;
 
 pub use address::{Address, InvalidAddress};

@@ -1,6 +1,5 @@
 //! Logging to standard error: lines for people on a terminal and in systemd's journal, JSON elsewhere.
 
-use std::error::Error;
 use std::fmt;
 use std::fs::File;
 use std::io::{IsTerminal as _, stderr};
@@ -13,9 +12,7 @@ use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
 use tracing_subscriber::registry::LookupSpan;
 
-/// An error with all its causes on one line, for the log.
-#[derive(Debug)]
-pub struct Chain<'a>(pub &'a dyn Error);
+pub use gossamer_failure::Chain;
 
 /// Turns the lines of `F` into lines for the journal.
 struct ForJournal<F>(F);
@@ -76,20 +73,6 @@ fn priority(level: Level) -> u8 {
         Level::WARN => 4,
         Level::INFO => 6,
         Level::DEBUG | Level::TRACE => 7,
-    }
-}
-
-// === impl Chain ===
-
-impl fmt::Display for Chain<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", self.0)?;
-        let mut cause = self.0.source();
-        while let Some(error) = cause {
-            write!(f, ": {error}")?;
-            cause = error.source();
-        }
-        Ok(())
     }
 }
 

@@ -71,7 +71,7 @@ impl Schedule {
                 _ => state.step = Step::Due(now + ((now - since) * PAUSE_FACTOR).min(PAUSE_MAX)),
             }
         } else {
-            let wait = RETRY_MIN.saturating_mul(2_u32.saturating_pow(state.failures)).min(RETRY_MAX);
+            let wait = gossamer_sdk::backoff(RETRY_MIN, RETRY_MAX, state.failures);
             state.failures = state.failures.saturating_add(1);
             state.step = Step::Due(now + wait);
         }

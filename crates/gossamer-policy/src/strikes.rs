@@ -48,7 +48,9 @@ impl Strikes {
             return None;
         }
         let length = match self.rest {
-            Some((end, last)) if now.saturating_duration_since(end) <= last => (last * 2).min(REST_MAX),
+            Some((end, last)) if now.saturating_duration_since(end) <= last => {
+                gossamer_failure::backoff(last, REST_MAX, 1)
+            }
             Some(_) | None => REST_MIN,
         };
         (self.count, self.since, self.rest) = (0, None, Some((now + length, length)));

@@ -145,11 +145,4 @@ pub(crate) fn find<'e, T: StdError + 'static>(error: &'e (dyn StdError + 'static
     causes.find_map(|error| error.downcast_ref())
 }
 
-/// An error and its causes on one line, without those that an outer one already quotes.
-pub(crate) fn describe(error: &dyn StdError) -> String {
-    let causes = iter::successors(error.source(), |&error| error.source()).map(ToString::to_string);
-    causes.fold(
-        error.to_string(),
-        |text, cause| if text.contains(&cause) { text } else { format!("{text}: {cause}") },
-    )
-}
+pub(crate) use gossamer_failure::chain as describe;

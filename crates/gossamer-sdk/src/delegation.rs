@@ -71,6 +71,15 @@ impl Delegation {
 /// Middleware that answers a request for its user. If it fails after the registry has refused the user, the core is told,
 /// and answers with the missing right.
 pub(crate) async fn serve(mut request: Request, next: Next) -> Response {
+    let Some(span) = gossamer_node::traces::Span::of_request(&mut request, "/artifacts") else {
+        return delegated(request, next).await;
+    };
+    let response = span.scope(delegated(request, next)).await;
+    span.answered(response.status());
+    response
+}
+
+async fn delegated(mut request: Request, next: Next) -> Response {
     let Some(delegation) = request.headers_mut().remove(DELEGATION) else { return next.run(request).await };
     let headers = Arc::new(Headers { delegation, refusal: OnceLock::new() });
     let delegation = Delegation(Some(Arc::clone(&headers)));

@@ -61,6 +61,7 @@ pub use runner::{Ending, RunError, main, main_with, run, run_declared, run_until
 pub use schema::{Migration, Schema};
 pub use scope::TaskScope;
 
+pub use gossamer_failure::backoff;
 pub use gossamer_node::{
     Chain, FOLLOW_PARENT, FarewellError, HomeError, InvalidOptions, Options, farewell, joining, renewing,
     return_freed_memory, start_logging, tell_ready, tell_status, trusting,
@@ -76,3 +77,8 @@ pub use gossamer_oci::{
 };
 pub use gossamer_wire::{NodeId, Policy, feed};
 pub use {axum, rusqlite};
+
+/// Compiles the examples of the manual.
+#[cfg(doctest)]
+#[doc = include_str!("../../../docs/sdk.md")]
+struct Manual;

@@ -14,6 +14,7 @@ use futures::FutureExt as _;
 use gossamer_events::delivery::FailurePolicy;
 use gossamer_node::member::{Member, MemberError};
 use gossamer_node::readiness::Check;
+use gossamer_node::traces;
 use gossamer_node::{Notifier, follow_parent, signals};
 use gossamer_wire::Role;
 use serde_json::json;
@@ -156,6 +157,7 @@ where
     H: Handlers,
     F: Future<Output = Result<H, PluginError>> + Send,
 {
+    traces::start(&format!("gossamer-{}", declaration.name));
     let mut stop = std::pin::pin!(stop);
     let running = tokio::select! {
         started = start(&declaration, &options, make) => started?,
@@ -163,6 +165,7 @@ where
     };
     let ending = stop.await;
     running.stop(ending).await;
+    traces::flush().await;
     Ok(())
 }
 
@@ -303,7 +306,16 @@ fn announce(
 pub(crate) fn handler<H: Handlers>(plugin: Arc<H>) -> Handler {
     Arc::new(move |log, event| {
         let plugin = Arc::clone(&plugin);
-        async move { plugin.on_event(log, &event).await }.boxed()
+        async move {
+            let span = traces::Span::of_event(
+                event.action.as_str(),
+                event.repository.as_str(),
+                event.traceparent.as_deref(),
+            );
+            let Some(span) = span else { return plugin.on_event(log, &event).await };
+            span.scope(plugin.on_event(log, &event)).await.inspect_err(|retry| span.failed(&retry.reason))
+        }
+        .boxed()
     })
 }
 

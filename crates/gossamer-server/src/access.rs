@@ -3,7 +3,6 @@
 mod admin_token;
 mod administrators;
 mod authz;
-mod base64;
 mod config;
 mod credentials;
 pub(crate) mod deferred;
@@ -11,6 +10,7 @@ mod delegation;
 mod lint;
 mod memo;
 mod missing;
+mod prefixes;
 mod principal;
 mod rules;
 #[cfg(test)]
@@ -417,12 +417,21 @@ impl Access {
     }
 
     /// A token with all rights of a user, which ends no later than their credentials.
-    pub(crate) fn begin_session(&self, principal: &Principal, until: Option<u64>) -> Result<Option<Issued>, IssueError> {
+    pub(crate) fn begin_session(
+        &self,
+        principal: &Principal,
+        until: Option<u64>,
+    ) -> Result<Option<Issued>, IssueError> {
         let tokens = self.tokens.as_ref().filter(|_| !principal.is_anonymous());
         self.issue_by(tokens, (principal, until), (Use::Access, vec![tokens::session()]))
     }
 
-    fn issue_by(&self, tokens: Option<&Tokens>, (principal, until): (&Principal, Option<u64>), (usage, access): (Use, Vec<Scope>)) -> Result<Option<Issued>, IssueError> {
+    fn issue_by(
+        &self,
+        tokens: Option<&Tokens>,
+        (principal, until): (&Principal, Option<u64>),
+        (usage, access): (Use, Vec<Scope>),
+    ) -> Result<Option<Issued>, IssueError> {
         let Some(tokens) = tokens else { return Ok(None) };
         let stamp = match principal {
             Principal::User(user) if user.kind == UserKind::Password => {

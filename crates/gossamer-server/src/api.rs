@@ -41,13 +41,17 @@ pub use policies::*;
 pub use registry::*;
 
 /// Converts between a type of this module and one of another crate that has the same JSON.
-pub(crate) fn convert<T: serde::de::DeserializeOwned>(value: &impl serde::Serialize) -> serde_json::Result<T> {
+pub(crate) fn convert<T: serde::de::DeserializeOwned>(
+    value: &impl serde::Serialize,
+) -> serde_json::Result<T> {
     serde_json::from_value(serde_json::to_value(value)?)
 }
 
 /// [`convert`] for a part of an answer, which a mismatch must not cost as a whole.
 pub(crate) fn mirror<T: serde::de::DeserializeOwned + Default>(value: &impl serde::Serialize) -> T {
-    let converted = convert(value).inspect_err(|error| tracing::error!(%error, into = std::any::type_name::<T>(), "Cannot show a value"));
+    let converted = convert(value).inspect_err(
+        |error| tracing::error!(%error, into = std::any::type_name::<T>(), "Cannot show a value"),
+    );
     debug_assert!(converted.is_ok());
     converted.unwrap_or_default()
 }

@@ -98,7 +98,9 @@ impl Decisions {
     pub(crate) fn newest(&self, max: usize) -> Vec<Record> {
         let rings = [&self.recent, &self.denied, &self.failed].into_iter();
         // Parts fill only about evenly.
-        let mut all: Vec<_> = rings.flat_map(|ring| ring.newest(2 * max + DecisionId::PLACES, |record| Some(record.clone()))).collect();
+        let mut all: Vec<_> = rings
+            .flat_map(|ring| ring.newest(2 * max + DecisionId::PLACES, |record| Some(record.clone())))
+            .collect();
         all.sort_by_key(|record| std::cmp::Reverse(record.time));
         all.truncate(max);
         all

@@ -39,6 +39,7 @@ use body::RequestBody;
 use modified::Modified;
 use record_builder::RecordBuilder;
 
+pub(crate) use access::{changes_by_get, is_management};
 pub use offer::Offer;
 pub use replicas::ranked;
 

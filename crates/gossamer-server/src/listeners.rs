@@ -5,6 +5,7 @@ mod connection;
 pub mod descriptors;
 mod heads;
 mod idle;
+mod measure;
 mod mesh;
 mod pace;
 mod screen;

@@ -103,6 +103,7 @@ impl Server {
         background.stop().await; // 4. deliveries, pulls and renewals end
         cluster.leave().await; // 5. tell the cluster
         registry.close().await; // 6. last: everything acknowledged is on disk
+        gossamer_node::traces::flush().await;
         info!("Stopped");
     }
 }

@@ -1,6 +1,5 @@
 #![doc = include_str!("../README.md")]
 
-mod chain;
 mod config;
 pub mod envelope;
 mod filter;

@@ -17,9 +17,9 @@ use tokio::sync::OnceCell;
 use tracing::{info, warn};
 
 use crate::SinkName;
-use crate::chain::chain;
 use crate::envelope::Envelope;
 use crate::sink::{DeliveryError, OpenError, Sink};
+use gossamer_failure::chain;
 
 pub use self::config::NatsConfig;
 
@@ -135,8 +135,11 @@ fn report(sink: &SinkName, last: &Mutex<Option<async_nats::Event>>, event: &asyn
 }
 
 fn pause(attempts: usize) -> Duration {
-    let doublings = u32::try_from(attempts.min(16)).unwrap_or_default();
-    RECONNECT_PAUSE_MIN.saturating_mul(2_u32.saturating_pow(doublings)).min(RECONNECT_PAUSE_MAX)
+    gossamer_failure::backoff(
+        RECONNECT_PAUSE_MIN,
+        RECONNECT_PAUSE_MAX,
+        attempts.try_into().unwrap_or(u32::MAX),
+    )
 }
 
 // === impl Nats ===

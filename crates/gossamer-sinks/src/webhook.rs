@@ -13,10 +13,10 @@ use reqwest::{Client, Response};
 use time::OffsetDateTime;
 use url::Host;
 
-use crate::chain::chain;
 use crate::envelope::Envelope;
 use crate::signature::{self, Secrets};
 use crate::sink::{DeliveryError, OpenError, Sink};
+use gossamer_failure::chain;
 
 pub use self::config::WebhookConfig;
 pub(crate) use self::config::manifest_bytes_max;

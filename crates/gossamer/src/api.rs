@@ -132,7 +132,10 @@ impl Api {
     }
 
     /// Makes a call of the admin API.
-    pub(crate) async fn call<T: DeserializeOwned>(&self, request: RequestBuilder) -> anyhow::Result<Answer<T>> {
+    pub(crate) async fn call<T: DeserializeOwned>(
+        &self,
+        request: RequestBuilder,
+    ) -> anyhow::Result<Answer<T>> {
         let json: Value = self.send(request).await?.json().await.context("the core's answer is not JSON")?;
         Ok(Answer { typed: T::deserialize(&json).context("cannot read the core's answer")?, json })
     }

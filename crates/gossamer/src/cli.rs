@@ -29,7 +29,7 @@ pub(crate) use agent::{Agent, AgentCommand, AgentExec, AgentLogs, Sidecar, Which
 pub(crate) use backup::{Adopt, Backup, Restore, Verify};
 pub(crate) use bridge::{PluginBridge, PluginCall};
 pub(crate) use driver::Driver;
-pub(crate) use events::{Dead, Events, EventsList, EventsReplay, EventsTail, Letters, Which};
+pub(crate) use events::{Dead, Events, EventsList, EventsReplay, EventsTail, Letters};
 pub(crate) use import::Import;
 pub(crate) use install::{
     DEFAULT_REFERENCE, Mode, Place, PluginClean, PluginInstall, PluginShare, PluginVerify,

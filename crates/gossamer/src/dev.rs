@@ -119,7 +119,10 @@ async fn start(
 async fn until_routed(api: &Api, instances: usize) -> anyhow::Result<()> {
     for _ in 0..ROUTED_CHECKS_MAX {
         let plugins = api.read::<gossamer_server::api::Plugins>("/api/v1/plugins").await?.typed.plugins;
-        let admitted = plugins.iter().flat_map(|plugin| &plugin.instances).filter(|instance| instance.state == "admitted");
+        let admitted = plugins
+            .iter()
+            .flat_map(|plugin| &plugin.instances)
+            .filter(|instance| instance.state == "admitted");
         if admitted.count() >= instances {
             return Ok(());
         }

@@ -8,7 +8,7 @@ const HOST: &str = "host";
 
 #[test]
 fn what_init_writes_is_valid_private_and_serves_every_bundled_plugin() {
-    let Some(site) = site(&[HOST, "laptop"], &[]) else { return };
+    let Some(site) = site(&[HOST, "laptop"], &["python3"]) else { return };
     site.name(&[("depot.test", site.net.address(HOST).to_string())]);
     site.run(HOST, "ip route add default dev eth0");
     site.write("password", "\u{feff}a long password\r\n\r\n");
@@ -18,7 +18,14 @@ fn what_init_writes_is_valid_private_and_serves_every_bundled_plugin() {
     let _core = site.start(HOST, "core.log", "exec gossamer core --config 'my mesh/core.toml'");
     let agent =
         "exec unshare --pid --fork --mount-proc --kill-child gossamer agent --config 'my mesh/agent.toml'";
-    let _agent = site.start(HOST, "agent.log", agent);
+    let _agent = site.start(
+        HOST,
+        "agent.log",
+        &format!(
+            "export OTEL_EXPORTER_OTLP_ENDPOINT=http://127.0.0.1:4318 OTEL_BSP_SCHEDULE_DELAY=50\n{agent}"
+        ),
+    );
+    let _collector = site.start(HOST, "traces.log", "exec python3 -m http.server -b 127.0.0.1 4318");
 
     let login = "gossamer login https://depot.test:5000 --user ada --password-file";
     site.until("laptop", &format!("{login} password 2>&1 | grep -e '--ca FILE'"));
@@ -30,6 +37,8 @@ fn what_init_writes_is_valid_private_and_serves_every_bundled_plugin() {
         site.until_instances("laptop", plugin, 1);
     }
     site.run("laptop", "gossamer push static --repo docs admin.token; gossamer doctor");
+    // Only the agent was told of the collector, and it has no spans of its own.
+    site.until(HOST, "grep 'POST /v1/traces' traces.log");
     let get = "curl -sS --fail --tls-max 1.2 --cacert 'my mesh/tls.pem' https://depot.test:5000/artifacts/static/docs/file/admin.token";
     assert_eq!(
         site.run("laptop", &format!("{get} -u 'ada:a long password'")),

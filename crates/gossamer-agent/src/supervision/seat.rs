@@ -213,8 +213,11 @@ impl Seat {
         self.hold = if self.failures >= retry_policy.failures_max {
             Hold::GivenUp
         } else {
-            let doubled = 2_u32.saturating_pow(self.failures.saturating_sub(1));
-            let pause = retry_policy.pause_min.saturating_mul(doubled).min(retry_policy.pause_max);
+            let pause = gossamer_failure::backoff(
+                retry_policy.pause_min,
+                retry_policy.pause_max,
+                self.failures.saturating_sub(1),
+            );
             // Randomised, so that runs that failed together do not restart together.
             Hold::Until(now + pause.mul_f64(rng.random_range(0.5..=1.0)))
         };

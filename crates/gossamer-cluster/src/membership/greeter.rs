@@ -78,7 +78,7 @@ impl Greeter {
         let pause = if self.alone { self.pause } else { self.every };
         // Two nodes that lost each other at the same moment should not keep calling at the same moment.
         self.at = now + pause.mul_f64(rng.random_range(0.75..1.25));
-        self.pause = (self.pause * 2).min(self.pause_max);
+        self.pause = gossamer_failure::backoff(self.pause, self.pause_max, 1);
         let wanted = if self.alone { ROUND_MAX } else { 1 };
         self.missing(live, me).into_iter().sample(rng, wanted)
     }

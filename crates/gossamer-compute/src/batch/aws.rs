@@ -12,7 +12,6 @@ use serde_json::Value;
 use url::Url;
 
 use crate::Error;
-use crate::error::with_causes;
 use crate::http::{self as web, ANSWER_BYTES_MAX, variable};
 use crate::manifest::sha256;
 
@@ -86,7 +85,10 @@ impl Service {
         let request = request.header("x-amz-content-sha256", sha256(&body)).body(());
         let (mut head, ()) = request.map_err(Error::settings)?.into_parts();
         self.signer.sign(&mut head, None).await.map_err(|error| {
-            Error::Denied(format!("{}; set AWS_PROFILE or AWS_ACCESS_KEY_ID", with_causes(&error)))
+            Error::Denied(format!(
+                "{}; set AWS_PROFILE or AWS_ACCESS_KEY_ID",
+                gossamer_failure::chain(&error)
+            ))
         })?;
         // These services answer both with 400.
         match web::json(self.machine.send(http::Request::from_parts(head, body)).await?).await {

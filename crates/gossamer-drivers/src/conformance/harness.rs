@@ -158,14 +158,7 @@ impl Drop for Pipe {
 
 impl<E: StdError> From<E> for Failure {
     fn from(error: E) -> Self {
-        let mut text = error.to_string();
-        let mut source = error.source();
-        while let Some(cause) = source {
-            text.push_str(": ");
-            text.push_str(&cause.to_string());
-            source = cause.source();
-        }
-        Self(text)
+        Self(gossamer_failure::chain(&error))
     }
 }
 

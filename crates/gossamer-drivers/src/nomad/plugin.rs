@@ -104,19 +104,8 @@ pub fn executor() -> Result<crate::exec::Config, Error> {
 }
 
 fn fail(error: &dyn std::error::Error) -> ExitCode {
-    eprintln!("{}", words(error));
+    eprintln!("{}", gossamer_failure::chain(error));
     ExitCode::FAILURE
-}
-
-/// Returns the error with all its causes, as gRPC has a single text for them.
-fn words(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut source = error.source();
-    while let Some(cause) = source {
-        text = format!("{text}: {cause}");
-        source = cause.source();
-    }
-    text
 }
 
 // === impl Served ===
@@ -161,7 +150,8 @@ impl BasePlugin for Served {
         request: Request<SetConfigRequest>,
     ) -> Result<Response<SetConfigResponse>, Status> {
         let config = task::config(&request.into_inner().msgpack_config)?;
-        let driver = (self.plugin.open)(config).map_err(|error| Status::invalid_argument(words(&error)))?;
+        let driver = (self.plugin.open)(config)
+            .map_err(|error| Status::invalid_argument(gossamer_failure::chain(&error)))?;
         // Hosts send the configuration once; later ones are ignored.
         let _ = self.driver.set(driver);
         Ok(Response::new(SetConfigResponse {}))

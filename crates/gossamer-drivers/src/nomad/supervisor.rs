@@ -114,7 +114,7 @@ impl Supervisor {
                 Err(error) => self.mark_unhealthy(&error.to_string()),
             }
             tokio::time::sleep(delay).await;
-            delay = (delay * 2).min(AGAIN.1);
+            delay = gossamer_failure::backoff(delay, AGAIN.1, 1);
         }
     }
 
@@ -231,7 +231,7 @@ impl Supervisor {
         loop {
             let Ok(session) = self.session().await else {
                 tokio::time::sleep(delay).await;
-                delay = (delay * 2).min(AGAIN.1);
+                delay = gossamer_failure::backoff(delay, AGAIN.1, 1);
                 continue;
             };
             let request = WaitTaskRequest { task_id: task.record.id.clone() };

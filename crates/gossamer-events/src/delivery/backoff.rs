@@ -10,7 +10,6 @@ use super::FailurePolicy;
 ///
 /// Full jitter keeps the lanes of a plugin that comes back from retrying all at once.
 pub(super) fn pause(rng: &mut impl Rng, policy: &FailurePolicy, failures: u32) -> Duration {
-    let doubled = 2_u32.saturating_pow(failures.saturating_sub(1));
-    let limit = policy.backoff_min.saturating_mul(doubled).min(policy.backoff_max);
+    let limit = gossamer_failure::backoff(policy.backoff_min, policy.backoff_max, failures.saturating_sub(1));
     rng.random_range(Duration::ZERO..=limit)
 }

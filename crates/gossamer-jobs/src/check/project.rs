@@ -9,12 +9,12 @@ use gossamer_drivers::manifest::Problem;
 use serde::{Deserialize, Serialize};
 
 use super::{Findings, Neighbour, Surroundings, problem};
-use crate::error::chain;
 use crate::job::{DependencyKind, Spec};
 use crate::lines;
 use crate::plugin::{PluginError, Plugins};
 use crate::runtime::Runtime;
 use crate::workspace::{ASSETS_DIRECTORY, DEFAULTS_FILE, JOB_FILE, ReadError, Workspace};
+use gossamer_failure::chain;
 
 /// What a plugin is that cannot be used. Only the machine that runs a job must have it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

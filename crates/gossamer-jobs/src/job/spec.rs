@@ -124,8 +124,10 @@ impl Checked<Spec> {
 impl Retry {
     /// The pause after so many attempts.
     pub(crate) fn pause(&self, attempts: u32) -> Duration {
-        let factor =
-            if self.exponential_backoff { 2_u32.saturating_pow(attempts.saturating_sub(1)) } else { 1 };
-        self.delay.saturating_mul(factor).min(DELAY_MAX)
+        gossamer_failure::backoff(
+            self.delay,
+            DELAY_MAX,
+            if self.exponential_backoff { attempts.saturating_sub(1) } else { 0 },
+        )
     }
 }

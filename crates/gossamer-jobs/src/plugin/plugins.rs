@@ -10,7 +10,7 @@ use serde::Serialize;
 use tokio::sync::OnceCell;
 
 use super::{Declared, Kind, Plugin, PluginError, Program};
-use crate::error::chain;
+use gossamer_failure::chain;
 
 /// A program that is installed as a plugin. It is started when it is needed.
 #[derive(Clone, Debug)]

@@ -11,10 +11,10 @@ use time::UtcDateTime;
 use super::{Attempts, Extras, Run};
 use crate::assets::VARIABLES_FILE;
 use crate::context::Context;
-use crate::error::chain;
 use crate::output;
 use crate::plan::Step;
 use crate::runtime::Request;
+use gossamer_failure::chain;
 
 /// Runs steps elsewhere.
 pub trait Remote: Sync {

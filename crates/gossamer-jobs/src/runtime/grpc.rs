@@ -5,11 +5,11 @@ use tonic::{Response, Status};
 
 use super::answer::answer;
 use super::{RegisterError, Request, Runtime};
-use crate::error::chain;
 use crate::plugin::Kind;
 use crate::proto::instance_spec::Type;
 use crate::proto::runtime_service_server::{RuntimeService, RuntimeServiceServer};
 use crate::proto::{RegisterInstanceRequest, RegisterInstanceResponse};
+use gossamer_failure::chain;
 
 pub(super) fn service(runtime: Runtime) -> RuntimeServiceServer<Runtime> {
     RuntimeServiceServer::new(runtime)

@@ -12,8 +12,8 @@ use time::UtcDateTime;
 
 use super::answer::answer;
 use super::{RegisterError, Request, Runtime, parse_time};
-use crate::error::chain;
 use crate::plugin::Kind;
+use gossamer_failure::chain;
 
 /// The body of a request. The names may have either case.
 #[derive(Deserialize)]

@@ -100,7 +100,7 @@ impl Issuers {
                 }
                 (Round::Unanswered, Patience::Rounds(_) | Patience::Endless) => sleep(pause).await,
             }
-            (pause, rounds) = ((pause * 2).min(PAUSE_LAST), rounds.saturating_add(1));
+            (pause, rounds) = (gossamer_failure::backoff(pause, PAUSE_LAST, 1), rounds.saturating_add(1));
         }
     }
 

@@ -59,7 +59,7 @@ impl DistrustDetector {
             }
         }
         let is_calm = self.last_detected.is_none_or(|last_detected| last_detected.elapsed() > CALM);
-        self.pause = if is_calm { PAUSE_FIRST } else { (self.pause * 2).min(PAUSE_LAST) };
+        self.pause = if is_calm { PAUSE_FIRST } else { gossamer_failure::backoff(self.pause, PAUSE_LAST, 1) };
         self.last_detected = Some(Instant::now());
     }
 }

@@ -249,5 +249,5 @@ fn unless_missing(answer: Result<Response, FetchError>) -> Result<Option<Respons
 }
 
 pub(super) fn pause(attempt: u32) -> Duration {
-    PAUSE_MIN.saturating_mul(2_u32.saturating_pow(attempt)).min(PAUSE_MAX)
+    gossamer_sdk::backoff(PAUSE_MIN, PAUSE_MAX, attempt)
 }

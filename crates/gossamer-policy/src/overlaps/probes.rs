@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use gossamer_oci::PluginName;
+use regex_syntax::hir::{Class, Hir, HirKind};
 
 use super::Party;
 use crate::Input;
@@ -13,8 +14,8 @@ const SHARED: &str = "/artifacts/-/";
 /// The methods that routers distinguish: a read, a write and a removal.
 const METHODS: [&str; 3] = ["GET", "PUT", "DELETE"];
 
-/// Maximum nesting of groups. A sample ends at deeper ones.
-const DEPTH_MAX: usize = 16;
+/// A pattern that is nested more deeply has no sample.
+const DEPTH_MAX: u32 = 64;
 
 /// Maximum length of a sample, in bytes.
 const SAMPLE_BYTES_MAX: usize = 512;
@@ -64,94 +65,38 @@ fn paths(literals: &[String]) -> BTreeSet<String> {
     paths
 }
 
-/// Returns a text that the regular expression matches, as far as this function understands it: it takes first
-/// alternatives and one repetition. A wrong sample costs an evaluation and finds nothing.
+/// Returns a text that the regular expression matches: it takes first alternatives and one repetition. A wrong sample
+/// costs an evaluation and finds nothing.
 fn sample(pattern: &str) -> Option<String> {
-    let mut sampler = Sampler { rest: pattern.chars().collect::<Vec<_>>().into_iter().peekable() };
-    sampler.alternatives(0).filter(|text| text.len() <= SAMPLE_BYTES_MAX)
+    let hir = regex_syntax::ParserBuilder::new().nest_limit(DEPTH_MAX).build().parse(pattern).ok()?;
+    matched(&hir)
 }
 
-struct Sampler {
-    rest: std::iter::Peekable<std::vec::IntoIter<char>>,
-}
-
-impl Sampler {
-    /// Reads up to the end of the group. The first alternative is used.
-    fn alternatives(&mut self, depth: usize) -> Option<String> {
-        let first = self.sequence(depth)?;
-        while self.rest.next_if_eq(&'|').is_some() {
-            self.sequence(depth)?;
+fn matched(hir: &Hir) -> Option<String> {
+    let text = match hir.kind() {
+        HirKind::Empty | HirKind::Look(_) => String::new(),
+        HirKind::Literal(literal) => String::from_utf8(literal.0.to_vec()).ok()?,
+        HirKind::Class(Class::Bytes(_)) => return None,
+        HirKind::Class(Class::Unicode(class)) => {
+            let has =
+                |letter: &char| class.iter().any(|range| (range.start()..=range.end()).contains(letter));
+            // What may stand in any path and in the name of a repository comes first.
+            ('a'..='z')
+                .chain('1'..='9')
+                .chain(['/'])
+                .find(has)
+                .or(class.iter().next().map(|range| range.start()))?
+                .into()
         }
-        Some(first)
-    }
-
-    fn sequence(&mut self, depth: usize) -> Option<String> {
-        let mut text = String::new();
-        while let Some(next) = self.rest.next_if(|next| !matches!(next, '|' | ')')) {
-            let atom = match next {
-                '^' | '$' => continue,
-                '(' => self.group(depth)?,
-                '[' => self.class()?,
-                '.' => "x".to_owned(),
-                '\\' => escaped(self.rest.next()?).to_string(),
-                other => other.to_string(),
-            };
-            text.push_str(&self.repeated(&atom)?);
-            if text.len() > SAMPLE_BYTES_MAX {
-                return None;
-            }
+        HirKind::Repetition(repetition) => {
+            let times = usize::try_from(repetition.min).ok()?.max(repetition.max.is_none().into());
+            matched(&repetition.sub)?.repeat(times.min(SAMPLE_BYTES_MAX + 1))
         }
-        Some(text)
-    }
-
-    fn group(&mut self, depth: usize) -> Option<String> {
-        if depth >= DEPTH_MAX {
-            return None;
-        }
-        if self.rest.next_if_eq(&'?').is_some() {
-            // `?:`, `?i:` or `?P<name>`; the rest of it ends with one of these characters.
-            self.rest.find(|next| matches!(next, ':' | '>'))?;
-        }
-        let text = self.alternatives(depth + 1)?;
-        self.rest.next_if_eq(&')').map(|_| text)
-    }
-
-    /// Returns a member of the class. For a negated class this is a letter.
-    fn class(&mut self) -> Option<String> {
-        let is_negated = self.rest.next_if_eq(&'^').is_some();
-        let first = match self.rest.next()? {
-            '\\' => escaped(self.rest.next()?),
-            other => other,
-        };
-        while self.rest.next()? != ']' {}
-        Some(if is_negated { "p".to_owned() } else { first.to_string() })
-    }
-
-    fn repeated(&mut self, atom: &str) -> Option<String> {
-        let times = match self.rest.peek() {
-            Some('?') => 0,
-            Some('{') => {
-                let bounds: String = self.rest.by_ref().take_while(|next| *next != '}').collect();
-                let least = bounds.trim_start_matches('{').split(',').next()?.parse().ok()?;
-                return Some(atom.repeat(usize::min(least, SAMPLE_BYTES_MAX)));
-            }
-            Some('*' | '+') => 1,
-            Some(_) | None => return Some(atom.to_owned()),
-        };
-        self.rest.next();
-        self.rest.next_if_eq(&'?'); // not greedy
-        Some(atom.repeat(times))
-    }
-}
-
-/// The character that an escape stands for, or one member of the class that it stands for.
-fn escaped(letter: char) -> char {
-    match letter {
-        'd' => '1',
-        'w' => 'w',
-        's' => ' ',
-        other => other,
-    }
+        HirKind::Capture(capture) => matched(&capture.sub)?,
+        HirKind::Concat(parts) => parts.iter().map(matched).collect::<Option<_>>()?,
+        HirKind::Alternation(alternatives) => matched(alternatives.first()?)?,
+    };
+    (text.len() <= SAMPLE_BYTES_MAX).then_some(text)
 }
 
 #[cfg(test)]
@@ -163,11 +108,11 @@ mod tests {
         let cases = [
             (
                 "^/(artifacts/static/[a-z0-9]+(?:[/._-][a-z0-9]+)*)/file/([^/]+)$",
-                "/artifacts/static/a/a/file/p",
+                "/artifacts/static/a/a/file/a",
             ),
-            (r"^/artifacts/yum/(.+)/repo/repodata/repomd\.xml$", "/artifacts/yum/x/repo/repodata/repomd.xml"),
+            (r"^/artifacts/yum/(.+)/repo/repodata/repomd\.xml$", "/artifacts/yum/a/repo/repodata/repomd.xml"),
             ("^/a/(b|c)/d?e{2}$", "/a/b/ee"),
-            (r"^/x/\d{3}/(?P<name>\w+)$", "/x/111/w"),
+            (r"^/x/\d{3}/(?P<name>\w+)$", "/x/111/a"),
         ];
         for (pattern, path) in cases {
             assert_eq!(sample(pattern).as_deref(), Some(path), "{pattern}");

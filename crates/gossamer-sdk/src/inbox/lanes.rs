@@ -160,8 +160,9 @@ impl Work {
     fn pause(&self, attempts: u32) -> Option<Duration> {
         let policy = self.failures.policy;
         let says = policy != FailurePolicy::default();
-        let doubled = 2_u32.saturating_pow(attempts.saturating_sub(1));
-        says.then(|| policy.backoff_min.saturating_mul(doubled).min(policy.backoff_max))
+        says.then(|| {
+            gossamer_failure::backoff(policy.backoff_min, policy.backoff_max, attempts.saturating_sub(1))
+        })
     }
 
     /// Handles the next events of a lane, up to one that fails. Returns how many are settled, and false if there was none.

@@ -115,8 +115,7 @@ impl Schedule {
 }
 
 fn backoff(attempts: u32) -> Duration {
-    let doublings = attempts.saturating_sub(1).min(16);
-    RETRY_FIRST.saturating_mul(1 << doublings).min(RETRY_MAX)
+    gossamer_failure::backoff(RETRY_FIRST, RETRY_MAX, attempts.saturating_sub(1))
 }
 
 #[cfg(test)]

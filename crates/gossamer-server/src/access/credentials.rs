@@ -2,7 +2,8 @@
 
 use std::fmt;
 
-use super::base64;
+use base64::Engine as _;
+use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 
 /// Longer headers are ignored. Tokens with certificate chains have about 4 KiB.
 const BYTES_MAX: usize = 24 << 10;
@@ -30,7 +31,7 @@ impl Credentials {
         if !scheme.eq_ignore_ascii_case("basic") {
             return None;
         }
-        let pair = String::from_utf8(base64::decode(rest)?).ok()?;
+        let pair = String::from_utf8(decode(rest)?).ok()?;
         let (name, password) = pair.split_once(':')?;
         Some(Self::Basic { name: name.to_owned(), password: password.to_owned() })
     }
@@ -43,4 +44,12 @@ impl fmt::Debug for Credentials {
             Self::Bearer(_) => f.write_str("Bearer(..)"),
         }
     }
+}
+
+/// Some clients leave the padding out.
+pub(super) fn decode(text: &str) -> Option<Vec<u8>> {
+    let config = GeneralPurposeConfig::new()
+        .with_decode_padding_mode(DecodePaddingMode::Indifferent)
+        .with_decode_allow_trailing_bits(true);
+    GeneralPurpose::new(&base64::alphabet::STANDARD, config).decode(text).ok()
 }

@@ -21,6 +21,8 @@ pub(crate) struct Rules {
     /// Whether the core is private, and its configuration lets anonymous clients into some repository.
     pub(super) is_partly_public: bool,
     pub(super) has_own_policy: bool,
+    /// Those of repositories, from all rules.
+    pub(super) patterns: BTreeSet<String>,
     pub(crate) mistakes: Vec<String>,
 }
 
@@ -43,6 +45,7 @@ impl Rules {
             issuers: Issuers::with_token_files(config.issuers.clone(), token_files)?,
             is_partly_public: config.is_partly_public(),
             has_own_policy: config.policy.is_some(),
+            patterns: config.rules.iter().flat_map(|rule| rule.repositories.iter().cloned()).collect(),
             mistakes,
         })
     }

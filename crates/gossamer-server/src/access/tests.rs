@@ -54,10 +54,10 @@ fn credentials_are_read_in_two_schemes_and_print_nothing() {
 #[test]
 fn base64_is_read_as_rfc_4648_writes_it() {
     for (text, bytes) in [("", ""), ("Zg==", "f"), ("Zm8=", "fo"), ("Zm9v", "foo"), ("Zm9vYmE", "fooba")] {
-        assert_eq!(base64::decode(text).as_deref(), Some(bytes.as_bytes()), "{text}");
+        assert_eq!(credentials::decode(text).as_deref(), Some(bytes.as_bytes()), "{text}");
     }
     for text in ["Z", "Zg===", "Zm9v!", "Z\u{e9}"] {
-        assert_eq!(base64::decode(text), None, "{text}");
+        assert_eq!(credentials::decode(text), None, "{text}");
     }
 }
 
@@ -126,6 +126,46 @@ fn user(name: &str, groups: &[&str]) -> Principal {
 fn rule(principals: &[&str], repositories: &[&str], actions: &[RuleAction]) -> Rule {
     let own = |texts: &[&str]| texts.iter().map(|text| (*text).to_owned()).collect();
     Rule { principals: own(principals), repositories: own(repositories), actions: actions.to_vec() }
+}
+
+#[tokio::test]
+async fn a_search_by_prefixes_misses_nothing_that_may_be_pulled() {
+    let patterns = [
+        "**",
+        "a",
+        "a/*",
+        "a/**",
+        "*/b",
+        "a*",
+        "a/**/c",
+        "{a,b}/c",
+        "?/b",
+        "artifacts/a/**",
+        "artifacts/*/b/**",
+    ];
+    let names =
+        ["a", "ab", "a/b", "a/c", "b/b", "b/c", "a/b/c", "artifacts/a", "artifacts/a/b", "artifacts/c/b"];
+    let rules = (0..)
+        .zip(patterns)
+        .map(|(number, pattern)| rule(&[&format!("user/u{number}")], &[pattern], &[RuleAction::Pull]))
+        .collect();
+    let access = crate::testing::access(&Config { rules, ..Config::default() }).await;
+    let users = (0..patterns.len()).map(|number| user(&format!("u{number}"), &[]));
+    for principal in users.chain([Principal::Admin, Principal::Plugin("yum".parse().unwrap())]) {
+        let prefixes = access.pull_prefixes(&principal);
+        for name in names.iter().filter(|name| access.allows(&principal, Action::Pull, &repository(name))) {
+            assert!(
+                prefixes.iter().any(|prefix| name.starts_with(prefix)),
+                "{principal:?} {name} {prefixes:?}"
+            );
+        }
+    }
+    let rules = vec![
+        rule(&["user/ann"], &["**"], &[RuleAction::Pull]),
+        rule(&["user/bob"], &["b/**"], &[RuleAction::Pull]),
+    ];
+    let access = crate::testing::access(&Config { rules, ..Config::default() }).await;
+    assert_eq!(access.pull_prefixes(&user("bob", &[])), ["b"]);
 }
 
 #[tokio::test]

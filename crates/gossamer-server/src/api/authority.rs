@@ -14,7 +14,7 @@ answers! {
 
     struct Eviction {
         node: String,
-        until: u64,
+        until: i64,
     }
 
     struct Evicted {
@@ -42,7 +42,7 @@ answers! {
         role: String,
         grants: Vec<String>,
         uses: Option<Uses>,
-        used: usize,
+        used: u64,
         /// In seconds since 1970.
         expires: i64,
     }

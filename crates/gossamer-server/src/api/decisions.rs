@@ -235,9 +235,11 @@ requests! {
 impl fmt::Display for Decision {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.action)?;
-        self.more.iter().filter(|(_, value)| !value.is_null()).try_for_each(|(name, value)| match value.as_str() {
-            Some(text) => write!(f, " {name}={text}"),
-            None => write!(f, " {name}={value}"),
+        self.more.iter().filter(|(_, value)| !value.is_null()).try_for_each(|(name, value)| {
+            match value.as_str() {
+                Some(text) => write!(f, " {name}={text}"),
+                None => write!(f, " {name}={value}"),
+            }
         })
     }
 }

@@ -47,10 +47,19 @@ const OPERATIONS: &[Operation] = &[
     with::<DiffQuery, Diff>("get policies/{plugin}/diff 200", "Compares two versions on recent requests"),
     with::<EventsQuery, Events>("get events 200", "A page of the event log"),
     plain::<EventDetails>("get events/{sequence} 200", "One event, with its delivery"),
-    with::<TailQuery, Event>("get events/tail 200", "Streams events, one per line, with empty lines while there is none"),
+    with::<TailQuery, Event>(
+        "get events/tail 200",
+        "Streams events, one per line, with empty lines while there is none",
+    ),
     with::<LanesQuery, Lanes>("get events/lanes 200", "How far each subscriber has come"),
-    with::<Lane, GivenUp>("post events/lanes/give-up 202", "Resumes a held lane; its event becomes a dead letter"),
-    plain::<Forgotten>("delete events/subscribers/{name} 200", "Keeps no more events for a retired subscriber"),
+    with::<Lane, GivenUp>(
+        "post events/lanes/give-up 202",
+        "Resumes a held lane; its event becomes a dead letter",
+    ),
+    plain::<Forgotten>(
+        "delete events/subscribers/{name} 200",
+        "Keeps no more events for a retired subscriber",
+    ),
     with::<ReplayEvents, Replayed>("post events/replay 200", "Delivers up to 1 000 events again"),
     with::<VerifyEvents, Verified>("post events/verify 200", "Checks up to 1 000 events"),
     with::<LettersQuery, Letters>("get events/dead 200", "Dead letters"),
@@ -63,14 +72,21 @@ const OPERATIONS: &[Operation] = &[
 
 /// The document that cores serve at `/api/v1/openapi.json`.
 pub fn openapi() -> Value {
-    let settings = SchemaSettings::draft2020_12().with(|settings| settings.definitions_path = "/components/schemas".into());
-    let (mut answers, mut requests) = (settings.clone().for_serialize().into_generator(), settings.with(|settings| settings.inline_subschemas = true).into_generator());
+    let settings = SchemaSettings::draft2020_12()
+        .with(|settings| settings.definitions_path = "/components/schemas".into());
+    let (mut answers, mut requests) = (
+        settings.clone().for_serialize().into_generator(),
+        settings.with(|settings| settings.inline_subschemas = true).into_generator(),
+    );
     let mut paths = Map::new();
     for operation in OPERATIONS {
         let mut words = operation.0.split(' ');
         let [method, path, status] = [(); 3].map(|()| words.next().unwrap_or_default());
         if let Value::Object(methods) = paths.entry(format!("/api/v1/{path}")).or_insert_with(|| json!({})) {
-            methods.insert(method.to_owned(), operation.describe([method, path, status], &mut requests, &mut answers));
+            methods.insert(
+                method.to_owned(),
+                operation.describe([method, path, status], &mut requests, &mut answers),
+            );
         }
     }
     json!({
@@ -89,18 +105,29 @@ pub fn openapi() -> Value {
 }
 
 impl Operation {
-    fn describe(&self, [method, path, status]: [&str; 3], requests: &mut SchemaGenerator, answers: &mut SchemaGenerator) -> Value {
+    fn describe(
+        &self,
+        [method, path, status]: [&str; 3],
+        requests: &mut SchemaGenerator,
+        answers: &mut SchemaGenerator,
+    ) -> Value {
         let Self(_, summary, input, output) = self;
-        let (query, body) = input.map(|input| input(requests)).map_or((None, None), |input| if method == "get" { (Some(input), None) } else { (None, Some(input)) });
+        let (query, body) = input.map(|input| input(requests)).map_or((None, None), |input| {
+            if method == "get" { (Some(input), None) } else { (None, Some(input)) }
+        });
         let names = path.split('/').filter_map(|part| part.strip_prefix('{')?.strip_suffix('}'));
         let mut parameters: Vec<_> = names.map(|name| json!({ "name": name, "in": "path", "required": true, "schema": { "type": "string" } })).collect();
         let required = query.as_ref().and_then(|query| query.get("required")?.as_array());
-        for (name, schema) in query.as_ref().and_then(|query| query.get("properties")?.as_object()).into_iter().flatten() {
+        for (name, schema) in
+            query.as_ref().and_then(|query| query.get("properties")?.as_object()).into_iter().flatten()
+        {
             let is_required = required.is_some_and(|required| required.iter().any(|one| one == name));
-            parameters.push(json!({ "name": name, "in": "query", "required": is_required, "schema": schema }));
+            parameters
+                .push(json!({ "name": name, "in": "query", "required": is_required, "schema": schema }));
         }
         let media_type = if path.ends_with("tail") { "application/x-ndjson" } else { "application/json" };
-        let words = [method].into_iter().chain(path.split(['/', '-', '.', '{', '}'])).filter(|word| !word.is_empty());
+        let words =
+            [method].into_iter().chain(path.split(['/', '-', '.', '{', '}'])).filter(|word| !word.is_empty());
         let mut described = json!({
             "operationId": words.collect::<Vec<_>>().join("_"), "summary": summary, "parameters": parameters,
             "responses": {
@@ -109,7 +136,10 @@ impl Operation {
             },
         });
         if let Some((fields, body)) = described.as_object_mut().zip(body) {
-            fields.insert("requestBody".to_owned(), json!({ "required": true, "content": { "application/json": { "schema": body } } }));
+            fields.insert(
+                "requestBody".to_owned(),
+                json!({ "required": true, "content": { "application/json": { "schema": body } } }),
+            );
         }
         described
     }

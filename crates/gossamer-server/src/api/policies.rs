@@ -189,11 +189,23 @@ requests! {
 #[serde(tag = "command", rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum PolicyCommand {
-    Pin { version: String },
+    Pin {
+        version: String,
+    },
     Unpin,
-    Shadow { version: String },
+    Shadow {
+        version: String,
+    },
     Unshadow,
-    Canary { version: String, percent: u8, #[serde(default)] guard: Guard },
+    Canary {
+        version: String,
+        percent: u8,
+        #[serde(default)]
+        guard: Guard,
+    },
     Promote,
-    Rollback { #[serde(default)] reason: Option<String> },
+    Rollback {
+        #[serde(default)]
+        reason: Option<String>,
+    },
 }

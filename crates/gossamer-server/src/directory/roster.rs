@@ -419,6 +419,5 @@ impl Entry {
 }
 
 fn pause(attempts: u32, first: Duration, longest: Duration) -> Duration {
-    let doublings = attempts.saturating_sub(1).min(16);
-    first.saturating_mul(1 << doublings).min(longest)
+    gossamer_failure::backoff(first, longest, attempts.saturating_sub(1))
 }

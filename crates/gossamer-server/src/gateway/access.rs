@@ -112,6 +112,13 @@ fn is_call(head: &Parts, call: &str) -> bool {
     segments.eq(call.split('/')) && is_management(head.uri.path())
 }
 
+/// Whether a `GET` of this path starts a sync, as it does in Beskar's API.
+pub(crate) fn changes_by_get(path: &str) -> bool {
+    path.contains("repository")
+        && is_management(path)
+        && ["/sync", "/sync:url", "/sync:config", "/sync%3Aurl"].iter().any(|call| path.ends_with(call))
+}
+
 /// Whether a call of Beskar's API may make a repository a mirror, or change what or when it syncs. The registry checks
 /// that too, but only for plugins that send the delegation back.
 fn sets_up_mirror(head: &Parts, body: &Body) -> bool {
@@ -133,7 +140,7 @@ fn sets_up_mirror(head: &Parts, body: &Body) -> bool {
 
 /// Whether the path is below `/artifacts/<plugin>/api/` and not the API's documentation. The path is decoded in the
 /// same way as for the policy, so that no encoding can hide it.
-pub(super) fn is_management(path: &str) -> bool {
+pub(crate) fn is_management(path: &str) -> bool {
     let path = percent_encoding::percent_decode_str(path).decode_utf8_lossy();
     let mut segments = path.split('/').filter(|segment| !segment.is_empty());
     let (artifacts, _plugin, api) = (segments.next(), segments.next(), segments.next());

@@ -22,6 +22,9 @@ pub fn router(gateway: Arc<Gateway>) -> Router {
 pub(super) fn public_router(gateway: Arc<Gateway>) -> Router {
     let handler = async |State(gateway): State<Arc<Gateway>>, request: Request| {
         authenticated(&gateway, request, |request| {
+            if let Some(page) = console(&gateway, &request) {
+                return Either::Left(ready(page));
+            }
             let is_root = is_root(&gateway, &request) && !gateway.is_on_mounted_host(&request);
             if is_root {
                 Either::Left(ready(root(request.method())))
@@ -36,6 +39,15 @@ pub(super) fn public_router(gateway: Arc<Gateway>) -> Router {
 
 async fn serve(State(gateway): State<Arc<Gateway>>, request: Request) -> Response {
     if is_root(&gateway, &request) { root(request.method()) } else { gateway.serve(request).await }
+}
+
+/// A plugin that is mounted at the console's paths keeps them.
+fn console(gateway: &Gateway, request: &Request) -> Option<Response> {
+    let page = super::console::answer(request.uri().path(), request.headers())
+        .filter(|_| request.method().is_safe())?;
+    let snapshot = gateway.directory.snapshot();
+    let is_taken = ["/", "/console", "/console/"].into_iter().any(|path| snapshot.is_mounted(path));
+    (!is_taken && !gateway.is_on_mounted_host(request)).then_some(page)
 }
 
 /// Load balancers and people request the bare root. It belongs to no plugin unless one is mounted there.

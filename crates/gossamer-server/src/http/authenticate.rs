@@ -12,10 +12,15 @@ use http::{HeaderMap, StatusCode};
 
 use super::challenge::{Challenge, Needed};
 use super::denied::Denials;
+use super::forgery;
+use super::logs::Entry;
 use super::problem::{CHALLENGE, DECISION, Problem};
-use crate::access::{Access, Authenticated, AuthenticationError, Principal};
+use crate::access::{Access, Action, Authenticated, AuthenticationError, Principal};
 use crate::decisions::{self, Decisions, Refusal};
 use crate::gateway::Gateway;
+
+/// The console has a form for logging in, and a challenge would make the browser show its own.
+const CONSOLE: &str = "gossamer-console";
 
 /// When the client's credentials expire, in seconds since 1970. Present in a request's extensions only if they do.
 #[derive(Clone, Copy, Debug)]
@@ -30,6 +35,30 @@ pub async fn authenticate(State(gateway): State<Arc<Gateway>>, request: Request,
 
 /// [`authenticate`], in front of a function.
 pub(super) async fn authenticated<F: Future<Output = Response>>(
+    gateway: &Arc<Gateway>,
+    request: Request,
+    next: impl FnOnce(Request) -> F,
+) -> Response {
+    let (mut entry, is_console) = (Entry::begin(&request), request.headers().contains_key(CONSOLE));
+    let is_open = || gateway.access.allows_everywhere(&Principal::Anonymous, Action::Administer);
+    let mut response = match forgery::refusal(request.method(), request.uri(), request.headers(), is_open) {
+        Some(reason) => Problem::new(StatusCode::FORBIDDEN, reason).into_response(),
+        None => {
+            let noting = |request: Request| {
+                entry.iter_mut().for_each(|entry| entry.principal = request.extensions().get().cloned());
+                next(request)
+            };
+            identified(gateway, request, noting).await
+        }
+    };
+    if is_console {
+        response.headers_mut().remove(header::WWW_AUTHENTICATE);
+    }
+    entry.iter().for_each(|entry| entry.end(&response));
+    response
+}
+
+async fn identified<F: Future<Output = Response>>(
     gateway: &Arc<Gateway>,
     mut request: Request,
     next: impl FnOnce(Request) -> F,

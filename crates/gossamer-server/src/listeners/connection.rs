@@ -87,6 +87,7 @@ async fn converse(
     let answers = state.answers.clone();
     let service = service_fn(move |mut request: Request<Incoming>| {
         let refusal = state.refusal(&request);
+        let measure = super::measure::Measure::begin(&mut request);
         let extensions = request.extensions_mut();
         extensions.insert(ClientAddress(state.origin.client));
         if let Some(principal) = state.origin.principal.clone() {
@@ -105,6 +106,7 @@ async fn converse(
                 None => app.call(request.map(|body| paced(body, patience))).await,
             };
             drop(awaited);
+            let answered = answered.inspect(|response| measure.end(response.status()));
             if is_http2 {
                 answered.map(|response| response.map(|body| answers.track(body)))
             } else {

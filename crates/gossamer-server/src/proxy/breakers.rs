@@ -159,8 +159,11 @@ impl Default for Config {
 
 impl Config {
     fn pause(&self, ejections: u32) -> Duration {
-        let doubled = self.first_ms.saturating_mul(1 << ejections.min(DOUBLINGS_MAX));
-        Duration::from_millis(doubled.min(self.longest_ms))
+        gossamer_failure::backoff(
+            Duration::from_millis(self.first_ms),
+            Duration::from_millis(self.longest_ms),
+            ejections.min(DOUBLINGS_MAX),
+        )
     }
 
     fn stall(&self) -> Duration {

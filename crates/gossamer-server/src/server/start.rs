@@ -97,6 +97,7 @@ impl Setup {
             .iter()
             .for_each(|warning| warn!(warning, "The configuration may not do what it seems to"));
         http::metrics::install();
+        gossamer_node::traces::start("gossamer-core");
         descriptors::raise_limit();
         let registry = config.open_registry().await?;
         match &self.root {

@@ -30,6 +30,7 @@ pub(in crate::command) fn short(digest: &str) -> String {
 
 /// A time that is given in seconds since 1970.
 pub(in crate::command) fn date(seconds: impl TryInto<i64> + ToString + Copy) -> String {
-    let moment = seconds.try_into().ok().and_then(|seconds| OffsetDateTime::from_unix_timestamp(seconds).ok());
+    let moment =
+        seconds.try_into().ok().and_then(|seconds| OffsetDateTime::from_unix_timestamp(seconds).ok());
     moment.and_then(|moment| moment.format(&Rfc3339).ok()).unwrap_or_else(|| seconds.to_string())
 }

@@ -16,10 +16,16 @@ pub(super) async fn run(command: Ca, api: &Api, output: Output) -> anyhow::Resul
 }
 
 fn show(authority: &Authority) {
-    println!("this core    {}", if authority.is_root { "has the root key" } else { "has an intermediate certificate" });
+    println!(
+        "this core    {}",
+        if authority.is_root { "has the root key" } else { "has an intermediate certificate" }
+    );
     println!("issuer       {}", authority.pin);
     println!("expires      {}", date(authority.not_after));
     authority.roots.iter().for_each(|root| println!("trusts       {root}"));
     authority.retires.iter().for_each(|retires| println!("old root     trusted until {}", date(*retires)));
-    authority.evicted.iter().for_each(|evicted| println!("evicted      {} until {}", evicted.node, date(evicted.until)));
+    authority
+        .evicted
+        .iter()
+        .for_each(|evicted| println!("evicted      {} until {}", evicted.node, date(evicted.until)));
 }

@@ -16,9 +16,11 @@ pub(super) fn describe<'a>(conflicts: impl IntoIterator<Item = &'a Conflict>) ->
             let accept = accept.as_ref().map(|accept| format!(" with Accept: {}", accept.join(", ")));
             let _ = writeln!(page, "  for example {method} {path}{}", cell(&accept));
         }
-        let owner = conflict.more.get("owners").and_then(|owners| Side::deserialize(owners.get("side")?).ok());
+        let owner =
+            conflict.more.get("owners").and_then(|owners| Side::deserialize(owners.get("side")?).ok());
         for side in [&conflict.by, &owner, &conflict.first, &conflict.second].into_iter().flatten() {
-            let rules: Vec<_> = side.rules.iter().map(|(rule, line)| format!("{rule} (line {line})")).collect();
+            let rules: Vec<_> =
+                side.rules.iter().map(|(rule, line)| format!("{rule} (line {line})")).collect();
             let _ = writeln!(page, "    {}: {}, by {}", side.plugin, side.decision, rules.join(", "));
         }
     }

@@ -4,7 +4,10 @@ mod dead;
 mod tail;
 mod verify;
 
-use gossamer_server::api::{self, Event, EventDetails, EventsQuery, Forgotten, GivenUp, Lane, Lanes, LanesQuery, ReplayEvents, Replayed, Subscriber};
+use gossamer_server::api::{
+    self, Event, EventDetails, EventsQuery, Forgotten, GivenUp, Lane, Lanes, LanesQuery, ReplayEvents,
+    Replayed, Subscriber,
+};
 use reqwest::Method;
 use serde_json::json;
 
@@ -34,12 +37,14 @@ pub(super) async fn run(command: Events, api: &Api, output: Output) -> anyhow::R
 async fn list(options: EventsList, api: &Api, output: Output) -> anyhow::Result<()> {
     let EventsList { which, after, since, until, newest, limit } = options;
     let mut query = EventsQuery::default();
-    (query.subscriber, query.repository, query.since, query.until) = (which.plugin, which.repository, since, until);
+    (query.subscriber, query.repository, query.since, query.until) =
+        (which.plugin, which.repository, since, until);
     query.order = newest.then(|| "newest".to_owned());
     let (mut events, mut next, mut more) = (Vec::new(), after, true);
     while more && events.len() < limit {
         (query.after, query.limit) = (next, Some(limit - events.len()));
-        let page = api.call::<api::Events>(api.request(Method::GET, "/api/v1/events").query(&query)).await?.typed;
+        let page =
+            api.call::<api::Events>(api.request(Method::GET, "/api/v1/events").query(&query)).await?.typed;
         events.extend(page.events);
         (next, more) = (page.next, page.next.is_some());
     }
@@ -58,28 +63,53 @@ const HEAD: [&str; 6] = ["SEQUENCE", "TIME", "ACTION", "REPOSITORY", "TAG", "DIG
 
 /// The row of an event in a table. For a damaged event, the action is replaced by the reason.
 fn row(event: &Event) -> [String; 6] {
-    let action = event.damage.as_ref().map_or_else(|| cell(&event.action), |damage| format!("DAMAGED: {damage}"));
-    [event.sequence.to_string(), second(&cell(&event.time)), action, cell(&event.repository), cell(&event.tag), short(&cell(&event.digest))]
+    let action =
+        event.damage.as_ref().map_or_else(|| cell(&event.action), |damage| format!("DAMAGED: {damage}"));
+    [
+        event.sequence.to_string(),
+        second(&cell(&event.time)),
+        action,
+        cell(&event.repository),
+        cell(&event.tag),
+        short(&cell(&event.digest)),
+    ]
 }
 
 // === show ===
 
 async fn show(sequence: u64, api: &Api, output: Output) -> anyhow::Result<()> {
-    api.read(&format!("/api/v1/events/{sequence}")).await?.print(output, |EventDetails { log, event, manifest, subscribers, .. }| {
-        let by = event.origin.clone().and_then(|origin| origin.plugin.map(|plugin| format!("plugin {plugin}")).or(origin.principal));
-        let (sequence, bytes, log) = (Some(event.sequence.to_string()), Some(event.bytes.to_string()), Some(log.clone()));
-        for (key, value) in [
-            ("sequence", &sequence), ("time", &event.time), ("action", &event.action), ("repository", &event.repository), ("tag", &event.tag),
-            ("digest", &event.digest), ("media_type", &event.media_type), ("bytes", &bytes), ("traceparent", &event.traceparent),
-            ("damage", &event.damage), ("by", &by), ("log", &log),
-        ] {
-            value.iter().for_each(|value| println!("{key:<12}{value}"));
-        }
-        let rows = subscribers.iter().map(|one| [one.subscriber.clone(), one.state.clone(), cell(&one.attempts), cell(&one.reason)]);
-        println!();
-        print::table(["FOR", "STATE", "ATTEMPTS", "REASON"], &rows.collect::<Vec<_>>());
-        manifest.iter().for_each(|manifest| println!("\n{manifest:#}"));
-    })
+    api.read(&format!("/api/v1/events/{sequence}")).await?.print(
+        output,
+        |EventDetails { log, event, manifest, subscribers, .. }| {
+            let by = event.origin.clone().and_then(|origin| {
+                origin.plugin.map(|plugin| format!("plugin {plugin}")).or(origin.principal)
+            });
+            let (sequence, bytes, log) =
+                (Some(event.sequence.to_string()), Some(event.bytes.to_string()), Some(log.clone()));
+            for (key, value) in [
+                ("sequence", &sequence),
+                ("time", &event.time),
+                ("action", &event.action),
+                ("repository", &event.repository),
+                ("tag", &event.tag),
+                ("digest", &event.digest),
+                ("media_type", &event.media_type),
+                ("bytes", &bytes),
+                ("traceparent", &event.traceparent),
+                ("damage", &event.damage),
+                ("by", &by),
+                ("log", &log),
+            ] {
+                value.iter().for_each(|value| println!("{key:<12}{value}"));
+            }
+            let rows = subscribers.iter().map(|one| {
+                [one.subscriber.clone(), one.state.clone(), cell(&one.attempts), cell(&one.reason)]
+            });
+            println!();
+            print::table(["FOR", "STATE", "ATTEMPTS", "REASON"], &rows.collect::<Vec<_>>());
+            manifest.iter().for_each(|manifest| println!("\n{manifest:#}"));
+        },
+    )
 }
 
 // === replay ===
@@ -88,10 +118,12 @@ async fn show(sequence: u64, api: &Api, output: Output) -> anyhow::Result<()> {
 async fn replay(options: EventsReplay, api: &Api, output: Output) -> anyhow::Result<()> {
     let EventsReplay { plugin, repository, from, since, through } = options;
     let (mut body, mut replayed) = (ReplayEvents::default(), 0);
-    (body.subscriber, body.repository, body.since, body.through) = (plugin.clone(), repository, since, through);
+    (body.subscriber, body.repository, body.since, body.through) =
+        (plugin.clone(), repository, since, through);
     body.after = from.map(|from| from.saturating_sub(1));
     loop {
-        let answer = api.call::<Replayed>(api.request(Method::POST, "/api/v1/events/replay").json(&body)).await?.typed;
+        let answer =
+            api.call::<Replayed>(api.request(Method::POST, "/api/v1/events/replay").json(&body)).await?.typed;
         replayed += answer.replayed;
         (body.after, body.since) = (answer.next, None);
         if answer.next.is_none() {
@@ -116,7 +148,18 @@ async fn lanes(plugin: Option<&str>, api: &Api, output: Output) -> anyhow::Resul
 }
 
 fn show_lanes(Lanes { log, subscribers, gaps, damaged, .. }: &Lanes) {
-    let head = ["NAME", "STATE", "RECEIVED UP TO", "LAG", "OLDEST", "LANES", "IN FLIGHT", "WAITING", "DEAD", "INBOX"];
+    let head = [
+        "NAME",
+        "STATE",
+        "RECEIVED UP TO",
+        "LAG",
+        "OLDEST",
+        "LANES",
+        "IN FLIGHT",
+        "WAITING",
+        "DEAD",
+        "INBOX",
+    ];
     print::table(head, &subscribers.iter().map(subscriber).collect::<Vec<_>>());
     for Subscriber { subscriber, held, inboxes, lanes, .. } in subscribers {
         for api::HeldLane { repository, sequence, reason, .. } in held {
@@ -124,17 +167,22 @@ fn show_lanes(Lanes { log, subscribers, gaps, damaged, .. }: &Lanes) {
         }
         for api::Inbox { node, stuck, .. } in inboxes {
             for api::StuckEvent { repository, sequence, seconds, reason, .. } in stuck {
-                println!("{repository} is stuck at event {sequence} in {subscriber} on {node}, for {seconds} s: {reason}");
+                println!(
+                    "{repository} is stuck at event {sequence} in {subscriber} on {node}, for {seconds} s: {reason}"
+                );
             }
         }
-        let rows: Vec<_> = lanes.iter().flatten().map(|lane| [lane.repository.clone(), lane.cursor.to_string()]).collect();
+        let rows: Vec<_> =
+            lanes.iter().flatten().map(|lane| [lane.repository.clone(), lane.cursor.to_string()]).collect();
         if !rows.is_empty() {
             println!();
             print::table(["REPOSITORY", "RECEIVED UP TO"], &rows);
         }
     }
     println!("\nThe log ends at event {} and contains {} events.", log.head, log.events);
-    gaps.iter().for_each(|gap| println!("Events {} to {} were dropped before {} received them.", gap.first, gap.last, gap.subscriber));
+    gaps.iter().for_each(|gap| {
+        println!("Events {} to {} were dropped before {} received them.", gap.first, gap.last, gap.subscriber)
+    });
     if !damaged.is_empty() {
         println!("{} events are damaged: list them with `gossamer events verify`.", damaged.len());
     }
@@ -149,19 +197,33 @@ fn subscriber(one: &Subscriber) -> [String; 10] {
     };
     let oldest = one.oldest_seconds.map(|seconds| format!("{seconds:.0} s"));
     let pending = one.inboxes.iter().map(|inbox| inbox.pending).reduce(u64::saturating_add);
-    [one.subscriber.clone(), state.to_owned(), cell(&one.low), cell(&one.lag), cell(&oldest), cell(&one.open_lanes), cell(&one.in_flight), cell(&one.waiting), one.dead.to_string(), cell(&pending)]
+    [
+        one.subscriber.clone(),
+        state.to_owned(),
+        cell(&one.low),
+        cell(&one.lag),
+        cell(&oldest),
+        cell(&one.open_lanes),
+        cell(&one.in_flight),
+        cell(&one.waiting),
+        one.dead.to_string(),
+        cell(&pending),
+    ]
 }
 
 async fn give_up(plugin: &str, repository: &str, api: &Api, output: Output) -> anyhow::Result<()> {
     let mut lane = Lane::default();
     (lane.subscriber, lane.repository) = (plugin.to_owned(), repository.to_owned());
-    let answer = api.call::<GivenUp>(api.request(Method::POST, "/api/v1/events/lanes/give-up").json(&lane)).await?;
+    let answer =
+        api.call::<GivenUp>(api.request(Method::POST, "/api/v1/events/lanes/give-up").json(&lane)).await?;
     answer.print(output, |given_up| println!("{repository} continues without event {}", given_up.sequence))
 }
 
 async fn forget(name: &str, api: &Api, output: Output) -> anyhow::Result<()> {
     let request = api.request(Method::DELETE, &format!("/api/v1/events/subscribers/{}", encoded(name)));
-    api.call::<Forgotten>(request).await?.print(output, |_| println!("Forgot {name}: the log no longer keeps events for it"))
+    api.call::<Forgotten>(request)
+        .await?
+        .print(output, |_| println!("Forgot {name}: the log no longer keeps events for it"))
 }
 
 /// A time without fractions of a second.

@@ -23,15 +23,21 @@ fn request(options: Explain, api: &Api) -> anyhow::Result<RequestBuilder> {
     let Some(url) = url else {
         if subject.is_empty() || !subject.bytes().all(|byte| byte.is_ascii_hexdigit()) {
             let advice = "Give the value of a Gossamer-Decision header, or a method and a URL: explain GET /artifacts/static/docs/file/x";
-            return Err(Failure::new(Class::Failed, format!("{subject:?} is not the id of a decision")).advise(advice).into());
+            return Err(Failure::new(Class::Failed, format!("{subject:?} is not the id of a decision"))
+                .advise(advice)
+                .into());
         }
-        ensure!(headers.is_empty() && groups.is_empty() && user.is_none() && data.is_none(), "a past decision has its own user, headers and body");
+        ensure!(
+            headers.is_empty() && groups.is_empty() && user.is_none() && data.is_none(),
+            "a past decision has its own user, headers and body"
+        );
         let mut query = DecisionQuery::default();
         query.why_not = why_not;
         return Ok(api.request(Method::GET, &format!("/api/v1/decisions/{subject}")).query(&query));
     };
     let mut query = ExplainQuery::default();
-    (query.method, query.url, query.principal) = (Some(subject.to_ascii_uppercase()), url, user.as_deref().map(principal));
+    (query.method, query.url, query.principal) =
+        (Some(subject.to_ascii_uppercase()), url, user.as_deref().map(principal));
     (query.groups, query.headers, query.why_not) = (lines(groups), lines(headers), why_not);
     query.body = data.as_deref().map(body).transpose()?;
     Ok(api.request(Method::GET, "/api/v1/explain").query(&query))
@@ -61,7 +67,9 @@ fn describe(record: &Explanation) -> String {
     record.why_not.iter().for_each(|why_not| page.why_not(why_not));
     page.field("user", &record.principal);
     // A plugin's answer to a request that was never sent is not known.
-    let is_open = record.handler.is_some() && record.status == 200 && record.decision.as_ref().is_some_and(|decision| decision.action == "forward");
+    let is_open = record.handler.is_some()
+        && record.status == 200
+        && record.decision.as_ref().is_some_and(|decision| decision.action == "forward");
     page.field("status", &cell(&Some(record.status).filter(|status| *status != 0 && !is_open)));
     page.field("handler", &cell(&record.handler).replace("admin_api", "admin API"));
     page.field("denied by", &cell(&record.denied_by.as_ref().map(|by| &by.policy)));
@@ -74,12 +82,23 @@ fn describe(record: &Explanation) -> String {
         page.field("reason", &selected.because);
         page.field("policy", &selected.policy);
     }
-    page.field("evaluated", &cell(&record.trail.as_ref().map(|trail| format!("{} {} µs", trail.how, trail.micros))));
+    page.field(
+        "evaluated",
+        &cell(&record.trail.as_ref().map(|trail| format!("{} {} µs", trail.how, trail.micros))),
+    );
     page.list("rules that held", record.rules.iter().flatten().map(|rule| rule.rule.clone()));
     page.list("bodies", record.bodies.iter().flatten().map(body_line));
     page.list("lookups", record.trail.iter().flat_map(|trail| &trail.lookups).map(lookup_line));
-    page.list("replicas", record.replicas.iter().map(|Replica { node, service, verdict, .. }| format!("{node} at {service}: {} ({})", verdict.verdict, verdict.because)));
-    page.list("skipped", record.passed_over.iter().flatten().map(|one| format!("{}: {}", one.plugin, one.because)));
+    page.list(
+        "replicas",
+        record.replicas.iter().map(|Replica { node, service, verdict, .. }| {
+            format!("{node} at {service}: {} ({})", verdict.verdict, verdict.because)
+        }),
+    );
+    page.list(
+        "skipped",
+        record.passed_over.iter().flatten().map(|one| format!("{}: {}", one.plugin, one.because)),
+    );
     page.text
 }
 
@@ -95,11 +114,23 @@ impl Page {
 
     /// The conditions in the order in which they were checked, up to the first that failed.
     fn why_not(&mut self, answer: &WhyNot) {
-        let failed = answer.first_failed.as_ref().map(|failed| format!("{}: {}", failed.condition, failed.because));
+        let failed =
+            answer.first_failed.as_ref().map(|failed| format!("{}: {}", failed.condition, failed.because));
         self.head(&format!("  why not {}", answer.plugin));
-        self.head(&format!("    {}", failed.as_deref().unwrap_or("no condition failed: it receives the request")));
-        self.list("conditions", answer.conditions.iter().map(|one| format!("{} {}: {}", if one.held { "ok" } else { "no" }, one.condition, one.because)));
-        self.list("other versions", answer.versions.iter().map(|one| format!("{}: {}", one.version, one.because)));
+        self.head(&format!(
+            "    {}",
+            failed.as_deref().unwrap_or("no condition failed: it receives the request")
+        ));
+        self.list(
+            "conditions",
+            answer.conditions.iter().map(|one| {
+                format!("{} {}: {}", if one.held { "ok" } else { "no" }, one.condition, one.because)
+            }),
+        );
+        self.list(
+            "other versions",
+            answer.versions.iter().map(|one| format!("{}: {}", one.version, one.because)),
+        );
     }
 
     fn field(&mut self, name: &str, value: &str) {
@@ -121,7 +152,8 @@ impl Page {
 
 /// Whether replaying the decision from its record gives the same result.
 fn replay(replay: &Replay) -> Option<String> {
-    let policy = if replay.policy_is_active == Some(false) { ", with a policy that is no longer active" } else { "" };
+    let policy =
+        if replay.policy_is_active == Some(false) { ", with a policy that is no longer active" } else { "" };
     Some(match replay.equal {
         Some(true) => format!("the same{policy}"),
         Some(false) => format!("DIFFERENT{policy}: {}", cell(&replay.decision)),

@@ -15,15 +15,23 @@ const PROGRESS_EVERY: Duration = Duration::from_secs(15);
 
 pub(super) async fn run(options: Gc, api: &Api, output: Output) -> anyhow::Result<()> {
     let (Gc { dry_run, force, grace_seconds, orphan_days, undo }, mut body) = (options, Collect::default());
-    (body.dry_run, body.force, body.grace_seconds, body.orphan_days) = (dry_run, force.then_some(true), grace_seconds, orphan_days);
+    (body.dry_run, body.force, body.grace_seconds, body.orphan_days) =
+        (dry_run, force.then_some(true), grace_seconds, orphan_days);
     if !undo {
         let answer = patiently::<Collection>(api, "/api/v1/gc", &body).await?;
         answer.print(output, |collection| print!("{}{}", list(&collection.removals), summary(collection)))?;
-        answer.typed.warnings.iter().chain(&answer.typed.needs_force).for_each(|warning| eprintln!("warning: {warning}"));
+        answer
+            .typed
+            .warnings
+            .iter()
+            .chain(&answer.typed.needs_force)
+            .for_each(|warning| eprintln!("warning: {warning}"));
         return Ok(());
     }
     let answer = patiently::<Restored>(api, "/api/v1/gc/undo", &body).await?;
-    answer.print(output, |undone| println!("{}Restored {} tags and manifests.", list(&undone.removals), undone.restored))?;
+    answer.print(output, |undone| {
+        println!("{}Restored {} tags and manifests.", list(&undone.removals), undone.restored)
+    })?;
     match answer.typed.not_restored {
         0 => Ok(()),
         lost => Err(Failure::new(Class::Failed, format!("cannot restore {lost} tags and manifests"))
@@ -44,13 +52,18 @@ async fn patiently<T: DeserializeOwned>(api: &Api, path: &str, body: &Collect) -
 
 fn list(removals: &[Removal]) -> String {
     let items = removals.iter().flat_map(|removal| removal.item.iter().map(move |item| (removal, item)));
-    items.map(|(removal, (kind, name))| format!("{}: {kind} {name}: {}\n", removal.repository, removal.reason)).collect()
+    items
+        .map(|(removal, (kind, name))| format!("{}: {kind} {name}: {}\n", removal.repository, removal.reason))
+        .collect()
 }
 
 fn summary(all: &Collection) -> String {
     let entries = all.objects.iter().chain(&all.waiting);
-    let mut page: String = entries.map(|entry| format!("{} ({} bytes): {}\n", entry.location, entry.bytes, entry.reason)).collect();
-    let (would, Collection { tags, manifests, links, repositories, blobs, bytes, .. }) = (if all.dry_run { "Would remove" } else { "Removed" }, all);
+    let mut page: String = entries
+        .map(|entry| format!("{} ({} bytes): {}\n", entry.location, entry.bytes, entry.reason))
+        .collect();
+    let (would, Collection { tags, manifests, links, repositories, blobs, bytes, .. }) =
+        (if all.dry_run { "Would remove" } else { "Removed" }, all);
     page.push_str(&format!("{would} {tags} tags, {manifests} manifests and {links} blobs from {repositories} repositories, and {blobs} blobs ({bytes} bytes) from storage.\n"));
     for (verb, what, number, bytes) in [
         (would, "orphans", all.orphans, all.orphan_bytes),

@@ -1,6 +1,8 @@
 //! `gossamer mesh`: the mesh as a core sees it.
 
-use gossamer_server::api::{Agents, CoreRoutes, Driver, Evicted, Member, Members, Plugins, Route, RoutedVersion, Routes};
+use gossamer_server::api::{
+    Agents, CoreRoutes, Driver, Evicted, Member, Members, Plugins, Route, RoutedVersion, Routes,
+};
 use reqwest::Method;
 
 use super::answer::{cell, short};
@@ -23,13 +25,35 @@ pub(super) async fn run(command: Mesh, api: &Api, output: Output) -> anyhow::Res
 }
 
 fn members(answer: &Members) {
-    let row = |one: &Member| [one.node.clone(), cell(&one.role), one.state.clone(), one.address.clone(), cell(&one.service), cell(&one.version)];
-    print::table(["NODE", "ROLE", "STATE", "CLUSTER", "SERVICE", "VERSION"], &answer.members.iter().map(row).collect::<Vec<_>>());
+    let row = |one: &Member| {
+        [
+            one.node.clone(),
+            cell(&one.role),
+            one.state.clone(),
+            one.address.clone(),
+            cell(&one.service),
+            cell(&one.version),
+        ]
+    };
+    print::table(
+        ["NODE", "ROLE", "STATE", "CLUSTER", "SERVICE", "VERSION"],
+        &answer.members.iter().map(row).collect::<Vec<_>>(),
+    );
 }
 
 fn plugins(answer: &Plugins) {
-    let instances = || answer.plugins.iter().flat_map(|plugin| plugin.instances.iter().map(|one| (&plugin.name, one)));
-    let rows = instances().map(|(name, one)| [name.clone(), one.node.clone(), one.state.clone(), cell(&one.version), cell(&one.service), short(&cell(&one.policy))]);
+    let instances =
+        || answer.plugins.iter().flat_map(|plugin| plugin.instances.iter().map(|one| (&plugin.name, one)));
+    let rows = instances().map(|(name, one)| {
+        [
+            name.clone(),
+            one.node.clone(),
+            one.state.clone(),
+            cell(&one.version),
+            cell(&one.service),
+            short(&cell(&one.policy)),
+        ]
+    });
     print::table(["PLUGIN", "NODE", "STATE", "VERSION", "SERVICE", "POLICY"], &rows.collect::<Vec<_>>());
     for (name, one) in instances() {
         one.reason.iter().for_each(|reason| println!("{name} on {} is {}: {reason}", one.node, one.state));
@@ -40,13 +64,28 @@ fn plugins(answer: &Plugins) {
 fn processes(answer: &Agents) {
     let (mut rows, mut drivers) = (Vec::new(), Vec::new());
     for agent in &answer.agents {
-        agent.reason.iter().for_each(|reason| println!("cannot list the processes of the agent {}: {reason}", agent.node));
+        agent
+            .reason
+            .iter()
+            .for_each(|reason| println!("cannot list the processes of the agent {}: {reason}", agent.node));
         for one in agent.processes.iter().flatten() {
-            let (name, memory) = (format!("{}.{}", one.name, one.instance), format!("{:.1} MiB", one.memory_bytes as f64 / 1_048_576.0));
-            rows.push([short(&agent.node), name, one.state.clone(), cell(&one.plugin), cell(&one.pid), memory, cell(&one.reason)]);
+            let (name, memory) = (
+                format!("{}.{}", one.name, one.instance),
+                format!("{:.1} MiB", one.memory_bytes as f64 / 1_048_576.0),
+            );
+            rows.push([
+                short(&agent.node),
+                name,
+                one.state.clone(),
+                cell(&one.plugin),
+                cell(&one.pid),
+                memory,
+                cell(&one.reason),
+            ]);
         }
         for Driver { name, health, description, attributes, .. } in agent.drivers.iter().flatten().cloned() {
-            let attributes: Vec<_> = attributes.iter().map(|(name, value)| format!("{name}={value}")).collect();
+            let attributes: Vec<_> =
+                attributes.iter().map(|(name, value)| format!("{name}={value}")).collect();
             drivers.push([short(&agent.node), name, health, description, attributes.join(", ")]);
         }
     }
@@ -56,14 +95,36 @@ fn processes(answer: &Agents) {
 }
 
 fn routes(answer: &Routes) {
-    let row = |one: &Route| [one.plugin.clone(), one.version.clone(), short(&one.policy), one.instances.len().to_string(), one.media_types.join(" ")];
-    print::table(["PLUGIN", "VERSION", "POLICY", "INSTANCES", "MEDIA TYPES"], &answer.routes.iter().map(row).collect::<Vec<_>>());
+    let row = |one: &Route| {
+        [
+            one.plugin.clone(),
+            one.version.clone(),
+            short(&one.policy),
+            one.instances.len().to_string(),
+            one.media_types.join(" "),
+        ]
+    };
+    print::table(
+        ["PLUGIN", "VERSION", "POLICY", "INSTANCES", "MEDIA TYPES"],
+        &answer.routes.iter().map(row).collect::<Vec<_>>(),
+    );
     println!();
-    print::table(["CORE", "ROUTE TABLE", "AGREES", "DIFFERS FOR"], &answer.cores.iter().map(core).collect::<Vec<_>>());
-    let way = |way: &Option<RoutedVersion>| way.as_ref().map_or("unknown".to_owned(), |way| format!("{} with policy {}", way.version, short(&way.policy)));
+    print::table(
+        ["CORE", "ROUTE TABLE", "AGREES", "DIFFERS FOR"],
+        &answer.cores.iter().map(core).collect::<Vec<_>>(),
+    );
+    let way = |way: &Option<RoutedVersion>| {
+        way.as_ref()
+            .map_or("unknown".to_owned(), |way| format!("{} with policy {}", way.version, short(&way.policy)))
+    };
     for CoreRoutes { node, differs, mounts_differ, reason, .. } in &answer.cores {
         for difference in differs.iter().flatten() {
-            println!("{}: {} here, {} on {node}", difference.plugin, way(&difference.here), way(&difference.there));
+            println!(
+                "{}: {} here, {} on {node}",
+                difference.plugin,
+                way(&difference.here),
+                way(&difference.there)
+            );
         }
         if *mounts_differ == Some(true) {
             println!("the mounts differ on {node}");
@@ -75,5 +136,10 @@ fn routes(answer: &Routes) {
 
 fn core(core: &CoreRoutes) -> [String; 4] {
     let agrees = core.agrees.map(|agrees| if agrees { "yes" } else { "no" });
-    [core.node.clone(), short(&cell(&core.digest)), cell(&agrees), cell(&core.differing_seconds.map(|seconds| format!("{seconds:.1} s")))]
+    [
+        core.node.clone(),
+        short(&cell(&core.digest)),
+        cell(&agrees),
+        cell(&core.differing_seconds.map(|seconds| format!("{seconds:.1} s"))),
+    ]
 }

@@ -3,7 +3,10 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-const REPOSITORY: &str = env!("CARGO_PKG_REPOSITORY");
+const LIBRARIES: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/libraries.tar.gz"));
+
+/// Where a new crate gets its copy of them.
+const VENDOR: &str = "vendor/gossamer";
 
 /// The crate `name` in the clone of Gossamer's repository that contains this program or the working directory, if any.
 pub(super) fn find(name: &str) -> Option<PathBuf> {
@@ -13,21 +16,17 @@ pub(super) fn find(name: &str) -> Option<PathBuf> {
     above.map(|place| place.join("crates").join(name)).find(|path| path.join("Cargo.toml").is_file())
 }
 
-/// The line in `Cargo.toml` for the crate `name`, which is at `path` or else in the published repository.
-pub(super) fn dependency(name: &str, path: Option<&Path>) -> String {
-    let git = format!("{name} = {{ git = {REPOSITORY:?} }}");
-    match path {
-        Some(path) => format!("{name} = {{ path = {path:?} }}\n# On another machine: {git}"),
-        None => git,
+/// Returns the line in `Cargo.toml` for the crate `name`, which is at `path` or else is copied into `directory`. The new
+/// crate also gets the versions that it is tested with; cargo removes those that it does not need.
+pub(super) fn depend_on(name: &str, path: Option<&Path>, directory: &Path) -> io::Result<String> {
+    fs::create_dir_all(directory)?;
+    if path.is_none() {
+        tar::Archive::new(flate2::read::GzDecoder::new(LIBRARIES)).unpack(directory.join(VENDOR))?;
     }
-}
-
-/// Gives the new crate in `directory` the versions that the crate at `path` is tested with. Cargo removes those that it
-/// does not need.
-pub(super) fn copy_lock(path: &Path, directory: &Path) -> io::Result<()> {
-    let lock = path.ancestors().nth(2).map(|clone| clone.join("Cargo.lock"));
-    if let Some(lock) = lock.filter(|lock| lock.is_file()) {
+    let path = path.map_or_else(|| Path::new(VENDOR).join("crates").join(name), Path::to_owned);
+    let lock = directory.join(&path).join("../../Cargo.lock");
+    if lock.is_file() {
         fs::copy(lock, directory.join("Cargo.lock"))?;
     }
-    Ok(())
+    Ok(format!("{name} = {{ path = {path:?} }}"))
 }

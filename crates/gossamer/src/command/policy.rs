@@ -15,16 +15,24 @@ pub(super) use test::run as test;
 pub(super) async fn run(command: Policy, api: &Api, output: Output) -> anyhow::Result<()> {
     let path = |plugin: &str| format!("/api/v1/policies/{}", encoded(plugin));
     let (plugin, command) = match command {
-        Policy::List => return api.read("/api/v1/policies").await?.print(output, |all| print!("{}", show::list(all))),
-        Policy::Show { plugin } => return api.read(&path(&plugin)).await?.print(output, |one| print!("{}", show::plugin(one))),
+        Policy::List => {
+            return api.read("/api/v1/policies").await?.print(output, |all| print!("{}", show::list(all)));
+        }
+        Policy::Show { plugin } => {
+            return api.read(&path(&plugin)).await?.print(output, |one| print!("{}", show::plugin(one)));
+        }
         Policy::Diff(PolicyDiff { plugin, to, from }) => {
             let mut pair = DiffQuery::default();
             (pair.from, pair.to) = (from, to);
             let request = api.request(Method::GET, &format!("{}/diff", path(&plugin))).query(&pair);
             return api.call(request).await?.print(output, |diff| print!("{}", show::diff(diff)));
         }
-        Policy::Shadow(PolicyVersion { plugin, version, .. }) => (plugin, version.map_or(PolicyCommand::Unshadow, |version| PolicyCommand::Shadow { version })),
-        Policy::Pin(PolicyVersion { plugin, version, .. }) => (plugin, version.map_or(PolicyCommand::Unpin, |version| PolicyCommand::Pin { version })),
+        Policy::Shadow(PolicyVersion { plugin, version, .. }) => {
+            (plugin, version.map_or(PolicyCommand::Unshadow, |version| PolicyCommand::Shadow { version }))
+        }
+        Policy::Pin(PolicyVersion { plugin, version, .. }) => {
+            (plugin, version.map_or(PolicyCommand::Unpin, |version| PolicyCommand::Pin { version }))
+        }
         Policy::Canary(options) => (options.plugin.clone(), canary(options)),
         Policy::Promote { plugin } => (plugin, PolicyCommand::Promote),
         Policy::Rollback { plugin, reason } => (plugin, PolicyCommand::Rollback { reason }),
@@ -36,7 +44,8 @@ pub(super) async fn run(command: Policy, api: &Api, output: Output) -> anyhow::R
 
 fn canary(options: PolicyCanary) -> PolicyCommand {
     let mut guard = Guard::default();
-    (guard.window_ms, guard.requests_min) = (Some(options.window_seconds.saturating_mul(1000)), Some(options.requests_min));
+    (guard.window_ms, guard.requests_min) =
+        (Some(options.window_seconds.saturating_mul(1000)), Some(options.requests_min));
     guard.evaluation_failures_percent_max = Some(options.evaluation_failures_percent_max);
     guard.server_errors_percent_max = Some(options.server_errors_percent_max);
     guard.counts_anonymous = options.count_anonymous.then_some(true);

@@ -25,17 +25,33 @@ pub(super) async fn run(command: Token, api: &Api, output: Output) -> anyhow::Re
 }
 
 async fn list(api: &Api, output: Output) -> anyhow::Result<()> {
-    let row = |one: &api::Token| [one.id.clone(), one.role.clone(), one.used.to_string(), cell(&one.uses), date(one.expires), one.grants.join(",")];
+    let row = |one: &api::Token| {
+        [
+            one.id.clone(),
+            one.role.clone(),
+            one.used.to_string(),
+            cell(&one.uses),
+            date(one.expires),
+            one.grants.join(","),
+        ]
+    };
     api.read("/api/v1/tokens").await?.print(output, |Tokens { tokens, unheard, .. }| {
-        print::table(["ID", "ROLE", "USED", "OF", "EXPIRES", "GRANTS"], &tokens.iter().map(row).collect::<Vec<_>>());
-        unheard.iter().for_each(|core| println!("The core {core} did not answer, so its tokens are missing."));
+        print::table(
+            ["ID", "ROLE", "USED", "OF", "EXPIRES", "GRANTS"],
+            &tokens.iter().map(row).collect::<Vec<_>>(),
+        );
+        unheard
+            .iter()
+            .for_each(|core| println!("The core {core} did not answer, so its tokens are missing."));
     })
 }
 
 async fn revoke(id: &str, api: &Api, output: Output) -> anyhow::Result<()> {
     // Not repeated in the error: it may be the token itself.
     let id: TokenId = id.parse().ok().context("this is not the id of a token: see `gossamer token list`")?;
-    api.call::<Revoked>(api.request(Method::DELETE, &format!("/api/v1/tokens/{id}"))).await?.print(output, |_| println!("revoked {id}"))
+    api.call::<Revoked>(api.request(Method::DELETE, &format!("/api/v1/tokens/{id}")))
+        .await?
+        .print(output, |_| println!("revoked {id}"))
 }
 
 /// Asks the core for a token that lets one instance of `plugin`, or else an additional core, join within

@@ -1,9 +1,10 @@
 //! The checks. Each reports what it found in one line.
 
 use anyhow::{Context as _, bail, ensure};
+use gossamer_server::api;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use reqwest::{Method, StatusCode};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::Verdict;
 use super::rig::Rig;
@@ -26,12 +27,15 @@ pub(super) async fn policy(rig: &Rig) -> anyhow::Result<Verdict> {
             let target = format!("/artifacts/{}{end}", rig.plugin);
             let url = utf8_percent_encode(&target, NON_ALPHANUMERIC);
             let path = format!("/api/v1/explain?method={method}&url={url}");
-            let Ok(decision) = rig.api.get(&path).await else { continue }; // not a valid URL
-            if let (Some(_), Some(failure)) = (decision.get("attempt"), decision.get("failure")) {
+            let Ok(decision) = rig.api.read::<api::Explanation>(&path).await.map(|answer| answer.typed)
+            else {
+                continue;
+            }; // not a valid URL
+            if let (Some(_), Some(failure)) = (decision.attempt, decision.failure) {
                 bail!("the policy cannot decide {method} {target}: {failure}");
             }
             asked += 1;
-            slowest = slowest.max(decision.pointer("/trail/micros").and_then(Value::as_u64).unwrap_or(0));
+            slowest = slowest.max(decision.trail.map_or(0, |trail| trail.micros));
         }
     }
     Ok(Verdict::Passed(format!("decided {asked} requests, the slowest in {slowest} µs")))
@@ -93,8 +97,8 @@ pub(super) async fn redelivery(rig: &Rig) -> anyhow::Result<Verdict> {
     rig.api.send(rig.api.request(Method::POST, "/api/v1/events/replay").json(&wanted)).await?;
     let lanes = format!("/api/v1/events/lanes?subscriber={}", rig.plugin);
     rig.until("a redelivered event to be acknowledged", async || {
-        let lanes = rig.api.get(&lanes).await?;
-        let due = lanes.pointer("/subscribers/0/due").and_then(Value::as_u64);
+        let lanes = rig.api.read::<api::Lanes>(&lanes).await?.typed;
+        let due = lanes.subscribers.first().map(|own| own.due);
         Ok(due.filter(|due| *due == 0))
     })
     .await?;
@@ -151,7 +155,7 @@ pub(super) async fn drain(rig: &mut Rig) -> anyhow::Result<Verdict> {
     let status = rig.drain().await?.context("it did not exit after SIGTERM")?;
     ensure!(status.success(), "it did not exit successfully after SIGTERM: {status}");
     // A node that has left is removed at once, without being suspected first.
-    let instances = rig.described().await?.get("instances").and_then(Value::as_array).map_or(0, Vec::len);
+    let instances = rig.described().await?.instances.len();
     ensure!(instances == 0, "it exited without leaving the mesh: the core still routes to it");
     Ok(Verdict::Passed("after SIGTERM it left the mesh and exited successfully".to_owned()))
 }
@@ -159,7 +163,7 @@ pub(super) async fn drain(rig: &mut Rig) -> anyhow::Result<Verdict> {
 /// The first media type that the plugin claims.
 async fn media_type(rig: &Rig) -> anyhow::Result<Option<String>> {
     let plugin = rig.described().await?;
-    Ok(plugin.pointer("/active/media_types/0").and_then(Value::as_str).map(str::to_owned))
+    Ok(plugin.active.and_then(|active| active.media_types.into_iter().next()))
 }
 
 async fn delivered(rig: &Rig, event: u64) -> anyhow::Result<()> {

@@ -7,8 +7,9 @@ use anyhow::{Context as _, bail, ensure};
 use gossamer_identity::Identity;
 use gossamer_sdk::Digest;
 use gossamer_server::Server;
+use gossamer_server::api;
 use reqwest::{Method, StatusCode};
-use serde_json::{Value, json};
+use serde_json::json;
 use tempfile::TempDir;
 use tokio::process::Child;
 use tokio::time::{Instant, sleep};
@@ -112,23 +113,15 @@ impl Rig {
         let deadline = Instant::now() + patience;
         loop {
             let plugin = self.described().await?;
-            let instance = plugin.pointer("/instances/0").cloned().unwrap_or_default();
-            if instance.get("state").is_some_and(|state| state == "admitted") {
-                let active =
-                    |key: &str| plugin.pointer(&format!("/active/{key}")).cloned().unwrap_or_default();
-                let version = active("version");
-                let types = active("media_types");
-                let types = types.as_array().into_iter().flatten().filter_map(Value::as_str);
-                let types = Some(types.collect::<Vec<_>>().join(", ")).filter(|types| !types.is_empty());
-                let (version, types) =
-                    (version.as_str().unwrap_or("?"), types.as_deref().unwrap_or("no media type"));
+            let instance = plugin.instances.first().cloned().unwrap_or_default();
+            if instance.state == "admitted" {
+                let api::ActiveVersion { version, media_types, .. } = plugin.active.unwrap_or_default();
+                let types =
+                    if media_types.is_empty() { "no media type".to_owned() } else { media_types.join(", ") };
                 return Ok(Verdict::Passed(format!("{} {version}, which claims {types}", self.plugin)));
             }
-            if let Some(reason) = instance.get("reason").and_then(Value::as_str) {
-                ensure!(
-                    instance.get("state").is_none_or(|state| state == "retrying"),
-                    "the core refused it: {reason}"
-                );
+            if let Some(reason) = instance.reason {
+                ensure!(instance.state == "retrying", "the core refused it: {reason}");
             }
             if let Some(StartedPlugin { process, .. }) = &mut self.own
                 && let Some(status) = process.try_wait()?
@@ -144,12 +137,10 @@ impl Rig {
         }
     }
 
-    /// The plugin as reported by the core's API; null while the core does not know it.
-    pub(super) async fn described(&self) -> anyhow::Result<Value> {
-        let plugins = self.api.get("/api/v1/plugins").await?;
-        let plugins = plugins.get("plugins").and_then(Value::as_array).cloned().unwrap_or_default();
-        let is_ours = |plugin: &Value| plugin.get("name").is_some_and(|name| *name == self.plugin);
-        Ok(plugins.into_iter().find(is_ours).unwrap_or_default())
+    /// The plugin as reported by the core's API; empty while the core does not know it.
+    pub(super) async fn described(&self) -> anyhow::Result<api::Plugin> {
+        let plugins = self.api.read::<api::Plugins>("/api/v1/plugins").await?.typed.plugins;
+        Ok(plugins.into_iter().find(|plugin| plugin.name == self.plugin).unwrap_or_default())
     }
 
     /// Waits until `holds` returns a value. `what` completes the error "waiting for …".
@@ -172,8 +163,8 @@ impl Rig {
 
     async fn service(&self) -> anyhow::Result<String> {
         let plugin = self.described().await?;
-        let service = plugin.pointer("/instances/0/service").and_then(Value::as_str);
-        service.map(str::to_owned).context("the plugin does not announce a service address")
+        let service = plugin.instances.into_iter().next().and_then(|instance| instance.service);
+        service.context("the plugin does not announce a service address")
     }
 
     /// Sends the plugin a request as the core, and returns the status of the answer.
@@ -224,11 +215,8 @@ impl Rig {
 
     /// The state of an event's delivery to the plugin; none if the plugin does not receive it.
     pub(super) async fn delivery(&self, sequence: u64) -> anyhow::Result<Option<String>> {
-        let event = self.api.get(&format!("/api/v1/events/{sequence}")).await?;
-        let subscribers = event.get("subscribers").and_then(Value::as_array).cloned().unwrap_or_default();
-        let own =
-            subscribers.iter().find(|one| one.get("subscriber").is_some_and(|name| *name == self.plugin));
-        Ok(own.and_then(|own| own.get("state")?.as_str().map(str::to_owned)))
+        let event = self.api.read::<api::EventDetails>(&format!("/api/v1/events/{sequence}")).await?.typed;
+        Ok(event.subscribers.into_iter().find(|one| one.subscriber == self.plugin).map(|own| own.state))
     }
 
     // === the process ===

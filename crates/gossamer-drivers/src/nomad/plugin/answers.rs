@@ -24,7 +24,7 @@ use super::super::proto::driver::{
     TaskEventsRequest, TaskHandle, TaskState, TaskStatsRequest, TaskStatsResponse, TaskStatus,
     WaitTaskRequest, WaitTaskResponse,
 };
-use super::{Served, task, wire, words};
+use super::{Served, task, wire};
 use crate::{Ended, Error, Signal, State};
 
 /// The version of our data in handles. 0 means drivers from before Nomad 0.9.
@@ -259,7 +259,7 @@ impl Driver for Served {
 }
 
 fn refused(error: Error) -> Status {
-    let text = words(&error);
+    let text = gossamer_failure::chain(&error);
     match error {
         // Hosts recognise this error only by its text.
         Error::UnknownTask(_) => Status::not_found(text),

@@ -1,7 +1,7 @@
 //! `/api/v1/browse`: repositories and their tags, for every user within their rights.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use axum::extract::{Path, State};
 use axum::{Extension, Json};
@@ -9,6 +9,7 @@ use gossamer_oci::{Manifest, Reference, RepositoryName};
 use gossamer_registry::{Error, Page, Registry, TaggedManifest};
 use http::StatusCode;
 use time::format_description::well_known::Rfc3339;
+use tokio::time::Instant;
 
 use super::Admin;
 use super::input::{QueryOf, field, query};
@@ -28,25 +29,40 @@ const CHILDREN_MAX: usize = 64;
 const SEARCH_MAX: Duration = Duration::from_millis(100);
 
 /// The next page begins at a count, as a name could be one that the user may not see.
-pub(super) async fn repositories(State(admin): State<Arc<Admin>>, Extension(principal): Extension<Principal>, wanted: QueryOf<api::RepositoriesQuery>) -> Result<Json<api::Repositories>, Problem> {
+pub(super) async fn repositories(
+    State(admin): State<Arc<Admin>>,
+    Extension(principal): Extension<Principal>,
+    wanted: QueryOf<api::RepositoriesQuery>,
+) -> Result<Json<api::Repositories>, Problem> {
     let (api::RepositoriesQuery { search, offset }, access) = (query(wanted)?, &admin.gateway.access);
     if !access.allows_everywhere(&principal, Action::List) {
         return Err(Problem::lacking(&principal, Missing::new(&principal, Action::List, None)));
     }
-    let (search, offset, began) = (search.unwrap_or_default().to_lowercase(), offset.unwrap_or(0), Instant::now());
-    let (mut found, mut page, mut places) = (api::Repositories::default(), Page { after: None, limit: None }, 0..);
+    let (search, offset, began) =
+        (search.unwrap_or_default().to_lowercase(), offset.unwrap_or(0), Instant::now());
+    let (mut found, mut page, mut places) =
+        (api::Repositories::default(), Page { after: None, limit: None }, 0..);
+    let prefixes = access.pull_prefixes(&principal);
     loop {
         let listing = admin.gateway.registry.repositories(&page).await.map_err(|error| failed(&error))?;
         page.after = text(listing.items.last());
-        let named = listing.items.into_iter().zip(&mut places).filter(|(name, place)| *place >= offset && search.split_whitespace().all(|word| name.as_str().contains(word)));
+        let named = listing.items.into_iter().zip(&mut places).filter(|(name, place)| {
+            *place >= offset
+                && prefixes.iter().any(|prefix| name.as_str().starts_with(prefix))
+                && search.split_whitespace().all(|word| name.as_str().contains(word))
+        });
         for (name, place) in named {
             // Where only hidden names match, the place of one must not tell.
             let resumable = place - place % REPOSITORIES_MAX;
             if found.repositories.is_empty() && resumable > offset && began.elapsed() > SEARCH_MAX {
                 return Ok(Json(api::Repositories { next: Some(resumable), ..found }));
             }
-            found.repositories.extend(access.allows(&principal, Action::Pull, &name).then(|| name.to_string()));
-            if found.repositories.len() == REPOSITORIES_MAX || (!found.repositories.is_empty() && began.elapsed() > SEARCH_MAX) {
+            found
+                .repositories
+                .extend(access.allows(&principal, Action::Pull, &name).then(|| name.to_string()));
+            if found.repositories.len() == REPOSITORIES_MAX
+                || (!found.repositories.is_empty() && began.elapsed() > SEARCH_MAX)
+            {
                 return Ok(Json(api::Repositories { next: Some(place + 1), ..found }));
             }
         }
@@ -56,7 +72,12 @@ pub(super) async fn repositories(State(admin): State<Arc<Admin>>, Extension(prin
     }
 }
 
-pub(super) async fn artifacts(State(admin): State<Arc<Admin>>, Extension(principal): Extension<Principal>, Path(name): Path<String>, wanted: QueryOf<api::ArtifactsQuery>) -> Result<Json<api::Artifacts>, Problem> {
+pub(super) async fn artifacts(
+    State(admin): State<Arc<Admin>>,
+    Extension(principal): Extension<Principal>,
+    Path(name): Path<String>,
+    wanted: QueryOf<api::ArtifactsQuery>,
+) -> Result<Json<api::Artifacts>, Problem> {
     let (repository, registry): (RepositoryName, _) = (field("name", &name)?, &admin.gateway.registry);
     if !admin.gateway.access.allows(&principal, Action::Pull, &repository) {
         return Err(Problem::lacking(&principal, Missing::new(&principal, Action::Pull, Some(&repository))));
@@ -68,13 +89,22 @@ pub(super) async fn artifacts(State(admin): State<Arc<Admin>>, Extension(princip
             artifacts.push(describe(registry, &repository, tagged).await?);
         }
         let last = artifacts.last().map(|last| last.tag.clone());
-        let has_more = last.is_some() && !registry.tags(&repository, &Page { after: last.clone(), limit: Some(1) }).await?.items.is_empty();
+        let has_more = last.is_some()
+            && !registry
+                .tags(&repository, &Page { after: last.clone(), limit: Some(1) })
+                .await?
+                .items
+                .is_empty();
         Ok(api::Artifacts { repository: name, artifacts, next: last.filter(|_| has_more) })
     };
     read.await.map(Json).map_err(|error| failed(&error))
 }
 
-async fn describe(registry: &Registry, repository: &RepositoryName, tagged: TaggedManifest) -> Result<api::Artifact, Error> {
+async fn describe(
+    registry: &Registry,
+    repository: &RepositoryName,
+    tagged: TaggedManifest,
+) -> Result<api::Artifact, Error> {
     let TaggedManifest { tag, digest, media_type, content } = tagged;
     let manifest = Manifest::parse(&content, Some(&media_type)).ok();
     let size = |manifest: &Manifest| manifest.blobs().fold(0, |sum: u64, blob| sum.saturating_add(blob.size));
@@ -83,14 +113,23 @@ async fn describe(registry: &Registry, repository: &RepositoryName, tagged: Tagg
         let stored = registry.manifest(repository, &Reference::Digest(child.digest)).await;
         bytes = bytes.saturating_add(stored.map_or(0, |stored| size(&stored.manifest)));
     }
-    let referrers = registry.referrers(repository, &digest, None, &Page { after: None, limit: Some(REFERRERS_MAX) }).await?.items;
-    let referrers = referrers.into_iter().map(|one| api::Referrer { digest: one.digest.to_string(), artifact_type: text(one.artifact_type), annotations: one.annotations });
+    let referrers = registry
+        .referrers(repository, &digest, None, &Page { after: None, limit: Some(REFERRERS_MAX) })
+        .await?
+        .items;
+    let referrers = referrers.into_iter().map(|one| api::Referrer {
+        digest: one.digest.to_string(),
+        artifact_type: text(one.artifact_type),
+        annotations: one.annotations,
+    });
     Ok(api::Artifact {
         pushed: registry.tag_time(repository, &tag).await?.and_then(|time| time.format(&Rfc3339).ok()),
         tag: tag.to_string(),
         digest: digest.to_string(),
         artifact_type: text(manifest.as_ref().and_then(Manifest::event_media_type)),
-        title: manifest.as_ref().and_then(|manifest| manifest.layers().first()?.annotations.get("org.opencontainers.image.title").cloned()),
+        title: manifest.as_ref().and_then(|manifest| {
+            manifest.layers().first()?.annotations.get("org.opencontainers.image.title").cloned()
+        }),
         bytes,
         referrers: referrers.collect(),
     })

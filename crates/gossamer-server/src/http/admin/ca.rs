@@ -9,8 +9,8 @@ use gossamer_wire::{Eviction, NodeId};
 use http::StatusCode;
 use tracing::error;
 
-use crate::api::{self, texts};
 use super::Admin;
+use crate::api::{self, texts};
 use crate::http::problem::Problem;
 use crate::issuer::delegation::RotationError;
 use crate::issuer::evicting::EvictError;

@@ -11,8 +11,8 @@ use gossamer_cluster::diagnosis::diagnose;
 use gossamer_registry::Outage;
 use http::StatusCode;
 
-use crate::api::{self, mirror, texts};
 use super::Admin;
+use crate::api::{self, mirror, texts};
 use crate::doctor::consult;
 use crate::http::problem::Problem;
 use gossamer_node::Chain;
@@ -38,7 +38,7 @@ pub(super) async fn examine(State(admin): State<Arc<Admin>>) -> Result<Json<api:
             "Correct the rule in the configuration, and send the core SIGHUP.",
         )
     }));
-    findings.extend(diagnose(&observations).iter().map(|finding| mirror(finding)));
+    findings.extend(diagnose(&observations).iter().map(mirror));
     let (heard, unheard) = (observations.reports.len(), texts(&observations.unheard));
     Ok(Json(api::Diagnosis { findings, heard, unheard, observations: mirror(&observations) }))
 }
@@ -82,6 +82,17 @@ fn finding(admin: &Admin, cause: &str, evidence: &str, advice: &str) -> api::Fin
     finding_of(&[admin.cluster.node()], cause, &[evidence.to_owned()], advice)
 }
 
-fn finding_of(nodes: &[gossamer_wire::NodeId], cause: &str, evidence: &[String], advice: &str) -> api::Finding {
-    api::Finding { cause: cause.to_owned(), confidence: 100, nodes: texts(nodes), evidence: evidence.to_vec(), advice: advice.to_owned() }
+fn finding_of(
+    nodes: &[gossamer_wire::NodeId],
+    cause: &str,
+    evidence: &[String],
+    advice: &str,
+) -> api::Finding {
+    api::Finding {
+        cause: cause.to_owned(),
+        confidence: 100,
+        nodes: texts(nodes),
+        evidence: evidence.to_vec(),
+        advice: advice.to_owned(),
+    }
 }

@@ -9,13 +9,13 @@ use gossamer_oci::PluginName;
 use gossamer_policy::{Attempt, Explanation, Input, Policy, Request, Trail, WhyNot};
 use http::{HeaderMap, StatusCode, Uri};
 
-use crate::api::{self, mirror, text};
-use super::input::{QueryOf, bad as invalid, field, query};
 use super::dry_run::{self, Handler};
+use super::input::{QueryOf, bad as invalid, field, query};
 use super::other_cores::{self, Answers};
 use super::{Admin, why_not};
 use crate::access::{Access, Principal, User, UserKind};
 use crate::admission::Admission;
+use crate::api::{self, mirror, text};
 use crate::decisions::{DecisionId, Record};
 use crate::directory::media_types;
 use crate::gateway::{Gateway, input::input};
@@ -25,7 +25,10 @@ use gossamer_node::Chain;
 const RECENT: usize = 100;
 const RECENT_MAX: usize = 1000;
 
-pub(super) async fn recent(State(admin): State<Arc<Admin>>, wanted: QueryOf<api::DecisionsQuery>) -> Result<Json<api::Decisions>, Problem> {
+pub(super) async fn recent(
+    State(admin): State<Arc<Admin>>,
+    wanted: QueryOf<api::DecisionsQuery>,
+) -> Result<Json<api::Decisions>, Problem> {
     let limit = query(wanted)?.limit.unwrap_or(RECENT).min(RECENT_MAX);
     let summary = |record: &Record| api::DecisionSummary {
         id: record.id.to_string(),
@@ -38,7 +41,9 @@ pub(super) async fn recent(State(admin): State<Arc<Admin>>, wanted: QueryOf<api:
         status: record.status.as_u16(),
         micros: record.micros,
     };
-    Ok(Json(api::Decisions { decisions: admin.gateway.decisions.newest(limit).iter().map(summary).collect() }))
+    Ok(Json(api::Decisions {
+        decisions: admin.gateway.decisions.newest(limit).iter().map(summary).collect(),
+    }))
 }
 
 /// Decides the request as if it had been made, without sending anything, and explains the decision in full.
@@ -89,7 +94,8 @@ impl api::ExplainQuery {
             .principal
             .as_ref()
             .map(|name| name.parse().map_err(|error| invalid(format!("{name:?}: {error}"))));
-        let groups: Vec<String> = self.groups.iter().flat_map(|groups| groups.lines()).map(str::to_owned).collect();
+        let groups: Vec<String> =
+            self.groups.iter().flat_map(|groups| groups.lines()).map(str::to_owned).collect();
         match named.transpose()? {
             Some(Principal::User(user)) if user.kind != UserKind::Password => {
                 Ok((Principal::User(Arc::new(User { groups, ..User::clone(&user) })), true))
@@ -190,7 +196,12 @@ async fn replayed(
 }
 
 fn repeated(equal: bool, decision: &gossamer_policy::Decision, is_active: bool) -> api::Replay {
-    api::Replay { equal: Some(equal), decision: Some(mirror(decision)), policy_is_active: Some(is_active), ..api::Replay::default() }
+    api::Replay {
+        equal: Some(equal),
+        decision: Some(mirror(decision)),
+        policy_is_active: Some(is_active),
+        ..api::Replay::default()
+    }
 }
 
 fn impossible(reason: &str, policy_is_active: Option<bool>) -> api::Replay {
@@ -227,13 +238,21 @@ async fn retried(gateway: &Gateway, attempt: &Attempt) -> api::Replay {
     }
     match gateway.policies.retry(&policy, attempt).await {
         Ok(decision) => repeated(false, &decision, is_active),
-        Err(error) => api::Replay { equal: Some(error == attempt.error), error: Some(Chain(&error).to_string()), policy_is_active: Some(is_active), ..api::Replay::default() },
+        Err(error) => api::Replay {
+            equal: Some(error == attempt.error),
+            error: Some(Chain(&error).to_string()),
+            policy_is_active: Some(is_active),
+            ..api::Replay::default()
+        },
     }
 }
 
 fn insert(shown: &mut api::Explanation, explanation: &Explanation) {
     let held = explanation.rules.iter().filter(|rule| rule.value.is_some());
-    shown.rules = Some(held.map(|rule| api::Rule { rule: rule.name.clone(), line: rule.line, value: rule.value.clone() }).collect());
+    shown.rules = Some(
+        held.map(|rule| api::Rule { rule: rule.name.clone(), line: rule.line, value: rule.value.clone() })
+            .collect(),
+    );
     (shown.bodies, shown.lines) = (mirror(&explanation.bodies), mirror(&explanation.lines));
     shown.prints = Some(explanation.prints.clone());
 }
@@ -244,7 +263,11 @@ fn passed_over(record: &Record) -> Option<Vec<api::PassedOver>> {
     let media_types = media_types(&input);
     let request = Request { path: &input.path, host: &input.host, media_types: &media_types };
     let others = record.routes.iter().flat_map(|routes| routes.why_not(&request));
-    let shown = others.map(|other| api::PassedOver { plugin: other.route.plugin.to_string(), version: other.route.version.to_string(), because: because(&other.why) });
+    let shown = others.map(|other| api::PassedOver {
+        plugin: other.route.plugin.to_string(),
+        version: other.route.version.to_string(),
+        because: because(&other.why),
+    });
     Some(shown.collect())
 }
 

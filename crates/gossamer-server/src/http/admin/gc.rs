@@ -9,8 +9,8 @@ use gossamer_registry::{CollectionOptions, Error};
 use http::StatusCode;
 use tracing::error;
 
-use crate::api::{self, mirror};
 use super::Admin;
+use crate::api::{self, mirror};
 use crate::http::problem::Problem;
 use crate::maintenance::{COLLECTION, COLLECTION_MAX};
 use gossamer_node::Chain;

@@ -7,8 +7,8 @@ use futures::future::join_all;
 use gossamer_wire::{InboxReport, StuckEvent, method};
 use tokio::time::timeout;
 
-use crate::api;
 use super::Admin;
+use crate::api;
 use crate::directory::Instance;
 
 const ANSWER_MAX: Duration = Duration::from_secs(2);
@@ -27,8 +27,15 @@ pub(super) async fn ask(admin: &Admin) -> Vec<(Instance, InboxReport)> {
 }
 
 pub(super) fn show((instance, report): &(Instance, InboxReport)) -> api::Inbox {
-    let stuck = report.stuck.iter().cloned().map(|StuckEvent { repository, sequence, attempts, seconds, reason }| {
-        api::StuckEvent { repository: repository.to_string(), sequence: sequence.get(), attempts, seconds, reason }
-    });
+    let stuck =
+        report.stuck.iter().cloned().map(|StuckEvent { repository, sequence, attempts, seconds, reason }| {
+            api::StuckEvent {
+                repository: repository.to_string(),
+                sequence: sequence.get(),
+                attempts,
+                seconds,
+                reason,
+            }
+        });
     api::Inbox { node: instance.node.to_string(), pending: report.pending, stuck: stuck.collect() }
 }

@@ -7,8 +7,8 @@ use axum::Json;
 use axum::extract::State;
 use gossamer_cluster::{Member, View};
 
-use crate::api::{self, text};
 use super::Admin;
+use crate::api::{self, text};
 
 pub(super) async fn list(State(admin): State<Arc<Admin>>) -> Json<api::Members> {
     let view = admin.cluster.view();
@@ -19,7 +19,10 @@ pub(super) async fn list(State(admin): State<Arc<Admin>>) -> Json<api::Members> 
         seconds_ago: now.saturating_duration_since(suspicion.at).as_secs(),
         outcome: format!("{:?}", suspicion.outcome).to_lowercase(),
     });
-    Json(api::Members { members: view.members().map(|member| show(&view, member, now)).collect(), suspicions: suspicions.collect() })
+    Json(api::Members {
+        members: view.members().map(|member| show(&view, member, now)).collect(),
+        suspicions: suspicions.collect(),
+    })
 }
 
 fn show(view: &View, member: &Member, now: Instant) -> api::Member {

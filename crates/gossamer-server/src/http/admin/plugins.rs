@@ -5,9 +5,9 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 
-use crate::api::{self, text, texts};
 use super::Admin;
 use super::conflicts::with_summaries;
+use crate::api::{self, text, texts};
 use crate::directory::{Announced, Hint, Plugin, Shelved, Standing};
 
 pub(super) async fn list(State(admin): State<Arc<Admin>>) -> Json<api::Plugins> {
@@ -28,7 +28,12 @@ fn show(name: &str, plugin: &Plugin) -> api::Plugin {
         trusted: active.policy.is_trusted(),
     });
     let instances = plugin.announced.iter().map(|(hint, announced)| instance(hint, announced)).collect();
-    api::Plugin { name: name.to_owned(), active, instances, held_back: plugin.shelved.iter().map(shelved).collect() }
+    api::Plugin {
+        name: name.to_owned(),
+        active,
+        instances,
+        held_back: plugin.shelved.iter().map(shelved).collect(),
+    }
 }
 
 fn shelved(Shelved { announcement, reason }: &Shelved) -> api::HeldBack {

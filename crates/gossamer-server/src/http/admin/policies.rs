@@ -12,12 +12,12 @@ use http::StatusCode;
 use semver::Version;
 use tracing::error;
 
-use crate::api::{self, mirror, text};
 use super::Admin;
-use super::input::{BodyOf, QueryOf, body, field, query};
-use crate::http::logs;
 use super::conflicts::with_summaries;
+use super::input::{BodyOf, QueryOf, body, field, query};
+use crate::api::{self, mirror, text};
 use crate::directory::{Active, Held, Plugin, Shelved};
+use crate::http::logs;
 use crate::http::problem::Problem;
 use crate::trials::{AskError, Change};
 use gossamer_node::Chain;
@@ -45,12 +45,19 @@ async fn list(State(admin): State<Arc<Admin>>) -> Json<api::Policies> {
         .map(|(name, plugin)| outline(name, plugin, plans.get(name).unwrap_or(&Plan::default())))
         .collect();
     let overlaps = admin.gateway.directory.overlaps();
-    Json(api::Policies { policies, conflicts: with_summaries(snapshot.conflicts()), overlaps: with_summaries(overlaps.iter()) })
+    Json(api::Policies {
+        policies,
+        conflicts: with_summaries(snapshot.conflicts()),
+        overlaps: with_summaries(overlaps.iter()),
+    })
 }
 
 /// One plugin: its versions with their sources, its plan, the counts of its canary's guard, differing decisions of its
 /// shadows, and conflicting plugins.
-async fn show(State(admin): State<Arc<Admin>>, Path(name): Path<String>) -> Result<Json<api::PolicyDetails>, Problem> {
+async fn show(
+    State(admin): State<Arc<Admin>>,
+    Path(name): Path<String>,
+) -> Result<Json<api::PolicyDetails>, Problem> {
     let snapshot = admin.gateway.directory.snapshot();
     let (name, plugin) = known(snapshot.plugins(), &name)?;
     let trials = &admin.gateway.trials;
@@ -58,7 +65,10 @@ async fn show(State(admin): State<Arc<Admin>>, Path(name): Path<String>) -> Resu
     let overlaps = admin.gateway.directory.overlaps();
     Ok(Json(api::PolicyDetails {
         policy: outline(name, plugin, &plan),
-        guard: trials.plans().tallies(name).map(|(canary, active)| api::Tallies { canary: mirror(&canary), active: mirror(&active) }),
+        guard: trials
+            .plans()
+            .tallies(name)
+            .map(|(canary, active)| api::Tallies { canary: mirror(&canary), active: mirror(&active) }),
         shadows: mirror(&trials.shadows().differences(name)),
         sources: plugin.versions.values().map(source).collect(),
         overlaps: with_summaries(overlaps.iter().filter(|overlap| overlap.concerns(name))),
@@ -81,7 +91,9 @@ async fn ask(
     };
     let asked = admin.gateway.trials.plans().ask(name.clone(), command, versions).await;
     match asked {
-        Ok(plan) => Ok((Extension(change), Json(api::Planned { name: name.to_string(), plan: mirror(&plan) }))),
+        Ok(plan) => {
+            Ok((Extension(change), Json(api::Planned { name: name.to_string(), plan: mirror(&plan) })))
+        }
         Err(AskError::Unwanted(unwanted)) => Err(Problem::new(StatusCode::CONFLICT, unwanted.to_string())),
         Err(error @ AskError::Kept(_)) => {
             error!(%name, error = %Chain(&error), "A plan is in force but not stored, so a restart loses it");
@@ -120,7 +132,14 @@ async fn diff(
     let (compared, mut differences) = compare(&admin, name, from, to).await;
     let different = differences.len();
     differences.truncate(SHOWN_MAX);
-    Ok(Json(api::Diff { name: name.to_string(), from: source(from), to: source(to), requests: compared, different, differences: mirror(&differences) }))
+    Ok(Json(api::Diff {
+        name: name.to_string(),
+        from: source(from),
+        to: source(to),
+        requests: compared,
+        different,
+        differences: mirror(&differences),
+    }))
 }
 
 /// Decides recent requests again with both versions. Denials come first.
@@ -171,7 +190,10 @@ fn not_routed(plugin: &Plugin, shelved: &Shelved) -> api::NotRouted {
         policy: announcement.policy.digest().to_string(),
         standing: if held.is_some() { "held_back" } else { "not_routed" }.to_owned(),
         reason: reason.to_string(),
-        obstacle: held.map(|Held { obstacle, .. }| api::Obstacle { media_type: obstacle.media_type.to_string(), holder: obstacle.holder.to_string() }),
+        obstacle: held.map(|Held { obstacle, .. }| api::Obstacle {
+            media_type: obstacle.media_type.to_string(),
+            holder: obstacle.holder.to_string(),
+        }),
     }
 }
 
@@ -186,7 +208,12 @@ fn version(active: &Active) -> api::PolicyVersion {
 
 fn source(active: &Active) -> api::Source {
     let gossamer_wire::Policy { module, data } = active.announcement.policy.clone();
-    api::Source { version: active.announcement.version.to_string(), policy: active.policy_digest.to_string(), module, data }
+    api::Source {
+        version: active.announcement.version.to_string(),
+        policy: active.policy_digest.to_string(),
+        module,
+        data,
+    }
 }
 
 fn command(wish: api::PolicyCommand) -> Result<Command, Problem> {
@@ -196,10 +223,14 @@ fn command(wish: api::PolicyCommand) -> Result<Command, Problem> {
         Wish::Unpin => Command::Unpin,
         Wish::Shadow { version } => Command::Shadow(field("version", &version)?),
         Wish::Unshadow => Command::Unshadow,
-        Wish::Canary { version, percent, guard } => {
-            Command::Canary(Canary { version: field("version", &version)?, percent: field("percent", &percent)?, guard: field("guard", &guard)? })
-        }
+        Wish::Canary { version, percent, guard } => Command::Canary(Canary {
+            version: field("version", &version)?,
+            percent: field("percent", &percent)?,
+            guard: field("guard", &guard)?,
+        }),
         Wish::Promote => Command::Promote,
-        Wish::Rollback { reason } => Command::Rollback { reason: reason.unwrap_or_else(|| "an operator asked for it".to_owned()) },
+        Wish::Rollback { reason } => {
+            Command::Rollback { reason: reason.unwrap_or_else(|| "an operator asked for it".to_owned()) }
+        }
     })
 }

@@ -11,8 +11,8 @@ use gossamer_wire::{AgentAnnouncement, DriverReport, Process, Processes, Role, m
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use crate::api::{self, text, texts};
 use super::Admin;
+use crate::api::{self, text, texts};
 
 /// How long an agent may take to respond. It has the data in memory.
 const ANSWER_MAX: Duration = Duration::from_secs(3);
@@ -43,7 +43,11 @@ async fn ask(cluster: Cluster, agent: Arc<Member>) -> (Arc<Member>, Result<Proce
 }
 
 /// What an agent has announced is included even if it does not respond.
-fn agent(member: &Member, announced: Option<&AgentAnnouncement>, answer: Result<Processes, String>) -> api::Agent {
+fn agent(
+    member: &Member,
+    announced: Option<&AgentAnnouncement>,
+    answer: Result<Processes, String>,
+) -> api::Agent {
     let version = member.record.as_ref().and_then(|record| record.version.as_ref());
     let (processes, reason) = match answer {
         Ok(Processes { processes }) => (Some(processes.into_iter().map(process).collect::<Vec<_>>()), None),
@@ -75,7 +79,20 @@ fn process(process: Process) -> api::Process {
         cpu_percent,
     } = process;
     let (plugin, node, running_seconds) = (text(plugin), text(node), running.as_secs());
-    api::Process { name, instance, state, reason, failures, driver, plugin, node, pid, running_seconds, memory_bytes, cpu_percent }
+    api::Process {
+        name,
+        instance,
+        state,
+        reason,
+        failures,
+        driver,
+        plugin,
+        node,
+        pid,
+        running_seconds,
+        memory_bytes,
+        cpu_percent,
+    }
 }
 
 fn driver(driver: &DriverReport) -> api::Driver {

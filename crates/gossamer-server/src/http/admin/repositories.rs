@@ -13,9 +13,9 @@ use http::header::ALLOW;
 use http::{HeaderMap, StatusCode};
 use tracing::error;
 
-use crate::api;
 use super::Admin;
 use crate::access::Principal;
+use crate::api;
 use crate::http::problem::Problem;
 use gossamer_node::Chain;
 

@@ -10,9 +10,9 @@ use gossamer_cluster::Member;
 use gossamer_oci::Digest;
 use gossamer_wire::{PluginRoute, Role};
 
-use crate::api::{self, mirror, text, texts};
 use super::Admin;
 use super::conflicts::with_summaries;
+use crate::api::{self, mirror, text, texts};
 use crate::directory::{self, Difference, Instance, Snapshot, differences};
 
 /// Cores included in one response. A mesh has only a few.

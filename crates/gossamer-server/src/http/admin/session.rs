@@ -12,14 +12,33 @@ use crate::api;
 use crate::http::authenticate::Until;
 use crate::http::problem::Problem;
 
-pub(super) async fn show(State(admin): State<Arc<Admin>>, Extension(principal): Extension<Principal>) -> Json<api::Session> {
+pub(super) async fn show(
+    State(admin): State<Arc<Admin>>,
+    Extension(principal): Extension<Principal>,
+) -> Json<api::Session> {
     let may = |action| admin.gateway.access.allows_everywhere(&principal, action);
-    Json(api::Session { principal: principal.name().into_owned(), may_administer: may(Action::Administer), may_list: may(Action::List), token: None, seconds: None })
+    Json(api::Session {
+        principal: principal.name().into_owned(),
+        may_administer: may(Action::Administer),
+        may_list: may(Action::List),
+        token: None,
+        seconds: None,
+    })
 }
 
-pub(super) async fn begin(admin: State<Arc<Admin>>, principal: Extension<Principal>, until: Option<Extension<Until>>) -> Result<Json<api::Session>, Problem> {
+pub(super) async fn begin(
+    admin: State<Arc<Admin>>,
+    principal: Extension<Principal>,
+    until: Option<Extension<Until>>,
+) -> Result<Json<api::Session>, Problem> {
     let issued = admin.gateway.access.begin_session(&principal, until.map(|until| until.0.0));
-    let issued = issued.map_err(|error| Problem::new(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))?;
-    let issued = issued.ok_or_else(|| Problem::new(StatusCode::UNAUTHORIZED, "a session needs the credentials of a user"))?;
-    Ok(Json(api::Session { token: Some(issued.token), seconds: Some(issued.seconds), ..show(admin, principal).await.0 }))
+    let issued =
+        issued.map_err(|error| Problem::new(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))?;
+    let issued = issued
+        .ok_or_else(|| Problem::new(StatusCode::UNAUTHORIZED, "a session needs the credentials of a user"))?;
+    Ok(Json(api::Session {
+        token: Some(issued.token),
+        seconds: Some(issued.seconds),
+        ..show(admin, principal).await.0
+    }))
 }

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::{Extension, Json};
 use axum::body::Bytes;
 use axum::extract::{Path, State};
+use axum::{Extension, Json};
 use gossamer_identity::{OpenToken, TokenId, Uses};
 use gossamer_node::Chain;
 use gossamer_oci::PluginName;
@@ -14,11 +14,11 @@ use http::StatusCode;
 use http::request::Parts;
 use tracing::error;
 
-use crate::api::{self, text, texts};
 use super::Admin;
 use super::input::field;
-use crate::http::logs::Change;
 use super::other_cores::{self, Answers};
+use crate::api::{self, text, texts};
+use crate::http::logs::Change;
 use crate::http::problem::Problem;
 use crate::issuer::TokenError;
 use crate::issuer::tokens::{self, Terms};
@@ -39,7 +39,8 @@ pub(super) async fn create(
     let refuse = |detail: String| Problem::new(StatusCode::BAD_REQUEST, detail);
     let api::NewToken { plugin, core, agent, media_types, ttl_seconds, uses, no_names } =
         serde_json::from_slice(&body).map_err(|error| refuse(error.to_string()))?;
-    let (plugin, ttl_seconds): (Option<PluginName>, _) = (field("plugin", &plugin)?, ttl_seconds.unwrap_or(TTL_SECONDS_DEFAULT));
+    let (plugin, ttl_seconds): (Option<PluginName>, _) =
+        (field("plugin", &plugin)?, ttl_seconds.unwrap_or(TTL_SECONDS_DEFAULT));
     let role = match (plugin.clone(), core, &agent) {
         (Some(plugin), false, None) => Role::Plugin(plugin),
         (None, true, None) => Role::Core,
@@ -60,7 +61,11 @@ pub(super) async fn create(
     let token = token.map_err(|error| refusal(&error))?;
     let change = Change(format!("token {} for {role}", token.id()));
     let (token, id, plugin, role) = (token.reveal(), token.id().to_string(), text(plugin), role.to_string());
-    Ok((StatusCode::CREATED, Extension(change), Json(api::CreatedToken { token, id, plugin, role, ttl_seconds, uses: Some(write_uses(uses)) })))
+    Ok((
+        StatusCode::CREATED,
+        Extension(change),
+        Json(api::CreatedToken { token, id, plugin, role, ttl_seconds, uses: Some(write_uses(uses)) }),
+    ))
 }
 
 /// The tokens of all cores that still let a node in, without their secrets.
@@ -75,16 +80,17 @@ pub(super) async fn revoke(
     State(admin): State<Arc<Admin>>,
     Path(id): Path<String>,
     head: Parts,
-) -> Result<Json<api::Revoked>, Problem> {
+) -> Result<(Extension<Change>, Json<api::Revoked>), Problem> {
     // Not repeated in the answer: it may be the token itself.
     let no_id =
         |_| Problem::new(StatusCode::BAD_REQUEST, "this is not the id of a token; see `gossamer token list`");
     let id: TokenId = id.parse().map_err(no_id)?;
     let (maker, unknown) =
         (id.maker(), || Problem::new(StatusCode::NOT_FOUND, format!("no core knows the token {id}")));
+    let answer = |revoked: api::Revoked| (Extension(Change::of(&revoked)), Json(revoked));
     if maker == admin.cluster.node() {
         let is_known = admin.issuer.revoke(id).await.map_err(|error| refusal(&error))?;
-        return is_known.then(|| Json(api::Revoked { revoked: id.to_string() })).ok_or_else(unknown);
+        return is_known.then(|| answer(api::Revoked { revoked: id.to_string() })).ok_or_else(unknown);
     }
     let Answers { mut found, unheard } = other_cores::ask(&admin.cluster, &head).await;
     if found.is_empty() && (unheard.contains(&maker) || admin.cluster.view().get(maker).is_none()) {
@@ -93,7 +99,7 @@ pub(super) async fn revoke(
         );
         return Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, detail));
     }
-    found.pop().map(Json).ok_or_else(unknown)
+    found.pop().map(answer).ok_or_else(unknown)
 }
 
 fn show(token: &OpenToken) -> api::Token {
@@ -109,7 +115,9 @@ fn show(token: &OpenToken) -> api::Token {
 
 fn read_uses(uses: &api::Uses) -> Option<Uses> {
     match uses {
-        api::Uses::Number(number) => u16::try_from(*number).ok().filter(|uses| (1..=USES_MAX).contains(uses)).map(Uses::Limited),
+        api::Uses::Number(number) => {
+            u16::try_from(*number).ok().filter(|uses| (1..=USES_MAX).contains(uses)).map(Uses::Limited)
+        }
         api::Uses::Word(word) => (word == "unlimited").then_some(Uses::Unlimited),
     }
 }

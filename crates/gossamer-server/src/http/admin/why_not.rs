@@ -6,8 +6,8 @@ use gossamer_policy::{
 };
 use http::StatusCode;
 
-use crate::api::{self, mirror};
 use super::explain::{asked, because};
+use crate::api::{self, mirror};
 use crate::decisions::Record;
 use crate::directory::{Snapshot, Standing, media_types};
 
@@ -60,7 +60,11 @@ pub(super) fn why_not(
 impl Condition {
     fn shown(&self) -> api::Condition {
         let (Ok(because) | Err(because)) = &self.outcome;
-        api::Condition { condition: self.name.to_owned(), held: self.outcome.is_ok(), because: because.clone() }
+        api::Condition {
+            condition: self.name.to_owned(),
+            held: self.outcome.is_ok(),
+            because: because.clone(),
+        }
     }
 }
 
@@ -188,6 +192,10 @@ fn answered(record: &Record) -> Condition {
 /// The announced versions that are not active.
 fn versions(table: &RouteTable, plugin: &PluginName) -> Vec<api::OtherVersion> {
     let others = table.passed_over().iter().filter(|other| other.route.plugin == *plugin);
-    let shown = others.map(|other| api::OtherVersion { version: other.route.version.to_string(), policy: other.route.policy.to_string(), because: because(&other.why) });
+    let shown = others.map(|other| api::OtherVersion {
+        version: other.route.version.to_string(),
+        policy: other.route.policy.to_string(),
+        because: because(&other.why),
+    });
     shown.collect()
 }

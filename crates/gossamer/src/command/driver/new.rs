@@ -33,17 +33,14 @@ pub(super) fn write(name: &str, directory: Option<PathBuf>, output: Output) -> a
         return Err(there.advise("Choose another directory with --directory.").into());
     }
     let drivers = new_crate::find(DRIVERS);
-    let dependency = new_crate::dependency(DRIVERS, drivers.as_deref());
+    let dependency = new_crate::depend_on(DRIVERS, drivers.as_deref(), &directory)
+        .with_context(|| format!("cannot write to {}", directory.display()))?;
     for (file, text) in FILES {
         let file = directory.join(file);
         let text = text.replace("{{name}}", name.as_str()).replace("{{dependency}}", &dependency);
         let written =
             fs::create_dir_all(file.parent().unwrap_or(&directory)).and_then(|()| fs::write(&file, text));
         written.with_context(|| format!("cannot write {}", file.display()))?;
-    }
-    if let Some(drivers) = &drivers {
-        new_crate::copy_lock(drivers, &directory)
-            .with_context(|| format!("cannot write to {}", directory.display()))?;
     }
     let place = directory.display();
     match output {

@@ -15,8 +15,14 @@ pub(super) async fn run(command: Dead, api: &Api, output: Output) -> anyhow::Res
             (query.subscriber, query.repository, query.limit) = (which.plugin, which.repository, Some(limit));
             api.call(api.request(Method::GET, "/api/v1/events/dead").query(&query)).await?.print(output, list)
         }
-        Dead::Redrive(letters) => api.call(request(api, "redrive", letters)).await?.print(output, |done: &Redriven| println!("{} dead letters redriven", done.redriven)),
-        Dead::Drop(letters) => api.call(request(api, "drop", letters)).await?.print(output, |done: &Dropped| println!("{} dead letters dropped", done.dropped)),
+        Dead::Redrive(letters) => api
+            .call(request(api, "redrive", letters))
+            .await?
+            .print(output, |done: &Redriven| println!("{} dead letters redriven", done.redriven)),
+        Dead::Drop(letters) => api
+            .call(request(api, "drop", letters))
+            .await?
+            .print(output, |done: &Dropped| println!("{} dead letters dropped", done.dropped)),
     }
 }
 

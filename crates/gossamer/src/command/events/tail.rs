@@ -63,7 +63,7 @@ pub(super) async fn run(options: EventsTail, api: &Api, output: Output) -> anyho
             pause = PAUSE_MIN;
         }
         sleep(pause).await;
-        pause = pause.saturating_mul(2).min(PAUSE_MAX);
+        pause = gossamer_failure::backoff(pause, PAUSE_MAX, 1);
         stream = tail.open(api).await.ok();
     }
 }
@@ -74,7 +74,8 @@ impl Tail {
     async fn open(&mut self, api: &Api) -> anyhow::Result<Response> {
         let (mut query, which) = (TailQuery::default(), &self.options.which);
         (query.subscriber, query.repository) = (which.plugin.clone(), which.repository.clone());
-        (query.after, query.since) = (self.after, self.options.since.clone().filter(|_| self.after.is_none()));
+        (query.after, query.since) =
+            (self.after, self.options.since.clone().filter(|_| self.after.is_none()));
         let request = api.request(Method::GET, "/api/v1/events/tail").query(&query);
         let answer = api.send(request.header(SEEN, self.seen.join(","))).await?;
         let header = |name| answer.headers().get(name).and_then(|value| value.to_str().ok());

@@ -18,10 +18,12 @@ struct Findings {
 }
 
 pub(super) async fn run(after: Option<u64>, api: &Api, output: Output) -> anyhow::Result<()> {
-    let (mut next, mut body, mut findings) = (Some(after.unwrap_or_default()), VerifyEvents::default(), Findings::default());
+    let (mut next, mut body, mut findings) =
+        (Some(after.unwrap_or_default()), VerifyEvents::default(), Findings::default());
     while let Some(after) = next {
         body.after = after;
-        let answer = api.call::<Verified>(api.request(Method::POST, "/api/v1/events/verify").json(&body)).await?.typed;
+        let answer =
+            api.call::<Verified>(api.request(Method::POST, "/api/v1/events/verify").json(&body)).await?.typed;
         findings.checked += answer.checked;
         findings.damaged.extend(answer.damaged);
         (findings.gaps, next) = (answer.gaps, answer.next);

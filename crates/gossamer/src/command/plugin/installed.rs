@@ -38,8 +38,8 @@ pub(super) async fn diff(place: cli::Place, api: &Api, output: Output) -> anyhow
 
 /// The versions that the plugins of the mesh announce. None if no core can be asked.
 async fn announced(api: &Api, output: Output) -> Option<Mesh> {
-    let answer = match api.get("/api/v1/plugins").await {
-        Ok(answer) => answer,
+    let answer = match api.read::<gossamer_server::api::Plugins>("/api/v1/plugins").await {
+        Ok(answer) => answer.typed,
         Err(error) => {
             if output == Output::Text {
                 eprintln!("Not compared with the mesh: {error:#}");
@@ -47,12 +47,17 @@ async fn announced(api: &Api, output: Output) -> Option<Mesh> {
             return None;
         }
     };
-    let versions = |plugin: &Value| {
-        let versions = items(plugin, "instances").map(|instance| text(instance, "version"));
-        versions.filter(|version| !version.is_empty()).collect::<BTreeSet<_>>()
-    };
-    let plugins = items(&answer, "plugins");
-    Some(plugins.filter_map(|plugin| Some((text(plugin, "name").parse().ok()?, versions(plugin)))).collect())
+    let plugins = answer.plugins.into_iter();
+    Some(
+        plugins
+            .filter_map(|plugin| {
+                Some((
+                    plugin.name.parse().ok()?,
+                    plugin.instances.into_iter().filter_map(|one| one.version).collect(),
+                ))
+            })
+            .collect(),
+    )
 }
 
 pub(super) fn clean(options: PluginClean, output: Output) -> anyhow::Result<()> {

@@ -84,20 +84,16 @@ pub(super) fn run(options: PluginNew, output: Output) -> anyhow::Result<()> {
 
 fn write(directory: &Path, name: &str, media_types: &[String], sdk: Option<&Path>) -> anyhow::Result<()> {
     fs::create_dir_all(directory.join("src"))?;
-    fs::write(directory.join("Cargo.toml"), manifest(name, sdk))?;
+    fs::write(directory.join("Cargo.toml"), manifest(name, &new_crate::depend_on(SDK, sdk, directory)?))?;
     fs::write(directory.join("src/main.rs"), source(name, media_types))?;
     fs::write(directory.join(".gitignore"), "/target\n")?;
-    if let Some(sdk) = sdk {
-        new_crate::copy_lock(sdk, directory)?;
-    }
     Ok(())
 }
 
-fn manifest(name: &str, sdk: Option<&Path>) -> String {
-    let sdk = new_crate::dependency(SDK, sdk);
+fn manifest(name: &str, sdk: &str) -> String {
     format!(
         "[package]\nname = {name:?}\nversion = \"0.1.0\"\nedition = \"2024\"\nrust-version = \"{}\"\n\n\
-         [dependencies]\n{sdk}\n\n# Keeps this crate out of any surrounding workspace.\n[workspace]\n",
+         [dependencies]\n{sdk}\n\n# Keeps this crate out of any surrounding workspace.\n[workspace]\nexclude = [\"vendor\"]\n",
         env!("CARGO_PKG_RUST_VERSION")
     )
 }

@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use gossamer_server::api::{Diff, Difference, NotRouted, Plan, Policies, Policy, PolicyDetails, RuleValue, Shadow, Tally};
+use gossamer_server::api::{
+    Diff, Difference, NotRouted, Plan, Policies, Policy, PolicyDetails, RuleValue, Shadow, Tally,
+};
 
 use super::super::answer::cell;
 use super::super::conflicts;
@@ -13,7 +15,13 @@ pub(super) fn list(answer: &Policies) -> String {
     let mut page = String::new();
     for policy in &answer.policies {
         let versions: Vec<_> = policy.versions.iter().map(|version| version.version.as_str()).collect();
-        let _ = writeln!(page, "{}: active {}, admitted {}", policy.name, or_none(cell(&policy.active)), or_none(versions.join(", ")));
+        let _ = writeln!(
+            page,
+            "{}: active {}, admitted {}",
+            policy.name,
+            or_none(cell(&policy.active)),
+            or_none(versions.join(", "))
+        );
         rollout(policy, &mut page);
     }
     page + &conflicts::describe(answer.conflicts.iter().chain(&answer.overlaps))
@@ -25,12 +33,19 @@ pub(super) fn plugin(PolicyDetails { policy, guard, shadows, overlaps, .. }: &Po
         let _ = writeln!(page, "  version {} with policy {}", version.version, version.policy);
     }
     rollout(policy, &mut page);
-    for (who, tally) in guard.iter().flat_map(|guard| [("canary", &guard.canary), ("active", &guard.active)]) {
+    for (who, tally) in guard.iter().flat_map(|guard| [("canary", &guard.canary), ("active", &guard.active)])
+    {
         let Tally { requests, evaluation_failures, server_errors, .. } = tally;
-        let _ = writeln!(page, "  {who}: {requests} requests, {evaluation_failures} failed evaluations, {server_errors} 5xx responses");
+        let _ = writeln!(
+            page,
+            "  {who}: {requests} requests, {evaluation_failures} failed evaluations, {server_errors} 5xx responses"
+        );
     }
     for Shadow { shadow, active, different, requests, differences, .. } in shadows {
-        let _ = writeln!(page, "  shadow {shadow} compared with {active}: {different} of {requests} requests differ");
+        let _ = writeln!(
+            page,
+            "  shadow {shadow} compared with {active}: {different} of {requests} requests differ"
+        );
         for group in differences {
             let change = (group.from != group.to).then(|| format!(" {} instead of {}", group.to, group.from));
             let _ = writeln!(page, "    {} times{}:", group.count, cell(&change));
@@ -51,12 +66,21 @@ fn rollout(policy: &Policy, page: &mut String) {
 /// A rollout plan; empty if there is none.
 pub(super) fn plan(plan: &Plan) -> String {
     let versions = [(&plan.pin, "pinned to"), (&plan.shadow, "shadowed by"), (&plan.previous, "previously")];
-    let mut page: String = versions.into_iter().filter_map(|(version, what)| Some(format!("  {what} {}\n", version.as_ref()?))).collect();
+    let mut page: String = versions
+        .into_iter()
+        .filter_map(|(version, what)| Some(format!("  {what} {}\n", version.as_ref()?)))
+        .collect();
     if let Some(canary) = &plan.canary {
         let _ = writeln!(page, "  canary {} for {} % of the repositories", canary.version, canary.percent);
     }
     if let Some(ended) = &plan.ended {
-        let _ = writeln!(page, "  canary {} was {}: {}", ended.version, ended.verdict.replace('_', " "), ended.reason);
+        let _ = writeln!(
+            page,
+            "  canary {} was {}: {}",
+            ended.version,
+            ended.verdict.replace('_', " "),
+            ended.reason
+        );
     }
     page
 }
@@ -66,7 +90,9 @@ pub(super) fn diff(Diff { from, to, requests, different, differences, .. }: &Dif
     let mut page = format!("--- {}\n+++ {}\n", from.version, to.version);
     for (sign, one, other) in [('-', from, to), ('+', to, from)] {
         let others: BTreeSet<&str> = other.module.lines().collect();
-        page.extend(one.module.lines().filter(|line| !others.contains(line)).map(|line| format!("{sign} {line}\n")));
+        page.extend(
+            one.module.lines().filter(|line| !others.contains(line)).map(|line| format!("{sign} {line}\n")),
+        );
     }
     if from.data != to.data {
         page.push_str("the data documents differ\n");
@@ -77,14 +103,17 @@ pub(super) fn diff(Diff { from, to, requests, different, differences, .. }: &Dif
 }
 
 fn difference(Difference { method, path, ours, theirs, rules, .. }: &Difference, page: &mut String) {
-    let theirs = theirs.error.as_ref().map_or_else(|| cell(&theirs.decision), |error| format!("fails: {error}"));
+    let theirs =
+        theirs.error.as_ref().map_or_else(|| cell(&theirs.decision), |error| format!("fails: {error}"));
     let _ = writeln!(page, "    {method} {path}\n      - {ours}\n      + {theirs}");
     let shown = |RuleValue { line, value, .. }: &RuleValue| {
-        let value = value.as_ref().map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned));
+        let value =
+            value.as_ref().map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned));
         format!("line {line}: {}", or_none(cell(&value)))
     };
     for rule in rules {
-        let [ours, theirs] = [&rule.ours, &rule.theirs].map(|side| side.as_ref().map_or("missing".to_owned(), shown));
+        let [ours, theirs] =
+            [&rule.ours, &rule.theirs].map(|side| side.as_ref().map_or("missing".to_owned(), shown));
         let _ = writeln!(page, "      rule {}: {ours} → {theirs}", rule.rule);
     }
 }

@@ -3,8 +3,8 @@
 use gossamer_oci::PluginName;
 use gossamer_wire::{InboxReport, StuckEvent};
 
-use crate::api;
 use super::finding_of;
+use crate::api;
 use crate::directory::{Instance, Plugin, Standing};
 use crate::http::admin::{Admin, inboxes};
 

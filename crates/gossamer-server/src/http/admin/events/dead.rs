@@ -2,19 +2,19 @@
 
 use std::sync::Arc;
 
-use axum::{Extension, Json};
 use axum::extract::State;
+use axum::{Extension, Json};
 use gossamer_events::{Sequence, SubscriberName};
 use gossamer_registry::{LetterCount, LettersFilter};
 use serde::Deserialize;
 use tracing::info;
 
-use crate::api;
 use super::types::letter;
-use crate::http::logs::Change;
-use crate::http::admin::input::{BodyOf, QueryOf, bad, body, field, query};
 use super::{failed, somebody};
+use crate::api;
 use crate::http::admin::Admin;
+use crate::http::admin::input::{BodyOf, QueryOf, bad, body, field, query};
+use crate::http::logs::Change;
 use crate::http::problem::Problem;
 
 /// The default number of letters per page.
@@ -30,7 +30,8 @@ pub(super) async fn list(
     wanted: QueryOf<api::LettersQuery>,
 ) -> Result<Json<api::Letters>, Problem> {
     let api::LettersQuery { subscriber, repository, sequence, after, limit } = query(wanted)?;
-    let (subscriber, repository): (Option<SubscriberName>, _) = (field("subscriber", &subscriber)?, field("repository", &repository)?);
+    let (subscriber, repository): (Option<SubscriberName>, _) =
+        (field("subscriber", &subscriber)?, field("repository", &repository)?);
     let after: Option<Place> = field("after", &after)?;
     somebody(&admin, subscriber.as_ref()).await?;
     let filter = LettersFilter {
@@ -79,8 +80,11 @@ pub(super) async fn drop(
     Ok((Extension(Change::of(&chosen)), Json(api::Dropped { dropped })))
 }
 
-fn filter(api::ChosenLetters { subscriber, all, repository, sequence }: &api::ChosenLetters) -> Result<LettersFilter, Problem> {
-    let (subscriber, repository): (Option<SubscriberName>, _) = (field("subscriber", subscriber)?, field("repository", repository)?);
+fn filter(
+    api::ChosenLetters { subscriber, all, repository, sequence }: &api::ChosenLetters,
+) -> Result<LettersFilter, Problem> {
+    let (subscriber, repository): (Option<SubscriberName>, _) =
+        (field("subscriber", subscriber)?, field("repository", repository)?);
     if subscriber.is_some() == *all {
         return Err(bad("give either subscriber or all"));
     }

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use axum::{Extension, Json};
 use axum::extract::State;
+use axum::{Extension, Json};
 use gossamer_events::delivery::Parking;
 use gossamer_events::{EventLog, Lane, Sequence, SubscriberName};
 use gossamer_registry::{EventsFilter, Extent, LetterCount, Registry};
@@ -11,14 +11,14 @@ use gossamer_wire::InboxReport;
 use http::StatusCode;
 use time::OffsetDateTime;
 
-use crate::api;
 use super::types::{damage, gap, number, rfc3339};
 use super::{Interests, failed};
+use crate::api;
 use crate::directory::Instance;
 use crate::fanout;
-use crate::http::logs::Change;
 use crate::http::admin::input::{BodyOf, QueryOf, body, field, query};
 use crate::http::admin::{Admin, inboxes};
+use crate::http::logs::Change;
 use crate::http::problem::Problem;
 
 /// What is known about all subscribers.
@@ -57,7 +57,12 @@ pub(super) async fn list(
     }
     let gaps = registry.gaps().await.map_err(|error| failed(&error))?;
     let damaged = registry.damaged_events().await.map_err(|error| failed(&error))?;
-    Ok(Json(api::Lanes { log: log(registry, &known.extent), subscribers, gaps: gaps.iter().map(gap).collect(), damaged: damaged.iter().map(damage).collect() }))
+    Ok(Json(api::Lanes {
+        log: log(registry, &known.extent),
+        subscribers,
+        gaps: gaps.iter().map(gap).collect(),
+        damaged: damaged.iter().map(damage).collect(),
+    }))
 }
 
 fn log(registry: &Registry, Extent { head, events, bytes, oldest }: &Extent) -> api::Log {
@@ -117,7 +122,11 @@ async fn oldest_seconds(
 /// The repositories in which the subscriber is ahead of its low-water mark.
 async fn lanes(registry: &Registry, name: &SubscriberName) -> Result<Vec<api::Cursor>, Problem> {
     let cursors = registry.cursors(name).await.map_err(|error| failed(&error))?.unwrap_or_default();
-    Ok(cursors.lanes.iter().map(|(repository, cursor)| api::Cursor { repository: repository.to_string(), cursor: cursor.get() }).collect())
+    Ok(cursors
+        .lanes
+        .iter()
+        .map(|(repository, cursor)| api::Cursor { repository: repository.to_string(), cursor: cursor.get() })
+        .collect())
 }
 
 /// Lanes that are held at an event that was given up.
@@ -141,7 +150,8 @@ pub(super) async fn give_up(
     held: BodyOf<api::Lane>,
 ) -> Result<(StatusCode, Extension<Change>, Json<api::GivenUp>), Problem> {
     let api::Lane { subscriber, repository } = body(held)?;
-    let lane = Lane { subscriber: field("subscriber", &subscriber)?, repository: field("repository", &repository)? };
+    let lane =
+        Lane { subscriber: field("subscriber", &subscriber)?, repository: field("repository", &repository)? };
     let state = admin.events.fanout.state_of_all(&admin.cluster).await;
     let Some(parking) = state.held.iter().find(|parking| parking.lane == lane) else {
         let detail = format!("{lane} is not held");

@@ -10,11 +10,11 @@ use http::StatusCode;
 use serde::Deserialize;
 use time::OffsetDateTime;
 
-use crate::api;
 use super::types::{Moment, Repositories, listed, number};
-use crate::http::admin::input::{QueryOf, field, query};
 use super::{Interests, failed, somebody};
+use crate::api;
 use crate::http::admin::Admin;
+use crate::http::admin::input::{QueryOf, field, query};
 use crate::http::problem::Problem;
 
 /// The default number of events per page.
@@ -45,7 +45,8 @@ pub(super) async fn list(
     wanted: QueryOf<api::EventsQuery>,
 ) -> Result<Json<api::Events>, Problem> {
     let api::EventsQuery { subscriber, repository, after, since, until, order, limit } = query(wanted)?;
-    let (subscriber, repository): (Option<SubscriberName>, Option<Repositories>) = (field("subscriber", &subscriber)?, field("repository", &repository)?);
+    let (subscriber, repository): (Option<SubscriberName>, Option<Repositories>) =
+        (field("subscriber", &subscriber)?, field("repository", &repository)?);
     let (since, until): (Option<Moment>, Option<Moment>) = (field("since", &since)?, field("until", &until)?);
     let order = field::<Option<Order>>("order", &order)?.unwrap_or_default();
     somebody(&admin, subscriber.as_ref()).await?;
@@ -111,7 +112,11 @@ pub(super) async fn show(
     let registry = &admin.gateway.registry;
     let sequence = Sequence::new(sequence);
     let listed = one(registry, sequence).await?;
-    let mut details = api::EventDetails { log: registry.id().to_string(), event: super::types::listed(&listed), ..api::EventDetails::default() };
+    let mut details = api::EventDetails {
+        log: registry.id().to_string(),
+        event: super::types::listed(&listed),
+        ..api::EventDetails::default()
+    };
     let Some(event) = &listed.event else { return Ok(Json(details)) };
     let found = registry.event(&event.repository, sequence).await.map_err(|error| failed(&error))?;
     match found {
@@ -160,7 +165,12 @@ async fn state(
 ) -> Result<api::Delivery, Problem> {
     if let Some(letter) = letter {
         let DeadLetter { state, attempts, reason, .. } = letter;
-        return Ok(api::Delivery { subscriber: name.to_string(), state: state.as_str().to_owned(), attempts: Some(*attempts), reason: Some(reason.clone()) });
+        return Ok(api::Delivery {
+            subscriber: name.to_string(),
+            state: state.as_str().to_owned(),
+            attempts: Some(*attempts),
+            reason: Some(reason.clone()),
+        });
     }
     let cursors = registry.cursors(name).await.map_err(|error| failed(&error))?.unwrap_or_default();
     let lane = cursors.lanes.iter().find(|(repository, _)| *repository == event.repository);

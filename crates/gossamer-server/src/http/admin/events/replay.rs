@@ -2,18 +2,18 @@
 
 use std::sync::Arc;
 
-use axum::{Extension, Json};
 use axum::extract::State;
+use axum::{Extension, Json};
 use gossamer_events::{LetterCause, Sequence, SubscriberName};
 use gossamer_registry::EventsFilter;
 use time::OffsetDateTime;
 
-use crate::api;
 use super::types::{Moment, Repositories, number};
-use crate::http::logs::Change;
-use crate::http::admin::input::{BodyOf, bad, body, field};
 use super::{failed, listing, somebody};
+use crate::api;
 use crate::http::admin::Admin;
+use crate::http::admin::input::{BodyOf, bad, body, field};
+use crate::http::logs::Change;
 use crate::http::problem::Problem;
 
 /// Events that one request replays, in one transaction. The response says where to continue.
@@ -24,8 +24,10 @@ pub(super) async fn replay(
     wanted: BodyOf<api::ReplayEvents>,
 ) -> Result<(Extension<Change>, Json<api::Replayed>), Problem> {
     let wanted = body(wanted)?;
-    let (subscriber, after, through): (SubscriberName, _, _) = (field("subscriber", &wanted.subscriber)?, wanted.after, wanted.through);
-    let (repository, since): (Option<Repositories>, Option<Moment>) = (field("repository", &wanted.repository)?, field("since", &wanted.since)?);
+    let (subscriber, after, through): (SubscriberName, _, _) =
+        (field("subscriber", &wanted.subscriber)?, wanted.after, wanted.through);
+    let (repository, since): (Option<Repositories>, Option<Moment>) =
+        (field("repository", &wanted.repository)?, field("since", &wanted.since)?);
     let change = Change::of(&wanted);
     if after.is_none() && since.is_none() {
         return Err(bad("give a starting point: after or since"));

@@ -8,10 +8,10 @@ use gossamer_events::SubscriberName;
 use http::StatusCode;
 use tracing::info;
 
-use crate::api;
-use crate::http::admin::input::bad;
 use super::{failed, somebody};
+use crate::api;
 use crate::http::admin::Admin;
+use crate::http::admin::input::bad;
 use crate::http::problem::Problem;
 
 pub(super) async fn forget(

@@ -18,11 +18,11 @@ use tokio::sync::{OwnedSemaphorePermit, watch};
 use tokio::time::{Instant, timeout};
 use tracing::warn;
 
-use crate::api;
 use super::types::{Moment, Repositories, listed};
-use crate::http::admin::input::{QueryOf, bad, field, query};
 use super::{failed, listing};
+use crate::api;
 use crate::http::admin::Admin;
+use crate::http::admin::input::{QueryOf, bad, field, query};
 use crate::http::problem::Problem;
 
 /// Where the stream begins. If it breaks before its first event, the reader can continue from there.
@@ -66,7 +66,8 @@ pub(super) async fn tail(
     wanted: QueryOf<api::TailQuery>,
 ) -> Result<Response, Problem> {
     let api::TailQuery { subscriber, repository, after, since } = query(wanted)?;
-    let (repository, since): (Option<Repositories>, Option<Moment>) = (field("repository", &repository)?, field("since", &since)?);
+    let (repository, since): (Option<Repositories>, Option<Moment>) =
+        (field("repository", &repository)?, field("since", &since)?);
     let subscriber = field("subscriber", &subscriber)?;
     let open = Open::take(&admin)?;
     let head = admin.gateway.registry.events_head();

@@ -122,7 +122,13 @@ pub(super) fn letter(letter: &DeadLetter) -> api::Letter {
 }
 
 pub(super) fn gap(Gap { subscriber, first, last, events, at }: &Gap) -> api::Gap {
-    api::Gap { subscriber: subscriber.to_string(), first: first.get(), last: last.get(), events: *events, at: rfc3339(*at) }
+    api::Gap {
+        subscriber: subscriber.to_string(),
+        first: first.get(),
+        last: last.get(),
+        events: *events,
+        at: rfc3339(*at),
+    }
 }
 
 pub(super) fn damage(Damage { sequence, reason, found }: &Damage) -> api::Damage {

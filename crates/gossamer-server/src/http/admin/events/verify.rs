@@ -7,11 +7,11 @@ use axum::extract::State;
 use gossamer_events::{EventLog, Found, Sequence};
 use gossamer_registry::{EventsFilter, ListedEvent, Registry};
 
-use crate::api;
 use super::types::{gap, number};
-use crate::http::admin::input::{BodyOf, body};
 use super::{failed, listing};
+use crate::api;
 use crate::http::admin::Admin;
+use crate::http::admin::input::{BodyOf, body};
 use crate::http::problem::Problem;
 
 /// Events that one request reads in full. The response says where to continue.
@@ -32,7 +32,12 @@ pub(super) async fn verify(
         }
     }
     let gaps = registry.gaps().await.map_err(|error| failed(&error))?;
-    Ok(Json(api::Verified { checked: page.events.len(), damaged, gaps: gaps.iter().map(gap).collect(), next: number(page.next) }))
+    Ok(Json(api::Verified {
+        checked: page.events.len(),
+        damaged,
+        gaps: gaps.iter().map(gap).collect(),
+        next: number(page.next),
+    }))
 }
 
 /// Returns what is wrong with an event, including its payload.

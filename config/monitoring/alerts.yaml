@@ -1,0 +1,91 @@
+# Alerts for Prometheus: add this file to `rule_files`, and scrape the cores in a job called gossamer.
+groups:
+  - name: gossamer
+    rules:
+      - alert: GossamerCoreDown
+        expr: up{job="gossamer"} == 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} does not answer"
+          description: "Read its log, and check that it runs."
+      - alert: GossamerRegistryErrors
+        expr: sum by (instance) (rate(gossamer_v2_requests_total{status=~"5.."}[5m])) / sum by (instance) (rate(gossamer_v2_requests_total[5m])) > 0.02
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "More than 2 % of the requests to /v2 fail on {{ $labels.instance }}"
+          description: "See /readyz?verbose and gossamer doctor."
+      - alert: GossamerRegistrySlow
+        expr: histogram_quantile(0.99, sum by (instance, le) (rate(gossamer_v2_request_seconds_bucket{object="manifest"}[5m]))) > 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Manifests take more than a second on {{ $labels.instance }}"
+          description: "Look at the disk or the database of the catalog."
+      - alert: GossamerPluginFailing
+        expr: sum by (plugin) (rate(gossamer_gateway_requests_total{outcome="failed"}[5m])) / sum by (plugin) (rate(gossamer_gateway_requests_total[5m])) > 0.02
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "More than 2 % of the requests for {{ $labels.plugin }} fail"
+          description: "gossamer explain ID says why one did."
+      - alert: GossamerEventsBehind
+        expr: max by (plugin) (gossamer_fanout_oldest_seconds) > 600
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.plugin }} is more than ten minutes behind"
+          description: "See gossamer events lanes."
+      - alert: GossamerDeadLetters
+        expr: max by (plugin) (gossamer_events_dead_letters) > 0 or max by (plugin) (gossamer_fanout_lanes_held) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.plugin }} has given up events"
+          description: "See gossamer events dead list, then redrive."
+      - alert: GossamerEventsLost
+        expr: gossamer_events_missed > 0 or gossamer_events_damaged > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "Events were dropped before their delivery, or are damaged"
+          description: "Run gossamer events verify."
+      - alert: GossamerBlobsLost
+        expr: increase(gossamer_registry_blobs_missing_total[1h]) > 0 or increase(gossamer_registry_blobs_quarantined_total[1h]) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "Blobs are missing or damaged"
+          description: "GET /api/v1/scrub lists them. Push them again, or restore them."
+      - alert: GossamerCollectionStopped
+        expr: gossamer_registry_collection_needs_force == 1
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "Garbage collection waits for an operator"
+          description: "Run gossamer gc --dry-run."
+      - alert: GossamerCoresDisagree
+        expr: gossamer_directory_disagreement_seconds > 60
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has other routes than another core"
+          description: "See gossamer mesh routes."
+      - alert: GossamerPolicyConflict
+        expr: gossamer_policy_overlaps > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The policies of two plugins conflict"
+          description: "See gossamer policy list."
+      - alert: GossamerRenewalOverdue
+        expr: gossamer_identity_renewal_overdue_seconds > 0
+        for: 15m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has not renewed its certificate"
+          description: "Check that it reaches a core."
+      - alert: GossamerAuthorityExpiring
+        expr: gossamer_identity_authority_not_after_seconds - time() < 30 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: "The {{ $labels.authority }} certificate ends within 30 days"
+          description: "gossamer doctor says what to do."

@@ -1,0 +1,140 @@
+// Builds elements. Texts become text nodes, so nothing that users have written is ever read as markup.
+
+/** @typedef {Record<string, any>} Json An object as /api/v1/openapi.json describes it. */
+/** @typedef {Node | string | number | null | undefined | false | Iterable<any>} Content */
+/** @typedef {{ rest: string, query: URLSearchParams, signal: AbortSignal, session: Json }} View */
+
+const REFRESH_MS = 2000;
+const TIME = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "medium" });
+
+/** @param {Content} content @returns {(Node | string)[]} */
+export function nodes(content) {
+  if (content === null || content === undefined || content === false) return [];
+  if (content instanceof Node) return [content];
+  return typeof content === "object" ? [...content].flatMap(nodes) : [String(content)];
+}
+
+/** @template {Element} E @param {E} element @param {Json} attributes @param {Content} content @returns {E} */
+function fill(element, attributes, content) {
+  for (const [name, value] of Object.entries(attributes)) {
+    if (typeof value === "function") element.addEventListener(name, value);
+    else if (value !== null && value !== undefined && value !== false) element.setAttribute(name, value);
+  }
+  element.append(...nodes(content));
+  return element;
+}
+
+/** @template {keyof HTMLElementTagNameMap} T @param {T} tag @param {Json} attributes @param {...Content} content */
+export const h = (tag, attributes = {}, ...content) => fill(document.createElement(tag), attributes, content);
+
+/** @param {string} tag @param {Json} attributes @param {...Content} content */
+export const svg = (tag, attributes, ...content) =>
+  fill(document.createElementNS("http://www.w3.org/2000/svg", tag), attributes, content);
+
+/** @param {Content} text */
+export const code = (text) => h("code", {}, text);
+
+/** A path whose lines break after slashes. @param {string} text */
+export const path = (text) => text.split(/(?<=\/)/).map((part) => [part, h("wbr")]);
+
+/** @param {string} place @param {Content} text */
+export const link = (place, text) => h("a", { href: `#/${place}` }, text);
+
+/** @param {...Content} advice What to do so that there is something. */
+export const empty = (...advice) => h("p", { class: "empty" }, advice);
+
+/** @param {string} tone @param {...Content} content */
+export const card = (tone, ...content) => h("div", { class: `card ${tone}` }, content);
+
+/** @param {unknown} error */
+export const failure = (error) =>
+  h("div", { class: "card bad", role: "alert" }, error instanceof Error ? error.message : String(error));
+
+/** @param {string | null | undefined} id A digest or the id of a node. */
+export const short = (id) => (id ? h("code", { title: id }, id.replace(/^sha\d+:/, "").slice(0, 12)) : null);
+
+/** @param {string | number | null | undefined} time In RFC 3339, or in seconds since 1970. */
+export function when(time) {
+  if (!time) return null;
+  const moment = new Date(typeof time === "number" ? time * 1000 : time);
+  return h("time", { datetime: moment.toISOString() }, TIME.format(moment));
+}
+
+/** @param {string | number} state A word, or a status of HTTP. */
+export function badge(state) {
+  const text = String(state);
+  const tones = { good: /^([23]\d\d|alive|admitted|success|delivering|promoted)$/, bad: /^(5\d\d|.*failed|refused|stuck|rolled_back)$/ };
+  const tone = Object.entries(tones).find(([, pattern]) => pattern.test(text))?.[0] ?? "warn";
+  return h("span", { class: `badge ${tone}` }, text.replaceAll("_", " "));
+}
+
+/** @param {string[]} head @param {Content[][]} rows @param {Content} [otherwise] */
+export function table(head, rows, otherwise) {
+  if (rows.length === 0) return otherwise;
+  const body = h("tbody", {}, rows.map((row) => h("tr", {}, row.map((cell, column) => h("td", { "data-title": head[column] }, cell)))));
+  const titles = h("thead", {}, h("tr", {}, head.map((title) => h("th", { scope: "col" }, title))));
+  return h("div", { class: "scroll" }, h("table", {}, titles, body));
+}
+
+/** @param {string} text @param {string} [label] */
+export function copy(text, label = "Copy") {
+  const button = h("button", { type: "button", title: text }, label);
+  button.addEventListener("click", async () => {
+    // Browsers have no clipboard for pages without TLS.
+    if (!navigator.clipboard) return void prompt("Copy this:", text);
+    await navigator.clipboard.writeText(text);
+    button.textContent = "Copied";
+    setTimeout(() => (button.textContent = label), 1500);
+  });
+  return button;
+}
+
+/** @param {string} text */
+export const command = (text) => card("command", h("pre", {}, text), copy(text));
+
+/** A button that changes something once the user has confirmed it, and then loads the page again.
+ * @param {string} label @param {string} question @param {() => Promise<unknown>} change */
+export function action(label, question, change) {
+  const click = async () => {
+    if (!confirm(question)) return;
+    try {
+      await change();
+      dispatchEvent(new Event("hashchange"));
+    } catch (error) {
+      document.querySelector("main [role=alert]")?.remove();
+      document.querySelector("h1")?.after(failure(error));
+      scrollTo(0, 0);
+    }
+  };
+  return h("button", { type: "button", click }, label);
+}
+
+/** @param {string} label @param {Json} attributes @param {boolean} [isWide] */
+export const field = (label, attributes, isWide) => h("label", { class: isWide && "wide" }, label, h("input", attributes));
+
+/** @param {Json} attributes @param {(values: URLSearchParams) => unknown} send @param {...Content} content */
+export function form(attributes, send, ...content) {
+  const element = h("form", attributes, content);
+  element.addEventListener("submit", (event) => {
+    event.preventDefault();
+    send(new URLSearchParams([...new FormData(element)].map(([name, value]) => [name, String(value)]).filter(([, value]) => value)));
+  });
+  return element;
+}
+
+/** Content that renews itself, but not while the user has the focus or a selection in it.
+ * @param {View} view @param {() => Promise<Content>} render */
+export async function live({ signal }, render) {
+  const box = h("div", {}, await render());
+  const isInUse = () => box.contains(document.activeElement) || getSelection()?.type === "Range";
+  const renew = async () => {
+    if (signal.aborted) return;
+    if (!document.hidden) {
+      const fresh = h("div", {}, await render().catch(failure));
+      if (!isInUse() && !fresh.isEqualNode(box)) box.replaceChildren(...fresh.childNodes);
+    }
+    setTimeout(renew, REFRESH_MS);
+  };
+  setTimeout(renew, REFRESH_MS);
+  return box;
+}

@@ -1,0 +1,42 @@
+// Certificates, and what `gossamer doctor` finds.
+
+import { get } from "./api.js";
+import { card, code, empty, h, short, table, when } from "./dom.js";
+
+/** @import { Json } from "./dom.js" */
+
+export async function certificates() {
+  const [authority, { tokens }] = await Promise.all([get("ca"), get("tokens")]);
+  const days = Math.floor((authority.not_after - Date.now() / 1000) / 86400);
+  /** @param {Json} token */
+  const token = (token) => [code(token.id), token.role, `${token.used} of ${token.uses}`, when(token.expires)];
+  return [
+    h("h1", {}, "Certificates"),
+    card(days < 30 ? "bad" : "good",
+      h("h2", {}, authority.is_root ? "This core has the root key" : "This core has an intermediate certificate"),
+      "It issues the certificates of nodes until ", when(authority.not_after), `, for ${days} more days. Nodes renew theirs at half their life.`),
+    h("h2", {}, "Trusted roots"),
+    table(["Pin"], authority.roots.map((/** @type {string} */ root) => [code(root)])),
+    authority.retires && card("warn", "The old root is trusted until ", when(authority.retires), "."),
+    h("h2", {}, "Tokens that still let a node join"),
+    table(["ID", "Role", "Used", "Expires"], tokens.map(token), empty("There is none. ", code("gossamer token create"), " makes one.")),
+    h("h2", {}, "Evicted nodes"),
+    table(["Node", "Until"], authority.evicted.map((/** @type {Json} */ one) => [short(one.node), when(one.until)]), empty("No node is evicted.")),
+  ];
+}
+
+export async function doctor() {
+  /** @param {Json} finding */
+  const finding = ({ cause, confidence, nodes, evidence, advice }) =>
+    card("bad", h("h2", {}, `${cause} (${confidence} %)`), nodes.map((/** @type {string} */ node) => [short(node), " "]),
+      h("ul", {}, evidence.map((/** @type {string} */ line) => h("li", {}, line))), h("strong", {}, advice));
+  // Nodes that are gone are waited for, so the page does not.
+  const said = h("div", { "aria-live": "polite" }, empty("Asking all nodes …"));
+  get("doctor").then(
+    ({ findings, heard, unheard }) => said.replaceChildren(
+      h("p", { class: "faint" }, `Asked ${heard} nodes.`, unheard.length > 0 && ` No answer from ${unheard.join(", ")}.`),
+      ...(findings.length > 0 ? findings.map(finding) : [card("good", "No problems found.")])),
+    (error) => said.replaceChildren(card("bad", error.message)),
+  );
+  return [h("h1", {}, "Doctor"), said];
+}

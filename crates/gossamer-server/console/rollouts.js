@@ -1,0 +1,64 @@
+// The versions of each plugin, and the way from one to the next.
+
+import { get, post } from "./api.js";
+import { action, badge, card, code, empty, h, link, live, short, table } from "./dom.js";
+
+/** @import { Json, View } from "./dom.js" */
+
+/** @param {Json} plan */
+const planned = ({ pin, shadow, canary, ended }) => [
+  pin && h("div", {}, `pinned to ${pin}`),
+  shadow && h("div", {}, `shadowed by ${shadow}`),
+  canary && h("div", {}, `canary ${canary.version} for ${canary.percent} % of the repositories`),
+  ended && h("div", {}, `${ended.version} `, badge(ended.verdict), ` ${ended.reason}`),
+];
+
+/** @param {string} name @param {string} label @param {string} question @param {Json} command */
+const ask = (name, label, question, command) => action(label, question, () => post(`policies/${name}`, command));
+
+/** @param {Json} policy */
+const steps = ({ name, plan }) => [
+  plan.canary && [ask(name, "Promote", `Route all of ${name} to ${plan.canary.version}?`, { command: "promote" }), " "],
+  (plan.canary || plan.previous) && [ask(name, "Roll back", `Roll ${name} back?`, { command: "rollback" }), " "],
+  plan.shadow && [ask(name, "End shadow", `End the shadow of ${name}?`, { command: "unshadow" }), " "],
+  plan.pin && ask(name, "Unpin", `Let the newest version of ${name} decide?`, { command: "unpin" }),
+];
+
+/** @param {View} view */
+export async function rollouts(view) {
+  if (view.rest) return [h("h1", {}, `Rollout of ${view.rest}`), await live(view, () => rollout(view.rest))];
+  /** @param {Json} policy */
+  const row = (policy) => [link(`rollouts/${policy.name}`, policy.name), policy.active, policy.versions.map((/** @type {Json} */ one) => one.version).join(", "), planned(policy.plan), steps(policy)];
+  const render = async () => table(["Plugin", "Active", "Versions", "Plan", "Next step"], (await get("policies")).policies.map(row), empty("No plugin has announced a version."));
+  return [h("h1", {}, "Rollouts"), await live(view, render)];
+}
+
+/** @param {string} plugin */
+async function rollout(plugin) {
+  const policy = await get(`policies/${encodeURIComponent(plugin)}`);
+  const { name, active, plan, guard } = policy;
+  /** @param {Json} one */
+  const version = ({ version, policy: digest }) => [
+    version, short(digest),
+    version === active ? h("span", { class: "badge good" }, "active") : null,
+    version === active
+      ? !plan.pin && ask(name, "Pin", `Keep ${name} at ${version}, also if a newer one joins?`, { command: "pin", version })
+      : [
+          ask(name, "Shadow", `Let ${version} decide beside ${active}, without effect?`, { command: "shadow", version }), " ",
+          ask(name, "Canary", `Route 10 % of the repositories of ${name} to ${version}?`, { command: "canary", version, percent: 10 }),
+        ],
+  ];
+  /** @param {Json} shadow */
+  const shadow = ({ shadow, different, requests, differences }) => [
+    h("h2", {}, `Shadow ${shadow}: ${different} of ${requests} requests differ`),
+    table(["Times", "Now", "Shadow", "For example"], differences.map((/** @type {Json} */ one) => [one.count, one.from, one.to, code(`${one.witness.method} ${one.witness.path}`)])),
+  ];
+  return [
+    Object.keys(plan).length > 0 && card("", planned(plan), h("div", { class: "row" }, steps(policy))),
+    table(["Version", "Policy", "State", "Next step"], policy.versions.map(version), empty("No version is admitted.")),
+    policy.versions.length === 1 && empty("To roll out another version, pin this one, and then start an instance of the other."),
+    policy.not_routed.map((/** @type {Json} */ one) => card("warn", `${one.version} is not routed to: ${one.reason}`)),
+    guard && table(["", "Requests", "Failed evaluations", "Server errors"], Object.entries(guard).map(([who, tally]) => [who, tally.requests, tally.evaluation_failures, tally.server_errors])),
+    policy.shadows.map(shadow),
+  ];
+}

@@ -1,0 +1,62 @@
+//! `/console/`: the files of the web console, which are part of the program. It gets all data from the API.
+
+use axum::response::{IntoResponse, Response};
+use http::header::{
+    ACCEPT, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, LOCATION, REFERRER_POLICY, VARY,
+    X_CONTENT_TYPE_OPTIONS,
+};
+use http::{HeaderMap, StatusCode};
+
+/// With trusted types and no policy for them, no text can become markup even by mistake.
+const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self'; base-uri 'none'; \
+    form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'";
+
+macro_rules! files {
+    ($($name:literal),*) => { [$(($name, include_str!(concat!("../../console/", $name)))),*] };
+}
+
+const FILES: &[(&str, &str)] = &files![
+    "index.html",
+    "console.css",
+    "main.js",
+    "dom.js",
+    "api.js",
+    "repositories.js",
+    "mesh.js",
+    "decisions.js",
+    "rollouts.js",
+    "events.js",
+    "jobs.js",
+    "health.js",
+    "icon.svg"
+];
+
+/// The answer to a `GET` of this path, if it is the console's.
+pub(super) fn answer(path: &str, headers: &HeaderMap) -> Option<Response> {
+    let wants_page = || {
+        headers
+            .get(ACCEPT)
+            .and_then(|accept| accept.to_str().ok())
+            .is_some_and(|accept| accept.contains("text/html"))
+    };
+    if path == "/console" || (path == "/" && wants_page()) {
+        return Some((StatusCode::SEE_OTHER, [(LOCATION, "console/"), (VARY, "Accept")]).into_response());
+    }
+    let name = path.strip_prefix("/console/")?;
+    let (name, content) =
+        FILES.iter().find(|(known, _)| *known == name || (name.is_empty() && *known == "index.html"))?;
+    let media_type = match name.rsplit('.').next() {
+        Some("js") => "text/javascript; charset=utf-8",
+        Some("css") => "text/css; charset=utf-8",
+        Some("svg") => "image/svg+xml",
+        _ => "text/html; charset=utf-8",
+    };
+    let headers = [
+        (CONTENT_TYPE, media_type),
+        (CONTENT_SECURITY_POLICY, POLICY),
+        (X_CONTENT_TYPE_OPTIONS, "nosniff"),
+        (REFERRER_POLICY, "same-origin"),
+        (CACHE_CONTROL, "no-cache"),
+    ];
+    Some((headers, *content).into_response())
+}

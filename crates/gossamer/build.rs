@@ -1,0 +1,29 @@
+//! Packs the sources that a new plugin or driver depends on, so that an installed program can write them beside it.
+
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::{env, io};
+
+use flate2::Compression;
+use flate2::write::GzEncoder;
+
+/// The SDK, the library for drivers, and what they need.
+const LIBRARIES: [&str; 11] =
+    ["cluster", "disk", "drivers", "events", "failure", "goplugin", "identity", "node", "oci", "sdk", "wire"];
+
+fn main() -> io::Result<()> {
+    let output = PathBuf::from(env::var_os("OUT_DIR").unwrap_or_default()).join("libraries.tar.gz");
+    let mut archive = tar::Builder::new(GzEncoder::new(File::create(output)?, Compression::default()));
+    archive.mode(tar::HeaderMode::Deterministic);
+    let crates = LIBRARIES.map(|name| format!("crates/gossamer-{name}"));
+    for name in ["Cargo.toml", "Cargo.lock", "LICENSE"].into_iter().chain(crates.iter().map(String::as_str)) {
+        let path = Path::new("../..").join(name);
+        println!("cargo::rerun-if-changed={}", path.display());
+        if path.is_dir() {
+            archive.append_dir_all(name, &path)
+        } else {
+            archive.append_path_with_name(&path, name)
+        }?;
+    }
+    archive.into_inner()?.finish().map(drop)
+}

@@ -1,0 +1,394 @@
+//! The web console in Chromium, and the API that it reads, on a private core.
+
+use base64::Engine as _;
+use gossamer_tests::process::Process;
+use gossamer_tests::site::Site;
+use serde_json::{Value, json};
+
+use super::{CURL, LOOPBACK, core, site};
+
+const HOST: &str = "host";
+
+/// Would run a script wherever it became markup.
+const HOSTILE: &str = "<img src=x onerror=document.title='run'>";
+
+const SETTINGS: &str = "access.accounts = 'accounts'
+access.rules = [
+    { principals = ['user/ops'], repositories = ['**'], actions = ['*', 'administer'] },
+    { principals = ['user/bob'], repositories = ['artifacts/static/docs/**'], actions = ['pull'] },
+]
+[[webhooks]]
+name = 'ci'
+url = 'http://127.0.0.1:8000/'
+secret_file = 'admin.token'
+allow = ['127.0.0.1']
+repositories = ['team/*']
+retry = { attempts_max = 1 }";
+
+/// A core with files, an artifact with a referrer, two versions of a plugin, dead letters, and a job that has run.
+fn populate(site: &Site) -> Vec<Process> {
+    site.run(
+        HOST,
+        "for user in ops bob; do echo a-long-password | gossamer user add $user --accounts accounts; done",
+    );
+    let mut all = vec![
+        site.start(HOST, "hook.log", "exec python3 -m http.server -b 127.0.0.1 8000"),
+        core(site, HOST, &format!("{LOOPBACK}{SETTINGS}")),
+    ];
+    let mut join = |name: &str, plugin: &str, command: &str, count| {
+        site.run(HOST, &format!("gossamer token create --plugin {plugin} --media-types '*' >{name}.token"));
+        all.push(site.start(
+            HOST,
+            &format!("{name}.log"),
+            &format!("exec gossamer {command} --data {name} --join-file {name}.token"),
+        ));
+        site.until_instances(HOST, plugin, count);
+    };
+    for (name, plugin, count) in
+        [("a", "static", 1), ("b", "static", 2), ("c", "yum", 1), ("d", "pypi", 1), ("e", "jobs", 1)]
+    {
+        join(name, plugin, &format!("plugin run {plugin}"), count);
+    }
+    for version in [1, 2] {
+        let command = ["sh", "-c", "exec python3 -m http.server -b 127.0.0.1 $PORT"];
+        site.write(
+            "notes.json",
+            json!({ "name": "notes", "command": command, "mesh": { "version": format!("{version}.0.0") } })
+                .to_string(),
+        );
+        join(&format!("notes{version}"), "notes", "sidecar --manifest notes.json", version);
+        site.until(HOST, "gossamer policy pin notes 1.0.0");
+    }
+    site.write(format!("files/{HOSTILE}"), "a");
+    site.write("files/hello.txt", "hello");
+    site.write("demo/optimus.yaml", "project: { name: demo }");
+    site.write(
+        "demo/optimus-plugin-echo.yaml",
+        json!({ "name": "echo", "plugintype": "task", "manifest": { "command": ["echo", HOSTILE] } })
+            .to_string(),
+    );
+    site.write("demo/greet/job.yaml", "{ version: 1, name: greet, owner: team, task: { name: echo }, schedule: { start_date: 2021-05-25, interval: '@yearly' } }");
+    site.run(HOST, "gossamer push static --repo docs files; gossamer job deploy demo; gossamer job logs greet --follow
+        o() { oras \"$@\" --plain-http -u admin --password-stdin <admin.token; }
+        o push 127.0.0.1:5000/team/app:1 files/hello.txt; o attach --artifact-type application/spdx+json 127.0.0.1:5000/team/app:1 notes.json");
+    site.until(HOST, "gossamer events dead list --output json | jq -e '.letters | length == 2'");
+    all
+}
+
+/// A session of WebDriver.
+struct Browser<'a> {
+    site: &'a Site,
+    session: String,
+    _driver: Process,
+}
+
+impl<'a> Browser<'a> {
+    fn start(site: &'a Site) -> Self {
+        let _driver = site.start(
+            HOST,
+            "driver.log",
+            "exec unshare --pid --fork --mount-proc --kill-child chromedriver --port=4444",
+        );
+        site.until(HOST, "curl -f 127.0.0.1:4444/status");
+        let mut browser = Self { site, session: String::new(), _driver };
+        let arguments = [
+            "--headless",
+            "--no-sandbox",
+            "--disable-dev-shm-usage",
+            "--disable-background-networking",
+            "--disable-component-update",
+            "--lang=en-GB",
+        ];
+        let wanted = json!({ "goog:chromeOptions": { "args": arguments }, "goog:loggingPrefs": { "browser": "SEVERE" }, "timeouts": { "implicit": 60_000 } });
+        browser.session = format!(
+            "/{}",
+            browser.post("", &json!({ "capabilities": { "alwaysMatch": wanted } }))["sessionId"]
+                .as_str()
+                .unwrap()
+        );
+        browser.resize(1280, 800, "light");
+        browser
+    }
+
+    #[track_caller]
+    fn post(&self, path: &str, body: &Value) -> Value {
+        self.site.write("body.json", body.to_string());
+        self.site.json(
+            HOST,
+            &format!(
+                "curl -sS --fail-with-body --json @body.json 127.0.0.1:4444/session{}{path}",
+                self.session
+            ),
+        )["value"]
+            .take()
+    }
+
+    fn script(&self, script: &str) -> Value {
+        self.post("/execute/sync", &json!({ "script": script, "args": [] }))
+    }
+
+    fn resize(&self, width: u32, height: u32, scheme: &str) {
+        let metrics = json!({ "width": width, "height": height, "deviceScaleFactor": 1, "mobile": false });
+        for (command, parameters) in [
+            ("setDeviceMetricsOverride", metrics),
+            (
+                "setEmulatedMedia",
+                json!({ "features": [{ "name": "prefers-color-scheme", "value": scheme }] }),
+            ),
+        ] {
+            self.post(
+                "/goog/cdp/execute",
+                &json!({ "cmd": format!("Emulation.{command}"), "params": parameters }),
+            );
+        }
+    }
+
+    /// Waits for the first element with a text that begins so.
+    #[track_caller]
+    fn find(&self, tag: &str, text: &str) -> String {
+        let found = self.post("/element", &json!({ "using": "xpath", "value": format!("//body[main[not(@aria-busy)]]//{tag}[starts-with(normalize-space(), \"{text}\")]") }));
+        found.as_object().unwrap().values().next().unwrap().as_str().unwrap().to_owned()
+    }
+
+    #[track_caller]
+    fn click(&self, tag: &str, text: &str) {
+        self.post(&format!("/element/{}/click", self.find(tag, text)), &json!({}));
+    }
+
+    #[track_caller]
+    fn confirm(&self, button: &str) {
+        self.click("button", button);
+        self.post("/alert/accept", &json!({}));
+    }
+
+    /// Types wherever the focus is. A tab and a line break are those keys.
+    fn press(&self, keys: &str) {
+        let keys = keys.replace('\t', "\u{e004}").replace('\n', "\u{e007}");
+        let strokes: Vec<_> = keys
+            .chars()
+            .flat_map(|key| ["keyDown", "keyUp"].map(|kind| json!({ "type": kind, "value": key })))
+            .collect();
+        self.post("/actions", &json!({ "actions": [{ "type": "key", "id": "keys", "actions": strokes }] }));
+    }
+
+    /// Waits for an element, and checks the page in both widths. With SCREENSHOTS, keeps pictures in that directory.
+    #[track_caller]
+    fn shows(&self, name: &str, tag: &str, text: &str) -> String {
+        self.find(tag, text);
+        for (width, scheme) in [(390, "dark"), (1280, "light")] {
+            self.resize(width, 800, scheme);
+            assert_eq!(self.script("return [...document.querySelectorAll('html, .scroll')].every(box => box.scrollWidth <= box.clientWidth) && !document.querySelector('main img')"), true, "{name}");
+            if let Ok(directory) = std::env::var("SCREENSHOTS") {
+                let picture = self
+                    .site
+                    .json(HOST, &format!("curl -f 127.0.0.1:4444/session{}/screenshot", self.session));
+                let picture = base64::engine::general_purpose::STANDARD
+                    .decode(picture["value"].as_str().unwrap())
+                    .unwrap();
+                std::fs::write(format!("{directory}/{name}-{scheme}.png"), picture).unwrap();
+            }
+        }
+        self.script("return document.body.innerText").as_str().unwrap().to_owned()
+    }
+}
+
+fn as_a_user(browser: &Browser<'_>) {
+    browser.post("/url", &json!({ "url": "http://127.0.0.1:5000/" }));
+    browser.shows("login", "h1", "Log in");
+    browser.press("bob\ta-long-passwor\n");
+    browser.find("div", "these credentials are not valid");
+    browser.press("d\n");
+    let page = browser.shows("user", "a", "artifacts/static/docs/files");
+    assert!(!page.contains("team/app") && !page.contains("Doctor"), "{page}");
+    assert_eq!(
+        browser.script("return document.cookie + JSON.stringify(sessionStorage).includes('password')"),
+        "false"
+    );
+    browser.press("\t\n");
+    browser.shows("files", "div", HOSTILE);
+    let command = browser.script("return [...document.querySelectorAll('td button')].map(one => one.title).find(text => text.includes('hello'))");
+    assert_eq!(
+        browser
+            .site
+            .run(HOST, &format!("{} -u bob:a-long-password; cat hello.txt", command.as_str().unwrap())),
+        "hello"
+    );
+    browser.script("location.hash = '#/mesh'");
+    browser.find("div", "user/bob lacks the right `administer`");
+    browser.click("button", "Log out");
+    browser.find("h1", "Log in");
+}
+
+fn as_an_operator(browser: &Browser<'_>) {
+    browser.press("ops\ta-long-password\n");
+    browser.shows("mesh", "td", "plugin/notes");
+    assert_eq!(browser.script("return document.querySelectorAll('circle').length"), 8);
+    browser.click("a", "Repositories");
+    browser.shows("repositories", "a", "team/app");
+    browser.press("nothing such");
+    browser.shows("nothing", "p", "No repository that you may pull");
+    browser.script("location.hash = '#/repositories/team/app'");
+    assert!(
+        browser
+            .shows("referrers", "code", "application/spdx+json")
+            .contains("oras pull --plain-http 127.0.0.1:5000/team/app:1")
+    );
+    for (page, tag, text) in [
+        ("Routes", "code", "application/vnd.ciq.static"),
+        ("Certificates", "h2", "This core has the root key"),
+        ("Doctor", "p", "Asked 8 nodes"),
+    ] {
+        browser.click("a", page);
+        browser.shows(&page.to_lowercase(), tag, text);
+    }
+    browser.click("a", "Try a request");
+    browser.find("p", "The request is decided");
+    browser.press("/artifacts/static/docs/file/hello.txt\n");
+    let page = browser.shows("try", "strong", "blob");
+    assert!(page.contains("\"found\": false,\n") && page.contains("✓\n"), "{page}");
+    browser.click("a", "Decisions");
+    browser.shows("decisions", "h1", "Decisions");
+    browser.click("a", "PUT /artifacts/static/docs/file/hello.txt");
+    browser.shows("decision", "li", "Instance");
+}
+
+fn changing_things(browser: &Browser<'_>) {
+    browser.click("a", "Rollouts");
+    browser.shows("rollouts", "div", "pinned to 1.0.0");
+    browser.click("a", "notes");
+    browser.confirm("Canary");
+    browser.shows("rollout", "div", "canary 2.0.0 for 10 %");
+    for (button, active) in [("Promote", "2.0.0"), ("Roll back", "1.0.0")] {
+        browser.confirm(button);
+        browser.site.until(HOST, &format!("gossamer policy show notes | grep 'active {active}'"));
+        browser.find("div", &format!("pinned to {active}"));
+    }
+    browser.click("a", "Events");
+    browser.shows("events", "td", "sink:ci");
+    browser.confirm("Redrive all");
+    browser.site.until(HOST, "[ $(grep -c POST hook.log) -ge 6 ]");
+    browser.click("a", "Jobs");
+    browser.click("a", "demo");
+    browser.shows("jobs", "span", "success");
+    browser.click("a", "greet.20");
+    browser.shows("run", "pre", HOSTILE);
+    browser.site.run(HOST, "jq -Re 'fromjson? | select(.target == \"audit\" and .principal == \"user/ops\") | .change' host.log | grep promote");
+}
+
+#[test]
+fn the_console_shows_users_their_repositories_and_lets_operators_run_the_mesh() {
+    let Some(site) = site(&[HOST], &["chromium", "chromedriver", "python3", "oras", "unshare"]) else {
+        return;
+    };
+    let _mesh = populate(&site);
+    let browser = Browser::start(&site);
+    as_a_user(&browser);
+    as_an_operator(&browser);
+    changing_things(&browser);
+    let faults = browser.post("/se/log", &json!({ "type": "browser" }));
+    assert!(
+        faults
+            .as_array()
+            .unwrap()
+            .iter()
+            .all(|fault| fault["source"] == "network" && fault.to_string().contains("status of 40")),
+        "{faults}"
+    );
+}
+
+#[test]
+fn a_page_of_another_site_changes_nothing_in_dev() {
+    let Some(site) = site(&[HOST], &["chromium", "chromedriver", "python3", "unshare"]) else { return };
+    site.name(&[("evil.example", "127.0.0.1".to_owned())]);
+    let _dev = site.start(
+        HOST,
+        "dev.log",
+        "exec unshare --pid --fork --mount-proc --kill-child gossamer dev --instances 1",
+    );
+    let _evil = site.start(HOST, "evil.log", "exec python3 -m http.server -b 127.0.0.1 8000");
+    site.until_instances(HOST, "static", 1);
+    site.until(HOST, "curl -f 127.0.0.1:8000");
+    let (browser, forge) =
+        (Browser::start(&site), "{ method: 'POST', mode: 'no-cors', body: '{\"core\": true}' }");
+    for (page, target) in [
+        ("evil.example:8000/", "http://127.0.0.1:5000"),
+        ("evil.example:5000/livez", ""),
+        ("127.0.0.1:8000/", "http://127.0.0.1:5000"),
+    ] {
+        browser.post("/url", &json!({ "url": format!("http://{page}") }));
+        browser.script(&format!(
+            "return fetch('{target}/api/v1/tokens', {forge}).then(answer => answer.status)"
+        ));
+    }
+    assert_eq!(site.json(HOST, "gossamer token list --output json")["tokens"], json!([]));
+    browser.post("/url", &json!({ "url": "http://localhost:5000" }));
+    browser.shows("empty", "p", "There is no repository yet");
+    assert_eq!(
+        browser.script(&format!("return fetch('/api/v1/tokens', {forge}).then(answer => answer.status)")),
+        201
+    );
+}
+
+#[test]
+fn the_openapi_document_is_valid_and_the_answers_keep_to_it() {
+    let Some(site) = site(&[HOST], &["openapi-spec-validator", "python3", "oras"]) else { return };
+    let _mesh = populate(&site);
+    site.run(
+        HOST,
+        "curl -f 127.0.0.1:5000/api/v1/openapi.json >openapi.json; openapi-spec-validator openapi.json",
+    );
+    let document: Value = serde_json::from_str(&site.read("openapi.json")).unwrap();
+    let decision =
+        site.json(HOST, &format!("{CURL} 127.0.0.1:5000/api/v1/decisions"))["decisions"][0]["id"].clone();
+    let (mut answers, mut schemas) = (Vec::new(), Vec::new());
+    for (path, methods) in document["paths"].as_object().unwrap() {
+        let url = path
+            .replace("{name}", "team/app")
+            .replace("{plugin}", "notes")
+            .replace("{sequence}", "1")
+            .replace("{id}", decision.as_str().unwrap());
+        let url = url
+            .replace("diff", "diff?to=2.0.0")
+            .replace("explain", "'explain?url=/artifacts/static/docs/file/x&why_not=yum'");
+        if let Some(schema) = methods["get"]["responses"]["200"]["content"].get("application/json") {
+            answers.push(site.json(HOST, &format!("{CURL} 127.0.0.1:5000{url}")));
+            schemas.push(schema["schema"].clone());
+        }
+    }
+    site.write("answers.json", json!(answers).to_string());
+    site.write(
+        "schema.json",
+        json!({ "prefixItems": schemas, "components": document["components"] }).to_string(),
+    );
+    site.run(HOST, "$(dirname $(command -v openapi-spec-validator))/jsonschema -i answers.json schema.json");
+
+    let routes = site.run(
+        HOST,
+        &format!(
+            "grep -rhoE '\\.route\\(\"/api/v1/[^\"]+' {}/../crates/gossamer-server/src/http",
+            super::CONFIG
+        ),
+    );
+    let mut routes: Vec<_> =
+        routes.lines().map(|line| line.replace(".route(\"", "").replace('*', "")).collect();
+    routes.sort();
+    routes.dedup();
+    assert!(
+        routes.len() == document["paths"].as_object().unwrap().len()
+            && routes.iter().all(|route| document["paths"].get(route).is_some()),
+        "{routes:?}"
+    );
+
+    // A session is as strong as its password, and ends with it.
+    let session = "curl -fsS -H \"Authorization: Bearer $(cat session)\" 127.0.0.1:5000/api/v1";
+    site.run(HOST, &format!("curl -f -u ops:a-long-password -X POST 127.0.0.1:5000/api/v1/session | jq -r .token >session; {session}/members"));
+    site.run(HOST, "gossamer user remove ops --accounts accounts");
+    site.until(HOST, &format!("! {session}/members"));
+    for refused in [
+        "-X POST 127.0.0.1:5000/api/v1/session",
+        "127.0.0.1:5000/api/v1/browse",
+        "-u bob:a-long-password 127.0.0.1:5000/api/v1/browse/team/app",
+    ] {
+        assert!(site.fails(HOST, &format!("curl -fsS {refused}")).contains("error: 40"), "{refused}");
+    }
+}

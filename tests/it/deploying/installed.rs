@@ -1,0 +1,72 @@
+//! The program as its packages install it, far from the repository.
+
+use gossamer_tests::site::Site;
+
+use super::{CONFIG, site};
+use crate::PROGRAMS;
+
+const HOST: &str = "host";
+
+/// The commands of the README below a heading.
+fn commands(heading: &str) -> String {
+    let readme = std::fs::read_to_string(format!("{CONFIG}/../README.md")).unwrap();
+    let section = readme.split(heading).nth(1).unwrap().split("\n## ").next().unwrap();
+    section.split("```sh\n").skip(1).map(|rest| rest.split("```").next().unwrap()).collect()
+}
+
+/// Runs the README's first command and its tour with the program that is installed below `prefix`.
+fn tour(site: &Site, prefix: &str) {
+    let prelude =
+        format!("export PATH=$PWD/{prefix}/bin:$PATH XDG_DATA_HOME=$PWD/{prefix}/data\ncd {prefix}\n");
+    let start = commands("# Gossamer")
+        .lines()
+        .next()
+        .unwrap()
+        .replace("cargo run --release --", "exec unshare --pid --fork --mount-proc --kill-child gossamer");
+    let mut dev = site.start(HOST, "dev.log", &format!("{prelude}{start}"));
+    site.until_instances(HOST, "static", 2);
+    // The tour kills a process, which must be one of this `dev`.
+    site.write("tour.sh", format!("{prelude}{}", commands("## A tour")));
+    let said = site.run(
+        HOST,
+        &format!(
+            "nsenter --pid=/proc/{0}/ns/pid_for_children --mount=/proc/{0}/ns/mnt --wd=$PWD sh -e tour.sh",
+            dev.id()
+        ),
+    );
+    assert_eq!(said.matches("hello, mesh").count(), 3, "{said}");
+    assert!(
+        said.contains("oci.blob_digest(") && said.contains("plugin/static") && said.contains("\"Tags\""),
+        "{said}"
+    );
+    dev.kill();
+    site.until(HOST, "! curl -s 127.0.0.1:5000");
+}
+
+#[test]
+fn the_debian_package_and_the_tarball_run_the_tour_and_write_crates_with_all_that_they_need() {
+    let Some(site) = site(&[HOST], &["dpkg-deb", "strip", "skopeo", "pgrep", "nsenter", "cargo"]) else {
+        return;
+    };
+    site.run(HOST, &format!("GOSSAMER={} {CONFIG}/../.ci/package packages", PROGRAMS.gossamer));
+    site.run(
+        HOST,
+        "dpkg-deb -x packages/*.deb deb; mkdir tar; tar -C tar --strip-components 1 -xf packages/*.tar.gz",
+    );
+    site.run(
+        HOST,
+        "test -f deb/usr/lib/systemd/system/gossamer-core.service -a -f tar/share/man/man1/gossamer-job.1.gz",
+    );
+    tour(&site, "deb/usr");
+    tour(&site, "tar");
+    for (kind, library) in [("plugin", "gossamer-sdk"), ("driver", "gossamer-drivers")] {
+        site.run(HOST, &format!("tar/bin/gossamer {kind} new my-{kind}"));
+        let mut cargo = std::process::Command::new(env!("CARGO"));
+        let tree = gossamer_tests::tool::run(
+            cargo
+                .args(["tree", "--offline", "--edges", "no-dev"])
+                .current_dir(site.path(format!("my-{kind}"))),
+        );
+        assert!(tree.contains(&format!("vendor/gossamer/crates/{library})")), "{tree}");
+    }
+}
