@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Allowed dependencies between crates. Discuss a new one before adding it.
+/// Allowed dependencies between crates, besides that on `gossamer-failure`. Discuss a new one before adding it.
 const EDGES: &[(&str, &[&str])] = &[
     ("gossamer-oci", &[]),
     ("gossamer-disk", &[]),
+    ("gossamer-failure", &[]),
     ("gossamer-goplugin", &[]),
     ("gossamer-drivers", &["disk", "goplugin"]),
     ("gossamer-gotime", &[]),
@@ -83,6 +84,7 @@ const WALLS: &[(&str, &[&str])] = &[
     ("async-nats", &["gossamer-sinks"]),
     ("foca", &["gossamer-cluster"]),
     ("kube", &["gossamer-compute"]),
+    ("opentelemetry", &["gossamer-node"]),
     ("quinn", &["gossamer-cluster"]),
     ("rcgen", &["gossamer-identity", "gossamer-goplugin"]),
     ("regorus", &["gossamer-policy"]),
@@ -111,6 +113,7 @@ const PURE: &[&str] = &[
     "crates/gossamer-compute/src/manifest.rs",
     "crates/gossamer-compute/src/nomad",
     "crates/gossamer-events/src",
+    "crates/gossamer-failure/src",
     "crates/gossamer-gotime/src",
     "crates/gossamer-identity/src/known_nodes.rs",
     "crates/gossamer-identity/src/ledger.rs",
@@ -197,7 +200,10 @@ fn crates_depend_only_on_those_below_them() {
         seen.insert(package.clone());
         for dependency in dependencies.iter().filter(|name| name.starts_with("gossamer")) {
             let short = dependency.trim_start_matches("gossamer-");
-            assert!(allowed.contains(&short), "{package} may not depend on {dependency}");
+            assert!(
+                allowed.contains(&short) || short == "failure",
+                "{package} may not depend on {dependency}"
+            );
         }
     }
     assert_eq!(seen.len(), EDGES.len(), "the table of edges names a crate that is gone");
@@ -281,6 +287,53 @@ fn every_file_opens_with_a_description() {
 }
 
 #[test]
+fn links_between_pages_lead_somewhere() {
+    let pages = ["docs", "."]
+        .into_iter()
+        .flat_map(|folder| fs::read_dir(root().join(folder)).unwrap())
+        .map(|entry| entry.unwrap().path());
+    let readmes = ["crates", "tests"]
+        .into_iter()
+        .flat_map(|folder| fs::read_dir(root().join(folder)).unwrap())
+        .map(|entry| entry.unwrap().path().join("README.md"));
+    let has_heading = |file: &Path, anchor: &str| {
+        let text = fs::read_to_string(if file.is_dir() { file.join("README.md") } else { file.to_owned() })
+            .unwrap()
+            .to_lowercase();
+        let headings = text
+            .lines()
+            .filter_map(|line| line.strip_prefix('#'))
+            .map(|line| line.trim_start_matches('#').trim());
+        headings
+            .map(|title| {
+                title
+                    .replace(' ', "-")
+                    .replace(|letter: char| !letter.is_alphanumeric() && !"-_".contains(letter), "")
+            })
+            .any(|known| known == anchor)
+    };
+    let mut broken = Vec::new();
+    for page in
+        pages.chain(readmes).filter(|page| page.is_file() && page.extension().is_some_and(|end| end == "md"))
+    {
+        let text = fs::read_to_string(&page).unwrap();
+        for link in text
+            .split("](")
+            .skip(1)
+            .filter_map(|rest| rest.split(')').next())
+            .filter(|link| !link.contains(':'))
+        {
+            let (path, anchor) = link.split_once('#').unwrap_or((link, ""));
+            let file = if path.is_empty() { page.clone() } else { page.with_file_name(path) };
+            if !file.exists() || !(anchor.is_empty() || has_heading(&file, anchor)) {
+                broken.push(format!("{}: {link}", page.display()));
+            }
+        }
+    }
+    assert!(broken.is_empty(), "{broken:#?}");
+}
+
+#[test]
 fn every_crate_readme_names_its_entry_point() {
     for entry in fs::read_dir(root().join("crates")).unwrap() {
         let path = entry.unwrap().path();
@@ -292,17 +345,21 @@ fn every_crate_readme_names_its_entry_point() {
 }
 
 #[test]
-fn every_metric_is_in_a_readme_and_no_readme_has_others() {
+fn every_metric_is_in_the_manual_and_neither_it_nor_an_alert_has_others() {
     let crates = root().join("crates");
     let read = |path: &Path| fs::read_to_string(path).unwrap_or_default();
     let counted: BTreeSet<String> =
         rust_files(&crates).iter().flat_map(|file| metrics(&read(file), '"')).collect();
-    let documented: BTreeSet<String> = fs::read_dir(&crates)
-        .unwrap()
-        .flat_map(|entry| metrics(&read(&entry.unwrap().path().join("README.md")), '`'))
-        .collect();
+    let mut documented = BTreeSet::from_iter(metrics(&read(&root().join("docs/metrics.md")), '`'));
     let missing: Vec<_> = counted.difference(&documented).collect();
-    assert!(missing.is_empty(), "no README of a crate has {missing:?}");
+    assert!(missing.is_empty(), "docs/metrics.md lacks {missing:?}");
+    let queries = ["alerts.yaml", "dashboard.json"]
+        .map(|name| read(&root().join("config/monitoring").join(name)))
+        .concat();
+    let words = queries
+        .replace(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_', " ")
+        .replace("_bucket", "");
+    documented.extend(metrics(&words, ' '));
     // The agent puts these names together from parts.
     let is_made = |name: &&String| name.starts_with("gossamer_process_");
     let gone: Vec<_> = documented.difference(&counted).filter(|name| !is_made(name)).collect();
@@ -314,7 +371,7 @@ fn metrics(text: &str, quote: char) -> Vec<String> {
     let is_metric = |name: &&str| {
         name.starts_with("gossamer_")
             && name.matches('_').count() >= 2
-            && name.chars().all(|letter| letter.is_ascii_lowercase() || letter == '_')
+            && name.chars().all(|letter| letter.is_ascii_lowercase() || letter == '_' || letter == '2')
     };
     text.split(quote).filter(is_metric).map(str::to_owned).collect()
 }
