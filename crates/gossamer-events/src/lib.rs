@@ -18,7 +18,7 @@ pub use event::{Action, Event, Head, Occasion, Origin};
 pub use lane::Lane;
 pub use letter::{DeadLetter, InvalidLetterText, LetterCause, LetterState};
 pub use log::{Backfill, Cursors, EventLog, Found, Wish};
-pub use ownership::{Holding, Owner, Ownership, owner_key};
+pub use ownership::{Holding, Owner, Ownership, owner_key, snapshot_marks};
 pub use pattern::{InvalidRepositoryPattern, RepositoryPattern};
 pub use position::{InvalidLogId, LogId, Position};
 pub use sequence::Sequence;

@@ -43,6 +43,11 @@ pub fn owner_key(repository: &RepositoryName) -> &str {
     parent.filter(|_| repository.plugin().is_some()).filter(is_below_plugin).unwrap_or(whole)
 }
 
+/// The part of a plugin's repository whose tags say that it is a snapshot, or is becoming one. `repository` is any part.
+pub fn snapshot_marks(repository: &RepositoryName) -> Option<RepositoryName> {
+    repository.plugin().and_then(|_| format!("{}/gossamer.snapshot", owner_key(repository)).parse().ok())
+}
+
 // === impl Owner ===
 
 impl Owner {

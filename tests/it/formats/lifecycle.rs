@@ -43,6 +43,19 @@ fn nobody_changes_a_snapshot_and_a_refused_promotion_changes_nothing() {
 }
 
 #[test]
+fn a_retention_rule_of_the_registry_spares_a_snapshot() {
+    let Some(world) = World::new(&[]) else { return };
+    let rules = "registry.collection.rules = [{ repositories = '.*', keep_newest = 1 }]";
+    let world = world.with_core(rules, &["static"]);
+    world.sh("echo 1 >a; echo 2 >b; gossamer push static --repo now a; gossamer push static --repo now b");
+    world.sh("gossamer repo snapshot static/now static/then");
+    world.sh("GOSSAMER_TOKEN_FILE=admin.token gossamer gc --grace-seconds 0");
+    let statuses =
+        |name| ["a", "b"].map(|file| world.status("", &format!("/artifacts/static/{name}/file/{file}")));
+    assert_eq!(["now", "then"].map(statuses), [["404", "200"], ["200", "200"]]);
+}
+
+#[test]
 fn dnf_and_pip_see_promotions_snapshots_and_only_the_last_versions() {
     let Some(world) = World::new(&["dnf"]).and_then(World::with_python) else { return };
     let world = world.with_core("", &["yum", "pypi"]);

@@ -143,3 +143,33 @@ async fn a_collection_can_be_undone_until_its_blobs_are_removed() {
     let undone = fixture.registry.undo_collection().await.unwrap();
     assert_eq!((undone.restored, undone.not_restored), (0, 5));
 }
+
+#[tokio::test]
+async fn no_rule_applies_to_a_snapshot_from_when_it_is_begun_until_it_is_deleted() {
+    let fixture = Fixture::with(|config| {
+        at_once(config);
+        config.collection.rules =
+            vec![rule(json!({ "repositories": ".*", "keep_newest": 1, "untagged_days": 0 }))];
+    })
+    .await;
+    let [snapshot, marks] =
+        ["files", "gossamer.snapshot"].map(|part| format!("artifacts/static/then/{part}"));
+    let (below, beside) = ("artifacts/static/then/below/files", "artifacts/static/now/files");
+    for repository in [&snapshot, below, beside] {
+        for tag in ["old", "new"] {
+            fixture.image(repository, tag, tag.as_bytes()).await;
+            pass().await;
+        }
+    }
+    fixture.image(&marks, "begun", b"mark").await;
+    let changed = |collection: Collection| {
+        let mut names: Vec<_> =
+            collection.report.removals.iter().map(|removal| removal.repository.to_string()).collect();
+        names.dedup();
+        names
+    };
+    assert_eq!(changed(collect(&fixture, false).await), [beside, below]);
+
+    fixture.registry.delete_tag(&name(&marks), &"begun".parse().unwrap(), author()).await.unwrap();
+    assert_eq!(changed(collect(&fixture, false).await), [snapshot]);
+}

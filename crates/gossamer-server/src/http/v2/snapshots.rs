@@ -1,6 +1,6 @@
 //! Keeps users from changing a snapshot, whether they ask the registry or a plugin asks for them.
 
-use gossamer_events::owner_key;
+use gossamer_events::{owner_key, snapshot_marks};
 use gossamer_oci::{Reference, RepositoryName};
 use gossamer_registry::Error;
 
@@ -8,23 +8,23 @@ use super::Call;
 use super::error::Failure;
 use crate::access::Principal;
 
-/// A plugin's repository is a snapshot while this part of it has this tag.
-const MARK: (&str, &str) = ("gossamer.snapshot", "frozen");
+/// A plugin's repository is a snapshot while its marks have this tag.
+const FROZEN: &str = "frozen";
 
 /// A plugin that acts for nobody may still write: it makes the indexes of a snapshot.
 pub(super) async fn require_mutable(call: &Call<'_>, repository: &RepositoryName) -> Result<(), Failure> {
     let is_plugin = matches!(call.principal, Principal::Plugin(_));
-    if repository.plugin().is_none() || (is_plugin && call.delegated.is_none()) {
+    if is_plugin && call.delegated.is_none() {
         return Ok(());
     }
-    let (key, (part, tag)) = (owner_key(repository), MARK);
-    let Ok(marks) = format!("{key}/{part}").parse::<RepositoryName>() else { return Ok(()) };
+    let Some(marks) = snapshot_marks(repository) else { return Ok(()) };
+    let key = owner_key(repository);
     if marks == *repository && !is_plugin && call.principal.holder() != Principal::Admin {
         return Err(Failure::ReadOnly(format!(
             "only its plugin makes a snapshot of {key}: use `gossamer repo snapshot`"
         )));
     }
-    match call.registry().manifest(&marks, &Reference::Tag(tag.parse()?)).await {
+    match call.registry().manifest(&marks, &Reference::Tag(FROZEN.parse()?)).await {
         Ok(_) => Err(Failure::ReadOnly(format!("{key} is a snapshot, and does not change"))),
         Err(Error::ManifestUnknown(_)) => Ok(()),
         Err(error) => Err(error.into()),

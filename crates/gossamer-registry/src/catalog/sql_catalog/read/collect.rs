@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use gossamer_events::snapshot_marks;
 use gossamer_oci::{Digest, RepositoryName};
 use time::OffsetDateTime;
 
@@ -16,7 +17,7 @@ pub(in crate::catalog::sql_catalog) const UNREFERENCED: &str =
     "NOT EXISTS (SELECT 1 FROM manifests m WHERE m.digest = contents.digest)
         AND NOT EXISTS (SELECT 1 FROM events e WHERE e.digest = contents.digest)";
 
-/// The current state of the repository. Each query is a single statement.
+/// The current state of the repository. No rule applies to a snapshot. Each query is a single statement.
 pub(in crate::catalog::sql_catalog) fn inventory(
     connection: &Connection,
     repository: &RepositoryName,
@@ -30,6 +31,7 @@ pub(in crate::catalog::sql_catalog) fn inventory(
     let has_uploads = connection
         .prepare_cached("SELECT 1 FROM uploads WHERE repository = ?1 LIMIT 1")?
         .exists([repository.as_str()])?;
+    let ruled = ruled && !is_snapshot(connection, repository)?;
     let (repository, blobs) = (repository.clone(), blobs(connection, id, ruled)?);
     let mut inventory = Inventory {
         repository,
@@ -45,6 +47,15 @@ pub(in crate::catalog::sql_catalog) fn inventory(
         fill(connection, id, &mut inventory)?;
     }
     Ok(Some(inventory))
+}
+
+fn is_snapshot(connection: &Connection, repository: &RepositoryName) -> sql::Result<bool> {
+    let Some(marks) = snapshot_marks(repository) else { return Ok(false) };
+    connection
+        .prepare_cached(
+            "SELECT 1 FROM tags t JOIN repositories r ON r.id = t.repository WHERE r.name = ?1 LIMIT 1",
+        )?
+        .exists([marks.as_str()])
 }
 
 /// The blobs of a repository; without a rule, only those that no manifest references.
