@@ -17,7 +17,7 @@ use gossamer_openpgp::Keyring;
 use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::reconcile::Reconciler;
 use gossamer_sdk::sync::{Progress, Synchroniser};
-use gossamer_sdk::{Context, Digest, Document, PluginError};
+use gossamer_sdk::{Context, Digest, Document, PluginError, Reference};
 use tracing::warn;
 use url::Url;
 
@@ -79,6 +79,12 @@ impl Mirrors {
         let urls = urls.iter().map(|url| properties::upstream(&expand(url, &properties.variables)?));
         let urls = urls.collect::<Result<_, _>>().map_err(ApiError::FailedPrecondition)?;
         Ok(Plan { urls, keys: properties.keys().map_err(ApiError::FailedPrecondition)?, properties })
+    }
+
+    /// Whether a sync of the repository was ever begun.
+    pub(crate) async fn has_begun(&self, repository: &Repository) -> Result<bool, PluginError> {
+        let record = Reference::Tag(SYNC_TAG.parse()?);
+        Ok(self.context.registry.manifest(repository.metadata(), &record).await?.is_some())
     }
 }
 

@@ -157,7 +157,11 @@ impl Yum {
         };
         let found = Properties::read(&self.context, &repository).await.map_err(Retry::later)?;
         let properties = found.map(|(_, properties)| properties).unwrap_or_default();
-        if properties.mirror && matches!(origin, Origin::External { .. }) {
+        // Before its first sync, a mirror has what an import brings.
+        if properties.mirror
+            && matches!(origin, Origin::External { .. })
+            && self.mirrors.synchroniser().has_begun(&repository).await.map_err(Retry::later)?
+        {
             // What it may have replaced is no longer known, so the next sync restores that.
             return Ok(skip(format!(
                 "{file} is skipped and will be removed by the next sync: this is a mirror"

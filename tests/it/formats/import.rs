@@ -68,6 +68,10 @@ fn keys_mirrors_snapshots_and_referrers_arrive() {
         world.get("/artifacts/yum/epel/repo/repodata/repomd.xml"),
         world.read("www/epel/repodata/repomd.xml").trim()
     );
+    let api = format!("{CORE}/artifacts/yum/api/v1/repository");
+    let ask = |call: &str| format!("curl -fsS '{api}/{call}?repository=artifacts/yum/epel'");
+    world.eventually(&format!("{} | jq -e '[.repository_packages[].name] == [\"b\"]'", ask("package:list")));
+    assert_eq!(world.sh(&format!("{} | jq -c .logs", ask("logs"))), "[]");
     world.refuses("gossamer push yum --repo own www/epel", "not signed");
     world.refuses("gossamer push yum --repo then a-*.rpm", "is a snapshot");
     assert_eq!(world.sh("gossamer yum sync epel >&2; gossamer mirror plan tree"), "");
