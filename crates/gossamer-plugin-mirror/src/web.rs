@@ -31,7 +31,7 @@ async fn answer(State(files): State<Files<Format>>, Path(whole): Path<String>) -
         let path = format!("{above}/{name}");
         let (name, path) = path.split_once('/').ok_or_else(missing)?;
         let lower = path.to_owned();
-        let select = "SELECT name FROM files WHERE repository = ?1 AND lower(name) = lower(?2)";
+        let select = "SELECT name FROM files INDEXED BY files_by_lower_name WHERE repository = ?1 AND lower(name) = lower(?2)";
         let repository = Repository::from_path(name)?;
         let found = files.read(&repository, move |c, name| {
             c.query_row(select, [name, &lower], |row| row.get::<_, String>(0)).optional()

@@ -40,6 +40,8 @@ enum Item {
     Tag(Tag),
     Manifest(Digest),
     Blob(Digest),
+    /// Only as an effect: every entry of the repository.
+    All,
 }
 
 /// The value of an entry.
@@ -83,6 +85,11 @@ impl Key {
 
     pub(crate) fn blob(repository: &RepositoryName, digest: &Digest) -> Self {
         Self { repository: repository.clone(), item: Item::Blob(*digest) }
+    }
+
+    /// Stands for all keys of a repository, which may be too many to hold in memory.
+    pub(crate) fn all(repository: &RepositoryName) -> Self {
+        Self { repository: repository.clone(), item: Item::All }
     }
 
     pub(crate) fn reference(repository: &RepositoryName, reference: &Reference) -> Self {
@@ -149,6 +156,9 @@ impl Index {
         }
         let Some(lock) = self.shards.get(key.shard()) else { return self.miss(None) };
         let mut shard = lock.write().unwrap_or_else(PoisonError::into_inner);
+        if shard.changing.contains(&key.repository) {
+            return self.miss(None);
+        }
         match shard.slots.entry(key) {
             Entry::Occupied(entry) => match entry.get() {
                 Slot::Ready(ready) => Found::Hit(ready.value.clone()),
@@ -175,17 +185,28 @@ impl Index {
     /// Ends the leases of these entries. Until [`Index::finish`], readers ask the catalog for them.
     pub(crate) fn begin<'k>(&self, keys: impl Iterator<Item = &'k Key>) {
         for key in keys {
-            self.with(key, |shard| shard.put(key.clone(), Slot::Changing));
+            if key.item == Item::All {
+                self.with_all(|shard| shard.begin_all(&key.repository));
+            } else {
+                self.with(key, |shard| shard.put(key.clone(), Slot::Changing));
+            }
         }
     }
 
     /// Stores the new values of a transaction's entries, or removes the entries if it failed.
     pub(crate) fn finish(&self, effects: HashMap<Key, Option<Value>>, committed: bool) {
+        // Effects have no order, so a value in such a repository may be from before its deletion.
+        let wholly: Vec<_> =
+            effects.keys().filter(|key| key.item == Item::All).map(|key| key.repository.clone()).collect();
         for (key, value) in effects {
-            self.with(&key.clone(), |shard| match value.filter(|_| committed) {
+            let value = value.filter(|_| committed && !wholly.contains(&key.repository));
+            self.with(&key.clone(), |shard| match value {
                 Some(value) => shard.fill(key, value),
                 None => shard.remove(&key),
             });
+        }
+        if !wholly.is_empty() {
+            self.with_all(|shard| shard.changing.retain(|repository| !wholly.contains(repository)));
         }
     }
 
@@ -197,6 +218,12 @@ impl Index {
                 shard.remove(key);
             }
         });
+    }
+
+    fn with_all(&self, change: impl Fn(&mut Shard)) {
+        for lock in &self.shards {
+            change(&mut lock.write().unwrap_or_else(PoisonError::into_inner));
+        }
     }
 
     fn with(&self, key: &Key, change: impl FnOnce(&mut Shard)) {

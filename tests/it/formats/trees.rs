@@ -57,6 +57,19 @@ fn a_mirror_follows_an_rsync_daemon_and_keeps_the_last_good_state() {
 }
 
 #[test]
+fn a_sync_of_more_than_a_thousand_entries_leaves_nothing_staged() {
+    let Some(world) = World::new(&["rsync"]) else { return };
+    let world = world.with_rsync().with_core("", &["mirror"]);
+    world.sh("cd www; echo 1 >file; mkdir $(seq 1099)");
+    world.sh("gossamer mirror set os rsync://mirror.example.org/pub; gossamer mirror sync os");
+    assert_eq!(
+        world.get("/artifacts/mirror/api/v1/repository/file:count?repository=artifacts/mirror/os"),
+        r#"{"count":1100}"#
+    );
+    assert_eq!(world.status("", "/v2/artifacts/mirror/os/files.staged/tags/list"), "404");
+}
+
+#[test]
 fn a_mirror_follows_index_pages_another_mirror_and_rsync_with_downloads_over_http() {
     let Some(world) = World::new(&["rsync"]) else { return };
     world.sh("echo 'machine 127.0.0.1 login ada password a-long-password' >netrc; echo 'export GOSSAMER_NETRC=$HOME/netrc' >>env");

@@ -8,6 +8,7 @@ use crate::Error;
 pub(super) mod checkpoint;
 mod connection;
 pub(super) mod migrate;
+mod statistics;
 
 use connection::SqliteConnection;
 

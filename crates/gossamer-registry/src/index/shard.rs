@@ -3,6 +3,8 @@
 use std::collections::{HashMap, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use gossamer_oci::RepositoryName;
+
 use super::{Key, Value};
 
 /// The number of stale queue positions beyond which the queue is cleaned up.
@@ -11,6 +13,8 @@ const QUEUE_SLACK: usize = 64;
 /// Entries under one lock.
 pub(super) struct Shard {
     pub(super) slots: HashMap<Key, Slot>,
+    /// Repositories all of whose entries count as [`Slot::Changing`].
+    pub(super) changing: Vec<RepositoryName>,
     /// Filled entries, oldest first, by key and number. A number that differs from the entry's is stale.
     queue: VecDeque<(Key, u64)>,
     filled: u64,
@@ -39,7 +43,14 @@ pub(super) struct Ready {
 
 impl Shard {
     pub(super) fn new(bytes_max: usize) -> Self {
-        Self { slots: HashMap::new(), queue: VecDeque::new(), filled: 0, bytes: 0, bytes_max }
+        Self {
+            slots: HashMap::new(),
+            changing: Vec::new(),
+            queue: VecDeque::new(),
+            filled: 0,
+            bytes: 0,
+            bytes_max,
+        }
     }
 
     pub(super) fn get(&self, key: &Key) -> Option<Value> {
@@ -64,6 +75,15 @@ impl Shard {
     pub(super) fn remove(&mut self, key: &Key) {
         let old = self.slots.remove(key);
         self.forget(old);
+    }
+
+    /// Removes the values and ends the leases of a repository, and marks it as changing.
+    pub(super) fn begin_all(&mut self, repository: &RepositoryName) {
+        let keys: Vec<_> = self.slots.keys().filter(|key| key.repository == *repository).cloned().collect();
+        for key in &keys {
+            self.remove(key);
+        }
+        self.changing.push(repository.clone());
     }
 
     /// Stores the value, and evicts others until it fits.

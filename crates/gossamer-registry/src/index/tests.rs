@@ -75,6 +75,28 @@ fn readers_ask_the_catalog_while_a_writer_commits() {
 }
 
 #[test]
+fn a_deleted_repository_has_no_entry_from_before_or_during_its_deletion() {
+    for committed in [true, false] {
+        let (index, other) = (Index::new(1 << 20), Key::blob(&name("a/b"), &Digest::sha256(b"")));
+        lease(&index, other.clone()).fill(blob(0));
+        (0..100).for_each(|number| lease(&index, key(number)).fill(blob(1)));
+        let before = lease(&index, key(100));
+        let effects = HashMap::from([(key(101), Some(blob(1))), (Key::all(&name("a")), None)]);
+        index.begin(effects.keys());
+        assert_eq!(index.get(&key(0)), None);
+        lease(&index, key(102)).fill(blob(1));
+        let during = lease(&index, key(103));
+        index.finish(effects, committed);
+        before.fill(blob(1));
+        during.fill(blob(1));
+        assert_eq!((0..=103).find(|number| index.get(&key(*number)).is_some()), None);
+        assert_eq!(index.get(&other), Some(blob(0)));
+        lease(&index, key(0)).fill(blob(2));
+        assert_eq!(index.get(&key(0)), Some(blob(2)));
+    }
+}
+
+#[test]
 fn a_failed_commit_leaves_no_trace() {
     let index = Index::new(1 << 20);
     lease(&index, key(1)).fill(blob(1));

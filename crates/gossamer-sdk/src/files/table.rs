@@ -19,6 +19,7 @@ const MIGRATIONS: &[Migration] = &[
     Migration::Sql("ALTER TABLE files ADD COLUMN details TEXT NOT NULL DEFAULT ''"),
 ];
 
+/// Statements name the index that they need: SQLite expects ten files in a repository, and would rather read them all.
 const TABLES: &str = "
     CREATE TABLE IF NOT EXISTS files (
         repository TEXT NOT NULL,
@@ -70,7 +71,8 @@ pub(crate) fn apply(connection: &Connection, repository: &str, change: &Change) 
             connection.prepare_cached(delete)?.execute(row).map(drop)
         }
         Change::Delete(manifest) => {
-            let delete = "DELETE FROM files WHERE repository = ?1 AND manifest = ?2";
+            let delete =
+                "DELETE FROM files INDEXED BY files_by_manifest WHERE repository = ?1 AND manifest = ?2";
             connection.prepare_cached(delete)?.execute([repository, &manifest.to_string()]).map(drop)
         }
         Change::Clear => clear(connection, repository),
@@ -106,7 +108,8 @@ pub(crate) fn by_name(
     name: &str,
 ) -> rusqlite::Result<Option<File>> {
     let select = format!(
-        "SELECT {FILE_COLUMNS} FROM files WHERE repository = ?1 AND name = ?2 ORDER BY uploaded DESC LIMIT 1"
+        "SELECT {FILE_COLUMNS} FROM files INDEXED BY files_by_name WHERE repository = ?1 AND name = ?2
+        ORDER BY uploaded DESC LIMIT 1"
     );
     connection.prepare_cached(&select)?.query_row([repository, name], read_file).optional()
 }

@@ -109,8 +109,8 @@ fn start(
         connection.prepare_cached(known)?.query_row([log.as_str(), key], |row| row.get(0)).optional()?;
     let put = "INSERT OR REPLACE INTO inbox_owned (log, key, fence, stopping) VALUES (?1, ?2, ?3, 0)";
     connection.prepare_cached(put)?.execute(params![log, key, fence.cast_signed()])?;
-    let revive = "UPDATE inbox_events SET handed_back = 0 WHERE log = ?1 AND key = ?2 AND handed_back = 1
-        RETURNING repository";
+    let revive = "UPDATE inbox_events INDEXED BY inbox_by_key SET handed_back = 0
+        WHERE log = ?1 AND key = ?2 AND event IS NOT NULL AND handed_back = 1 RETURNING repository";
     let mut statement = connection.prepare_cached(revive)?;
     let rows = statement.query_map([log.as_str(), key], |row| row.get::<_, String>(0))?;
     let names: Vec<_> = rows.collect::<Result<_, _>>()?;
@@ -125,7 +125,7 @@ fn stop(connection: &Connection, log: LogId, key: &str) -> rusqlite::Result<bool
 }
 
 fn pending(connection: &Connection, log: LogId, key: &str) -> rusqlite::Result<u64> {
-    let count = "SELECT count(*) FROM inbox_events
+    let count = "SELECT count(*) FROM inbox_events INDEXED BY inbox_by_key
         WHERE log = ?1 AND key = ?2 AND event IS NOT NULL AND handed_back = 0";
     let pending: i64 =
         connection.prepare_cached(count)?.query_row([log.to_string().as_str(), key], |row| row.get(0))?;
@@ -141,14 +141,14 @@ fn hand_back(
     kept: Sequence,
 ) -> rusqlite::Result<(Vec<(RepositoryName, Sequence)>, u64)> {
     let log = log.to_string();
-    let mark = "UPDATE inbox_events SET handed_back = 1
+    let mark = "UPDATE inbox_events INDEXED BY inbox_by_key SET handed_back = 1
         WHERE log = ?1 AND key = ?2 AND event IS NOT NULL AND handed_back = 0";
     let news = connection.prepare_cached(mark)?.execute([log.as_str(), key])?;
-    let forget =
-        "DELETE FROM inbox_events WHERE log = ?1 AND key = ?2 AND handed_back = 1 AND sequence <= ?3";
+    let forget = "DELETE FROM inbox_events INDEXED BY inbox_by_key
+        WHERE log = ?1 AND key = ?2 AND event IS NOT NULL AND handed_back = 1 AND sequence <= ?3";
     connection.prepare_cached(forget)?.execute(params![log, key, kept.get().cast_signed()])?;
-    let select = "SELECT repository, sequence FROM inbox_events
-        WHERE log = ?1 AND key = ?2 AND handed_back = 1 ORDER BY sequence LIMIT ?3";
+    let select = "SELECT repository, sequence FROM inbox_events INDEXED BY inbox_by_key
+        WHERE log = ?1 AND key = ?2 AND event IS NOT NULL AND handed_back = 1 ORDER BY sequence LIMIT ?3";
     let mut statement = connection.prepare_cached(select)?;
     let limit = i64::try_from(BACK_MAX).unwrap_or(i64::MAX);
     let rows = statement.query_map(params![log, key, limit], |row| {
@@ -169,8 +169,8 @@ fn hand_back(
 /// Whether a STOP is being answered, or the core has yet to confirm events that were handed back.
 fn is_handing_over(connection: &Connection) -> rusqlite::Result<bool> {
     let select = "SELECT 1 FROM inbox_owned AS owned WHERE stopping = 1 OR (stopping = 2 AND EXISTS
-        (SELECT 1 FROM inbox_events AS event WHERE event.log = owned.log AND event.key = owned.key
-            AND event.event IS NOT NULL AND event.handed_back = 1))";
+        (SELECT 1 FROM inbox_events AS event INDEXED BY inbox_by_key
+            WHERE event.log = owned.log AND event.key = owned.key AND event.event IS NOT NULL AND event.handed_back = 1))";
     connection.prepare_cached(select)?.exists([])
 }
 

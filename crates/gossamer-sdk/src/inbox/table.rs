@@ -46,7 +46,7 @@ const PLACELESS: &str = "
     ALTER TABLE inbox_events ADD COLUMN given_up INTEGER NOT NULL DEFAULT 0;
     UPDATE inbox_events SET handled = 0 WHERE event IS NULL;
 ";
-/// Created once the columns exist.
+/// Created once the columns exist. Statements name `inbox_by_key`, or SQLite would read all events of the log.
 const INDEXES: &str = "
     CREATE INDEX IF NOT EXISTS inbox_by_key ON inbox_events (log, key, sequence) WHERE event IS NOT NULL;
     CREATE INDEX IF NOT EXISTS inbox_handled ON inbox_events (handled) WHERE handled IS NOT NULL;

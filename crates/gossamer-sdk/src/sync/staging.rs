@@ -16,6 +16,9 @@ use crate::{
 /// Deletions that are sent concurrently.
 const DELETES_AT_ONCE: usize = 16;
 
+/// Staged tags that are deleted in one transaction, for which all other writes of the registry wait.
+const LEFT_MAX: usize = 1_000;
+
 /// The next state of one part of a repository.
 #[derive(Debug)]
 pub struct Staging {
@@ -139,16 +142,33 @@ impl Staging {
                         (Some(_), true) | (None, false) => {}
                     }
                 }
-                let deletes = gone
-                    .into_iter()
-                    .map(|gone| async move { self.registry.delete(&self.target, &gone).await.map(drop) });
-                stream::iter(deletes).buffer_unordered(DELETES_AT_ONCE).try_collect::<()>().await?;
+                self.delete(&self.target, gone).await?;
             }
         }
-        if !self.registry.digests(&self.staged, None).await?.is_empty() {
+        Ok(self.delete_staged().await?)
+    }
+
+    async fn delete_staged(&self) -> Result<(), ClientError> {
+        let (mut after, mut seen) = (None, 0);
+        loop {
+            let page = self.registry.digests(&self.staged, after.as_ref()).await?;
+            let Some((last, _)) = page.last_key_value() else { break };
+            after = Some(last.clone());
+            let gone =
+                page.values().skip(LEFT_MAX.saturating_sub(seen)).copied().map(Reference::Digest).collect();
+            seen += page.len();
+            self.delete(&self.staged, gone).await?;
+        }
+        if seen > 0 {
             self.registry.delete_repository(&self.staged).await?;
         }
         Ok(())
+    }
+
+    async fn delete(&self, part: &RepositoryName, gone: Vec<Reference>) -> Result<(), ClientError> {
+        let deletes =
+            gone.into_iter().map(|gone| async move { self.registry.delete(part, &gone).await.map(drop) });
+        stream::iter(deletes).buffer_unordered(DELETES_AT_ONCE).try_collect().await
     }
 
     fn is_kept(&self, manifest: &Digest) -> std::io::Result<bool> {

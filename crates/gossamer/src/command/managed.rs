@@ -154,7 +154,7 @@ impl Syncs<'_> {
         }
         let (error, advice) = (
             text(&status, "sync_error"),
-            "Clients still see the previous state. Sync again to continue where it stopped.",
+            "Sync again to continue where it stopped. Clients see the previous state until all is downloaded.",
         );
         if now || error.is_empty() {
             Ok(())

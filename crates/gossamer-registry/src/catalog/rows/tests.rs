@@ -10,7 +10,7 @@ use crate::catalog::sql_catalog::SqlCatalog;
 use crate::index::Index;
 
 /// Tables that are not copied, and the log, which is a single row.
-const LEFT_BEHIND: [&str; 11] = [
+const LEFT_BEHIND: [&str; 13] = [
     "binding",
     "blobs",
     "collected",
@@ -20,6 +20,8 @@ const LEFT_BEHIND: [&str; 11] = [
     "orphans",
     "removals",
     "sqlite_sequence",
+    "sqlite_stat1",
+    "sqlite_stat4",
     "upload_parts",
     "uploads",
 ];

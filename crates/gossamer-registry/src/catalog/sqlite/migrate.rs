@@ -1,7 +1,9 @@
 //! Migrates a catalog of any older version to the current one.
 
 use rusqlite::Connection;
+use tracing::warn;
 
+use super::statistics;
 use crate::Error;
 use crate::catalog::sql_catalog::fault::Fault;
 use crate::catalog::{binding, sql};
@@ -29,6 +31,10 @@ pub(in crate::catalog) fn migrate(connection: &mut Connection) -> Result<(), Err
     migrate_to(connection, KNOWN)?;
     if is_new {
         connection.execute_batch(binding::UNCLAIMED).map_err(sql::Error::from)?;
+    }
+    // Not an error, so that a core starts on a full disk.
+    if let Err(error) = statistics::ensure(connection) {
+        warn!(%error, "Cannot prepare the catalog for large repositories; deletes are slow until the next start");
     }
     Ok(())
 }

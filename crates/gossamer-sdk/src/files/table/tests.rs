@@ -1,5 +1,8 @@
 //! The list of files follows the events, in whatever order and however often they arrive.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
 use crate::{Action, Event};
 use rusqlite::Connection;
 
@@ -143,4 +146,23 @@ fn a_directory_is_paged_and_what_is_below_it_is_skipped() {
         assert_eq!(all("c/1/", limit), ["2/"]);
         assert!(all("d/", limit).is_empty());
     }
+}
+
+#[test]
+fn finding_and_deleting_a_file_takes_no_longer_among_many() {
+    let steps = |files: u32| {
+        let mut table = Table::new();
+        (0..files).for_each(|number| table.see(&put(&format!("t{number}"), &format!("f{number}"), "")));
+        let steps = Arc::new(AtomicU64::new(0));
+        let counted = Arc::clone(&steps);
+        let count = move || counted.fetch_add(1, Ordering::Relaxed) == u64::MAX;
+        table.0.progress_handler(1, Some(count)).unwrap();
+        assert!(by_name(&table.0, DOCS, "f1").unwrap().is_some());
+        assert_eq!(list(&table.0, DOCS, None, 2).unwrap().len(), 2);
+        table.see(&delete("f1", ""));
+        assert_eq!(by_name(&table.0, DOCS, "f1").unwrap(), None);
+        steps.load(Ordering::Relaxed)
+    };
+    let (few, many) = (steps(10), steps(1_000));
+    assert!(many < 2 * few, "{few} steps of SQLite among 10 files, {many} among 1000");
 }

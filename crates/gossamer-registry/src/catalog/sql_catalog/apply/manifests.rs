@@ -314,22 +314,14 @@ pub(super) fn delete_repository(
     owners::check(connection, repository, stamp)?;
     let id = repository_id(connection, repository)?.ok_or_else(unknown)?;
     let media_types = claimed_types(connection, id, repository)?;
-    let tags = connection.prepare_cached("SELECT name FROM tags WHERE repository = ?1")?;
-    for tag in tags.query_map([id], |row| parsed::<Tag>(row, "name"))? {
-        effects.insert(Key::tag(repository, &tag?), None);
-    }
-    let manifests = connection.prepare_cached("SELECT digest FROM manifests WHERE repository = ?1")?;
-    for digest in manifests.query_map([id], |row| parsed::<Digest>(row, "digest"))? {
-        effects.insert(Key::manifest(repository, &digest?), None);
-    }
-    let links = connection.prepare_cached("SELECT digest FROM blob_links WHERE repository = ?1")?;
-    for digest in links.query_map([id], |row| parsed::<Digest>(row, "digest"))? {
-        effects.insert(Key::blob(repository, &digest?), None);
-    }
+    effects.insert(Key::all(repository), None);
     let sql = "UPDATE blobs SET touched = ?2
         WHERE digest IN (SELECT digest FROM blob_links WHERE repository = ?1)";
     connection.prepare_cached(sql)?.execute(params![id, microseconds(stamp.at)])?;
-    // Foreign keys also delete all its contents.
+    // Foreign keys would delete these, too, but manifest by manifest, which takes twice as long.
+    for table in ["tags", "manifest_references"] {
+        connection.prepare_cached(&format!("DELETE FROM {table} WHERE repository = ?1"))?.execute([id])?;
+    }
     connection.prepare_cached("DELETE FROM repositories WHERE id = ?1")?.execute([id])?;
     let (action, digest, bytes) = (Action::RepositoryDelete, &Digest::sha256(&[]), 0);
     let mut applied = Applied::default();

@@ -105,8 +105,8 @@ fn reconstruct(
             CASE WHEN m.sequence = ?2 THEN 'manifest-put' ELSE 'tag-put' END AS action
         FROM repositories r
         LEFT JOIN tags t ON t.repository = r.id AND t.sequence = ?2
-        JOIN manifests m ON m.repository = r.id AND
-            CASE WHEN t.digest IS NULL THEN m.sequence = ?2 ELSE m.digest = t.digest END
+        JOIN manifests m ON m.repository = r.id AND m.digest = coalesce(t.digest,
+            (SELECT u.digest FROM manifests u WHERE u.repository = r.id AND u.sequence = ?2 LIMIT 1))
         JOIN contents c ON c.digest = m.digest
         WHERE r.name = ?1 LIMIT 1";
     let found = connection

@@ -1,12 +1,14 @@
 //! Tests of single batches, without the thread.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
-use gossamer_events::Sequence;
+use gossamer_events::{Found, Sequence};
 use tokio::sync::{oneshot, watch};
 
 use super::{Continuity, Job, Totals, Writer};
 use crate::Error;
+use crate::catalog::sql_catalog::read;
 use crate::catalog::sqlite::{connect, migrate::migrate};
 use crate::catalog::{Applied, Change};
 use crate::index::Index;
@@ -15,8 +17,16 @@ use crate::testing::{name, new_manifest, stamp};
 type Answer = oneshot::Receiver<Result<Applied, Error>>;
 
 fn writer(directory: &tempfile::TempDir) -> (Writer, watch::Receiver<Sequence>) {
+    writer_with(directory, |_| {})
+}
+
+fn writer_with(
+    directory: &tempfile::TempDir,
+    prepare: impl FnOnce(&mut rusqlite::Connection),
+) -> (Writer, watch::Receiver<Sequence>) {
     let mut connection = connect(&directory.path().join("catalog.db")).unwrap();
     migrate(&mut connection.connection).unwrap();
+    prepare(&mut connection.connection);
     let (head, seen) = watch::channel(Sequence::ZERO);
     let index = Arc::new(Index::new(1 << 20));
     let (connection, quotas) = (Box::new(connection), Vec::new());
@@ -111,4 +121,40 @@ fn a_read_only_database_is_reported() {
     for answer in answers {
         assert!(matches!(answer.blocking_recv().unwrap(), Err(Error::ReadOnly)));
     }
+}
+
+/// The steps of SQLite to rebuild a trimmed event, to delete a manifest, and per manifest to delete the repository.
+fn steps_among(manifests: u32) -> [u64; 3] {
+    let (directory, steps) = (tempfile::tempdir().unwrap(), Arc::new(AtomicU64::new(0)));
+    // As a release has left it, or an operator's ANALYZE of a small registry.
+    writer(&directory).0.connection.execute("DELETE FROM sqlite_stat1").unwrap();
+    let counted = Arc::clone(&steps);
+    let count = move || counted.fetch_add(1, Ordering::Relaxed) == u64::MAX;
+    let (mut writer, _head) =
+        writer_with(&directory, |connection| connection.progress_handler(1, Some(count)).unwrap());
+    let manifest = |number| new_manifest("a", &format!("v{number}"), number, true);
+    writer.commit(jobs((1..=manifests).map(|number| Change::PutManifest(Box::new(manifest(number))))).0);
+    writer.connection.execute("DELETE FROM events").unwrap();
+
+    steps.store(0, Ordering::Relaxed);
+    for sequence in 1..=10 {
+        let found = read::one(&*writer.connection, &name("a"), Sequence::new(sequence)).unwrap();
+        assert!(matches!(found, Found::Whole(_)));
+    }
+    let rebuilding = steps.swap(0, Ordering::Relaxed);
+    let [one, all] = [
+        Change::DeleteManifest { repository: name("a"), digest: manifest(1).manifest.digest, stamp: stamp() },
+        Change::DeleteRepository { repository: name("a"), stamp: stamp() },
+    ]
+    .map(|change| {
+        writer.transact(&[change]).unwrap().remove(0).unwrap();
+        steps.swap(0, Ordering::Relaxed)
+    });
+    [rebuilding, one, all / u64::from(manifests)]
+}
+
+#[test]
+fn the_work_for_one_manifest_does_not_grow_with_its_repository() {
+    let (few, many) = (steps_among(10), steps_among(1_000));
+    assert!(few.iter().zip(many).all(|(few, many)| many < 2 * few), "{few:?} among 10, {many:?} among 1000");
 }
