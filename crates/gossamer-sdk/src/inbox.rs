@@ -31,7 +31,6 @@ mod table;
 pub(crate) use lanes::{Failures, Handler, Lanes, Report};
 pub use owned::Tenure;
 use recovery::Handshakes;
-pub(crate) use report::InboxCalls;
 
 #[cfg(test)]
 mod tests;

@@ -2,6 +2,7 @@
 
 pub mod beskar;
 mod body_reader;
+mod calls;
 mod checksum;
 mod client;
 mod conditions;
@@ -75,7 +76,7 @@ pub use gossamer_oci::{
     Descriptor, Digest, InvalidManifest, InvalidMediaType, Manifest, MediaType, Reference, RepositoryName,
     Tag,
 };
-pub use gossamer_wire::{NodeId, Policy, feed};
+pub use gossamer_wire::{Finding, NodeId, Policy, feed};
 pub use {axum, rusqlite};
 
 /// Compiles the examples of the manual.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use axum::Router;
 use gossamer_events::delivery::FailurePolicy;
 use gossamer_events::{Event, LogId};
-use gossamer_wire::Policy;
+use gossamer_wire::{Finding, Policy};
 use rusqlite::Connection;
 
 use crate::{Context, routing};
@@ -87,6 +87,12 @@ pub trait Plugin: Send + Sync + Sized + 'static {
         let _ = event;
         async { Ok(Effect::none()) }
     }
+
+    /// What the operator should know about this instance, such as a setting that is unsafe. `gossamer doctor` shows
+    /// these as warnings. Called on a thread that may block, for example to read a file; cores wait three seconds.
+    fn findings(&self) -> Vec<Finding> {
+        Vec::new()
+    }
 }
 
 /// Answers a plugin's requests and handles its events. Every [`Plugin`] implements this; other types are passed to
@@ -111,6 +117,11 @@ pub trait Handlers: Send + Sync + Sized + 'static {
     fn on_stop(&self, key: &str) -> impl Future<Output = ()> + Send {
         let _ = key;
         async {}
+    }
+
+    /// See [`Plugin::findings`].
+    fn findings(&self) -> Vec<Finding> {
+        Vec::new()
     }
 }
 
@@ -154,6 +165,10 @@ impl<P: Plugin> Handlers for P {
 
     fn on_stop(&self, key: &str) -> impl Future<Output = ()> + Send {
         Plugin::on_stop(self, key)
+    }
+
+    fn findings(&self) -> Vec<Finding> {
+        Plugin::findings(self)
     }
 }
 

@@ -24,9 +24,10 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::{info, warn};
 
+use crate::calls::Calls;
 use crate::context::Background;
 use crate::declaration::{Declaration, InvalidDeclaration};
-use crate::inbox::{Failures, Handler, InboxCalls, Lanes, Report};
+use crate::inbox::{Failures, Handler, Lanes, Report};
 use crate::listener::Listener;
 use crate::plugin::{Handlers, PluginError};
 use crate::request_counter::RequestCounter;
@@ -182,7 +183,7 @@ where
     // 1. A directory, a certificate, an address, and a place in the cluster as a member that does not serve yet.
     let Declaration { name, version, .. } = declaration;
     let data = options.data.clone().unwrap_or_else(|| format!("gossamer-{name}").into());
-    let (role, calls) = (Role::Plugin(name.clone()), InboxCalls::default());
+    let (role, calls) = (Role::Plugin(name.clone()), Calls::default());
     let member =
         Arc::new(Member::join(&data, options, (role.clone(), Some(version.clone())), calls.clone()).await?);
     if member.identity.id().role != role {
@@ -201,7 +202,7 @@ where
 async fn serve<H, F>(
     member: Arc<Member>,
     (declaration, options): (&Declaration, &Options),
-    calls: InboxCalls,
+    calls: Calls,
     make: impl FnOnce(Context) -> F + Send,
 ) -> Result<Running, RunError>
 where
@@ -215,7 +216,7 @@ where
     let listener = listen(&member, options.listen).await?;
     let database = Database::open(&member.home.database())?;
     let (inbox, arrivals) = Inbox::open(database.clone()).await?;
-    let inbox = calls.0.get_or_init(|| inbox.ephemeral(member.deployment.is_ephemeral)).clone();
+    let inbox = calls.inbox.get_or_init(|| inbox.ephemeral(member.deployment.is_ephemeral)).clone();
     // 3. The plugin itself.
     let registry =
         RegistryClient::of_mesh(cluster.clone(), &identity, TaskTracker::new()).recording(database.seen());
@@ -231,6 +232,7 @@ where
     };
     let own = context.background.clone();
     let plugin = Arc::new(make(context).await.map_err(RunError::Plugin)?);
+    calls.report_findings_of(&plugin);
     // 4. Work: events, old and new, and requests.
     let failures = failures(declaration.failures, &registry);
     let lanes = Lanes::new(inbox.clone(), arrivals, handler(Arc::clone(&plugin)), failures);

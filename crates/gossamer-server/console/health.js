@@ -26,16 +26,17 @@ export async function certificates() {
 }
 
 export async function doctor() {
-  /** @param {Json} finding */
-  const finding = ({ cause, confidence, nodes, evidence, advice }) =>
-    card("bad", h("h2", {}, `${cause} (${confidence} %)`), nodes.map((/** @type {string} */ node) => [short(node), " "]),
+  /** @param {"bad" | "warn"} tone */
+  const finding = (tone) => (/** @type {Json} */ { cause, confidence, nodes, evidence, advice }) =>
+    card(tone, h("h2", {}, tone === "bad" ? `${cause} (${confidence} %)` : `${cause} (warning)`), nodes.map((/** @type {string} */ node) => [short(node), " "]),
       h("ul", {}, evidence.map((/** @type {string} */ line) => h("li", {}, line))), h("strong", {}, advice));
   // Nodes that are gone are waited for, so the page does not.
   const said = h("div", { "aria-live": "polite" }, empty("Asking all nodes …"));
   get("doctor").then(
-    ({ findings, heard, unheard }) => said.replaceChildren(
+    ({ findings, warnings = [], heard, unheard }) => said.replaceChildren(
       h("p", { class: "faint" }, `Asked ${heard} nodes.`, unheard.length > 0 && ` No answer from ${unheard.join(", ")}.`),
-      ...(findings.length > 0 ? findings.map(finding) : [card("good", "No problems found.")])),
+      ...(findings.length > 0 ? findings.map(finding("bad")) : [card("good", "No problems found.")]),
+      ...warnings.map(finding("warn"))),
     (error) => said.replaceChildren(card("bad", error.message)),
   );
   return [h("h1", {}, "Doctor"), said];

@@ -306,3 +306,10 @@ fn what_deployments_need_keeps_its_bytes() {
     let stuck = StuckEvent { repository, sequence, attempts: 3, seconds: 11, reason: "locked".into() };
     check!(InboxReport { pending: 2, stuck: vec![stuck] });
 }
+
+#[test]
+fn what_members_tell_the_doctor_keeps_its_bytes() {
+    GOLDEN.bytes("methods.findings", method::FINDINGS);
+    let finding = crate::Finding::new("login-unbound", vec!["a.example".into()], "Bind it.");
+    check!(Findings { findings: vec![finding] });
+}

@@ -50,5 +50,8 @@ pub const DESCRIBE: &str = "describe";
 /// An empty request to [`crate::InboxReport`], from cores to plugins.
 pub const INBOX: &str = "inbox";
 
+/// An empty request to [`crate::Findings`], from cores to plugins and agents.
+pub const FINDINGS: &str = "findings";
+
 /// [`crate::AdminRequest`] to [`crate::AdminResponse`], between cores.
 pub const ADMIN: &str = "admin";

@@ -295,6 +295,7 @@ proptest! {
         drop(Trust::decode(&bytes));
         drop(Routes::decode(&bytes));
         drop(Processes::decode(&bytes));
+        drop(crate::Findings::decode(&bytes));
         drop(contents::decode(&bytes));
         drop(contents::decode_digests(&bytes));
         drop(event::decode(&bytes));

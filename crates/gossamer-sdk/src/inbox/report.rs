@@ -1,17 +1,13 @@
 //! What the inbox tells cores and supervisors: what waits, what is stuck, and whether an event may be acknowledged.
 
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, MutexGuard, OnceLock, PoisonError};
+use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 
-use bytes::Bytes;
-use gossamer_cluster::{Refusal, RefusalKind};
 use gossamer_events::Position;
-use gossamer_identity::Peer;
-use gossamer_node::member::Answers;
 use gossamer_node::readiness::Check;
 use gossamer_oci::RepositoryName;
-use gossamer_wire::{InboxReport, Role, method};
+use gossamer_wire::InboxReport;
 use tokio::time::Instant;
 
 use super::attempts::Attempts;
@@ -20,10 +16,6 @@ use super::{Inbox, WaitError};
 /// How long a delivery waits for its handler if the disk does not last. Other repositories may be in the same batch.
 const HANDLED_WITHIN: Duration = Duration::from_secs(5);
 const LOOK_EVERY: Duration = Duration::from_millis(100);
-
-/// Answers cores that ask about the inbox, once it is open.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct InboxCalls(pub(crate) Arc<OnceLock<Inbox>>);
 
 impl Inbox {
     /// The same inbox. On a disk that may end with the process, it acknowledges an event only once that is handled.
@@ -62,22 +54,12 @@ impl Inbox {
         }
     }
 
-    fn report(&self) -> InboxReport {
+    pub(crate) fn report(&self) -> InboxReport {
         let stuck = self.attempts().stuck(Instant::now().into_std());
         InboxReport { pending: self.pending.load(Ordering::Relaxed), stuck }
     }
 
     pub(super) fn attempts(&self) -> MutexGuard<'_, Attempts> {
         self.attempts.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-impl Answers for InboxCalls {
-    async fn answer(&self, peer: Peer, method: &str, _request: Bytes) -> Result<Bytes, Refusal> {
-        match (method, peer.id.role) {
-            (method::INBOX, Role::Core) => Ok(self.0.get().map(Inbox::report).unwrap_or_default().encode()),
-            (method::INBOX, _) => Err(Refusal::new(RefusalKind::Forbidden, "only cores may ask this")),
-            _ => Err(Refusal::new(RefusalKind::UnknownMethod, method)),
-        }
     }
 }

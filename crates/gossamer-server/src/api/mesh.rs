@@ -211,6 +211,8 @@ answers! {
 
     struct Diagnosis {
         findings: Vec<Finding>,
+        /// What works, but should be changed. These do not make `gossamer doctor` fail.
+        warnings: Vec<Finding>,
         /// How many nodes have answered.
         heard: usize,
         unheard: Vec<String>,

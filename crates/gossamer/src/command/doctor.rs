@@ -6,7 +6,8 @@ use crate::api::Api;
 use crate::cli::Output;
 use crate::exit::{Class, Failure};
 
-/// Succeeds if there are no findings; otherwise fails with an exit code of its own.
+/// Succeeds if there are no findings; otherwise fails with an exit code of its own. Warnings are about meshes that
+/// work, so they must not fail the scripts that check those.
 pub(super) async fn run(api: &Api, output: Output) -> anyhow::Result<()> {
     let answer = api.read("/api/v1/doctor").await?;
     answer.print(output, |diagnosis| print!("{}", describe(diagnosis)))?;
@@ -17,7 +18,7 @@ pub(super) async fn run(api: &Api, output: Output) -> anyhow::Result<()> {
     }
 }
 
-fn describe(Diagnosis { findings, heard, unheard, .. }: &Diagnosis) -> String {
+fn describe(Diagnosis { findings, warnings, heard, unheard, .. }: &Diagnosis) -> String {
     let mut page = format!("Asked {heard} nodes.\n");
     if !unheard.is_empty() {
         page.push_str(&format!("No answer from {}.\n", unheard.join(", ")));
@@ -25,12 +26,15 @@ fn describe(Diagnosis { findings, heard, unheard, .. }: &Diagnosis) -> String {
     if findings.is_empty() {
         page.push_str("No problems found.\n");
     }
-    for Finding { cause, confidence, nodes, evidence, advice, .. } in findings {
-        page.push_str(&format!("\n{cause} ({confidence} %): {}\n", nodes.join(", ")));
-        page.extend(evidence.iter().map(|evidence| format!("  - {evidence}\n")));
-        page.push_str(&format!("  {advice}\n"));
-    }
+    page.extend(findings.iter().map(|finding| paragraph(finding, &format!("{} %", finding.confidence))));
+    page.extend(warnings.iter().map(|warning| paragraph(warning, "warning")));
     page
+}
+
+fn paragraph(Finding { cause, nodes, evidence, advice, .. }: &Finding, weight: &str) -> String {
+    let mut paragraph = format!("\n{cause} ({weight}): {}\n", nodes.join(", "));
+    paragraph.extend(evidence.iter().map(|evidence| format!("  - {evidence}\n")));
+    paragraph + &format!("  {advice}\n")
 }
 
 #[cfg(test)]
@@ -50,6 +54,8 @@ mod tests {
             page,
             "Asked 2 nodes.\nNo answer from 03.\n\nmtu (95 %): 01, 02\n  - short\n  Raise it.\n"
         );
+        let warned = describe(&json!({ "heard": 1, "warnings": [finding] }));
+        assert!(warned.contains("No problems found.\n\nmtu (warning): 01, 02\n"), "{warned}");
         let well = describe(&json!({ "heard": 1, "unheard": [], "findings": [] }));
         assert!(well.ends_with("No problems found.\n"), "{well}");
     }

@@ -1,5 +1,6 @@
 //! `GET /api/v1/doctor`: the likely causes of problems, with all the data that they are derived from.
 
+mod members;
 mod plugins;
 
 use std::sync::Arc;
@@ -23,8 +24,12 @@ pub(super) async fn examine(State(admin): State<Arc<Admin>>) -> Result<Json<api:
     let examiner = admin.examiner_slot.examiner().ok_or_else(|| {
         Problem::new(StatusCode::SERVICE_UNAVAILABLE, "this core has not joined the cluster yet")
     })?;
-    let (observations, mut findings, of_plugins) =
-        tokio::join!(consult(&admin.cluster, examiner), storage(&admin), plugins::findings(&admin));
+    let (observations, mut findings, of_plugins, warnings) = tokio::join!(
+        consult(&admin.cluster, examiner),
+        storage(&admin),
+        plugins::findings(&admin),
+        members::warnings(&admin.cluster)
+    );
     findings.extend(of_plugins.into_iter().chain(authorities(&admin)));
     findings.extend(admin.events.sinks.outages().into_iter().map(|(sink, reason)| {
         let advice = "Check that the receiver runs, and its address and credentials. Events wait meanwhile.";
@@ -40,7 +45,7 @@ pub(super) async fn examine(State(admin): State<Arc<Admin>>) -> Result<Json<api:
     }));
     findings.extend(diagnose(&observations).iter().map(mirror));
     let (heard, unheard) = (observations.reports.len(), texts(&observations.unheard));
-    Ok(Json(api::Diagnosis { findings, heard, unheard, observations: mirror(&observations) }))
+    Ok(Json(api::Diagnosis { findings, warnings, heard, unheard, observations: mirror(&observations) }))
 }
 
 /// The authorities that end soon. A healthy intermediate is renewed 45 days before its end.

@@ -1,0 +1,51 @@
+//! The calls that a plugin answers, all of them to cores: about its inbox, and for `gossamer doctor`.
+
+use std::sync::{Arc, OnceLock};
+
+use bytes::Bytes;
+use gossamer_cluster::{Refusal, RefusalKind};
+use gossamer_identity::Peer;
+use gossamer_node::member::Answers;
+use gossamer_wire::{Finding, Findings, Role, method};
+
+use crate::{Handlers, Inbox};
+
+type Examine = Arc<dyn Fn() -> Vec<Finding> + Send + Sync>;
+
+/// A process is a member before its inbox is open and its plugin has started, and has nothing to report until then.
+#[derive(Clone, Default)]
+pub(crate) struct Calls {
+    pub(crate) inbox: Arc<OnceLock<Inbox>>,
+    examine: Arc<OnceLock<Examine>>,
+}
+
+impl Calls {
+    /// From now on, cores get the findings of this plugin.
+    pub(crate) fn report_findings_of<H: Handlers>(&self, plugin: &Arc<H>) {
+        // The plugin holds the cluster, which holds this: a strong reference would keep both for ever.
+        let plugin = Arc::downgrade(plugin);
+        let examine = move || plugin.upgrade().map(|plugin| plugin.findings()).unwrap_or_default();
+        self.examine.get_or_init(|| Arc::new(examine));
+    }
+
+    async fn findings(&self) -> Result<Findings, Refusal> {
+        let Some(examine) = self.examine.get().cloned() else { return Ok(Findings::default()) };
+        let found = tokio::task::spawn_blocking(move || examine()).await;
+        found.map(Findings::new).map_err(|error| Refusal::new(RefusalKind::Unavailable, error.to_string()))
+    }
+}
+
+impl Answers for Calls {
+    async fn answer(&self, peer: Peer, method: &str, _request: Bytes) -> Result<Bytes, Refusal> {
+        match (method, peer.id.role) {
+            (method::INBOX, Role::Core) => {
+                Ok(self.inbox.get().map(Inbox::report).unwrap_or_default().encode())
+            }
+            (method::FINDINGS, Role::Core) => Ok(self.findings().await?.encode()),
+            (method::INBOX | method::FINDINGS, _) => {
+                Err(Refusal::new(RefusalKind::Forbidden, "only cores may ask this"))
+            }
+            _ => Err(Refusal::new(RefusalKind::UnknownMethod, method)),
+        }
+    }
+}
