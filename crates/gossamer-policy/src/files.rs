@@ -56,7 +56,8 @@ pub fn rego_files(directory: &Path) -> Result<Vec<PathBuf>, ReadError> {
             if entry.file_name().as_encoded_bytes().starts_with(b".") {
                 continue;
             }
-            if path.is_dir() {
+            // What cannot be examined, such as a link to a volume that is not mounted, may hold rules that deny.
+            if fs::metadata(&path).map_err(unreadable(&path))?.is_dir() {
                 waiting.push((path, depth + 1));
             } else if path.extension().is_some_and(|extension| extension == "rego") {
                 files.push(path);

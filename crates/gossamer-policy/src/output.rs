@@ -12,7 +12,7 @@ const TEXT_BYTES_MAX: usize = 4096;
 /// The status of a denial that does not specify one: 403.
 const DENIED: u16 = 403;
 
-/// The output object, read key by key. A key that is missing or has the wrong type is empty.
+/// The output object, read key by key. A key that is missing or has the wrong type is empty, except `action`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Output {
     repository: String,
@@ -30,7 +30,7 @@ pub(crate) struct Output {
 // === impl Output ===
 
 impl Output {
-    /// Reads the value of the output rule. Fails if it is not an object, or if a text is too long.
+    /// Reads the value of the output rule. Fails if it is not an object, if a text is too long, or if `action` is no text.
     pub(crate) fn read(value: &Value) -> Result<Self, EvalError> {
         if *value == Value::Undefined {
             return Err(EvalError::Output("there is no output".to_owned()));
@@ -59,6 +59,10 @@ impl Output {
         let text = match key {
             "repository" => &mut self.repository,
             "redirect_url" => &mut self.redirect_url,
+            // If such an action counted as missing, `found` would forward a request that it was meant to deny.
+            "action" if !matches!(value, Value::String(_) | Value::Null) => {
+                return Err(EvalError::Output("action is not a string".to_owned()));
+            }
             "action" => &mut self.action,
             "digest" => &mut self.digest,
             "media_type" => &mut self.media_type,

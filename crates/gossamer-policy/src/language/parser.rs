@@ -1,14 +1,18 @@
 //! Parses modules with OPA's grammar: packages, imports and rules here, bodies and terms in the files below.
 
+mod boundaries;
 mod cursor;
 mod statements;
 mod terms;
+mod version;
 
+use boundaries::{Ending, Layout};
 use cursor::Cursor;
+use version::SignOfV1;
 
-use super::ast::{Body, Branch, DATA, Function, INPUT, Import, Kind, Module, Origin, Rule, Term};
-use super::files;
+use super::ast::{Body, Branch, DATA, Function, INPUT, Import, Kind, Module, Origin, Rule, Term, builtin};
 use crate::Refused;
+use crate::engine::functions;
 
 /// Maximum nesting of rules, bodies and terms. Every later pass recurses along it.
 const NESTING_MAX: usize = 32;
@@ -34,6 +38,8 @@ struct Error {
     /// Bytes after the error. Of two readings that fail, the one that got further is reported.
     left: usize,
     message: String,
+    /// What stands at the error, if it may show that the module is not Rego v0.
+    sign: Option<SignOfV1>,
 }
 
 type Parsed<T> = Result<T, Error>;
@@ -46,33 +52,31 @@ struct Parser<'a> {
     /// Whether `not` covers nested terms. Only an import that asks for it counts. OPA 1.17 gave that meaning to
     /// `import future.keywords` too, which opens access policies that were written before.
     not_covers_terms: bool,
+    layout: Layout<'a>,
+    /// What the latest rule ends with, as far as it is read.
+    ending: Ending,
     nesting: usize,
     operators: usize,
     attempts_left: usize,
 }
 
-/// Parses a text of one or more modules, each as Rego v1, else as v0.
+/// Parses a text of one or more modules, each in its own version.
 pub(super) fn parse(text: &str) -> Result<Vec<Module>, Refused> {
-    let (mut at, mut modules) = (Cursor::new(text), Vec::new());
+    let mut modules = Vec::new();
     let attempts_left = (text.len() + 1000).saturating_mul(ATTEMPTS_PER_BYTE);
     let mut parser = Parser {
-        at,
+        at: Cursor::new(text),
         is_v1: true,
         keywords: Vec::new(),
         not_covers_terms: false,
+        layout: Layout::default(),
+        ending: Ending::Head,
         nesting: 0,
         operators: 0,
         attempts_left,
     };
     while modules.is_empty() || !parser.is_at_end() {
-        modules.push(parser.module(at, true).or_else(|as_v1| {
-            parser.module(at, false).map_err(|as_v0| {
-                let [as_v1, as_v0] = [as_v1, as_v0]
-                    .map(|error| format!("{}: {}", files::place(text, error.line), error.message));
-                Refused::Syntax(format!("as Rego v1: {as_v1}; as Rego v0: {as_v0}"))
-            })
-        })?);
-        at = parser.at;
+        modules.push(parser.module_in_its_version(text)?);
     }
     Ok(modules)
 }
@@ -149,20 +153,29 @@ impl<'a> Parser<'a> {
     fn module(&mut self, at: Cursor<'a>, is_v1: bool) -> Parsed<Module> {
         (self.at, self.is_v1, self.not_covers_terms) = (at, is_v1, false);
         self.keywords = if is_v1 { OF_V1.to_vec() } else { Vec::new() };
+        self.layout = Layout::default();
         let line = self.at.line();
         if !self.keyword("package") {
             return Err(self.at.expected("`package`"));
         }
         let (package, mut imports, mut rules) = (self.path()?, Vec::new(), Vec::new());
+        let mut follows_semicolon = false;
         while !self.is_at_end() && !self.is_at_keyword("package") {
             self.operators = 0;
             if self.keyword("import") {
                 imports.extend(self.import()?);
             } else {
-                rules.extend(self.nested(Self::rules)?);
+                let start = self.at;
+                self.layout.check_start(start, follows_semicolon)?;
+                let read = self.nested(Self::rules)?;
+                if let Some(rule) = read.first() {
+                    self.layout.note_rule(start, follows_semicolon, rule, self.ending);
+                }
+                rules.extend(read);
             }
-            self.at.eat(";");
+            follows_semicolon = self.at.eat(";");
         }
+        self.layout.check()?;
         Ok(Module { package, line, is_v1: self.is_v1, imports, rules })
     }
 
@@ -188,8 +201,10 @@ impl<'a> Parser<'a> {
                 self.keywords
                     .extend(future().filter(|known| known == word || (*word == "every" && *known == "in")));
             }
+            (["rego", "v1" | "v2"], None) if !self.is_v1 => {
+                return Err(Error { sign: Some(SignOfV1::Import), ..start.error("the module is Rego v1") });
+            }
             (["rego", version @ ("v1" | "v2")], None) => {
-                self.is_v1 = true;
                 self.keywords.extend(future().filter(|known| *version == "v2" || OF_V1.contains(known)));
             }
             _ => return Err(start.error(format!("cannot import {}", path.join(".")))),
@@ -209,6 +224,7 @@ impl Parser<'_> {
         let value = if contains { Some(self.value()?) } else { self.assigned()? };
         let (has_if, has_value) = (self.is_at_keyword("if"), value.is_some());
         let line = self.at.line();
+        self.ending = if has_value { Ending::Value } else { Ending::Head };
         let body = if is_default { None } else { self.rule_body()? };
         let mut rule = Rule {
             path,
@@ -219,11 +235,14 @@ impl Parser<'_> {
             branches: Vec::new(),
         };
         let is_old_set = !has_value && !has_if && parameters.is_none() && rule.path.len() == 2;
-        if !has_value && body.is_none() && (is_default || (rule.path.len() == 1 && parameters.is_none())) {
-            return Err(self.at.expected("a value or a body"));
-        }
-        if self.is_v1 && !has_if && (body.is_some() || is_old_set || !has_value) {
-            return Err(start.error("a rule needs `if` before its body, and `contains` if it is a set"));
+        if !has_value && body.is_none() {
+            self.check_bare(start, &rule, parameters.as_deref())?;
+        } else if self.is_v1 && !has_if && body.is_some() {
+            return Err(start.error(if is_old_set {
+                "a rule needs `if` before its body, and `contains` if it is a set"
+            } else {
+                "a rule needs `if` before its body"
+            }));
         }
         let member = if is_old_set { rule.path.pop() } else { None };
         contains |= is_old_set;
@@ -239,12 +258,14 @@ impl Parser<'_> {
         let has_body = first.line.is_some();
         rule.branches.push(first);
         while has_body && self.is_at_keyword("else") {
+            self.check_else(&rule)?;
             rule.branches.push(self.otherwise()?);
         }
         check(&rule).map_err(|message| start.error(message))?;
         let mut rules = vec![rule.clone()];
         while has_body && rule.branches.len() == 1 && self.at.is_at("{") {
             let (line, body) = (self.at.line(), self.braced()?);
+            self.ending = Ending::Brace;
             let branches = rule.branches.iter().map(|first| Branch {
                 line: Some(line),
                 body: body.clone(),
@@ -253,6 +274,24 @@ impl Parser<'_> {
             rules.push(Rule { branches: branches.collect(), ..rule.clone() });
         }
         Ok(rules)
+    }
+
+    /// Checks a rule that has neither a value nor a body. A function of this form is true for what its parameters match.
+    fn check_bare(&self, start: Cursor<'_>, rule: &Rule, parameters: Option<&[Term]>) -> Parsed<()> {
+        let steps = rule.path.iter().map(|step| Some(step.constant()?.as_string().ok()?.as_ref()));
+        let name = steps.collect::<Option<Vec<&str>>>().unwrap_or_default().join(".");
+        let is_builtin =
+            functions::arity(&name).is_some() || [builtin::PRINT, builtin::WALK].contains(&name.as_str());
+        if rule.is_default || (rule.path.len() == 1 && parameters.is_none()) {
+            Err(self.at.expected("a value or a body"))
+        } else if parameters.is_some_and(|parameters| is_builtin || parameters.iter().any(is_argument)) {
+            Err(start
+                .error(format!("{name} is called outside a body: write `if {{ … }}` around all conditions")))
+        } else if self.is_v1 && parameters.is_none_or(<[Term]>::is_empty) {
+            Err(start.error("a rule needs a value or a body, and `contains` if it is a set"))
+        } else {
+            Ok(())
+        }
     }
 
     /// The reference, and the parameters if there are parentheses.
@@ -281,7 +320,7 @@ impl Parser<'_> {
     fn rule_body(&mut self) -> Parsed<Option<Body>> {
         let has_if = self.keyword("if");
         if !self.at.is_at("{") {
-            return has_if.then(|| self.statement().map(|statement| vec![statement])).transpose();
+            return has_if.then(|| self.unbraced()).transpose();
         }
         // After `if`, a brace may also start a statement: `{1, 2} == x`, or `{a} or b`.
         let statement = self.attempt(|parser| {
@@ -293,10 +332,29 @@ impl Parser<'_> {
                 Err(Error { left: usize::MAX, ..parser.at.expected("a body") })
             }
         });
+        self.ending = if statement.is_ok() { Ending::Statement } else { Ending::Brace };
         statement
             .map(|statement| vec![statement])
             .or_else(|error| self.braced().map_err(|other| other.or_further(error)))
             .map(Some)
+    }
+
+    fn unbraced(&mut self) -> Parsed<Body> {
+        self.ending = Ending::Statement;
+        self.statement().map(|statement| vec![statement])
+    }
+
+    /// OPA has no `else` after one without a body. It is admitted only as a fallback for a value that may be undefined.
+    fn check_else(&self, rule: &Rule) -> Parsed<()> {
+        let value = rule.branches.last().and_then(|branch| branch.head.first());
+        // `else := a in { b }` is one letter away from `else := a if { b }`.
+        let is_membership = matches!(value, Some(Term::Call(call)) if call.function.is(builtin::MEMBER));
+        let is_final = is_membership || value.and_then(Term::constant).is_some();
+        let has_value = self.at.word().is_some_and(|(_, after)| after.is_at(":=") || after.is_at("="));
+        if self.ending == Ending::Value && (is_final || !has_value) {
+            return Err(self.at.error("the `else` before this one has no condition: give it one with `if`"));
+        }
+        Ok(())
     }
 
     fn otherwise(&mut self) -> Parsed<Branch> {
@@ -304,9 +362,15 @@ impl Parser<'_> {
         self.keyword("else");
         let value = self.assigned()?;
         let body = match (self.keyword("if"), self.at.is_at("{")) {
-            (_, true) => self.braced()?,
-            (true, false) => vec![self.statement()?],
-            (false, false) if value.is_some() => Vec::new(),
+            (_, true) => {
+                self.ending = Ending::Brace;
+                self.braced()?
+            }
+            (true, false) => self.unbraced()?,
+            (false, false) if value.is_some() => {
+                self.ending = Ending::Value;
+                Vec::new()
+            }
             (false, false) => return Err(self.at.expected("a value or a body")),
         };
         let (value, head_origin) = value.unwrap_or((Term::Constant(true.into()), start.origin(self.at)));
@@ -332,6 +396,16 @@ fn check(rule: &Rule) -> Result<(), &'static str> {
     } else {
         Ok(())
     }
+}
+
+/// Whether a term can only be the argument of a call: no parameter has a reference or a call.
+fn is_argument(term: &Term) -> bool {
+    let mut is_computed = false;
+    term.walk(&mut |part| {
+        is_computed |=
+            matches!(part, Term::Ref(..) | Term::Call(_)) || matches!(part.name(), Some(INPUT | DATA));
+    });
+    is_computed
 }
 
 /// The function of a call as it is written.

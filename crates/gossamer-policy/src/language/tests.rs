@@ -1,5 +1,7 @@
 //! Tests of the compiler that need no oracle. `tests/opa` compares its results with OPA's.
 
+mod versions;
+
 use proptest::prelude::*;
 
 use super::*;

@@ -79,6 +79,8 @@ fn what_cannot_be_used_is_an_error() {
         serde_json::json!(null),
         serde_json::json!("found"),
         serde_json::json!({"action": "dance"}),
+        serde_json::json!({"action": ["deny"], "found": true}),
+        serde_json::json!({"action": false, "found": true}),
         serde_json::json!({"action": "blob", "repository": "A", "digest": format!("sha256:{HEX}")}),
         serde_json::json!({"action": "blob", "repository": "a", "digest": "sha256:1"}),
         serde_json::json!({"found": true, "redirect_url": "/v2/a/blobs/sha256:"}),

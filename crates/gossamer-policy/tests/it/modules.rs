@@ -42,5 +42,8 @@ async fn a_directory_is_one_policy() {
     assert_eq!(read_policy(&directory.join("z.rego")).unwrap(), files[0].1);
     fs::write(directory.join("zz.rego"), "output := 1").unwrap();
     assert!(matches!(read_policy(&directory), Err(ReadError::NoPackage(name)) if name == "zz.rego"));
+    std::os::unix::fs::symlink("not-mounted", directory.join("denials")).unwrap();
+    let unread = read_policy(&directory);
+    assert!(matches!(unread, Err(ReadError::Unreadable { path, .. }) if path.ends_with("denials")));
     fs::remove_dir_all(&directory).unwrap();
 }

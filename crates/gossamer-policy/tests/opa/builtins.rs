@@ -42,7 +42,9 @@ fn is_syntax(builtin: &Value) -> bool {
 fn call(origin: String, builtin: &Value, arguments: &[String]) -> Case {
     let call = format!("{}({})", name(builtin), arguments.join(", "));
     match name(builtin) {
-        _ if builtin["deprecated"] == true => Case::policy(origin, &format!("output = x {{ x := {call} }}")),
+        _ if builtin["deprecated"] == true => {
+            Case::policy(origin, &format!("{}\noutput = x {{ x := {call} }}", crate::case::V0))
+        }
         "print" => Case::body(origin, &call),
         "walk" => Case::term(origin, &format!("{{pair | walk({}, pair)}}", arguments[0])),
         _ => Case::term(origin, &call),

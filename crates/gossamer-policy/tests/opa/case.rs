@@ -4,6 +4,7 @@
 //! - `*.bodies`: one body per line; `output` is true if it holds.
 //! - `*.policies`: a line `--- name` starts a case. Lines `data: JSON` and `access: JSON` set `data` and
 //!   `input.access`, and `in a test` lets `with` replace functions. The rest is Rego, in `package p` unless it starts with a package. Each package is a module.
+//!   OPA reads a module as Rego v1, or as with `--v0-compatible` if it has the line `# Rego v0`.
 //!
 //! In the first two, empty lines and lines that start with `#` are skipped.
 
@@ -12,6 +13,9 @@ use std::path::Path;
 
 use gossamer_policy::Input;
 use serde_json::{Value, json};
+
+/// The line that makes OPA read a module as Rego v0. To Gossamer it is a comment.
+pub(crate) const V0: &str = "# Rego v0";
 
 #[derive(Clone, Debug)]
 pub(crate) struct Case {

@@ -92,7 +92,7 @@ fn class(ours: &Answer, theirs: &Verdict) -> Class {
 }
 
 /// Gossamer admits a variable that is declared and not used, as it always has.
-fn is_only_unused(why: &str) -> bool {
+pub(crate) fn is_only_unused(why: &str) -> bool {
     let mut errors = why.split("rego_").skip(1).peekable();
     errors.peek().is_some() && errors.all(|error| error.contains("declared var") && error.contains(" unused"))
 }

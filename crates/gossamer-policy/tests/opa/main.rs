@@ -14,6 +14,8 @@ mod compare;
 #[cfg(test)]
 mod language;
 #[cfg(test)]
+mod mutations;
+#[cfg(test)]
 mod oracle;
 #[cfg(test)]
 mod random;

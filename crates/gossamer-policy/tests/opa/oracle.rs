@@ -7,7 +7,7 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 use serde_json::{Value, json};
 
 use crate::answer::Answer;
-use crate::case::Case;
+use crate::case::{Case, V0};
 
 pub(crate) struct Oracle {
     child: Child,
@@ -19,6 +19,8 @@ pub(crate) struct Verdict {
     pub(crate) answer: Answer,
     /// Whether OPA's type checker refuses the case. The answer is then the one that OPA gives without it.
     pub(crate) is_ill_typed: bool,
+    /// The names of the rules that OPA has parsed.
+    pub(crate) rules: Vec<String>,
 }
 
 /// The oracle's program, or `None` after reporting that the test is skipped.
@@ -55,8 +57,10 @@ impl Oracle {
     /// With `exhaustive`, OPA evaluates all of `data`, without its rule index and without early exit.
     pub(crate) fn ask(&mut self, case: &Case, exhaustive: bool) -> Verdict {
         let query = if exhaustive { "data".to_owned() } else { case.query() };
+        let module = |text: &String| json!({"text": text, "is_v0": text.lines().any(|line| line == V0)});
+        let modules: Vec<Value> = case.modules.iter().map(module).collect();
         let question = json!({
-            "modules": case.modules, "data": case.data, "input": case.input(), "query": query,
+            "modules": modules, "data": case.data, "input": case.input(), "query": query,
             "exhaustive": exhaustive,
         });
         self.child.stdin.as_mut().unwrap().write_all(format!("{question}\n").as_bytes()).unwrap();
@@ -72,7 +76,8 @@ impl Oracle {
             "evaluation_error" => Answer::Failed(message),
             _ => Answer::Panicked(message),
         };
-        Verdict { answer, is_ill_typed: said["ill_typed"] == true }
+        let rules = serde_json::from_value(said["rules"].take()).unwrap_or_default();
+        Verdict { answer, is_ill_typed: said["ill_typed"] == true, rules }
     }
 }
 
@@ -81,6 +86,15 @@ impl Drop for Oracle {
         drop(self.child.stdin.take());
         drop(self.child.wait());
     }
+}
+
+#[test]
+fn the_oracle_reads_a_module_in_one_version_only() {
+    let Some(mut oracle) = Oracle::start() else { return };
+    let mut ask = |text: &str| oracle.ask(&Case::policy("", text), false).answer.to_string();
+    assert!(ask("output { true }").starts_with("refused: "));
+    assert_eq!(ask(&format!("{V0}\noutput {{ true }}")), "true");
+    assert!(ask(&format!("{V0}\noutput if true")).starts_with("refused: "));
 }
 
 #[test]

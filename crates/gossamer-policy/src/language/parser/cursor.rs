@@ -2,7 +2,7 @@
 
 use regorus::Value;
 
-use super::{Error, Parsed};
+use super::{Error, OF_V1, Parsed, SignOfV1};
 use crate::language::ast::Origin;
 
 /// Maximum length of a statement's text in an explanation, in characters.
@@ -46,6 +46,12 @@ impl<'a> Cursor<'a> {
 
     pub(super) fn is_at_line_end(self) -> bool {
         self.line() > self.line
+    }
+
+    /// The width of the white space before the next token, if that is the first of its line.
+    pub(super) fn indent(self) -> Option<usize> {
+        let gap = self.rest.get(..self.rest.len() - self.skipped().rest.len())?;
+        gap.rsplit_once('\n').map(|(_, indent)| indent.len())
     }
 
     /// What follows, without skipping anything.
@@ -103,7 +109,15 @@ impl<'a> Cursor<'a> {
     }
 
     pub(super) fn error(self, message: impl Into<String>) -> Error {
-        Error { line: self.line(), left: self.skipped().rest.len(), message: message.into() }
+        let next = self.skipped();
+        let word = next.word().filter(|(word, after)| *word != "contains" || !after.rest.starts_with('('));
+        let sign = word.and_then(|(word, _)| OF_V1.into_iter().find(|keyword| *keyword == word));
+        Error {
+            line: next.line,
+            left: next.rest.len(),
+            message: message.into(),
+            sign: sign.map(SignOfV1::Keyword),
+        }
     }
 
     pub(super) fn expected(self, what: &str) -> Error {

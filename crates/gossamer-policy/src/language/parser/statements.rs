@@ -1,6 +1,6 @@
 //! Parses bodies and their statements.
 
-use super::{Parsed, Parser};
+use super::{Error, Parsed, Parser, SignOfV1};
 use crate::language::ast::{Body, Kind, Logic, Operand, Statement, Term, With, builtin};
 
 impl Parser<'_> {
@@ -13,12 +13,21 @@ impl Parser<'_> {
     pub(super) fn body(&mut self, end: &str) -> Parsed<Body> {
         let mut body = Vec::new();
         loop {
+            let start = self.at;
             body.push(self.statement()?);
             if self.at.eat(end) {
                 return Ok(body);
             }
             if !self.at.eat(";") && !self.at.is_at_line_end() {
-                return Err(self.at.expected(&format!("a new line, `;` or `{end}`")));
+                let error = self.at.expected(&format!("a new line, `;` or `{end}`"));
+                // Without its import, `every` is a whole statement, and the error is at the word after it.
+                let is_every = start.word().is_some_and(|(word, after)| {
+                    word == "every" && after.rest().len() == self.at.rest().len()
+                });
+                return Err(Error {
+                    sign: is_every.then_some(SignOfV1::Keyword("every")).or(error.sign),
+                    ..error
+                });
             }
         }
     }

@@ -90,7 +90,7 @@ impl Parser<'_> {
             if parser.at.word().is_none() {
                 return parser.at.number("-").map(Term::Constant);
             }
-            let first = Term::Var(parser.name()?);
+            let first = parser.variable()?;
             Ok(Term::operator("minus", vec![Term::Constant(0.into()), parser.postfix(first, line)?], line))
         })
     }
@@ -118,8 +118,14 @@ impl Parser<'_> {
                 let inner = self.expression()?;
                 self.at.expect(")").map(|()| inner)
             }
-            Some(_) | None => self.name().map(Term::Var),
+            Some(_) | None => self.variable(),
         }
+    }
+
+    fn variable(&mut self) -> Parsed<Term> {
+        let name = self.name()?;
+        self.layout.note_use(&name);
+        Ok(Term::Var(name))
     }
 
     fn postfix(&mut self, first: Term, line: u32) -> Parsed<Term> {
