@@ -34,7 +34,7 @@ impl SigningKeys {
     pub(crate) fn sign(&self, repository: &Repository, document: &[u8]) -> Result<Option<Signed>, SignError> {
         let path = if self.0.is_dir() {
             let path = self.0.join(format!("{}.asc", repository.path()));
-            if !path.exists() {
+            if is_absent(&path) {
                 return Ok(None);
             }
             path
@@ -47,6 +47,17 @@ impl SigningKeys {
     }
 }
 
+/// Whether there is certainly no such file. A key that cannot be reached, such as one behind a broken link or in a
+/// directory without permission, must not lead to unsigned metadata.
+fn is_absent(path: &Path) -> bool {
+    use io::ErrorKind::{InvalidFilename, NotADirectory, NotFound};
+    path.symlink_metadata()
+        .is_err_and(|error| [NotFound, NotADirectory, InvalidFilename].contains(&error.kind()))
+}
+
 fn unusable(path: &Path, error: &impl ToString) -> SignError {
     SignError::Unusable { path: path.to_owned(), reason: error.to_string() }
 }
+
+#[cfg(test)]
+mod tests;
