@@ -1,5 +1,6 @@
 //! Each format with its real clients and real upstreams, on a host of its own on which `mirror.example.org` is loopback.
 
+mod bindings;
 mod cache;
 mod import;
 mod lifecycle;

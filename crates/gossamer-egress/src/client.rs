@@ -8,8 +8,9 @@ use reqwest::redirect::{Attempt, Policy};
 use reqwest::{ClientBuilder, Method, Request, RequestBuilder, Response, StatusCode};
 use url::Url;
 
+use crate::netrc::Netrc;
 use crate::routes::check_literal;
-use crate::{Forbidden, Guard, GuardedResolver, InvalidSettings, Login, Routes, Settings, Trust};
+use crate::{Forbidden, Guard, GuardedResolver, InvalidSettings, Login, Routes, Settings, Status, Trust};
 
 /// Long enough for a server on another continent, short enough to try the next one.
 pub(crate) const CONNECT_MAX: Duration = Duration::from_secs(10);
@@ -59,6 +60,17 @@ pub enum SendError {
     Answer { host: String, reason: String },
     #[error(transparent)]
     Settings(#[from] InvalidSettings),
+    /// A registry has refused a request from which credentials were withheld.
+    #[error("{host} answered {status}")]
+    Withheld { host: String, status: Status },
+}
+
+/// What the settings have for one request.
+#[derive(Debug, Default)]
+pub(crate) struct Credentials {
+    pub(crate) login: Option<Login>,
+    /// Which login the request does not get, and why.
+    pub(crate) withheld: Option<String>,
 }
 
 // === impl Client ===
@@ -92,6 +104,16 @@ impl Client {
         Self::with(guard, Settings::from_env()?)
     }
 
+    /// The same client, whose requests also get the credentials that are bound to this repository. Without this, they
+    /// get only those that are bound to none.
+    #[must_use]
+    pub fn for_repository(&self, repository: &str) -> Self {
+        let mut client = self.clone();
+        client.routes.settings.repository = Some(repository.into());
+        client.uploads.settings.repository = Some(repository.into());
+        client
+    }
+
     /// A request for [`send`](Self::send). Sent by itself, it is guarded, but ignores the settings.
     pub fn request(&self, method: Method, url: &Url) -> Result<RequestBuilder, RequestError> {
         check_literal(&self.routes.guard, url)?;
@@ -103,6 +125,7 @@ impl Client {
     }
 
     /// Sends a request and follows its redirects, each on its own route. A host gets only its own credentials.
+    /// [`Status::of`] a refusal says if any were withheld.
     pub async fn send(&self, request: RequestBuilder) -> Result<Response, SendError> {
         let request = request.build();
         let mut request = request.map_err(|error| SendError::Connection {
@@ -117,11 +140,13 @@ impl Client {
                 request.headers_mut().remove(AUTHORIZATION);
             }
             let next = request.try_clone();
-            let login =
-                netrc.of(url.host_str().unwrap_or_default()).or(netrc.fallback().filter(|_| is_first));
             let is_downgrade = first.scheme() == "https" && url.scheme() != "https";
-            let login = login.filter(|_| !is_downgrade && !request.headers().contains_key(AUTHORIZATION));
-            let answer = self.send_once(request, login).await?;
+            let credentials = if is_downgrade || request.headers().contains_key(AUTHORIZATION) {
+                Credentials::default()
+            } else {
+                self.choose(&netrc, url.host_str().unwrap_or_default(), is_first)
+            };
+            let answer = self.send_once(request, credentials).await?;
             let Some((mut next, target)) = next.zip(target(&answer)) else { return Ok(answer) };
             let keeps_method =
                 [StatusCode::TEMPORARY_REDIRECT, StatusCode::PERMANENT_REDIRECT].contains(&answer.status());
@@ -134,10 +159,15 @@ impl Client {
         Err(SendError::answer(&first, "too many redirects"))
     }
 
-    async fn send_once(&self, mut request: Request, login: Option<&Login>) -> Result<Response, SendError> {
+    async fn send_once(&self, mut request: Request, credentials: Credentials) -> Result<Response, SendError> {
         let url = request.url().clone();
         self.routes.check(&url).await?;
-        let lost = |error| SendError::lost(&url, &error);
+        let certificate = self.routes.settings.withheld_certificate(&url);
+        // A server that wants a client certificate ends the connection rather than answer.
+        let lost = |error| match &certificate {
+            Some(withheld) => SendError::connection(&url, format!("{} ({withheld})", why_lost(&error))),
+            None => SendError::lost(&url, &error),
+        };
         let size =
             request.headers().get(CONTENT_LENGTH).and_then(|size| size.to_str().ok()?.parse::<u64>().ok());
         let size = size.filter(|_| request.body().is_some_and(|body| body.as_bytes().is_none()));
@@ -148,16 +178,35 @@ impl Client {
         }
         let routes = if size.is_some() { &self.uploads } else { &self.routes };
         let mut request = RequestBuilder::from_parts(routes.client(&url).map_err(lost)?, request);
-        if let Some(Login { user, password }) = login {
+        if let Some(Login { user, password }) = credentials.login {
             request = request.basic_auth(user, Some(password));
         }
-        request.send().await.map_err(lost)
+        let mut answer = request.send().await.map_err(lost)?;
+        Status::note(&mut answer, credentials.withheld.or(certificate));
+        Ok(answer)
     }
 
-    /// The credentials that the settings have for a host.
+    /// The credentials that the settings have for a host, and that this client may use.
     pub async fn login(&self, host: &str) -> Result<Option<Login>, SendError> {
-        let netrc = self.routes.settings.netrc().await?;
-        Ok(netrc.of(host).or(netrc.fallback()).cloned())
+        Ok(self.credentials(host).await?.login)
+    }
+
+    /// A sentence for an error message, if the settings have a login for this host that this client may not use.
+    pub async fn withheld_login(&self, host: &str) -> Result<Option<String>, SendError> {
+        Ok(self.credentials(host).await?.withheld)
+    }
+
+    pub(crate) async fn credentials(&self, host: &str) -> Result<Credentials, SendError> {
+        Ok(self.choose(&self.routes.settings.netrc().await?, host, true))
+    }
+
+    /// The only way by which a login leaves its file.
+    fn choose(&self, netrc: &Netrc, host: &str, has_default: bool) -> Credentials {
+        let settings = &self.routes.settings;
+        let choice = netrc.choose(host, settings.repository.as_deref(), has_default);
+        let withheld =
+            choice.withheld.map(|reason| settings.withholding(&format!("a login for {host}"), reason));
+        Credentials { login: choice.login.cloned(), withheld }
     }
 }
 
@@ -246,14 +295,18 @@ impl SendError {
 
     /// A failure while a request for this URL was sent, or its answer read.
     pub fn lost(url: &Url, error: &reqwest::Error) -> Self {
-        let mut reason = innermost(error);
-        if reason.contains("invalid peer certificate") {
-            reason += "; to trust its authority, use GOSSAMER_EGRESS_CERTS or SSL_CERT_FILE";
-        } else if let Some(name) = Settings::unusable_proxy() {
-            reason += &format!("; {name} is not the URL of an http or https proxy");
-        }
-        Self::connection(url, reason)
+        Self::connection(url, why_lost(error))
     }
+}
+
+fn why_lost(error: &reqwest::Error) -> String {
+    let mut reason = innermost(error);
+    if reason.contains("invalid peer certificate") {
+        reason += "; to trust its authority, use GOSSAMER_EGRESS_CERTS or SSL_CERT_FILE";
+    } else if let Some(name) = Settings::unusable_proxy() {
+        reason += &format!("; {name} is not the URL of an http or https proxy");
+    }
+    reason
 }
 
 /// The cause of an error without the URL.

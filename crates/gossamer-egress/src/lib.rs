@@ -1,12 +1,15 @@
 #![doc = include_str!("../README.md")]
 
+mod binding;
 mod client;
+mod findings;
 mod guard;
 mod netrc;
 mod registry;
 mod routes;
 mod settings;
 mod spool;
+mod status;
 mod trust;
 mod tunnel;
 
@@ -17,6 +20,7 @@ pub use registry::{MANIFEST_TYPES, RemoteRegistry, authorization};
 pub use routes::Routes;
 pub use settings::{InvalidSettings, Settings};
 pub use spool::{Follower, Spool};
+pub use status::Status;
 pub use trust::{InvalidTrust, Trust};
 
 /// Whether a URL names this machine. No proxy can reach it, and nobody can listen in on the way.

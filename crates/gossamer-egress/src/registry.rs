@@ -1,7 +1,7 @@
 //! Requests to an OCI registry, with the tokens that it asks for.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::{fmt, io};
 
 use base64::Engine as _;
@@ -13,7 +13,8 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 use url::Url;
 
-use crate::{Client, Login, SendError, patiently, read};
+use crate::client::Credentials;
+use crate::{Client, Login, SendError, Status, patiently, read};
 
 /// The value of `Accept` for every kind of manifest that a core stores.
 pub const MANIFEST_TYPES: &str = "application/vnd.oci.image.manifest.v1+json, application/vnd.oci.image.index.v1+json, \
@@ -33,9 +34,22 @@ pub struct RemoteRegistry {
     base: Url,
     /// The value of `Authorization`.
     credentials: Option<String>,
-    /// By repository.
-    tokens: Mutex<HashMap<String, String>>,
+    tokens: Arc<Mutex<HashMap<TokenKey, Issued>>>,
     is_patient: bool,
+}
+
+/// A token has the rights of the credentials that it was issued for, so local repositories share none.
+#[derive(PartialEq, Eq, Hash)]
+struct TokenKey {
+    local: Option<Arc<str>>,
+    remote: String,
+}
+
+struct Issued {
+    /// The value of `Authorization`.
+    token: String,
+    /// The token is used only while the settings give this login, so that a new binding holds at once.
+    login: Option<Login>,
 }
 
 /// The answer of a token server. Some give the token under both names.
@@ -61,7 +75,7 @@ pub fn authorization(secret: &str) -> String {
 impl RemoteRegistry {
     /// `credentials` is the value of `Authorization`. Without it, those of the client's settings count.
     pub fn new(client: Client, base: Url, credentials: Option<String>) -> Self {
-        Self { client, base, credentials, tokens: Mutex::default(), is_patient: false }
+        Self { client, base, credentials, tokens: Arc::default(), is_patient: false }
     }
 
     /// Sends every request [`patiently`].
@@ -70,25 +84,57 @@ impl RemoteRegistry {
         Self { is_patient: true, ..self }
     }
 
+    /// The same registry, asked by [`Client::for_repository`].
+    #[must_use]
+    pub fn for_repository(&self, repository: &str) -> Self {
+        Self {
+            client: self.client.for_repository(repository),
+            base: self.base.clone(),
+            credentials: self.credentials.clone(),
+            tokens: Arc::clone(&self.tokens),
+            is_patient: self.is_patient,
+        }
+    }
+
+    pub fn client(&self) -> &Client {
+        &self.client
+    }
+
     pub fn base(&self) -> &Url {
         &self.base
     }
 
-    /// Sends a request for a path or URL. If the registry asks for a token, gets one and repeats the request.
+    /// Sends a request for a path or URL. If the registry asks for a token, gets one and repeats the request. A 401 or
+    /// 403 is [`SendError::Withheld`] if there are credentials that the request was not allowed to use.
     pub async fn send(
         &self,
         method: Method,
         path: &str,
         finish: impl Fn(RequestBuilder) -> io::Result<RequestBuilder>,
     ) -> Result<Response, SendError> {
-        let send = || self.send_once(&method, path, &finish);
-        if self.is_patient { patiently(send).await } else { send().await }
+        let Credentials { login, withheld } = match self.credentials {
+            Some(_) => Credentials::default(),
+            None => self.client.credentials(self.base.host_str().unwrap_or_default()).await?,
+        };
+        let send = || self.send_once(&method, path, login.as_ref(), &finish);
+        let mut answer = if self.is_patient { patiently(send).await } else { send().await }?;
+        // A request with a token carries no note, although the token was asked for without the login.
+        if withheld.is_some() {
+            Status::note(&mut answer, withheld);
+        }
+        let status = Status::of(&answer);
+        if status.withheld().is_some() && status.code() != StatusCode::BAD_REQUEST {
+            let host = answer.url().host_str().unwrap_or_default().to_owned();
+            return Err(SendError::Withheld { host, status });
+        }
+        Ok(answer)
     }
 
     async fn send_once(
         &self,
         method: &Method,
         path: &str,
+        login: Option<&Login>,
         finish: &impl Fn(RequestBuilder) -> io::Result<RequestBuilder>,
     ) -> Result<Response, SendError> {
         let url = self.base.join(path).map_err(|error| SendError::answer(&self.base, error))?;
@@ -105,7 +151,9 @@ impl RemoteRegistry {
             }
             finish(request).map_err(|error| SendError::connection(&url, error))
         };
-        let known = self.tokens().get(repository).cloned().or_else(|| self.credentials.clone());
+        let key =
+            TokenKey { local: self.client.routes.settings.repository.clone(), remote: repository.to_owned() };
+        let known = self.token(&key, login).or_else(|| self.credentials.clone());
         let answer = self.client.send(prepare(known)?).await?;
         let is_challenge =
             answer.status() == StatusCode::UNAUTHORIZED && answer.url().origin() == self.base.origin();
@@ -113,7 +161,7 @@ impl RemoteRegistry {
         let Some(challenge) = challenges.find_map(|value| Challenge::parse(value.to_str().ok()?)) else {
             return Ok(answer);
         };
-        let issued = self.ask_for_token(&challenge).await?;
+        let issued = self.ask_for_token(&challenge, login).await?;
         if !issued.status().is_success() {
             return Ok(issued);
         }
@@ -130,7 +178,7 @@ impl RemoteRegistry {
             if tokens.len() >= TOKENS_MAX {
                 tokens.clear();
             }
-            tokens.insert(repository.to_owned(), token.clone());
+            tokens.insert(key, Issued { token: token.clone(), login: login.cloned() });
         }
         self.client.send(prepare(Some(token))?).await
     }
@@ -171,21 +219,30 @@ impl RemoteRegistry {
         Ok(Ok(items))
     }
 
-    async fn ask_for_token(&self, challenge: &Challenge) -> Result<Response, SendError> {
+    async fn ask_for_token(
+        &self,
+        challenge: &Challenge,
+        login: Option<&Login>,
+    ) -> Result<Response, SendError> {
         let mut request = self.client.request(Method::GET, &challenge.realm)?.query(&challenge.query);
         if challenge.realm.scheme() == "https" || self.base.scheme() == "http" {
             if let Some(credentials) = &self.credentials {
                 request = request.header(AUTHORIZATION, credentials);
-            } else if let Some(Login { user, password }) =
-                self.client.login(self.base.host_str().unwrap_or_default()).await?
-            {
+            } else if let Some(Login { user, password }) = login {
                 request = request.basic_auth(user, Some(password));
             }
         }
         self.client.send(request).await
     }
 
-    fn tokens(&self) -> MutexGuard<'_, HashMap<String, String>> {
+    fn token(&self, key: &TokenKey, login: Option<&Login>) -> Option<String> {
+        self.tokens()
+            .get(key)
+            .filter(|issued| issued.login.as_ref() == login)
+            .map(|issued| issued.token.clone())
+    }
+
+    fn tokens(&self) -> MutexGuard<'_, HashMap<TokenKey, Issued>> {
         self.tokens.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

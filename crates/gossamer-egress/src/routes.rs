@@ -19,8 +19,15 @@ const LOOKUP_MAX: Duration = Duration::from_secs(2);
 /// Endings of names that are never public (RFC 6761, 6762, 8375).
 const INTERNAL: [&str; 6] = ["localhost", "local", "internal", "localdomain", "arpa", "svc"];
 
-/// The directory of certificates and the proxy.
-type Route = (Option<String>, Option<String>);
+/// What requests must have in common to share connections.
+#[derive(PartialEq, Eq, Hash)]
+struct Route {
+    /// The directory of certificates.
+    certificates: Option<String>,
+    /// A connection keeps the rights of the client certificate that it was opened with.
+    presents_certificate: bool,
+    proxy: Option<String>,
+}
 
 /// HTTP clients that follow no redirects, one for each route. Cheap to clone.
 #[derive(Clone)]
@@ -63,14 +70,17 @@ impl Routes {
     /// The client for a URL that has passed [`check`](Self::check).
     pub fn client(&self, url: &Url) -> Result<reqwest::Client, reqwest::Error> {
         let (certificates, proxy) = (self.settings.certificates(url), self.settings.proxy(url));
-        let route =
-            (certificates.map(|(name, _)| name.clone()), proxy.as_ref().map(|proxy| proxy.uri().to_string()));
+        let own = self.settings.own_certificate(url);
+        let route = Route {
+            certificates: certificates.map(|(name, _)| name.clone()),
+            presents_certificate: own.is_some(),
+            proxy: proxy.as_ref().map(|proxy| proxy.uri().to_string()),
+        };
         let mut clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(client) = clients.get(&route) {
             return Ok(client.clone());
         }
         let certificates = certificates.map(|(_, certificates)| certificates);
-        let own = certificates.and_then(|certificates| certificates.own.as_ref());
         let trust = self.trust.clone().or_else(|| certificates?.trust.clone()).or_else(Trust::of_process);
         let builder = || {
             let builder = (self.builder)().redirect(redirect::Policy::none()).referer(false).no_proxy();

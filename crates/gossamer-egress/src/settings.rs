@@ -13,7 +13,8 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use url::Url;
 
-use crate::netrc::Netrc;
+use crate::binding::{self, Binding};
+use crate::netrc::{Netrc, Withheld};
 use crate::{Trust, is_loopback};
 
 const CERTS: &str = "GOSSAMER_EGRESS_CERTS";
@@ -31,6 +32,8 @@ pub struct Settings {
     hosts: Arc<BTreeMap<String, Certificates>>,
     netrc: Option<PathBuf>,
     is_loopback_direct: bool,
+    /// For whom requests are made. Without one, they get no bound credentials.
+    pub(crate) repository: Option<Arc<str>>,
 }
 
 /// What is in the directory of one host.
@@ -38,7 +41,9 @@ pub struct Settings {
 pub(crate) struct Certificates {
     pub(crate) trust: Option<Trust>,
     /// The client's certificate.
-    pub(crate) own: Option<Arc<SingleCertAndKey>>,
+    own: Option<Arc<SingleCertAndKey>>,
+    /// Who may present it. Without a binding, everyone may.
+    binding: Option<Binding>,
 }
 
 /// A variable of the environment cannot be used.
@@ -126,6 +131,37 @@ impl Settings {
         self.hosts.get_key_value(&with_port).or_else(|| self.hosts.get_key_value(host))
     }
 
+    /// The client certificate for this URL, if the repository may present it.
+    pub(crate) fn own_certificate(&self, url: &Url) -> Option<&Arc<SingleCertAndKey>> {
+        let (_, Certificates { own, binding, .. }) = self.certificates(url)?;
+        own.as_ref()
+            .filter(|_| binding.as_ref().is_none_or(|binding| binding.covers(self.repository.as_deref())))
+    }
+
+    /// Says so if there is a client certificate for this URL that the repository may not present.
+    pub(crate) fn withheld_certificate(&self, url: &Url) -> Option<String> {
+        let (host, certificates) = self.certificates(url).filter(|_| url.scheme() == "https")?;
+        let is_withheld = certificates.own.is_some() && self.own_certificate(url).is_none();
+        is_withheld.then(|| self.withholding(&format!("the client certificate for {host}"), Withheld::Bound))
+    }
+
+    /// The sentence for an error message.
+    pub(crate) fn withholding(&self, what: &str, reason: Withheld) -> String {
+        let user = self.repository.as_deref().unwrap_or("a request that is for no repository");
+        format!("{what} was withheld from {user}, because {reason}")
+    }
+
+    /// The hosts whose client certificate every repository may present.
+    pub(crate) fn unbound_certificates(&self) -> impl Iterator<Item = &String> {
+        let is_unbound =
+            |certificates: &Certificates| certificates.own.is_some() && certificates.binding.is_none();
+        self.hosts.iter().filter(move |(_, certificates)| is_unbound(certificates)).map(|(host, _)| host)
+    }
+
+    pub(crate) fn netrc_path(&self) -> Option<&Path> {
+        self.netrc.as_deref()
+    }
+
     /// Read each time, so that a new password needs no restart.
     pub(crate) async fn netrc(&self) -> Result<Netrc, InvalidSettings> {
         let Some(path) = &self.netrc else { return Ok(Netrc::default()) };
@@ -165,27 +201,36 @@ impl fmt::Debug for Settings {
 // === impl Certificates ===
 
 impl Certificates {
-    /// The layout of Docker's `certs.d`.
+    /// The layout of Docker's `certs.d`, and the file `repositories` with a pattern on each line.
     fn read(directory: &Path) -> Result<Self, Cause> {
         if !directory.is_dir() {
             return Err("it has a directory for each host, with ca.crt, or client.cert and client.key".into());
         }
         let (mut authorities, mut chain, mut key) = (String::new(), String::new(), String::new());
-        for (name, path) in entries(directory)? {
+        let mut files = entries(directory)?;
+        let patterns = files.remove(binding::KEYWORD).map(gossamer_disk::text::read).transpose()?;
+        for (name, path) in files {
             let text = match name.rsplit_once('.') {
                 Some((_, "crt")) => &mut authorities,
                 Some((_, "cert")) if chain.is_empty() => &mut chain,
                 Some((_, "key")) if key.is_empty() => &mut key,
                 _ => {
                     return Err(format!(
-                        "expected any number of *.crt, one *.cert and one *.key, not {name}"
+                        "expected any number of *.crt, one *.cert, one *.key and one `repositories`, not {name}"
                     )
                     .into());
                 }
             };
             *text += &(gossamer_disk::text::read(path)? + "\n");
         }
-        Self::parse(&authorities, &chain, &key)
+        if patterns.is_some() && chain.is_empty() {
+            return Err("`repositories` binds a client's certificate, but there is no *.cert".into());
+        }
+        let binding = patterns.map(|text| {
+            let lines = text.lines().filter_map(|line| line.split('#').next());
+            Binding::of(lines.flat_map(|line| line.split([',', ' ', '\t'])).filter(|word| !word.is_empty()))
+        });
+        Ok(Self { binding: binding.transpose()?, ..Self::parse(&authorities, &chain, &key)? })
     }
 
     fn parse(authorities: &str, chain: &str, key: &str) -> Result<Self, Cause> {
@@ -194,14 +239,14 @@ impl Certificates {
             return Err("a client's certificate needs both a *.cert and a *.key".into());
         }
         if chain.is_empty() {
-            return Ok(Self { trust, own: None });
+            return Ok(Self { trust, own: None, binding: None });
         }
         let certificates = CertificateDer::pem_slice_iter(chain.as_bytes()).collect::<Result<_, _>>()?;
         let parsed = PrivateKeyDer::from_pem_slice(key.as_bytes())
             .map_err(|_| "its *.key has no key without a passphrase")?;
         let certified = CertifiedKey::from_der(certificates, parsed, &default_provider())?;
         let trust = trust.or_else(Trust::of_process).map_or_else(Trust::of_system, Ok)?;
-        Ok(Self { trust: Some(trust), own: Some(Arc::new(certified.into())) })
+        Ok(Self { trust: Some(trust), own: Some(Arc::new(certified.into())), binding: None })
     }
 }
 

@@ -7,7 +7,7 @@ use std::time::UNIX_EPOCH;
 
 use axum::body::Body;
 use futures::{FutureExt as _, TryStreamExt as _, stream};
-use gossamer_egress::{Client, read};
+use gossamer_egress::{Client, Status, read};
 use gossamer_sdk::sync::Inventory;
 use gossamer_sdk::{BodyReader, Context, PluginError};
 use html5gum::{Token, Tokenizer};
@@ -49,7 +49,7 @@ fn expect_ok(answer: Response, url: &Url) -> Result<Response, PluginError> {
     if answer.status() == StatusCode::OK {
         return Ok(answer);
     }
-    Err(format!("{} answered {} for {}", url.host_str().unwrap_or_default(), answer.status(), url.path())
+    Err(format!("{} answered {} for {}", url.host_str().unwrap_or_default(), Status::of(&answer), url.path())
         .into())
 }
 

@@ -9,7 +9,8 @@ use gossamer_sdk::layout::{self, Layout};
 use gossamer_sdk::lifecycle::{Hosted, Lifecycle, Newest, Role};
 use gossamer_sdk::sync::Scheduler;
 use gossamer_sdk::{
-    Context, Effect, Event, Migration, Plugin, PluginError, Policy, RepositoryName, Retry, Schema, TagEntry,
+    Context, Effect, Event, Finding, Migration, Plugin, PluginError, Policy, RepositoryName, Retry, Schema,
+    TagEntry,
 };
 
 use crate::entry::{DIRECTORY, Details};
@@ -84,6 +85,10 @@ impl Plugin for Mirror {
 
     fn router(self: Arc<Self>) -> Router {
         web::router(self.files.clone()).merge(self.lifecycle.router()).merge(api::router(self))
+    }
+
+    fn findings(&self) -> Vec<Finding> {
+        self.scheduler.synchroniser().client.findings(Finding::new)
     }
 
     async fn on_start(&self, key: &str) {

@@ -62,11 +62,13 @@ impl Session {
         let (reader, writer) = client.connect(host, source.url.port().unwrap_or(PORT)).await?.into_split();
         let mut session = Self { reader: Reader::new(reader), writer };
         let login = login(&source.url, client.login(host).await?);
-        let listed = async {
-            session.greet(source, login).await?;
-            session.list(entries).await
-        };
-        listed.await.map_err(|error| format!("rsync from {host} failed: {error}"))?;
+        let withheld = client.withheld_login(host).await?.filter(|_| source.url.password().is_none());
+        let note = withheld.map(|withheld| format!(" ({withheld})")).unwrap_or_default();
+        session
+            .greet(source, login)
+            .await
+            .map_err(|error| format!("rsync from {host} failed: {error}{note}"))?;
+        session.list(entries).await.map_err(|error| format!("rsync from {host} failed: {error}"))?;
         Ok(session)
     }
 

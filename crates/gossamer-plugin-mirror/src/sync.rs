@@ -23,11 +23,13 @@ pub(crate) const ENTRIES_MAX: u64 = 20_000_000;
 #[derive(Debug)]
 pub(crate) struct Syncs {
     files: Files<Format>,
-    client: Client,
+    pub(crate) client: Client,
 }
 
 /// What one upstream adds to the next state.
 struct Part<'a> {
+    /// With the credentials of the repository.
+    client: &'a Client,
     source: &'a Source,
     config: u64,
     staging: &'a Staging,
@@ -50,12 +52,12 @@ impl Syncs {
         Ok(found.filter(|(_, properties)| properties.mirror))
     }
 
-    async fn list(&self, source: &Source) -> Result<Inventory<Entry>, PluginError> {
+    async fn list(&self, client: &Client, source: &Source) -> Result<Inventory<Entry>, PluginError> {
         let entries = Inventory::new(self.context())?;
         if source.url.scheme() == "rsync" {
-            rsync::Session::open(&self.client, source, &entries).await?.close().await;
+            rsync::Session::open(client, source, &entries).await?.close().await;
         } else {
-            http::list((&self.client, self.context()), source, &entries).await?;
+            http::list((client, self.context()), source, &entries).await?;
         }
         Ok(entries)
     }
@@ -67,8 +69,9 @@ impl Syncs {
         sources: Vec<Source>,
     ) -> Result<(Vec<String>, Vec<String>), PluginError> {
         let (taken, mut add, mut remove) = (Inventory::new(self.context())?, Vec::new(), Vec::new());
+        let client = self.client.for_repository(repository.as_str());
         for (config, source) in (0..).zip(&sources) {
-            for entry in self.list(source).await?.values() {
+            for entry in self.list(&client, source).await?.values() {
                 let Some((name, details)) = claim((source, config), &taken, &entry?)? else { continue };
                 let known =
                     self.files.by_name(repository, name.as_str()).await?.map(|file| Details::of(&file));
@@ -88,7 +91,7 @@ impl Syncs {
 
     async fn stage_upstream(&self, part: Part<'_>) -> Result<(), PluginError> {
         let (source, part) = (part.source, &part);
-        let entries = self.list(source).await?;
+        let entries = self.list(part.client, source).await?;
         // An upstream that is being set up, or a wrong path, must not empty the mirror.
         if !entries.values().any(|entry| entry.is_ok_and(|entry| entry.details.kind() != DIRECTORY)) {
             return Err(format!("{} lists no file", source.url.host_str().unwrap_or_default()).into());
@@ -103,13 +106,13 @@ impl Syncs {
             // A new session: servers end one that is silent for as long as the comparison may take.
             ("rsync", None) => {
                 let entries = Inventory::new(self.context())?;
-                let session = rsync::Session::open(&self.client, source, &entries).await?;
+                let session = rsync::Session::open(part.client, source, &entries).await?;
                 session.download((&entries, missing), store).boxed().await
             }
             (scheme, http_url) => {
                 let base = http_url.as_ref().filter(|_| scheme == "rsync").unwrap_or(&source.url);
                 let downloads = stream::iter(missing.values()).map(|entry| async move {
-                    http::download(&self.client, base, entry?, store).boxed().await
+                    http::download(part.client, base, entry?, store).boxed().await
                 });
                 downloads.buffer_unordered(DOWNLOADS_MAX).try_collect::<()>().boxed().await
             }
@@ -220,8 +223,9 @@ impl Synchroniser for Syncs {
     ) -> Result<(), PluginError> {
         let (staging, taken) =
             (&Staging::new(self.context(), repository.content())?, &Inventory::new(self.context())?);
+        let client = &self.client.for_repository(repository.as_str());
         for (config, source) in (0..).zip(&sources) {
-            self.stage_upstream(Part { source, config, staging, taken, progress }).await?;
+            self.stage_upstream(Part { client, source, config, staging, taken, progress }).await?;
         }
         staging.publish().await?;
         staging.prune().await?;

@@ -7,7 +7,7 @@ use gossamer_sdk::files::{FileFormat, Files};
 use gossamer_sdk::layout::{self, Layout, name_tag};
 use gossamer_sdk::lifecycle::Lifecycle;
 use gossamer_sdk::sync::Scheduler;
-use gossamer_sdk::{Context, Effect, Event, Plugin, PluginError, Policy, Retry, Tag};
+use gossamer_sdk::{Context, Effect, Event, Finding, Plugin, PluginError, Policy, Retry, Tag};
 
 use crate::api;
 use crate::pull::Pulls;
@@ -74,6 +74,10 @@ impl Plugin for Ostree {
 
     fn router(self: Arc<Self>) -> Router {
         self.store.0.router().merge(self.lifecycle.router()).merge(api::router(self))
+    }
+
+    fn findings(&self) -> Vec<Finding> {
+        self.scheduler.synchroniser().client.findings(Finding::new)
     }
 
     async fn on_start(&self, key: &str) {

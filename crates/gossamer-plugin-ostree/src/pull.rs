@@ -11,7 +11,7 @@ use axum::body::Body;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::{FutureExt as _, TryStreamExt as _, stream};
-use gossamer_egress::{Client, InvalidSettings, SendError, read};
+use gossamer_egress::{Client, InvalidSettings, SendError, Status, read};
 use gossamer_openpgp::{Keyring, NotTrusted};
 use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::files::FileFormat as _;
@@ -45,12 +45,14 @@ const TRUSTED: &str = "/usr/share/ostree/trusted.gpg.d";
 #[derive(Debug)]
 pub(crate) struct Pulls {
     store: Store,
-    client: Client,
+    pub(crate) client: Client,
 }
 
 struct Pull<'a> {
     pulls: &'a Pulls,
     repository: &'a Repository,
+    /// With the credentials of the repository.
+    client: Client,
     url: Url,
     /// None if commits need no signature.
     keys: Option<Vec<Keyring>>,
@@ -103,6 +105,7 @@ impl Synchroniser for Pulls {
         let pull = Pull {
             pulls: self,
             repository,
+            client: self.client.for_repository(repository.as_str()),
             url: remote.url()?,
             keys,
             seen: Inventory::new(self.store.0.context())?,
@@ -313,10 +316,14 @@ impl Pull<'_> {
             .pop_if_empty()
             .extend(path.split('/'));
         loop {
-            let error = match self.pulls.client.get(&url).await {
+            let error = match self.client.get(&url).await {
                 Ok(answer) if answer.status() == StatusCode::OK => return Ok(Some(answer)),
-                Ok(answer) if [403, 404, 410].contains(&answer.status().as_u16()) => return Ok(None),
-                Ok(answer) => SendError::answer(&url, format!("{} for {path}", answer.status())),
+                Ok(answer) if [404, 410].contains(&answer.status().as_u16()) => return Ok(None),
+                // Buckets answer 403 for what they do not have, but every repository has a config.
+                Ok(answer) if answer.status() == StatusCode::FORBIDDEN && path != "config" => {
+                    return Ok(None);
+                }
+                Ok(answer) => SendError::answer(&url, format!("{} for {path}", Status::of(&answer))),
                 Err(error) => error,
             };
             tokio::time::sleep(Duration::from_millis(pauses.next().ok_or(error)?)).await;

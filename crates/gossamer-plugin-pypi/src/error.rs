@@ -39,6 +39,8 @@ pub(crate) enum ApiError {
     /// The log has the reason.
     #[error("the upstream index cannot be reached, or did not send what it announced")]
     Upstream,
+    #[error("the upstream index refuses the request: {0}")]
+    Withheld(String),
     #[error("cannot read the stored upstream, so nothing is fetched until it is set again: {0}")]
     UnreadableSetting(String),
     #[error("internal error")]
@@ -62,7 +64,7 @@ impl ApiError {
             Self::Full(_) => StatusCode::INSUFFICIENT_STORAGE,
             Self::Unavailable(_) => StatusCode::SERVICE_UNAVAILABLE,
             Self::Busy => StatusCode::SERVICE_UNAVAILABLE,
-            Self::Upstream => StatusCode::BAD_GATEWAY,
+            Self::Upstream | Self::Withheld(_) => StatusCode::BAD_GATEWAY,
             Self::UnreadableSetting(_) | Self::Internal(_) => StatusCode::INTERNAL_SERVER_ERROR,
         }
     }

@@ -41,7 +41,7 @@ pub(crate) struct Upstreams {
     registry: RegistryClient,
     /// For the settings, which users read and change.
     for_user: RegistryClient,
-    client: Client,
+    pub(crate) client: Client,
     /// For files being downloaded.
     directory: PathBuf,
     page_cache: KeyedState<tokio::sync::Mutex<CacheEntry>>,
@@ -64,6 +64,11 @@ impl Upstreams {
             fetches: Semaphore::new(FETCHES_MAX),
             tasks: TaskTracker::new(),
         })
+    }
+
+    /// The client with the credentials of the project's repository.
+    fn client_for(&self, place: &Place) -> Client {
+        self.client.for_repository(place.repository.as_str())
     }
 
     /// The page of a project that does not exist locally, in the requested format.

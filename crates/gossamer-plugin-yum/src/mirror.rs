@@ -37,7 +37,7 @@ pub(crate) struct Mirrors {
     context: Context,
     reconciler: Reconciler<KnownContent>,
     signing_keys: Option<SigningKeys>,
-    client: Client,
+    pub(crate) client: Client,
 }
 
 /// Where a mirror's content comes from, and which keys it must be signed with.
@@ -107,8 +107,8 @@ impl Synchroniser for Mirrors {
     }
 
     async fn run(&self, repository: &Repository, plan: Plan, progress: &Progress) -> Result<(), PluginError> {
-        let upstream =
-            Arc::new(Upstream::find(self.client.clone(), &plan.urls, &plan.properties.variables).await?);
+        let client = self.client.for_repository(repository.as_str());
+        let upstream = Arc::new(Upstream::find(client, &plan.urls, &plan.properties.variables).await?);
         SyncRun { mirrors: self, repository, upstream, plan, progress }.run().await
     }
 }

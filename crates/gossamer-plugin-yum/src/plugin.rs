@@ -7,7 +7,7 @@ use gossamer_sdk::beskar::logs;
 use gossamer_sdk::lifecycle::Lifecycle;
 use gossamer_sdk::reconcile::Reconciler;
 use gossamer_sdk::sync::Scheduler;
-use gossamer_sdk::{Context, Effect, Event, Origin, Plugin, PluginError, Policy, Retry};
+use gossamer_sdk::{Context, Effect, Event, Finding, Origin, Plugin, PluginError, Policy, Retry};
 use tracing::warn;
 
 use crate::catchup::KnownContent;
@@ -88,6 +88,10 @@ impl Plugin for Yum {
 
     /// Another instance may have received changes that are not known here, or that it could not publish before it
     /// stopped.
+    fn findings(&self) -> Vec<Finding> {
+        self.mirrors.synchroniser().client.findings(Finding::new)
+    }
+
     async fn on_start(&self, key: &str) {
         self.set_tenure(key, true).await;
         let Ok(repository) = key.parse::<Repository>() else { return };

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use gossamer_egress::{RemoteRegistry, SendError};
+use gossamer_egress::{Client, RemoteRegistry, SendError};
 use gossamer_events::Origin;
 use gossamer_oci::{Descriptor, Digest, RepositoryName, Tag};
 use gossamer_registry::{Author, Error, Registry};
@@ -60,6 +60,8 @@ pub(crate) struct Proxied {
     local: RepositoryName,
     /// Its name at the upstream.
     remote: String,
+    /// With the credentials of the local repository.
+    upstream: Arc<RemoteRegistry>,
 }
 
 /// Why a cache cannot answer.
@@ -105,6 +107,11 @@ impl Caches {
         (!upstreams.is_empty()).then(|| Self(upstreams.into_iter().map(start).collect()))
     }
 
+    /// One of their clients. All have the same logins and certificates, those of the process.
+    pub(crate) fn client(&self) -> Option<&Client> {
+        self.0.first().map(|cache| cache.upstream.client())
+    }
+
     pub(crate) fn of(&self, repository: &RepositoryName) -> Option<&Arc<Cache>> {
         self.0.iter().find(|cache| cache.config.below(repository).is_some())
     }
@@ -118,7 +125,8 @@ impl Cache {
             Some(namespace) => format!("{namespace}/{name}"),
             None => name.to_owned(),
         };
-        Some(Proxied { cache: Arc::clone(self), local: repository.clone(), remote })
+        let upstream = Arc::new(self.upstream.for_repository(repository.as_str()));
+        Some(Proxied { cache: Arc::clone(self), local: repository.clone(), remote, upstream })
     }
 
     fn run(&self, task: impl Future<Output = ()> + Send + 'static) {
@@ -157,8 +165,7 @@ impl Proxied {
     async fn list<T: DeserializeOwned>(&self, what: &str, key: &str) -> Result<Vec<T>, Miss> {
         let path = format!("/v2/{}/{what}", self.remote);
         let patience = if self.cache.has_just_failed() { Duration::ZERO } else { LIST_MAX };
-        let listed =
-            timeout(patience, self.cache.upstream.list(&path, key)).await.map_err(|_| self.silent())?;
+        let listed = timeout(patience, self.upstream.list(&path, key)).await.map_err(|_| self.silent())?;
         listed?.map_err(|status| self.miss(status, what))
     }
 
@@ -188,7 +195,7 @@ impl Proxied {
     }
 
     fn host(&self) -> &str {
-        self.cache.upstream.base().host_str().unwrap_or_default()
+        self.upstream.base().host_str().unwrap_or_default()
     }
 }
 
@@ -200,6 +207,11 @@ impl From<Error> for Miss {
 
 impl From<SendError> for Miss {
     fn from(error: SendError) -> Self {
-        Self::Unavailable(format!("the upstream: {error}"))
+        let reason = format!("the upstream: {error}");
+        if matches!(error, SendError::Withheld { .. }) {
+            Self::Refused(reason)
+        } else {
+            Self::Unavailable(reason)
+        }
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use axum::body::to_bytes;
 use bytes::Bytes;
-use gossamer_egress::{RequestError, SendError, read};
+use gossamer_egress::{RequestError, SendError, Status, read};
 use gossamer_sdk::{Chain, Descriptor, Digest, Image, Precondition, Reference};
 use reqwest::{Method, StatusCode, header};
 use tokio::time::Instant;
@@ -42,6 +42,8 @@ pub(super) struct CacheEntry {
     until: Option<Instant>,
     page: CachedPage,
     etag: Option<String>,
+    /// The credentials that were withheld from the last request, if that was refused.
+    withheld: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -72,7 +74,7 @@ enum NoAnswer {
     #[error("it redirects from https to http")]
     Downgrade,
     #[error("it answered {0}")]
-    Status(StatusCode),
+    Status(Status),
     #[error("its page is neither HTML nor JSON as specified by PEP 691")]
     Unreadable(#[source] Option<serde_json::Error>),
 }
@@ -92,7 +94,9 @@ impl Upstreams {
             self.refresh(place, setting, &mut entry).await?;
         }
         let page = match entry.page {
-            CachedPage::Unusable => return Err(ApiError::Upstream),
+            CachedPage::Unusable => {
+                return Err(entry.withheld.clone().map_or(ApiError::Upstream, ApiError::Withheld));
+            }
             CachedPage::Nothing => return Err(ApiError::NotFound(place.to_string())),
             CachedPage::Page(digest) => self.remembered(place, &digest).await?,
         };
@@ -108,6 +112,7 @@ impl Upstreams {
         setting: &Setting,
         entry: &mut CacheEntry,
     ) -> Result<(), ApiError> {
+        entry.withheld = None;
         let (page, fresh) = match self.fetch(place, setting, entry.etag.as_deref()).await {
             Ok(Answer::Same) => (entry.page, PAGE_FRESH),
             Ok(Answer::Nothing) => (CachedPage::Nothing, NOTHING_FRESH),
@@ -116,6 +121,9 @@ impl Upstreams {
                 (CachedPage::Page(self.remember(place, setting, &page).await?), PAGE_FRESH)
             }
             Err(error) => {
+                if let NoAnswer::Status(status) = &error {
+                    entry.withheld = status.withheld().map(str::to_owned);
+                }
                 let last = match entry.page {
                     CachedPage::Unusable | CachedPage::Nothing => self.last(place, setting).await?,
                     CachedPage::Page(digest) => Some(digest),
@@ -137,12 +145,13 @@ impl Upstreams {
 
     async fn fetch(&self, place: &Place, setting: &Setting, etag: Option<&str>) -> Result<Answer, NoAnswer> {
         let Some(url) = setting.document.page(&place.project) else { return Ok(Answer::Nothing) };
-        let request = self.client.request(Method::GET, &url)?;
+        let client = self.client_for(place);
+        let request = client.request(Method::GET, &url)?;
         let mut request = request.header(header::ACCEPT, ACCEPTED).timeout(ANSWER_MAX);
         if let Some(etag) = etag {
             request = request.header(header::IF_NONE_MATCH, etag);
         }
-        let answer = self.client.send(request).await?;
+        let answer = client.send(request).await?;
         if url.scheme() == "https" && answer.url().scheme() != "https" {
             return Err(NoAnswer::Downgrade); // anyone could have changed the hashes on the way
         }
@@ -150,7 +159,7 @@ impl Upstreams {
             StatusCode::OK => {}
             StatusCode::NOT_MODIFIED => return Ok(Answer::Same),
             StatusCode::NOT_FOUND => return Ok(Answer::Nothing),
-            status => return Err(NoAnswer::Status(status)),
+            _ => return Err(NoAnswer::Status(Status::of(&answer))),
         }
         let text = |name| answer.headers().get(name).and_then(|value| value.to_str().ok());
         if !["json", "html"].iter().any(|kind| text(header::CONTENT_TYPE).unwrap_or_default().contains(kind))

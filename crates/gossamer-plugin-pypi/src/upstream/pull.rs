@@ -2,12 +2,12 @@
 //! arrives.
 
 use std::collections::HashMap;
-use std::sync::{Arc, MutexGuard, PoisonError};
+use std::sync::{Arc, MutexGuard, OnceLock, PoisonError};
 
 use axum::body::Body;
 use axum::http::header;
 use axum::response::IntoResponse;
-use gossamer_egress::{Follower, SendError, Spool};
+use gossamer_egress::{Follower, SendError, Spool, Status};
 use gossamer_sdk::{Chain, Checksum, Image, PluginError, Precondition, Verifier};
 use tracing::{info, warn};
 use url::Url;
@@ -38,6 +38,8 @@ pub(super) struct Wanted {
 pub(super) struct Pull {
     content: Follower,
     size: Option<u64>,
+    /// The credentials that were withheld from the request, if that was refused.
+    withheld: Arc<OnceLock<String>>,
 }
 
 impl Upstreams {
@@ -57,7 +59,8 @@ impl Upstreams {
             return Err(ApiError::Busy);
         }
         let spool = Spool::new(&self.directory).map_err(ApiError::internal)?;
-        let pull = Pull { content: spool.follower(), size: wanted.size };
+        let pull = Pull { content: spool.follower(), size: wanted.size, withheld: Arc::default() };
+        let withheld = Arc::clone(&pull.withheld);
         pulls.insert(key.clone(), pull.clone());
         drop(pulls);
         let (upstreams, place, setting, content) =
@@ -65,7 +68,7 @@ impl Upstreams {
         self.tasks.spawn(async move {
             // If it cannot be stored, the next request downloads it again.
             let pulled = async {
-                upstreams.download(&wanted, spool).await?;
+                upstreams.download(&place, &wanted, spool, &withheld).await?;
                 upstreams.keep((&place, &setting), &wanted.name, content).await
             };
             match pulled.await {
@@ -81,11 +84,21 @@ impl Upstreams {
         self.pulls.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    async fn download(&self, wanted: &Wanted, spool: Spool) -> Result<(), PluginError> {
+    async fn download(
+        &self,
+        place: &Place,
+        wanted: &Wanted,
+        spool: Spool,
+        withheld: &OnceLock<String>,
+    ) -> Result<(), PluginError> {
         let _permit = self.fetches.acquire().await?;
-        let mut answer = self.client.get(&wanted.url).await?;
+        let mut answer = self.client_for(place).get(&wanted.url).await?;
         if !answer.status().is_success() {
-            return Err(SendError::answer(&wanted.url, answer.status()).into());
+            let status = Status::of(&answer);
+            if let Some(note) = status.withheld() {
+                withheld.get_or_init(|| note.to_owned());
+            }
+            return Err(SendError::answer(&wanted.url, status).into());
         }
         let mut verifier = wanted.checksum.as_ref().map(Checksum::verifier);
         while let Some(chunk) = answer.chunk().await.map_err(|error| SendError::lost(&wanted.url, &error))? {
@@ -125,7 +138,7 @@ impl Pull {
     /// The answer, as soon as part of the file is available.
     pub(super) async fn answer(mut self) -> Result<impl IntoResponse, ApiError> {
         if !self.content.has_begun().await {
-            return Err(ApiError::Upstream);
+            return Err(self.withheld.get().cloned().map_or(ApiError::Upstream, ApiError::Withheld));
         }
         let size = self.size.map(|size| [(header::CONTENT_LENGTH, size.to_string())]);
         Ok((

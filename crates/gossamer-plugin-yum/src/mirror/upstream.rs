@@ -7,7 +7,7 @@ use std::time::Duration;
 use axum::http::header::RANGE;
 use axum::http::{Method, StatusCode};
 use bytes::Bytes;
-use gossamer_egress::{Client, SendError, read};
+use gossamer_egress::{Client, SendError, Status, read};
 use gossamer_sdk::Checksum;
 use reqwest::Response;
 use tracing::debug;
@@ -53,7 +53,7 @@ pub(crate) enum FetchError {
     #[error(transparent)]
     Send(#[from] SendError),
     #[error("{host} answered {status} for {path}")]
-    Status { host: String, status: StatusCode, path: String },
+    Status { host: String, status: Status, path: String },
     #[error("{path} of {host} does not match its checksum")]
     Checksum { host: String, path: String },
     #[error("{path} of {host} is too long")]
@@ -214,7 +214,7 @@ async fn list(
 ) -> Result<Sources, FetchError> {
     let (answer, host) = (client.get(url).await?, host(url).to_owned());
     if !answer.status().is_success() {
-        return Err(FetchError::Status { host, status: answer.status(), path: url.path().to_owned() });
+        return Err(FetchError::Status { host, status: Status::of(&answer), path: url.path().to_owned() });
     }
     sources::parse(&read(answer, DOCUMENT_BYTES_MAX).await?, variables)
         .map_err(|error| FetchError::List { host, error })
@@ -230,9 +230,11 @@ async fn get(client: &Client, base: &Url, location: &Location, from: u64) -> Res
     match answer.status() {
         StatusCode::OK => Ok(answer),
         StatusCode::PARTIAL_CONTENT if from > 0 => Ok(answer),
-        status => {
-            Err(FetchError::Status { host: host(&url).to_owned(), status, path: location.href().to_owned() })
-        }
+        _ => Err(FetchError::Status {
+            host: host(&url).to_owned(),
+            status: Status::of(&answer),
+            path: location.href().to_owned(),
+        }),
     }
 }
 
@@ -240,7 +242,7 @@ async fn get(client: &Client, base: &Url, location: &Location, from: u64) -> Res
 fn unless_missing(answer: Result<Response, FetchError>) -> Result<Option<Response>, FetchError> {
     match answer {
         Err(FetchError::Status { status, .. })
-            if status.is_client_error() && ![408, 429].contains(&status.as_u16()) =>
+            if status.code().is_client_error() && ![408, 429].contains(&status.code().as_u16()) =>
         {
             Ok(None)
         }

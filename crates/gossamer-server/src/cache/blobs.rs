@@ -74,7 +74,7 @@ impl Proxied {
 
     async fn ask(&self, method: Method, digest: &Digest) -> Result<Response, Miss> {
         let path = format!("/v2/{}/blobs/{digest}", self.remote);
-        self.checked(self.cache.upstream.send(method, &path, Ok).await?, digest)
+        self.checked(self.upstream.send(method, &path, Ok).await?, digest)
     }
 
     fn downloads(&self) -> MutexGuard<'_, HashMap<(RepositoryName, Digest), Download>> {

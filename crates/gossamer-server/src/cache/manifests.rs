@@ -69,7 +69,7 @@ impl Proxied {
 
     /// With a `HEAD`, which registries that limit pulls do not count.
     async fn revalidate(&self, reference: &Reference, stored: &StoredManifest) -> Result<(), Miss> {
-        let asked = self.cache.upstream.manifest(Method::HEAD, &self.remote, reference);
+        let asked = self.upstream.manifest(Method::HEAD, &self.remote, reference);
         let answer =
             self.checked(timeout(REVALIDATION_MAX, asked).await.map_err(|_| self.silent())??, reference)?;
         if answer
@@ -87,7 +87,7 @@ impl Proxied {
             Miss::Unavailable(format!("the upstream's manifest {reference} is invalid: {reason}"))
         });
         let answer =
-            self.checked(cache.upstream.manifest(Method::GET, &self.remote, reference).await?, reference)?;
+            self.checked(self.upstream.manifest(Method::GET, &self.remote, reference).await?, reference)?;
         let media_type: Option<MediaType> =
             answer.headers().get(CONTENT_TYPE).and_then(|value| value.to_str().ok()?.parse().ok());
         let content = gossamer_egress::read(answer, cache.registry.limits().manifest_bytes_max).await?;

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use anyhow::Context as _;
 use futures::{StreamExt as _, stream};
-use gossamer_egress::{Client, Guard, RemoteRegistry, Settings, authorization};
+use gossamer_egress::{Client, Guard, RemoteRegistry, SendError, Settings, authorization};
 use gossamer_plugin_mirror::Record;
 use gossamer_server::backup::{Progress, ProgressCallback};
 use serde::Serialize;
@@ -100,7 +100,11 @@ fn source(options: &Import) -> anyhow::Result<RemoteRegistry> {
 
 /// The repositories that are asked for. Many registries show no catalog, and a new mirror of Beskar is not in it.
 async fn repositories(source: &RemoteRegistry, asked: &[String]) -> anyhow::Result<BTreeSet<String>> {
-    let catalog: Vec<String> = match source.list("/v2/_catalog", "repositories").await? {
+    let listed = match source.list("/v2/_catalog", "repositories").await {
+        Err(SendError::Withheld { status, .. }) if !asked.is_empty() => Err(status.code()),
+        listed => listed?,
+    };
+    let catalog: Vec<String> = match listed {
         Ok(catalog) => catalog,
         Err(_) if !asked.is_empty() => Vec::new(),
         Err(status) => {

@@ -6,21 +6,25 @@ mod plugins;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::Json;
 use axum::extract::State;
+use axum::{Extension, Json};
 use gossamer_cluster::diagnosis::diagnose;
 use gossamer_registry::Outage;
 use http::StatusCode;
 
 use super::Admin;
 use crate::api::{self, mirror, texts};
+use crate::cache::Caches;
 use crate::doctor::consult;
 use crate::http::problem::Problem;
 use gossamer_node::Chain;
 
 const AUTHORITY_NOTICE: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
-pub(super) async fn examine(State(admin): State<Arc<Admin>>) -> Result<Json<api::Diagnosis>, Problem> {
+pub(super) async fn examine(
+    State(admin): State<Arc<Admin>>,
+    caches: Option<Extension<Caches>>,
+) -> Result<Json<api::Diagnosis>, Problem> {
     let examiner = admin.examiner_slot.examiner().ok_or_else(|| {
         Problem::new(StatusCode::SERVICE_UNAVAILABLE, "this core has not joined the cluster yet")
     })?;
@@ -28,7 +32,7 @@ pub(super) async fn examine(State(admin): State<Arc<Admin>>) -> Result<Json<api:
         consult(&admin.cluster, examiner),
         storage(&admin),
         plugins::findings(&admin),
-        members::warnings(&admin.cluster)
+        members::warnings(&admin.cluster, caches.as_ref().and_then(|caches| caches.client()).cloned())
     );
     findings.extend(of_plugins.into_iter().chain(authorities(&admin)));
     findings.extend(admin.events.sinks.outages().into_iter().map(|(sink, reason)| {

@@ -1,4 +1,4 @@
-//! What plugin instances and agents report about themselves.
+//! The warnings: what plugin instances and agents report about themselves, and this core about its caches.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -6,8 +6,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::join_all;
 use gossamer_cluster::{CallError, Cluster, RefusalKind};
+use gossamer_egress::Client;
 use gossamer_node::Chain;
 use gossamer_wire::{Finding, Findings, NodeId, Role, method};
+use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use super::finding_of;
@@ -23,16 +25,21 @@ struct Reporters {
     roles: BTreeSet<String>,
 }
 
-pub(super) async fn warnings(cluster: &Cluster) -> Vec<api::Finding> {
+/// `of_caches` is the client with which this core's caches ask their upstreams.
+pub(super) async fn warnings(cluster: &Cluster, of_caches: Option<Client>) -> Vec<api::Finding> {
     let view = cluster.view();
     let members = view.members().filter_map(|member| Some((member.node, member.role()?.clone())));
     let members: Vec<_> = members.filter(|(_, role)| *role != Role::Core).collect();
     let reports =
         members.into_iter().map(|(node, role)| async move { (node, role, ask(cluster, node).await) });
-    merge(join_all(reports).await)
+    let mut reports = join_all(reports).await;
+    if let Some(client) = of_caches {
+        let own = spawn_blocking(move || client.findings(Finding::new)).await;
+        reports.push((cluster.node(), Role::Core, own.unwrap_or_else(|error| unchecked(error.to_string()))));
+    }
+    merge(reports)
 }
 
-/// A member that fails to answer is named, so that its silence does not pass for good health.
 async fn ask(cluster: &Cluster, node: NodeId) -> Vec<Finding> {
     let reason = match timeout(ANSWER_MAX, cluster.call(node, method::FINDINGS, Bytes::new())).await {
         Ok(Ok(answer)) => match Findings::decode(&answer) {
@@ -46,6 +53,11 @@ async fn ask(cluster: &Cluster, node: NodeId) -> Vec<Finding> {
         Ok(Err(error)) => Chain(&error).to_string(),
         Err(_) => CallError::TimedOut.to_string(),
     };
+    unchecked(reason)
+}
+
+/// A member that fails to answer is named, so that its silence does not pass for good health.
+fn unchecked(reason: String) -> Vec<Finding> {
     let advice = "Its own warnings are missing here. Look at its log, and ask again.";
     vec![Finding::new("member-unchecked", vec![reason], advice)]
 }

@@ -1,0 +1,89 @@
+//! Which repositories may use a credential. Pure.
+
+/// The word that begins a binding in a netrc file, and the name of the file that binds a client certificate.
+pub(crate) const KEYWORD: &str = "repositories";
+
+/// The same as for the names of repositories.
+const PATTERN_BYTES_MAX: usize = 255;
+
+/// Patterns of repositories, as in access rules. There is at least one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Binding(Vec<String>);
+
+/// It does not quote the text, which may be a part of a password.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "`{KEYWORD}` takes names of repositories in lower case, with * and **, such as artifacts/yum/team/**"
+)]
+pub(crate) struct InvalidBinding;
+
+impl Binding {
+    pub(crate) fn of<'a>(patterns: impl Iterator<Item = &'a str>) -> Result<Self, InvalidBinding> {
+        let patterns: Vec<_> = patterns.map(str::to_owned).collect();
+        let is_valid = !patterns.is_empty() && patterns.iter().all(|pattern| is_pattern(pattern));
+        is_valid.then_some(Self(patterns)).ok_or(InvalidBinding)
+    }
+
+    pub(crate) fn extend(&mut self, more: &Self) {
+        self.0.extend(more.0.iter().cloned());
+    }
+
+    /// A request that is made for no repository is never covered, not even by `**`.
+    pub(crate) fn covers(&self, repository: Option<&str>) -> bool {
+        let Some(repository) = repository else { return false };
+        self.0.iter().any(|pattern| {
+            // As in access rules, artifacts/yum/os/** includes the plugin's repository artifacts/yum/os itself.
+            let whole = pattern.strip_suffix("/**").filter(|_| repository.starts_with("artifacts/"));
+            matches(pattern, repository) || whole.is_some_and(|whole| matches(whole, repository))
+        })
+    }
+}
+
+fn is_pattern(text: &str) -> bool {
+    let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"._-*".contains(&byte);
+    let is_component = |part: &str| !part.is_empty() && part.bytes().all(is_allowed) && !part.contains("***");
+    text.len() <= PATTERN_BYTES_MAX && text.split('/').all(is_component)
+}
+
+/// `*` stands for any text within a component, and `**` for any text.
+fn matches(pattern: &str, name: &str) -> bool {
+    // Whether what was read of the pattern matches the first so many bytes of the name.
+    let mut reached: Vec<bool> = (0..=name.len()).map(|length| length == 0).collect();
+    let mut symbols = pattern.bytes().peekable();
+    while let Some(symbol) = symbols.next() {
+        let is_star = symbol == b'*';
+        let is_deep = is_star && symbols.next_if_eq(&b'*').is_some();
+        let mut next = vec![is_star && reached.first() == Some(&true)];
+        for ((byte, before), after) in name.bytes().zip(&reached).zip(reached.iter().skip(1)) {
+            let repeats = next.last() == Some(&true) && (is_deep || byte != b'/');
+            next.push(if is_star { *after || repeats } else { *before && byte == symbol });
+        }
+        reached = next;
+    }
+    reached.last() == Some(&true)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn patterns_mean_what_they_mean_in_access_rules() {
+        for (pattern, covered, other) in [
+            ("artifacts/yum/os", "artifacts/yum/os", "artifacts/yum/os/9"),
+            ("artifacts/yum/os/**", "artifacts/yum/os", "artifacts/yum/os-2"),
+            ("artifacts/yum/os/**", "artifacts/yum/os/9/base", "x/artifacts/yum/os/9"),
+            ("artifacts/*/team", "artifacts/pypi/team", "artifacts/pypi/b/team"),
+            ("team-**", "team-a/app", "team/app"),
+            ("hub/**", "hub/a/b", "hub"),
+            ("a.b", "a.b", "axb"),
+        ] {
+            let binding = Binding::of([pattern].into_iter()).unwrap();
+            assert!(binding.covers(Some(covered)) && !binding.covers(Some(other)), "{pattern}");
+        }
+        assert!(!Binding::of(["**"].into_iter()).unwrap().covers(None));
+        for wrong in ["", "/a", "a/", "A", "a:b", "a/***", "{a", "a?"] {
+            assert_eq!(Binding::of([wrong].into_iter()), Err(InvalidBinding), "{wrong}");
+        }
+    }
+}

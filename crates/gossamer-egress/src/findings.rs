@@ -1,0 +1,35 @@
+//! What `gossamer doctor` says about the credentials of a process. It names hosts, never users or passwords.
+
+use crate::Client;
+use crate::netrc::Netrc;
+
+const UNBOUND_ADVICE: &str = "Whoever may set up a mirror or an upstream can use these. Add `repositories PATTERN,PATTERN` \
+    to each login, and a file `repositories` beside each certificate; docs/outgoing.md has examples.";
+
+const INVALID_ADVICE: &str =
+    "Correct the file, which needs no restart. Until then no repository gets these logins.";
+
+impl Client {
+    /// The credentials that are bound to no repository, and the logins that cannot be used. `finding` makes one of a
+    /// cause, its evidence and advice. Blocks.
+    pub fn findings<F>(&self, finding: impl Fn(&str, Vec<String>, &str) -> F) -> Vec<F> {
+        let settings = &self.routes.settings;
+        let mut unbound = Vec::new();
+        let mut invalid = Vec::new();
+        if let Some(path) = settings.netrc_path() {
+            let file = path.display();
+            match gossamer_disk::text::read(path).map(|text| Netrc::parse(&text)) {
+                Ok(netrc) => {
+                    unbound.extend(netrc.unbound().map(|name| format!("{name} in {file}")));
+                    invalid.extend(netrc.invalid().map(|(name, why)| format!("{name} in {file}: {why}")));
+                }
+                Err(error) => invalid.push(format!("cannot read {file}: {error}")),
+            }
+        }
+        unbound
+            .extend(settings.unbound_certificates().map(|host| format!("the client certificate for {host}")));
+        let all = [("login-invalid", invalid, INVALID_ADVICE), ("login-unbound", unbound, UNBOUND_ADVICE)];
+        let found = all.into_iter().filter(|(_, evidence, _)| !evidence.is_empty());
+        found.map(|(cause, evidence, advice)| finding(cause, evidence, advice)).collect()
+    }
+}
