@@ -1,5 +1,6 @@
 //! An operator's policy that admits or refuses pushes and pulls by what the registry knows of the artifact.
 
+mod allowance;
 mod artifact;
 
 use std::io;
@@ -21,6 +22,7 @@ use crate::decisions::{self, Decided, DecisionId, Decisions, Record};
 use crate::listeners::ClientAddress;
 use crate::lookups::RegistryLookups;
 use crate::responses::problem::Problem;
+use allowance::Allowances;
 use gossamer_node::Chain;
 
 /// The `[admission]` table.
@@ -44,6 +46,7 @@ struct Shared {
     registry: Registry,
     lookups: Arc<dyn Lookups>,
     decisions: Arc<Decisions>,
+    allowances: Allowances,
 }
 
 /// What a client with the rights for it wants to do.
@@ -100,6 +103,7 @@ impl Admission {
             registry: registry.clone(),
             lookups: Arc::new(RegistryLookups::new(registry.clone())),
             decisions: Arc::clone(decisions),
+            allowances: Allowances::new(),
         }))
     }
 
@@ -122,7 +126,8 @@ impl Admission {
     /// Fails unless the policy admits the artifact under every tag.
     pub(crate) async fn check(&self, head: &Parts, question: Question<'_>) -> Result<(), Refusal> {
         let Question { principal, action, repository, tags, manifest } = question;
-        let artifact = artifact::describe(&self.0.registry, repository, manifest).await?;
+        let mut allowance = self.0.allowances.open().await?;
+        let artifact = artifact::describe(&self.0.registry, repository, manifest, &mut allowance).await?;
         let untagged = tags.is_empty().then_some(None);
         let tags: Vec<Option<&Tag>> = tags.iter().map(Some).chain(untagged).collect();
         for tag in tags {
@@ -138,7 +143,10 @@ impl Admission {
             let mut input = Input::new(head.method.as_str(), head.uri.path());
             input.principal = principal.name();
             input.access = Some(access);
-            self.decide(input).await?;
+            // Records of refusals outlive the allowance, so they do not keep a large input.
+            let forget =
+                |refusal: Refusal| if allowance.is_large() { refusal.problem.into() } else { refusal };
+            self.decide(input).await.map_err(forget)?;
         }
         Ok(())
     }

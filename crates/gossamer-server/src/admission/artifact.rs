@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use gossamer_oci::{Descriptor, Digest, Reference, RepositoryName};
+use gossamer_oci::{Descriptor, Digest, Manifest, Reference, RepositoryName};
 use gossamer_registry::{Error, Page, Registry, StoredManifest};
 use http::StatusCode;
 use serde_json::{Value, json};
 
+use super::allowance::Allowance;
 use crate::responses::problem::Problem;
 
 /// The most referrers of one manifest, indexes above it, and manifests below it. A policy cannot judge by a part of
@@ -21,9 +22,25 @@ const TAGGED: [(&str, &str); 3] = [
     ("sbom", "application/vnd.dev.cosign.artifact.sbom.v1+json"),
 ];
 
+/// The memory that a description takes besides the texts of annotations: for a descriptor, for an annotation, and for
+/// a digest that was counted.
+const DESCRIPTOR_BYTES: usize = 512;
+const ENTRY_BYTES: usize = 64;
+const DIGEST_BYTES: usize = 96;
+
+/// The size of an artifact, as far as its manifests were read.
+#[derive(Default)]
+struct Sum {
+    bytes: u64,
+    seen: BTreeSet<Digest>,
+    children: usize,
+    unread: Vec<Digest>,
+}
+
 struct Repository<'a> {
     registry: &'a Registry,
     name: &'a RepositoryName,
+    allowance: &'a mut Allowance,
 }
 
 /// The value of `input.access.artifact`. The manifest need not be stored yet.
@@ -31,18 +48,21 @@ pub(super) async fn describe(
     registry: &Registry,
     name: &RepositoryName,
     stored: &StoredManifest,
+    allowance: &mut Allowance,
 ) -> Result<Value, Problem> {
-    let (repository, manifest) = (Repository { registry, name }, &stored.manifest);
-    let parts = |parts: &[Descriptor]| parts.iter().map(part).collect::<Vec<_>>();
-    let mut artifact = part(&stored.descriptor());
+    let mut repository = Repository { registry, name, allowance };
+    let manifest = &stored.manifest;
+    let mut artifact = repository.part(&stored.descriptor()).await?;
+    let config =
+        repository.parts(manifest.config().map(std::slice::from_ref).unwrap_or_default()).await?.pop();
     let more = [
         ("size", Some(json!(repository.size(stored).await?))),
-        ("config", manifest.config().map(part)),
-        ("layers", Some(json!(parts(manifest.layers())))),
-        ("manifests", Some(json!(parts(manifest.children())))),
+        ("config", config),
+        ("layers", Some(repository.parts(manifest.layers()).await?.into())),
+        ("manifests", Some(repository.parts(manifest.children()).await?.into())),
         ("subject", manifest.subject().map(|subject| json!(subject.digest))),
-        ("referrers", Some(json!(repository.referrers(stored.digest).await?))),
-        ("indexes", Some(json!(repository.indexes(stored.digest).await?))),
+        ("referrers", Some(repository.referrers(stored.digest).await?.into())),
+        ("indexes", Some(repository.indexes(stored.digest).await?.into())),
     ];
     if let Some(fields) = artifact.as_object_mut() {
         fields.extend(more.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))));
@@ -50,46 +70,50 @@ pub(super) async fn describe(
     Ok(artifact)
 }
 
-/// `artifact_type` is empty if there is none: a condition such as `!=` on a missing key would never hold.
-fn part(descriptor: &Descriptor) -> Value {
-    json!({
-        "digest": descriptor.digest,
-        "media_type": descriptor.media_type,
-        "artifact_type": descriptor.artifact_type.as_ref().map_or("", |kind| kind.as_str()),
-        "annotations": descriptor.annotations,
-        "size": descriptor.size,
-    })
-}
-
 impl Repository<'_> {
-    /// The bytes that a client downloads for all of the artifact, with each manifest and blob counted once.
-    async fn size(&self, stored: &StoredManifest) -> Result<u64, Problem> {
-        let (mut seen, mut bytes, mut read) = (BTreeSet::new(), stored.content.len() as u64, 0);
-        let mut open = vec![stored.manifest.clone()];
-        while let Some(manifest) = open.pop() {
-            let blobs = manifest.config().into_iter().chain(manifest.layers());
-            let new = blobs.filter(|blob| seen.insert(blob.digest));
-            bytes = new.fold(bytes, |bytes, blob| bytes.saturating_add(blob.size));
-            for child in manifest.children() {
-                if !seen.insert(child.digest) {
-                    continue;
-                }
-                read += 1;
-                within_limit(read, "manifests")?;
-                bytes = bytes.saturating_add(child.size);
-                let found = self.find(Reference::Digest(child.digest)).await?;
-                open.extend(found.map(|found| found.manifest.clone()));
-            }
-        }
-        Ok(bytes)
+    /// `artifact_type` is empty if there is none: a condition such as `!=` on a missing key would never hold.
+    async fn part(&mut self, descriptor: &Descriptor) -> Result<Value, Problem> {
+        let annotations = descriptor.annotations.iter().map(|(key, value)| key.len() + value.len());
+        self.allowance
+            .take(DESCRIPTOR_BYTES + annotations.map(|text| ENTRY_BYTES + text).sum::<usize>())
+            .await?;
+        Ok(json!({
+            "digest": descriptor.digest,
+            "media_type": descriptor.media_type,
+            "artifact_type": descriptor.artifact_type.as_ref().map_or("", |kind| kind.as_str()),
+            "annotations": descriptor.annotations,
+            "size": descriptor.size,
+        }))
     }
 
-    async fn referrers(&self, subject: Digest) -> Result<Vec<Value>, Problem> {
-        let (mut referrers, mut page) = (Vec::new(), Page::default());
+    async fn parts(&mut self, descriptors: &[Descriptor]) -> Result<Vec<Value>, Problem> {
+        let mut parts = Vec::new();
+        for descriptor in descriptors {
+            parts.push(self.part(descriptor).await?);
+        }
+        Ok(parts)
+    }
+
+    /// The bytes that a client downloads for all of the artifact, with each manifest and blob counted once. Only one
+    /// manifest below it is in memory at a time.
+    async fn size(&mut self, stored: &StoredManifest) -> Result<u64, Problem> {
+        let mut sum = Sum { bytes: stored.content.len() as u64, ..Sum::default() };
+        let mut counted = sum.add(&stored.manifest)?;
+        loop {
+            self.allowance.take(counted * DIGEST_BYTES).await?;
+            let Some(child) = sum.unread.pop() else { return Ok(sum.bytes) };
+            let found = self.find(Reference::Digest(child)).await?;
+            counted = found.map_or(Ok(0), |found| sum.add(&found.manifest))?;
+        }
+    }
+
+    async fn referrers(&mut self, subject: Digest) -> Result<Vec<Value>, Problem> {
+        let mut referrers = Vec::new();
+        let mut page = Page::default();
         loop {
             let listing = self.registry.referrers(self.name, &subject, None, &page).await.map_err(unread)?;
-            referrers.extend(listing.items.iter().map(part));
-            within_limit(referrers.len(), "referrers")?;
+            within_limit(referrers.len() + listing.items.len(), "referrers")?;
+            referrers.extend(self.parts(&listing.items).await?);
             page.after = listing.items.last().map(|last| last.digest.to_string());
             if !listing.more {
                 break;
@@ -100,14 +124,16 @@ impl Repository<'_> {
                 continue;
             };
             let Some(found) = self.find(Reference::Tag(tag)).await? else { continue };
-            referrers.push(part(&Descriptor { artifact_type: kind.parse().ok(), ..found.descriptor() }));
+            referrers.push(
+                self.part(&Descriptor { artifact_type: kind.parse().ok(), ..found.descriptor() }).await?,
+            );
         }
         Ok(referrers)
     }
 
     /// The indexes above a manifest, at any depth. An image for several platforms is signed by its index, and pulled
     /// by the manifests below.
-    async fn indexes(&self, digest: Digest) -> Result<Vec<Value>, Problem> {
+    async fn indexes(&mut self, digest: Digest) -> Result<Vec<Value>, Problem> {
         let (mut seen, mut open, mut indexes) = (BTreeSet::new(), vec![digest], Vec::new());
         while let Some(child) = open.pop() {
             let parents = self.registry.parents(self.name, &child, RELATED_MAX + 1).await.map_err(unread)?;
@@ -121,8 +147,8 @@ impl Repository<'_> {
                 if found.manifest.children().iter().all(|listed| listed.digest != child) {
                     continue;
                 }
-                let mut index = part(&found.descriptor());
-                let referrers = json!(self.referrers(parent).await?);
+                let mut index = self.part(&found.descriptor()).await?;
+                let referrers = self.referrers(parent).await?.into();
                 index.as_object_mut().map(|fields| fields.insert("referrers".to_owned(), referrers));
                 indexes.push(index);
                 open.push(parent);
@@ -137,6 +163,27 @@ impl Repository<'_> {
             Err(Error::NameUnknown(_) | Error::ManifestUnknown(_)) => Ok(None),
             Err(error) => Err(unread(error)),
         }
+    }
+}
+
+impl Sum {
+    /// Adds what the manifest names. Returns how many of these are new.
+    fn add(&mut self, manifest: &Manifest) -> Result<usize, Problem> {
+        let known = self.seen.len();
+        for blob in manifest.config().into_iter().chain(manifest.layers()) {
+            if self.seen.insert(blob.digest) {
+                self.bytes = self.bytes.saturating_add(blob.size);
+            }
+        }
+        for child in manifest.children() {
+            if self.seen.insert(child.digest) {
+                self.children += 1;
+                within_limit(self.children, "manifests")?;
+                self.bytes = self.bytes.saturating_add(child.size);
+                self.unread.push(child.digest);
+            }
+        }
+        Ok(self.seen.len() - known)
     }
 }
 
