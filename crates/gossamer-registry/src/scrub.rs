@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt;
-use futures::executor::block_on;
 use gossamer_oci::{Digest, Hasher};
 use rustix::io::Errno;
 use time::OffsetDateTime;
@@ -115,7 +114,7 @@ impl Registry {
             if state == State::Damaged {
                 inner.files.quarantine(&digest)?;
             }
-            block_on(inner.catalog.apply(quarantine(digest, None)))?;
+            tokio::runtime::Handle::current().block_on(inner.catalog.apply(quarantine(digest, None)))?;
             Ok(true)
         };
         blocking::run_under(guard, work).await

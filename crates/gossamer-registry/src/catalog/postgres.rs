@@ -11,9 +11,9 @@ use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, Thread};
 
 use gossamer_events::Sequence;
-use tokio::runtime::{self, Handle, Runtime, RuntimeFlavor};
+use tokio::runtime::{self, Runtime};
 use tokio::sync::watch;
-use tokio::task::{block_in_place, unconstrained};
+use tokio::task::unconstrained;
 use tracing::warn;
 
 use super::sql::Database;
@@ -110,14 +110,11 @@ impl Postgres {
 
     /// Blocks the thread until the future is ready. Its sockets and timers belong to the database's own threads.
     fn wait<T>(&self, future: impl Future<Output = T>) -> T {
-        let is_shared =
-            Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread);
-        let block = || {
+        crate::registry::blocking::in_place(|| {
             let _entered = self.shared.runtime.as_ref().map(Runtime::enter);
             // A task that is blocked here never gets a new budget.
             park(unconstrained(future))
-        };
-        if is_shared { block_in_place(block) } else { block() }
+        })
     }
 }
 
@@ -140,6 +137,7 @@ impl Wake for Unpark {
     }
 }
 
+#[expect(clippy::disallowed_methods, reason = "only called where the thread may block")]
 fn park<T>(future: impl Future<Output = T>) -> T {
     let mut future = pin!(future);
     let waker = Waker::from(Arc::new(Unpark(thread::current())));

@@ -3,6 +3,7 @@
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
+use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::task::{JoinError, JoinHandle, spawn_blocking};
 
 use crate::Error;
@@ -28,6 +29,15 @@ where
         work()
     })
     .await
+}
+
+/// Runs `work`, which may block, for a caller that cannot await. If this is a thread of the runtime, its other tasks
+/// move to another thread first.
+#[expect(clippy::disallowed_methods, reason = "the callers' waits are bounded, and so is their number")]
+pub(crate) fn in_place<T>(work: impl FnOnce() -> T) -> T {
+    let is_shared =
+        Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread);
+    if is_shared { tokio::task::block_in_place(work) } else { work() }
 }
 
 pub(crate) async fn joined<T>(task: JoinHandle<Result<T, Error>>) -> Result<T, Error> {
