@@ -10,6 +10,7 @@
 # input.access.repository undefined for the mesh as a whole: the catalog, the admin API, and pull of /v2/ itself
 # input.access.tag        for create, update, and delete of a tag. Undefined for these where a request to a plugin, such
 #                         as a sync of a mirror, may change any tag of the repository
+# input.access.candidates the places in data.rules of rules that may apply. Undefined for a policy in access.policy
 # data.open               true only in `gossamer dev` and with access.mode = "open", on loopback
 # data.anonymous_pull     access.anonymous_pull
 # data.rules              access.rules: [{principals, repositories, actions}]
@@ -65,12 +66,16 @@ allow if {
 
 # Grants from access.rules.
 allow if {
-	some rule in data.rules
+	some rule in rules
 	is_meant(rule)
 	some given in rule.actions
 	action in implied[given]
 	is_there(rule)
 }
+
+rules := [data.rules[place] | some place in input.access.candidates] if {
+	input.access.candidates
+} else := data.rules
 
 is_user if principal.kind in {"password", "oidc", "certificate"}
 

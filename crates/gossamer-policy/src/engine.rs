@@ -65,6 +65,8 @@ struct Machine {
     session: Session,
     runtime: Runtime,
     running: Option<regorus::Engine>,
+    /// Replaces the time limit that the program was loaded with.
+    limit: Option<Duration>,
 }
 
 // === impl Prepared ===
@@ -121,6 +123,12 @@ impl Engine {
         Self { machine: Machine::new(Arc::clone(&prepared.loaded)), prepared }
     }
 
+    /// Replaces the time limit of evaluations that are not explained.
+    pub(crate) fn with_limit(mut self, limit: Duration) -> Self {
+        self.machine.limit = Some(limit);
+        self
+    }
+
     /// Evaluates the policy's output for `input`, a JSON text. `host` answers the policy's lookups.
     pub(crate) fn evaluate(
         &mut self,
@@ -171,11 +179,20 @@ fn relocated(text: &str, error: EvalError) -> EvalError {
 
 impl Machine {
     fn new(loaded: Arc<Loaded>) -> Self {
-        Self { loaded, session: Session::default(), runtime: Runtime::default(), running: None }
+        Self { loaded, session: Session::default(), runtime: Runtime::default(), running: None, limit: None }
     }
 
     fn run(&mut self, entry: &str, input: Value, host: Box<dyn Host>) -> (Result<Value, EvalError>, Trace) {
-        let equip = || self.runtime.equip(self.session.equip(self.loaded.pristine.clone())?);
+        let equip = || {
+            let mut engine = self.loaded.pristine.clone();
+            if let Some(limit) = self.limit {
+                engine.set_execution_timer_config(ExecutionTimerConfig {
+                    limit,
+                    check_interval: CHECK_INTERVAL,
+                });
+            }
+            self.runtime.equip(self.session.equip(engine)?)
+        };
         let mut engine = match self.running.take().map_or_else(equip, Ok) {
             Ok(engine) => engine,
             Err(error) => return (Err(error), Trace::default()),

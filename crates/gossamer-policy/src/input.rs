@@ -2,12 +2,14 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::hash::Hash;
 
 use bytes::Bytes;
 use gossamer_oci::MediaType;
 use serde::Serialize;
 
 use crate::Headers;
+use crate::strikes::ClientKey;
 
 /// Largest request body that a policy may read, in bytes. Beskar's 8 KiB were too small for a signing key.
 pub const BODY_BYTES_MAX: usize = 64 * 1024;
@@ -36,6 +38,9 @@ pub struct Input {
     pub access: Option<serde_json::Value>,
     #[serde(skip)]
     pub body: Body,
+    /// Who is refused for a while if evaluations of this input break an evaluator. `None` stands for everybody.
+    #[serde(skip)]
+    pub(crate) client: Option<ClientKey>,
 }
 
 /// The body of a request, as far as the caller has read it.
@@ -79,6 +84,12 @@ impl Input {
             !SECRET_HEADERS.iter().any(|secret| name.as_ref().eq_ignore_ascii_case(secret))
         });
         self.headers = Headers::new(open);
+    }
+
+    /// Makes evaluations of this input that break an evaluator count against `client` instead of the policy. That
+    /// client is then refused for a while, and the policy goes on deciding for all others.
+    pub fn attribute_to(&mut self, client: impl Hash) {
+        self.client = Some(ClientKey::new(client));
     }
 
     pub fn headers(&self) -> &Headers {

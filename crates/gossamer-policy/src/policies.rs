@@ -8,15 +8,13 @@ use std::time::{Duration, Instant};
 use metrics::counter;
 use serde::Deserialize;
 use tokio::sync::Semaphore;
-use tokio::time::timeout;
-use tracing::warn;
 
 use crate::evaluation::{Evaluated, Evaluation};
-use crate::evaluator::{Pool, Task};
+use crate::evaluator::Pool;
 use crate::memo::{Key, Memo, Remembered};
 use crate::meter::DecisionMeter;
 use crate::output::Output;
-use crate::policy::Place;
+use crate::policy::{Permits, Place};
 use crate::recorder::{Recorded, Recorder};
 use crate::trusted::{TrustedPolicy, TrustedThreads};
 use crate::{
@@ -24,14 +22,12 @@ use crate::{
     PolicySource, Refused, StartError, Trail, clock,
 };
 
+mod dispatch;
 mod opt_in;
 mod trial;
 
 /// The only package that an announced policy may have.
 const ROUTER: &str = "router";
-
-/// Longest wait for one of the policy's permits: ten times the default limit of an evaluation.
-const PERMIT_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// What is needed to evaluate policies.
 #[derive(Clone, Debug)]
@@ -139,7 +135,7 @@ impl Policies {
         if facts.package != ROUTER {
             return Err(Refused::Package(facts.package));
         }
-        let permits = Arc::new(Semaphore::new(self.shared.share));
+        let permits = Permits::new(self.shared.share);
         let policy = Policy::new(source.clone(), facts, Place::Isolated(permits));
         trial::run(self, &policy).await?;
         Ok(policy)
@@ -173,7 +169,7 @@ impl Policies {
         }
         let host = Recorder::new(lookups, input.body.clone());
         let evaluation = Evaluation { input: shown, host: host.clone(), explain: false };
-        let outcome = self.evaluate(policy, evaluation).await;
+        let outcome = self.evaluate(policy, evaluation, &input).await;
         let unanswered = host.unanswered();
         let (lookups, body_read) = host.finish();
         let how = if policy.is_trusted() { How::Trusted } else { How::Isolated };
@@ -274,63 +270,6 @@ impl Policies {
         let policy = policy.digest();
         let trail = Trail { policy, input, lookups, body_read, decision: decision.clone(), micros, how };
         (decision, Arc::new(trail))
-    }
-
-    /// Evaluates for a caller: refused while the policy is quarantined, and counted as a strike if it breaks an
-    /// evaluator.
-    async fn evaluate(&self, policy: &Arc<Policy>, evaluation: Evaluation) -> Result<Evaluated, EvalError> {
-        self.dispatch(policy, evaluation, true).await
-    }
-
-    /// Runs an evaluation that does not count against the policy.
-    async fn run(&self, policy: &Arc<Policy>, evaluation: Evaluation) -> Result<Evaluated, EvalError> {
-        self.dispatch(policy, evaluation, false).await
-    }
-
-    /// The evaluation, not the caller, holds the policy's permit and records its strike: a client that hangs up must
-    /// neither free the permit early nor hide the strike.
-    async fn dispatch(
-        &self,
-        policy: &Arc<Policy>,
-        evaluation: Evaluation,
-        counts: bool,
-    ) -> Result<Evaluated, EvalError> {
-        let permits = match policy.place() {
-            Place::Trusted(trusted) => return self.shared.trusted.evaluate(trusted, evaluation).await,
-            Place::Isolated(permits) => permits,
-        };
-        if counts {
-            resting(policy)?;
-        }
-        let permit = timeout(PERMIT_WAIT_MAX, Arc::clone(permits).acquire_owned()).await;
-        let Ok(Ok(permit)) = permit else { return Err(EvalError::Busy) };
-        if counts {
-            resting(policy)?; // the policy may have been quarantined in the meantime
-        }
-        let (source, policy) = (Arc::clone(policy.source()), Arc::clone(policy));
-        let over = move |failure: Option<&EvalError>| {
-            if counts && failure.is_some_and(EvalError::is_strike) {
-                strike(&policy);
-            }
-            drop(permit); // after the strike, so that the next in line sees it
-        };
-        self.shared.isolated.evaluate(Task::Evaluate { source, evaluation }, over).await
-    }
-}
-
-fn resting(policy: &Policy) -> Result<(), EvalError> {
-    match policy.quarantined() {
-        // One second more, so that a caller that comes back after this time is let in.
-        Some(left) => Err(EvalError::Quarantined { seconds: left.as_secs() + 1 }),
-        None => Ok(()),
-    }
-}
-
-fn strike(policy: &Policy) {
-    counter!("gossamer_policy_strikes_total").increment(1);
-    if let Some(rest) = policy.strike() {
-        counter!("gossamer_policy_quarantines_total").increment(1);
-        warn!(policy = %policy.digest(), rest_s = rest.as_secs(), "Quarantined a policy that breaks its evaluators");
     }
 }
 

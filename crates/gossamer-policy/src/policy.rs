@@ -7,7 +7,7 @@ use gossamer_oci::Digest;
 use tokio::sync::Semaphore;
 
 use crate::facts::Facts;
-use crate::strikes::Strikes;
+use crate::strikes::{Account, Quarantines, Strikes};
 use crate::trusted::TrustedPolicy;
 use crate::{PolicySource, clock};
 
@@ -16,7 +16,7 @@ pub struct Policy {
     source: Arc<PolicySource>,
     facts: Facts,
     place: Place,
-    strikes: Mutex<Strikes>,
+    quarantines: Mutex<Quarantines>,
     scan_strikes: Mutex<Strikes>,
 }
 
@@ -24,8 +24,23 @@ pub struct Policy {
 pub(crate) enum Place {
     /// In this process.
     Trusted(Box<TrustedPolicy>),
-    /// In an evaluator child. The permits limit how many children this policy may use at once.
-    Isolated(Arc<Semaphore>),
+    /// In an evaluator child.
+    Isolated(Permits),
+}
+
+/// Limits how many children one policy may use at once.
+pub(crate) struct Permits {
+    pub(crate) all: Arc<Semaphore>,
+    /// Clients without credentials take one of these first, so that a user waits for few of them, however many come.
+    pub(crate) anonymous: Arc<Semaphore>,
+}
+
+// === impl Permits ===
+
+impl Permits {
+    pub(crate) fn new(children: usize) -> Self {
+        Self { all: Arc::new(Semaphore::new(children)), anonymous: Arc::new(Semaphore::new(children)) }
+    }
 }
 
 // === impl Policy ===
@@ -36,7 +51,7 @@ impl Policy {
             source: Arc::new(source),
             facts,
             place,
-            strikes: Mutex::new(Strikes::none()),
+            quarantines: Mutex::new(Quarantines::none()),
             scan_strikes: Mutex::new(Strikes::none()),
         })
     }
@@ -68,7 +83,11 @@ impl Policy {
 
     /// The remaining time of the policy's quarantine, or `None` if the policy may run.
     pub fn quarantined(&self) -> Option<Duration> {
-        self.strikes.lock().unwrap_or_else(PoisonError::into_inner).resting(clock::now())
+        self.resting(None)
+    }
+
+    pub(crate) fn resting(&self, account: Account) -> Option<Duration> {
+        self.quarantines.lock().unwrap_or_else(PoisonError::into_inner).resting(account, clock::now())
     }
 
     /// Whether scans skip the policy for now. What breaks on made-up requests does not count against real ones.
@@ -83,8 +102,8 @@ impl Policy {
     }
 
     /// Counts a strike. Returns the length of the quarantine, if the strike starts one.
-    pub(crate) fn strike(&self) -> Option<Duration> {
-        self.strikes.lock().unwrap_or_else(PoisonError::into_inner).strike(clock::now())
+    pub(crate) fn strike(&self, account: Account) -> Option<Duration> {
+        self.quarantines.lock().unwrap_or_else(PoisonError::into_inner).strike(account, clock::now())
     }
 }
 

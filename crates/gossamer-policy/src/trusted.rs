@@ -30,6 +30,12 @@ const STACK_BYTES: usize = 16 * 1024 * 1024;
 /// An evaluation that takes longer than this is slow.
 const QUICK_MAX: Duration = Duration::from_millis(5);
 
+/// After this, an evaluation on the caller's thread is given up and repeated on a dedicated one.
+const INLINE_MAX: Duration = Duration::from_millis(10);
+
+/// Parsing a longer input would alone be slow, and cannot be interrupted.
+const INLINE_INPUT_BYTES_MAX: usize = 128 << 10;
+
 /// How much a slow evaluation adds to the strain of its policy. A quick one subtracts 1, so one slow evaluation in
 /// eight is tolerated: on a busy machine any evaluation may be interrupted.
 const STRAIN_OF_SLOW: u32 = 8;
@@ -115,8 +121,12 @@ impl TrustedThreads {
         evaluation: Evaluation,
     ) -> Result<Evaluated, EvalError> {
         // Explanations evaluate every rule, so they are not quick.
-        if trusted.is_quick() && !evaluation.explain {
-            return trusted.evaluate(evaluation);
+        if trusted.is_quick() && !evaluation.explain && evaluation.input.len() <= INLINE_INPUT_BYTES_MAX {
+            match trusted.evaluate(&evaluation) {
+                // The recorder keeps the answers to lookups, so the repetition sees the same registry.
+                Err(EvalError::Exceeded(_)) => {}
+                outcome => return outcome,
+            }
         }
         let (reply, answer) = oneshot::channel();
         let (policy, prepared) = (trusted.source.digest(), Arc::clone(&trusted.prepared));
@@ -150,17 +160,17 @@ impl TrustedPolicy {
         self.prepared.facts()
     }
 
-    /// Evaluates on the calling thread, and records whether that was slow.
-    fn evaluate(&self, evaluation: Evaluation) -> Result<Evaluated, EvalError> {
-        let started = clock::now();
-        let Evaluation { input, host, explain } = evaluation;
-        let outcome = match self.seat() {
-            Some(mut seat) => {
-                seat.get_or_insert_with(|| self.engine()).evaluate(&input, Box::new(host), explain)
-            }
-            // Another thread is using this engine, so a temporary one is used.
-            None => Engine::new(Arc::clone(&self.prepared)).evaluate(&input, Box::new(host), explain),
+    /// Evaluates on the calling thread for at most [`INLINE_MAX`], and records whether that was slow.
+    fn evaluate(&self, evaluation: &Evaluation) -> Result<Evaluated, EvalError> {
+        let mut seat = self.seat();
+        let mut temporary = None;
+        let engine = match &mut seat {
+            Some(seat) => seat.get_or_insert_with(|| self.engine()),
+            // Another thread is using this engine.
+            None => temporary.insert(self.inline_engine(Arc::clone(&self.prepared))),
         };
+        let started = clock::now();
+        let outcome = engine.evaluate(&evaluation.input, Box::new(evaluation.host.clone()), false);
         self.took(started.elapsed());
         outcome
     }
@@ -192,7 +202,11 @@ impl TrustedPolicy {
     /// Creates an engine that shares nothing with any other, by parsing the policy again.
     fn engine(&self) -> Engine {
         let prepared = Prepared::new(&self.source, self.limit);
-        Engine::new(prepared.map_or_else(|_| Arc::clone(&self.prepared), Arc::new))
+        self.inline_engine(prepared.map_or_else(|_| Arc::clone(&self.prepared), Arc::new))
+    }
+
+    fn inline_engine(&self, prepared: Arc<Prepared>) -> Engine {
+        Engine::new(prepared).with_limit(INLINE_MAX.min(self.limit))
     }
 }
 

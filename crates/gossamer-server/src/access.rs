@@ -3,10 +3,12 @@
 mod admin_token;
 mod administrators;
 mod authz;
+mod blocking;
 mod config;
 mod credentials;
 pub(crate) mod deferred;
 mod delegation;
+mod index;
 mod lint;
 mod memo;
 mod missing;
@@ -23,7 +25,7 @@ use std::sync::{Arc, LazyLock};
 use arc_swap::ArcSwap;
 use gossamer_access::jws::{Refused, Unverified};
 use gossamer_access::oidc::InvalidIssuer;
-use gossamer_access::scope::Scope;
+use gossamer_access::scope::{Kind, Scope, Verb};
 use gossamer_access::token::{self, Claims, Use};
 use gossamer_access::{KnownUser, TooBusy, WatchError};
 use gossamer_identity::Identity;
@@ -187,13 +189,39 @@ impl Access {
         Some(Principal::User(user(&self.rules.load().find(name)?)))
     }
 
+    /// A principal of an earlier request as they are now. None if their account or their issuer is gone.
+    pub(crate) fn current(&self, principal: &Principal) -> Option<Principal> {
+        let Principal::User(user) = principal else { return Some(principal.clone()) };
+        let has_issuer = |(issuer, _): &(&str, &str)| self.rules.load().issuers.contains(issuer);
+        match user.kind {
+            UserKind::Password => self.account(&user.name),
+            UserKind::Oidc => user.name.split_once('/').filter(has_issuer).map(|_| principal.clone()),
+            UserKind::Certificate => Some(principal.clone()),
+        }
+    }
+
+    /// Like [`may`](Self::may), for callers that must not take a failure of the policy for a refusal: that is `None`.
+    pub(crate) async fn try_may(
+        &self,
+        principal: &Principal,
+        action: Action,
+        repository: &RepositoryName,
+    ) -> Option<bool> {
+        self.try_answer(principal, Question::of(principal, action, Some(repository))).await
+    }
+
     /// Whether `principal` may perform `action` in `repository`.
-    pub fn allows(&self, principal: &Principal, action: Action, repository: &RepositoryName) -> bool {
-        self.answer(principal, Question::of(principal, action, Some(repository)))
+    pub(crate) async fn may(
+        &self,
+        principal: &Principal,
+        action: Action,
+        repository: &RepositoryName,
+    ) -> bool {
+        self.answer(principal, Question::of(principal, action, Some(repository))).await
     }
 
     /// Whether `principal` may perform `action` on this tag.
-    pub fn allows_tag(
+    pub(crate) async fn may_tag(
         &self,
         principal: &Principal,
         action: Action,
@@ -201,23 +229,40 @@ impl Access {
         tag: &Tag,
     ) -> bool {
         let question = Question { tag: Some(tag), ..Question::of(principal, action, Some(repository)) };
-        self.answer(principal, question)
+        self.answer(principal, question).await
     }
 
-    pub(crate) fn allows_deploy(&self, principal: &Principal, repository: &RepositoryName) -> bool {
+    /// Whatever the scopes of the principal's token are.
+    pub(crate) async fn may_deploy(&self, principal: &Principal, repository: &RepositoryName) -> bool {
         let question =
             Question { is_deploy: true, ..Question::of(principal, Action::Push, Some(repository)) };
-        self.rules.load().authz.evaluate(&question) == Some(true)
+        self.answer(&principal.holder(), question).await
     }
 
     /// Whether `principal` may perform `action` on the mesh as a whole: list the catalog, use the
     /// admin API.
-    pub fn allows_everywhere(&self, principal: &Principal, action: Action) -> bool {
+    pub(crate) async fn may_everywhere(&self, principal: &Principal, action: Action) -> bool {
         // Clients learn from `/v2/` whether to log in, and many never send their credentials if it lets them in without.
         if action == Action::Pull && self.is_partly_public() && principal.is_anonymous() {
             return matches!(principal, Principal::Scoped(_));
         }
-        self.answer(principal, Question::of(principal, action, None))
+        self.answer(principal, Question::of(principal, action, None)).await
+    }
+
+    /// Fails with all of `needed` that `principal` lacks, so that one refusal is enough to write the rule.
+    pub(crate) async fn require(
+        &self,
+        principal: &Principal,
+        needed: &[Action],
+        repository: &RepositoryName,
+    ) -> Result<(), Box<Missing>> {
+        let mut lacking = Vec::new();
+        for action in needed {
+            if !self.may(principal, *action, repository).await {
+                lacking.push(*action);
+            }
+        }
+        Missing::all(principal, &lacking, repository)
     }
 
     /// What the policy's decision depended on, for explanations; `None` if the policy failed.
@@ -274,13 +319,26 @@ impl Access {
         self.rules.load().mistakes.clone()
     }
 
-    fn answer(&self, principal: &Principal, question: Question<'_>) -> bool {
+    async fn answer(&self, principal: &Principal, question: Question<'_>) -> bool {
+        self.try_answer(principal, question).await.unwrap_or(false)
+    }
+
+    async fn try_answer(&self, principal: &Principal, question: Question<'_>) -> Option<bool> {
+        if !principal.is_in_scope(question.action, question.repository) {
+            return Some(false);
+        }
         let rules = self.rules.load();
         // The policy that ships with the core asks only whether there is a tag, so one answer serves for all of them.
         let tag = question.tag.map(|tag| ANY_TAG.as_ref().filter(|_| !rules.has_own_policy).unwrap_or(tag));
         let question = Question { tag, ..question };
-        principal.is_in_scope(question.action, question.repository)
-            && rules.memo.get_or(&question, || rules.authz.evaluate(&question))
+        if let Some(answer) = rules.memo.get(&question) {
+            return Some(answer);
+        }
+        let rules = arc_swap::Guard::into_inner(rules);
+        // Boxed, because the future of every request would otherwise have room for an evaluation.
+        let answer = Box::pin(rules.authz.evaluate(&question)).await;
+        // A policy that has failed refuses, and is asked again the next time.
+        answer.inspect(|answer| rules.memo.keep(&question, *answer))
     }
 }
 
@@ -382,27 +440,32 @@ impl Access {
 impl Access {
     /// Reduces the requested scopes to what `principal` may do. The protocol leaves the rest out instead of refusing
     /// it.
-    pub fn granted(&self, principal: &Principal, asked: Vec<Scope>) -> Vec<Scope> {
-        use gossamer_access::scope::{Kind, Verb};
-        let may = |scope: &Scope, verb: Verb| match scope.kind {
-            Kind::Registry => self.allows_everywhere(principal, Action::List),
-            Kind::Repository => {
-                let Ok(repository) = scope.name.parse() else { return false };
-                match verb {
-                    Verb::Pull => self.allows(principal, Action::Pull, &repository),
-                    Verb::Push => self.allows(principal, Action::Push, &repository),
-                    Verb::Delete => self.allows(principal, Action::Delete, &repository),
-                    Verb::All => [Action::Pull, Action::Push, Action::Delete]
-                        .into_iter()
-                        .all(|action| self.allows(principal, action, &repository)),
+    pub(crate) async fn grant(&self, principal: &Principal, asked: Vec<Scope>) -> Vec<Scope> {
+        let mut granted = Vec::new();
+        for scope in asked {
+            let mut actions = Vec::new();
+            for verb in &scope.actions {
+                if self.may_in_scope(principal, &scope, *verb).await {
+                    actions.push(*verb);
                 }
             }
+            if !actions.is_empty() {
+                granted.push(Scope { actions, ..scope });
+            }
+        }
+        granted
+    }
+
+    async fn may_in_scope(&self, principal: &Principal, scope: &Scope, verb: Verb) -> bool {
+        let needed: &[Action] = match (scope.kind, verb) {
+            (Kind::Registry, _) => return self.may_everywhere(principal, Action::List).await,
+            (Kind::Repository, Verb::Pull) => &[Action::Pull],
+            (Kind::Repository, Verb::Push) => &[Action::Push],
+            (Kind::Repository, Verb::Delete) => &[Action::Delete],
+            (Kind::Repository, Verb::All) => &[Action::Pull, Action::Push, Action::Delete],
         };
-        let grant = |scope: Scope| {
-            let actions: Vec<_> = scope.actions.iter().copied().filter(|verb| may(&scope, *verb)).collect();
-            (!actions.is_empty()).then_some(Scope { actions, ..scope })
-        };
-        asked.into_iter().filter_map(grant).collect()
+        let Ok(repository) = scope.name.parse() else { return false };
+        self.require(principal, needed, &repository).await.is_ok()
     }
 
     /// Issues a token for `principal`. Returns `None` if there is no token server, or if `principal` cannot have a

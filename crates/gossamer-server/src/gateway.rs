@@ -3,6 +3,7 @@
 mod accept;
 mod access;
 mod admitted;
+mod attribution;
 mod blob;
 mod body;
 mod canary;
@@ -195,6 +196,7 @@ impl Gateway {
         let (mut head, body) = request.into_parts();
         let mut body = RequestBody::new(body);
         let principal = head.extensions.get::<Principal>().unwrap_or(&Principal::Anonymous);
+        let is_anonymous = principal.is_anonymous();
         let mut input = input::input(head.method.as_str(), &head.uri, &head.headers, principal)?;
         rewrite::resolve_media_type(self, principal, &mut input).await?;
         let route = decide::select(&snapshot, record, &input)?;
@@ -205,12 +207,17 @@ impl Gateway {
         let plugin = route.plugin.clone();
         let settled = self.settle(record, &snapshot, route, (&head, input, &mut body)).await;
         // Clients without rights on the plugin are refused, and not told why its policy failed. If it may succeed later,
-        // rights on a single repository may be enough, so clients should retry.
-        let failed =
-            settled.as_ref().err().filter(|problem| problem.status() != StatusCode::SERVICE_UNAVAILABLE);
-        let refused = failed.and_then(|_| access::check_plugin(&self.access, &head, &plugin).err());
-        let (route, decision, trail) = refused.map_or(settled, Err)?;
-        access::check_decision(&self.access, &head, &plugin, &trail).inspect_err(|_| record.refused())?;
+        // rights on a single repository may be enough, so users should retry. Others should log in.
+        if let Err(problem) = &settled
+            && (problem.status() != StatusCode::SERVICE_UNAVAILABLE
+                || record.has_exceeded_limits() && is_anonymous)
+        {
+            access::check_plugin(&self.access, &head, &plugin).await?;
+        }
+        let (route, decision, trail) = settled?;
+        access::check_decision(&self.access, &head, &plugin, &trail)
+            .await
+            .inspect_err(|_| record.refused())?;
         let checked = self.check_overwrite((&route, &trail), (&mut head, &mut body), record.is_dry_run());
         checked.await.inspect_err(|_| record.refused())?;
         admitted::check_blob(&self.registry, record, &head, &trail).await?;

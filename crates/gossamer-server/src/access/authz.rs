@@ -5,18 +5,25 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use futures::executor::block_on;
 use gossamer_oci::{RepositoryName, Tag};
 use gossamer_policy::{
     Answer, Decision, Input, InvalidSource, Lookup, LookupError, Lookups, Policies, Policy, PolicySource,
     ReadError, Refused, Trail,
 };
 use serde_json::{Map, Value, json};
+use tokio::sync::Semaphore;
 use tracing::error;
 
+use super::index::RuleIndex;
 use super::{Action, Config, Mode, Principal};
 
 const MODULE: &str = include_str!("../../../../policies/authz.rego");
+
+/// Rules that one evaluation reads. The first few nearly always decide, however many more may apply.
+const CANDIDATES_MAX: usize = 4;
+
+/// Evaluations at once. Further questions wait here, because the queue of the policy's threads would refuse them.
+const EVALUATIONS_MAX: usize = 64;
 
 /// The input of `authz.rego`. The decision depends only on this and the configuration.
 #[derive(Clone, Debug)]
@@ -46,6 +53,9 @@ pub(super) struct Authz {
     policies: Policies,
     policy: Arc<Policy>,
     lookups: Arc<dyn Lookups>,
+    /// Only for the built-in policy: an operator's may read the rules in any way.
+    index: Option<RuleIndex>,
+    evaluations: Semaphore,
 }
 
 /// The access policy makes no lookups in the registry.
@@ -86,33 +96,54 @@ impl Authz {
         };
         let digest = gossamer_wire::Policy { module: module.clone(), data: data.to_string() }.digest();
         let policy = policies.trust(&PolicySource::new(digest, &module, data)?)?;
-        Ok(Self { policies, policy, lookups: Arc::new(NoLookups) })
+        Ok(Self {
+            policies,
+            policy,
+            lookups: Arc::new(NoLookups),
+            index: config.policy.is_none().then(|| RuleIndex::new(&config.rules, deploying)),
+            evaluations: Semaphore::new(EVALUATIONS_MAX),
+        })
     }
 
     pub(super) fn policy(&self) -> &Arc<Policy> {
         &self.policy
     }
 
-    /// What the policy's decision depended on, or `None` if the policy failed.
-    pub(super) async fn trail(&self, question: &Question<'_>) -> Option<Arc<Trail>> {
-        let lookups = Arc::clone(&self.lookups);
-        let decided = self.policies.decide(&self.policy, question.input(), lookups).await;
-        decided.ok().map(|(_, trail)| trail)
+    pub(super) fn index(&self) -> Option<&RuleIndex> {
+        self.index.as_ref()
     }
 
-    /// The policy's decision, or `None` if the policy failed, which is logged here.
-    ///
-    /// Blocks this thread: a trusted policy is evaluated on a separate thread in about 100 µs, once per question.
-    pub(super) fn evaluate(&self, question: &Question<'_>) -> Option<bool> {
-        let input = question.input();
-        match block_on(self.policies.decide(&self.policy, input, Arc::clone(&self.lookups))) {
-            Ok((decision, _)) => Some(matches!(decision, Decision::Forward { .. })),
-            Err(error) => {
-                error!(%error, ?question, "authz.rego failed, so the request is refused");
-                None
+    /// The policy's decision with what it depended on, or `None` if the policy failed, which is logged here.
+    pub(super) async fn trail(&self, question: &Question<'_>) -> Option<Arc<Trail>> {
+        let _turn = self.evaluations.acquire().await.ok()?;
+        let Some(index) = &self.index else { return self.decide(question, None).await };
+        // In the built-in policy a rule can only add rights, so the rules can be read a few at a time.
+        let mut candidates = index.candidates(question);
+        loop {
+            let places: Vec<usize> = candidates.by_ref().take(CANDIDATES_MAX).collect();
+            let trail = self.decide(question, Some(&places)).await?;
+            if is_allowed(&trail) || places.len() < CANDIDATES_MAX {
+                return Some(trail);
             }
+            tokio::task::coop::consume_budget().await;
         }
     }
+
+    /// The policy's decision, or `None` if the policy failed.
+    pub(super) async fn evaluate(&self, question: &Question<'_>) -> Option<bool> {
+        self.trail(question).await.map(|trail| is_allowed(&trail))
+    }
+
+    async fn decide(&self, question: &Question<'_>, candidates: Option<&[usize]>) -> Option<Arc<Trail>> {
+        let input = question.input(candidates);
+        let decided = self.policies.decide(&self.policy, input, Arc::clone(&self.lookups)).await;
+        let log = |error: &_| error!(%error, ?question, "authz.rego failed, so the request is refused");
+        decided.inspect_err(log).ok().map(|(_, trail)| trail)
+    }
+}
+
+fn is_allowed(trail: &Trail) -> bool {
+    matches!(trail.decision, Decision::Forward { .. })
 }
 
 impl std::fmt::Debug for Authz {
@@ -129,15 +160,15 @@ impl<'a> Question<'a> {
         Self { principal: principal.holder(), action, repository, tag: None, is_deploy: false }
     }
 
-    fn input(&self) -> Input {
+    fn input(&self, candidates: Option<&[usize]>) -> Input {
         let (method, path) = self.as_request();
         let mut input = Input::new(method, path);
         input.principal = self.principal.name();
-        input.access = Some(self.as_input());
+        input.access = Some(self.as_input(candidates));
         input
     }
 
-    fn as_input(&self) -> Value {
+    fn as_input(&self, candidates: Option<&[usize]>) -> Value {
         let principal = &self.principal;
         let mut access = Map::new();
         let named =
@@ -152,6 +183,9 @@ impl<'a> Question<'a> {
         }
         if let Some(tag) = self.tag {
             access.insert("tag".to_owned(), json!(tag.as_str()));
+        }
+        if let Some(candidates) = candidates {
+            access.insert("candidates".to_owned(), json!(candidates));
         }
         Value::Object(access)
     }

@@ -50,31 +50,52 @@ impl Delegation {
     }
 
     /// Checks that a plugin may do this for the user.
-    pub(crate) fn check(
+    pub(crate) async fn check(
         &self,
         access: &Access,
         action: Action,
         (repository, tag): (&RepositoryName, Option<&Tag>),
     ) -> Result<(), Box<Missing>> {
-        let has = |action| {
-            self.scope.as_ref().is_none_or(|scope| scope.contains(&action))
-                && tag.map_or_else(
-                    || access.allows(&self.user, action, repository),
-                    |tag| access.allows_tag(&self.user, action, repository, tag),
-                )
-        };
+        let has = |action| self.user_may(access, action, repository, tag);
         let is_within = self.contains(repository);
         // To change a repository, a plugin has to look at what is there.
-        let may_look = || action == Action::Pull && is_within && (has(Action::Push) || has(Action::Delete));
-        if !has(action) && !may_look() {
+        let may_look = action == Action::Pull && is_within;
+        let is_allowed =
+            has(action).await || (may_look && (has(Action::Push).await || has(Action::Delete).await));
+        if !is_allowed {
             return Err(Box::new(Missing::new(&self.user, action, Some(repository)).for_tag(tag)));
         }
-        if is_within { Ok(()) } else { self.check_beyond(access, action, repository) }
+        if is_within { Ok(()) } else { self.check_beyond(access, action, repository).await }
+    }
+
+    /// Whether the user has the right on `repository`, or on the authorised repository if that is stored there.
+    pub(crate) async fn user_may(
+        &self,
+        access: &Access,
+        action: Action,
+        repository: &RepositoryName,
+        tag: Option<&Tag>,
+    ) -> bool {
+        if self.scope.as_ref().is_some_and(|scope| !scope.contains(&action)) {
+            return false;
+        }
+        let has_right = match tag {
+            Some(tag) => access.may_tag(&self.user, action, repository, tag).await,
+            None => access.may(&self.user, action, repository).await,
+        };
+        // An operator's policy may have refused in order to protect this very tag.
+        let is_covered = self.is_stored_in(repository) && !access.has_own_policy();
+        has_right || (is_covered && access.may(&self.user, action, &self.repository).await)
+    }
+
+    /// Plugins store a repository one level below its name. Deeper names can belong to a nested repository of others.
+    fn is_stored_in(&self, repository: &RepositoryName) -> bool {
+        repository.as_str().rsplit_once('/').is_some_and(|(parent, _)| parent == self.repository.as_str())
     }
 
     /// A plugin may change another repository than the authorised one only for a user whom the gateway would have
     /// authorised for any: one with rights on the plugin as a whole. A token covers no other repository.
-    fn check_beyond(
+    async fn check_beyond(
         &self,
         access: &Access,
         action: Action,
@@ -82,8 +103,12 @@ impl Delegation {
     ) -> Result<(), Box<Missing>> {
         let action = if [Action::Create, Action::Update].contains(&action) { Action::Push } else { action };
         let namespace = self.repository.plugin().and_then(|plugin| super::namespace(&plugin));
-        let on_whole = || namespace.as_ref().is_some_and(|whole| access.allows(&self.user, action, whole));
-        if self.scope.is_none() && (action == Action::Pull || on_whole()) {
+        let is_allowed = match &namespace {
+            _ if action == Action::Pull => true,
+            Some(whole) => access.may(&self.user, action, whole).await,
+            None => false,
+        };
+        if self.scope.is_none() && is_allowed {
             return Ok(());
         }
         let purpose = format!("reach {repository} with a request about {}", self.repository);

@@ -29,7 +29,36 @@ pub(super) fn mistakes(config: &Config, accepts_certificates: bool) -> Vec<Strin
 /// An operator's policy may read rules in any way, but is often a copy of an earlier `authz.rego`.
 fn under_own_policy(rule: &Rule) -> Vec<String> {
     let text = "it has `administer` and `repositories`; check that access.policy does not grant the whole admin API for it";
-    Vec::from_iter(is_limited_admin(rule).then(|| text.to_owned()))
+    let may_write = rule.actions.iter().any(|action| {
+        use RuleAction::{All, Create, Delete, Push, Update};
+        [Push, Create, Update, Delete, All].contains(action)
+    });
+    let unstored = without_storage(rule).filter(|_| may_write).map(|pattern| {
+        format!(
+            "with access.policy, {pattern:?} may not allow writes through the plugin, which stores its repositories \
+             below their names; add \"{pattern}/**\""
+        )
+    });
+    is_limited_admin(rule).then(|| text.to_owned()).into_iter().chain(unstored).collect()
+}
+
+/// The patterns for a plugin's names that say nothing of what is below those names.
+fn without_storage(rule: &Rule) -> impl Iterator<Item = &String> {
+    let has_below = |pattern: &str| {
+        let is_below = |other: &String| other.strip_prefix(pattern).is_some_and(|rest| rest.starts_with('/'));
+        rule.repositories.iter().any(is_below)
+    };
+    let is_below_another = |pattern: &str| {
+        pattern
+            .rsplit_once('/')
+            .is_some_and(|(parent, _)| rule.repositories.iter().any(|other| other == parent))
+    };
+    rule.repositories.iter().filter(move |pattern| {
+        pattern.starts_with("artifacts/")
+            && !pattern.ends_with("**")
+            && !has_below(pattern)
+            && !is_below_another(pattern)
+    })
 }
 
 fn of_rule(config: &Config, accepts_certificates: bool, rule: &Rule) -> Vec<String> {
@@ -46,6 +75,13 @@ fn of_rule(config: &Config, accepts_certificates: bool, rule: &Rule) -> Vec<Stri
         format!(
             "the repository {pattern:?} can never match: names have lower-case letters, digits and . _ -, with single \
              slashes between their components, and no host or tag"
+        )
+    });
+    // For a sidecar without a policy, such a rule once covered every request. It cannot any more: for other plugins that
+    // would open all their repositories.
+    let namespaces = without_storage(rule).filter(|pattern| pattern.matches('/').count() == 1).map(|pattern| {
+        format!(
+            "{pattern:?} covers only requests that name no repository; for all of the plugin, write \"{pattern}/**\""
         )
     });
     let has = |action| rule.actions.contains(&action);
@@ -71,7 +107,7 @@ fn of_rule(config: &Config, accepts_certificates: bool, rule: &Rule) -> Vec<Stri
         ),
     ];
     let others = others.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned());
-    principals.chain(repositories).chain(others).collect()
+    principals.chain(repositories).chain(namespaces).chain(others).collect()
 }
 
 fn is_limited_admin(rule: &Rule) -> bool {

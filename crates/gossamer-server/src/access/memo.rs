@@ -11,7 +11,7 @@ use super::{Action, Principal};
 /// Decisions kept at once, about 100 bytes each: enough for every repository in use.
 const ANSWERS_MAX: usize = 16_384;
 
-type Key = (Principal, Action, Option<RepositoryName>, Option<Tag>);
+type Key = (Principal, Action, Option<RepositoryName>, Option<Tag>, bool);
 
 /// A bounded cache of decisions. It is emptied when full, because a decision takes only microseconds to repeat.
 #[derive(Debug, Default)]
@@ -22,20 +22,19 @@ pub(super) struct Memo {
 // === impl Memo ===
 
 impl Memo {
-    /// Returns the remembered decision, or calls `evaluate`. If that returns `None`, the policy has failed: this counts
-    /// as a refusal and is not remembered.
-    pub(super) fn get_or(&self, question: &Question<'_>, evaluate: impl FnOnce() -> Option<bool>) -> bool {
-        let Question { principal, action, repository, tag, is_deploy: _ } = question;
-        let key = (principal.clone(), *action, repository.cloned(), tag.cloned());
-        if let Some(answer) = self.answers.read().unwrap_or_else(PoisonError::into_inner).get(&key) {
-            return *answer;
-        }
-        let Some(answer) = evaluate() else { return false };
+    pub(super) fn get(&self, question: &Question<'_>) -> Option<bool> {
+        self.answers.read().unwrap_or_else(PoisonError::into_inner).get(&key(question)).copied()
+    }
+
+    pub(super) fn keep(&self, question: &Question<'_>, answer: bool) {
         let mut answers = self.answers.write().unwrap_or_else(PoisonError::into_inner);
         if answers.len() >= ANSWERS_MAX {
             answers.clear();
         }
-        answers.insert(key, answer);
-        answer
+        answers.insert(key(question), answer);
     }
+}
+
+fn key(Question { principal, action, repository, tag, is_deploy }: &Question<'_>) -> Key {
+    (principal.clone(), *action, repository.cloned(), tag.cloned(), *is_deploy)
 }

@@ -38,13 +38,13 @@ impl Missing {
         }
     }
 
-    /// Fails with all of `needed` that are not allowed, so that one refusal is enough to write the rule.
-    pub(crate) fn among(
+    /// Fails unless `lacking` is empty.
+    pub(crate) fn all(
         principal: &Principal,
-        (needed, repository): (&[Action], &RepositoryName),
-        is_allowed: impl Fn(Action) -> bool,
+        lacking: &[Action],
+        repository: &RepositoryName,
     ) -> Result<(), Box<Self>> {
-        let mut lacking = needed.iter().copied().filter(|action| !is_allowed(*action));
+        let mut lacking = lacking.iter().copied();
         let Some(action) = lacking.next() else { return Ok(()) };
         // A rule that grants `push` grants these two.
         let is_included =

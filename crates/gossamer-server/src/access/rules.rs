@@ -10,7 +10,7 @@ use tracing::warn;
 
 use super::authz::Authz;
 use super::memo::Memo;
-use super::{AccessError, Config, lint};
+use super::{AccessError, Config, Mode, lint};
 
 #[derive(Debug)]
 pub(crate) struct Rules {
@@ -21,8 +21,8 @@ pub(crate) struct Rules {
     /// Whether the core is private, and its configuration lets anonymous clients into some repository.
     pub(super) is_partly_public: bool,
     pub(super) has_own_policy: bool,
-    /// Those of repositories, from all rules.
-    pub(super) patterns: BTreeSet<String>,
+    /// Whether the configuration lets everybody pull everything.
+    pub(super) is_all_public: bool,
     pub(crate) mistakes: Vec<String>,
 }
 
@@ -45,7 +45,7 @@ impl Rules {
             issuers: Issuers::with_token_files(config.issuers.clone(), token_files)?,
             is_partly_public: config.is_partly_public(),
             has_own_policy: config.policy.is_some(),
-            patterns: config.rules.iter().flat_map(|rule| rule.repositories.iter().cloned()).collect(),
+            is_all_public: config.mode == Mode::Open || config.anonymous_pull,
             mistakes,
         })
     }

@@ -1,4 +1,5 @@
 //! Tests of principals, credentials, the admin token and remembered decisions.
+#![expect(clippy::disallowed_methods, reason = "these tests also cover the released, blocking functions")]
 
 use std::os::unix::fs::PermissionsExt as _;
 

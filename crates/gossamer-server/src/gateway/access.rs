@@ -22,7 +22,7 @@ const MIRROR: &[Action] = &[Action::Push, Action::Create, Action::Update, Action
 /// For one of the plugin's repositories, rights on that repository are enough. If the decision names no repository, or
 /// one outside the plugin's namespace, the client needs rights on the plugin as a whole: a management call whose body
 /// the policy cannot read might affect any repository.
-pub(super) fn check_decision(
+pub(super) async fn check_decision(
     access: &Access,
     head: &Parts,
     plugin: &PluginName,
@@ -42,14 +42,15 @@ pub(super) fn check_decision(
         }
     };
     if repository.as_ref().and_then(RepositoryName::plugin).as_ref() != Some(plugin) {
-        check_plugin(access, head, plugin)?;
+        check_plugin(access, head, plugin).await?;
     }
-    repository.map_or(Ok(()), |repository| check(access, head, actions, &repository))
+    let Some(repository) = repository else { return Ok(()) };
+    check(access, head, actions, &repository).await
 }
 
 /// Checks for rights on the plugin as a whole, represented by its namespace `artifacts/<plugin>`.
-pub(super) fn check_plugin(access: &Access, head: &Parts, plugin: &PluginName) -> Result<(), Problem> {
-    check(access, head, actions(head), &authorised(plugin, None)?)
+pub(super) async fn check_plugin(access: &Access, head: &Parts, plugin: &PluginName) -> Result<(), Problem> {
+    check(access, head, actions(head), &authorised(plugin, None)?).await
 }
 
 /// What a request that is forwarded with this key is authorised for: one of the plugin's repositories, or all.
@@ -64,15 +65,13 @@ fn leads_back(location: &str) -> bool {
     !location.starts_with("//") && Url::parse(location) == Err(url::ParseError::RelativeUrlWithoutBase)
 }
 
-fn check(
+async fn check(
     access: &Access,
     head: &Parts,
     actions: &[Action],
     repository: &RepositoryName,
 ) -> Result<(), Problem> {
-    let principal = principal(head)?;
-    let is_allowed = |action| access.allows(principal, action, repository);
-    Missing::among(principal, (actions, repository), is_allowed).map_err(|missing| refusal(&missing))
+    access.require(principal(head)?, actions, repository).await.map_err(|missing| refusal(&missing))
 }
 
 pub(super) fn principal(head: &Parts) -> Result<&Principal, Problem> {

@@ -24,19 +24,24 @@ impl Gateway {
         record: &mut RecordBuilder,
         snapshot: &Snapshot,
         route: Route,
-        (head, input, body): (&Parts, Input, &mut RequestBody),
+        (head, mut input, body): (&Parts, Input, &mut RequestBody),
     ) -> Result<(Route, Decision, Arc<Trail>), Problem> {
+        self.attribute(head, &route, &mut input).await;
         let mut input = Arc::new(input);
-        let decided = self.consult(&route.policy, &mut input, body).await;
-        let (decision, trail) = decided.map_err(|undecided| {
-            if undecided.is_due_to_policy() && self.is_counted(snapshot, head, (&route.plugin, None)) {
-                record.counted();
+        let (decision, trail) = match self.consult(&route.policy, &mut input, body).await {
+            Ok(decided) => decided,
+            Err(undecided) => {
+                if undecided.is_due_to_policy()
+                    && self.is_counted(snapshot, head, (&route.plugin, None)).await
+                {
+                    record.counted();
+                }
+                record.undecided(input);
+                return Err(undecided.into_problem(record));
             }
-            record.undecided(input.clone());
-            undecided.into_problem(record)
-        })?;
+        };
         let is_real = !record.is_dry_run();
-        let is_counted = is_real && self.is_counted(snapshot, head, (&route.plugin, Some(&trail)));
+        let is_counted = is_real && self.is_counted(snapshot, head, (&route.plugin, Some(&trail))).await;
         if is_counted {
             record.counted();
         }
@@ -68,7 +73,7 @@ impl Gateway {
     ///
     /// Who may not use the plugin must not be able to end its canary, or to hide that it does badly. Clients without
     /// credentials count only if the operator said so, or if they could end it by the admin API anyway.
-    fn is_counted(
+    async fn is_counted(
         &self,
         snapshot: &Snapshot,
         head: &Parts,
@@ -78,11 +83,11 @@ impl Gateway {
         let Some(principal) = head.extensions.get::<Principal>() else { return false };
         let has_say = !principal.is_anonymous()
             || canary.guard.counts_anonymous
-            || self.access.allows_everywhere(principal, Action::Administer);
-        let allowed = || match trail {
-            Some(trail) => access::check_decision(&self.access, head, plugin, trail),
-            None => access::check_plugin(&self.access, head, plugin),
+            || self.access.may_everywhere(principal, Action::Administer).await;
+        let checked = match trail {
+            Some(trail) => access::check_decision(&self.access, head, plugin, trail).await,
+            None => access::check_plugin(&self.access, head, plugin).await,
         };
-        has_say && allowed().is_ok()
+        has_say && checked.is_ok()
     }
 }

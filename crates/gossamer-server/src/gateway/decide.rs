@@ -124,9 +124,10 @@ fn undecided(error: &EvalError) -> Problem {
         EvalError::Evaluator(_) => {
             (StatusCode::SERVICE_UNAVAILABLE, "the plugin's policy could not be evaluated")
         }
-        EvalError::Quarantined { .. } => {
-            (StatusCode::SERVICE_UNAVAILABLE, "the plugin's policy is quarantined")
-        }
+        EvalError::Quarantined { .. } => (
+            StatusCode::SERVICE_UNAVAILABLE,
+            "the plugin's policy is quarantined, for all clients or this one",
+        ),
         EvalError::Busy => (StatusCode::SERVICE_UNAVAILABLE, "too many requests are waiting for a decision"),
     };
     Problem::new(status, detail)

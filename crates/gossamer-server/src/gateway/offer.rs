@@ -117,7 +117,7 @@ impl Gateway {
         let (Decision::Forward { key }, true) = (&decision, is_asked_for) else {
             return Err("the policy of the plugin for its media type does not ask for this path");
         };
-        access::check_decision(&self.access, head, &route.plugin, &trail).map_err(|_| NO_RIGHT)?;
+        access::check_decision(&self.access, head, &route.plugin, &trail).await.map_err(|_| NO_RIGHT)?;
         self.admits(head, principal).await?;
         let instances = replicas::ranked(&snapshot, &route, key.as_deref(), record.id());
         Ok(Wanted { plugin: route.plugin, key: key.clone(), instances, record, is_known: claimed.is_some() })
@@ -126,7 +126,7 @@ impl Gateway {
     /// Fails if no plugin may answer the request. Returns the type of the manifest, if the registry has one.
     async fn offered(&self, head: &Parts, principal: &Principal) -> Result<Option<MediaType>, Declined> {
         let (repository, reference) = manifest_read(head).ok_or("plugins answer only reads of manifests")?;
-        if !self.access.allows(principal, Action::Pull, &repository) {
+        if !self.access.may(principal, Action::Pull, &repository).await {
             return Err(NO_RIGHT);
         }
         match (self.registry.manifest(&repository, &reference).await, &reference) {

@@ -120,6 +120,13 @@ impl RecordBuilder {
         self.record.attempt = Some(attempt);
     }
 
+    /// Whether the policy broke its evaluator with this request, or is refused because it did so before.
+    pub(super) fn has_exceeded_limits(&self) -> bool {
+        use gossamer_policy::EvalError::{Evaluator, Exceeded, Quarantined};
+        let error = self.record.attempt.as_ref().map(|attempt| &attempt.error);
+        matches!(error, Some(Exceeded(_) | Evaluator(_) | Quarantined { .. }))
+    }
+
     pub(super) fn asked(&mut self, replicas: Vec<Replica>) {
         self.record.replicas = replicas;
     }

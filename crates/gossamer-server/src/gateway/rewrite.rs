@@ -31,7 +31,7 @@ pub(super) async fn resolve_media_type(
         return Ok(());
     };
     let Some((repository, reference)) = parse_manifest_path(rest) else { return Ok(()) };
-    if !gateway.access.allows(principal, Action::Pull, &repository) {
+    if !gateway.access.may(principal, Action::Pull, &repository).await {
         return Ok(());
     }
     match gateway.registry.manifest(&repository, &reference).await {

@@ -85,7 +85,7 @@ pub fn router(admin: Arc<Admin>) -> Router {
 
 async fn administer(State(admin): State<Arc<Admin>>, request: Request, next: Next) -> Response {
     let principal = request.extensions().get::<Principal>().cloned().unwrap_or(Principal::Anonymous);
-    let Err(missing) = check(&admin.gateway.access, &principal, request.uri().path()) else {
+    let Err(missing) = check(&admin.gateway.access, &principal, request.uri().path()).await else {
         return next.run(request).await;
     };
     let problem = Problem::lacking(&principal, missing);
@@ -99,8 +99,8 @@ async fn administer(State(admin): State<Arc<Admin>>, request: Request, next: Nex
 
 /// A call about one repository, which deletes it, is also open to those who administer that repository and may delete
 /// in it. Every other call shows or changes the mesh as a whole.
-fn check(access: &Access, principal: &Principal, path: &str) -> Result<(), Box<Missing>> {
-    if access.allows_everywhere(principal, Action::Administer) {
+async fn check(access: &Access, principal: &Principal, path: &str) -> Result<(), Box<Missing>> {
+    if access.may_everywhere(principal, Action::Administer).await {
         return Ok(());
     }
     let name =
@@ -109,8 +109,7 @@ fn check(access: &Access, principal: &Principal, path: &str) -> Result<(), Box<M
     else {
         return Err(Box::new(Missing::new(principal, Action::Administer, None)));
     };
-    let is_allowed = |action| access.allows(principal, action, &repository);
-    Missing::among(principal, (&[Action::Administer, Action::Delete], &repository), is_allowed)
+    access.require(principal, &[Action::Administer, Action::Delete], &repository).await
 }
 
 async fn version() -> Json<api::Version> {

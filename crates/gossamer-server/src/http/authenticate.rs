@@ -40,7 +40,8 @@ pub(super) async fn authenticated<F: Future<Output = Response>>(
     next: impl FnOnce(Request) -> F,
 ) -> Response {
     let (mut entry, is_console) = (Entry::begin(&request), request.headers().contains_key(CONSOLE));
-    let is_open = || gateway.access.allows_everywhere(&Principal::Anonymous, Action::Administer);
+    let is_open = forgery::is_from_browser(request.headers())
+        && gateway.access.may_everywhere(&Principal::Anonymous, Action::Administer).await;
     let mut response = match forgery::refusal(request.method(), request.uri(), request.headers(), is_open) {
         Some(reason) => Problem::new(StatusCode::FORBIDDEN, reason).into_response(),
         None => {

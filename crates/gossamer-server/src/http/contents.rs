@@ -54,11 +54,13 @@ async fn page(
     Path(repository): Path<String>,
     Query(Place { after, digests }): Query<Place>,
 ) -> Response {
-    let repository = match allowed(&access, principal.as_deref(), &repository, Action::Pull) {
+    let repository = match allowed(&access, principal.as_deref(), &repository, Action::Pull).await {
         Ok(repository) => repository,
         Err(refusal) => return refusal.into_response(),
     };
-    if let Some(Err(missing)) = delegated.map(|delegated| delegated.check(Action::Pull, &repository, None)) {
+    if let Some(delegated) = delegated
+        && let Err(missing) = delegated.check(Action::Pull, &repository, None).await
+    {
         return refused(&missing);
     }
     let page = Page { after, limit: Some(TAGGED_MAX) };
@@ -95,7 +97,7 @@ async fn remove(
     if !deletes {
         return (StatusCode::METHOD_NOT_ALLOWED, "deletes are turned off\n").into_response();
     }
-    let repository = match allowed(&access, principal.as_deref(), &repository, Action::Delete) {
+    let repository = match allowed(&access, principal.as_deref(), &repository, Action::Delete).await {
         Ok(repository) => repository,
         Err(refusal) => return refusal.into_response(),
     };
@@ -124,32 +126,36 @@ async fn missing_to_delete(
     delegated: &Delegated,
     repository: &RepositoryName,
 ) -> Result<Option<Box<Missing>>, Error> {
-    let check = |tag: Option<&_>| delegated.check(Action::Delete, repository, tag).err();
+    if let Err(missing) = delegated.check(Action::Delete, repository, None).await {
+        return Ok(Some(missing));
+    }
     let mut page = Page { after: None, limit: (!access.has_own_policy()).then_some(1) };
-    let mut missing = check(None);
-    while missing.is_none() {
+    loop {
         let tags = registry.tags(repository, &page).await?;
-        missing = tags.items.iter().find_map(|tag| check(Some(tag)));
+        for tag in &tags.items {
+            if let Err(missing) = delegated.check(Action::Delete, repository, Some(tag)).await {
+                return Ok(Some(missing));
+            }
+        }
         if !tags.more || !access.has_own_policy() {
-            break;
+            return Ok(None);
         }
         page.after = tags.items.last().map(ToString::to_string);
     }
-    Ok(missing)
 }
 
 fn refused(missing: &Missing) -> Response {
     (StatusCode::FORBIDDEN, [(REFUSAL, escape(missing))], format!("{missing}\n")).into_response()
 }
 
-fn allowed(
+async fn allowed(
     access: &Access,
     principal: Option<&Principal>,
     repository: &str,
     action: Action,
 ) -> Result<RepositoryName, StatusCode> {
     let repository = repository.parse().map_err(|_| StatusCode::BAD_REQUEST)?;
-    let is_allowed = principal.is_some_and(|principal| access.allows(principal, action, &repository));
+    let is_allowed = access.may(principal.ok_or(StatusCode::FORBIDDEN)?, action, &repository).await;
     is_allowed.then_some(repository).ok_or(StatusCode::FORBIDDEN)
 }
 

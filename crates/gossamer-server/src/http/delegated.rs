@@ -38,12 +38,12 @@ impl Delegated {
         self.delegation.user()
     }
 
-    pub(super) fn check(
+    pub(super) async fn check(
         &self,
         action: Action,
         repository: &RepositoryName,
         tag: Option<&Tag>,
     ) -> Result<(), Box<Missing>> {
-        self.delegation.check(&self.access, action, (repository, tag))
+        self.delegation.check(&self.access, action, (repository, tag)).await
     }
 }

@@ -12,14 +12,11 @@ pub(super) fn refusal(
     method: &Method,
     uri: &Uri,
     headers: &HeaderMap,
-    is_open: impl FnOnce() -> bool,
+    is_open: bool,
 ) -> Option<&'static str> {
     let text = |name: &str| headers.get(name).map(|value| value.to_str().unwrap_or_default());
     let (site, origin) = (text("sec-fetch-site"), text(ORIGIN.as_str()));
-    if site.is_none()
-        && origin.is_none()
-        && !text(USER_AGENT.as_str()).is_some_and(|agent| agent.starts_with("Mozilla/"))
-    {
+    if !is_from_browser(headers) {
         return None;
     }
     let (path, host) = (
@@ -28,7 +25,7 @@ pub(super) fn refusal(
     );
     let may_change = !method.is_safe() || is_management(path);
     // A name of another site can be made to resolve to this machine, and the browser then takes both for one site.
-    if (origin.is_some() && may_change || path.starts_with("/api/")) && !is_local(host) && is_open() {
+    if (origin.is_some() && may_change || path.starts_with("/api/")) && !is_local(host) && is_open {
         return Some("an open core answers browsers only at localhost and at loopback addresses");
     }
     let is_foreign = match site {
@@ -44,6 +41,12 @@ pub(super) fn refusal(
             || (!is_simple && path.starts_with("/artifacts/"))
     });
     (may_change && is_foreign && !was_agreed).then_some("a page of another site may not change anything here")
+}
+
+pub(super) fn is_from_browser(headers: &HeaderMap) -> bool {
+    headers.contains_key("sec-fetch-site")
+        || headers.contains_key(ORIGIN)
+        || headers.get(USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"Mozilla/"))
 }
 
 fn is_local(host: &str) -> bool {
@@ -82,7 +85,7 @@ mod tests {
             {
                 all.insert(name, value.parse().unwrap());
             }
-            let refusal = super::refusal(&method.parse().unwrap(), &path.parse().unwrap(), &all, || is_open);
+            let refusal = super::refusal(&method.parse().unwrap(), &path.parse().unwrap(), &all, is_open);
             assert_eq!(refusal.is_some(), is_refused, "{request} {headers}");
         }
     }

@@ -65,7 +65,7 @@ async fn by_query(State(access): State<Arc<Access>>, request: Request) -> Respon
     let principal = extensions.get::<Principal>().cloned().unwrap_or(Principal::Anonymous);
     let until = extensions.get::<Until>().map(|until| until.0);
     let offline = asked.offline;
-    match give(&access, &Authenticated { principal, until }, asked, offline) {
+    match give(&access, &Authenticated { principal, until }, asked, offline).await {
         Ok(answer) => json_response(StatusCode::OK, &answer),
         Err(refusal) => refusal.into_response(),
     }
@@ -102,11 +102,11 @@ async fn form(access: &Access, request: Request) -> Result<Value, Refusal> {
         None => return Err(Refusal::Malformed("invalid_request")),
     };
     asked.password.clear();
-    give(access, &authenticated, asked, offline)
+    give(access, &authenticated, asked, offline).await
 }
 
 /// Issues a token for those of the requested scopes that are allowed.
-fn give(
+async fn give(
     access: &Access,
     authenticated: &Authenticated,
     asked: Asked,
@@ -119,9 +119,9 @@ fn give(
     let scopes = scope::parse(asked.scopes.iter().map(String::as_str));
     let scopes = scopes.map_err(|_| Refusal::Malformed("invalid_scope"))?;
     let Authenticated { principal, until } = authenticated;
-    let granted = access.granted(principal, scopes);
-    let may_enter = || access.is_partly_public() || access.allows_everywhere(principal, Action::Pull);
-    if principal.is_anonymous() && granted.is_empty() && (!asked.scopes.is_empty() || !may_enter()) {
+    let granted = access.grant(principal, scopes).await;
+    let may_enter = access.is_partly_public() || access.may_everywhere(principal, Action::Pull).await;
+    if principal.is_anonymous() && granted.is_empty() && (!asked.scopes.is_empty() || !may_enter) {
         return Err(Refusal::Unknown);
     }
     let scope: Vec<String> = granted.iter().map(ToString::to_string).collect();

@@ -9,6 +9,7 @@ use axum::Router;
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
+use futures::future::BoxFuture;
 use gossamer_oci::{RepositoryName, Tag};
 use gossamer_registry::Registry;
 use http::request::Parts;
@@ -63,21 +64,22 @@ pub fn router(state: V2) -> Router {
 
 /// Decides what principals may do, in one repository or everywhere.
 trait Guard: Send + Sync {
-    fn allows(&self, principal: &Principal, action: Action, repository: Option<&RepositoryName>) -> bool;
-
-    /// Like `allows`, for one tag. The default implementation treats all tags alike.
-    fn allows_tag(
-        &self,
-        principal: &Principal,
+    fn allows<'a>(
+        &'a self,
+        principal: &'a Principal,
         action: Action,
-        (repository, _tag): (&RepositoryName, &Tag),
-    ) -> bool {
-        self.allows(principal, action, Some(repository))
-    }
+        target: Target<'a>,
+    ) -> BoxFuture<'a, bool>;
+}
 
-    fn allows_deploy(&self, _principal: &Principal, _repository: &RepositoryName) -> bool {
-        false
-    }
+/// What a right is needed on.
+#[derive(Clone, Copy)]
+enum Target<'a> {
+    Mesh,
+    Repository(&'a RepositoryName),
+    Tag(&'a RepositoryName, &'a Tag),
+    /// The right is `deploy`, whatever the action.
+    Deployment(&'a RepositoryName),
 }
 
 /// State shared by all requests.
@@ -133,7 +135,7 @@ async fn answer(state: &Shared, parts: &Parts, body: RequestBody) -> Result<Resp
         return dry_run::write(&call, route, body).await;
     }
     match route {
-        Route::Base => base(&call),
+        Route::Base => base(&call).await,
         Route::Catalog => listings::catalog(&call).await,
         Route::Tags(repository) => listings::tags(&call, &repository).await,
         Route::Uploads(repository) => uploads::start(&call, &repository, body).await,
@@ -151,33 +153,29 @@ fn of_read(method: &Method, failure: Failure) -> Failure {
 }
 
 /// Confirms that this is a registry. Asks for credentials unless everything is allowed without them.
-fn base(call: &Call<'_>) -> Result<Response, Failure> {
+async fn base(call: &Call<'_>) -> Result<Response, Failure> {
     call.only_read()?;
-    call.require_everywhere(Action::Pull)?;
+    call.require_everywhere(Action::Pull).await?;
     Ok(StatusCode::OK.into_response())
 }
 
 // === impl Guard ===
 
 impl Guard for Access {
-    fn allows(&self, principal: &Principal, action: Action, repository: Option<&RepositoryName>) -> bool {
-        match repository {
-            Some(repository) => self.allows(principal, action, repository),
-            None => self.allows_everywhere(principal, action),
-        }
-    }
-
-    fn allows_tag(
-        &self,
-        principal: &Principal,
+    fn allows<'a>(
+        &'a self,
+        principal: &'a Principal,
         action: Action,
-        (repository, tag): (&RepositoryName, &Tag),
-    ) -> bool {
-        self.allows_tag(principal, action, repository, tag)
-    }
-
-    fn allows_deploy(&self, principal: &Principal, repository: &RepositoryName) -> bool {
-        self.allows_deploy(principal, repository)
+        target: Target<'a>,
+    ) -> BoxFuture<'a, bool> {
+        Box::pin(async move {
+            match target {
+                Target::Mesh => self.may_everywhere(principal, action).await,
+                Target::Repository(repository) => self.may(principal, action, repository).await,
+                Target::Tag(repository, tag) => self.may_tag(principal, action, repository, tag).await,
+                Target::Deployment(repository) => self.may_deploy(principal, repository).await,
+            }
+        })
     }
 }
 
@@ -219,51 +217,60 @@ impl Call<'_> {
         if repository.as_str().len() <= limit { Ok(()) } else { Err(Failure::NameTooLong { limit }) }
     }
 
-    fn allows(&self, action: Action, repository: &RepositoryName) -> bool {
-        self.check(action, repository, None).is_ok()
-    }
-
     /// Whether the request may do `action` in `repository`, whether or not the repository exists.
-    fn check(
+    async fn check(
         &self,
         action: Action,
         repository: &RepositoryName,
         tag: Option<&Tag>,
     ) -> Result<(), Box<Missing>> {
-        let guard = &self.state.guard;
-        let is_allowed = tag.map_or_else(
-            || guard.allows(self.principal, action, Some(repository)),
-            |tag| guard.allows_tag(self.principal, action, (repository, tag)),
-        );
-        if !is_allowed {
+        let target = tag.map_or(Target::Repository(repository), |tag| Target::Tag(repository, tag));
+        if !self.state.guard.allows(self.principal, action, target).await {
             return Err(Box::new(Missing::new(self.principal, action, Some(repository)).for_tag(tag)));
         }
-        self.delegated.map_or(Ok(()), |delegated| delegated.check(action, repository, tag))
+        self.check_delegated(action, repository, tag).await
     }
 
-    fn require(&self, action: Action, repository: &RepositoryName) -> Result<(), Failure> {
-        self.check(action, repository, None).map_err(|missing| self.refusal(missing))
+    async fn check_delegated(
+        &self,
+        action: Action,
+        repository: &RepositoryName,
+        tag: Option<&Tag>,
+    ) -> Result<(), Box<Missing>> {
+        match self.delegated {
+            Some(delegated) => Box::pin(delegated.check(action, repository, tag)).await,
+            None => Ok(()),
+        }
     }
 
-    /// Like `allows`, regardless of the scopes of the principal's token.
-    fn holder_may(&self, action: Action, repository: &RepositoryName) -> bool {
-        self.state.guard.allows(&self.principal.holder(), action, Some(repository))
-            && self.delegated.is_none_or(|delegated| delegated.check(action, repository, None).is_ok())
+    async fn require(&self, action: Action, repository: &RepositoryName) -> Result<(), Failure> {
+        self.refuse(self.check(action, repository, None).await).await
     }
 
-    /// Whether the client may know that the repository exists.
-    fn sees(&self, repository: &RepositoryName) -> bool {
-        self.holder_may(Action::Pull, repository)
+    /// Like `check`, regardless of the scopes of the principal's token.
+    async fn holder_may(&self, action: Action, repository: &RepositoryName) -> bool {
+        self.state.guard.allows(&self.principal.holder(), action, Target::Repository(repository)).await
+            && self.check_delegated(action, repository, None).await.is_ok()
     }
 
-    fn require_everywhere(&self, action: Action) -> Result<(), Failure> {
-        let allowed = self.state.guard.allows(self.principal, action, None);
-        if allowed { Ok(()) } else { Err(self.refusal(Box::new(Missing::new(self.principal, action, None)))) }
+    async fn require_everywhere(&self, action: Action) -> Result<(), Failure> {
+        if self.state.guard.allows(self.principal, action, Target::Mesh).await {
+            return Ok(());
+        }
+        Err(self.refusal(Box::new(Missing::new(self.principal, action, None))).await)
+    }
+
+    /// Turns a missing right into the answer for the client.
+    async fn refuse(&self, checked: Result<(), Box<Missing>>) -> Result<(), Failure> {
+        match checked {
+            Ok(()) => Ok(()),
+            Err(missing) => Err(self.refusal(missing).await),
+        }
     }
 
     /// Asks for other credentials if the client sent none or its token does not cover the action. Otherwise denies
     /// access.
-    fn refusal(&self, missing: Box<Missing>) -> Failure {
+    async fn refusal(&self, missing: Box<Missing>) -> Failure {
         if let Some(denials) = self.parts.extensions.get::<Denials>() {
             denials.note(&missing);
         }
@@ -279,7 +286,8 @@ impl Call<'_> {
             return Failure::Denied { missing, is_for_user: false };
         }
         // The token server leaves out what the holder may not do, so another token may not help.
-        let holder_lacks = !self.state.guard.allows(&principal.holder(), action, repository);
+        let target = repository.map_or(Target::Mesh, Target::Repository);
+        let holder_lacks = !self.state.guard.allows(&principal.holder(), action, target).await;
         Failure::Unauthorized(holder_lacks.then_some(missing))
     }
 }

@@ -7,6 +7,7 @@ const RULES: &str = r#"rules = [
   { principals = ["group/ci"], repositories = ["artifacts/p/a/**", "artifacts/p/b/**"], actions = ["create"] },
   { principals = ["user/reader"], repositories = ["artifacts/p/a/**", "library/*"], actions = ["pull"] },
   { principals = ["user/owner"], repositories = ["artifacts/p/**"], actions = ["*"] },
+  { principals = ["user/exact"], repositories = ["artifacts/p/a"], actions = ["push"] },
 ]"#;
 
 async fn access() -> Access {
@@ -30,7 +31,7 @@ fn with_token(user: Arc<User>, scope: &str) -> Principal {
 async fn a_plugin_does_only_what_its_user_may_in_the_authorised_repository() {
     let (writing, reading) = (access().await, access().await);
     let ci = Principal::User(user("robot", &["ci".to_owned()]));
-    let [reader, owner] = ["reader", "owner"].map(|name| Principal::User(user(name, &[])));
+    let [reader, owner, exact] = ["reader", "owner", "exact"].map(|name| Principal::User(user(name, &[])));
     let token = with_token(user("owner", &[]), "repository:artifacts/p/a:push");
     let rows = [
         (&ci, Action::Create, "artifacts/p/a/files", None),
@@ -48,6 +49,16 @@ async fn a_plugin_does_only_what_its_user_may_in_the_authorised_repository() {
         (&reader, Action::Pull, "library/alpine", None),
         (&reader, Action::Pull, "secret", Some("`pull` on secret")),
         (&reader, Action::Push, "artifacts/p/a/files", Some("`push` on artifacts/p/a/files")),
+        (&exact, Action::Update, "artifacts/p/a/files", None),
+        (&exact, Action::Pull, "artifacts/p/a/files", None),
+        (&exact, Action::Delete, "artifacts/p/a/files", Some("`delete` on artifacts/p/a/files")),
+        (
+            &exact,
+            Action::Create,
+            "artifacts/p/a/nested/files",
+            Some("`create` on artifacts/p/a/nested/files"),
+        ),
+        (&exact, Action::Create, "artifacts/p/ab", Some("`create` on artifacts/p/ab")),
         (&owner, Action::Delete, "artifacts/p/b/files", None),
         (&owner, Action::Push, "library/alpine", Some("`push` on library/alpine")),
         (&token, Action::Update, "artifacts/p/a/files", None),
@@ -60,7 +71,7 @@ async fn a_plugin_does_only_what_its_user_may_in_the_authorised_repository() {
         // Written by one core and read by another.
         let delegation =
             Delegation::decode(&reading, about_a(principal).encode(&writing).as_bytes()).unwrap();
-        let refusal = delegation.check(&reading, action, (&repository.parse().unwrap(), None)).err();
+        let refusal = delegation.check(&reading, action, (&repository.parse().unwrap(), None)).await.err();
         match (refusal.map(|missing| missing.to_string()), expected) {
             (None, None) => {}
             (Some(said), Some(expected)) if said.contains(expected) => {}

@@ -66,3 +66,25 @@ fn rights_that_do_not_apply_as_written_are_reported() {
     }
     assert_eq!(reported("policy = \"own.rego\"", ("anything", &["Anywhere"], &["pull"])), "");
 }
+
+#[test]
+fn rules_for_a_plugin_that_do_not_reach_its_storage_are_reported() {
+    let own = "policy = \"own.rego\"";
+    let rows: [(&str, &[&str], &str, &str); 8] = [
+        (SOURCES, &["artifacts/static/docs"], "push", ""),
+        (SOURCES, &["artifacts/notes"], "pull", "write \"artifacts/notes/**\""),
+        (SOURCES, &["artifacts/notes", "artifacts/notes/a/**"], "pull", ""),
+        (own, &["artifacts/static/docs"], "push", "add \"artifacts/static/docs/**\""),
+        (own, &["artifacts/static/*"], "*", "add \"artifacts/static/*/**\""),
+        (own, &["artifacts/static/docs"], "pull", ""),
+        (own, &["artifacts/static/docs/**", "team/app"], "push", ""),
+        (own, &["artifacts/static/docs", "artifacts/static/docs/files"], "push", ""),
+    ];
+    for (sources, repositories, action, expected) in rows {
+        let said = reported(sources, ("user/ann", repositories, &[action]));
+        assert!(
+            said.contains(expected) && said.is_empty() == expected.is_empty(),
+            "{repositories:?}: {said}"
+        );
+    }
+}

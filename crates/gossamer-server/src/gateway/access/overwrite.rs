@@ -17,7 +17,7 @@ use http::request::Parts;
 use http::{HeaderValue, Method, StatusCode};
 
 use super::{authorised, is_management, refusal};
-use crate::access::{Action, Missing, Principal};
+use crate::access::{Action, Delegation, Missing, Principal};
 use crate::directory::Route;
 use crate::gateway::Gateway;
 use crate::gateway::body::RequestBody;
@@ -69,41 +69,38 @@ impl Gateway {
         };
         let Some(principal) = head.extensions.get::<Principal>().cloned() else { return Ok(()) };
         let key = authorised(&route.plugin, key.as_deref())?;
-        let on_key = |action| self.access.allows(&principal, action, &key);
-        let may_all = !self.access.has_own_policy() && on_key(Action::Create) && on_key(Action::Update);
+        let on_key = |action| self.access.may(&principal, action, &key);
+        let may_all =
+            !self.access.has_own_policy() && on_key(Action::Create).await && on_key(Action::Update).await;
         if may_all || is_management(head.uri.path()) {
             return Ok(());
         }
         let read = self.read_instead(route, &trail.input).await;
         let tagged = read.as_deref().and_then(last_tag);
         // A token's scope names the key, and has been checked.
-        let may = |action| match tagged {
-            Some((repository, tag)) => self.access.allows_tag(&principal.holder(), action, repository, tag),
-            None => on_key(action),
+        let delegation = Delegation::new(&principal.holder(), key.clone());
+        let (repository, tag) = tagged.map_or((&key, None), |(repository, tag)| (repository, Some(tag)));
+        let may_create = delegation.user_may(&self.access, Action::Create, repository, tag).await;
+        let may_update = delegation.user_may(&self.access, Action::Update, repository, tag).await;
+        let refuse = |action| refusal(&Missing::new(&principal, action, Some(repository)).for_tag(tag));
+        let proviso = match (may_create, may_update, read.as_ref().map(|read| &read.decision)) {
+            (true, false, Some(Decision::Blob { repository, digest, .. })) => {
+                let size = self.registry.blob(repository, digest).await.ok().map(|blob| blob.size());
+                let size =
+                    size.filter(|size| !is_dry_run && length(head).is_none_or(|length| length == *size));
+                let differs = only_content(body, (*digest, size.ok_or_else(|| refuse(Action::Update))?));
+                Some(Proviso { refusal: refuse(Action::Update), sign: Sign::ContentDiffers(differs) })
+            }
+            (false, true, Some(Decision::Blob { .. })) | (true, true, _) => None,
+            (false, false, Some(Decision::Blob { .. })) if tagged.is_some() => {
+                return Err(refuse(Action::Update));
+            }
+            (false, _, _) if tagged.is_some() => return Err(refuse(Action::Create)),
+            (true, false, _) => add_condition(head, true, refuse(Action::Update)),
+            (false, true, _) => add_condition(head, false, refuse(Action::Create)),
+            // An operator's policy that answers only for tags; the registry will ask it.
+            (false, false, _) => None,
         };
-        let refuse = |action| {
-            let missing = Missing::new(&principal, action, Some(tagged.map_or(&key, |(name, _)| name)));
-            refusal(&missing.for_tag(tagged.map(|(_, tag)| tag)))
-        };
-        let proviso =
-            match (may(Action::Create), may(Action::Update), read.as_ref().map(|read| &read.decision)) {
-                (true, false, Some(Decision::Blob { repository, digest, .. })) => {
-                    let size = self.registry.blob(repository, digest).await.ok().map(|blob| blob.size());
-                    let size =
-                        size.filter(|size| !is_dry_run && length(head).is_none_or(|length| length == *size));
-                    let differs = only_content(body, (*digest, size.ok_or_else(|| refuse(Action::Update))?));
-                    Some(Proviso { refusal: refuse(Action::Update), sign: Sign::ContentDiffers(differs) })
-                }
-                (false, true, Some(Decision::Blob { .. })) | (true, true, _) => None,
-                (false, false, Some(Decision::Blob { .. })) if tagged.is_some() => {
-                    return Err(refuse(Action::Update));
-                }
-                (false, _, _) if tagged.is_some() => return Err(refuse(Action::Create)),
-                (true, false, _) => add_condition(head, true, refuse(Action::Update)),
-                (false, true, _) => add_condition(head, false, refuse(Action::Create)),
-                // An operator's policy that answers only for tags; the registry will ask it.
-                (false, false, _) => None,
-            };
         if let Some(proviso) = proviso {
             head.extensions.insert(proviso);
         }

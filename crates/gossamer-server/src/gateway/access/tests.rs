@@ -83,7 +83,7 @@ async fn rights_on_one_repository_are_enough_for_that_one_only() {
         let request =
             Request::builder().method(method.clone()).uri(path).extension(writer.clone()).body(()).unwrap();
         let (head, ()) = request.into_parts();
-        let checked = check_decision(&access, &head, &"static".parse().unwrap(), &trail);
+        let checked = check_decision(&access, &head, &"static".parse().unwrap(), &trail).await;
         assert_eq!(checked.is_ok(), expected, "{method} {path} {:?}", trail.decision);
     }
 }

@@ -35,7 +35,7 @@ pub(super) async fn repositories(
     wanted: QueryOf<api::RepositoriesQuery>,
 ) -> Result<Json<api::Repositories>, Problem> {
     let (api::RepositoriesQuery { search, offset }, access) = (query(wanted)?, &admin.gateway.access);
-    if !access.allows_everywhere(&principal, Action::List) {
+    if !access.may_everywhere(&principal, Action::List).await {
         return Err(Problem::lacking(&principal, Missing::new(&principal, Action::List, None)));
     }
     let (search, offset, began) =
@@ -57,9 +57,9 @@ pub(super) async fn repositories(
             if found.repositories.is_empty() && resumable > offset && began.elapsed() > SEARCH_MAX {
                 return Ok(Json(api::Repositories { next: Some(resumable), ..found }));
             }
-            found
-                .repositories
-                .extend(access.allows(&principal, Action::Pull, &name).then(|| name.to_string()));
+            if access.may(&principal, Action::Pull, &name).await {
+                found.repositories.push(name.to_string());
+            }
             if found.repositories.len() == REPOSITORIES_MAX
                 || (!found.repositories.is_empty() && began.elapsed() > SEARCH_MAX)
             {
@@ -79,7 +79,7 @@ pub(super) async fn artifacts(
     wanted: QueryOf<api::ArtifactsQuery>,
 ) -> Result<Json<api::Artifacts>, Problem> {
     let (repository, registry): (RepositoryName, _) = (field("name", &name)?, &admin.gateway.registry);
-    if !admin.gateway.access.allows(&principal, Action::Pull, &repository) {
+    if !admin.gateway.access.may(&principal, Action::Pull, &repository).await {
         return Err(Problem::lacking(&principal, Missing::new(&principal, Action::Pull, Some(&repository))));
     }
     let page = Page { after: query(wanted)?.after, limit: Some(TAGS_MAX) };

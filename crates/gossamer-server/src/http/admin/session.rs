@@ -16,11 +16,11 @@ pub(super) async fn show(
     State(admin): State<Arc<Admin>>,
     Extension(principal): Extension<Principal>,
 ) -> Json<api::Session> {
-    let may = |action| admin.gateway.access.allows_everywhere(&principal, action);
+    let may = |action| admin.gateway.access.may_everywhere(&principal, action);
     Json(api::Session {
         principal: principal.name().into_owned(),
-        may_administer: may(Action::Administer),
-        may_list: may(Action::List),
+        may_administer: may(Action::Administer).await,
+        may_list: may(Action::List).await,
         token: None,
         seconds: None,
     })

@@ -20,7 +20,7 @@ pub(super) async fn answer(
 ) -> Result<Response, Failure> {
     match *call.method() {
         Method::GET | Method::HEAD => {
-            call.require(Action::Pull, repository)?;
+            call.require(Action::Pull, repository).await?;
             let blob = call.registry().blob(repository, digest).await?;
             if call.method() == Method::HEAD {
                 blob.check_redirect().await?;
@@ -35,7 +35,7 @@ pub(super) async fn answer(
         }
         Method::DELETE => {
             call.require_deletes("GET, HEAD")?;
-            call.require(Action::Delete, repository)?;
+            call.require(Action::Delete, repository).await?;
             super::snapshots::require_mutable(call, repository).await?;
             call.registry().delete_blob(repository, digest).await?;
             Ok(StatusCode::ACCEPTED.into_response())

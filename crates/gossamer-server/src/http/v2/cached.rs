@@ -31,14 +31,14 @@ pub(super) async fn answer(
     };
     let Some(cache) = caches.of(repository) else { return Ok(None) };
     if [Method::PUT, Method::POST].contains(call.method()) {
-        call.require(Action::Push, repository)?;
+        call.require(Action::Push, repository).await?;
         return Err(Failure::ReadOnly(format!(
             "{repository} belongs to a cache of another registry: push under another name"
         )));
     }
     let is_read = [Method::GET, Method::HEAD].contains(call.method()) && !call.is_dry_run();
     let Some(proxied) = cache.proxied(repository).filter(|_| is_read) else { return Ok(None) };
-    call.require(Action::Pull, repository)?;
+    call.require(Action::Pull, repository).await?;
     call.require_name(repository)?;
     match route {
         Route::Manifest(_, reference) => proxied

@@ -16,12 +16,12 @@ pub(super) async fn write(call: &Call<'_>, route: Route, body: RequestBody) -> R
     let registry = call.registry();
     let status = match (route, call.method()) {
         (Route::Uploads(repository), &Method::POST) => {
-            call.require(Action::Push, &repository)?;
+            call.require(Action::Push, &repository).await?;
             call.require_name(&repository)?;
             if call.query.get("digest").is_some() { StatusCode::CREATED } else { StatusCode::ACCEPTED }
         }
         (Route::Upload(repository, id), method @ (&Method::PATCH | &Method::PUT | &Method::DELETE)) => {
-            registry.upload_status(&uploads::own(call, repository, id)?).await?;
+            registry.upload_status(&uploads::own(call, repository, id).await?).await?;
             match *method {
                 Method::PUT => StatusCode::CREATED,
                 Method::DELETE => StatusCode::NO_CONTENT,
@@ -30,7 +30,7 @@ pub(super) async fn write(call: &Call<'_>, route: Route, body: RequestBody) -> R
         }
         (Route::Blob(repository, digest), &Method::DELETE) => {
             call.require_deletes("GET, HEAD")?;
-            call.require(Action::Delete, &repository)?;
+            call.require(Action::Delete, &repository).await?;
             super::snapshots::require_mutable(call, &repository).await?;
             registry.blob(&repository, &digest).await?;
             StatusCode::ACCEPTED
@@ -60,7 +60,7 @@ async fn moves_no_kept_tag(call: &Call<'_>, put: PutManifest) -> Result<(), Fail
     for tag in put.kept {
         let present = call.registry().manifest(&put.repository, &Reference::Tag(tag.clone())).await;
         if present.is_ok_and(|present| present.digest != digest) {
-            return Err(manifests::not_stored(call, &put.repository, Error::TagKept(tag)));
+            return Err(manifests::not_stored(call, &put.repository, Error::TagKept(tag)).await);
         }
     }
     Ok(())

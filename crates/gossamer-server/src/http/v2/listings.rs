@@ -25,7 +25,7 @@ struct Catalog {
 
 pub(super) async fn tags(call: &Call<'_>, repository: &RepositoryName) -> Result<Response, Failure> {
     call.only_read()?;
-    call.require(Action::Pull, repository)?;
+    call.require(Action::Pull, repository).await?;
     Ok(of_tags(call, repository, call.registry().tags(repository, &call.query.page()?).await?))
 }
 
@@ -43,7 +43,7 @@ pub(super) fn of_tags(
 /// repository on the page, and is sent only if another visible one follows.
 pub(super) async fn catalog(call: &Call<'_>) -> Result<Response, Failure> {
     call.only_read()?;
-    call.require_everywhere(Action::List)?;
+    call.require_everywhere(Action::List).await?;
     let Listing { items, more } = visible(call, call.query.page()?).await?;
     let next = items.last().filter(|_| more).cloned();
     let response = Json(Catalog { repositories: items }).into_response();
@@ -62,8 +62,12 @@ async fn visible(call: &Call<'_>, page: Page) -> Result<Listing<RepositoryName>,
     loop {
         let Listing { items: found, more } = call.registry().repositories(&read).await?;
         read.after = found.last().map(ToString::to_string);
-        let room = limit + 1 - items.len();
-        items.extend(found.into_iter().filter(|repository| call.sees(repository)).take(room));
+        for repository in found {
+            // A token's scope names the catalog, not each repository in it.
+            if items.len() <= limit && call.holder_may(Action::Pull, &repository).await {
+                items.push(repository);
+            }
+        }
         if items.len() > limit || !more {
             break;
         }

@@ -10,8 +10,9 @@ use http::{HeaderMap, Method, StatusCode};
 use super::body::RequestBody;
 use super::error::Failure;
 use super::headers::{DOCKER_CONTENT_DIGEST, OCI_SUBJECT, OCI_TAG, value};
-use super::{Call, admitted, conditions, snapshots};
-use crate::access::{Action, Missing, deferred};
+use super::{Call, Target, admitted, conditions, snapshots};
+use crate::access::{Action, Missing, Principal, deferred};
+use crate::deployers::{self, Deployment};
 use crate::http::{author, content};
 
 /// The maximum number of tags in one push by digest. The specification requires at least 10. Each is a row of the
@@ -26,7 +27,7 @@ pub(super) async fn answer(
 ) -> Result<Response, Failure> {
     match *call.method() {
         Method::GET | Method::HEAD => {
-            call.require(Action::Pull, &repository)?;
+            call.require(Action::Pull, &repository).await?;
             let manifest = call.registry().manifest(&repository, &reference).await?;
             admitted::pull(call, &repository, &reference, &manifest).await?;
             Ok(content::manifest(call.method(), call.headers(), &manifest))
@@ -51,8 +52,14 @@ pub(super) async fn answer(
 
 async fn put(call: &Call<'_>, put: PutManifest) -> Result<Response, Failure> {
     let (repository, tags) = (put.repository.clone(), put.tags.clone());
-    let stored =
-        call.registry().put_manifest(put).await.map_err(|error| not_stored(call, &repository, error))?;
+    // First, so that the plugin finds the record when it learns of the push.
+    if let Some(deployment) = Deployment::of_push(&put) {
+        Box::pin(deployment.record(call.registry(), &user(call))).await?;
+    }
+    let stored = match call.registry().put_manifest(put).await {
+        Ok(stored) => stored,
+        Err(error) => return Err(not_stored(call, &repository, error).await),
+    };
     let mut response = created(&repository, &stored, &tags);
     name_event(response.headers_mut(), call, stored.sequence);
     Ok(response)
@@ -65,7 +72,7 @@ pub(super) async fn checked(
     reference: Reference,
     body: RequestBody,
 ) -> Result<PutManifest, Failure> {
-    call.require(Action::Push, &repository)?;
+    call.require(Action::Push, &repository).await?;
     call.require_name(&repository)?;
     snapshots::require_mutable(call, &repository).await?;
     let content_type = content_type(call.headers())?;
@@ -77,7 +84,7 @@ pub(super) async fn checked(
         return Err(Failure::ManifestTooLarge { limit });
     }
     let content = body.collect(limit).await?;
-    require_deferred(call, (&repository, &all), (&content, content_type.as_ref()))?;
+    require_deferred(call, (&repository, &all), (&content, content_type.as_ref())).await?;
     let put = PutManifest {
         repository,
         reference,
@@ -102,12 +109,13 @@ pub(super) async fn require_delete(
     let tags = match reference {
         Reference::Tag(tag) => vec![tag.clone()],
         Reference::Digest(digest) => {
-            call.require(Action::Delete, repository)?;
+            call.require(Action::Delete, repository).await?;
             call.registry().tags_of(repository, digest).await?
         }
     };
-    let check = |tag| call.check(Action::Delete, repository, Some(tag));
-    tags.iter().try_for_each(check).map_err(|missing| call.refusal(missing))?;
+    for tag in &tags {
+        call.refuse(call.check(Action::Delete, repository, Some(tag)).await).await?;
+    }
     snapshots::require_mutable(call, repository).await
 }
 
@@ -117,31 +125,31 @@ async fn kept(call: &Call<'_>, repository: &RepositoryName, tags: &[Tag]) -> Res
     let mut kept = Vec::new();
     for tag in tags {
         let check = |action| call.check(action, repository, Some(tag));
-        match (check(Action::Create), check(Action::Update)) {
+        match (check(Action::Create).await, check(Action::Update).await) {
             (Ok(()), Ok(())) => {}
             (Ok(()), Err(_)) => kept.push(tag.clone()),
             (Err(missing), Ok(())) => {
                 let reference = Reference::Tag(tag.clone());
                 if call.registry().manifest(repository, &reference).await.is_err() {
-                    return Err(call.refusal(missing));
+                    return Err(call.refusal(missing).await);
                 }
             }
-            (Err(missing), Err(_)) => return Err(call.refusal(missing)),
+            (Err(missing), Err(_)) => return Err(call.refusal(missing).await),
         }
     }
     Ok(kept)
 }
 
 /// Names the missing right if a tag was kept.
-pub(super) fn not_stored(call: &Call<'_>, repository: &RepositoryName, error: Error) -> Failure {
+pub(super) async fn not_stored(call: &Call<'_>, repository: &RepositoryName, error: Error) -> Failure {
     let Error::TagKept(tag) = &error else { return error.into() };
-    let missing = call.check(Action::Update, repository, Some(tag)).err();
-    missing.map_or_else(|| error.into(), |missing| call.refusal(missing))
+    let refused = call.refuse(call.check(Action::Update, repository, Some(tag)).await).await;
+    refused.err().unwrap_or_else(|| error.into())
 }
 
 /// Checks the rights for what a plugin will do later because of this manifest. No challenge can name them, since they
 /// depend on the body, so they count whatever the scopes of the client's token are.
-fn require_deferred(
+async fn require_deferred(
     call: &Call<'_>,
     (repository, tags): (&RepositoryName, &[Tag]),
     (content, content_type): (&[u8], Option<&MediaType>),
@@ -149,20 +157,39 @@ fn require_deferred(
     // The registry refuses what cannot be parsed.
     let manifest = repository.plugin().and_then(|_| Manifest::parse(content, content_type).ok());
     let Some(manifest) = manifest else { return Ok(()) };
-    let user = call.delegated.map_or_else(|| call.principal.holder(), |delegated| delegated.user().clone());
+    let user = user(call);
     for (affected, actions) in deferred::required(repository, tags, &manifest)? {
-        let checked =
-            Missing::among(&user, (&actions, &affected), |action| call.holder_may(action, &affected));
+        let mut lacking = Vec::new();
+        for action in actions {
+            if !call.holder_may(action, &affected).await {
+                lacking.push(action);
+            }
+        }
         let purpose = "store settings by which a plugin changes it later, such as those of a mirror";
-        checked.map_err(|missing| call.refusal(Box::new(missing.needed_to(purpose))))?;
+        let checked = Missing::all(&user, &lacking, &affected);
+        call.refuse(checked.map_err(|missing| Box::new(missing.needed_to(purpose)))).await?;
     }
-    for project in deferred::deployed(&manifest) {
-        if ![call.principal, &user].into_iter().all(|who| call.state.guard.allows_deploy(who, &project)) {
+    for project in deferred::deployed(&manifest).collect::<Vec<_>>() {
+        let may_deploy = |who| call.state.guard.allows(who, Action::Push, Target::Deployment(&project));
+        if !(may_deploy(call.principal).await && may_deploy(&user).await) {
             let missing = Missing { is_deploy: true, ..Missing::new(&user, Action::Push, Some(&project)) };
-            return Err(call.refusal(Box::new(missing.needed_to("have a plugin run code"))));
+            return Err(call.refusal(Box::new(missing.needed_to("have a plugin run code"))).await);
         }
     }
+    let is_owner = repository.plugin().is_some_and(|plugin| user == Principal::Plugin(plugin));
+    if deployers::is_plugin_record(repository, &manifest)
+        && !is_owner
+        && !call.state.guard.allows(&user, Action::Administer, Target::Mesh).await
+    {
+        let missing = Missing::new(&user, Action::Administer, None);
+        return Err(call.refusal(Box::new(missing.needed_to("store a record of the jobs plugin"))).await);
+    }
     Ok(())
+}
+
+/// For whom the request is made, without the restrictions of a token.
+fn user(call: &Call<'_>) -> Principal {
+    call.delegated.map_or_else(|| call.principal.holder(), |delegated| delegated.user().clone())
 }
 
 /// Adds the event's sequence to the response, if the request changed anything.

@@ -29,7 +29,7 @@ pub(super) async fn list(
     subject: &Digest,
 ) -> Result<Response, Failure> {
     call.only_read()?;
-    call.require(Action::Pull, repository)?;
+    call.require(Action::Pull, repository).await?;
     let artifact_type = artifact_type(call)?;
     let page = call.query.page()?;
     let found = call.registry().referrers(repository, subject, artifact_type.as_ref(), &page).await?;

@@ -4,8 +4,9 @@
 use std::sync::Arc;
 
 use axum::body::Body;
+use futures::future::{BoxFuture, ready};
 use gossamer_oci::media_type::{EMPTY_JSON, IMAGE_INDEX, IMAGE_MANIFEST};
-use gossamer_oci::{Algorithm, Digest, Manifest, RepositoryName, Tag};
+use gossamer_oci::{Algorithm, Digest, Manifest};
 use http::header::{
     CONTENT_LENGTH, CONTENT_RANGE, CONTENT_TYPE, ETAG, IF_NONE_MATCH, LINK, LOCATION, RANGE, WWW_AUTHENTICATE,
 };
@@ -15,7 +16,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tower::ServiceExt;
 
-use super::{Guard, Settings, Shared, routes};
+use super::{Guard, Settings, Shared, Target, routes};
 use crate::access::{Action, Principal};
 
 /// A client with its own registry.
@@ -37,8 +38,8 @@ struct Door {
 }
 
 impl Guard for Door {
-    fn allows(&self, _: &Principal, _: Action, _: Option<&RepositoryName>) -> bool {
-        self.open
+    fn allows<'a>(&'a self, _: &'a Principal, _: Action, _: Target<'a>) -> BoxFuture<'a, bool> {
+        Box::pin(ready(self.open))
     }
 }
 
@@ -46,9 +47,9 @@ impl Guard for Door {
 struct Curtain;
 
 impl Guard for Curtain {
-    fn allows(&self, _: &Principal, action: Action, repository: Option<&RepositoryName>) -> bool {
-        let is_hidden = repository.is_some_and(|repository| repository.as_str().starts_with("hidden/"));
-        !(action == Action::Pull && is_hidden)
+    fn allows<'a>(&'a self, _: &'a Principal, action: Action, target: Target<'a>) -> BoxFuture<'a, bool> {
+        let is_hidden = matches!(target, Target::Repository(name) | Target::Tag(name, _) if name.as_str().starts_with("hidden/"));
+        Box::pin(ready(!(action == Action::Pull && is_hidden)))
     }
 }
 
@@ -56,12 +57,9 @@ impl Guard for Curtain {
 struct Stable;
 
 impl Guard for Stable {
-    fn allows(&self, _: &Principal, _: Action, _: Option<&RepositoryName>) -> bool {
-        true
-    }
-
-    fn allows_tag(&self, _: &Principal, action: Action, (_, tag): (&RepositoryName, &Tag)) -> bool {
-        !(action == Action::Delete && tag.as_str() == "stable")
+    fn allows<'a>(&'a self, _: &'a Principal, action: Action, target: Target<'a>) -> BoxFuture<'a, bool> {
+        let is_stable = matches!(target, Target::Tag(_, tag) if tag.as_str() == "stable");
+        Box::pin(ready(!(action == Action::Delete && is_stable)))
     }
 }
 

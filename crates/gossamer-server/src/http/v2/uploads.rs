@@ -24,7 +24,7 @@ pub(super) async fn start(
     if *call.method() != Method::POST {
         return Err(Failure::MethodNotAllowed { allow: "POST" });
     }
-    call.require(Action::Push, repository)?;
+    call.require(Action::Push, repository).await?;
     call.require_name(repository)?;
     if let Some(digest) = call.query.get("mount") {
         let digest = digest.parse()?;
@@ -56,12 +56,12 @@ pub(super) async fn answer(
 ) -> Result<Response, Failure> {
     match *call.method() {
         Method::GET | Method::HEAD => {
-            let upload = own(call, repository, id)?;
+            let upload = own(call, repository, id).await?;
             let received = call.registry().upload_status(&upload).await?;
             Ok(progress(StatusCode::NO_CONTENT, &upload, received))
         }
         Method::PATCH => {
-            let upload = own(call, repository, id)?;
+            let upload = own(call, repository, id).await?;
             let span = span(call, &upload).await?;
             let received = call.registry().append(&upload, span, body).await?;
             let mut response = progress(StatusCode::ACCEPTED, &upload, received);
@@ -72,14 +72,14 @@ pub(super) async fn answer(
             Ok(response)
         }
         Method::PUT => {
-            let upload = own(call, repository, id)?;
+            let upload = own(call, repository, id).await?;
             let digest = call.query.get("digest").ok_or(Failure::NoDigest)?.parse()?;
             let span = span(call, &upload).await?;
             call.registry().finish(&upload, &digest, span, body).await?;
             Ok(created(&upload.repository, &digest))
         }
         Method::DELETE => {
-            call.registry().cancel(&own(call, repository, id)?).await?;
+            call.registry().cancel(&own(call, repository, id).await?).await?;
             Ok(StatusCode::NO_CONTENT.into_response())
         }
         _ => Err(Failure::MethodNotAllowed { allow: "GET, HEAD, PATCH, PUT, DELETE" }),
@@ -93,8 +93,12 @@ fn is_hashed(call: &Call<'_>) -> bool {
 
 /// Identifies the upload together with the requesting principal. The registry checks that the same principal started
 /// it.
-pub(super) fn own(call: &Call<'_>, repository: RepositoryName, id: UploadId) -> Result<Upload, Failure> {
-    call.require(Action::Push, &repository)?;
+pub(super) async fn own(
+    call: &Call<'_>,
+    repository: RepositoryName,
+    id: UploadId,
+) -> Result<Upload, Failure> {
+    call.require(Action::Push, &repository).await?;
     Ok(Upload { id, repository, principal: call.principal.name().into_owned() })
 }
 
@@ -109,10 +113,12 @@ async fn mount(call: &Call<'_>, repository: &RepositoryName, digest: &Digest) ->
         Some(from) => vec![from.parse()?],
         None => call.registry().mount_candidates(digest).await?,
     };
-    match candidates.iter().find(|from| call.allows(Action::Pull, from)) {
-        Some(from) => Ok(call.registry().mount(repository, digest, from).await?),
-        None => Ok(false),
+    for from in &candidates {
+        if call.check(Action::Pull, from, None).await.is_ok() {
+            return Ok(call.registry().mount(repository, digest, from).await?);
+        }
     }
+    Ok(false)
 }
 
 /// The algorithm of the digest that the client has announced, so that the content needs to be hashed only once.
