@@ -15,7 +15,7 @@ use crate::command::{create_token, stop_signal};
 use crate::exit::{Class, Failure};
 use crate::instance::Instance;
 use crate::program::Program;
-use crate::{bundled, logging, print};
+use crate::{bundled, deadline, logging, print};
 
 use plugins::Plugins;
 
@@ -27,6 +27,9 @@ const MESH: &str = "dev";
 
 /// How long the plugins' one-time tokens are valid.
 const TOKEN_TTL_SECONDS: u64 = 60;
+
+/// As long as a core may take by default.
+const STOP_MAX: Duration = Duration::from_secs(30);
 
 /// Joining takes well under a second, but may take up to 15 seconds on a machine that is busy compiling.
 const ROUTED_CHECKS_MAX: u32 = 300;
@@ -45,12 +48,14 @@ pub(crate) async fn run(options: Dev, output: Output) -> anyhow::Result<()> {
     }
     let data = data.map_or_else(default_data, Ok)?;
     let server = core(listen.resolve_first()?, &data, &programs).await?;
+    record_paths(data.clone()).await?;
     let mut running = Plugins::default();
     let ended = async {
         let api = Api::anonymous(&format!("http://{}", server.addresses().http))?;
         let started = start(&mut running, &api, &data, &programs, instances).await?;
         until_routed(&api, started.len()).await?;
         let stopped = stop_signal()?;
+        deadline::enforce(STOP_MAX)?;
         announce(&server.addresses(), &data, &started, output)?;
         tokio::select! {
             () = stopped => {}
@@ -62,6 +67,13 @@ pub(crate) async fn run(options: Dev, output: Output) -> anyhow::Result<()> {
     running.stop().await;
     server.stop().await;
     ended
+}
+
+/// Tells the jobs plugin what to keep from jobs. The directory itself may have other files of the user.
+async fn record_paths(data: PathBuf) -> anyhow::Result<()> {
+    let mut paths = gossamer_node::PrivatePaths::of_process();
+    paths.hidden.extend([data.join("core"), data.join("plugins")]);
+    Ok(tokio::task::spawn_blocking(move || paths.record(&data.join("core"))).await?)
 }
 
 /// A core that is open to everyone who can reach it, trusts the bundled plugins, and is ready while `programs` are.

@@ -8,6 +8,7 @@ mod bundled;
 mod cli;
 mod command;
 mod contract;
+mod deadline;
 mod dev;
 mod exit;
 mod instance;

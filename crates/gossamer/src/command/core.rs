@@ -1,5 +1,7 @@
 //! `gossamer core`: runs a core node in this process.
 
+use std::path::PathBuf;
+
 use anyhow::Context;
 use gossamer_node::{Chain, signals};
 use gossamer_server::{ConfigFile, OwnRegistry, Server};
@@ -7,7 +9,7 @@ use serde_json::json;
 use tracing::{info, warn};
 
 use crate::cli::{Core, Output};
-use crate::{bundled, logging, print};
+use crate::{bundled, deadline, logging, print};
 
 pub(super) async fn run(options: Core, output: Output) -> anyhow::Result<()> {
     logging::start("info");
@@ -18,10 +20,15 @@ pub(super) async fn run(options: Core, output: Output) -> anyhow::Result<()> {
     let scheme = if file.config.tls.certificate.is_some() { "https" } else { "http" };
     let token = join_token();
     let own = if options.own_registry { OwnRegistry::Allow } else { OwnRegistry::Refuse };
-    let setup = file.prepare(token.as_deref()).context("cannot start the core")?;
-    let server = setup.start(token.as_deref(), own).await.context("cannot start the core")?;
-    // Signals are handled before the core reports that it is ready.
     let mut stopped = std::pin::pin!(signals::stop()?);
+    file.config.grace_ms = deadline::enforce(file.config.grace())?.as_millis().try_into()?;
+    let recorded = record_paths(&file);
+    let setup = file.prepare(token.as_deref()).context("cannot start the core")?;
+    let server = tokio::select! {
+        started = setup.start(token.as_deref(), own) => started.context("cannot start the core")?,
+        () = stopped.as_mut() => return Ok(()),
+    };
+    recorded.await;
     let addresses = server.addresses();
     match output {
         Output::Text => println!("core ready on {scheme}://{}", addresses.http),
@@ -34,11 +41,28 @@ pub(super) async fn run(options: Core, output: Output) -> anyhow::Result<()> {
     loop {
         tokio::select! {
             () = stopped.as_mut() => break,
-            Some(()) = reloads.recv() => reload(&server),
+            Some(()) = reloads.recv() => {
+                reload(&server);
+                add_paths(options.config.clone()).await;
+            }
         }
     }
     server.stop().await;
     Ok(())
+}
+
+/// Tells the other nodes of this machine what to keep from jobs. Await it when the data directory exists.
+fn record_paths(file: &ConfigFile) -> impl Future<Output = ()> + use<> {
+    let paths = file.private_paths();
+    let data = file.config.data.clone();
+    async move { drop(tokio::task::spawn_blocking(move || paths.record(&data)).await) }
+}
+
+/// Records the files that a changed configuration names. They have a record of their own, because the core goes on
+/// using some of the earlier ones.
+async fn add_paths(config: PathBuf) {
+    let add = move || ConfigFile::read(&config).map(|file| file.private_paths().record(&config));
+    drop(tokio::task::spawn_blocking(add).await); // the reload has reported what is wrong with it
 }
 
 pub(super) fn join_token() -> Option<String> {
