@@ -8,7 +8,8 @@
 #   POST          /artifacts/pypi/<repository>/                            an upload: the plugin, at the owner
 #   POST          /artifacts/pypi/<repository>/legacy/                     the same
 #   any           /artifacts/pypi/<repository>/upstream                    the index behind the repository: the plugin
-#   any           /artifacts/pypi/api/v1/...                               see management.rego
+#   any           /artifacts/pypi/api/v1/...                               the plugin, at the owner of the repository
+#                                                                          that the JSON body or the query names
 #
 # Projects that are not in the repository come from its upstream, if there is one: the plugin serves their pages, and
 # files on their first request. A project with a page in the repository never comes from the upstream.
@@ -16,6 +17,8 @@
 # A project is the OCI repository artifacts/pypi/<repository>/<project>. A file is tagged there with the MD5 of its name,
 # the page as simple; the list of projects is artifacts/pypi/<repository>/simple.index:simple. Upstream files are in
 # artifacts/pypi/<repository>/<project>.upstream, tagged with the MD5 of the upstream setting's digest and their name.
+#
+# This is one module, because cores of the first release refuse a policy of several.
 package router
 
 import rego.v1
@@ -25,7 +28,7 @@ default output := {
 	"reason": "no such path: indexes are at /artifacts/pypi/REPOSITORY/simple/, and repositories have lower-case names",
 }
 
-output := data.management.decision if {
+output := api if {
 	startswith(input.path, "/artifacts/pypi/api/v1/")
 } else := file if {
 	count(file_url) == 1
@@ -165,3 +168,23 @@ upload := forward(upload_url[0][1]) if {
 	is_read
 	endswith(input.path, "/")
 } else := no_upload
+
+# management API
+
+default body_repository := ""
+
+body_repository := object.get(request.body(), "repository", "")
+
+api := forward("") if {
+	split(input.path, "/")[5] == "doc"
+} else := forward(body_repository) if {
+	is_string(body_repository)
+	body_repository != ""
+} else := forward(repository) if {
+	not is_array(request.body()) # which could name another repository, unseen here
+	repository := input.query.repository[0]
+	repository != ""
+} else := {"action": "not_found", "reason": "no repository is named"} if {
+	is_object(request.body())
+	body_repository == ""
+} else := forward("")

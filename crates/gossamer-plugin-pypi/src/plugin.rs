@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use axum::Router;
 use gossamer_sdk::lifecycle::Lifecycle;
-use gossamer_sdk::{Action, Chain, Context, Effect, Event, Plugin, PluginError, Policy, Retry, manifest_of};
+use gossamer_sdk::{
+    Action, Chain, Context, Effect, Event, Finding, Plugin, PluginError, Policy, Retry, manifest_of,
+};
 use tokio::sync::Semaphore;
 
 use crate::api;
@@ -35,11 +37,7 @@ impl Plugin for Pypi {
 
     fn policy() -> Policy {
         Policy {
-            module: concat!(
-                include_str!("../../../policies/pypi.rego"),
-                include_str!("../../../policies/management.rego")
-            )
-            .to_owned(),
+            module: include_str!("../../../policies/pypi.rego").to_owned(),
             data: include_str!("../../../policies/pypi.json").to_owned(),
         }
     }
@@ -54,6 +52,10 @@ impl Plugin for Pypi {
 
     fn router(self: Arc<Self>) -> Router {
         self.lifecycle.router().merge(api::router(self))
+    }
+
+    fn findings(&self) -> Vec<Finding> {
+        self.upstreams.client.findings(Finding::new)
     }
 
     async fn on_start(&self, key: &str) {

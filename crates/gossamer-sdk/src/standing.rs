@@ -9,6 +9,7 @@ use gossamer_node::Notifier;
 use gossamer_node::readiness::Check;
 use gossamer_oci::Digest;
 use gossamer_wire::{NodeId, PullRequest, Role, Standing, method};
+use semver::Version;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{debug, info, warn};
@@ -114,11 +115,26 @@ fn cores(view: &View) -> Vec<NodeId> {
 /// An older core that does not know the question is taken to route here.
 async fn ask(cluster: &Cluster, core: NodeId, question: Bytes) -> Option<Standing> {
     match timeout(ANSWER_MAX, cluster.call(core, method::STANDING, question)).await.ok()? {
-        Ok(answer) => Standing::decode(&answer).ok(),
+        Ok(answer) => Standing::decode(&answer).ok().map(|standing| advised(standing, &cluster.view(), core)),
         Err(CallError::Refused(Refusal { kind: RefusalKind::UnknownMethod, .. })) => Some(Standing::Admitted),
         Err(error) => {
             debug!(%core, %error, "A core did not report whether it routes to this plugin");
             None
         }
+    }
+}
+
+/// An older core may refuse a policy only because it uses what that core lacks, and cannot say so itself.
+fn advised(standing: Standing, view: &View, core: NodeId) -> Standing {
+    let record =
+        view.having(&Role::Core).find(|member| member.node == core).and_then(|core| core.record.as_ref());
+    let ours = Version::parse(env!("CARGO_PKG_VERSION")).ok();
+    match (refusal(&standing), record.and_then(|record| record.version.as_ref())) {
+        (Some(reason), Some(theirs)) if Some(theirs) < ours.as_ref() => Standing::Refused {
+            reason: format!(
+                "{reason}; this core is of the older release {theirs}: upgrade it if the plugin needs a newer one"
+            ),
+        },
+        _ => standing,
     }
 }
