@@ -175,14 +175,14 @@ impl<P: Clone> Roster<P> {
             for kept in offer.kept {
                 let policy = kept.announcement.policy.digest();
                 let Some(active) = self.active(&kept.announcement, policy) else { continue };
-                if kept.part != Part::Planned {
-                    judged.push((kept, active));
-                    continue;
-                }
                 let Announcement { plugin, version, .. } = &*kept.announcement;
                 let named = (plugin.clone(), version.clone());
-                if self.wishes.named.contains(&named) {
-                    self.planned.entry(named).or_insert(active);
+                // The disk has a pinned version that was routed by only as the last good one.
+                if matches!(kept.part, Part::Planned | Part::LastGood) && self.wishes.named.contains(&named) {
+                    self.planned.entry(named).or_insert_with(|| active.clone());
+                }
+                if kept.part != Part::Planned {
+                    judged.push((kept, active));
                 }
             }
         }

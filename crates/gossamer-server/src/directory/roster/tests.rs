@@ -145,6 +145,14 @@ fn a_pinned_version_is_the_one_that_survives() {
 }
 
 #[test]
+fn a_pinned_version_that_only_the_disk_remembers_stays_when_a_newer_one_is_announced() {
+    let mut roster = roster(BTreeMap::from([("yum".parse().unwrap(), "1.0.0".parse().unwrap())]));
+    offer(&mut roster, kept(1, &announce(1, "1.0.0", "old")));
+    settle(&mut roster, &[&announce(2, "2.0.0", "new")], start());
+    assert_eq!(candidates(&roster), ["new", "old"]);
+}
+
+#[test]
 fn a_node_that_does_not_answer_is_asked_less_and_less_often() {
     let mut roster = roster(BTreeMap::new());
     let announcement = announce(1, "1.0.0", "router");
