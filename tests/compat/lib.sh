@@ -4,8 +4,10 @@
 set -euo pipefail
 shopt -s inherit_errexit
 
-release=0.1.0
-commit=c51f357
+# The releases by their commits, the oldest first. Both call themselves 0.1.0.
+releases=(c51f357 0f43d0e)
+# The one that `released_program` builds. The published figures of the benchmarks compare with the first.
+commit=${GOSSAMER_RELEASE:-${releases[0]}}
 repository=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 target=$(realpath -m "${CARGO_TARGET_DIR:-$repository/target}")
 # An address of this run alone, so that its ports can be fixed.
@@ -27,7 +29,7 @@ need() {
 
 # Prints the path of the released program, which is built once unless GOSSAMER_RELEASED names it.
 released_program() {
-    local source=$target/released-$release
+    local source=$target/released-$commit
     if [ -z "${GOSSAMER_RELEASED:-}" ]; then
         mkdir -p "$source"
         git -C "$repository" archive "$commit" | tar -xC "$source"
@@ -140,6 +142,15 @@ skip_signature = "true"
 END
 }
 
+# Serves the directory `www` as an upstream for mirrors. Sets `tree`, its URL.
+start_rsync() {
+    mkdir -p www
+    printf '%s\n' 'use chroot = no' 'munge symlinks = no' 'log file = /dev/stderr' '[www]' "path = $scratch/www" >rsyncd.conf
+    start rsync rsync --daemon --no-detach --address "$host" --port 7873 --config rsyncd.conf </dev/null
+    tree=rsync://$host:7873/www
+    eventually rsync "$tree/"
+}
+
 # === nodes ===
 
 core_url() { echo "http://$host:70${1}0"; }
@@ -217,4 +228,20 @@ push_wheel() {
         zip -qX "$wheel" "$info"/*
     )
     http -F :action=file_upload -F name=sample -F "version=$2" -F "content=@$wheel" "$1/"
+}
+
+# make_project NAME: writes a project whose job `check` prints the tag of each push to team/watched.
+make_project() {
+    mkdir -p "$scratch/$1/check"
+    echo "project: { name: $1 }" >"$scratch/$1/optimus.yaml"
+    cat >"$scratch/$1/optimus-plugin-echo.yaml" <<'END'
+{ name: echo, plugintype: task, manifest: { command: [sh, -c, 'echo "$TEXT$GOSSAMER_TAG"; [ "$TEXT" != fail ]'] } }
+END
+    cat >"$scratch/$1/check/job.yaml" <<'END'
+version: 1
+name: check
+owner: compat@example.org
+on: { repositories: [team/watched] }
+task: { name: echo, config: { TEXT: "checked " } }
+END
 }

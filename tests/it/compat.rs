@@ -1,5 +1,6 @@
-//! What the release stored opens whole, and what a newer one stored is refused. The data is in `tests/compat`.
+//! What the releases stored opens whole, and what a newer one stored is refused. The data is in `tests/compat`.
 
+mod additions;
 mod recording;
 
 use std::fs;
@@ -13,26 +14,26 @@ use gossamer_tests::rpms::Rpm;
 use reqwest::Client;
 use serde_json::Value;
 
-use self::recording::{Recording, files, until};
+use self::recording::{C51F357, RELEASES, Recording, Release, files, until};
 
 /// The recorded upload has been idle for years.
 const KEEP_UPLOADS: &str = "limits = { upload_idle_seconds = 1_000_000_000 }";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_released_mesh_on_sqlite_and_files_opens_whole() {
-    opens_whole(&Recording::unpack("sqlite"), &format!("registry.{KEEP_UPLOADS}\n")).await;
+    drop(opens_whole(&Recording::unpack(C51F357, "sqlite"), &format!("registry.{KEEP_UPLOADS}\n")).await);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_released_mesh_on_postgresql_and_a_bucket_opens_whole() {
     let Some(postgres) = Postgres::shared() else { return };
-    let (mesh, _, _s3, stores) = on_postgres(postgres);
-    opens_whole(&mesh, &stores).await;
+    let (mesh, _, _s3, stores) = on_postgres(C51F357, postgres);
+    drop(opens_whole(&mesh, &stores).await);
 }
 
 /// The recording, with the URL of its database, its bucket, and the settings for both.
-fn on_postgres(postgres: &Postgres) -> (Recording, String, S3, String) {
-    let (mesh, database, s3) = (Recording::unpack("postgres"), postgres.database(), S3::start());
+fn on_postgres(release: Release, postgres: &Postgres) -> (Recording, String, S3, String) {
+    let (mesh, database, s3) = (Recording::unpack(release, "postgres"), postgres.database(), S3::start());
     postgres.ask(&database, &format!("\\i {}", mesh.path("catalog.sql").display()));
     fs::rename(mesh.path("bucket/mesh"), s3.bucket().join("mesh")).unwrap();
     let stores = crate::stores::shared(&database, &s3).replacen('{', &format!("{{ {KEEP_UPLOADS},"), 1);
@@ -41,13 +42,13 @@ fn on_postgres(postgres: &Postgres) -> (Recording, String, S3, String) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_released_core_is_backed_up_whole_without_being_migrated() {
-    let mesh = Recording::unpack("sqlite");
+    let mesh = Recording::unpack(C51F357, "sqlite");
     restores_whole(&mesh, "").await;
     let catalog = rusqlite::Connection::open(mesh.path("original/registry/catalog.db")).unwrap();
     assert_eq!(catalog.query_row("PRAGMA user_version", [], |row| row.get::<_, i64>(0)).unwrap(), 7);
 
     let Some(postgres) = Postgres::shared() else { return };
-    let (mesh, database, _s3, stores) = on_postgres(postgres);
+    let (mesh, database, _s3, stores) = on_postgres(C51F357, postgres);
     restores_whole(&mesh, &stores).await;
     assert_eq!(postgres.ask(&database, "SELECT max(version) FROM schema_version"), "4");
 }
@@ -58,31 +59,27 @@ async fn restores_whole(mesh: &Recording, settings: &str) {
     fs::rename(mesh.path("core-1"), mesh.path("original")).unwrap();
     mesh.run("restore backups --config core-1.toml");
     let _core = mesh.start_core("");
-    let _plugins = ["static", "yum", "pypi"].map(|name| mesh.start_plugin(name));
-    until("the plugins are back", async || {
-        mesh.json("mesh plugins").to_string().matches("\"admitted\"").count() == 3
-    })
-    .await;
+    let _plugins = mesh.start_plugins().await;
     mesh.assert_same_answers().await;
 }
 
-async fn opens_whole(mesh: &Recording, settings: &str) {
+/// Returns the plugins and the core, which still run.
+async fn opens_whole(mesh: &Recording, settings: &str) -> Vec<Process> {
     let client = Client::new();
     let get = async |path: &str| client.get(mesh.url(path)).send().await.unwrap();
     let text = async |path: &str| get(path).await.text().await.unwrap();
     let node =
         |home: &str| Identity::load(&mesh.path(home).join("identity")).unwrap().unwrap().node().to_string();
-    let (core, plugins) = (node("core-1"), ["static-1", "yum-1", "pypi-1"].map(node));
+    let core_node = node("core-1");
+    let nodes: Vec<_> = mesh.release.plugins.iter().map(|name| node(&format!("{name}-1"))).collect();
 
-    let _core = mesh.start_core(settings);
-    assert!(text("/api/v1/members").await.contains(&core));
+    let core = mesh.start_core(settings);
+    assert!(text("/api/v1/members").await.contains(&core_node));
     assert_eq!(text("/artifacts/static/docs/file/hello.txt").await, "hello", "by the cached announcement");
-    let _plugins = ["static", "yum", "pypi"].map(|name| mesh.start_plugin(name));
-    until("the plugins are back as the same nodes", async || {
-        let listed = text("/api/v1/plugins").await;
-        plugins.iter().all(|node| listed.contains(node)) && listed.matches("\"admitted\"").count() == 3
-    })
-    .await;
+    let mut processes = mesh.start_plugins().await;
+    processes.push(core);
+    let listed = text("/api/v1/plugins").await;
+    assert!(nodes.iter().all(|node| listed.contains(node)), "the plugins are the same nodes: {listed}");
     // In the inbox, because a list would also find the file by comparing with the registry.
     let inbox = rusqlite::Connection::open(mesh.path("static-1/plugin.db")).unwrap();
     let late =
@@ -113,86 +110,101 @@ async fn opens_whole(mesh: &Recording, settings: &str) {
         list.contains("<name>plain</name>") && list.contains("<name>new</name>")
     })
     .await;
+    processes
 }
 
 /// They have expired, so a running core would not show them.
 #[test]
 fn released_join_tokens_their_ledger_and_evictions_are_read_whole() {
-    let mesh = Recording::unpack("sqlite");
-    let stored = |name| serde_json::from_str::<Value>(&mesh.read(name)).unwrap();
-    let (tokens, evictions) = ("core-1/identity/tokens.json", "core-1/identity/evictions.json");
-    let ledger = serde_json::to_value(LedgerFile::open(&mesh.path(tokens)).unwrap().ledger()).unwrap();
-    assert_eq!(ledger, stored(tokens));
-    assert_eq!(mesh.read("tokens").lines().count(), 3);
-    for text in mesh.read("tokens").lines() {
-        let token: JoinToken = text.parse().unwrap();
-        assert_eq!(token.reveal(), text);
-        assert!(ledger.to_string().contains(&token.id().to_string()));
+    for release in RELEASES {
+        let mesh = Recording::unpack(release, "sqlite");
+        let stored = |name| serde_json::from_str::<Value>(&mesh.read(name)).unwrap();
+        let (tokens, evictions) = ("core-1/identity/tokens.json", "core-1/identity/evictions.json");
+        let ledger = serde_json::to_value(LedgerFile::open(&mesh.path(tokens)).unwrap().ledger()).unwrap();
+        assert_eq!(ledger, stored(tokens));
+        assert_eq!(mesh.read("tokens").lines().count(), 3);
+        for text in mesh.read("tokens").lines() {
+            let token: JoinToken = text.parse().unwrap();
+            assert_eq!(token.reveal(), text);
+            assert!(ledger.to_string().contains(&token.id().to_string()));
+        }
+        let evicted = EvictionsFile::open(&mesh.path(evictions)).unwrap().evictions().nodes();
+        assert_eq!(evicted, ["0123456789abcdef".repeat(2).parse().unwrap()].into());
     }
-    let evicted = EvictionsFile::open(&mesh.path(evictions)).unwrap().evictions().nodes();
-    assert_eq!(evicted, ["0123456789abcdef".repeat(2).parse().unwrap()].into());
 }
 
 #[tokio::test]
 async fn a_released_agent_keeps_its_runs_its_homes_and_what_was_stopped() {
-    let host = Recording::unpack("host");
-    let mut agent = host.start("agent --config agent.toml");
-    until("the program finds the state of its first start", async || {
-        files(&host.path("agent/logs"))
-            .iter()
-            .any(|log| fs::read_to_string(log).unwrap().contains("2 starts"))
-    })
-    .await;
-    assert!(agent.logged().contains("Found a process that an earlier agent started"));
-    let stopped = &host.json("agent --config agent.toml status")["processes"][1];
-    assert_eq!([&stopped["process"], &stopped["state"]], ["stopped"; 2]);
-    assert!(agent.stop().success());
+    for release in RELEASES {
+        let host = Recording::unpack(release, "host");
+        let mut agent = host.start("agent --config agent.toml");
+        until("the program finds the state of its first start", async || {
+            files(&host.path("agent/logs"))
+                .iter()
+                .any(|log| fs::read_to_string(log).unwrap().contains("2 starts"))
+        })
+        .await;
+        assert!(agent.logged().contains("Found a process that an earlier agent started"));
+        let stopped = &host.json("agent --config agent.toml status")["processes"][1];
+        assert_eq!([&stopped["process"], &stopped["state"]], ["stopped"; 2]);
+        assert!(agent.stop().success());
 
-    host.write("agent/runs/homes", "[[");
-    assert_refuses(host.start("agent --config agent.toml"), "may start processes without their state");
-    host.write("agent/runs/stopped", "[{");
-    assert_refuses(host.start("agent --config agent.toml"), "starts the processes that were stopped");
+        host.write("agent/runs/homes", "[[");
+        assert_refuses(host.start("agent --config agent.toml"), "may start processes without their state");
+        host.write("agent/runs/stopped", "[{");
+        assert_refuses(host.start("agent --config agent.toml"), "starts the processes that were stopped");
+    }
 }
 
 #[test]
 fn a_released_lock_still_pins_what_is_installed() {
-    let host = Recording::unpack("host");
-    let lock = host.read("plugins.lock");
-    fs::remove_file(host.path("dist/counter")).unwrap();
-    host.run("plugin verify -c plugins.yaml");
-    host.run("plugin install --locked -c plugins.yaml");
-    assert!(host.run("plugin list -c plugins.yaml").contains("1.0.0"));
-    assert_eq!(host.read("plugins.lock"), lock);
+    for release in RELEASES {
+        let host = Recording::unpack(release, "host");
+        let lock = host.read("plugins.lock");
+        fs::remove_file(host.path("dist/counter")).unwrap();
+        host.run("plugin verify -c plugins.yaml");
+        host.run("plugin install --locked -c plugins.yaml");
+        assert!(host.run("plugin list -c plugins.yaml").contains("1.0.0"));
+        assert_eq!(host.read("plugins.lock"), lock);
+    }
 }
 
 #[test]
 fn the_released_examples_of_configuration_are_valid() {
-    let host = Recording::unpack("host");
-    let core = gossamer_server::Config::read(&host.path("config/core.toml")).unwrap();
-    assert_eq!(core.mesh.as_str(), "example");
-    gossamer_agent::Config::read(&host.path("config/agent.toml")).unwrap();
-    gossamer_install::Config::read(&host.path("config/plugins.yaml")).unwrap();
-    toml::from_str::<gossamer_drivers::Config>(&host.read("config/drivers.toml")).unwrap();
-    host.run("manifest check config/static.json");
-    host.run("manifest check config/notes.json");
-    host.run("job check config/jobs/is_last_day_on_earth");
+    for release in RELEASES {
+        let host = Recording::unpack(release, "host");
+        let core = gossamer_server::Config::read(&host.path("config/core.toml")).unwrap();
+        assert_eq!(core.mesh.as_str(), "example");
+        gossamer_agent::Config::read(&host.path("config/agent.toml")).unwrap();
+        gossamer_install::Config::read(&host.path("config/plugins.yaml")).unwrap();
+        toml::from_str::<gossamer_drivers::Config>(&host.read("config/drivers.toml")).unwrap();
+        host.run("manifest check config/static.json");
+        host.run("manifest check config/notes.json");
+        host.run("job check config/jobs/is_last_day_on_earth");
+    }
 }
 
 #[tokio::test]
 async fn released_passwords_and_the_admin_token_still_log_in() {
-    let (mesh, host) = (Recording::unpack("sqlite"), Recording::unpack("host"));
-    let admin = mesh.read("core-1/admin.token");
-    mesh.write("core-1.toml", &mesh.read("core-1.toml").replace("\"open\"", "\"private\""));
-    let rule = r#"{ principals = ["group/dev", "user/bob"], repositories = ["**"], actions = ["pull"] }"#;
-    let _core =
-        mesh.start_core(&format!("access.accounts = {:?}\naccess.rules = [{rule}]\n", host.path("accounts")));
-    let pull = || Client::new().get(mesh.url("/v2/team/app/manifests/v1"));
-    for (user, password, status) in
-        [("ann", "ann-password", 200), ("bob", "bob-password", 200), ("bob", "", 401)]
-    {
-        assert_eq!(pull().basic_auth(user, Some(password)).send().await.unwrap().status(), status, "{user}");
+    for release in RELEASES {
+        let (mesh, host) = (Recording::unpack(release, "sqlite"), Recording::unpack(release, "host"));
+        let admin = mesh.read("core-1/admin.token");
+        mesh.write("core-1.toml", &mesh.read("core-1.toml").replace("\"open\"", "\"private\""));
+        let rule = r#"{ principals = ["group/dev", "user/bob"], repositories = ["**"], actions = ["pull"] }"#;
+        let _core = mesh
+            .start_core(&format!("access.accounts = {:?}\naccess.rules = [{rule}]\n", host.path("accounts")));
+        let pull = || Client::new().get(mesh.url("/v2/team/app/manifests/v1"));
+        for (user, password, status) in
+            [("ann", "ann-password", 200), ("bob", "bob-password", 200), ("bob", "", 401)]
+        {
+            assert_eq!(
+                pull().basic_auth(user, Some(password)).send().await.unwrap().status(),
+                status,
+                "{user}"
+            );
+        }
+        assert_eq!(pull().bearer_auth(admin.trim()).send().await.unwrap().status(), 200);
     }
-    assert_eq!(pull().bearer_auth(admin.trim()).send().await.unwrap().status(), 200);
 }
 
 fn assert_refuses(mut process: Process, reason: &str) {
@@ -214,7 +226,7 @@ fn files_of_a_newer_release_are_refused_and_left_alone() {
         ("host", "plugins.lock", r#"{"pins": [], "format": 99}"#, install),
         ("host", "accounts", "# gossamer-format: 99\r\nann", "user remove ann --accounts accounts"),
     ] {
-        let recording = Recording::unpack(archive);
+        let recording = Recording::unpack(C51F357, archive);
         recording.write(file, content);
         assert_refuses(recording.start(command), "has format version 99");
         assert_eq!(recording.read(file), content);
@@ -223,7 +235,7 @@ fn files_of_a_newer_release_are_refused_and_left_alone() {
 
 #[test]
 fn tables_of_a_newer_plugin_are_refused() {
-    let mesh = Recording::unpack("sqlite");
+    let mesh = Recording::unpack(C51F357, "sqlite");
     let _core = mesh.start_core("");
     for (plugin, schema) in [("static", "static"), ("yum", "yum"), ("pypi", "sdk.inbox")] {
         let tables = rusqlite::Connection::open(mesh.path(&format!("{plugin}-1/plugin.db"))).unwrap();

@@ -14,10 +14,25 @@ use tempfile::TempDir;
 
 use crate::PROGRAMS;
 
-const RELEASE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/compat/0.1.0");
+const RECORDINGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/compat");
+const OF_JOBS: &str = r#"{"path":"/artifacts/jobs/"#;
 const PATIENCE: Duration = Duration::from_secs(120);
 
+/// What was recorded of one release.
+#[derive(Clone, Copy)]
+pub(super) struct Release {
+    directory: &'static str,
+    /// Those that only answer requests, and so change nothing by themselves.
+    pub(super) plugins: &'static [&'static str],
+}
+
+pub(super) const C51F357: Release = Release { directory: "0.1.0", plugins: &["static", "yum", "pypi"] };
+pub(super) const R0F43D0E: Release =
+    Release { directory: "0f43d0e", plugins: &["static", "yum", "pypi", "ostree", "mirror"] };
+pub(super) const RELEASES: [Release; 2] = [C51F357, R0F43D0E];
+
 pub(super) struct Recording {
+    pub(super) release: Release,
     name: &'static str,
     directory: TempDir,
     /// Nodes remember each other's ports, so each test has a loopback address of its own instead.
@@ -25,9 +40,9 @@ pub(super) struct Recording {
 }
 
 impl Recording {
-    pub(super) fn unpack(name: &'static str) -> Self {
+    pub(super) fn unpack(release: Release, name: &'static str) -> Self {
         let directory = tempfile::tempdir().unwrap();
-        let archive = File::open(format!("{RELEASE}/{name}.tar.gz")).unwrap();
+        let archive = File::open(format!("{RECORDINGS}/{}/{name}.tar.gz", release.directory)).unwrap();
         tar::Archive::new(GzDecoder::new(archive)).unpack(directory.path()).unwrap();
         let host = Ipv4Addr::new(127, rand::random_range(128..255), rand::random(), rand::random());
         for file in files(directory.path()) {
@@ -38,7 +53,7 @@ impl Recording {
                 fs::write(file, filled).unwrap();
             }
         }
-        Self { name, directory, host }
+        Self { release, name, directory, host }
     }
 
     pub(super) fn path(&self, name: &str) -> PathBuf {
@@ -91,12 +106,36 @@ impl Recording {
         self.start(&format!("plugin run {name} --data {name}-1 --join-file {name}.token"))
     }
 
-    /// Asks the core everything that the release was asked.
+    /// Starts all plugins of the release but `jobs`, and waits until the core has admitted them.
+    pub(super) async fn start_plugins(&self) -> Vec<Process> {
+        let plugins: Vec<_> = self.release.plugins.iter().map(|name| self.start_plugin(name)).collect();
+        self.until_admitted(plugins.len()).await;
+        plugins
+    }
+
+    pub(super) async fn until_admitted(&self, instances: usize) {
+        until("the plugins are back", async || {
+            self.json("mesh plugins").to_string().matches("\"admitted\"").count() == instances
+        })
+        .await;
+    }
+
+    /// Asks the core everything that the release was asked, except what needs the `jobs` plugin.
     pub(super) async fn assert_same_answers(&self) {
-        let answers = fs::read_to_string(format!("{RELEASE}/{}.jsonl", self.name)).unwrap();
-        assert!(answers.lines().count() > 50);
+        assert!(self.compare_answers(|line| !line.contains(OF_JOBS)).await > 50);
+    }
+
+    pub(super) async fn assert_same_answers_of_jobs(&self) {
+        assert_eq!(self.compare_answers(|line| line.contains(OF_JOBS)).await, 10, "five runs and their logs");
+    }
+
+    /// Returns how many it has compared.
+    async fn compare_answers(&self, is_wanted: impl Fn(&&str) -> bool) -> usize {
+        let file = format!("{RECORDINGS}/{}/{}.jsonl", self.release.directory, self.name);
+        let answers = fs::read_to_string(file).unwrap();
+        let answers: Vec<_> = answers.lines().filter(is_wanted).collect();
         let client = reqwest::Client::new();
-        for line in answers.lines() {
+        for line in &answers {
             let recorded: Value = serde_json::from_str(line).unwrap();
             let (path, hash) = (recorded["path"].as_str().unwrap(), recorded["sha256"].as_str());
             let accept = if hash.is_some() { "*/*" } else { "application/json" };
@@ -108,6 +147,7 @@ impl Recording {
                 None => assert_extends(&serde_json::from_slice(&body).unwrap(), &recorded["json"], path),
             }
         }
+        answers.len()
     }
 }
 
