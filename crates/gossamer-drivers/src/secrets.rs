@@ -5,6 +5,7 @@ use std::env;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use serde::Deserialize;
@@ -12,7 +13,9 @@ use tokio::io::AsyncReadExt;
 
 use crate::manifest::Credential;
 use crate::{Error, Secret};
+use entry::Entry;
 
+mod entry;
 #[cfg(test)]
 mod tests;
 
@@ -20,10 +23,21 @@ mod tests;
 /// `secretsmanager:DB_PASSWORD::`. A `*` at the end of a name matches any rest; the longest matching name is used.
 ///
 /// Only secrets that are listed here can be used: authors of manifests must not be able to read any file of the
-/// machine.
+/// machine. One that has `projects` is only for the jobs of those, which ask through [`for_project`](Self::for_project).
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(transparent)]
-pub struct Secrets(BTreeMap<String, Source>);
+pub struct Secrets {
+    entries: BTreeMap<String, Entry>,
+    #[serde(skip)]
+    scope: Option<Arc<Scope>>,
+}
+
+/// One run of a job.
+#[derive(Debug)]
+struct Scope {
+    project: String,
+    resolved: Mutex<Vec<Secret>>,
+}
 
 /// The source of a secret.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -51,29 +65,106 @@ impl Secrets {
     ///
     /// # Errors
     ///
-    /// [`Error::Refused`] for a secret that is not listed; [`Error::Failed`] for one that cannot be read now.
+    /// [`Error::Refused`] for a secret that is not listed, or is bound to other projects; [`Error::Failed`] for one that
+    /// cannot be read now.
     pub async fn resolve(&self, credentials: &[Credential]) -> Result<BTreeMap<String, Secret>, Error> {
         let mut values = BTreeMap::new();
         for Credential { name, secret } in credentials {
-            let source = self.source(secret).ok_or_else(|| {
+            self.check(secret)?;
+            let source = self.fitting(secret).find_map(|entry| entry.source.as_ref()).ok_or_else(|| {
                 let reason = format!("the secret {secret:?} is not configured on this machine");
                 Error::refused(format!("credentials.{name}"), reason)
             })?;
             let value = source.read(secret).await.map_err(Error::failed("read a secret"))?;
+            self.scope.iter().for_each(|scope| scope.remember(&value));
             values.insert(name.to_string(), value);
         }
         Ok(values)
     }
 
-    fn source(&self, secret: &str) -> Option<&Source> {
+    /// The secrets as one run of this project may use them. Those that belong to a project already stay with it.
+    #[must_use]
+    pub fn for_project(&self, project: &str) -> Self {
+        let new = || Arc::new(Scope { project: project.to_ascii_lowercase(), resolved: Mutex::default() });
+        Self { entries: self.entries.clone(), scope: Some(self.scope.clone().unwrap_or_else(new)) }
+    }
+
+    /// The values that were resolved since [`for_project`](Self::for_project), so that they can be masked.
+    pub fn resolved(&self) -> Vec<Secret> {
+        self.scope.iter().flat_map(|scope| scope.resolved().clone()).collect()
+    }
+
+    /// Checks the binding of a secret without reading it.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Refused`] if it is bound to other projects.
+    pub fn check(&self, secret: &str) -> Result<(), Error> {
+        let project = self.scope.as_ref().map(|scope| scope.project.as_str());
+        if self.fitting(secret).next().is_none_or(|entry| entry.allows(project)) {
+            return Ok(());
+        }
+        let user = project.map_or("a task outside of a job".to_owned(), |name| format!("the project {name}"));
+        let reason = format!("{user} may not use it; see its `projects` in the configuration of the drivers");
+        Err(Error::refused(format!("the secret {secret:?}"), reason))
+    }
+
+    /// Like [`check`](Self::check), for a secret that a provider reads.
+    ///
+    /// # Errors
+    ///
+    /// Also if it is not listed while any secret is bound: a provider has several names for one secret, and another
+    /// name would evade the binding.
+    pub fn check_remote(&self, secret: &str) -> Result<(), Error> {
+        if self.is_any_bound() && self.fitting(secret).next().is_none() {
+            let project = self.scope.as_ref().map_or("NAME", |scope| scope.project.as_str());
+            let reason = format!(
+                "once secrets are bound, those of a provider must be listed too, with `projects = [{project:?}]` in the \
+                 configuration of the drivers"
+            );
+            return Err(Error::refused(format!("the secret {secret:?}"), reason));
+        }
+        self.check(secret)
+    }
+
+    pub(crate) fn sources(&self) -> impl Iterator<Item = &Source> {
+        self.entries.values().filter_map(|entry| entry.source.as_ref())
+    }
+
+    /// Whether any secret has `projects`.
+    pub fn is_any_bound(&self) -> bool {
+        self.entries.values().any(|entry| entry.projects.is_some())
+    }
+
+    /// The names without `projects`.
+    pub fn unbound(&self) -> impl Iterator<Item = &str> {
+        self.entries.iter().filter(|(_, entry)| entry.projects.is_none()).map(|(name, _)| name.as_str())
+    }
+
+    /// The entries whose names match, the most exact one first.
+    fn fitting(&self, secret: &str) -> impl Iterator<Item = &Entry> {
         let fits = |pattern: &str| match pattern.strip_suffix('*') {
             Some(beginning) => secret.starts_with(beginning),
             None => secret == pattern,
         };
-        let fitting = self.0.iter().filter(|(pattern, _)| fits(pattern));
-        fitting
-            .max_by_key(|(pattern, _)| (pattern.as_str() == secret, pattern.len()))
-            .map(|(_, source)| source)
+        let mut fitting: Vec<_> = self.entries.iter().filter(|(pattern, _)| fits(pattern)).collect();
+        fitting.sort_by_key(|(pattern, _)| (pattern.as_str() == secret, pattern.len()));
+        fitting.into_iter().rev().map(|(_, entry)| entry)
+    }
+}
+
+// === impl Scope ===
+
+impl Scope {
+    fn remember(&self, value: &Secret) {
+        let mut resolved = self.resolved();
+        if !resolved.contains(value) {
+            resolved.push(value.clone());
+        }
+    }
+
+    fn resolved(&self) -> MutexGuard<'_, Vec<Secret>> {
+        self.resolved.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -2,6 +2,7 @@
 
 mod project;
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use gossamer_drivers::manifest::Problem;
@@ -12,11 +13,12 @@ pub use project::{CheckedJob, CheckedProject, Finding, Missing};
 
 use crate::context::ContextError;
 use crate::dependencies::{Dependencies, Known, resolve};
-use crate::job::{Job, JobName};
+use crate::job::{Job, JobName, Spec};
 use crate::plan::Step;
 use crate::plugin::{Kind, Plugin, PluginError, Plugins};
 use crate::run::{PlanError, plan};
 use crate::runtime::Runtime;
+use crate::template;
 use gossamer_failure::chain;
 
 /// What was found out about a job.
@@ -117,6 +119,26 @@ impl Findings {
         }
         .push(problem(path, chain(error)));
     }
+}
+
+/// The secrets that a job names: in its templates, in the manifests of its plugins, and by their `secretpath`.
+pub async fn secrets(spec: &Spec, plugins: &Plugins) -> BTreeSet<String> {
+    let job = &spec.job;
+    let mut texts: Vec<&str> = job.assets.iter().map(|(_, content)| content).collect();
+    let mut names = BTreeSet::new();
+    let hooks = job.hooks.iter().map(|hook| (Kind::Hook, hook));
+    for (kind, unit) in hooks.chain([(Kind::Task, &job.task)]).collect::<Vec<_>>() {
+        texts.extend(unit.config.iter().map(|(_, value)| value.as_str()));
+        let version = spec.plugin_versions.get(&(kind, unit.name.clone())).map(String::as_str);
+        // A plugin that cannot be used is a finding of its own.
+        let plugin = plugins.get(kind, &unit.name).await;
+        let Ok(schema) = plugin.and_then(|plugin| plugin.schema_at(version)) else { continue };
+        let credentials = schema.manifest.iter().flat_map(|manifest| &manifest.credentials);
+        names.extend(credentials.map(|credential| credential.secret.clone()));
+        names.extend(schema.secret_path.as_ref().map(|_| format!("optimus-{kind}-{}", schema.name)));
+    }
+    names.extend(texts.into_iter().flat_map(template::secrets).map(str::to_owned));
+    names
 }
 
 fn problem(path: &str, reason: String) -> Problem {

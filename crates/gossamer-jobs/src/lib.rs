@@ -9,6 +9,7 @@ pub mod document;
 pub mod interval;
 pub mod job;
 mod lines;
+pub mod mask;
 pub mod output;
 pub mod plan;
 pub mod plugin;

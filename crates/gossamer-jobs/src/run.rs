@@ -16,6 +16,7 @@ use serde::Serialize;
 use time::UtcDateTime;
 use tokio_util::sync::CancellationToken;
 
+use crate::mask::Mask;
 use crate::plan::{Circle, HookOrder, Next, Outcome, Plan, Skip, Step};
 use crate::plugin::{Kind, PluginError, Role, rfc3339};
 use crate::runtime::Runtime;
@@ -105,6 +106,8 @@ struct Attempts {
     runs: u32,
     exit: Option<Exit>,
     output: String,
+    /// For all secrets that the run has had by the last attempt.
+    mask: Mask,
 }
 
 /// The time from the request to stop to SIGKILL: short, as for any program in a terminal.
@@ -138,6 +141,15 @@ impl Run<'_> {
 
     /// Like [`run`](Self::run).
     pub async fn run_with(&self, plan: &Plan, extras: &Extras<'_>) -> Report {
+        // A host has already chosen the project by the name that it has authorised, and that choice stays.
+        let secrets = self.secrets.for_project(&self.runtime.project().name);
+        let run =
+            Run { secrets: &secrets, directory: self.directory.clone(), stop: self.stop.clone(), ..*self };
+        run.steps(plan, extras).await
+    }
+
+    async fn steps(&self, plan: &Plan, extras: &Extras<'_>) -> Report {
+        let mut mask = Mask::default();
         let mut outcomes = Vec::new();
         let mut steps = Vec::new();
         while !self.stop.is_cancelled() {
@@ -149,7 +161,7 @@ impl Run<'_> {
                     }
                     StepReport::new(step, Outcome::Skipped(why), Attempts::default())
                 }
-                Next::Run(step) => self.step((step, outcomes.len()), extras).await,
+                Next::Run(step) => self.step((step, outcomes.len()), extras, &mut mask).await,
             };
             outcomes.push(report.outcome.clone());
             steps.push(report);
@@ -168,8 +180,13 @@ impl Run<'_> {
         }
     }
 
-    async fn step(&self, (step, position): (&Step, usize), extras: &Extras<'_>) -> StepReport {
-        let mut attempts = Attempts::default();
+    async fn step(
+        &self,
+        (step, position): (&Step, usize),
+        extras: &Extras<'_>,
+        mask: &mut Mask,
+    ) -> StepReport {
+        let mut attempts = Attempts { mask: mask.clone(), ..Attempts::default() };
         let failed = match extras.remote {
             Some(remote) => self.remotely(remote, (step, position), extras, &mut attempts).await.err(),
             None => {
@@ -181,8 +198,11 @@ impl Run<'_> {
         }
         let succeeded = failed.is_none() && attempts.exit.is_some_and(Exit::is_success);
         let outcome = if succeeded { Outcome::Succeeded } else { Outcome::Failed };
+        mask.clone_from(&attempts.mask);
         let mut report = StepReport::new(step, outcome, attempts);
-        report.error = failed;
+        if let Some(error) = failed {
+            report.error = Some(self.extend_mask(mask, extras, None).await.apply(&error));
+        }
         match (&report.error, &report.exit) {
             (Some(error), _) => self.tell(step, &format!("cannot run: {error}")),
             (None, Some(exit)) if !succeeded => self.tell(step, &exit.to_string()),
@@ -208,8 +228,9 @@ impl Run<'_> {
             let retry = self.runtime.spec().retry;
             manifest.retry_attempts =
                 Some(retry.count).filter(|count| *count > 0).unwrap_or(manifest.retry_attempts);
-            let capture =
-                Capture::open(&self.log(step, position), self.is_loud).await.map_err(StepError::Output)?;
+            attempts.mask = self.extend_mask(&attempts.mask, extras, Some(&task)).await;
+            let capture = Capture::open(&self.log(step, position), &attempts.mask, self.is_loud).await;
+            let capture = capture.map_err(StepError::Output)?;
             let (stdout, stderr) = capture.paths();
             let ended = self.attempt(manifest.driver_name(), Task { stdout, stderr, ..task }).await;
             attempts.output = capture.end().await;
@@ -259,7 +280,7 @@ impl Run<'_> {
 
 impl StepReport {
     fn new(step: &Step, outcome: Outcome, attempts: Attempts) -> Self {
-        let Attempts { runs, exit, output } = attempts;
+        let Attempts { runs, exit, output, mask: _ } = attempts;
         Self { step: step.clone(), outcome, runs, exit, error: None, output }
     }
 }

@@ -1,16 +1,18 @@
 //! The steps of one run at a compute provider.
 
 use std::fs::File;
-use std::io::Write as _;
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use gossamer_compute::{Error, Kind, Provider, State, Status};
-use gossamer_drivers::{Ended, Exit, Manifest};
+use gossamer_compute::{Error, Kind, Provider, State, Status, Stream};
+use gossamer_drivers::{Ended, Exit, Manifest, Secret, Secrets};
+use gossamer_jobs::mask::{Mask, MaskedStream};
 use gossamer_jobs::run::Remote;
+use gossamer_sdk::Chain;
 use tokio::time::{Instant, sleep};
 use tracing::warn;
 
@@ -24,6 +26,17 @@ pub(crate) struct Steps<'a> {
     /// The same for every owner, so that the next finds the steps that this one has started.
     pub(crate) key: String,
     pub(crate) signals: &'a Signals,
+    /// Those of the project, as this run sees them.
+    pub(crate) secrets: &'a Secrets,
+    /// Of the run's relay.
+    pub(crate) password: &'a Secret,
+}
+
+/// Where the output of a step goes, masked.
+struct Log {
+    file: File,
+    stdout: MaskedStream,
+    stderr: MaskedStream,
 }
 
 impl Remote for Steps<'_> {
@@ -38,10 +51,11 @@ impl Remote for Steps<'_> {
             let limit = manifest.execution_timeout.take_if(|_| self.kind == Kind::Nomad);
             let (key, started) = (format!("{}/{position}", self.key), OnceLock::new());
             let patiently = async {
+                let mask = self.mask(&manifest).await?;
                 loop {
-                    match self.follow((&manifest, &key), (&started, limit), &log).await {
+                    match self.follow((&manifest, &key), (&started, limit), &log, &mask).await {
                         Err(Error::Unavailable(reason)) => {
-                            warn!(provider = %self.kind, reason, "Cannot follow a step, will retry")
+                            warn!(provider = %self.kind, reason = mask.apply(&reason), "Cannot follow a step, will retry")
                         }
                         ended => return ended.map_err(|error| format!("{}: {error}", self.kind)),
                     }
@@ -63,20 +77,36 @@ impl Remote for Steps<'_> {
 }
 
 impl Steps<'_> {
+    /// The provider reads a step's secrets itself, so only those are known here that this machine has a source for, too.
+    async fn mask(&self, manifest: &Manifest) -> Result<Mask, String> {
+        for credential in &manifest.credentials {
+            match self.secrets.resolve(std::slice::from_ref(credential)).await {
+                Ok(_) | Err(gossamer_drivers::Error::Refused { .. }) => {}
+                Err(error) => {
+                    warn!(secret = credential.secret, error = %Chain(&error), "Cannot read a secret, so it is not masked");
+                }
+            }
+        }
+        let mut known = self.secrets.resolved();
+        known.push(self.password.clone());
+        let built = tokio::task::spawn_blocking(move || Mask::default().with(&known));
+        built.await.map_err(|error| error.to_string())
+    }
+
     /// None if it took too long.
     async fn follow(
         &self,
         (manifest, key): (&Manifest, &str),
         (started, limit): (&OnceLock<String>, Option<Duration>),
         log: &Path,
+        mask: &Mask,
     ) -> Result<Option<Status>, Error> {
         let run = self.provider.start_once(manifest, key).await?;
         let run = started.get_or_init(|| run);
-        let mut log = File::create(log)
+        let mut log = Log::create(log, mask)
             .map_err(|error| Error::Unavailable(format!("cannot write the log: {error}")))?;
         let (began, mut beginnings) = tokio::sync::watch::channel(None);
-        // A full disk is no reason to lose sight of the step.
-        let mut sink = |_, bytes: &[u8]| drop(log.write_all(bytes));
+        let mut sink = |stream, bytes: &[u8]| log.write(stream, bytes);
         let note =
             |status: &Status| _ = began.send_replace((status.state == State::Running).then(Instant::now));
         let too_late = async {
@@ -88,10 +118,31 @@ impl Steps<'_> {
                 }
             }
         };
-        tokio::select! {
-            ended = self.provider.follow(run, &mut sink, note) => ended.map(Some),
-            () = too_late => self.provider.cancel(run).await.map(|()| None),
-        }
+        let ended = tokio::select! {
+            ended = self.provider.follow(run, &mut sink, note) => Some(ended?),
+            () = too_late => self.provider.cancel(run).await.map(|()| None)?,
+        };
+        log.finish();
+        Ok(ended)
+    }
+}
+
+impl Log {
+    fn create(path: &Path, mask: &Mask) -> io::Result<Self> {
+        Ok(Self { file: File::create(path)?, stdout: mask.stream(), stderr: mask.stream() })
+    }
+
+    /// A full disk is no reason to lose sight of the step.
+    fn write(&mut self, stream: Stream, bytes: &[u8]) {
+        let masked = match stream {
+            Stream::Stdout => self.stdout.push(bytes),
+            Stream::Stderr => self.stderr.push(bytes),
+        };
+        drop(self.file.write_all(&masked));
+    }
+
+    fn finish(mut self) {
+        drop(self.file.write_all(&[self.stdout.finish(), self.stderr.finish()].concat()));
     }
 }
 

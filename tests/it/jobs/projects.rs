@@ -78,7 +78,8 @@ fn secrets_reach_the_step_and_neither_the_runtime_nor_what_is_kept() {
         &["S3CRET s3cret+S3CRET\nKEY='S3CRET'\n0\n"],
     );
     assert!(project.read("run/alloc/in/.env").contains("DSTART"));
-    assert_eq!(project.sh("grep -ril s3cret run"), (0, "run/0-show.log\n".to_owned()));
+    assert_eq!(project.sh("grep -ril s3cret run"), (1, String::new()));
+    assert!(project.read("run/0-show.log").starts_with("*** ***+***\nKEY='***'\n"));
 }
 
 #[test]

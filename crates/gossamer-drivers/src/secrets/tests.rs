@@ -45,3 +45,56 @@ async fn a_secret_that_cannot_be_had_is_named_without_its_value() {
     let bad = resolve(known, "bad").await.unwrap_err();
     assert!(bad.contains("exit status: 3") && !bad.contains("s3cret"), "{bad}");
 }
+
+#[tokio::test]
+async fn a_bound_secret_is_only_for_its_projects() {
+    let secrets: Secrets = serde_json::from_value(json!({
+        "db": { "env": "PATH", "projects": ["sales", "team-*-eu"] },
+        "vault:*": { "command": ["echo"] },
+        "vault:hr/*": { "projects": ["hr"] },
+    }))
+    .unwrap();
+    let manifest = |name| json!({ "name": "x", "credentials": { "PASSWORD": name } });
+    for (project, name, is_allowed) in [
+        (Some("Sales"), "db", true),
+        (Some("team-a-eu"), "db", true),
+        (Some("team-eu"), "db", false),
+        (Some("sales2"), "db", false),
+        (None, "db", false),
+        (None, "vault:any", true),
+        (Some("hr"), "vault:hr/key", true),
+        (Some("sales"), "vault:hr/key", false),
+    ] {
+        // The second name is that of optimus.yaml, which anybody can claim.
+        let scoped =
+            project.map_or(secrets.clone(), |project| secrets.for_project(project).for_project("hr"));
+        let manifest: Manifest = serde_json::from_value(manifest(name)).unwrap();
+        let resolved = scoped.resolve(&manifest.credentials).await;
+        assert_eq!(resolved.is_ok(), is_allowed, "{project:?} {name}");
+        assert_eq!(scoped.check_remote(name).is_ok(), is_allowed, "{project:?} {name}");
+        assert_eq!(scoped.resolved().len(), usize::from(is_allowed && project.is_some()));
+        if let Err(error) = resolved {
+            let error = error.to_string();
+            assert!(error.contains(name) && error.contains(project.unwrap_or("outside of a job")), "{error}");
+        }
+    }
+    assert!(secrets.for_project("sales").check_remote("secretsmanager:db::").is_err());
+    assert!(Secrets::default().check_remote("secretsmanager:db::").is_ok());
+    assert_eq!(secrets.unbound().collect::<Vec<_>>(), ["vault:*"]);
+}
+
+#[test]
+fn a_mistake_in_a_binding_is_an_error() {
+    for (entry, cause) in [
+        ("{ env = 'A', project = ['a'] }", "unknown field `project`"),
+        ("{ env = 'A', projects = [] }", "`projects` is empty"),
+        ("{ env = 'A', projects = 'a' }", "expected a sequence"),
+        ("{ env = 'A', projects = ['Sales'] }", "matches no project"),
+        ("{ env = 'A', projects = ['artifacts/jobs/a'] }", "matches no project"),
+        ("{ env = 'A', file = 'a' }", "one of the keys"),
+        ("{}", "one of the keys"),
+    ] {
+        let error = toml::from_str::<Secrets>(&format!("db = {entry}")).unwrap_err().to_string();
+        assert!(error.contains(cause), "{entry}: {error}");
+    }
+}

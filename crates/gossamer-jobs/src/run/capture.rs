@@ -12,6 +12,8 @@ use tokio::net::unix::pipe::{self, Receiver, Sender};
 use tokio::time::timeout;
 use tokio_util::task::TaskTracker;
 
+use crate::mask::{Mask, MaskedStream};
+
 /// How much of the end is returned, in bytes. The rest is in the log.
 const TAIL_BYTES: usize = 64 * 1024;
 
@@ -19,7 +21,7 @@ const TAIL_BYTES: usize = 64 * 1024;
 const LAST_WORDS_MAX: Duration = Duration::from_millis(500);
 
 /// Two pipes that a driver opens as files. What arrives is written to one log, and to this process's own streams if
-/// the capture is loud.
+/// the capture is loud. The log is masked as it is written, so no part of it that is read or cut out later has a secret.
 #[derive(Debug)]
 pub(super) struct Capture {
     stdout: Sender,
@@ -32,7 +34,7 @@ pub(super) struct Capture {
 
 impl Capture {
     /// Appends to `log`, which also has the output of earlier attempts.
-    pub(super) async fn open(log: &Path, is_loud: bool) -> io::Result<Self> {
+    pub(super) async fn open(log: &Path, mask: &Mask, is_loud: bool) -> io::Result<Self> {
         let log = File::options().create(true).append(true).open(log).await?;
         let copying = TaskTracker::new();
         let tail = Arc::new(Mutex::new(Vec::new()));
@@ -40,8 +42,14 @@ impl Capture {
         let (stderr, from_stderr): (Sender, Receiver) = pipe::pipe()?;
         let own_stdout = is_loud.then(|| own(io::stdout())).transpose()?;
         let own_stderr = is_loud.then(|| own(io::stderr())).transpose()?;
-        copying.spawn(copy(from_stdout, log.try_clone().await?, own_stdout, Arc::clone(&tail)));
-        copying.spawn(copy(from_stderr, log, own_stderr, Arc::clone(&tail)));
+        copying.spawn(copy(
+            from_stdout,
+            log.try_clone().await?,
+            mask.stream(),
+            own_stdout,
+            Arc::clone(&tail),
+        ));
+        copying.spawn(copy(from_stderr, log, mask.stream(), own_stderr, Arc::clone(&tail)));
         Ok(Self { stdout, stderr, tail, copying })
     }
 
@@ -69,11 +77,17 @@ fn own(stream: impl AsFd) -> io::Result<File> {
 
 /// Copies until the last writer has closed the pipe. Nobody can be told of a full disk or a closed terminal, and
 /// neither should end the step.
-async fn copy(mut from: Receiver, mut log: File, mut own: Option<File>, tail: Arc<Mutex<Vec<u8>>>) {
+async fn copy(
+    mut from: Receiver,
+    mut log: File,
+    mut masked: MaskedStream,
+    mut own: Option<File>,
+    tail: Arc<Mutex<Vec<u8>>>,
+) {
     let mut buffer = vec![0; 16 * 1024];
     while let Ok(count @ 1..) = from.read(&mut buffer).await {
         let piece = buffer.get(..count).unwrap_or_default();
-        let _ = log.write_all(piece).await;
+        let _ = log.write_all(&masked.push(piece)).await;
         let _ = log.flush().await;
         if let Some(own) = &mut own {
             let _ = own.write_all(piece).await;
@@ -84,4 +98,6 @@ async fn copy(mut from: Receiver, mut log: File, mut own: Option<File>, tail: Ar
         let excess = tail.len().saturating_sub(TAIL_BYTES);
         tail.drain(..excess);
     }
+    let _ = log.write_all(&masked.finish()).await;
+    let _ = log.flush().await;
 }

@@ -99,6 +99,9 @@ impl Run<'_> {
                 .credentials
                 .push(Credential { name: name.parse().map_err(|error| chain(&error))?, secret });
         }
+        for Credential { secret, .. } in &manifest.credentials {
+            self.secrets.check_remote(secret).map_err(|error| chain(&error))?;
+        }
         let count = self.runtime.spec().retry.count;
         manifest.retry_attempts = if count > 0 { count } else { manifest.retry_attempts };
         Ok(manifest)

@@ -1,10 +1,12 @@
-//! The part of a step's context that is made from secrets.
+//! The part of a step's context that is made from secrets, and what is masked in its output.
 
+use gossamer_drivers::Task;
 use gossamer_drivers::manifest::Credential;
 use time::UtcDateTime;
 
-use super::{Run, StepError};
+use super::{Extras, Run, StepError};
 use crate::context::{Context, ContextError};
+use crate::mask::Mask;
 use crate::plugin::Role;
 use crate::runtime::{RegisterError, Request};
 use crate::template::Values;
@@ -36,6 +38,22 @@ impl Run<'_> {
         let mut whole = self.runtime.register_with(request, now, &secrets).await.map_err(discreet)?.context;
         let secret = whole.split_off_differences(&open);
         Ok((whole, secret))
+    }
+
+    /// Adds the secrets that the run has had so far. Those of earlier steps stay, as steps share a directory.
+    pub(super) async fn extend_mask(&self, mask: &Mask, extras: &Extras<'_>, task: Option<&Task>) -> Mask {
+        let mut given = self.secrets.resolved();
+        given.extend(extras.credentials.values().cloned());
+        let variables: Vec<_> = task.iter().flat_map(|task| task.credentials.values().cloned()).collect();
+        let mask = mask.clone();
+        let extend = move || {
+            let mask = mask.with(&given);
+            // A template can change a secret, as `upper` does. Then the whole variable stands for it.
+            let changed = variables.iter().filter(|value| mask.apply(value.expose()) == value.expose());
+            mask.with(changed)
+        };
+        // A key file has thousands of forms. If the runtime is shutting down, this thread may as well do the work.
+        tokio::task::spawn_blocking(extend.clone()).await.unwrap_or_else(|_| extend())
     }
 }
 
