@@ -95,6 +95,11 @@ impl Issuers {
         self.sources.is_empty()
     }
 
+    /// Whether an issuer has this name in the configuration.
+    pub fn contains(&self, name: &str) -> bool {
+        self.sources.iter().any(|source| source.issuer().name == name)
+    }
+
     /// Returns the holder of the token, if one of the issuers made it and it is valid at `now` (seconds since 1970).
     /// May fetch the issuer's keys.
     pub async fn verify(&self, token: &Unverified<'_>, now: u64) -> Result<Holder, Refused> {

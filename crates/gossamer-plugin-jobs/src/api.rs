@@ -87,8 +87,9 @@ async fn status(State(jobs): Shared, Path(name): Path<String>) -> Result<Json<St
     });
     Ok(Json(Status {
         deployed: view.saved.deployed,
+        deployer: view.deployer().map(str::to_owned),
         last: view.saved.last.clone(),
-        problem: trouble.or(view.problem.clone()).or(view.feed_problem.clone()),
+        problem: trouble.or(view.problem.clone()).or(view.feed_problem.clone()).or(view.deployer_problem()),
         missed_pushes_at: view.saved.missed_pushes_at,
         jobs: jobs.collect(),
     }))

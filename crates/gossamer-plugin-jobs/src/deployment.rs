@@ -8,9 +8,10 @@ use axum::body::Body;
 use axum::http::{Request, StatusCode};
 use gossamer_jobs::bundle::Bundle;
 use gossamer_jobs::check::{CheckedProject, Finding, Missing};
-use gossamer_sdk::Digest;
+use gossamer_sdk::{Digest, RepositoryName};
 use tempfile::TempDir;
 
+use crate::deployer::Deployer;
 use crate::history::{Job, Jobs};
 use crate::host::Host;
 
@@ -59,17 +60,48 @@ impl Deployment {
         self.jobs.values().any(|job| job.spec.on.is_some())
     }
 
+    pub(crate) fn add_problems(&mut self, problems: Vec<Finding>) {
+        self.problems.extend(shortened(problems));
+    }
+
+    /// The first patterns in the jobs' `on`, each with a repository that it matches.
+    fn followed(&self) -> Vec<(String, RepositoryName)> {
+        let triggers = self.jobs.values().filter_map(|job| job.spec.on.as_ref());
+        let patterns: BTreeSet<_> = triggers.flat_map(|on| on.repositories()).collect();
+        let with_example =
+            |pattern: &str| Some((pattern.to_owned(), pattern.replace('*', "a").parse().ok()?));
+        patterns.into_iter().filter_map(with_example).take(FINDINGS_MAX).collect()
+    }
+
+    /// Tells where the deployer's rights end. That is no reason to refuse the project: rights change, and `**` is a
+    /// good way to ask for all that one may pull.
+    pub(crate) async fn warn_of_deployer(&mut self, deployer: &Deployer) {
+        if !self.follows_pushes() {
+            return;
+        }
+        let followed = self.followed();
+        let examples = followed.iter().map(|(_, example)| example.clone()).collect();
+        let rights = match deployer.rights(examples).await {
+            Ok(rights) => rights,
+            Err(error) => return self.warnings.push(Finding::whole(error.to_string())),
+        };
+        for (pattern, example) in followed {
+            let place = if pattern.contains('*') { format!("some or all of {pattern}") } else { pattern };
+            if !rights.may_pull(&example) {
+                let refusal = rights.refusal("pull", &place);
+                self.warnings.push(Finding::whole(format!("{refusal}, so pushes there start no run")));
+            } else if !rights.may_attach(&example) {
+                let refusal = rights.refusal("create", &place);
+                self.warnings.push(Finding::whole(format!("{refusal}, so runs can attach nothing there")));
+            }
+        }
+    }
+
     /// Tells of the repositories to which runs could attach nothing. A core checks the right before it reads a manifest,
     /// so an empty one finds out and changes nothing.
     pub(crate) async fn warn_of_rights(&mut self, host: &Host) {
-        let patterns: BTreeSet<_> = self
-            .jobs
-            .values()
-            .filter_map(|job| job.spec.on.as_ref())
-            .flat_map(|on| on.repositories())
-            .collect();
-        for pattern in patterns.into_iter().take(FINDINGS_MAX).collect::<Vec<_>>() {
-            let path = format!("/v2/{}/manifests/{}", pattern.replace('*', "a"), Digest::sha256(b""));
+        for (pattern, example) in self.followed() {
+            let path = format!("/v2/{example}/manifests/{}", Digest::sha256(b""));
             let Ok(request) = Request::put(path).body(Body::empty()) else { continue };
             if host
                 .context

@@ -22,6 +22,7 @@ use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
 use tracing::info;
 
+use crate::deployer::Deployer;
 use crate::deployment::Deployment;
 use crate::host::Host;
 use crate::provider::Steps;
@@ -44,6 +45,7 @@ pub(crate) struct Execution {
     pub(crate) host: Arc<Host>,
     pub(crate) project: ProjectName,
     pub(crate) deployment: Arc<Deployment>,
+    pub(crate) deployer: Option<Deployer>,
     pub(crate) directory: PathBuf,
     pub(crate) signals: Signals,
     pub(crate) run: Run,
@@ -70,11 +72,14 @@ impl Execution {
     }
 
     async fn steps(&self) -> Result<Report, PluginError> {
-        let Self { host, project, deployment, directory, signals, run } = self;
+        let Self { host, project, deployment, deployer: _, directory, signals, run } = self;
         let job = deployment.jobs.get(&run.job).ok_or("its job is no longer deployed")?;
         let runtime = Runtime::of(job.spec.clone(), host.plugins(deployment.files.path()).await?);
         let plan = plan(&runtime).await?;
         let (server, password) = self.serve(&runtime).await?;
+        let password = Secret::new(password);
+        // The right to deploy was checked for this name. That in optimus.yaml is only a claim.
+        let secrets = host.secrets.for_project(&project.to_string());
         let key =
             format!("{}/{project}/{}/{}", host.context.mesh, run.id, run.queued_at.unix_timestamp_nanos());
         let steps = host.provider.as_ref().map(|(kind, provider)| Steps {
@@ -82,6 +87,8 @@ impl Execution {
             provider: &**provider,
             key,
             signals,
+            secrets: &secrets,
+            password: &password,
         });
         let mut extras = Extras::default();
         extras.remote = steps.as_ref().map(|steps| -> &dyn Remote { steps });
@@ -90,14 +97,14 @@ impl Execution {
             extras.variables.extend(
                 variables(push, server.address()).map(|(name, value)| (format!("GOSSAMER_{name}"), value)),
             );
-            extras.credentials.insert("GOSSAMER_REGISTRY_PASSWORD".to_owned(), Secret::new(password));
+            extras.credentials.insert("GOSSAMER_REGISTRY_PASSWORD".to_owned(), password.clone());
         }
         let steps = run::Run {
             runtime: &runtime,
             address: server.address(),
             scheduled_at: run.scheduled_at.to_utc(),
             drivers: &host.drivers,
-            secrets: &host.secrets,
+            secrets: &secrets,
             manifests: &BTreeMap::new(),
             directory: directory.clone(),
             is_loud: false,
@@ -122,9 +129,10 @@ impl Execution {
                 (0, hex::encode(random))
             }
         };
-        let registry = self.run.push.clone().map_or_else(Router::new, |push| {
-            relay::router(self.host.context.registry.clone(), push, &password)
-        });
+        let registry =
+            self.run.push.clone().zip(self.deployer.clone()).map_or_else(Router::new, |(push, deployer)| {
+                relay::router(self.host.context.registry.clone(), deployer, push, &password)
+            });
         let server = match runtime.serve_with((self.host.address, port).into(), registry.clone()).await {
             Err(_) if port != 0 => runtime.serve_with((self.host.address, 0).into(), registry).await,
             served => served,

@@ -1,6 +1,8 @@
 #![doc = include_str!("../README.md")]
 
 mod api;
+mod confinement;
+mod deployer;
 mod deployment;
 mod execution;
 mod history;
@@ -9,6 +11,7 @@ mod plugin;
 mod provider;
 mod record;
 mod relay;
+mod secrets;
 mod store;
 pub mod types;
 mod worker;

@@ -1,4 +1,5 @@
-//! The registry as a run sees it: it may read the repository that was pushed to, and attach to that one artifact.
+//! The registry as a run sees it: it may read the repository that was pushed to, and attach to that one artifact,
+//! each as long as the project's deployer may.
 
 use std::sync::Arc;
 
@@ -14,8 +15,11 @@ use gossamer_sdk::feed::Push;
 use gossamer_sdk::{Digest, Manifest, RegistryClient};
 use serde_json::json;
 
+use crate::deployer::Deployer;
+
 struct Grant {
     registry: RegistryClient,
+    deployer: Deployer,
     push: Push,
     /// Comparing digests takes a time that says nothing of the password.
     password: Digest,
@@ -24,17 +28,18 @@ struct Grant {
 /// What a request may do.
 #[derive(Debug, PartialEq, Eq)]
 enum Allowed {
-    Whatever,
+    Read,
+    Upload,
     IfReferrer,
 }
 
-pub(crate) fn router(registry: RegistryClient, push: Push, password: &str) -> Router {
-    let grant = Arc::new(Grant { registry, push, password: Digest::sha256(password.as_bytes()) });
+pub(crate) fn router(registry: RegistryClient, deployer: Deployer, push: Push, password: &str) -> Router {
+    let grant = Arc::new(Grant { registry, deployer, push, password: Digest::sha256(password.as_bytes()) });
     Router::new().route("/v2/", any(relay)).route("/v2/{*rest}", any(relay)).with_state(grant)
 }
 
 async fn relay(State(grant): State<Arc<Grant>>, request: Request) -> Response {
-    let Grant { registry, push, password: expected } = &*grant;
+    let Grant { registry, deployer, push, password: expected } = &*grant;
     if password(request.headers()).is_none_or(|given| Digest::sha256(given.as_bytes()) != *expected) {
         let challenge = [(header::WWW_AUTHENTICATE, "Basic realm=\"run\"")];
         return (
@@ -43,8 +48,9 @@ async fn relay(State(grant): State<Arc<Grant>>, request: Request) -> Response {
         )
             .into_response();
     }
-    let request = match allowed(request.method(), request.uri(), push.repository.as_str()) {
-        Some(Allowed::Whatever) => Some(request),
+    let allowed = allowed(request.method(), request.uri(), push.repository.as_str());
+    let request = match allowed {
+        Some(Allowed::Read | Allowed::Upload) => Some(request),
         Some(Allowed::IfReferrer) => referring(request, push.digest).await,
         None => None,
     };
@@ -55,6 +61,18 @@ async fn relay(State(grant): State<Arc<Grant>>, request: Request) -> Response {
         );
         return refusal(StatusCode::FORBIDDEN, "DENIED", &rights);
     };
+    let rights = match deployer.rights_in(&push.repository).await {
+        Ok(rights) => rights,
+        Err(error) => return refusal(StatusCode::SERVICE_UNAVAILABLE, "UNAVAILABLE", &error.to_string()),
+    };
+    let denied =
+        |right| refusal(StatusCode::FORBIDDEN, "DENIED", &rights.refusal(right, push.repository.as_str()));
+    if !rights.may_pull(&push.repository) {
+        return denied("pull");
+    }
+    if allowed != Some(Allowed::Read) && !rights.may_attach(&push.repository) {
+        return denied("create");
+    }
     registry
         .relay(request)
         .await
@@ -64,18 +82,18 @@ async fn relay(State(grant): State<Arc<Grant>>, request: Request) -> Response {
 fn allowed(method: &Method, uri: &Uri, repository: &str) -> Option<Allowed> {
     let (path, is_read) = (uri.path().strip_prefix("/v2/")?, method == Method::GET || method == Method::HEAD);
     if path.is_empty() {
-        return is_read.then_some(Allowed::Whatever);
+        return is_read.then_some(Allowed::Read);
     }
     let rest = path.strip_prefix(repository)?.strip_prefix('/')?.replace("%3A", ":").replace("%3a", ":");
     let is_plain =
         |part: &str| part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-:".contains(&byte));
-    // A mount or a tag would reach further.
+    // With a mount a step could copy blobs from any repository, and with a tag replace what others pull.
     let has_only_digest =
         uri.query().unwrap_or_default().split('&').all(|pair| pair.is_empty() || pair.starts_with("digest="));
     match rest.split('/').collect::<Vec<_>>().as_slice() {
-        ["manifests" | "blobs" | "referrers", last] if is_read && is_plain(last) => Some(Allowed::Whatever),
-        ["tags", "list"] if is_read => Some(Allowed::Whatever),
-        ["blobs", "uploads", id] if is_plain(id) && has_only_digest => Some(Allowed::Whatever),
+        ["manifests" | "blobs" | "referrers", last] if is_read && is_plain(last) => Some(Allowed::Read),
+        ["tags", "list"] if is_read => Some(Allowed::Read),
+        ["blobs", "uploads", id] if is_plain(id) && has_only_digest => Some(Allowed::Upload),
         ["manifests", digest]
             if method == Method::PUT && uri.query().is_none() && digest.parse::<Digest>().is_ok() =>
         {
@@ -121,15 +139,11 @@ mod tests {
                 "a/b",
             )
         };
-        for request in [
-            "GET ",
-            "GET a/b/manifests/1",
-            "HEAD a/b/blobs/@",
-            "GET a/b/tags/list?n=1",
-            "POST a/b/blobs/uploads/",
-            "PUT a/b/blobs/uploads/x?digest=@",
-        ] {
-            assert_eq!(check(request), Some(Allowed::Whatever), "{request}");
+        for request in ["GET ", "GET a/b/manifests/1", "HEAD a/b/blobs/@", "GET a/b/tags/list?n=1"] {
+            assert_eq!(check(request), Some(Allowed::Read), "{request}");
+        }
+        for request in ["POST a/b/blobs/uploads/", "PUT a/b/blobs/uploads/x?digest=@"] {
+            assert_eq!(check(request), Some(Allowed::Upload), "{request}");
         }
         assert_eq!(check("PUT a/b/manifests/@"), Some(Allowed::IfReferrer));
         for request in [

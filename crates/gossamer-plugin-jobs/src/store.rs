@@ -15,6 +15,7 @@ use time::OffsetDateTime;
 use tokio::sync::watch;
 use tracing::{debug, warn};
 
+use crate::deployer::Limit;
 use crate::record::{self, Run};
 use crate::types::{LATEST, ProjectName, REQUIRES, Verdict};
 
@@ -32,6 +33,8 @@ pub(crate) struct Saved {
     pub(crate) deployed: Option<Digest>,
     /// The blob of the accepted project, and its size.
     pub(crate) bundle: Option<(Digest, u64)>,
+    #[serde(default)]
+    pub(crate) limit: Limit,
     pub(crate) last: Option<Verdict>,
     /// Of the feed, while a job has `on`.
     pub(crate) cursor: Option<String>,

@@ -38,6 +38,9 @@ pub struct InvalidProjectName(String);
 pub struct Status {
     /// The manifest of the project that runs.
     pub deployed: Option<Digest>,
+    /// The principal whose rights limit the jobs that pushes start, if there are any.
+    #[serde(default)]
+    pub deployer: Option<String>,
     /// What became of the last push.
     pub last: Option<Verdict>,
     /// Why nothing starts at the moment.

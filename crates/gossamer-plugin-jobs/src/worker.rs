@@ -3,6 +3,7 @@
 mod commands;
 mod deploying;
 mod pushes;
+mod rights;
 
 use std::collections::{BTreeSet, HashMap};
 use std::path::PathBuf;
@@ -10,7 +11,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use gossamer_sdk::feed::Page;
 use gossamer_sdk::{Chain, ClientError};
 use time::OffsetDateTime;
 use tokio::sync::{Notify, mpsc, watch};
@@ -20,7 +20,9 @@ use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
 pub(crate) use commands::{Command, Order};
+pub(crate) use rights::findings;
 
+use crate::deployer::{CheckError, Rights};
 use crate::deployment::Deployment;
 use crate::execution::{Execution, Signals};
 use crate::history::{Decision, History};
@@ -28,6 +30,8 @@ use crate::host::Host;
 use crate::record::{Run, State};
 use crate::store::{Error, Saved, Store};
 use crate::types::ProjectName;
+use pushes::CheckedPage;
+use rights::Permission;
 
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
@@ -48,6 +52,8 @@ pub(crate) struct View {
     pub(crate) problem: Option<String>,
     /// Why the feed cannot be read.
     pub(crate) feed_problem: Option<String>,
+    /// The last answer about the rights of the deployer.
+    last_check: Option<Result<Rights, CheckError>>,
 }
 
 /// A project that this instance owns.
@@ -71,10 +77,12 @@ struct Worker {
     /// Ends all executions.
     stop: CancellationToken,
     /// The one request to the feed.
-    page: JoinSet<Result<Page, ClientError>>,
+    page: JoinSet<Result<CheckedPage, ClientError>>,
     /// Ahead of the saved one while no push starts a run.
     cursor: Option<String>,
     cursor_saved_at: Instant,
+    /// After a failed check of the deployer's rights. Scheduled runs do not wait.
+    pushes_wait_until: Instant,
 }
 
 impl Project {
@@ -136,6 +144,7 @@ impl Worker {
             page: JoinSet::new(),
             cursor: None,
             cursor_saved_at: Instant::now(),
+            pushes_wait_until: Instant::now(),
         }
     }
 
@@ -225,23 +234,45 @@ impl Worker {
     async fn start_ready(&mut self) -> Result<(), Error> {
         let Some(deployment) = self.deployment() else { return Ok(()) };
         while let Ok(permit) = Arc::clone(&self.host.permits).try_acquire_owned() {
+            // Runs that end faster than they start keep this loop going, and a crash would repeat all that are unrecorded.
+            while let Some(ended) = self.executions.try_join_next() {
+                self.record_end(ended.map_err(std::io::Error::other)?).await?;
+            }
             let now = OffsetDateTime::now_utc();
-            let next = self.project.view.borrow().next(&deployment, now);
+            let with_pushes = self.pushes_wait_until <= Instant::now();
+            let next = self.project.view.borrow().next(&deployment, now, with_pushes);
             let Some(mut run) = next else { break };
             if run.state != State::Running {
                 self.record(run, None).await?;
                 continue;
+            }
+            match self.permission(&run).await? {
+                Permission::Granted => {}
+                Permission::Refused(reason) => {
+                    self.record(run.ended(State::Cancelled, Some(reason), now), None).await?;
+                    continue;
+                }
+                Permission::Undecided => continue,
             }
             (run.attempts, run.started_at, run.deployed) =
                 (run.attempts + 1, Some(now), Some(deployment.manifest));
             self.record(run.clone(), None).await?;
             let signals = Signals { stop: self.stop.child_token(), cancelled: CancellationToken::new() };
             self.signals.insert(run.id.clone(), signals.clone());
-            let (host, project, directory) =
-                (Arc::clone(&self.host), self.project.name.clone(), self.project.directory_of(&run));
-            let execution =
-                Execution { host, project, deployment: Arc::clone(&deployment), directory, signals, run };
-            self.executions.spawn(async move { (execution.execute().await, permit).0 });
+            let execution = Execution {
+                host: Arc::clone(&self.host),
+                project: self.project.name.clone(),
+                deployment: Arc::clone(&deployment),
+                deployer: self.deployer(),
+                directory: self.project.directory_of(&run),
+                signals,
+                run,
+            };
+            self.executions.spawn(async move {
+                let ended = execution.execute().await;
+                drop(permit);
+                ended
+            });
         }
         Ok(())
     }
@@ -289,8 +320,9 @@ impl Worker {
 
 impl View {
     /// The oldest waiting run that need wait no longer, in its next state.
-    fn next(&self, deployment: &Deployment, now: OffsetDateTime) -> Option<Run> {
-        self.history.waiting().find_map(|run| match self.history.decide(run, &deployment.jobs, now) {
+    fn next(&self, deployment: &Deployment, now: OffsetDateTime, with_pushes: bool) -> Option<Run> {
+        let mut waiting = self.history.waiting().filter(|run| with_pushes || run.push.is_none());
+        waiting.find_map(|run| match self.history.decide(run, &deployment.jobs, now) {
             Decision::Wait(_) => None,
             Decision::End(state, reason) => Some(run.clone().ended(state, Some(reason), now)),
             Decision::Start if run.attempts >= ATTEMPTS_MAX => Some(run.clone().ended(

@@ -10,6 +10,7 @@ pub mod cache;
 mod calls;
 pub mod config;
 pub mod decisions;
+mod deployers;
 pub mod directory;
 mod doctor;
 mod error;

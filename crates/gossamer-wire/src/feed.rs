@@ -1,10 +1,14 @@
 //! The feed: the pushes to all repositories that a plugin may pull, whoever claims their media types. In JSON.
 
+use std::collections::BTreeSet;
+
 use gossamer_oci::{Digest, MediaType, RepositoryName, Tag};
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 
 /// `GET` with `?after=<cursor>` waits for pushes. Without a cursor it answers at once with the end of the log.
+///
+/// `POST` answers a [`DeployerQuery`] with [`DeployerRights`]. Cores of 0.1.0 answer it with 405.
 pub const FEED_PATH: &str = "/gossamer/v1/events/feed";
 
 /// Events in one page.
@@ -32,6 +36,39 @@ pub struct Push {
     pub digest: Digest,
     pub tag: Option<Tag>,
     pub media_type: Option<MediaType>,
+}
+
+/// Asks which pushes the jobs of a deployed project may see.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct DeployerQuery {
+    /// The repository to which the project was pushed.
+    pub project: RepositoryName,
+    pub manifest: Digest,
+    /// The layer of that manifest.
+    pub bundle: Digest,
+    /// At most [`PUSHES_MAX`].
+    pub repositories: BTreeSet<RepositoryName>,
+}
+
+/// What the user who deployed a project may do now, among the repositories that were asked about.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct DeployerRights {
+    /// The name of the principal. None if the core does not know the user, or the user's groups.
+    pub deployer: Option<String>,
+    /// The user's account or issuer is gone, and with it all rights.
+    pub is_removed: bool,
+    pub pull: BTreeSet<RepositoryName>,
+    /// Where the user may store content without a tag.
+    pub push: BTreeSet<RepositoryName>,
+}
+
+impl DeployerQuery {
+    /// About no repository yet.
+    pub fn new(project: RepositoryName, manifest: Digest, bundle: Digest) -> Self {
+        Self { project, manifest, bundle, repositories: BTreeSet::new() }
+    }
 }
 
 impl From<gossamer_events::Event> for Push {

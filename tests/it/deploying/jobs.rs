@@ -1,5 +1,7 @@
 //! Deployed jobs on a private core: schedules, rights, pushes, crashes, and Nomad.
 
+mod limits;
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -14,6 +16,7 @@ use super::{CONFIG, CURL, LOOPBACK, core, nomad, site};
 
 const RULES: &str = "access.accounts = 'accounts'\naccess.rules = [
     { principals = ['user/ada'], repositories = ['artifacts/jobs/**'], actions = ['deploy'] },
+    { principals = ['user/ada'], repositories = ['artifacts/pypi/**', 'team/*', 'closed/**'], actions = ['pull', 'create'] },
     { principals = ['user/bob'], repositories = ['**'], actions = ['*'] },
     { principals = ['plugin/jobs'], repositories = ['artifacts/pypi/**', 'team/*'], actions = ['create'] },
 ]";
@@ -404,7 +407,7 @@ fn under_nomad_the_neo_job_fires_and_a_step_outlives_the_plugin() {
     let mut jobs = mesh.plugin("jobs", "one", &settings);
     neo_fires_twice(&mesh, &feed);
 
-    let script = "echo begun >>$TOP/steps; until [ -e $TOP/go ]; do sleep 0.1; done; cat \"$JOB_DIR/in/a b/c\"; echo $KEY
+    let script = "echo begun >>$TOP/steps; until [ -e $TOP/go ]; do sleep 0.1; done; cat \"$JOB_DIR/in/a b/c\"; echo $KEY $GOSSAMER_REGISTRY_PASSWORD
         curl -fsS -o /dev/null -u run:$GOSSAMER_REGISTRY_PASSWORD $GOSSAMER_REGISTRY/v2/$GOSSAMER_REPOSITORY/manifests/$GOSSAMER_DIGEST";
     let task = json!({ "name": "shell", "config": { "SCRIPT": script, "KEY": "{{ index .secret \"db:password\" }}" } });
     mesh.project(&[("slow", json!({ "on": { "repositories": "team/app" }, "task": task }), "")]);
@@ -414,8 +417,12 @@ fn under_nomad_the_neo_job_fires_and_a_step_outlives_the_plugin() {
     mesh.site.until(HOST, "[ -e steps ]");
     jobs.kill();
     let _jobs = mesh.plugin("jobs", "one", &settings);
-    mesh.site.until(HOST, "cd demo; gossamer job runs --output json | jq -e '.[0].attempts == 2'; sleep 1");
-    assert_eq!(mesh.sh("touch go; gossamer job logs slow --project demo --follow"), "${x} '$y'\nswordfish");
+    mesh.site
+        .until(HOST, "cd demo; gossamer job runs --output json | jq -ne 'input[0].attempts == 2'; sleep 1");
+    assert_eq!(
+        mesh.sh("touch go; gossamer job logs slow --project demo --follow"),
+        "${x} '$y'\nswordfish ***"
+    );
     assert_eq!(mesh.site.read("steps"), "begun\n");
     mesh.sh("for job in $(curl -s 127.0.0.1:4646/v1/jobs | jq -r .[].ID); do nomad job inspect $job; done >definitions; grep -q shell definitions; ! grep -e swordfish -e s3cret definitions");
 }

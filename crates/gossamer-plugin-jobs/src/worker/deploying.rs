@@ -9,7 +9,9 @@ use gossamer_sdk::{Chain, Digest, Manifest};
 use tracing::{info, warn};
 
 use super::Worker;
+use crate::deployer::{Deployer, Limit};
 use crate::deployment::Deployment;
+use crate::secrets;
 use crate::store::{Error, Saved};
 use crate::types::Verdict;
 
@@ -54,16 +56,14 @@ impl Worker {
             Err(reason) => verdict.problems.push(Finding::whole(reason)),
             Ok(layer) => {
                 let bundle = self.store.bundle(self.project.name.pushed(), &layer).await?;
-                let mut deployment = self.open(manifest, &bundle).await?;
-                deployment.warn_of_rights(&self.host).await;
+                let deployment = self.examine(manifest, &bundle).await?;
                 (verdict.problems, verdict.warnings) =
                     (deployment.problems.clone(), deployment.warnings.clone());
                 accepted = verdict.problems.is_empty().then_some((deployment, bundle));
             }
         }
         if let Some((deployment, bundle)) = &accepted {
-            (saved.deployed, saved.bundle) =
-                (Some(manifest), Some((Digest::sha256(bundle), bundle.len() as u64)));
+            saved = with_deployed(saved, manifest, bundle);
             saved.cursor = match self.cursor.clone() {
                 _ if !deployment.follows_pushes() => None,
                 None => Some(self.host.context.registry.feed(None).await?.cursor),
@@ -80,14 +80,34 @@ impl Worker {
             view.saved = saved;
             if let Some((deployment, _)) = accepted {
                 (view.deployment, view.problem, view.feed_problem) = (Some(Arc::new(deployment)), None, None);
+                view.last_check = None;
             }
         });
         Ok(())
     }
 
+    /// Opens a pushed project, and checks what its jobs may use.
+    async fn examine(&self, manifest: Digest, bundle: &Bytes) -> Result<Deployment, Error> {
+        let name = &self.project.name;
+        let mut deployment = self.open(manifest, bundle).await?;
+        let problems = secrets::problems(&self.host, name, &deployment).await?;
+        deployment.add_problems(problems);
+        deployment.warn_of_rights(&self.host).await;
+        let accepted = with_deployed(Saved::default(), manifest, bundle);
+        if let Some(deployer) = Deployer::of(&self.host.context.registry, name, &accepted) {
+            deployment.warn_of_deployer(&deployer).await;
+        }
+        Ok(deployment)
+    }
+
     async fn open(&self, manifest: Digest, bundle: &Bytes) -> Result<Deployment, Error> {
         Ok(Deployment::open(&self.host, &self.project.directory.join("files"), manifest, bundle).await?)
     }
+}
+
+fn with_deployed(saved: Saved, manifest: Digest, bundle: &Bytes) -> Saved {
+    let bundle = Some((Digest::sha256(bundle), bundle.len() as u64));
+    Saved { deployed: Some(manifest), bundle, limit: Limit::PullAndPush, ..saved }
 }
 
 fn layer(manifest: Option<&Manifest>) -> Result<Digest, &'static str> {

@@ -3,12 +3,14 @@
 use std::time::Duration;
 
 use gossamer_sdk::ClientError;
-use gossamer_sdk::feed::Page;
+use gossamer_sdk::feed::{Page, Push};
 use time::OffsetDateTime;
 use tokio::time::{Instant, sleep};
 use tracing::error;
 
 use super::{RETRY_AFTER, Worker};
+use crate::deployer::{CheckError, Rights};
+use crate::history::Job;
 use crate::record::Run;
 use crate::store::Error;
 
@@ -18,36 +20,51 @@ const WAITING_MAX: usize = 10_000;
 /// How much of the log the next owner reads again, if no push has started a run.
 const SAVE_EVERY: Duration = Duration::from_secs(60);
 
+/// A page of the feed, and what the deployer may do where its pushes would start a job.
+pub(super) struct CheckedPage {
+    page: Page,
+    rights: Result<Rights, CheckError>,
+}
+
 impl Worker {
     pub(super) fn ask_feed(&mut self) {
-        let view = self.project.view.borrow();
         let is_wanted =
-            self.page.is_empty() && view.deployment.is_some() && view.history.waiting_count() < WAITING_MAX;
+            self.page.is_empty() && self.project.view.borrow().history.waiting_count() < WAITING_MAX;
         let Some(cursor) = self.cursor.clone().filter(|_| is_wanted) else { return };
-        let (registry, has_failed) = (self.host.context.registry.clone(), view.feed_problem.is_some());
+        let Some((deployment, deployer)) = self.deployment().zip(self.deployer()) else { return };
+        let registry = self.host.context.registry.clone();
+        let view = self.project.view.borrow();
+        let has_failed = view.feed_problem.is_some() || matches!(view.last_check, Some(Err(_)));
         let page = async move {
             if has_failed {
                 sleep(RETRY_AFTER).await;
             }
-            registry.feed(Some(&cursor)).await
+            let page = registry.feed(Some(&cursor)).await?;
+            let wanted =
+                page.pushes.iter().filter(|push| deployment.jobs.values().any(|job| starts(push, job)));
+            let repositories = wanted.map(|push| push.repository.clone()).collect();
+            // Also for an empty page, so that the status tells of a problem before a push meets it.
+            let rights = deployer.rights(repositories).await;
+            Ok(CheckedPage { page, rights })
         };
         self.page.spawn(page);
     }
 
-    pub(super) async fn record_pushes(&mut self, page: Result<Page, ClientError>) -> Result<(), Error> {
+    pub(super) async fn record_pushes(
+        &mut self,
+        page: Result<CheckedPage, ClientError>,
+    ) -> Result<(), Error> {
         let problem = page.as_ref().err().map(|error| format!("cannot follow pushes: {}", error.reason()));
         self.project.view.send_modify(|view| view.feed_problem = problem);
-        let (Ok(page), Some(deployment)) = (page, self.deployment()) else { return Ok(()) };
+        let Ok(CheckedPage { page, rights }) = page else { return Ok(()) };
+        self.note_check(&rights).await?;
+        // The cursor stays, so the same pushes are read again.
+        let Some((rights, deployment)) = rights.ok().zip(self.deployment()) else { return Ok(()) };
         let mut must_save =
             page.has_gap || (!page.pushes.is_empty() && self.cursor_saved_at.elapsed() >= SAVE_EVERY);
-        for push in &page.pushes {
+        for push in page.pushes.iter().filter(|push| rights.may_pull(&push.repository)) {
             for (name, job) in &deployment.jobs {
-                let is_for_job = job
-                    .spec
-                    .on
-                    .as_ref()
-                    .is_some_and(|on| on.matches(&push.repository, push.media_type.as_ref()));
-                if !is_for_job || !job.spec.job.schedule.includes(push.time.to_utc()) {
+                if !starts(push, job) {
                     continue;
                 }
                 let run = Run::new(name, push.time, Some(push.clone()), OffsetDateTime::now_utc());
@@ -72,4 +89,9 @@ impl Worker {
         }
         Ok(())
     }
+}
+
+fn starts(push: &Push, job: &Job) -> bool {
+    job.spec.on.as_ref().is_some_and(|on| on.matches(&push.repository, push.media_type.as_ref()))
+        && job.spec.job.schedule.includes(push.time.to_utc())
 }

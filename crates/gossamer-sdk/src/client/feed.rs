@@ -1,7 +1,8 @@
 //! Follows the pushes to repositories of other plugins and of users.
 
 use axum::body::Body;
-use gossamer_wire::feed::{FEED_PATH, PUSHES_MAX, Page};
+use gossamer_wire::feed::{DeployerQuery, DeployerRights, FEED_PATH, PUSHES_MAX, Page};
+use http::header::CONTENT_TYPE;
 use http::{Request, StatusCode};
 
 use super::{ClientError, RegistryClient, built, read, refused};
@@ -29,5 +30,31 @@ impl RegistryClient {
             }
         }
         Err(last)
+    }
+
+    /// What the user who deployed a project of jobs may do now. None if all cores are too old to tell.
+    #[doc(hidden)]
+    pub async fn deployer_rights(
+        &self,
+        query: &DeployerQuery,
+    ) -> Result<Option<DeployerRights>, ClientError> {
+        let query = serde_json::to_vec(query).map_err(|_| ClientError::Nonsense("the query is not JSON"))?;
+        let cores = self.transport.cores().await;
+        let mut failure = cores.is_empty().then_some(ClientError::Unreachable(None));
+        for core in cores {
+            let request = Request::post(FEED_PATH).header(CONTENT_TYPE, "application/json");
+            match self.send_in_time(core, built(request.body(Body::from(query.clone())))?).await {
+                Ok(answer) if answer.status() == StatusCode::OK => {
+                    let rights = read(answer, PAGE_BYTES_MAX).await?;
+                    return serde_json::from_slice(&rights)
+                        .map(Some)
+                        .map_err(|_| ClientError::Nonsense("not the rights of a deployer"));
+                }
+                Ok(answer) if answer.status() == StatusCode::METHOD_NOT_ALLOWED => {}
+                Ok(answer) => failure = Some(refused(answer).await),
+                Err(error) => failure = Some(ClientError::Unreachable(Some(error))),
+            }
+        }
+        failure.map_or(Ok(None), Err)
     }
 }

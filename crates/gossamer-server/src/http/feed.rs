@@ -1,5 +1,7 @@
 //! `GET /gossamer/v1/events/feed`, for plugins that follow pushes without claiming their media types.
 
+mod rights;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,7 +10,7 @@ use axum::routing::get;
 use axum::{Json, Router};
 use gossamer_events::{Action, Event, EventId, EventLog as _, History, Origin, Sequence, Span};
 use gossamer_node::Chain;
-use gossamer_oci::PluginName;
+use gossamer_oci::{PluginName, RepositoryName};
 use gossamer_registry::{Error, EventsFilter, Registry};
 use gossamer_wire::feed::{FEED_PATH, PUSHES_MAX, Page};
 use http::StatusCode;
@@ -19,6 +21,7 @@ use tracing::warn;
 use super::problem::Problem;
 use super::v2::V2;
 use crate::access::{self, Access, Principal};
+use crate::deployers;
 
 /// A core that stops waits for its requests.
 const WAIT_MAX: Duration = Duration::from_secs(2);
@@ -40,7 +43,7 @@ struct Place {
 
 pub(crate) fn router(v2: &V2) -> Router {
     Router::new()
-        .route(FEED_PATH, get(follow))
+        .route(FEED_PATH, get(follow).post(rights::answer))
         .with_state(Feed { registry: v2.registry.clone(), access: Arc::clone(&v2.access) })
 }
 
@@ -53,10 +56,12 @@ async fn follow(
         return Err(Problem::new(StatusCode::FORBIDDEN, "only plugins can read the feed"));
     };
     let seen = after.map(|cursor| feed.seen(&cursor)).transpose()?;
-    feed.wait(&plugin, seen).await.map(Json).map_err(|error| {
-        warn!(%plugin, error = %Chain(&error), "Cannot read the feed");
-        Problem::of_registry(&error, "cannot read the event log")
-    })
+    feed.wait(&plugin, seen).await.map(Json)
+}
+
+fn unreadable(error: Error) -> Problem {
+    warn!(error = %Chain(&error), "Cannot read the feed");
+    Problem::of_registry(&error, "cannot read the event log")
 }
 
 impl Feed {
@@ -69,12 +74,12 @@ impl Feed {
         seen.map_err(|error| Problem::new(StatusCode::BAD_REQUEST, error.to_string()))
     }
 
-    async fn wait(&self, plugin: &PluginName, mut seen: Option<History>) -> Result<Page, Error> {
+    async fn wait(&self, plugin: &PluginName, mut seen: Option<History>) -> Result<Page, Problem> {
         let (mut head, deadline, mut page) =
             (self.registry.events_head(), Instant::now() + WAIT_MAX, Page::default());
         loop {
             head.mark_unchanged();
-            let history = self.registry.history().await?.unwrap_or_default();
+            let history = self.registry.history().await.map_err(unreadable)?.unwrap_or_default();
             let after = seen.as_ref().map(|seen| history.resume_after(seen).unwrap_or(seen.head()));
             let through = match after {
                 Some(after) => self.read(plugin, (after, history.head()), &mut page).await?,
@@ -101,27 +106,50 @@ impl Feed {
         plugin: &PluginName,
         (after, head): (Sequence, Sequence),
         page: &mut Page,
-    ) -> Result<Sequence, Error> {
+    ) -> Result<Sequence, Problem> {
         let listing = self
             .registry
             .list_events(&EventsFilter { from: Some(after), ..EventsFilter::default() }, PUSHES_MAX)
-            .await?;
+            .await
+            .map_err(unreadable)?;
         if head > after && listing.items.first().is_none_or(|first| first.sequence != after.next()) {
-            page.has_gap =
-                self.registry.log_extent().await?.oldest.is_none_or(|(oldest, _)| oldest > after.next());
+            page.has_gap = self
+                .registry
+                .log_extent()
+                .await
+                .map_err(unreadable)?
+                .oldest
+                .is_none_or(|(oldest, _)| oldest > after.next());
         }
         let through =
             listing.items.last().filter(|_| listing.more).map_or(head, |last| last.sequence.min(head));
         let (own, principal) = (Origin::Plugin { name: plugin.clone() }, Principal::Plugin(plugin.clone()));
-        let is_wanted = |event: &Event| {
+        let is_push = |event: &Event| {
             [Action::ManifestPut, Action::TagPut].contains(&event.action)
                 && event.origin != own
-                && self.access.allows(&principal, access::Action::Pull, &event.repository)
+                && !deployers::is_of_record(event)
         };
         for listed in listing.items.into_iter().filter(|listed| listed.sequence <= through) {
             page.has_gap |= listed.event.is_none();
-            page.pushes.extend(listed.event.filter(is_wanted).map(Into::into));
+            if let Some(event) = listed.event.filter(is_push)
+                && self.may(&principal, access::Action::Pull, &event.repository).await?
+            {
+                page.pushes.push(event.into());
+            }
         }
         Ok(through)
+    }
+
+    /// A policy that fails must not look like a refusal: the plugin would move its cursor past the push.
+    async fn may(
+        &self,
+        principal: &Principal,
+        action: access::Action,
+        repository: &RepositoryName,
+    ) -> Result<bool, Problem> {
+        let failed = || {
+            Problem::new(StatusCode::SERVICE_UNAVAILABLE, "the access policy has failed; see the core's log")
+        };
+        self.access.try_may(principal, action, repository).await.ok_or_else(failed)
     }
 }

@@ -170,6 +170,7 @@ pub(super) fn show(status: &Status, output: Output) -> anyhow::Result<()> {
         .iter()
         .flat_map(|last| &last.problems)
         .for_each(|problem| println!("the last push was refused: {problem}"));
+    status.deployer.iter().for_each(|deployer| println!("pushes start jobs where {deployer} may pull"));
     status.problem.iter().for_each(|problem| println!("problem: {problem}"));
     if status.missed_pushes_at.is_some() {
         println!(

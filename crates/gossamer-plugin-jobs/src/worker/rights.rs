@@ -1,0 +1,100 @@
+//! Keeps the runs for pushes within the rights of the project's deployer, and tells of what the checks have found.
+
+use gossamer_sdk::Finding;
+use tokio::time::Instant;
+
+use super::{Project, RETRY_AFTER, View, Worker};
+use crate::deployer::{CheckError, Deployer, Limit, Rights};
+use crate::record::Run;
+use crate::store::Error;
+
+/// Whether a run may start.
+pub(super) enum Permission {
+    Granted,
+    /// With the reason.
+    Refused(String),
+    /// It cannot be checked at the moment, so the run waits.
+    Undecided,
+}
+
+impl Worker {
+    pub(super) fn deployer(&self) -> Option<Deployer> {
+        Deployer::of(&self.host.context.registry, &self.project.name, &self.project.view.borrow().saved)
+    }
+
+    /// The push may have been recorded long ago, or under another deployer, as for a replay.
+    pub(super) async fn permission(&mut self, run: &Run) -> Result<Permission, Error> {
+        let Some(push) = &run.push else { return Ok(Permission::Granted) };
+        let checked = match self.deployer() {
+            Some(deployer) => deployer.rights_in(&push.repository).await,
+            None => Err(CheckError::Unknown),
+        };
+        self.note_check(&checked).await?;
+        Ok(match checked {
+            Ok(rights) if rights.may_pull(&push.repository) => Permission::Granted,
+            Ok(rights) => Permission::Refused(rights.refusal("pull", push.repository.as_str())),
+            Err(_) => {
+                self.pushes_wait_until = Instant::now() + RETRY_AFTER;
+                Permission::Undecided
+            }
+        })
+    }
+
+    /// Once a deployer was known, neither an older core nor the loss of the core's record lifts the limit.
+    pub(super) async fn note_check(&mut self, checked: &Result<Rights, CheckError>) -> Result<(), Error> {
+        self.project.view.send_modify(|view| view.last_check = Some(checked.clone()));
+        let is_known = checked.as_ref().is_ok_and(|rights| rights.deployer().is_some());
+        if is_known && self.project.view.borrow().saved.limit == Limit::Nothing {
+            let mut saved = self.project.view.borrow().saved.clone();
+            saved.limit = Limit::Pull;
+            self.store.save(&saved, None).await?;
+            self.project.view.send_modify(|view| view.saved = saved);
+        }
+        Ok(())
+    }
+}
+
+impl View {
+    pub(crate) fn deployer(&self) -> Option<&str> {
+        self.last_check.as_ref()?.as_ref().ok()?.deployer()
+    }
+
+    /// Why pushes start nothing.
+    pub(crate) fn deployer_problem(&self) -> Option<String> {
+        match self.last_check.as_ref()? {
+            Err(error) => Some(error.to_string()),
+            Ok(rights) => rights.deployer().filter(|_| rights.is_deployer_removed()).map(|deployer| {
+                format!("pushes start nothing: {deployer}, who deployed the project, is no longer a user; deploy it again")
+            }),
+        }
+    }
+
+    fn sees_all_pushes(&self) -> bool {
+        matches!(&self.last_check, Some(Ok(rights)) if rights.deployer().is_none())
+    }
+}
+
+/// Names the projects whose jobs see every push, and those whose jobs see none.
+pub(crate) fn findings<'a>(projects: impl Iterator<Item = &'a Project>) -> Vec<Finding> {
+    let mut unlimited = Vec::new();
+    let mut stopped = Vec::new();
+    for Project { name, view, .. } in projects {
+        let view = view.borrow();
+        if view.sees_all_pushes() {
+            unlimited.push(format!(
+                "the jobs of the project {name} see all pushes, as no core knows who deployed it"
+            ));
+        }
+        stopped.extend(view.deployer_problem().map(|problem| format!("project {name}: {problem}")));
+    }
+    let all = [
+        ("deployer-unknown", unlimited, "Upgrade the cores, then run `gossamer job deploy` for each again."),
+        (
+            "pushes-not-followed",
+            stopped,
+            "Upgrade older cores; if that is not the cause, run `gossamer job deploy` again.",
+        ),
+    ];
+    let found = all.into_iter().filter(|(_, evidence, _)| !evidence.is_empty());
+    found.map(|(cause, evidence, advice)| Finding::new(cause, evidence, advice)).collect()
+}

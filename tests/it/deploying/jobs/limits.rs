@@ -1,0 +1,231 @@
+//! What a deployed job is given: the pushes that its deployer may pull, and the secrets of its project, masked.
+
+use serde_json::{Value, json};
+
+use super::{CONFIG, CURL, HOST, Mesh};
+
+/// Before a command, makes it that of `eve`, who may deploy `demo`. Her group may pull `team/*`.
+const EVE: &str = "GOSSAMER_TOKEN=eve:a-long-password";
+
+/// The same for a user of an issuer, who has these rights by a group.
+const ROBOT: &str = "GOSSAMER_TOKEN=$(cat robot.jwt)";
+
+const SETTINGS: &str = "
+    { principals = ['user/eve', 'group/ci/build'], repositories = ['artifacts/jobs/demo/**'], actions = ['deploy'] },
+    { principals = ['group/team', 'group/ci/build'], repositories = ['team/*'], actions = ['pull'] },";
+
+const ISSUER: &str = r#"b() { basenc --base64url -w0 | tr -d =; }
+openssl genrsa -out issuer.key 2048
+n=$(openssl rsa -in issuer.key -noout -modulus | cut -d= -f2 | basenc -d --base16 | b)
+jq -n --arg n $n '{keys: [{kty: "RSA", kid: "k", alg: "RS256", e: "AQAB", n: $n}]}' >keys.json
+head=$(printf '{"alg":"RS256","typ":"JWT","kid":"k"}' | b)
+claims=$(jq -nc '{iss: "https://ci.test", aud: "registry", sub: "robot", groups: ["build"], iat: (now | floor), exp: (now + 900 | floor)}' | b)
+echo $head.$claims.$(printf $head.$claims | openssl dgst -sha256 -sign issuer.key | b) >robot.jwt"#;
+
+const JOBS: &str = "127.0.0.1:5000/v2/artifacts/jobs/demo";
+
+/// Reads the artifact and tries to attach to it. For the tag `t2` it then reads on until that is refused.
+const SCRIPT: &str = r#"c() { curl -sS -u x:$GOSSAMER_REGISTRY_PASSWORD "$@"; }; url=$GOSSAMER_REGISTRY/v2/$GOSSAMER_REPOSITORY
+c -X POST $url/blobs/uploads/; c $url/manifests/$GOSSAMER_DIGEST; echo; echo "password $GOSSAMER_REGISTRY_PASSWORD"
+while [ $GOSSAMER_TAG = t2 ] && c -f -o /dev/null $url/tags/list; do sleep 0.1; done"#;
+
+/// With `eve`, the issuer, and a project that follows all pushes.
+fn mesh() -> Option<Mesh> {
+    let mut mesh = Mesh::new(&["basenc"], "")?;
+    mesh.sh("gossamer user add eve --group team --accounts accounts --password-file password");
+    mesh.sh(ISSUER);
+    let file = format!("{HOST}.toml");
+    let rules = mesh.site.read(&file).replace("access.rules = [", &format!("access.rules = [{SETTINGS}"));
+    let keys = mesh.site.path("keys.json");
+    let issuer = format!(
+        "access.issuers = [{{ name = 'ci', issuer = 'https://ci.test', audience = ['registry'], groups_claim = 'groups', jwks = 'file://{}' }}]",
+        keys.display()
+    );
+    mesh.site.write(&file, format!("{rules}\n{issuer}\n"));
+    restart_core(&mut mesh, "second.log");
+    mesh.project(&[("show", json!({ "on": { "repositories": ["**"] } }), SCRIPT)]);
+    Some(mesh)
+}
+
+fn restart_core(mesh: &mut Mesh, log: &str) {
+    mesh.core.kill();
+    mesh.core = mesh.site.start(HOST, log, &format!("exec gossamer core --config {HOST}.toml"));
+    mesh.site.until(HOST, "curl -sf 127.0.0.1:5000/readyz");
+}
+
+/// Pushes to each, and returns the repositories of all runs once that for the last has ended.
+#[track_caller]
+fn shown_after(mesh: &Mesh, repositories: &[&str]) -> Vec<Value> {
+    repositories.iter().for_each(|repository| drop(mesh.sh(&mesh.push(repository, 1))));
+    let last = repositories.last().unwrap();
+    let runs = mesh.runs_when(&format!("any(.push.repository == \"{last}\" and .ended_at)"));
+    runs.iter().map(|run| run["push"]["repository"].clone()).collect()
+}
+
+/// A script that stores a manifest of the project again, changed by jq.
+fn rewrite(user: &str, path: &str, change: &str) -> String {
+    format!(
+        "{CURL} {JOBS}/{path} | jq '{change}' >changed.json
+         curl -sS --fail-with-body -u {user} -X PUT -H \"Content-Type: $(jq -r .mediaType changed.json)\" -d @changed.json {JOBS}/{path}"
+    )
+}
+
+fn delete_records(mesh: &Mesh) {
+    mesh.sh(&format!(
+        "for tag in $({CURL} {JOBS}/authors/tags/list | jq -r .tags[]); do {CURL} -X DELETE {JOBS}/authors/manifests/$tag; done"
+    ));
+}
+
+#[test]
+fn a_job_sees_and_reaches_only_what_its_deployer_may_now() {
+    let Some(mesh) = mesh() else { return };
+    let _jobs = mesh.plugin("jobs", "one", "");
+    mesh.sh("GOSSAMER_TOKEN=$(cat admin.token) gossamer job deploy demo");
+    assert_eq!(shown_after(&mesh, &["finance/before"]), ["finance/before"]);
+
+    // The administrator's manifest, stored again by eve, is hers. So is what is replayed.
+    mesh.sh(&rewrite("eve:a-long-password", "project/manifests/latest", "."));
+    mesh.site.until(HOST, "gossamer job status | grep 'where user/eve may pull'");
+    let said = mesh.sh(&format!("{EVE} gossamer job deploy demo 2>&1"));
+    assert!(
+        said.contains("user/eve, who deployed the project, lacks the right `pull` on some or all of **"),
+        "{said}"
+    );
+    let first = mesh.runs_when("true")[0]["id"].as_str().unwrap().to_owned();
+    mesh.sh(&format!("{EVE} gossamer job replay {first}"));
+    mesh.runs_when(".[0] | .state == \"cancelled\" and (.reason | contains(\"`pull` on finance/before\"))");
+    let mut shown = shown_after(&mesh, &["finance/payroll", "team/app"]);
+    // She may pull her own project, and its manifests are pushes like any other.
+    shown.retain(|repository| repository != "artifacts/jobs/demo/project");
+    assert_eq!(shown, ["finance/before", "team/app"]);
+    let log = mesh.sh("gossamer job logs show");
+    for part in ["lacks the right `create` on team/app", "schemaVersion", "password ***"] {
+        assert!(log.contains(part), "{log}");
+    }
+
+    // She can write neither the plugin's records nor the core's.
+    for path in ["state/manifests/deployed".to_owned(), format!("runs/manifests/{first}")] {
+        mesh.refuses(&rewrite("eve:a-long-password", &path, "."), &["store a record of the jobs plugin"]);
+    }
+    let record = format!("authors/manifests/$({CURL} {JOBS}/authors/tags/list | jq -r .tags[0])");
+    mesh.refuses(&rewrite("eve:a-long-password", &record, "."), &["dev.gossamer.access.requires"]);
+
+    // Without her group, a step that runs loses the repository, and further pushes start nothing.
+    mesh.sh(&mesh.push("team/app", 2));
+    mesh.runs_when("any(.push.tag == \"t2\" and .state == \"running\")");
+    mesh.site.until(HOST, "gossamer job logs show | grep 'password \\*\\*\\*'");
+    mesh.sh("gossamer user groups eve --accounts accounts");
+    mesh.runs_when("all(.ended_at)");
+    let shown = shown_after(&mesh, &["team/later", "artifacts/jobs/demo/mark"]);
+    assert!(!shown.contains(&json!("team/later")), "{shown:?}");
+    mesh.sh("gossamer user remove eve --accounts accounts");
+    mesh.site
+        .until(HOST, "gossamer job status | grep 'user/eve, who deployed the project, is no longer a user'");
+}
+
+#[test]
+fn the_deployer_outlasts_restarts_and_pushes_wait_while_nobody_knows_who_it_is() {
+    let Some(mut mesh) = mesh() else { return };
+    mesh.project(&[("show", json!({ "on": { "repositories": ["team/*", "finance/*"] } }), "true")]);
+    let mut jobs = mesh.plugin("jobs", "one", "");
+    mesh.sh(&format!("{ROBOT} gossamer job deploy demo"));
+    assert!(jobs.stop().success());
+    restart_core(&mut mesh, "third.log");
+    jobs = mesh.plugin("jobs", "one", "");
+    assert_eq!(shown_after(&mesh, &["finance/a", "team/a"]), ["team/a"]);
+
+    // As after a push through a core of 0.1.0, only the event is left, which has no groups.
+    delete_records(&mesh);
+    mesh.site.until(HOST, "gossamer job status | grep 'pushes wait until the project is deployed again'");
+    mesh.sh(&mesh.push("team/b", 1));
+    mesh.sh(&format!("{EVE} gossamer job deploy demo"));
+    assert_eq!(shown_after(&mesh, &["team/c"]), ["team/a", "team/b", "team/c"]);
+    // For a user with an account, the event is enough.
+    delete_records(&mesh);
+    assert_eq!(shown_after(&mesh, &["finance/d", "team/d"]), ["team/a", "team/b", "team/c", "team/d"]);
+
+    // A policy that fails is no refusal. Two values for one rule make it fail for eve.
+    let file = format!("{HOST}.toml");
+    let config = mesh.site.read(&file);
+    let conflict = "principal := 1 if input.access.principal.name == \"user/eve\"";
+    mesh.sh(&format!("cp {CONFIG}/../policies/authz.rego own.rego; echo '{conflict}' >>own.rego"));
+    mesh.site.write(&file, format!("{config}access.policy = 'own.rego'\n"));
+    restart_core(&mut mesh, "fourth.log");
+    mesh.sh(&mesh.push("team/held", 1));
+    mesh.site.until(HOST, "gossamer job status | grep 'the access policy has failed'");
+    mesh.site.write(&file, config);
+    restart_core(&mut mesh, "fifth.log");
+    mesh.runs_when("any(.push.repository == \"team/held\" and .state == \"success\")");
+
+    // What the plugin of 0.1.0 has accepted from a user whom no core knows goes on as it did, and doctor names it.
+    mesh.sh(&format!("{ROBOT} gossamer job deploy demo"));
+    assert!(jobs.stop().success());
+    delete_records(&mesh);
+    let released = r#".annotations["dev.gossamer.jobs.record"] |= (fromjson | del(.limit) | tojson)"#;
+    mesh.sh(&rewrite("admin:$(cat admin.token)", "state/manifests/deployed", released));
+    let _jobs = mesh.plugin("jobs", "one", "");
+    assert_eq!(shown_after(&mesh, &["finance/e"]).len(), 6);
+    mesh.site.until(
+        HOST,
+        "GOSSAMER_TOKEN=$(cat admin.token) gossamer doctor | grep 'the project demo see all pushes'",
+    );
+}
+
+#[test]
+fn a_secret_is_only_for_its_projects_and_no_log_shows_it() {
+    let Some(mesh) = Mesh::new(&[], "") else { return };
+    mesh.site.write("db", "it's tangerine\nline-4711\n");
+    mesh.site.write("common", "clementine");
+    let drivers = |projects: &str| {
+        let entry = |name| format!("secrets.{name}.file = {:?}\n", mesh.site.path(name));
+        mesh.site.write(
+            "drivers.toml",
+            format!("{}{}secrets.db.projects = {projects}\n", entry("db"), entry("common")),
+        );
+    };
+    drivers("['dem*']");
+    let script = r#"cat $JOB_DIR/in/.secret; printf %s "$DB" | base64; echo "$DB" >&2; printf clemen; sleep 0.2; echo tine $LOUD
+        curl -sS -d "{\"scheduled_at\": \"$SCHEDULED_AT\", \"instance_type\": 1}" $OPTIMUS_HOSTNAME/api/v1/project/demo/job/load/instance | grep -c 'DB":\|LOUD":'
+        echo printed; sleep 600"#;
+    let config = json!({ "SCRIPT": script, "DB": "{{ .secret.db }}", "LOUD": "{{ upper .secret.common }}" });
+    let schedule = json!({ "start_date": "2021-05-25", "interval": "@yearly" });
+    mesh.project(&[(
+        "load",
+        json!({ "schedule": schedule, "task": { "name": "shell", "config": config } }),
+        "",
+    )]);
+    let mut jobs = mesh.plugin("jobs", "one", "GOSSAMER_DRIVERS=drivers.toml");
+    mesh.sh("gossamer job deploy demo");
+    mesh.site.until(HOST, "gossamer job logs load | grep printed");
+    let live = mesh.sh("gossamer job logs load");
+    let id = mesh.runs_when("length == 1")[0]["id"].clone();
+    mesh.sh(&format!("gossamer job cancel {id}"));
+    assert_eq!(mesh.sh("gossamer job logs load"), live);
+    assert!(
+        live.contains("DB='***'") && live.contains("*** ***\n") && live.ends_with("\n0\nprinted"),
+        "{live}"
+    );
+    for part in ["tangerine", "4711", "clemen", "CLEMEN", "aXQncyB0"] {
+        assert!(!live.contains(part) && !jobs.logged().contains(part), "{part}: {live}");
+    }
+    let doctor = "GOSSAMER_TOKEN=$(cat admin.token) gossamer doctor --output json | jq -c .warnings";
+    let warnings = mesh.sh(doctor);
+    assert!(
+        warnings.contains(r#"secret \"common\""#) && !warnings.contains(r#"secret \"db\""#),
+        "{warnings}"
+    );
+
+    // The name in optimus.yaml does not count, whichever way the secret is asked for.
+    let refusal = "the secret \"db\": the project other may not use it";
+    mesh.refuses("gossamer job deploy demo --project other", &[refusal]);
+    mesh.sh("cp -r demo copy; sed -i 's/{{ .secret.db }}//' copy/load/job.yaml
+        jq '.manifest.credentials.DB = \"db\"' demo/optimus-plugin-shell.yaml >copy/optimus-plugin-shell.yaml");
+    mesh.refuses("gossamer job deploy copy --project other", &[refusal]);
+    // What is deployed loses a secret that is bound later.
+    assert!(jobs.stop().success());
+    drivers("['other']");
+    let _jobs = mesh.plugin("jobs", "one", "GOSSAMER_DRIVERS=drivers.toml");
+    mesh.site.until(HOST, &format!("gossamer job replay {id} --project demo"));
+    mesh.site
+        .until(HOST, "gossamer job runs --project demo | grep 'failed.*the project demo may not use it'");
+}
