@@ -18,11 +18,12 @@ use tokio_util::task::TaskTracker;
 use tracing::{info, warn};
 
 use crate::config::{Config, Desired, InvalidConfig};
+use crate::confinement::{Confining, Rules};
 use crate::control::Control;
 use crate::homes;
 use crate::ledger::{Ledger, Record, SavedState};
 use crate::logs;
-use crate::mesh::{self, Mesh};
+use crate::mesh::{self, Mesh, RequestHandler};
 use crate::notify::NotifySocket;
 use crate::places;
 use crate::report::{Entry, Report};
@@ -65,6 +66,7 @@ pub(crate) enum Command {
     /// Returns what would change, and changes it if `is_meant`.
     Want {
         desired: Desired,
+        rules: Box<Rules>,
         is_meant: bool,
         steps: oneshot::Sender<Vec<Step>>,
     },
@@ -130,6 +132,7 @@ struct Owner {
     data: PathBuf,
     supervisor: Supervisor<StdRng>,
     desired: Desired,
+    confining: Confining,
     drivers: Drivers,
     context: RunContext,
     runs: BTreeMap<RunId, LiveRun>,
@@ -159,8 +162,7 @@ impl Agent {
     /// Starts an agent with the configuration in `path`: takes over what the last agent left running, then applies the
     /// configuration.
     pub async fn start(path: PathBuf, tools: Tools) -> Result<Self, StartError> {
-        let config = Config::read(&path)?;
-        let desired = config.desired()?;
+        let (config, desired, rules) = Config::load(&path)?;
         let data = config.data.clone();
         let at = |path: &Path| {
             let path = path.to_owned();
@@ -170,6 +172,7 @@ impl Agent {
         for directory in ["runs", "notify", "logs", "mesh"] {
             places::private(&data.join(directory)).map_err(at(&data))?;
         }
+        rules.record();
         let (ledger, saved) = Ledger::open(data.join("runs")).map_err(at(&data))?;
         let (commands, asked) = mpsc::channel(WAITING_MAX);
         let (tell, news) = mpsc::channel(WAITING_MAX);
@@ -189,6 +192,7 @@ impl Agent {
             data,
             supervisor: Supervisor::new(saved.last, StdRng::from_rng(&mut rand::rng())),
             desired: Desired::default(),
+            confining: Confining::new(tools.program, rules),
             drivers: tools.drivers.clone(),
             context,
             runs: BTreeMap::new(),
@@ -215,8 +219,8 @@ impl Agent {
         }
         if mesh.is_wanted() {
             // Ends with the process: an agent that never joins still looks after its processes.
-            let joined = mesh.join(mesh_data, config.join_file.clone(), commands, owner.drivers.clone());
-            owner.tasks.spawn(joined);
+            let handler = RequestHandler { commands, confining: owner.confining.clone() };
+            owner.tasks.spawn(mesh.join(mesh_data, config.join_file.clone(), handler, owner.drivers.clone()));
         }
         agent.ended.spawn(owner.run(saved, desired, control));
         agent.ended.close();
@@ -248,9 +252,15 @@ impl Agent {
     /// Reads the configuration and its manifests again. Returns what changes, and applies it if `is_meant`.
     pub async fn reload(&self, is_meant: bool) -> Result<Vec<Step>, ReloadError> {
         let path = self.config.clone();
-        let read = tokio::task::spawn_blocking(move || Config::read(&path)?.desired());
-        let desired = read.await.map_err(|_| Stopping)??;
-        Ok(self.ask(|steps| Command::Want { desired, is_meant, steps }).await?)
+        let read = tokio::task::spawn_blocking(move || {
+            Config::load(&path).inspect(|(_, _, rules)| {
+                if is_meant {
+                    rules.record()
+                }
+            })
+        });
+        let (_, desired, rules) = read.await.map_err(|_| Stopping)??;
+        Ok(self.ask(|steps| Command::Want { desired, rules: rules.into(), is_meant, steps }).await?)
     }
 
     /// Drains and stops every process, then stops the agent.
@@ -371,9 +381,10 @@ impl Owner {
                 self.note_stopped();
                 drop(answer.send(seats));
             }
-            Command::Want { desired, is_meant, steps } => {
+            Command::Want { desired, rules, is_meant, steps } => {
                 drop(steps.send(self.supervisor.plan(&desired.seats)));
                 if is_meant {
+                    self.confining.adopt(*rules);
                     self.want(desired);
                 }
             }
@@ -506,8 +517,16 @@ impl Owner {
         let log = self.log(&record.seat);
         let serving = self.supervisor.homes().get(&record.seat).filter(|serving| **serving != home);
         let beside = serving.map(|serving| home_path(&self.data, &record.seat, *serving));
+        let confinement = self.confining.of(&record.seat.process);
+        if confinement.is_some() {
+            let notify = self.notify(run);
+            // An earlier agent may have left a socket of this name.
+            drop(std::fs::remove_file(&notify));
+            places::private(&notify).map_err(|error| error.to_string())?;
+        }
         let mut run = self.begin(record, driver, directory).map_err(|error| error.to_string())?;
         run.beside = beside;
+        run.confinement = confinement;
         self.tasks.spawn(run.launch(workload, log));
         Ok(())
     }
@@ -539,16 +558,21 @@ impl Owner {
             Err(reason) => {
                 warn!(%seat, %run, reason, "A process of an earlier agent is gone");
                 drop(self.context.ledger.forget(run));
+                drop(std::fs::remove_dir_all(self.notify(run)));
                 Some(directory.join("mesh"))
             }
         }
     }
 
     fn begin(&mut self, record: Record, driver: Arc<dyn Driver>, directory: PathBuf) -> io::Result<Run> {
-        let notify = NotifySocket::at(self.data.join("notify").join(record.run.to_string()))?;
+        let notify = NotifySocket::at(self.notify(record.run))?;
         let (run, handle) = Run::new(record.clone(), driver, (directory, notify), self.context.clone());
         self.runs.insert(record.run, LiveRun { record, handle, node: None });
         Ok(run)
+    }
+
+    fn notify(&self, run: RunId) -> PathBuf {
+        self.data.join("notify").join(run.to_string())
     }
 
     fn home(&self, record: &Record) -> PathBuf {

@@ -7,9 +7,11 @@ use std::num::{NonZeroU16, NonZeroU32};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use gossamer_oci::PluginName;
+use gossamer_oci::{Digest, PluginName};
 use serde::Deserialize;
+use toml::de::{DeTable, DeValue, Deserializer};
 
+use crate::confinement::{Keys, Rules};
 use crate::installed;
 use crate::program::{InvalidProgram, Program};
 use crate::sidecar::MeshConfig;
@@ -149,11 +151,26 @@ fn failures_max() -> NonZeroU32 {
 impl Config {
     /// Reads the configuration in `path`. Paths in it are relative to it.
     pub fn read(path: &Path) -> Result<Self, InvalidConfig> {
+        Ok(Self::read_with_keys(path)?.0)
+    }
+
+    /// Reads the configuration in `path` and all that it names. Blocks.
+    pub(crate) fn load(path: &Path) -> Result<(Self, Desired, Rules), InvalidConfig> {
+        let (config, keys) = Self::read_with_keys(path)?;
+        let mut desired = config.desired()?;
+        let rules = Rules::new(path, &config, &keys, &mut desired);
+        Ok((config, desired, rules))
+    }
+
+    fn read_with_keys(path: &Path) -> Result<(Self, Keys), InvalidConfig> {
         let text = gossamer_disk::text::read(path)
             .map_err(|source| InvalidConfig::File { path: path.to_owned(), source })?;
-        let toml =
-            |error: toml::de::Error| InvalidConfig::Toml { path: path.to_owned(), reason: error.to_string() };
-        let mut config: Self = toml::from_str(&text).map_err(toml)?;
+        let invalid = |reason| InvalidConfig::Toml { path: path.to_owned(), reason };
+        let mut config = Self::without_keys(&text).map_err(|mut error| {
+            error.set_input(Some(&text));
+            invalid(error.to_string())
+        })?;
+        let keys: Keys = toml::from_str(&text).map_err(|error| invalid(error.to_string()))?;
         // Absolute, because the agent's processes have other working directories.
         let whole = std::path::absolute(path)
             .map_err(|source| InvalidConfig::File { path: path.to_owned(), source })?;
@@ -170,7 +187,25 @@ impl Config {
             }
             process.manifest = directory.join(&process.manifest);
         }
-        Ok(config)
+        Ok((config, keys.within(directory).map_err(invalid)?))
+    }
+
+    /// Parses all but the [`Keys`].
+    fn without_keys(text: &str) -> Result<Self, toml::de::Error> {
+        let mut document = DeTable::parse(text)?;
+        let root = document.get_mut();
+        for key in Keys::TOP {
+            root.remove(key);
+        }
+        if let Some(DeValue::Array(processes)) = root.get_mut("process").map(toml::Spanned::get_mut) {
+            for process in processes.iter_mut() {
+                let DeValue::Table(table) = process.get_mut() else { continue };
+                for key in Keys::OF_PROCESS {
+                    table.remove(key);
+                }
+            }
+        }
+        Self::deserialize(Deserializer::from(document))
     }
 
     pub fn control(&self) -> PathBuf {
@@ -218,6 +253,19 @@ impl Config {
 fn is_name(text: &str) -> bool {
     let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
     (1..=64).contains(&text.len()) && text.bytes().all(allowed)
+}
+
+// === impl Desired ===
+
+impl Desired {
+    /// Makes `more` a part of the revision of a process.
+    pub(crate) fn revise(&mut self, process: &str, more: &str) {
+        let Some(workload) = self.workloads.get_mut(process) else { return };
+        workload.revision = Digest::sha256(format!("{} {more}", workload.revision).as_bytes()).to_string();
+        for (_, wanted) in self.seats.iter_mut().filter(|(seat, _)| seat.process == process) {
+            wanted.revision.clone_from(&workload.revision);
+        }
+    }
 }
 
 // === impl Process ===

@@ -15,6 +15,9 @@ use crate::places;
 const DIRECTORIES: [&str; 5] =
     ["run/task/local", "run/alloc", "mesh/program/task/local", "mesh/program/alloc", "mesh/plugin"];
 
+/// The other directories of a home that the agent or a driver uses.
+const ON_THE_WAY: [&str; 5] = ["mesh", "mesh/identity", "mesh/program", "mesh/program/task", "run/task"];
+
 /// Where the SDK keeps the inbox, and a plugin its tables.
 const DATABASE: &str = "mesh/plugin.db";
 
@@ -48,6 +51,30 @@ pub(crate) fn share(serving: &Path, home: &Path) -> io::Result<()> {
         symlink(up.join(target.strip_prefix(&seat).unwrap_or(&target)), link)?;
     }
     Ok(())
+}
+
+/// Returns the directories that a run in `home` uses, with those that it shares with other homes, without links.
+///
+/// # Errors
+///
+/// A link leads anywhere else. The process could have made it, to be given the files of another node, or to have the
+/// agent change them.
+pub(crate) fn own_directories(home: &Path) -> io::Result<Vec<PathBuf>> {
+    let Ok(home) = home.canonicalize() else { return Ok(Vec::new()) };
+    // A node that has run without confinement has recorded its data directory as hidden.
+    let mut directories = vec![home.clone(), home.join("mesh")];
+    for name in DIRECTORIES.into_iter().chain(ON_THE_WAY) {
+        let Ok(real) = home.join(name).canonicalize() else { continue };
+        let its_home =
+            real.ancestors().nth(Path::new(name).components().count()).filter(|_| real.ends_with(name));
+        let is_shared = DIRECTORIES.contains(&name);
+        if !its_home.is_some_and(|its| its == home || (is_shared && its.parent() == home.parent())) {
+            let link = home.join(name);
+            return Err(io::Error::other(format!("{} leads out of the process's home", link.display())));
+        }
+        directories.extend(is_shared.then_some(real));
+    }
+    Ok(directories)
 }
 
 /// Names the state that earlier versions have left in the other homes of the seat. Only its author could merge it.
@@ -106,6 +133,22 @@ mod tests {
         for home in [&first, &second] {
             assert_eq!(state(home), [first.join("run/task/local"), second.join("run/alloc")]);
         }
+    }
+
+    #[test]
+    fn a_home_has_the_directories_that_it_shares_and_no_others() {
+        let top = tempfile::tempdir().unwrap();
+        let seat = top.path().canonicalize().unwrap().join("seat");
+        let [first, second] = ["0", "1"].map(|home| seat.join(home));
+        fs::create_dir_all(first.join("mesh/plugin")).unwrap();
+        share(&first, &second).unwrap();
+        assert_eq!(
+            own_directories(&second).unwrap(),
+            [second.clone(), second.join("mesh"), first.join("mesh/plugin")]
+        );
+        fs::create_dir_all(top.path().join("other/0/mesh/identity")).unwrap();
+        symlink(top.path().join("other/0/mesh/identity"), second.join("mesh/identity")).unwrap();
+        assert!(own_directories(&second).unwrap_err().to_string().contains("mesh/identity leads out"));
     }
 
     #[test]

@@ -5,6 +5,7 @@ mod announcing;
 pub mod boxed;
 pub mod bridge;
 mod config;
+mod confinement;
 mod control;
 pub mod discovery;
 pub mod exec_stream;

@@ -13,7 +13,7 @@ use gossamer_identity::renewal::GRACE;
 use gossamer_identity::{GrantPattern, Identity, NodeKey, Peer};
 use gossamer_sdk::member::{Answers, Member};
 use gossamer_sdk::{Chain, NodeId, Options, farewell};
-use gossamer_wire::{EnrolRequest, EnrolResponse, Role, method};
+use gossamer_wire::{EnrolRequest, EnrolResponse, Findings, Role, method};
 use time::OffsetDateTime;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
@@ -21,6 +21,7 @@ use tracing::{debug, info, warn};
 
 use crate::agent::Command;
 use crate::announcing;
+use crate::confinement::Confining;
 use crate::workload::PluginClaim;
 
 /// Time limit for all cores together to issue one token. A process that gets none is tried again.
@@ -38,8 +39,9 @@ pub(crate) struct Mesh {
 }
 
 /// Answers the requests that cores make to an agent.
-struct RequestHandler {
-    commands: mpsc::Sender<Command>,
+pub(crate) struct RequestHandler {
+    pub(crate) commands: mpsc::Sender<Command>,
+    pub(crate) confining: Confining,
 }
 
 // === impl Mesh ===
@@ -59,12 +61,12 @@ impl Mesh {
         self,
         data: PathBuf,
         join_file: Option<PathBuf>,
-        commands: mpsc::Sender<Command>,
+        handler: RequestHandler,
         drivers: Drivers,
     ) {
         let Options { bind, health, .. } = Options::from_environment().unwrap_or_default(); // checked at the start
         let options = Options { join_file, bind, health, ..Options::default() };
-        match Member::join(&data, &options, RequestHandler { commands }).await {
+        match Member::join(&data, &options, handler).await {
             Ok(member) => {
                 info!(node = %member.identity.node(), "The agent has joined the mesh");
                 let ended = announcing::keep(self.member.get_or_init(|| member), &drivers).await;
@@ -119,6 +121,10 @@ impl Mesh {
     /// is told directly, since one that has just heard from the process does not believe others about it. Cores that
     /// are alive and did not confirm are told again.
     pub(crate) async fn farewell(&self, data: &Path) {
+        // A process could link to the key of another node, to have the agent say goodbye for that one.
+        if data.join("identity").is_symlink() {
+            return warn!(data = %data.display(), "No goodbye is said for a process whose identity is a link");
+        }
         let mut cores = self.cores();
         for attempt in 1..=FAREWELLS_MAX {
             let unheard = match farewell(data, &cores).await {
@@ -184,11 +190,14 @@ fn is_granted(peer: &Peer, PluginClaim { plugin, media_types }: &PluginClaim) ->
 
 impl Answers for RequestHandler {
     async fn answer(&self, peer: Peer, method: &str, _request: Bytes) -> Result<Bytes, Refusal> {
-        if method != method::PROCESSES {
+        if ![method::PROCESSES, method::FINDINGS].contains(&method) {
             return Err(Refusal::new(RefusalKind::UnknownMethod, method));
         }
         if peer.id.role != Role::Core {
             return Err(Refusal::new(RefusalKind::Forbidden, "only cores may ask an agent for this"));
+        }
+        if method == method::FINDINGS {
+            return Ok(Findings::new(self.confining.findings().await).encode());
         }
         let (answer, answered) = oneshot::channel();
         let stopping = || Refusal::new(RefusalKind::Unavailable, "the agent is stopping");

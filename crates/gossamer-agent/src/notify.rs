@@ -13,6 +13,8 @@ const BYTES_MAX: usize = 4 * 1024;
 pub(crate) struct NotifySocket {
     socket: UnixDatagram,
     path: PathBuf,
+    /// Whether the directory of `path` has nothing else.
+    has_directory: bool,
 }
 
 /// A notification from a run, as far as the agent uses it.
@@ -28,17 +30,24 @@ pub(crate) enum Notification {
 // === impl NotifySocket ===
 
 impl NotifySocket {
-    /// Listens at `path`, even if the socket of an earlier agent is still there.
+    /// Listens at `path`, even if the socket of an earlier agent is still there. If `path` is a directory, the socket is
+    /// in it: a confined run is given that directory, and so also finds the socket of the next agent.
     pub(crate) fn at(path: PathBuf) -> io::Result<Self> {
+        let has_directory = path.is_dir();
+        let path = if has_directory { path.join("s") } else { path };
         match std::fs::remove_file(&path) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             Ok(()) | Err(_) => {}
         }
-        Ok(Self { socket: UnixDatagram::bind(&path)?, path })
+        Ok(Self { socket: UnixDatagram::bind(&path)?, path, has_directory })
     }
 
     pub(crate) fn path(&self) -> &Path {
         &self.path
+    }
+
+    pub(crate) fn directory(&self) -> Option<&Path> {
+        self.path.parent().filter(|_| self.has_directory)
     }
 
     /// Waits for the next notification of the run.

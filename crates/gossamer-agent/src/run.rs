@@ -16,6 +16,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::{debug, info, warn};
 
+use crate::confinement::RunConfinement;
 use crate::homes;
 use crate::ledger::{Ledger, Record};
 use crate::mesh::Mesh;
@@ -81,6 +82,7 @@ pub(crate) struct Run {
     pub(crate) home: PathBuf,
     /// The home of the run that serves while this one starts.
     pub(crate) beside: Option<PathBuf>,
+    pub(crate) confinement: Option<RunConfinement>,
     pub(crate) notify: NotifySocket,
     context: RunContext,
     stop: watch::Receiver<Option<StopMode>>,
@@ -98,7 +100,17 @@ impl Run {
     ) -> (Self, RunHandle) {
         let (stop, stopped) = watch::channel(None);
         let (facts, known) = watch::channel(Facts::default());
-        let run = Self { record, driver, home, beside: None, notify, context, stop: stopped, facts };
+        let run = Self {
+            record,
+            driver,
+            home,
+            beside: None,
+            confinement: None,
+            notify,
+            context,
+            stop: stopped,
+            facts,
+        };
         (run, RunHandle { stop, facts: known })
     }
 
@@ -119,6 +131,11 @@ impl Run {
     }
 
     async fn begin(&mut self, workload: &Workload, log: &std::path::Path) -> Result<(), End> {
+        // Before the agent itself follows what an earlier run has left in the home.
+        if self.confinement.is_some() {
+            homes::own_directories(&self.home)
+                .map_err(|error| refused(&Error::failed("confine it")(error)))?;
+        }
         let token = match &workload.claim {
             Some(claim) => self.context.mesh.token(claim, &self.home.join("mesh")).await.map_err(not_yet)?,
             None => None,
@@ -147,6 +164,10 @@ impl Run {
         }
         if workload.claim.is_some() {
             pass_on_tracing(&mut task);
+        }
+        if let Some(confinement) = &self.confinement {
+            let confined = confinement.apply(task, &self.home, self.notify.directory());
+            task = confined.await.map_err(|error| refused(&error))?;
         }
         // If the agent dies before it knows more, the next one finds the run by this record.
         self.context.ledger.keep(&self.record).map_err(unwritable)?;
@@ -322,7 +343,10 @@ impl Run {
         if let Err(error) = self.context.ledger.forget(run) {
             debug!(%error, %run, "There was no record of a run");
         }
+        let directory = self.notify.directory().map(PathBuf::from);
         drop(self.notify); // the next run may use the same name
+        // Not when the agent detaches: the run would keep a directory that no agent can reach.
+        drop(directory.map(std::fs::remove_dir));
         drop(self.context.news.send(Input::Ended { run, end }).await);
     }
 

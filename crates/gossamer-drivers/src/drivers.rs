@@ -2,13 +2,16 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use serde::Deserialize;
 
 use crate::nomad::{Nomad, SessionError};
-use crate::{Driver, Error, Secrets, build_steps, container, exec, nomad};
+use crate::{Driver, Error, Secrets, Source, Task, build_steps, container, exec, nomad};
+use checked::{Check, Checked};
 
+mod checked;
 #[cfg(test)]
 mod tests;
 
@@ -24,6 +27,47 @@ pub struct Config {
 /// Drivers by name. Cheap to clone.
 #[derive(Clone)]
 pub struct Drivers(Arc<BTreeMap<String, Arc<dyn Driver>>>);
+
+// === impl Config ===
+
+impl Config {
+    /// The files that secrets are read from.
+    pub fn secret_files(&self) -> impl Iterator<Item = PathBuf> {
+        self.secrets.sources().filter_map(|source| match source {
+            Source::File(path) => Some(path.clone()),
+            Source::Env(_) | Source::Command(_) | Source::Systemd(_) => None,
+        })
+    }
+
+    /// The variables that secrets are read from.
+    pub fn secret_variables(&self) -> impl Iterator<Item = String> {
+        self.secrets.sources().filter_map(|source| match source {
+            Source::Env(name) => Some(name.clone()),
+            Source::File(_) | Source::Command(_) | Source::Systemd(_) => None,
+        })
+    }
+
+    /// The plugins of drivers, and the programs that print secrets with the scripts that they run, as far as they are
+    /// named by absolute paths.
+    pub fn programs(&self) -> impl Iterator<Item = PathBuf> {
+        let commands = self.secrets.sources().flat_map(|source| match source {
+            Source::Command(command) => command.as_slice(),
+            Source::Env(_) | Source::File(_) | Source::Systemd(_) => &[],
+        });
+        let plugins = self.nomad.iter().map(|plugin| plugin.program.clone());
+        commands.map(PathBuf::from).chain(plugins).filter(|path| path.is_absolute() && path.is_file())
+    }
+
+    /// The sockets at which container daemons may listen. Whoever reaches one can mount any file of the machine.
+    pub fn daemon_sockets(&self) -> Vec<PathBuf> {
+        let session = format!("/run/user/{}", rustix::process::geteuid().as_raw());
+        let usual = ["/run", &session].into_iter().flat_map(|directory| {
+            ["docker.sock", "podman/podman.sock", "containerd/containerd.sock"]
+                .map(|name| PathBuf::from(directory).join(name))
+        });
+        usual.chain([self.container.socket.clone()]).collect()
+    }
+}
 
 // === impl Drivers ===
 
@@ -46,6 +90,19 @@ impl Drivers {
             }
         }
         (Self(Arc::new(known)), failures)
+    }
+
+    /// Returns the same drivers, which pass every task to `check` before they start it. That gets the driver's name, may
+    /// change or refuse the task, and may block.
+    pub fn checked_by(
+        self,
+        check: impl Fn(&str, &mut Task) -> Result<(), Error> + Send + Sync + 'static,
+    ) -> Self {
+        let check: Arc<Check> = Arc::new(check);
+        let checked = |(name, driver): (&String, &Arc<dyn Driver>)| -> (String, Arc<dyn Driver>) {
+            (name.clone(), Arc::new(Checked { driver: Arc::clone(driver), check: Arc::clone(&check) }))
+        };
+        Self(Arc::new(self.0.iter().map(checked).collect()))
     }
 
     /// Returns the driver called `name`.

@@ -15,6 +15,7 @@ use async_trait::async_trait;
 use futures::stream;
 use tokio::sync::{broadcast, watch};
 
+use crate::confinement::{self, Enforced};
 use crate::driver::{Capabilities, Driver, Event, Fingerprint, Health, UsageStream};
 use crate::executor::groups::{Parent, Parents};
 use crate::executor::record::Order;
@@ -49,7 +50,12 @@ pub struct Recipe {
 /// returns when the task has ended.
 pub fn executor_main() -> ExitCode {
     // Some drivers run this program again as their task.
-    let others = [crate::container::runner_main, crate::nomad::guard_main, crate::build_steps::builder_main];
+    let others = [
+        crate::container::runner_main,
+        crate::nomad::guard_main,
+        crate::build_steps::builder_main,
+        confinement::program_main,
+    ];
     others.iter().find_map(|main| main()).unwrap_or_else(keeper_main)
 }
 
@@ -110,12 +116,14 @@ impl Driver for Exec {
         self.fingerprint.subscribe()
     }
 
-    async fn start(&self, task: Task) -> Result<Handle, Error> {
+    async fn start(&self, mut task: Task) -> Result<Handle, Error> {
         let claim = self.tasks.claim(&task.id)?;
+        let confinement = Enforced::take(&mut task)?;
         let task = (self.recipe.prepare)(task)?;
         let handle = Handle::before_start(self.recipe.name, &task);
         let directories = [task.local(), task.shared.clone()];
-        let order = options::prepare(task, &self.parents)?;
+        let mut order = options::prepare(task, &self.parents)?;
+        order.surroundings.confinement = confinement;
         create_directories(&directories, &order).map_err(Error::failed("create the task's directory"))?;
         self.tasks.start(claim, order).await?;
         Ok(handle)

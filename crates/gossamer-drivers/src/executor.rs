@@ -12,6 +12,7 @@ mod end_watch;
 pub(crate) mod files;
 pub(crate) mod groups;
 mod keeper;
+pub(crate) mod mounts;
 pub(crate) mod record;
 mod running;
 mod tasks;

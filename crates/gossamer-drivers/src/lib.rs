@@ -1,6 +1,7 @@
 #![doc = include_str!("../README.md")]
 
 pub mod build_steps;
+pub mod confinement;
 pub mod conformance;
 pub mod container;
 mod driver;

@@ -59,7 +59,8 @@ impl Bundle {
     ///
     /// A file cannot be written, or its path leaves the directory.
     pub fn unpack(&self, directory: &Path) -> io::Result<()> {
-        // The search for the project's file must not go on above.
+        fs::write(directory.join(crate::workspace::BUNDLE_MARK), "")?;
+        // Without a file, its jobs would not count as one project.
         if !self.files.keys().any(|name| crate::workspace::is_project_file(name)) {
             fs::write(directory.join(crate::project::FILES[0]), "")?;
         }

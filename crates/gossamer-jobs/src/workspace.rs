@@ -72,7 +72,8 @@ impl Workspace {
             directory.canonicalize().map_err(|error| ReadError::Read(directory.to_owned(), error))?;
         let mut found = None;
         // A file that describes only a namespace belongs to a project further up.
-        for above in directory.ancestors() {
+        let top = directory.ancestors().find(|above| is_bundle(above));
+        for above in directory.ancestors().take_while(|above| top.is_none_or(|top| above.starts_with(top))) {
             let Some(file) = project_file(above)? else { continue };
             let is_root = !file.is_only_namespace();
             if is_root || found.is_none() {
@@ -86,6 +87,9 @@ impl Workspace {
             return Ok(Self { root: directory, file: None, presets: BTreeMap::new() });
         };
         let read = |path: PathBuf| {
+            if is_bundle(&root) && (!path.starts_with(&root) || path.iter().any(|part| part == "..")) {
+                return Err(ReadError::Read(path, io::Error::other("it is outside the project")));
+            }
             project::presets(&typed(&path)?).map_err(|invalid| ReadError::Invalid(path, invalid))
         };
         let presets = file.preset_path().map(|path| read(root.join(path))).transpose()?.unwrap_or_default();
@@ -209,6 +213,13 @@ impl Workspace {
         found.sort();
         found
     }
+}
+
+/// Marks the root of an unpacked bundle. Its author must not make the host read anything outside.
+pub(crate) const BUNDLE_MARK: &str = ".gossamer-bundle";
+
+fn is_bundle(directory: &Path) -> bool {
+    directory.join(BUNDLE_MARK).exists()
 }
 
 pub(crate) fn is_project_file(name: &str) -> bool {

@@ -18,7 +18,7 @@ use tracing::warn;
 
 use crate::joining::{self, JoinError, Notes};
 use crate::trusting::Trusting;
-use crate::{Deployment, Health, Home, HomeError, Network, Node, Options, Start, renewing};
+use crate::{Deployment, Health, Home, HomeError, Network, Node, Options, PrivatePaths, Start, renewing};
 
 /// A plugin or an agent, until it [leaves](Member::leave) or is dropped. It renews its certificate by itself.
 #[derive(Debug)]
@@ -81,6 +81,7 @@ impl Member {
             source: io::Error::other(error),
         })?;
         let home = Home::at(data)?;
+        record_paths(data, options).await;
         let unbound = |error| MemberError::Listen(options.health.unwrap_or(([0; 4], 0).into()), error);
         let health = Health::open(options.health).await.map_err(unbound)?;
         health.not_serving("waits for a core to issue its certificate");
@@ -142,6 +143,14 @@ impl Member {
         self.stop.token().cancel();
         self.cluster().leave().await;
     }
+}
+
+async fn record_paths(data: &Path, options: &Options) {
+    let mut paths = PrivatePaths::of_process();
+    paths.hidden.insert(data.to_owned());
+    paths.hidden.extend(options.join_file.clone());
+    let data = data.to_owned();
+    drop(tokio::task::spawn_blocking(move || paths.record(&data)).await); // it reports its own failure
 }
 
 async fn identify(

@@ -13,10 +13,19 @@ use gossamer_jobs::plugin::Plugins;
 use gossamer_sdk::{Context, PluginError};
 use tokio::sync::Semaphore;
 
+use crate::confinement::{self, StepConfinement};
+
 const PARALLEL: u16 = 8;
 
 /// The settings. Any other with their prefix is a mistake.
-const KNOWN: [&str; 3] = ["GOSSAMER_JOBS_PROVIDER", "GOSSAMER_JOBS_ADDRESS", "GOSSAMER_JOBS_PARALLEL"];
+const KNOWN: [&str; 6] = [
+    "GOSSAMER_JOBS_PROVIDER",
+    "GOSSAMER_JOBS_ADDRESS",
+    "GOSSAMER_JOBS_PARALLEL",
+    confinement::HIDE,
+    confinement::EXPOSE,
+    confinement::UNCONFINED,
+];
 
 pub(crate) static PROGRAM: OnceLock<Program> = OnceLock::new();
 
@@ -29,7 +38,9 @@ pub struct Program {
 
 pub(crate) struct Host {
     pub(crate) context: Context,
+    /// They confine every task, whatever its manifest says.
     pub(crate) drivers: Drivers,
+    pub(crate) confinement: Arc<StepConfinement>,
     pub(crate) secrets: Secrets,
     pub(crate) provider: Option<(Kind, Box<dyn Provider>)>,
     /// Where steps reach this machine.
@@ -59,7 +70,7 @@ impl Host {
         if let Some(name) = names.iter().find(|name| is_ours(name) && !KNOWN.contains(&name.as_str())) {
             return Err(format!("{name} is no setting; there are {}", KNOWN.join(", ")).into());
         }
-        let [provider, address, parallel] = KNOWN;
+        let [provider, address, parallel, ..] = KNOWN;
         let (provider, address, parallel) =
             (setting::<Kind>(provider)?, setting::<IpAddr>(address)?, setting::<NonZeroU16>(parallel)?);
         if address.map_or(provider.is_some(), |address| address.is_unspecified()) {
@@ -72,10 +83,16 @@ impl Host {
             Some(file) => read(&file).map_err(|error| format!("cannot use {}: {error}", file.display()))?,
             None => Config::default(),
         };
-        let (drivers, failures) = Drivers::open(&config, executor).await;
+        let (drivers, failures) = Drivers::open(&config, executor.clone()).await;
         if let Some(failure) = failures.into_iter().next() {
             return Err(failure.into());
         }
+        let confinement = Arc::new(StepConfinement::open(executor, &config, &context.directory).await?);
+        if let Some(error) = confinement.unconfined().find_map(|driver| drivers.get(driver).err()) {
+            return Err(format!("{}: {error}", confinement::UNCONFINED).into());
+        }
+        let of_steps = Arc::clone(&confinement);
+        let drivers = drivers.checked_by(move |driver, task| of_steps.confine(driver, task));
         let provider = match provider {
             Some(kind) => Some((kind, kind.connect().await?)),
             None => None,
@@ -84,6 +101,7 @@ impl Host {
         Ok(Self {
             context,
             drivers,
+            confinement,
             secrets: config.secrets,
             provider,
             address: address.unwrap_or(Ipv4Addr::LOCALHOST.into()),
@@ -95,7 +113,9 @@ impl Host {
     /// Anew each time, so that what was installed since counts, and a program that has crashed starts again.
     pub(crate) async fn plugins(&self, project: &Path) -> io::Result<Plugins> {
         let (find, project) = (self.plugins, project.to_owned());
-        Ok(tokio::task::spawn_blocking(move || find(&project)).await?)
+        let confinement = Arc::clone(&self.confinement);
+        let found = tokio::task::spawn_blocking(move || find(&project)).await?;
+        Ok(found.started_by(move |launch| confinement.confine_launch(launch)))
     }
 
     /// With a directory for each project that this instance has owned.

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::{fmt, io};
 
 use axum::Router;
-use gossamer_sdk::{Context, Effect, Event, Plugin, PluginError, Retry};
+use gossamer_sdk::{Context, Effect, Event, Finding, Plugin, PluginError, Retry};
 use tracing::warn;
 
 use crate::api;
@@ -59,6 +59,14 @@ impl Plugin for Jobs {
             self.ensure(name).map_err(Retry::later)?.pushed.notify_one();
         }
         Ok(Effect::none())
+    }
+
+    fn findings(&self) -> Vec<Finding> {
+        // A provider runs all steps elsewhere.
+        let confinement = self.host.provider.is_none().then(|| self.host.confinement.finding());
+        let secrets = crate::secrets::findings(&self.host.secrets);
+        let deployers = crate::worker::findings(self.all().values().map(Arc::as_ref));
+        confinement.flatten().into_iter().chain(secrets).chain(deployers).collect()
     }
 }
 

@@ -27,6 +27,10 @@ pub(crate) fn all() -> Vec<PathBuf> {
 /// An installation is complete without this, as where the home directory is read-only.
 pub(crate) fn remember(location: &Path) -> Option<()> {
     let (file, location) = (file()?, location.canonicalize().ok()?);
+    // Jobs run what is installed here, and must not change it for others.
+    let mut paths = gossamer_node::PrivatePaths::default();
+    paths.installed.insert(location.clone());
+    paths.record(&location);
     let others = all().into_iter().filter(|other| *other != location);
     let known: Vec<_> = [location.clone()].into_iter().chain(others).take(LOCATIONS_MAX).collect();
     std::fs::create_dir_all(file.parent()?).ok()?;

@@ -118,6 +118,7 @@ fn surroundings(
         files,
         groups: Vec::new(),
         data_max: None,
+        confinement: None,
     })
 }
 

@@ -3,7 +3,7 @@
 
 use std::ffi::CStr;
 use std::fs::{self, OpenOptions};
-use std::io::{self, Write};
+use std::io::{self, PipeWriter, Read as _, Write};
 use std::os::fd::OwnedFd;
 use std::os::unix::fs::OpenOptionsExt;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
@@ -102,13 +102,9 @@ struct Keeper {
 
 impl Keeper {
     fn start(order: &Order, owner: ProcessIdentity) -> io::Result<(Record, Self)> {
-        let Surroundings { groups, files, .. } = &order.surroundings;
+        let groups = &order.surroundings.groups;
         groups.iter().try_for_each(Group::make)?;
-        let started = command(order).and_then(|mut command| {
-            files::enter(files)?;
-            command.spawn()
-        });
-        let task = started.inspect_err(|_| groups.iter().for_each(Group::remove))?;
+        let task = spawn(order).inspect_err(|_| groups.iter().for_each(Group::remove))?;
         let mut keeper = Self {
             ended: pidfd_open(Pid::from_child(&task), PidfdFlags::empty())?,
             task,
@@ -240,6 +236,36 @@ fn is_executor(process: Pid) -> bool {
     name.trim_ascii_end() == NAME.to_bytes()
 }
 
+fn spawn(order: &Order) -> io::Result<Child> {
+    let (mut complaint, complain) = io::pipe()?;
+    let mut command = command(order)?;
+    settle(&mut command, &order.surroundings, complain)?;
+    // A confined task gets its view in its own process, because the executor must still reach its records.
+    if order.surroundings.confinement.is_none() {
+        files::enter(&order.surroundings.files)?;
+        command.current_dir(&order.surroundings.working_directory);
+    }
+    let spawned = command.spawn();
+    drop(command);
+    spawned.map_err(|error| {
+        // The standard library passes on only the number of the child's error.
+        let mut reason = String::new();
+        drop(complaint.read_to_string(&mut reason));
+        if reason.is_empty() { error } else { io::Error::other(reason) }
+    })
+}
+
+/// Confines the child, if the task is to be. Only then does it enter its directory, which may be a hidden one.
+fn confine(surroundings: &Surroundings) -> Result<(), String> {
+    let Surroundings { working_directory, files, confinement: Some(confinement), .. } = surroundings else {
+        return Ok(());
+    };
+    let unusable = |error| format!("cannot enter {}: {error}", working_directory.display());
+    let directory = std::path::absolute(working_directory).map_err(unusable)?;
+    confinement.enter(files).map_err(|error| format!("cannot confine it: {error}"))?;
+    std::env::set_current_dir(directory).map_err(unusable)
+}
+
 fn command(order: &Order) -> io::Result<Command> {
     // A terminal must become the program's controlling terminal, not ours.
     let place = |options: &mut OpenOptions, path: &Path| {
@@ -251,23 +277,23 @@ fn command(order: &Order) -> io::Result<Command> {
         .args(&order.arguments)
         .env_clear()
         .envs(order.environment.iter().map(|(name, value)| (name, value)))
-        .current_dir(&order.surroundings.working_directory)
         .stdin(place(OpenOptions::new().read(true), &order.stdin)?)
         .stdout(append(&order.stdout)?)
         .stderr(append(&order.stderr)?);
-    settle(&mut command, &order.surroundings)?;
     Ok(command)
 }
 
 /// Prepares the child before it executes the program: applies its surroundings, and ties its life to ours.
 #[expect(unsafe_code, reason = "only the child itself can do these, between fork and exec")]
-fn settle(command: &mut Command, surroundings: &Surroundings) -> io::Result<()> {
+fn settle(command: &mut Command, surroundings: &Surroundings, mut complain: PipeWriter) -> io::Result<()> {
     let us = rustix::process::getpid();
-    let Surroundings { working_directory: _, user, files: _, groups, data_max } = surroundings;
+    let Surroundings { working_directory: _, user, files: _, groups, data_max, confinement: _ } =
+        surroundings;
     let doors = groups.iter().map(|group| Ok((group.door()?, group.is_shared())));
     let doors = doors.collect::<io::Result<Vec<_>>>()?;
     let (data_max, user) = (*data_max, user.clone().map(|user| (user.uid(), user.gid(), user.groups())));
-    // SAFETY: these are only system calls, and this process has a single thread.
+    let surroundings = surroundings.clone();
+    // SAFETY: this process has a single thread, so no lock is held in the child.
     unsafe {
         command.pre_exec(move || {
             setsid()?;
@@ -282,6 +308,10 @@ fn settle(command: &mut Command, surroundings: &Surroundings) -> io::Result<()> 
                 {
                     return Err(error.into());
                 }
+            }
+            if let Err(reason) = confine(&surroundings) {
+                complain.write_all(reason.as_bytes())?;
+                return Err(io::ErrorKind::PermissionDenied.into());
             }
             if data_max.is_some() {
                 setrlimit(Resource::Data, Rlimit { current: data_max, maximum: data_max })?;

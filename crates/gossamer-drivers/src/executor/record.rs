@@ -14,6 +14,7 @@ use time::OffsetDateTime;
 use super::Config;
 use super::groups::Group;
 use super::user::User;
+use crate::confinement::Enforced;
 use crate::{Error, Exit, Survival};
 
 /// What to run. It is sent through a pipe, because it contains the task's secrets.
@@ -52,6 +53,8 @@ pub(crate) struct Surroundings {
     pub(crate) groups: Vec<Group>,
     /// The most bytes of memory for each process, where no group limits all of them together.
     pub(crate) data_max: Option<u64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) confinement: Option<Enforced>,
 }
 
 /// Which of the machine's files a program sees.
@@ -157,6 +160,7 @@ impl Order {
                 files: Files::All,
                 groups: Vec::new(),
                 data_max: None,
+                confinement: None,
             },
             stdin: PathBuf::from(NOTHING),
             stdout: PathBuf::from(NOTHING),

@@ -16,6 +16,7 @@ use super::record::{
 };
 use super::usage::{Sample, sample};
 use super::{Config, EndWatch};
+use crate::confinement::Enforced;
 use crate::{Ended, Error, Exit, Signal, Status, TaskId};
 
 /// A task that was started or found again.
@@ -131,9 +132,10 @@ impl Running {
         };
         let variables = environment.split(|byte| *byte == 0).filter_map(variable).collect();
         let surroundings = self.record.surroundings.clone();
+        let has_namespaces = surroundings.confinement.as_ref().is_some_and(Enforced::has_namespaces);
         let files = match surroundings.files {
-            Files::All => Files::All,
-            Files::Confined { .. } | Files::As(_) => Files::As(pid),
+            Files::All if !has_namespaces => Files::All,
+            Files::All | Files::Confined { .. } | Files::As(_) => Files::As(pid),
         };
         Ok((Surroundings { files, ..surroundings }, variables))
     }

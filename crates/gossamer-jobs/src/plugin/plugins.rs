@@ -1,11 +1,14 @@
 //! The plugins of a machine. One that is faulty affects only the jobs that use it.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::fs::File;
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use gossamer_drivers::manifest::Name;
+use gossamer_goplugin::host::Launch;
 use serde::Serialize;
 use tokio::sync::OnceCell;
 
@@ -26,7 +29,14 @@ pub struct Plugins {
     known: BTreeMap<(Kind, Name), Source>,
     /// Files that cannot be used, with the reason.
     unusable: Vec<(PathBuf, PluginError)>,
+    prepare: Option<Prepare>,
 }
+
+/// Changes how a program is started.
+#[derive(Clone)]
+struct Prepare(Arc<PrepareFn>);
+
+type PrepareFn = dyn Fn(&mut Launch) -> io::Result<()> + Send + Sync;
 
 #[derive(Debug)]
 struct Source {
@@ -89,6 +99,12 @@ impl Plugins {
         plugins
     }
 
+    /// Passes the start of every program to `prepare`, which may change or refuse it, and may block.
+    #[must_use]
+    pub fn started_by(self, prepare: impl Fn(&mut Launch) -> io::Result<()> + Send + Sync + 'static) -> Self {
+        Self { prepare: Some(Prepare(Arc::new(prepare))), ..self }
+    }
+
     fn add_declared(&mut self, path: PathBuf, plugin: Declared) {
         let schema = plugin.schema();
         let key = (schema.role.kind(), schema.name.clone());
@@ -111,7 +127,7 @@ impl Plugins {
             };
             return Err(PluginError::Missing(kind, name.clone(), known));
         };
-        source.load(kind, name).await
+        source.load(kind, name, self).await
     }
 
     pub(crate) fn unusable(&self) -> &[(PathBuf, PluginError)] {
@@ -128,14 +144,14 @@ impl Plugins {
         let mut listed = Vec::new();
         let mut assets: BTreeMap<String, &Name> = BTreeMap::new();
         for ((kind, name), source) in &self.known {
-            let loaded = source.load(*kind, name).await;
+            let loaded = source.load(*kind, name, self).await;
             let other = if *kind == Kind::Task { Kind::Hook } else { Kind::Task };
             let twin = self
                 .known
                 .get(&(other, name.clone()))
                 .filter(|twin| twin.path == source.path && loaded.is_err());
             if let Some(twin) = twin
-                && (*kind == Kind::Hook || twin.load(other, name).await.is_ok())
+                && (*kind == Kind::Hook || twin.load(other, name, self).await.is_ok())
             {
                 continue;
             }
@@ -178,9 +194,14 @@ impl Plugins {
 }
 
 impl Source {
-    async fn load(&self, kind: Kind, name: &Name) -> Result<&Plugin, PluginError> {
+    async fn load(&self, kind: Kind, name: &Name, plugins: &Plugins) -> Result<&Plugin, PluginError> {
         let start = async || {
-            let program = Program::start(&self.path, kind).await?;
+            let mut launch = Program::launch(&self.path);
+            if let Some(Prepare(prepare)) = plugins.prepare.clone() {
+                let prepared = tokio::task::spawn_blocking(move || prepare(&mut launch).map(|()| launch));
+                launch = prepared.await.map_err(io::Error::other).flatten().map_err(PluginError::Read)?;
+            }
+            let program = Program::start_by(launch, kind).await?;
             let own = &program.schema().name;
             if own != name {
                 return Err(PluginError::Schema(format!(
@@ -190,6 +211,12 @@ impl Source {
             Ok(Plugin::Program(program))
         };
         self.plugin.get_or_try_init(start).await
+    }
+}
+
+impl fmt::Debug for Prepare {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Prepare(..)")
     }
 }
 

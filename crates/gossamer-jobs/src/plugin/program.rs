@@ -47,8 +47,15 @@ impl Program {
     ///
     /// The program does not start, is not a plugin of this generation, or describes itself wrongly.
     pub async fn start(path: &Path, kind: Kind) -> Result<Self, PluginError> {
-        let cookie = Cookie { key: COOKIE.0.to_owned(), value: COOKIE.1.to_owned() };
-        let host = Launch::new(path, cookie, [VERSION]).start().await?;
+        Self::start_by(Self::launch(path), kind).await
+    }
+
+    pub(super) fn launch(path: &Path) -> Launch {
+        Launch::new(path, Cookie { key: COOKIE.0.to_owned(), value: COOKIE.1.to_owned() }, [VERSION])
+    }
+
+    pub(super) async fn start_by(launch: Launch, kind: Kind) -> Result<Self, PluginError> {
+        let host = launch.start().await?;
         let schema = match schema(&host, kind).await {
             Err(error) if error.is_unimplemented() => {
                 return Err(PluginError::Schema(format!("it is not a {kind} of Optimus's first generation")));

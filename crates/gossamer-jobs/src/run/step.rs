@@ -132,7 +132,7 @@ impl Run<'_> {
     pub(super) fn forget_secret(&self, step: &Step, position: usize) -> Result<(), StepError> {
         let (place, request) = (self.place(step, position), self.request(step));
         let context = (!self.runtime.secrets(&request).is_empty())
-            .then(|| fs::remove_dir_all(place.join("task/local").join(output::DIRECTORY)));
+            .then(|| fs::remove_dir_all(context_directory(&place.join("task/local"))?));
         let removed = context.into_iter().chain([fs::remove_file(place.join(SECRET_FILE))]);
         removed
             .filter_map(Result::err)
@@ -265,7 +265,7 @@ fn write_secret(file: &Path, text: &str) -> io::Result<()> {
 
 /// Writes the context for a step of any user, instead of that of an earlier attempt.
 fn write(local: &Path, context: &Context, secrets: &BTreeMap<String, String>) -> io::Result<()> {
-    let directory = local.join(output::DIRECTORY);
+    let directory = context_directory(local)?;
     match fs::remove_dir_all(&directory) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
         _ => {}
@@ -273,6 +273,14 @@ fn write(local: &Path, context: &Context, secrets: &BTreeMap<String, String>) ->
     output::write(local, context)?;
     fs::write(directory.join(SECRETS_FILE), output::variables(secrets).0)?;
     let_read(&directory)
+}
+
+/// Refuses a link that the step has put in the place of its directory, to have the files of others replaced or removed.
+fn context_directory(local: &Path) -> io::Result<PathBuf> {
+    if local.is_symlink() {
+        return Err(io::Error::other("the step has replaced its directory by a link"));
+    }
+    Ok(local.join(output::DIRECTORY))
 }
 
 fn let_read(path: &Path) -> io::Result<()> {

@@ -45,3 +45,22 @@ fn assets_that_are_too_large_are_refused() {
     let refused = Located::read(root.path()).unwrap_err().to_string();
     assert!(refused.contains("asset: the assets of a job can have 5242880 bytes"), "{refused}");
 }
+
+#[test]
+fn an_unpacked_bundle_makes_its_host_read_nothing_outside() {
+    let top = tempfile::tempdir().unwrap();
+    fs::write(top.path().join("optimus.yaml"), "project: { name: above }").unwrap();
+    fs::write(top.path().join("presets.yaml"), "presets: {}").unwrap();
+    let unpacked = |project: &str| {
+        let directory = tempfile::tempdir_in(top.path()).unwrap();
+        let json = serde_json::json!({ "files": { "optimus.yaml": project } }).to_string();
+        crate::bundle::Bundle::from_json(json.as_bytes()).unwrap().unpack(directory.path()).unwrap();
+        Workspace::around(directory.path()).map_err(|error| gossamer_failure::chain(&error))
+    };
+    let workspace = unpacked("namespace: { name: only }").unwrap();
+    assert_ne!(workspace.root(), top.path().canonicalize().unwrap());
+    for path in ["../presets.yaml".into(), top.path().join("presets.yaml")] {
+        let error = unpacked(&format!("project: {{ name: mine, preset_path: {path:?} }}")).unwrap_err();
+        assert!(error.contains("outside the project"), "{error}");
+    }
+}

@@ -2,6 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use gossamer_node::PrivatePaths;
+
 use super::ConfigFile;
 
 impl ConfigFile {
@@ -27,6 +29,32 @@ impl ConfigFile {
         let is_empty = std::fs::read_dir(data).is_ok_and(|mut entries| entries.next().is_none());
         let is_clear = data.is_absolute() || here == there || has_core(data) || is_empty;
         (!is_clear).then(|| (here.join(data), there.join(data)))
+    }
+
+    /// What jobs and confined processes on the core's machine are kept from.
+    pub fn private_paths(&self) -> PrivatePaths {
+        let Self { config, additions, path } = self;
+        let issuers = || config.access.issuers.iter().chain(&additions.join.issuers);
+        let mut certificates = vec![&config.tls.certificate, &config.tls.client_authorities];
+        certificates.extend(issuers().map(|issuer| &issuer.ca));
+        certificates.extend(config.registry.postgres.iter().map(|postgres| &postgres.ca));
+        certificates.extend(config.nats.iter().flat_map(|nats| [&nats.ca_file, &nats.certificate_file]));
+        certificates.extend(config.webhooks.iter().map(|webhook| &webhook.ca_file));
+        let certificates =
+            certificates.into_iter().flatten().chain(additions.ca.iter().map(|ca| &ca.certificate));
+        let mut hidden: Vec<_> = self.clone().files().into_iter().map(|file| file.clone()).collect();
+        let mut paths = PrivatePaths::of_process();
+        // Others need certificates, such as the machine's own bundle. A file that is also named as a key stays hidden.
+        for certificate in certificates {
+            if let Some(place) = hidden.iter().position(|file| file == certificate) {
+                paths.protected.insert(hidden.swap_remove(place));
+            }
+        }
+        let keys = issuers().filter_map(|issuer| issuer.jwks.as_ref()).filter(|url| url.scheme() == "file");
+        paths.protected.extend(keys.filter_map(|url| url.to_file_path().ok()));
+        paths.hidden.extend(hidden);
+        paths.hidden.extend(path.iter().chain([&config.data]).chain(&config.decisions.log.file).cloned());
+        paths
     }
 
     /// The files that a core reads.

@@ -20,7 +20,14 @@ pub(super) async fn back_up(options: Backup, output: Output) -> anyhow::Result<(
     let Backup { directory, config, keep, list: only_list } = options;
     let Some(config) = config.filter(|_| !only_list) else { return list(&directory, output) };
     let config = ConfigFile::read(&config)?.config;
-    let report = with_progress(move |progress| Ok(config.back_up(&directory, keep, &progress)?));
+    let report = with_progress(move |progress| {
+        let report = config.back_up(&directory, keep, &progress)?;
+        // It has the root key, so jobs on this machine must not see it.
+        let mut paths = gossamer_node::PrivatePaths::default();
+        paths.hidden.insert(directory.clone());
+        paths.record(&directory);
+        Ok(report)
+    });
     let report = report.await.context("the backup did not finish")?;
     if output == Output::Json {
         print::json(&report)?;

@@ -80,6 +80,7 @@ async fn write(
     (hosts, plugins): (&[String], &[&Bundled]),
 ) -> anyhow::Result<()> {
     fs::create_dir_all(directory)?;
+    let is_dedicated = directory.read_dir()?.next().is_none();
     AccountsFile::new(directory.join("accounts")).update(|accounts| {
         accounts.put(account.clone());
         anyhow::Ok(())
@@ -93,7 +94,7 @@ async fn write(
         let media_types = names.chain(plugins.iter().flat_map(|plugin| plugin.grant())).collect();
         let token = config.found(Grant { role: gossamer_wire::Role::Agent, media_types }).await?;
         gossamer_disk::replace(&directory.join("agent.token"), token.reveal().as_bytes(), Readers::Owner)?;
-        fs::write(directory.join("agent.toml"), agent(plugins))?;
+        fs::write(directory.join("agent.toml"), agent(plugins, is_dedicated))?;
     }
     let program = std::env::current_exe()?;
     for plugin in plugins {
@@ -126,10 +127,14 @@ fn core(directory: &Path, mesh: &str, port: u16, is_public: bool) -> String {
     )
 }
 
-fn agent(plugins: &[&Bundled]) -> String {
+/// `is_dedicated` says that the directory has nothing but the mesh.
+fn agent(plugins: &[&Bundled], is_dedicated: bool) -> String {
     let process = |Bundled { name, .. }: &&Bundled| {
         format!("\n[[process]]\nname = \"{name}\"\nmanifest = \"{name}.json\"\nplugin = \"{name}\"\n")
     };
     let head = "# An agent. config/agent.toml of Gossamer has every key.\ndata = \"data/agent\"\njoin_file = \"agent.token\"\n";
-    plugins.iter().map(process).fold(head.to_owned(), |text, process| text + &process)
+    let confine =
+        "# Keeps each process from the data, keys and configuration of the others.\nconfine = true\n";
+    let hide = if is_dedicated { "# Jobs see nothing of this directory.\nhide = [\".\"]\n" } else { "" };
+    plugins.iter().map(process).fold([head, confine, hide].concat(), |text, process| text + &process)
 }

@@ -22,7 +22,15 @@ pub(super) async fn run(options: Sidecar) -> anyhow::Result<ExitCode> {
     gossamer_node::follow_parent()?;
     let (mut reloads, stop) = (signals::reloads()?, signals::stop()?.boxed().shared());
     let address: Option<Address> = address.map(|address| address.parse()).transpose()?;
+    let mut private = gossamer_node::PrivatePaths::default();
+    private.hidden.extend(drivers.iter().chain([&manifest]).cloned());
     let (config, drivers) = driver::open(drivers.as_deref()).await?;
+    private.hidden.extend(config.secret_files());
+    let owner = manifest.clone();
+    // An agent, which passes `--once`, records these itself.
+    if !once {
+        tokio::task::spawn_blocking(move || private.record(&owner)).await?;
+    }
     let options = Options::from_environment()?.with(join_file, data);
     let _health = gossamer_node::Health::hold(options.health).await?;
     let read = || {

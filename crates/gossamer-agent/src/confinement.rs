@@ -1,0 +1,303 @@
+//! What each process is kept from, and what it is given: its home, and the files that its manifest names.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use gossamer_drivers::confinement::{Access, Confinement, Confiner};
+use gossamer_drivers::manifest::Argument;
+use gossamer_drivers::{Error, Task, exec};
+use gossamer_node::PrivatePaths;
+use gossamer_wire::Finding;
+use serde::Deserialize;
+use tokio::sync::OnceCell;
+
+use crate::config::{Config, Desired};
+use crate::homes;
+use crate::workload::Workload;
+
+/// The options of `gossamer plugin run` and `gossamer sidecar` that name something private.
+const OPTIONS: [&str; 3] = ["--data", "--join-file", "--drivers"];
+
+/// What the agent keeps in its data directory, which may also be that of the manifests.
+const PARTS: [&str; 6] = ["lock", "logs", "mesh", "notify", "processes", "runs"];
+
+/// The keys of `agent.toml` that [`Config`] has no fields for. Programs construct that field by field.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Keys {
+    confine: bool,
+    hide: Vec<PathBuf>,
+    process: Vec<ProcessKeys>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+struct ProcessKeys {
+    confine: Option<bool>,
+    expose: Vec<PathBuf>,
+}
+
+/// What one version of the configuration says.
+#[derive(Debug, Default)]
+pub(crate) struct Rules {
+    data: PathBuf,
+    private: PrivatePaths,
+    sockets: Vec<PathBuf>,
+    /// By the names of the processes that are confined.
+    grants: BTreeMap<String, Grant>,
+}
+
+/// What a process has besides its home.
+#[derive(Clone, Debug, Default)]
+struct Grant {
+    driver: String,
+    given: BTreeSet<PathBuf>,
+    readable: BTreeSet<PathBuf>,
+    /// The files in its command, which others must not change.
+    own_files: BTreeSet<PathBuf>,
+}
+
+/// Confines the processes of an agent. Cheap to clone.
+#[derive(Clone, Debug)]
+pub(crate) struct Confining {
+    executor: exec::Config,
+    confiner: Arc<OnceCell<Confiner>>,
+    rules: Arc<Mutex<Arc<Rules>>>,
+}
+
+/// Confines the task of one run.
+#[derive(Debug)]
+pub(crate) struct RunConfinement {
+    confining: Confining,
+    rules: Arc<Rules>,
+    grant: Grant,
+}
+
+// === impl Keys ===
+
+impl Keys {
+    pub(crate) const TOP: [&str; 2] = ["confine", "hide"];
+    pub(crate) const OF_PROCESS: [&str; 2] = ["confine", "expose"];
+
+    /// Makes the paths lead from `directory`.
+    pub(crate) fn within(mut self, directory: &Path) -> Result<Self, String> {
+        for process in &self.process {
+            if !process.expose.is_empty() && !process.confine.unwrap_or(self.confine) {
+                return Err("`expose` has no effect on a process without `confine = true`".to_owned());
+            }
+        }
+        for path in
+            self.hide.iter_mut().chain(self.process.iter_mut().flat_map(|process| &mut process.expose))
+        {
+            *path = directory.join(&*path);
+        }
+        if self.hide.iter().any(|path| path.canonicalize().is_ok_and(|real| real.parent().is_none())) {
+            return Err("`hide` cannot name the root directory".to_owned());
+        }
+        Ok(self)
+    }
+}
+
+// === impl Rules ===
+
+impl Rules {
+    /// `file` is that of `config`. A confined process gets another revision in `desired`. Blocks.
+    pub(crate) fn new(file: &Path, config: &Config, keys: &Keys, desired: &mut Desired) -> Self {
+        let drivers = config.drivers.as_deref().map(read_drivers).unwrap_or_default();
+        let mut private = PrivatePaths::of_process();
+        private.hidden.extend([file.to_owned(), config.data.clone(), config.control()]);
+        private.hidden.extend(PARTS.map(|part| config.data.join(part)));
+        private.hidden.extend(config.join_file.iter().chain(&config.drivers).chain(&keys.hide).cloned());
+        private.hidden.extend(drivers.secret_files());
+        private.protected.extend(drivers.programs());
+        private.installed.extend(config.plugins.clone());
+        let sockets = drivers.daemon_sockets();
+        let mut rules = Self { data: config.data.clone(), private, sockets, grants: BTreeMap::new() };
+        for (process, own) in config.processes.iter().zip(&keys.process) {
+            let Some(workload) = desired.workloads.get(&process.name) else { continue };
+            let mut grant = rules.grant(workload);
+            if process.installed.is_none() {
+                rules.private.hidden.insert(process.manifest.clone());
+            }
+            let own_manifest = process.installed.is_none().then(|| process.manifest.clone());
+            grant.readable.extend(workload.sidecar.clone().or(own_manifest));
+            grant.readable.extend(config.drivers.clone().filter(|_| workload.sidecar.is_some()));
+            grant.given.extend(own.expose.iter().cloned());
+            if own.confine.unwrap_or(keys.confine) {
+                desired.revise(&process.name, &format!("confined {:?} {:?}", keys.hide, own.expose));
+                rules.grants.insert(process.name.clone(), grant);
+            }
+        }
+        rules
+    }
+
+    /// Also notes what `workload` names, to keep it from the others.
+    fn grant(&mut self, workload: &Workload) -> Grant {
+        let manifest = &workload.manifest;
+        let directory =
+            manifest.config.get("working_directory").and_then(|value| value.as_str()).map(Path::new);
+        let whole = |path: &Path| directory.unwrap_or(Path::new("/")).join(path);
+        let variable = |name: &str| {
+            let found = manifest.environment.iter().find(|variable| variable.name.to_string() == name);
+            found.map(|variable| variable.value.clone().into())
+        };
+        let mut grant = Grant { driver: workload.driver.clone(), ..Grant::default() };
+        // The paths of a container mean nothing on this machine.
+        if manifest.image_and_tag.is_none() {
+            let words: Vec<_> = manifest.command.iter().flatten().filter_map(text).collect();
+            let mut named: BTreeSet<_> =
+                PrivatePaths::named_by(variable).chain(options(&words)).map(|path| whole(&path)).collect();
+            if let Some(file) = variable("GOSSAMER_DRIVERS") {
+                let drivers = read_drivers(&whole(Path::new(&file)));
+                named.extend(drivers.secret_files().map(|path| whole(&path)));
+                self.private.protected.extend(drivers.programs());
+                grant.given.insert(drivers.container.socket);
+            }
+            grant.own_files =
+                words.iter().map(|word| whole(Path::new(word))).filter(|path| path.is_file()).collect();
+            self.private.protected.extend(grant.own_files.iter().cloned());
+            self.private.hidden.extend(named.iter().cloned());
+            grant.given.extend(named);
+            grant.given.extend(directory.map(Path::to_owned));
+        }
+        // These start tasks themselves, with limits and perhaps in containers.
+        let is_jobs = workload.claim.as_ref().is_some_and(|claim| claim.plugin.as_str() == "jobs");
+        if is_jobs || workload.sidecar.is_some() {
+            grant.given.insert("/sys/fs/cgroup".into());
+        }
+        if is_jobs || (workload.sidecar.is_some() && manifest.driver_name() != "exec") {
+            grant.given.extend(self.sockets.iter().cloned());
+        }
+        grant
+    }
+
+    /// Tells the other nodes of this machine, whether or not this agent confines anything. Blocks.
+    pub(crate) fn record(&self) {
+        self.private.record(&self.data);
+    }
+}
+
+fn text(argument: &Argument) -> Option<&str> {
+    match argument {
+        Argument::Text(text) => Some(text),
+        Argument::Parameter(_) => None,
+    }
+}
+
+/// The values of [`OPTIONS`], if the command is one of this program. Others may mean anything by them.
+fn options(words: &[&str]) -> Vec<PathBuf> {
+    if !matches!(words, [_, "plugin" | "sidecar", ..]) {
+        return Vec::new();
+    }
+    let mut words =
+        words.iter().flat_map(|word| word.splitn(if word.starts_with("--") { 2 } else { 1 }, '='));
+    let mut values = Vec::new();
+    while words.any(|word| OPTIONS.contains(&word)) {
+        values.extend(words.next().map(PathBuf::from));
+    }
+    values
+}
+
+/// A file that cannot be used is reported by the process that needs it, which then reads none of its secrets.
+fn read_drivers(file: &Path) -> gossamer_drivers::Config {
+    gossamer_disk::text::read(file).ok().and_then(|text| toml::from_str(&text).ok()).unwrap_or_default()
+}
+
+// === impl Confining ===
+
+impl Confining {
+    /// `program` is this binary.
+    pub(crate) fn new(program: PathBuf, rules: Rules) -> Self {
+        let executor = exec::Config { executor: program, arguments: vec!["executor".into()] };
+        Self { executor, confiner: Arc::default(), rules: Arc::new(Mutex::new(Arc::new(rules))) }
+    }
+
+    /// They hold for the runs that begin from now on.
+    pub(crate) fn adopt(&self, rules: Rules) {
+        *self.rules.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(rules);
+    }
+
+    /// `None` if the process is not to be confined by the agent. A container has only what its manifest mounts.
+    pub(crate) fn of(&self, process: &str) -> Option<RunConfinement> {
+        let rules = self.rules();
+        let is_process = |grant: &&Grant| Confiner::supports(&grant.driver) && grant.driver != "container";
+        let grant = rules.grants.get(process).filter(is_process)?.clone();
+        Some(RunConfinement { confining: self.clone(), rules, grant })
+    }
+
+    pub(crate) async fn findings(&self) -> Vec<Finding> {
+        let rules = self.rules();
+        if rules.grants.is_empty() {
+            return Vec::new();
+        }
+        let gap = self.confiner().await.map_or_else(|error| Some(error.to_string()), Confiner::gap);
+        let unknown = tokio::task::spawn_blocking(|| PrivatePaths::default().add_machine().err()).await;
+        let unknown = unknown
+            .ok()
+            .flatten()
+            .map(|error| format!("the paths of this machine's other nodes are unknown: {error}"));
+        let unsupported = rules.grants.iter().filter(|(_, grant)| !Confiner::supports(&grant.driver));
+        let unsupported = unsupported
+            .map(|(name, grant)| format!("the driver {} cannot confine the process {name}", grant.driver));
+        let evidence: Vec<_> = gap.into_iter().chain(unknown).chain(unsupported).collect();
+        let advice = "Processes of this agent can reach the keys and data of the other nodes on its machine. Allow user \
+            namespaces there, or accept that with `confine = false` in agent.toml.";
+        (!evidence.is_empty()).then(|| Finding::new("not-confined", evidence, advice)).into_iter().collect()
+    }
+
+    fn rules(&self) -> Arc<Rules> {
+        Arc::clone(&self.rules.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    async fn confiner(&self) -> io::Result<&Confiner> {
+        self.confiner.get_or_try_init(|| Confiner::probe(self.executor.clone())).await
+    }
+}
+
+// === impl RunConfinement ===
+
+impl RunConfinement {
+    /// `notify` is the directory of the run's socket.
+    pub(crate) async fn apply(
+        &self,
+        mut task: Task,
+        home: &Path,
+        notify: Option<&Path>,
+    ) -> Result<Task, Error> {
+        let confiner = self.confining.confiner().await.map_err(Error::failed("confine it"))?.clone();
+        let mut paths = self.rules.private.clone();
+        let mut confinement = Confinement::default();
+        confinement.add(Access::Hidden, &self.rules.sockets);
+        confinement.add(Access::Readable, notify);
+        let grant = self.grant.clone();
+        let home = home.to_owned();
+        let confined = tokio::task::spawn_blocking(move || {
+            match paths.add_machine() {
+                // No node can have recorded anything, as on a read-only disk, and `doctor` says so.
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                added => added.map_err(Error::failed("learn what to hide from it"))?,
+            }
+            confinement.add(Access::Hidden, &paths.hidden);
+            confinement.add(Access::Protected, paths.protected.difference(&grant.own_files));
+            confinement.add(Access::Readable, paths.installed.iter().chain(&grant.readable));
+            confinement.add(Access::Given, &grant.given);
+            confinement.add(Access::Own, homes::own_directories(&home).map_err(Error::failed("confine it"))?);
+            confiner.confine(&grant.driver, &mut task, confinement).map(|()| task)
+        });
+        confined.await.map_err(Error::failed("confine it"))?
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_options_of_this_program_name_private_paths() {
+        let ours = ["gossamer", "plugin", "run", "yum", "--data=/a=b", "--join-file", "c=d", "--drivers"];
+        assert_eq!(options(&ours), ["/a=b", "c=d"].map(PathBuf::from));
+        assert!(options(&["curl", "--data", "/a"]).is_empty());
+    }
+}

@@ -1,0 +1,264 @@
+//! The paths that the nodes of this machine keep from jobs and from each other's processes.
+//!
+//! Each node records its own in a list of its user, which outlasts it: a core that is down still has its keys. The list
+//! has a fixed place, because nodes that know nothing of each other must find it whatever their environment is.
+
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::fs::{self, DirBuilder, File};
+use std::io::{self, Read as _};
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _};
+use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
+
+use gossamer_disk::Readers;
+use gossamer_oci::Digest;
+use rustix::process::geteuid;
+use serde::{Deserialize, Serialize};
+use tracing::info;
+
+/// Every user may write here, and it is kept when the machine restarts.
+const LISTS: &str = "/var/tmp";
+const LIST_PREFIX: &str = "gossamer-nodes-";
+
+const RECORDS_MAX: usize = 10_000;
+const RECORD_BYTES_MAX: u64 = 4 << 20;
+
+/// The settings of nodes and of bundled plugins that name something private.
+const VARIABLES: [&str; 10] = [
+    "CREDENTIALS_DIRECTORY",
+    "GOSSAMER_DATA",
+    "GOSSAMER_DRIVERS",
+    "GOSSAMER_EGRESS_CERTS",
+    "GOSSAMER_JOIN_FILE",
+    "GOSSAMER_NETRC",
+    "GOSSAMER_TOKEN_FILE",
+    "GOSSAMER_WORKLOAD_TOKEN_FILE",
+    "GOSSAMER_YUM_NETRC",
+    "GOSSAMER_YUM_SIGNING_KEY",
+];
+
+/// Where the packaged units have a directory for each node. Their /var/tmp is private, so they record nothing.
+const UNITS: [&str; 5] = ["/var/lib", "/var/lib/private", "/var/log", "/var/log/private", "/run/credentials"];
+const UNIT_SETTINGS: &str = "/etc/gossamer";
+
+/// What confined processes are kept from.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct PrivatePaths {
+    /// Data, keys and configuration.
+    pub hidden: BTreeSet<PathBuf>,
+    /// What others may read but not change, such as certificates and programs.
+    pub protected: BTreeSet<PathBuf>,
+    /// Directories of installed plugins, which others may read even below a hidden directory.
+    pub installed: BTreeSet<PathBuf>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Record {
+    /// The record is dropped when this is gone.
+    owner: PathBuf,
+    paths: PrivatePaths,
+}
+
+impl PrivatePaths {
+    /// Returns the paths that the settings in an environment name.
+    pub fn named_by(variable: impl Fn(&str) -> Option<OsString>) -> impl Iterator<Item = PathBuf> {
+        VARIABLES
+            .into_iter()
+            .filter_map(move |name| variable(name))
+            .filter(|path| !path.is_empty())
+            .map(PathBuf::from)
+    }
+
+    /// What the environment of this process names, its program, and what the command line keeps for its user.
+    pub fn of_process() -> Self {
+        let home = std::env::home_dir();
+        let base = |variable, default| {
+            let set = std::env::var_os(variable).map(PathBuf::from).filter(|path| path.is_absolute());
+            Some(set.or_else(|| Some(home.as_ref()?.join(default)))?.join("gossamer"))
+        };
+        let mut paths = Self::default();
+        paths.hidden.extend(Self::named_by(|name| std::env::var_os(name)));
+        paths.hidden.extend(base("XDG_CONFIG_HOME", ".config"));
+        paths.protected.extend(base("XDG_STATE_HOME", ".local/state"));
+        paths.protected.extend(home.map(|home| home.join(".optimus/plugins")));
+        paths.protected.extend(std::env::current_exe());
+        paths
+    }
+
+    /// Adds what the nodes of this machine have recorded, and the places of the packaged units. Blocks.
+    ///
+    /// # Errors
+    ///
+    /// The list of this user cannot be read; with [`io::ErrorKind::NotFound`], there is none and none can be created. All
+    /// else has been added.
+    pub fn add_machine(&mut self) -> io::Result<()> {
+        self.add_units();
+        self.add_recorded(Path::new(LISTS))
+    }
+
+    /// Tells the other nodes of this machine, for as long as `owner` exists. It replaces what was recorded for that
+    /// directory before. A node works without this, as on a read-only disk. Blocks.
+    pub fn record(&self, owner: &Path) {
+        if let Err(error) = self.record_in(Path::new(LISTS), owner) {
+            // The agent that confines a process has recorded its paths, and lets it only read the list.
+            if error.kind() != io::ErrorKind::ReadOnlyFilesystem {
+                info!(%error, "Cannot tell the other nodes of this machine which paths to hide from jobs");
+            }
+        }
+    }
+
+    fn record_in(&self, lists: &Path, owner: &Path) -> io::Result<()> {
+        let list = own_list(lists)?;
+        // A stream such as /dev/stdin is something else in each process.
+        let is_file = |path: &PathBuf| {
+            path.starts_with("/dev/shm") || !(path.starts_with("/dev") || path.starts_with("/proc"))
+        };
+        let whole = |paths: &BTreeSet<PathBuf>| {
+            paths.iter().filter_map(|path| std::path::absolute(path).ok()).filter(is_file).collect()
+        };
+        let paths = Self {
+            hidden: whole(&self.hidden),
+            protected: whole(&self.protected),
+            installed: whole(&self.installed),
+        };
+        let record = Record { owner: std::path::absolute(owner)?, paths };
+        let name = Digest::sha256(record.owner.as_os_str().as_encoded_bytes()).to_string().replace(':', "-");
+        let file = list.join(name).with_extension("json");
+        let json = serde_json::to_vec(&record)?;
+        if !fs::read(&file).is_ok_and(|known| known == json) {
+            gossamer_disk::replace(&file, &json, Readers::Owner)?;
+        }
+        for (file, record) in records(&list)? {
+            if record.owner.try_exists().is_ok_and(|exists| !exists) {
+                drop(fs::remove_file(file)); // another node may have been faster
+            }
+        }
+        Ok(())
+    }
+
+    fn add_recorded(&mut self, lists: &Path) -> io::Result<()> {
+        // Only root can read what is private to another user.
+        for list in named(lists, LIST_PREFIX).filter(|_| geteuid().is_root()) {
+            let user = list.symlink_metadata().ok().filter(|about| about.is_dir()).map(|about| about.uid());
+            let Some(user) = user.filter(|user| *user != 0) else { continue };
+            // A user must not take from root's processes what is not that user's, such as /usr.
+            let is_theirs = |path: &PathBuf| path.metadata().is_ok_and(|about| about.uid() == user);
+            for (_, Record { paths, .. }) in records(&list).into_iter().flatten() {
+                self.hidden.extend(paths.hidden.into_iter().filter(is_theirs));
+                self.protected.extend(paths.protected.into_iter().chain(paths.installed).filter(is_theirs));
+            }
+            self.protected.insert(list);
+        }
+        let list = own_list(lists)?;
+        for (_, Record { paths, .. }) in records(&list)? {
+            self.hidden.extend(paths.hidden);
+            self.protected.extend(paths.protected);
+            self.installed.extend(paths.installed);
+        }
+        self.protected.insert(list);
+        Ok(())
+    }
+
+    fn add_units(&mut self) {
+        self.hidden.extend(UNITS.into_iter().flat_map(|directory| named(Path::new(directory), "gossamer")));
+        self.hidden.insert(UNIT_SETTINGS.into());
+        // One by one as well, because a process of the agent is given the directory of its manifest.
+        let is_private = |file: &PathBuf| {
+            let end = file.extension().or(file.file_name()).unwrap_or_default();
+            ["toml", "token", "env", "key", "asc", "accounts", "netrc"].iter().any(|known| end == *known)
+        };
+        self.hidden.extend(named(Path::new(UNIT_SETTINGS), "").filter(is_private));
+    }
+}
+
+/// The entries of `directory` whose names begin with `prefix`.
+fn named(directory: &Path, prefix: &'static str) -> impl Iterator<Item = PathBuf> + use<> {
+    let entries = directory.read_dir().into_iter().flatten().flatten();
+    entries
+        .filter(move |entry| entry.file_name().to_string_lossy().starts_with(prefix))
+        .map(|entry| entry.path())
+}
+
+/// Creates the list of this user if it is missing, and refuses one that somebody else has put there.
+fn own_list(lists: &Path) -> io::Result<PathBuf> {
+    /// systemd-tmpfiles removes old files from /var/tmp, but not from a directory that is locked. (tmpfiles.d(5))
+    static IN_USE: OnceLock<Option<File>> = OnceLock::new();
+    let user = geteuid().as_raw();
+    let list = lists.join(format!("{LIST_PREFIX}{user}"));
+    let named = |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", list.display()));
+    if !list.exists() {
+        let created = DirBuilder::new().recursive(true).mode(0o700).create(&list);
+        created.map_err(|error| named(io::Error::new(io::ErrorKind::NotFound, error)))?;
+    }
+    let about = list.symlink_metadata().map_err(named)?;
+    if !about.is_dir() || about.uid() != user || about.mode() & 0o022 != 0 {
+        return Err(named(io::Error::other("it is not a directory of this user alone")));
+    }
+    IN_USE.get_or_init(|| File::open(&list).ok().filter(|directory| directory.try_lock_shared().is_ok()));
+    Ok(list)
+}
+
+fn records(list: &Path) -> io::Result<Vec<(PathBuf, Record)>> {
+    let mut records = Vec::new();
+    for (number, entry) in list.read_dir()?.enumerate() {
+        if number == RECORDS_MAX {
+            return Err(io::Error::other(format!("{} has more than {RECORDS_MAX} files", list.display())));
+        }
+        let file = entry?.path();
+        if file.extension().is_none_or(|end| end != "json") {
+            continue;
+        }
+        // Without the flag, opening a named pipe would never end.
+        let opened = File::options().read(true).custom_flags(libc::O_NONBLOCK | libc::O_NOFOLLOW).open(&file);
+        let mut json = Vec::new();
+        match opened.and_then(|opened| opened.take(RECORD_BYTES_MAX).read_to_end(&mut json)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+            read => read?,
+        };
+        let damaged = |error| io::Error::other(format!("{} is damaged: {error}", file.display()));
+        records.push((file.clone(), serde_json::from_slice(&json).map_err(damaged)?));
+    }
+    Ok(records)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn hiding(paths: &[&Path]) -> PrivatePaths {
+        PrivatePaths { hidden: paths.iter().map(PathBuf::from).collect(), ..PrivatePaths::default() }
+    }
+
+    fn recorded(lists: &Path) -> io::Result<BTreeSet<PathBuf>> {
+        let mut all = PrivatePaths::default();
+        all.add_recorded(lists).map(|()| all.hidden)
+    }
+
+    #[test]
+    fn a_record_is_replaced_by_its_owner_and_lasts_as_long_as_that() {
+        let top = tempfile::tempdir().unwrap();
+        let [lists, core, agent, key] = ["lists", "core", "agent", "key"].map(|name| top.path().join(name));
+        for directory in [&core, &agent] {
+            fs::create_dir(directory).unwrap();
+        }
+        hiding(&[&core, &key]).record_in(&lists, &core).unwrap();
+        hiding(&[&agent, Path::new("/dev/stdin")]).record_in(&lists, &agent).unwrap();
+        assert_eq!(recorded(&lists).unwrap(), hiding(&[&core, &key, &agent]).hidden);
+        hiding(&[&core]).record_in(&lists, &core).unwrap();
+        assert_eq!(recorded(&lists).unwrap(), hiding(&[&core, &agent]).hidden);
+        fs::remove_dir(&agent).unwrap();
+        hiding(&[&core]).record_in(&lists, &core).unwrap();
+        assert_eq!(recorded(&lists).unwrap(), hiding(&[&core]).hidden);
+    }
+
+    #[test]
+    fn a_list_that_others_could_have_written_is_refused() {
+        let top = tempfile::tempdir().unwrap();
+        let list = own_list(top.path()).unwrap();
+        fs::set_permissions(&list, std::os::unix::fs::PermissionsExt::from_mode(0o777)).unwrap();
+        assert!(recorded(top.path()).unwrap_err().to_string().ends_with("of this user alone"));
+    }
+}
