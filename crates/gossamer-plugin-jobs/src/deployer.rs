@@ -16,9 +16,8 @@ pub(crate) enum Limit {
     /// The plugin of 0.1.0 accepted it, and no core has named its deployer yet. It runs as it did.
     #[default]
     Nothing,
-    /// The same once the deployer is known. It goes on attaching results without that user's right to.
+    /// It sees what its deployer may pull.
     Pull,
-    PullAndPush,
 }
 
 /// Asks for the rights of one deployment.
@@ -34,7 +33,6 @@ pub(crate) struct Deployer {
 pub(crate) struct Rights {
     /// None if no core knows the deployer of a deployment of 0.1.0.
     known: Option<DeployerRights>,
-    limit: Limit,
 }
 
 /// Why it is not known what a deployment may do. Nothing is allowed or passed over then.
@@ -73,8 +71,8 @@ impl Rights {
     /// There is no answer if all cores are of 0.1.0.
     fn new(limit: Limit, answer: Option<DeployerRights>) -> Result<Self, CheckError> {
         match answer {
-            Some(known) if known.deployer.is_some() => Ok(Self { known: Some(known), limit }),
-            _ if limit == Limit::Nothing => Ok(Self { known: None, limit }),
+            Some(known) if known.deployer.is_some() => Ok(Self { known: Some(known) }),
+            _ if limit == Limit::Nothing => Ok(Self { known: None }),
             Some(_) => Err(CheckError::Unknown),
             None => Err(CheckError::OldCores),
         }
@@ -94,8 +92,7 @@ impl Rights {
 
     pub(crate) fn may_attach(&self, repository: &RepositoryName) -> bool {
         // In its own repositories the plugin needs no rule, so there only the deployer's right keeps a step out.
-        let needs_push =
-            self.limit == Limit::PullAndPush || repository.as_str().starts_with("artifacts/jobs/");
+        let needs_push = repository.as_str().starts_with("artifacts/jobs/");
         let has_push = self.known.as_ref().is_some_and(|known| known.push.contains(repository));
         self.may_pull(repository) && (has_push || !needs_push)
     }
@@ -120,17 +117,15 @@ mod tests {
         {
             let rights = Rights::new(Limit::Nothing, answer.clone()).unwrap();
             assert!(rights.may_attach(&app) && !rights.may_attach(&other_project));
-            for limit in [Limit::Pull, Limit::PullAndPush] {
-                assert_eq!(Rights::new(limit, answer.clone()).unwrap_err(), error);
-            }
+            assert_eq!(Rights::new(Limit::Pull, answer).unwrap_err(), error);
         }
         let mut reader = DeployerRights::default();
         reader.deployer = Some("user/ada".to_owned());
         reader.pull.insert(app.clone());
-        for limit in [Limit::Nothing, Limit::Pull, Limit::PullAndPush] {
+        for limit in [Limit::Nothing, Limit::Pull] {
             let rights = Rights::new(limit, Some(reader.clone())).unwrap();
             assert!(rights.may_pull(&app) && !rights.may_pull(&other_project));
-            assert_eq!(rights.may_attach(&app), limit != Limit::PullAndPush);
+            assert!(rights.may_attach(&app) && !rights.may_attach(&other_project));
         }
     }
 }

@@ -16,7 +16,7 @@ use super::{CONFIG, CURL, LOOPBACK, core, nomad, site};
 
 const RULES: &str = "access.accounts = 'accounts'\naccess.rules = [
     { principals = ['user/ada'], repositories = ['artifacts/jobs/**'], actions = ['deploy'] },
-    { principals = ['user/ada'], repositories = ['artifacts/pypi/**', 'team/*', 'closed/**'], actions = ['pull', 'create'] },
+    { principals = ['user/ada'], repositories = ['artifacts/pypi/**', 'team/*', 'closed/**'], actions = ['pull'] },
     { principals = ['user/bob'], repositories = ['**'], actions = ['*'] },
     { principals = ['plugin/jobs'], repositories = ['artifacts/pypi/**', 'team/*'], actions = ['create'] },
 ]";

@@ -107,7 +107,7 @@ impl Worker {
 
 fn with_deployed(saved: Saved, manifest: Digest, bundle: &Bytes) -> Saved {
     let bundle = Some((Digest::sha256(bundle), bundle.len() as u64));
-    Saved { deployed: Some(manifest), bundle, limit: Limit::PullAndPush, ..saved }
+    Saved { deployed: Some(manifest), bundle, limit: Limit::Pull, ..saved }
 }
 
 fn layer(manifest: Option<&Manifest>) -> Result<Digest, &'static str> {

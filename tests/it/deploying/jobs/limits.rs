@@ -24,9 +24,9 @@ echo $head.$claims.$(printf $head.$claims | openssl dgst -sha256 -sign issuer.ke
 
 const JOBS: &str = "127.0.0.1:5000/v2/artifacts/jobs/demo";
 
-/// Reads the artifact and tries to attach to it. For the tag `t2` it then reads on until that is refused.
+/// Reads the artifact. For the tag `t2` it then reads on until that is refused.
 const SCRIPT: &str = r#"c() { curl -sS -u x:$GOSSAMER_REGISTRY_PASSWORD "$@"; }; url=$GOSSAMER_REGISTRY/v2/$GOSSAMER_REPOSITORY
-c -X POST $url/blobs/uploads/; c $url/manifests/$GOSSAMER_DIGEST; echo; echo "password $GOSSAMER_REGISTRY_PASSWORD"
+c $url/manifests/$GOSSAMER_DIGEST; echo; echo "password $GOSSAMER_REGISTRY_PASSWORD"
 while [ $GOSSAMER_TAG = t2 ] && c -f -o /dev/null $url/tags/list; do sleep 0.1; done"#;
 
 /// With `eve`, the issuer, and a project that follows all pushes.
@@ -99,7 +99,7 @@ fn a_job_sees_and_reaches_only_what_its_deployer_may_now() {
     shown.retain(|repository| repository != "artifacts/jobs/demo/project");
     assert_eq!(shown, ["finance/before", "team/app"]);
     let log = mesh.sh("gossamer job logs show");
-    for part in ["lacks the right `create` on team/app", "schemaVersion", "password ***"] {
+    for part in ["schemaVersion", "password ***"] {
         assert!(log.contains(part), "{log}");
     }
 
