@@ -135,6 +135,7 @@ impl Ledger {
 
 /// Runs `work`, which may have to wait while others sync the same file system. The runtime's other tasks continue: cores
 /// must hear of the death of a process at once, even while many start.
+#[expect(clippy::disallowed_methods, reason = "one task writes the ledger, so a spare thread is there")]
 fn on_disk<T>(work: impl FnOnce() -> T) -> T {
     let is_shared =
         Runtime::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread);

@@ -89,7 +89,7 @@ pub enum AccessError {
     OpenToTheWorld(std::net::SocketAddr),
     #[error("cannot load or create the admin token")]
     AdminToken(#[from] AdminTokenError),
-    #[error("cannot use the access policy")]
+    #[error("cannot use the access policy or the admission policy")]
     Authz(#[from] AuthzError),
     #[error("cannot use the accounts file")]
     Accounts(#[from] WatchError),

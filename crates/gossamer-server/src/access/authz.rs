@@ -40,7 +40,7 @@ pub(super) struct Question<'a> {
 /// Why `authz.rego` could not be loaded.
 #[derive(Debug, thiserror::Error)]
 pub enum AuthzError {
-    #[error("cannot read {path}")]
+    #[error("cannot load {path}")]
     Read { path: PathBuf, source: io::Error },
     #[error(transparent)]
     Source(#[from] InvalidSource),

@@ -102,7 +102,7 @@ fn unread(error: ReadError) -> Problem {
 }
 
 /// The error for the client when a policy made no decision.
-fn undecided(error: &EvalError) -> Problem {
+pub(super) fn undecided(error: &EvalError) -> Problem {
     let (status, detail) = match error {
         EvalError::Policy(_) | EvalError::Output(_) => {
             (StatusCode::INTERNAL_SERVER_ERROR, "the plugin's policy failed")

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use axum::body::{Body, BodyDataStream};
 use futures::{StreamExt as _, stream};
 use gossamer_oci::{Digest, Hasher, RepositoryName, Tag};
-use gossamer_policy::{Decision, Input, Lookup, Trail};
+use gossamer_policy::{Decision, EvalError, Input, Lookup, Trail};
 use http::header::{CONTENT_LENGTH, IF_MATCH, IF_NONE_MATCH, IF_UNMODIFIED_SINCE};
 use http::request::Parts;
 use http::{HeaderValue, Method, StatusCode};
@@ -19,8 +19,8 @@ use http::{HeaderValue, Method, StatusCode};
 use super::{authorised, is_management, refusal};
 use crate::access::{Action, Delegation, Missing, Principal};
 use crate::directory::Route;
-use crate::gateway::Gateway;
 use crate::gateway::body::RequestBody;
+use crate::gateway::{Gateway, decide};
 use crate::proxy::headers::strip_hop_by_hop;
 use crate::responses::problem::Problem;
 
@@ -75,7 +75,7 @@ impl Gateway {
         if may_all || is_management(head.uri.path()) {
             return Ok(());
         }
-        let read = self.read_instead(route, &trail.input).await;
+        let read = self.read_instead(route, &trail.input).await?;
         let tagged = read.as_deref().and_then(last_tag);
         // A token's scope names the key, and has been checked.
         let delegation = Delegation::new(&principal.holder(), key.clone());
@@ -107,12 +107,17 @@ impl Gateway {
         Ok(())
     }
 
-    /// What the policy decides for a GET of the same path.
-    async fn read_instead(&self, route: &Route, input: &Input) -> Option<Arc<Trail>> {
+    /// What the policy decides for a GET of the same path; `None` if it has no answer for one.
+    async fn read_instead(&self, route: &Route, input: &Input) -> Result<Option<Arc<Trail>>, Problem> {
         let mut input = input.clone();
-        (input.method, input.body) = ("GET".into(), gossamer_policy::Body::Absent);
-        let decided = self.policies.decide(&route.policy, input, Arc::clone(&self.lookups)).await;
-        decided.ok().map(|(_, trail)| trail)
+        input.method = "GET".into();
+        input.body = gossamer_policy::Body::Absent;
+        match self.policies.decide(&route.policy, input, Arc::clone(&self.lookups)).await {
+            Ok((_, trail)) => Ok(Some(trail)),
+            Err(EvalError::Policy(_) | EvalError::Output(_)) => Ok(None),
+            // Going on without the tag would ask for fewer rights than another attempt may.
+            Err(error) => Err(decide::undecided(&error)),
+        }
     }
 }
 
