@@ -1,5 +1,5 @@
 # Routes the calls of a management API in Beskar's style to the owner of the repository that the JSON body or the query
-# names. The routers of mirror and ostree end with this module.
+# names. The routers of mirror and ostree end with this module. pypi.rego has a copy of its rules.
 package management
 
 import rego.v1

@@ -169,7 +169,7 @@ upload := forward(upload_url[0][1]) if {
 	endswith(input.path, "/")
 } else := no_upload
 
-# management API
+# management API: keep it equal to management.rego
 
 default body_repository := ""
 

@@ -86,12 +86,12 @@ impl Plugin for Yum {
         api::router(Arc::clone(&self)).merge(self.lifecycle.router()).merge(content::router(self))
     }
 
-    /// Another instance may have received changes that are not known here, or that it could not publish before it
-    /// stopped.
     fn findings(&self) -> Vec<Finding> {
         self.mirrors.synchroniser().client.findings(Finding::new)
     }
 
+    /// Another instance may have received changes that are not known here, or that it could not publish before it
+    /// stopped.
     async fn on_start(&self, key: &str) {
         self.set_tenure(key, true).await;
         let Ok(repository) = key.parse::<Repository>() else { return };

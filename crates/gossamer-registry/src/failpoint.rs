@@ -84,6 +84,7 @@ mod armed {
             Act::Kill => loop {
                 // This does not return: the signal cannot be caught.
                 let _sent = kill_process(getpid(), Signal::KILL);
+                #[expect(clippy::disallowed_methods, reason = "the process is ending")]
                 std::thread::park();
             },
         }

@@ -262,7 +262,7 @@ impl Access {
                 lacking.push(*action);
             }
         }
-        Missing::all(principal, &lacking, repository)
+        Missing::unless_none(principal, &lacking, repository)
     }
 
     /// What the policy's decision depended on, for explanations; `None` if the policy failed.

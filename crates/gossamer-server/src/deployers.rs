@@ -90,7 +90,7 @@ impl Deployment {
         Ok(Some(user))
     }
 
-    async fn recorded(&self, registry: &Registry) -> Result<Option<Principal>, Error> {
+    pub(crate) async fn recorded(&self, registry: &Registry) -> Result<Option<Principal>, Error> {
         let Some((repository, tag)) = self.place() else { return Ok(None) };
         let stored = match registry.manifest(&repository, &Reference::Tag(tag)).await {
             Err(Error::ManifestUnknown(_)) => return Ok(None),

@@ -207,10 +207,11 @@ impl Gateway {
         let plugin = route.plugin.clone();
         let settled = self.settle(record, &snapshot, route, (&head, input, &mut body)).await;
         // Clients without rights on the plugin are refused, and not told why its policy failed. If it may succeed later,
-        // rights on a single repository may be enough, so users should retry. Others should log in.
+        // rights on a single repository may be enough, so clients should retry. But one without credentials whose
+        // requests break the policy is asked for them, because a quarantine of its address does not hold for users.
+        let should_log_in = is_anonymous && record.has_exceeded_limits();
         if let Err(problem) = &settled
-            && (problem.status() != StatusCode::SERVICE_UNAVAILABLE
-                || record.has_exceeded_limits() && is_anonymous)
+            && (problem.status() != StatusCode::SERVICE_UNAVAILABLE || should_log_in)
         {
             access::check_plugin(&self.access, &head, &plugin).await?;
         }

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use gossamer_node::signals;
 
-/// What is kept of the grace period for leaving the cluster and closing the storage.
-const CLOSING: Duration = Duration::from_secs(2);
+/// What is kept of the grace period for deliveries in progress, leaving the cluster and closing the storage.
+const CLOSING: Duration = Duration::from_secs(5);
 
 /// Even a core that gives requests no time needs some for itself on a busy machine.
 const STOP_MIN: Duration = Duration::from_secs(5);
@@ -37,5 +37,5 @@ pub(crate) fn enforce(grace: Duration) -> io::Result<Duration> {
         thread::sleep(LAST_WORDS);
         std::process::exit(1);
     })?;
-    Ok(grace.min(whole - CLOSING))
+    Ok(grace.min(whole - CLOSING.min(whole / 2)))
 }

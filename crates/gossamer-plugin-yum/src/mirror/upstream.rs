@@ -238,11 +238,14 @@ async fn get(client: &Client, base: &Url, location: &Location, from: u64) -> Res
     }
 }
 
-/// Buckets answer 403 for what they do not have, and some servers refuse hidden names with another status.
+/// Buckets answer 403 for what they do not have, and some servers refuse hidden names with another status. But a
+/// file that asks for a login which this repository may not use is there.
 fn unless_missing(answer: Result<Response, FetchError>) -> Result<Option<Response>, FetchError> {
     match answer {
         Err(FetchError::Status { status, .. })
-            if status.code().is_client_error() && ![408, 429].contains(&status.code().as_u16()) =>
+            if status.code().is_client_error()
+                && ![408, 429].contains(&status.code().as_u16())
+                && !(status.code().as_u16() == 401 && status.withheld().is_some()) =>
         {
             Ok(None)
         }

@@ -40,7 +40,7 @@ fn a_policy_that_goes_on_rests_twice_as_long_each_time() {
 
 #[test]
 fn strikes_of_a_client_shut_out_only_its_requests_of_that_kind() {
-    let now = Instant::now();
+    let now = start();
     let account = |name: usize, has_body| Some((ClientKey::new(name), HasBody(has_body)));
     let mut quarantines = Quarantines::none();
     for _ in 0..STRIKES_MAX {

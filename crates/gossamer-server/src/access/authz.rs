@@ -115,7 +115,6 @@ impl Authz {
 
     /// The policy's decision with what it depended on, or `None` if the policy failed, which is logged here.
     pub(super) async fn trail(&self, question: &Question<'_>) -> Option<Arc<Trail>> {
-        let _turn = self.evaluations.acquire().await.ok()?;
         let Some(index) = &self.index else { return self.decide(question, None).await };
         // In the built-in policy a rule can only add rights, so the rules can be read a few at a time.
         let mut candidates = index.candidates(question);
@@ -125,7 +124,6 @@ impl Authz {
             if is_allowed(&trail) || places.len() < CANDIDATES_MAX {
                 return Some(trail);
             }
-            tokio::task::coop::consume_budget().await;
         }
     }
 
@@ -135,6 +133,7 @@ impl Authz {
     }
 
     async fn decide(&self, question: &Question<'_>, candidates: Option<&[usize]>) -> Option<Arc<Trail>> {
+        let _turn = self.evaluations.acquire().await.ok()?;
         let input = question.input(candidates);
         let decided = self.policies.decide(&self.policy, input, Arc::clone(&self.lookups)).await;
         let log = |error: &_| error!(%error, ?question, "authz.rego failed, so the request is refused");

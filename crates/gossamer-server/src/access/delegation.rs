@@ -88,9 +88,12 @@ impl Delegation {
         has_right || (is_covered && access.may(&self.user, action, &self.repository).await)
     }
 
-    /// Plugins store a repository one level below its name. Deeper names can belong to a nested repository of others.
+    /// Plugins store a repository one level below its name. Deeper names can belong to a nested repository of others,
+    /// and so can those one level below the plugin's namespace.
     fn is_stored_in(&self, repository: &RepositoryName) -> bool {
-        repository.as_str().rsplit_once('/').is_some_and(|(parent, _)| parent == self.repository.as_str())
+        let parent = repository.as_str().rsplit_once('/').map(|(parent, _)| parent);
+        let is_namespace = self.repository.as_str().matches('/').count() < 2;
+        parent == Some(self.repository.as_str()) && !is_namespace
     }
 
     /// A plugin may change another repository than the authorised one only for a user whom the gateway would have

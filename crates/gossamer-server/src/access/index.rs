@@ -8,9 +8,6 @@ use std::collections::{BTreeSet, HashMap};
 use super::authz::Question;
 use super::{Action, Principal, Rule, RuleAction};
 
-/// Characters with which a glob matches something other than themselves.
-const SPECIAL: [char; 5] = ['*', '?', '[', '{', '\\'];
-
 /// The rules, by their places in the list.
 #[derive(Debug, Default)]
 pub(super) struct RuleIndex {
@@ -129,12 +126,34 @@ impl Entry {
 
 impl Literals {
     fn of(pattern: &str) -> Self {
-        // What follows a class, an alternative or an escape is left to the policy.
-        let (plain, is_cut) = match pattern.split_once(['[', '{', '\\']) {
-            Some((plain, _)) => (plain, true),
-            None => (pattern, false),
-        };
-        Self(plain.split(SPECIAL).chain(is_cut.then_some("")).map(str::to_owned).collect())
+        let mut literals = Vec::new();
+        let mut literal = String::new();
+        let mut depth = 0_usize;
+        for (place, character) in pattern.char_indices() {
+            match character {
+                // Where a class or an escape ends is left to the policy: only what follows the last one counts.
+                '[' | '\\' => {
+                    let rest = pattern.get(place..).unwrap_or_default();
+                    let tail = rest.rsplit(['[', ']', '{', '}', '\\']).next().unwrap_or_default();
+                    literals.push(literal);
+                    literals.extend(tail.split(['*', '?']).map(str::to_owned));
+                    return Self(literals);
+                }
+                '{' => depth += 1,
+                '}' if depth > 0 => depth -= 1,
+                '*' | '?' => {}
+                _ if depth > 0 => {}
+                _ => {
+                    literal.push(character);
+                    continue;
+                }
+            }
+            if !literal.is_empty() || literals.is_empty() {
+                literals.push(std::mem::take(&mut literal));
+            }
+        }
+        literals.push(literal);
+        Self(literals)
     }
 
     fn start(&self) -> &str {

@@ -29,11 +29,7 @@ pub(super) fn mistakes(config: &Config, accepts_certificates: bool) -> Vec<Strin
 /// An operator's policy may read rules in any way, but is often a copy of an earlier `authz.rego`.
 fn under_own_policy(rule: &Rule) -> Vec<String> {
     let text = "it has `administer` and `repositories`; check that access.policy does not grant the whole admin API for it";
-    let may_write = rule.actions.iter().any(|action| {
-        use RuleAction::{All, Create, Delete, Push, Update};
-        [Push, Create, Update, Delete, All].contains(action)
-    });
-    let unstored = without_storage(rule).filter(|_| may_write).map(|pattern| {
+    let unstored = without_storage(rule).map(|pattern| {
         format!(
             "with access.policy, {pattern:?} may not allow writes through the plugin, which stores its repositories \
              below their names; add \"{pattern}/**\""
@@ -42,7 +38,7 @@ fn under_own_policy(rule: &Rule) -> Vec<String> {
     is_limited_admin(rule).then(|| text.to_owned()).into_iter().chain(unstored).collect()
 }
 
-/// The patterns for a plugin's names that say nothing of what is below those names.
+/// The patterns that allow writes to a plugin's names and say nothing of what is below those names.
 fn without_storage(rule: &Rule) -> impl Iterator<Item = &String> {
     let has_below = |pattern: &str| {
         let is_below = |other: &String| other.strip_prefix(pattern).is_some_and(|rest| rest.starts_with('/'));
@@ -53,8 +49,13 @@ fn without_storage(rule: &Rule) -> impl Iterator<Item = &String> {
             .rsplit_once('/')
             .is_some_and(|(parent, _)| rule.repositories.iter().any(|other| other == parent))
     };
+    let may_write = rule.actions.iter().any(|action| {
+        use RuleAction::{All, Create, Delete, Push, Update};
+        [Push, Create, Update, Delete, All].contains(action)
+    });
     rule.repositories.iter().filter(move |pattern| {
-        pattern.starts_with("artifacts/")
+        may_write
+            && pattern.starts_with("artifacts/")
             && !pattern.ends_with("**")
             && !has_below(pattern)
             && !is_below_another(pattern)

@@ -39,7 +39,7 @@ impl Missing {
     }
 
     /// Fails unless `lacking` is empty.
-    pub(crate) fn all(
+    pub(crate) fn unless_none(
         principal: &Principal,
         lacking: &[Action],
         repository: &RepositoryName,

@@ -83,6 +83,11 @@ fn a_job_sees_and_reaches_only_what_its_deployer_may_now() {
     mesh.sh("GOSSAMER_TOKEN=$(cat admin.token) gossamer job deploy demo");
     assert_eq!(shown_after(&mesh, &["finance/before"]), ["finance/before"]);
 
+    // A push that fails changes nothing.
+    let failing = rewrite("eve:a-long-password -H 'If-None-Match: *'", "project/manifests/latest", ".");
+    mesh.refuses(&failing, &["412"]);
+    assert_eq!(shown_after(&mesh, &["finance/before2"]), ["finance/before", "finance/before2"]);
+
     // The administrator's manifest, stored again by eve, is hers. So is what is replayed.
     mesh.sh(&rewrite("eve:a-long-password", "project/manifests/latest", "."));
     mesh.site.until(HOST, "gossamer job status | grep 'where user/eve may pull'");
@@ -97,7 +102,7 @@ fn a_job_sees_and_reaches_only_what_its_deployer_may_now() {
     let mut shown = shown_after(&mesh, &["finance/payroll", "team/app"]);
     // She may pull her own project, and its manifests are pushes like any other.
     shown.retain(|repository| repository != "artifacts/jobs/demo/project");
-    assert_eq!(shown, ["finance/before", "team/app"]);
+    assert_eq!(shown, ["finance/before", "finance/before2", "team/app"]);
     let log = mesh.sh("gossamer job logs show");
     for part in ["schemaVersion", "password ***"] {
         assert!(log.contains(part), "{log}");

@@ -8,6 +8,7 @@ const RULES: &str = r#"rules = [
   { principals = ["user/reader"], repositories = ["artifacts/p/a/**", "library/*"], actions = ["pull"] },
   { principals = ["user/owner"], repositories = ["artifacts/p/**"], actions = ["*"] },
   { principals = ["user/exact"], repositories = ["artifacts/p/a"], actions = ["push"] },
+  { principals = ["user/lister"], repositories = ["artifacts/p"], actions = ["*"] },
 ]"#;
 
 async fn access() -> Access {
@@ -98,5 +99,14 @@ async fn the_header_keeps_its_form_and_names_any_user() {
         let text = delegation.encode(&access);
         assert!(text.len() <= TEXT_BYTES_MAX && http::HeaderValue::try_from(&text).is_ok(), "{text}");
         assert_eq!(Delegation::decode(&access, text.as_bytes()), Some(delegation));
+    }
+}
+
+#[tokio::test]
+async fn a_rule_for_the_namespace_alone_opens_no_repository() {
+    let delegation = Delegation::new(&Principal::User(user("lister", &[])), "artifacts/p".parse().unwrap());
+    let access = access().await;
+    for action in SCOPED {
+        assert!(delegation.check(&access, action, (&"artifacts/p/a".parse().unwrap(), None)).await.is_err());
     }
 }

@@ -13,7 +13,7 @@ use crate::access::{Config, User, UserKind};
 const PRINCIPALS: &str = "anonymous authenticated admin user/ann user/a* user/*n user/** ** */ann user/{ann,bob}* user/[a]nn \
                           user/a?n group/dev group/d* group/** group/idp/* oidc/idp/** oidc/idp/a[1] plugin/yum plugin/*";
 const PATTERNS: &str = "a a/b a/* a/** a** ** * */b **/b a/*/b a/**/b {a,b}/* [ab]/b a? ?/b a\\/b ab/** artifacts/p/** \
-                        artifacts/*/a/** artifacts/{p,q}/** artifacts/p artifacts/** [ a/b/";
+                        artifacts/*/a/** artifacts/{p,q}/** artifacts/p artifacts/** [ a/b/ {a,{b,c}}/{b,c} {a/b,b} {[ab],c}/b a\\* a}";
 const NAMES: &str =
     "a ab b a/b a/c b/b a/b/b ab/c artifacts artifacts/p artifacts/p/a artifacts/q/a/b artifacts/yum/a";
 const GIVEN: [RuleAction; 8] = {
@@ -83,6 +83,8 @@ fn of_thousands_of_rules_only_the_one_that_applies_is_a_candidate() {
         ("group/team#", "**"),
         ("user/*", "team#/*"),
         ("**", "*#/app"),
+        ("authenticated", "{team,lab}#/{app,{a,b}}"),
+        ("authenticated", "[st]eam#/**"),
     ];
     let principal = user(UserKind::Password, "ann", "team2999");
     let repository = "team2999/app".parse().unwrap();

@@ -70,10 +70,11 @@ fn rights_that_do_not_apply_as_written_are_reported() {
 #[test]
 fn rules_for_a_plugin_that_do_not_reach_its_storage_are_reported() {
     let own = "policy = \"own.rego\"";
-    let rows: [(&str, &[&str], &str, &str); 8] = [
+    let rows: [(&str, &[&str], &str, &str); 9] = [
         (SOURCES, &["artifacts/static/docs"], "push", ""),
-        (SOURCES, &["artifacts/notes"], "pull", "write \"artifacts/notes/**\""),
-        (SOURCES, &["artifacts/notes", "artifacts/notes/a/**"], "pull", ""),
+        (SOURCES, &["artifacts/notes"], "pull", ""),
+        (SOURCES, &["artifacts/notes"], "push", "write \"artifacts/notes/**\""),
+        (SOURCES, &["artifacts/notes", "artifacts/notes/a/**"], "push", ""),
         (own, &["artifacts/static/docs"], "push", "add \"artifacts/static/docs/**\""),
         (own, &["artifacts/static/*"], "*", "add \"artifacts/static/*/**\""),
         (own, &["artifacts/static/docs"], "pull", ""),

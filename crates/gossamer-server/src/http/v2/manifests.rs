@@ -52,14 +52,21 @@ pub(super) async fn answer(
 
 async fn put(call: &Call<'_>, put: PutManifest) -> Result<Response, Failure> {
     let (repository, tags) = (put.repository.clone(), put.tags.clone());
-    // First, so that the plugin finds the record when it learns of the push.
+    // The plugin must find a record when it learns of the push. But a push that fails must replace none.
+    let mut redeployed = None;
     if let Some(deployment) = Deployment::of_push(&put) {
-        Box::pin(deployment.record(call.registry(), &user(call))).await?;
+        match Box::pin(deployment.recorded(call.registry())).await? {
+            Some(_) => redeployed = Some(deployment),
+            None => Box::pin(deployment.record(call.registry(), &user(call))).await?,
+        }
     }
     let stored = match call.registry().put_manifest(put).await {
         Ok(stored) => stored,
         Err(error) => return Err(not_stored(call, &repository, error).await),
     };
+    if let Some(deployment) = redeployed {
+        Box::pin(deployment.record(call.registry(), &user(call))).await?;
+    }
     let mut response = created(&repository, &stored, &tags);
     name_event(response.headers_mut(), call, stored.sequence);
     Ok(response)
@@ -166,7 +173,7 @@ async fn require_deferred(
             }
         }
         let purpose = "store settings by which a plugin changes it later, such as those of a mirror";
-        let checked = Missing::all(&user, &lacking, &affected);
+        let checked = Missing::unless_none(&user, &lacking, &affected);
         call.refuse(checked.map_err(|missing| Box::new(missing.needed_to(purpose)))).await?;
     }
     for project in deferred::deployed(&manifest).collect::<Vec<_>>() {

@@ -46,9 +46,10 @@ async fn ask(cluster: &Cluster, node: NodeId) -> Vec<Finding> {
             Ok(answer) => return answer.findings,
             Err(error) => Chain(&error).to_string(),
         },
-        // Members of 0.1.0 do not know the method.
         Ok(Err(CallError::Refused(refusal))) if refusal.kind == RefusalKind::UnknownMethod => {
-            return Vec::new();
+            let evidence =
+                "it is of release 0.1.0, which neither confines jobs nor binds credentials".to_owned();
+            return vec![Finding::new("member-unchecked", vec![evidence], "Upgrade it.")];
         }
         Ok(Err(error)) => Chain(&error).to_string(),
         Err(_) => CallError::TimedOut.to_string(),
