@@ -45,6 +45,9 @@ cannot "mv $TOP $TOP.moved"
 cannot "mv $TOP/.config $TOP/moved"
 cannot "ln $key $TOP/scratch/key"
 cannot "touch $TOP/depot/optimus-plugin-planted.yaml"
+cannot "mkdir -p $TOP/.optimus/plugins && touch $TOP/.optimus/plugins/optimus-plugin-planted.yaml"
+cannot "mkdir -p $TOP/.local/state/gossamer && touch $TOP/.local/state/gossamer/plugin-locations.json"
+private $TOP/.docker/config.json
 cannot "gossamer agent --config $TOP/scratch/agent.toml status"
 can "cat /etc/passwd $TOP/notes $JOB_DIR/in/.env; ls / /usr"
 can "echo own >own && echo shared >$GOSSAMER_ALLOC_DIR/shared && echo out >/dev/stdout"
@@ -77,6 +80,7 @@ fn site() -> Option<Site> {
     site.write("password", "a-long-password");
     site.write("notes", "for everybody");
     site.write("expect", EXPECT);
+    site.write(".docker/config.json", "{}");
     site.run(HOST, "mkdir -m 777 scratch");
     site.write("drivers.toml", format!("container.socket = {:?}\n", site.path("no.sock")));
     Some(site)
@@ -100,7 +104,8 @@ impl Mesh {
         );
         site.run(HOST, "sed -i '1a drivers = \"../drivers.toml\"' depot/agent.toml");
         let mut jobs: Value = serde_json::from_str(&site.read("depot/jobs.json")).unwrap();
-        jobs["environment"] = json!({ "GOSSAMER_DRIVERS": site.path("drivers.toml") });
+        jobs["environment"] =
+            json!({ "GOSSAMER_DRIVERS": site.path("drivers.toml"), "DOCKER_CONFIG": site.path(".docker") });
         site.write("depot/jobs.json", jobs.to_string());
         site.write("scratch/agent.toml", format!("data = {:?}", site.path("depot/data/agent")));
         let start = |node: &str| {
@@ -132,7 +137,9 @@ impl Mesh {
 /// Deploys a project whose only job runs `script` once, with more in its `manifest`. Returns its output, and why it failed.
 fn run_job(site: &Site, project: &str, script: &str, mut manifest: Value) -> String {
     site.write(format!("scratch/{project}.sh"), format!("{EXPECT}{script}\necho ended"));
-    manifest["command"] = json!(["sh", site.path(format!("scratch/{project}.sh"))]);
+    if manifest.get("driver").is_none() {
+        manifest["command"] = json!(["sh", site.path(format!("scratch/{project}.sh"))]);
+    }
     let path = format!("{}:/usr/bin:/bin", site.path("bin").display());
     manifest["environment"] = json!({ "TOP": site.path("bin").parent(), "PATH": path });
     let plugin = json!({ "name": "shell", "plugintype": "task", "manifest": manifest });
@@ -201,6 +208,11 @@ fn without_namespaces_landlock_confines_and_without_that_doctor_says_so() {
         let script = [OF_EVERY_STEP, signals(&mesh.site)].concat();
         assert_eq!(run_job(&mesh.site, "plain", &script, json!({})), "ended");
     }
+    let config = json!({ "base": "image", "step": [{ "run": "true" }] });
+    if !mesh.finds("no way to confine") {
+        let said = run_job(&mesh.site, "build", "", json!({ "driver": "build-steps", "config": config }));
+        assert!(said.contains("GOSSAMER_JOBS_UNCONFINED"), "{said}");
+    }
     assert!(mesh.agent.stop().success());
     let agent = "python3 without_landlock.py gossamer agent --config depot/agent.toml";
     mesh.agent = mesh.site.start(HOST, "agent.log", &format!("exec {} {agent}", mesh.prefix));
@@ -220,21 +232,75 @@ fn a_plugin_that_is_started_by_hand_learns_what_to_hide_from_a_core_anywhere() {
     site.until(HOST, "gossamer login --token-file store/admin.token");
     // As root without user namespaces, which has to do with fewer capabilities.
     let plugin = "gossamer token create --plugin jobs >token; mount --bind store alias
-        KINDS=user GOSSAMER_DRIVERS=drivers.toml GOSSAMER_JOBS_HIDE=$PWD/more exec sh without gossamer plugin run jobs --data jobs --join-file token";
-    let _jobs = site.start(HOST, "jobs.log", plugin);
+        KINDS=user VAULT_TOKEN=a AWS_SECRET_ACCESS_KEY=b GOSSAMER_DRIVERS=drivers.toml GOSSAMER_JOBS_HIDE=$PWD/more exec sh without gossamer plugin run jobs --data jobs --join-file token";
+    let mut jobs = site.start(HOST, "jobs.log", plugin);
     site.until_instances(HOST, "jobs", 1);
     let script = "cd $TOP; private store/identity/ca.key alias/admin.token core.toml accounts token jobs/plugin.db more/file
         cannot 'umount -l store; cat store/admin.token'; cannot \"cat /proc/$PPID/root$TOP/token\"; can 'touch new'";
     assert_eq!(run_job(&site, "plain", script, json!({})), "ended");
 
     // A step could have put this program where plugins are looked for.
-    let program =
-        "#!/bin/sh\n. ./expect; { private store/admin.token; echo \"ran $GOSSAMER_DRIVERS\"; } >scratch/said";
+    let program = "#!/bin/sh\n. ./expect; { private store/admin.token; echo \"ran $GOSSAMER_DRIVERS$VAULT_TOKEN$AWS_SECRET_ACCESS_KEY\"; } >scratch/said";
     let name = format!("optimus-planted_linux_{}", std::env::consts::ARCH);
     site.write(&name, program);
     site.run(HOST, &format!("chmod +x {name}; sed -i s/shell/planted/ plain/once/job.yaml"));
     assert!(site.fails(HOST, "cd plain; gossamer job deploy").contains("refused"));
     assert_eq!(site.read("scratch/said").trim(), "ran");
+
+    // With a bound secret only protected places count, and a program starts even in a hidden one.
+    assert!(jobs.stop().success());
+    site.write(
+        "drivers.toml",
+        format!("{}secrets.db = {{ env = 'HOME', projects = ['a'] }}", site.read("drivers.toml")),
+    );
+    let _jobs =
+        site.start(HOST, "jobs.log", &plugin.replace("KINDS=", "GOSSAMER_PLUGINS=$PWD/more/plugins KINDS="));
+    site.run(HOST, "rm scratch/said");
+    site.until(
+        HOST,
+        "cd plain; gossamer job deploy 2>&1 | grep refused && grep 'plugins are not used' ../jobs.log",
+    );
+    site.run(HOST, &format!("test ! -e scratch/said && mv {name} more/plugins"));
+    assert!(site.fails(HOST, "cd plain; gossamer job deploy").contains("refused"));
+    assert_eq!(site.read("scratch/said").trim(), "ran");
+}
+
+#[test]
+fn a_process_that_starts_before_the_core_has_only_what_its_manifest_names_in_the_directory_of_init() {
+    let Some(site) = site() else { return };
+    site.run(HOST, "gossamer init depot --user ada --password-file password --plugins static; mkdir apart");
+    for file in ["depot/authz.rego", "depot/named", "apart/policy.json"] {
+        site.write(file, "{}");
+    }
+    let script = r#"{ . $TOP/expect; cd $TOP/depot; private accounts core.toml data/core/identity/ca.key; eval "$OWN"
+        cannot "echo >>$TOP/apart/policy.json"; echo ended; } >$TOP/scratch/$NAME 2>&1; exec sleep 600"#;
+    site.write("script", script);
+    let top = site.path("");
+    let manifest = |name: &str, own: &str| {
+        let environment = json!({ "TOP": top, "NAME": name, "OWN": own });
+        json!({ "name": name, "command": ["sh", site.path("script"), "named", "accounts"], "environment": environment })
+    };
+    let inside = "private auth''z.rego; can 'cat named'; cannot 'echo >>named'; cannot 'touch yum.env'";
+    site.write("depot/inside.json", manifest("inside", inside).to_string());
+    site.write("apart/outside.json", manifest("outside", "can \"touch $TOP/apart/new\"").to_string());
+    let mesh = json!({ "version": "1.0.0", "policy_data": "policy.json" });
+    site.write(
+        "apart/side.json",
+        json!({ "name": "side", "command": ["sleep", "600"], "mesh": mesh }).to_string(),
+    );
+    let process = |name: &str, directory: &str| {
+        format!("[[process]]\nname = '{name}'\nmanifest = '{directory}/{name}.json'\n")
+    };
+    let processes =
+        [process("inside", "."), process("outside", "../apart"), process("side", "../apart")].concat();
+    // The second process is given the directory, so only what `init` has recorded keeps it from the keys.
+    let processes = processes.replace("name = 'outside'", "expose = ['.']\nname = 'outside'");
+    site.write("depot/agent.toml", format!("{}{processes}", site.read("depot/agent.toml")));
+    let _agent = site.start(HOST, "agent.log", "exec gossamer agent --config depot/agent.toml");
+    for name in ["inside", "outside"] {
+        site.until(HOST, &format!("grep ended scratch/{name}"));
+        assert_eq!(site.read(&format!("scratch/{name}")).trim(), "ended");
+    }
 }
 
 #[test]

@@ -280,7 +280,7 @@ impl Process {
         };
         let program = program.map_err(|source| InvalidConfig::Program { process: process(), source })?;
         let revision = revision::of(self, &program);
-        let Program { manifest, mesh_config, text: _ } = program;
+        let Program { manifest, mesh_config, .. } = program;
         let has_sidecar = mesh_config.is_some();
         let claim = self.claim(mesh_config, manifest.user.is_some());
         let claim = claim.map_err(|reason| InvalidConfig::Process { process: process(), reason })?;

@@ -15,10 +15,17 @@ use tokio::sync::OnceCell;
 
 use crate::config::{Config, Desired};
 use crate::homes;
+use crate::program::Program;
 use crate::workload::Workload;
 
 /// The options of `gossamer plugin run` and `gossamer sidecar` that name something private.
 const OPTIONS: [&str; 3] = ["--data", "--join-file", "--drivers"];
+
+/// The programs, without their versions, whose first file among the arguments is a script.
+const INTERPRETERS: [&str; 18] = [
+    "ash", "bash", "bun", "dash", "deno", "dotnet", "env", "java", "lua", "node", "nodejs", "perl", "php",
+    "python", "ruby", "sh", "uv", "zsh",
+];
 
 /// What the agent keeps in its data directory, which may also be that of the manifests.
 const PARTS: [&str; 6] = ["lock", "logs", "mesh", "notify", "processes", "runs"];
@@ -55,8 +62,12 @@ struct Grant {
     driver: String,
     given: BTreeSet<PathBuf>,
     readable: BTreeSet<PathBuf>,
-    /// The files in its command, which others must not change.
+    /// Its program and script, which others must not change.
     own_files: BTreeSet<PathBuf>,
+    /// Its working directory.
+    directory: Option<PathBuf>,
+    /// What it may read in that directory if it is hidden.
+    mentioned: BTreeSet<PathBuf>,
 }
 
 /// Confines the processes of an agent. Cheap to clone.
@@ -124,6 +135,11 @@ impl Rules {
             let own_manifest = process.installed.is_none().then(|| process.manifest.clone());
             grant.readable.extend(workload.sidecar.clone().or(own_manifest));
             grant.readable.extend(config.drivers.clone().filter(|_| workload.sidecar.is_some()));
+            if let Some(program) = workload.sidecar.as_deref().and_then(|file| Program::read(file).ok()) {
+                rules.private.protected.extend(program.mesh_files().iter().cloned());
+                grant.readable.extend(program.mesh_files().iter().cloned());
+                grant.mentioned.extend(drivers.programs());
+            }
             grant.given.extend(own.expose.iter().cloned());
             if own.confine.unwrap_or(keys.confine) {
                 desired.revise(&process.name, &format!("confined {:?} {:?}", keys.hide, own.expose));
@@ -156,14 +172,23 @@ impl Rules {
                 grant.given.insert(drivers.container.socket);
             }
             grant.own_files =
-                words.iter().map(|word| whole(Path::new(word))).filter(|path| path.is_file()).collect();
+                program_files(&words, |word| Some(whole(Path::new(word))).filter(|path| path.is_file()));
+            let values = manifest.environment.iter().map(|variable| variable.value.as_str());
+            let texts = words.iter().copied().chain(values);
+            let parts = texts.flat_map(|text| text.split([' ', '=', ':', ',', ';']).chain([text]));
+            grant.mentioned =
+                parts.filter(|part| !part.is_empty()).map(|part| whole(Path::new(part))).collect();
             self.private.protected.extend(grant.own_files.iter().cloned());
             self.private.hidden.extend(named.iter().cloned());
             grant.given.extend(named);
-            grant.given.extend(directory.map(Path::to_owned));
+            grant.directory = directory.map(Path::to_owned);
         }
         // These start tasks themselves, with limits and perhaps in containers.
         let is_jobs = workload.claim.as_ref().is_some_and(|claim| claim.plugin.as_str() == "jobs");
+        if is_jobs {
+            // It looks for task plugins there at any time, and hides the directory from steps itself.
+            grant.mentioned.extend(grant.directory.clone());
+        }
         if is_jobs || workload.sidecar.is_some() {
             grant.given.insert("/sys/fs/cgroup".into());
         }
@@ -177,6 +202,36 @@ impl Rules {
     pub(crate) fn record(&self) {
         self.private.record(&self.data);
     }
+}
+
+// === impl Grant ===
+
+impl Grant {
+    /// Gives the working directory. A hidden one, such as /etc/gossamer, is that of other nodes too, so there the process
+    /// only reads what its manifest mentions. Blocks.
+    fn add_directory(&self, hidden: &BTreeSet<PathBuf>, confinement: &mut Confinement) {
+        let Some(directory) = &self.directory else { return };
+        let hidden: BTreeSet<_> = hidden.iter().filter_map(|path| path.canonicalize().ok()).collect();
+        let Some(directory) = directory.canonicalize().ok().filter(|real| hidden.contains(real)) else {
+            return confinement.add(Access::Given, [directory]);
+        };
+        // A word may be the name of a private file by chance.
+        let is_open =
+            |real: &PathBuf| real.ancestors().find(|above| hidden.contains(*above)) == Some(&directory);
+        let mentioned = self.mentioned.iter().filter_map(|path| path.canonicalize().ok());
+        confinement.add(Access::Readable, mentioned.filter(is_open));
+    }
+}
+
+/// The program of a command, and its script. Other files that it names may be data, which others write too.
+fn program_files(words: &[&str], file: impl Fn(&str) -> Option<PathBuf>) -> BTreeSet<PathBuf> {
+    let Some((program, arguments)) = words.split_first() else { return BTreeSet::new() };
+    let name = program.rsplit('/').next().unwrap_or(program);
+    let name = name.trim_end_matches(|letter: char| letter.is_ascii_digit() || letter == '.');
+    // After these options comes the code itself or the name of a module, and then its arguments.
+    let candidates = arguments.iter().take_while(|word| !matches!(**word, "-c" | "-m"));
+    let script = candidates.filter(|_| INTERPRETERS.contains(&name)).find_map(|word| file(word));
+    file(program).into_iter().chain(script).collect()
 }
 
 fn text(argument: &Argument) -> Option<&str> {
@@ -233,11 +288,7 @@ impl Confining {
             return Vec::new();
         }
         let gap = self.confiner().await.map_or_else(|error| Some(error.to_string()), Confiner::gap);
-        let unknown = tokio::task::spawn_blocking(|| PrivatePaths::default().add_machine().err()).await;
-        let unknown = unknown
-            .ok()
-            .flatten()
-            .map(|error| format!("the paths of this machine's other nodes are unknown: {error}"));
+        let unknown = tokio::task::spawn_blocking(PrivatePaths::gap).await.ok().flatten();
         let unsupported = rules.grants.iter().filter(|(_, grant)| !Confiner::supports(&grant.driver));
         let unsupported = unsupported
             .map(|(name, grant)| format!("the driver {} cannot confine the process {name}", grant.driver));
@@ -274,11 +325,8 @@ impl RunConfinement {
         let grant = self.grant.clone();
         let home = home.to_owned();
         let confined = tokio::task::spawn_blocking(move || {
-            match paths.add_machine() {
-                // No node can have recorded anything, as on a read-only disk, and `doctor` says so.
-                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-                added => added.map_err(Error::failed("learn what to hide from it"))?,
-            }
+            paths.add_machine().map_err(Error::failed("learn what to hide from it"))?;
+            grant.add_directory(&paths.hidden, &mut confinement);
             confinement.add(Access::Hidden, &paths.hidden);
             confinement.add(Access::Protected, paths.protected.difference(&grant.own_files));
             confinement.add(Access::Readable, paths.installed.iter().chain(&grant.readable));
@@ -299,5 +347,18 @@ mod tests {
         let ours = ["gossamer", "plugin", "run", "yum", "--data=/a=b", "--join-file", "c=d", "--drivers"];
         assert_eq!(options(&ours), ["/a=b", "c=d"].map(PathBuf::from));
         assert!(options(&["curl", "--data", "/a"]).is_empty());
+    }
+
+    #[test]
+    fn only_the_program_and_its_script_are_protected() {
+        let file = |word: &str| word.starts_with('/').then(|| PathBuf::from(word));
+        for (command, expected) in [
+            ("/server /shared.db", "/server"),
+            ("/bin/python3.12 -u /main.py /shared.db", "/bin/python3.12 /main.py"),
+            ("python3 -m server /shared.db", ""),
+        ] {
+            let words: Vec<_> = command.split(' ').collect();
+            assert_eq!(program_files(&words, file), expected.split_whitespace().map(PathBuf::from).collect());
+        }
     }
 }

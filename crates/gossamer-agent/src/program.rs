@@ -18,6 +18,7 @@ pub struct Program {
     pub mesh_config: Option<MeshConfig>,
     /// The manifest's original text.
     pub(crate) text: String,
+    mesh_files: Vec<PathBuf>,
 }
 
 /// Why a manifest cannot be used.
@@ -70,15 +71,22 @@ impl Program {
             let here = || directory.display().to_string().into();
             manifest.config.entry("working_directory").or_insert_with(here);
         }
+        let mut mesh_files = Vec::new();
         let mesh_config = match mesh {
             Some(mesh) => {
                 let mesh: MeshDocument = serde_json::from_value(mesh)
                     .map_err(|source| InvalidProgram::Mesh { path: at(), source })?;
+                mesh_files = mesh.files(directory);
                 let mesh_config = MeshConfig::read(mesh, &manifest.name.to_string(), directory);
                 Some(mesh_config.map_err(|source| InvalidProgram::MeshConfig { path: at(), source })?)
             }
             None => None,
         };
-        Ok(Self { manifest, mesh_config, text })
+        Ok(Self { manifest, mesh_config, text, mesh_files })
+    }
+
+    /// The files that the `mesh` section names. Whoever changes them changes the plugin's policy.
+    pub fn mesh_files(&self) -> &[PathBuf] {
+        &self.mesh_files
     }
 }

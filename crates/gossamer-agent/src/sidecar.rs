@@ -98,7 +98,7 @@ impl Sidecar {
     /// Reads the manifest at `path`. With an `address`, the program already runs there; otherwise the manifest's
     /// command is run.
     pub fn read(path: &Path, address: Option<Address>) -> Result<Self, SidecarError> {
-        let Program { manifest, mesh_config, text: _ } = Program::read(path)?;
+        let Program { manifest, mesh_config, .. } = Program::read(path)?;
         let mesh_config = mesh_config.ok_or_else(|| SidecarError::NoMeshSection(path.to_owned()))?;
         let is_attached = address.is_some();
         let mesh_config = MeshConfig { address: address.or(mesh_config.address.clone()), ..mesh_config };

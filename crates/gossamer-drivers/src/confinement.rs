@@ -125,14 +125,24 @@ impl Confiner {
         matches!(driver, "exec" | "build-steps" | "container")
     }
 
+    /// Like [`supports`](Self::supports), with the mechanism of this machine. buildah has to mount, which only a user
+    /// namespace allows a confined process.
+    pub fn can_confine(&self, driver: &str) -> bool {
+        let can_mount = !matches!(self.mechanism, Ok(Mechanism::MountNamespace | Mechanism::Landlock));
+        Self::supports(driver) && (can_mount || driver != "build-steps")
+    }
+
     /// Makes `driver` confine `task`. Blocks.
     ///
     /// # Errors
     ///
     /// [`Error::Refused`] if the driver cannot confine, or if the task asks for something that would undo it.
     pub fn confine(&self, driver: &str, task: &mut Task, mut confinement: Confinement) -> Result<(), Error> {
-        if !Self::supports(driver) {
-            return Err(Error::refused("driver", format!("{driver} cannot confine its tasks")));
+        if !self.can_confine(driver) {
+            return Err(Error::refused(
+                "driver",
+                format!("{driver} cannot confine its tasks on this machine"),
+            ));
         }
         // The host trusts the executor's records, and whoever changes the executor's program runs unconfined.
         confinement.add(Access::Hidden, [record::state(&task.directory)]);
@@ -148,7 +158,7 @@ impl Confiner {
         Ok(())
     }
 
-    /// Makes a go-plugin program, which must not be hidden itself, start confined and without the variables in `withheld`.
+    /// Makes a go-plugin program start confined and without the variables in `withheld`.
     ///
     /// # Errors
     ///
@@ -160,7 +170,7 @@ impl Confiner {
         withheld: Vec<String>,
     ) -> io::Result<()> {
         let Ok(mechanism) = self.mechanism else { return Ok(()) };
-        confinement.add(Access::Readable, [&self.executor.executor]);
+        confinement.add(Access::Readable, [&self.executor.executor, &launch.program]);
         program::wrap(launch, &self.executor, Enforced { mechanism, confinement }, withheld)
     }
 }

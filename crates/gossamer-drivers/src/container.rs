@@ -34,6 +34,7 @@ use api::{Api, ApiError, part};
 use options::Prepared;
 use runner::{Began, Errand};
 
+pub(crate) use logins::files as login_files;
 pub use options::LOCAL;
 pub(crate) use runner::main as runner_main;
 

@@ -39,6 +39,11 @@ impl Config {
         })
     }
 
+    /// The files that the logins for images are read from.
+    pub fn login_files(&self) -> Vec<PathBuf> {
+        container::login_files()
+    }
+
     /// The variables that secrets are read from.
     pub fn secret_variables(&self) -> impl Iterator<Item = String> {
         self.secrets.sources().filter_map(|source| match source {

@@ -113,13 +113,15 @@ impl Secrets {
     ///
     /// # Errors
     ///
-    /// Also if it is not listed while any secret is bound: a provider has several names for one secret, and another
-    /// name would evade the binding.
+    /// Also if it is not listed while a secret without a source here is bound: a provider has several names for one
+    /// secret, and another name would evade the binding.
     pub fn check_remote(&self, secret: &str) -> Result<(), Error> {
-        if self.is_any_bound() && self.fitting(secret).next().is_none() {
+        let is_remote_bound =
+            self.entries.values().any(|entry| entry.source.is_none() && entry.projects.is_some());
+        if is_remote_bound && self.fitting(secret).next().is_none() {
             let project = self.scope.as_ref().map_or("NAME", |scope| scope.project.as_str());
             let reason = format!(
-                "once secrets are bound, those of a provider must be listed too, with `projects = [{project:?}]` in the \
+                "once a secret of a provider is bound, the others must be listed, with `projects = [{project:?}]` in the \
                  configuration of the drivers"
             );
             return Err(Error::refused(format!("the secret {secret:?}"), reason));

@@ -14,6 +14,24 @@ pub(crate) const HIDE: &str = "GOSSAMER_JOBS_HIDE";
 pub(crate) const EXPOSE: &str = "GOSSAMER_JOBS_EXPOSE";
 pub(crate) const UNCONFINED: &str = "GOSSAMER_JOBS_UNCONFINED";
 
+/// The variables with which providers and stores of secrets are reached, besides those of AWS.
+const CREDENTIALS: [&str; 11] = [
+    "AZURE_CLIENT_SECRET",
+    "BAO_TOKEN",
+    "CONSUL_HTTP_TOKEN",
+    "KUBECONFIG",
+    "NOMAD_CLIENT_KEY",
+    "NOMAD_HTTP_AUTH",
+    "NOMAD_TOKEN",
+    "OP_CONNECT_TOKEN",
+    "OP_SERVICE_ACCOUNT_TOKEN",
+    "VAULT_CLIENT_KEY",
+    "VAULT_TOKEN",
+];
+
+/// The directories of the system in which task plugins are looked for.
+const SYSTEM_PLACES: [&str; 2] = ["/usr/bin", "/usr/local/bin"];
+
 /// The confinement of steps, and of the task and hook plugins that are programs.
 #[derive(Debug)]
 pub(crate) struct StepConfinement {
@@ -26,6 +44,12 @@ pub(crate) struct StepConfinement {
     unconfined: BTreeSet<String>,
     /// The variables of this process that hold secrets.
     withheld: Vec<String>,
+    /// The files with the logins for images.
+    logins: Vec<PathBuf>,
+    /// Returns where plugins have been installed.
+    locations: fn() -> Vec<PathBuf>,
+    /// Whether any secret is bound, so that a project must not run code in another one.
+    is_any_bound: bool,
 }
 
 impl StepConfinement {
@@ -34,19 +58,31 @@ impl StepConfinement {
         executor: exec::Config,
         drivers: &Config,
         directory: &Path,
+        locations: fn() -> Vec<PathBuf>,
     ) -> Result<Self, PluginError> {
         let mut own = PrivatePaths::of_process();
-        own.hidden.extend(drivers.secret_files().chain(paths(HIDE)?));
+        own.hidden.extend(drivers.secret_files());
         // The node's key and database lie beside it.
         own.hidden.extend(std::path::absolute(directory)?.parent().map(Path::to_owned));
         own.protected.extend(drivers.programs());
         own.installed.extend(env::var_os("GOSSAMER_PLUGINS").map(PathBuf::from));
         let owner = directory.to_owned();
         let recorded = own.clone();
-        tokio::task::spawn_blocking(move || recorded.record(&owner)).await?;
+        let record = move || {
+            // A step could create what is missing.
+            recorded.installed.iter().for_each(|location| drop(std::fs::create_dir_all(location)));
+            recorded.record(&owner);
+        };
+        tokio::task::spawn_blocking(record).await?;
+        // These are not recorded, or an agent would keep them from this plugin as well.
+        own.hidden.extend(paths(HIDE)?);
+        let is_any_bound = drivers.secrets.is_any_bound();
+        if is_any_bound {
+            own.protected.extend(SYSTEM_PLACES.map(PathBuf::from));
+        }
         let confiner = Confiner::probe(executor).await?;
         let settings = env::vars_os().filter_map(|(name, _)| name.into_string().ok());
-        let settings = settings.filter(|name| name.starts_with("GOSSAMER_") || name.starts_with("OTEL_"));
+        let settings = settings.filter(|name| is_withheld(name));
         let unconfined = env::var(UNCONFINED).unwrap_or_default();
         Ok(Self {
             confiner,
@@ -59,6 +95,9 @@ impl StepConfinement {
                 .map(str::to_owned)
                 .collect(),
             withheld: settings.chain(drivers.secret_variables()).collect(),
+            logins: drivers.login_files(),
+            locations,
+            is_any_bound,
         })
     }
 
@@ -71,12 +110,18 @@ impl StepConfinement {
         if self.unconfined.contains(driver) {
             return Ok(());
         }
-        if !Confiner::supports(driver) {
-            let reason = format!("{driver} cannot confine a step; the operator may allow it in {UNCONFINED}");
+        if !self.confiner.can_confine(driver) {
+            let reason = format!(
+                "{driver} cannot confine a step on this machine; the operator may allow it in {UNCONFINED}"
+            );
             return Err(Error::refused("driver", reason));
         }
         let unusable = |error| Error::failed("create the task's directory")(error);
         let mut confinement = self.common().map_err(Error::failed("learn what to hide from the step"))?;
+        // buildah looks for them itself, and fails on one that it cannot open.
+        if driver != "build-steps" {
+            confinement.add(Access::Hidden, &self.logins);
+        }
         // Its secret lies here, and it must not replace the directories in which this process writes.
         confinement.add(Access::Readable, [&task.directory]);
         for own in [task.home.clone(), task.shared.clone()] {
@@ -93,17 +138,38 @@ impl StepConfinement {
         if self.unconfined.contains("exec") {
             return Ok(());
         }
-        self.confiner.confine_launch(launch, self.common()?, self.withheld.clone())
+        let mut confinement = self.common()?;
+        confinement.add(Access::Hidden, &self.logins);
+        self.confiner.confine_launch(launch, confinement, self.withheld.clone())
+    }
+
+    /// Returns whether the plugins in a directory may be used. Once a secret is bound, steps must be unable to write
+    /// there: a plugin runs in every project that names it, with that project's secrets. Blocks.
+    pub(crate) fn trust(&self) -> io::Result<impl Fn(&Path) -> bool + use<>> {
+        let guarded = self.is_any_bound.then(|| self.paths()).transpose()?.map(|paths| {
+            let all = paths.hidden.iter().chain(&paths.protected).chain(&paths.installed);
+            all.filter_map(|path| path.canonicalize().ok()).collect::<BTreeSet<_>>()
+        });
+        let exposed: BTreeSet<_> = self.exposed.iter().filter_map(|path| path.canonicalize().ok()).collect();
+        Ok(move |place: &Path| {
+            let Some(guarded) = &guarded else { return true };
+            let Ok(real) = place.canonicalize() else { return false };
+            // As in a confinement, the longest path counts.
+            let nearest = real.ancestors().find(|above| guarded.contains(*above) || exposed.contains(*above));
+            nearest.is_some_and(|above| !exposed.contains(above))
+        })
     }
 
     /// Read anew each time, so that a node which has started since counts.
-    fn common(&self) -> io::Result<Confinement> {
+    fn paths(&self) -> io::Result<PrivatePaths> {
         let mut paths = self.own.clone();
-        match paths.add_machine() {
-            // No node can have recorded anything, as on a read-only disk, and `doctor` says so.
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            added => added?,
-        }
+        paths.add_machine()?;
+        paths.protected.extend((self.locations)().into_iter().filter(|location| location.parent().is_some()));
+        Ok(paths)
+    }
+
+    fn common(&self) -> io::Result<Confinement> {
+        let paths = self.paths()?;
         let mut confinement = Confinement::default();
         confinement.add(Access::Hidden, paths.hidden.iter().chain(&self.sockets));
         confinement.add(Access::Protected, &paths.protected);
@@ -114,9 +180,7 @@ impl StepConfinement {
 
     /// Blocks.
     pub(crate) fn finding(&self) -> Option<Finding> {
-        let unknown = PrivatePaths::default().add_machine().err();
-        let unknown =
-            unknown.map(|error| format!("the paths of this machine's other nodes are unknown: {error}"));
+        let unknown = PrivatePaths::gap();
         let allowed =
             self.unconfined().map(|driver| format!("{UNCONFINED} exempts the steps of the driver {driver}"));
         let evidence: Vec<_> = self.confiner.gap().into_iter().chain(unknown).chain(allowed).collect();
@@ -124,6 +188,12 @@ impl StepConfinement {
             projects. Allow user namespaces for the jobs plugin and exempt no driver, or let a provider run the steps.";
         (!evidence.is_empty()).then(|| Finding::new("not-confined", evidence, advice))
     }
+}
+
+/// Whether a variable is a setting of this plugin, or a credential of a provider or a store of secrets.
+fn is_withheld(name: &str) -> bool {
+    let is_of_aws = name.starts_with("AWS_") && !name.ends_with("_REGION");
+    name.starts_with("GOSSAMER_") || name.starts_with("OTEL_") || is_of_aws || CREDENTIALS.contains(&name)
 }
 
 /// The paths in a setting, which are separated as in `PATH`.

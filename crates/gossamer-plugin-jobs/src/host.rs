@@ -34,7 +34,12 @@ pub(crate) static PROGRAM: OnceLock<Program> = OnceLock::new();
 pub struct Program {
     executor: exec::Config,
     plugins: fn(&Path) -> Plugins,
+    trusted_plugins: Option<FindTrusted>,
+    locations: fn() -> Vec<PathBuf>,
 }
+
+/// Finds the plugins of a project's directory, and those in the directories of this machine that it may trust.
+type FindTrusted = fn(&Path, &dyn Fn(&Path) -> bool) -> Plugins;
 
 pub(crate) struct Host {
     pub(crate) context: Context,
@@ -48,18 +53,26 @@ pub(crate) struct Host {
     /// One for each run that goes on.
     pub(crate) permits: Arc<Semaphore>,
     plugins: fn(&Path) -> Plugins,
+    trusted_plugins: Option<FindTrusted>,
 }
 
 impl Program {
     /// `plugins` finds those of a project's directory and of this machine.
     pub fn new(executor: exec::Config, plugins: fn(&Path) -> Plugins) -> Self {
-        Self { executor, plugins }
+        Self { executor, plugins, trusted_plugins: None, locations: Vec::new }
+    }
+
+    /// Keeps steps from planting plugins. They cannot change the directories that `locations` returns. `plugins` replaces
+    /// the function given to [`new`](Self::new), and looks only in the directories that its second argument accepts.
+    #[must_use]
+    pub fn guarding(self, locations: fn() -> Vec<PathBuf>, plugins: FindTrusted) -> Self {
+        Self { trusted_plugins: Some(plugins), locations, ..self }
     }
 }
 
 impl Host {
     pub(crate) async fn open(context: Context) -> Result<Self, PluginError> {
-        let Program { executor, plugins } =
+        let Program { executor, plugins, trusted_plugins, locations } =
             PROGRAM.get().ok_or("start this plugin with `main_with`")?.clone();
         let names: Vec<_> = env::vars_os().filter_map(|(name, _)| name.into_string().ok()).collect();
         // Kubernetes describes a service called gossamer-jobs in variables with the same prefix.
@@ -87,7 +100,8 @@ impl Host {
         if let Some(failure) = failures.into_iter().next() {
             return Err(failure.into());
         }
-        let confinement = Arc::new(StepConfinement::open(executor, &config, &context.directory).await?);
+        let confinement =
+            Arc::new(StepConfinement::open(executor, &config, &context.directory, locations).await?);
         if let Some(error) = confinement.unconfined().find_map(|driver| drivers.get(driver).err()) {
             return Err(format!("{}: {error}", confinement::UNCONFINED).into());
         }
@@ -107,14 +121,22 @@ impl Host {
             address: address.unwrap_or(Ipv4Addr::LOCALHOST.into()),
             permits,
             plugins,
+            trusted_plugins,
         })
     }
 
     /// Anew each time, so that what was installed since counts, and a program that has crashed starts again.
     pub(crate) async fn plugins(&self, project: &Path) -> io::Result<Plugins> {
-        let (find, project) = (self.plugins, project.to_owned());
+        let project = project.to_owned();
+        let find_all = self.plugins;
+        let find_trusted = self.trusted_plugins;
+        let of_steps = Arc::clone(&self.confinement);
+        let find = move || match find_trusted {
+            Some(find) => of_steps.trust().map(|is_trusted| find(&project, &is_trusted)),
+            None => Ok(find_all(&project)),
+        };
         let confinement = Arc::clone(&self.confinement);
-        let found = tokio::task::spawn_blocking(move || find(&project)).await?;
+        let found = tokio::task::spawn_blocking(find).await??;
         Ok(found.started_by(move |launch| confinement.confine_launch(launch)))
     }
 

@@ -16,7 +16,7 @@ const PATH: [&str; 6] = ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr
 /// Returns the name of this revision: a digest of the manifest, of what the configuration adds to it, and of the files
 /// that the command names, so that replacing a program makes a new revision.
 pub(super) fn of(process: &Process, program: &Program) -> String {
-    let Program { manifest, mesh_config, text } = program;
+    let Program { manifest, mesh_config, text, .. } = program;
     let Process { driver, plugin, media_types, installed, .. } = process;
     let mut hasher = Hasher::new(Algorithm::Sha256);
     let mut add = |part: &str| {

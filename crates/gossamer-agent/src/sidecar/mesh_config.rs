@@ -123,6 +123,24 @@ pub fn default_policy() -> Policy {
     Policy { module: include_str!("../../../../policies/sidecar.rego").to_owned(), data: "{}".to_owned() }
 }
 
+// === impl MeshDocument ===
+
+impl MeshDocument {
+    /// The files that it names, which lead from `directory`.
+    pub(crate) fn files(&self, directory: &Path) -> Vec<PathBuf> {
+        let media_types = match &self.media_types {
+            Listed::Here(_) => None,
+            Listed::File(path) => Some(path),
+        };
+        self.policy
+            .iter()
+            .chain(&self.policy_data)
+            .chain(media_types)
+            .map(|path| directory.join(path))
+            .collect()
+    }
+}
+
 // === impl MeshConfig ===
 
 impl MeshConfig {

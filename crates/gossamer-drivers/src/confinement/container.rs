@@ -39,10 +39,22 @@ pub(super) fn check(task: &mut Task, confinement: &Confinement) -> Result<(), Er
         if is_covered(&real, &plan) || mounts::is_of_kernel(&real) {
             return Err(refused(CONFINED));
         }
+        // The daemon follows the path again, after it has pulled the image.
+        if let Some(entry) = real.ancestors().find(|entry| can_be_replaced(entry, &plan)) {
+            let advice = "the operator can prevent that by exposing the source, as with GOSSAMER_JOBS_EXPOSE";
+            return Err(refused(&format!("a task could replace {} by a link; {advice}", entry.display())));
+        }
         // The daemon gets what was checked, not a link that may lead elsewhere by then.
         *source = real.to_str().ok_or_else(|| refused("it leads to a name that is not UTF-8"))?.into();
     }
     Ok(())
+}
+
+/// Whether a confined task could rename `entry`, and put something else in its place.
+fn can_be_replaced(entry: &Path, plan: &Plan) -> bool {
+    let is_fixed = plan.pins.contains(entry) || plan.changes.contains_key(entry);
+    let is_open = |parent: &Path| plan.view(parent) == View::Unchanged && survey::can_be_changed(parent);
+    !is_fixed && entry.parent().is_some_and(is_open)
 }
 
 /// Whether `path`, or anything below it, is hidden. The daemon sees the files as they are.
@@ -63,7 +75,7 @@ mod tests {
     fn a_container_gets_no_privileges_and_no_mount_that_has_or_leads_to_something_hidden() {
         let directory = tempfile::tempdir().unwrap();
         let top = directory.path().canonicalize().unwrap();
-        for name in ["mesh/data/own", "public"] {
+        for name in ["mesh/data/own/below", "public/below", "loose"] {
             std::fs::create_dir_all(top.join(name)).unwrap();
         }
         std::os::unix::fs::symlink("mesh/data", top.join("to-data")).unwrap();
@@ -71,6 +83,7 @@ mod tests {
         let mut confinement = Confinement::default();
         confinement.add(Access::Hidden, [top.join("mesh/data")]);
         confinement.add(Access::Own, [top.join("mesh/data/own")]);
+        confinement.add(Access::Given, [top.join("public")]);
         let checked = |mut manifest: Value| {
             manifest["name"] = "it".into();
             manifest["image_and_tag"] = "image".into();
@@ -82,6 +95,9 @@ mod tests {
         let mounting = |source| checked(json!({ "config": { "mounts": [{ "source": top.join(source) }] } }));
         for source in ["mesh/data", "mesh", "to-data", "public/../mesh/data/own/..", "absent"] {
             assert!(mounting(source).unwrap_err().starts_with("config.mounts"), "{source}");
+        }
+        for source in ["loose", "public/below", "mesh/data/own/below"] {
+            assert!(mounting(source).unwrap_err().contains("could replace"), "{source}");
         }
         assert!(mounting("mesh/data/own").is_ok());
         assert_eq!(mounting("to-public").unwrap().config["mounts"][0]["source"], json!(top.join("public")));

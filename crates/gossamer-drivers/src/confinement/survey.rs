@@ -157,7 +157,7 @@ fn is_ours(path: &Path) -> bool {
 }
 
 /// Whether a task could rename the entries of `directory`.
-fn can_be_changed(directory: &Path) -> bool {
+pub(super) fn can_be_changed(directory: &Path) -> bool {
     if mounts::is_of_kernel(directory) && !directory.starts_with("/dev/shm") {
         return false;
     }

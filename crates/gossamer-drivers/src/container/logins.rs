@@ -53,7 +53,7 @@ pub(super) async fn of(image: &str) -> Result<Option<HeaderValue>, ApiError> {
     Ok(None)
 }
 
-fn files() -> Vec<PathBuf> {
+pub(crate) fn files() -> Vec<PathBuf> {
     let below = |variable: &str, path: &str| {
         std::env::var_os(variable).map(|directory| PathBuf::from(directory).join(path))
     };

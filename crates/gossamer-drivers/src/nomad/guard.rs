@@ -53,6 +53,10 @@ struct Errand {
 }
 
 /// Runs this process as a guard, if it was started as one.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "this is the main thread of its process, outside of any runtime"
+)]
 pub(crate) fn main() -> Option<ExitCode> {
     let errand = env::var(VARIABLE).ok()?;
     let Ok(errand) = serde_json::from_str::<Errand>(&errand) else { return Some(ExitCode::FAILURE) };

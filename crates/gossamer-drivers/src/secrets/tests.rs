@@ -79,6 +79,9 @@ async fn a_bound_secret_is_only_for_its_projects() {
         }
     }
     assert!(secrets.for_project("sales").check_remote("secretsmanager:db::").is_err());
+    let local: Secrets =
+        serde_json::from_value(json!({ "db": { "env": "PATH", "projects": ["hr"] } })).unwrap();
+    assert!(local.for_project("sales").check_remote("secretsmanager:db::").is_ok());
     assert!(Secrets::default().check_remote("secretsmanager:db::").is_ok());
     assert_eq!(secrets.unbound().collect::<Vec<_>>(), ["vault:*"]);
 }

@@ -1,7 +1,7 @@
 //! The part of a step's context that is made from secrets, and what is masked in its output.
 
-use gossamer_drivers::Task;
 use gossamer_drivers::manifest::Credential;
+use gossamer_drivers::{Secret, Task};
 use time::UtcDateTime;
 
 use super::{Extras, Run, StepError};
@@ -47,10 +47,14 @@ impl Run<'_> {
         let variables: Vec<_> = task.iter().flat_map(|task| task.credentials.values().cloned()).collect();
         let mask = mask.clone();
         let extend = move || {
-            let mask = mask.with(&given);
-            // A template can change a secret, as `upper` does. Then the whole variable stands for it.
-            let changed = variables.iter().filter(|value| mask.apply(value.expose()) == value.expose());
-            mask.with(changed)
+            // A template can change a secret, even beside one that it leaves as it is. So the whole variable stands for it.
+            let mask = mask.with(given.iter().chain(&variables));
+            // A step may print only a part of the variable, so the most usual changes count on their own.
+            let cases =
+                given.iter().flat_map(|value| [value.expose().to_uppercase(), value.expose().to_lowercase()]);
+            let used =
+                cases.filter(|form| variables.iter().any(|value| value.expose().contains(form.as_str())));
+            mask.with(&used.map(Secret::new).collect::<Vec<_>>())
         };
         // A key file has thousands of forms. If the runtime is shutting down, this thread may as well do the work.
         tokio::task::spawn_blocking(extend.clone()).await.unwrap_or_else(|_| extend())

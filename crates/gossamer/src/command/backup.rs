@@ -21,12 +21,24 @@ pub(super) async fn back_up(options: Backup, output: Output) -> anyhow::Result<(
     let Some(config) = config.filter(|_| !only_list) else { return list(&directory, output) };
     let config = ConfigFile::read(&config)?.config;
     let report = with_progress(move |progress| {
-        let report = config.back_up(&directory, keep, &progress)?;
         // It has the root key, so jobs on this machine must not see it.
         let mut paths = gossamer_node::PrivatePaths::default();
         paths.hidden.insert(directory.clone());
-        paths.record(&directory);
-        Ok(report)
+        let is_new = !directory.exists();
+        // A directory with other files is refused, and must not be hidden for good because of a typing mistake.
+        let is_empty = directory
+            .read_dir()
+            .is_ok_and(|entries| entries.flatten().all(|entry| entry.file_name() == "lost+found"));
+        if is_new || is_empty || snapshots(&directory).is_ok_and(|all| !all.is_empty()) {
+            paths.record_directory(&directory);
+        }
+        let report = config.back_up(&directory, keep, &progress);
+        if report.is_ok() {
+            paths.record(&directory);
+        } else if is_new {
+            drop(std::fs::remove_dir(&directory)); // it stays if anything was written
+        }
+        Ok(report?)
     });
     let report = report.await.context("the backup did not finish")?;
     if output == Output::Json {
@@ -52,14 +64,18 @@ pub(super) async fn back_up(options: Backup, output: Output) -> anyhow::Result<(
 
 pub(super) async fn restore(options: Restore, output: Output) -> anyhow::Result<()> {
     let Restore { directory, config: path, snapshot, reuse_store, identity_only } = options;
-    let config = ConfigFile::read(&path)?.config;
+    let file = ConfigFile::read(&path)?;
+    let private = file.private_paths();
+    let config = file.config;
     let scope = match (identity_only, reuse_store) {
         (true, _) => Scope::Identity,
         (false, true) => Scope::ReusingStore,
         (false, false) => Scope::All,
     };
     let report = with_progress(move |progress| {
-        Ok(config.restore(Snapshot::open(&directory, snapshot)?, scope, progress)?)
+        let report = config.restore(Snapshot::open(&directory, snapshot)?, scope, progress);
+        private.record(&config.data);
+        Ok(report?)
     });
     let report = report.await.context("the restore did not finish")?;
     let damaged = report.registry.as_ref().map_or(&[][..], |registry| &registry.damaged);

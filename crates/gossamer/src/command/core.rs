@@ -24,11 +24,11 @@ pub(super) async fn run(options: Core, output: Output) -> anyhow::Result<()> {
     file.config.grace_ms = deadline::enforce(file.config.grace())?.as_millis().try_into()?;
     let recorded = record_paths(&file);
     let setup = file.prepare(token.as_deref()).context("cannot start the core")?;
+    recorded.await;
     let server = tokio::select! {
         started = setup.start(token.as_deref(), own) => started.context("cannot start the core")?,
         () = stopped.as_mut() => return Ok(()),
     };
-    recorded.await;
     let addresses = server.addresses();
     match output {
         Output::Text => println!("core ready on {scheme}://{}", addresses.http),
@@ -51,11 +51,11 @@ pub(super) async fn run(options: Core, output: Output) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Tells the other nodes of this machine what to keep from jobs. Await it when the data directory exists.
+/// Tells the other nodes of this machine what to keep from jobs. Awaiting it creates the data directory.
 fn record_paths(file: &ConfigFile) -> impl Future<Output = ()> + use<> {
     let paths = file.private_paths();
     let data = file.config.data.clone();
-    async move { drop(tokio::task::spawn_blocking(move || paths.record(&data)).await) }
+    async move { drop(tokio::task::spawn_blocking(move || paths.record_directory(&data)).await) }
 }
 
 /// Records the files that a changed configuration names. They have a record of their own, because the core goes on

@@ -7,15 +7,15 @@ use anyhow::Context as _;
 use gossamer_access::accounts::{Account, AccountsFile};
 use gossamer_disk::Readers;
 use gossamer_identity::{Grant, GrantPattern, write_self_signed};
-use gossamer_node::Address;
-use gossamer_server::Config;
+use gossamer_node::{Address, PrivatePaths};
+use gossamer_server::{Config, ConfigFile};
 use serde_json::json;
 
 use super::user;
 use crate::bundled::{self, Bundled};
 use crate::cli::{Init, Output};
 use crate::exit::{Class, Failure};
-use crate::{dev, print};
+use crate::{dev, logging, print};
 
 /// What is written besides a manifest for each plugin.
 const NAMES: [&str; 7] = ["core.toml", "agent.toml", "agent.token", "accounts", "tls.pem", "tls.key", "data"];
@@ -39,6 +39,9 @@ pub(super) async fn run(options: Init, output: Output) -> anyhow::Result<()> {
     // Nothing is written before all that was typed has been accepted.
     let written = write(&whole, (&config, &core), account, (&hosts, &plugins)).await;
     written.with_context(|| format!("cannot write into {}", whole.display()))?;
+    logging::start("warn");
+    let recorded = whole.clone();
+    tokio::task::spawn_blocking(move || record_paths(&recorded)).await??;
     let url = urls.into_iter().next().unwrap_or_else(|| format!("http://127.0.0.1:{port}"));
     let [core, agent, ca] = ["core.toml", "agent.toml", "tls.pem"].map(|name| directory.join(name));
     let (agent, ca) = ((!plugins.is_empty()).then_some(agent), (!hosts.is_empty()).then_some(ca));
@@ -53,6 +56,17 @@ pub(super) async fn run(options: Init, output: Output) -> anyhow::Result<()> {
     });
     let ca = ca.map(|ca| format!(" --ca {}", ca.display())).unwrap_or_default();
     println!("\nThen:\n\n  {gossamer} login {url} --user {user}{ca}\n  {gossamer} mesh plugins");
+    Ok(())
+}
+
+/// The agent may start its processes before the core has recorded anything, and a job may run before the agent has.
+fn record_paths(directory: &Path) -> anyhow::Result<()> {
+    let core = ConfigFile::read(&directory.join("core.toml"))?;
+    core.private_paths().record_directory(&core.config.data);
+    let token = directory.join("agent.token");
+    let mut of_agent = PrivatePaths::default();
+    of_agent.hidden.insert(token.clone());
+    of_agent.record(&token);
     Ok(())
 }
 
@@ -135,6 +149,10 @@ fn agent(plugins: &[&Bundled], is_dedicated: bool) -> String {
     let head = "# An agent. config/agent.toml of Gossamer has every key.\ndata = \"data/agent\"\njoin_file = \"agent.token\"\n";
     let confine =
         "# Keeps each process from the data, keys and configuration of the others.\nconfine = true\n";
-    let hide = if is_dedicated { "# Jobs see nothing of this directory.\nhide = [\".\"]\n" } else { "" };
+    let hide = if is_dedicated {
+        "# Jobs see nothing of this directory, and a process only what its manifest names.\nhide = [\".\"]\n"
+    } else {
+        ""
+    };
     plugins.iter().map(process).fold([head, confine, hide].concat(), |text, process| text + &process)
 }

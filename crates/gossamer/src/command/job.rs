@@ -14,6 +14,7 @@ use anyhow::Context as _;
 use gossamer_agent::discovery::{self, Discovery, Found};
 use gossamer_jobs::plugin::{Installed, Kind, Plugins};
 use gossamer_jobs::workspace::JOB_FILE;
+use tracing::warn;
 
 use super::plugin::Place;
 use crate::api::Api;
@@ -38,7 +39,8 @@ pub(crate) fn serve(options: gossamer_sdk::Options) -> ExitCode {
     match super::driver::executor() {
         Ok(executor) => gossamer_plugin_jobs::main_with(
             options,
-            gossamer_plugin_jobs::Program::new(executor, plugins_from),
+            gossamer_plugin_jobs::Program::new(executor, plugins_from)
+                .guarding(locations::all, trusted_plugins),
         ),
         Err(error) => {
             eprintln!("jobs: {error:#}");
@@ -54,7 +56,22 @@ fn plugins() -> anyhow::Result<Plugins> {
 
 /// The same, with those in a project's directory first.
 fn plugins_from(project: &Path) -> Plugins {
-    let places = places(project);
+    trusted_plugins(project, &|_| true)
+}
+
+/// The same, without the places of this machine that are not trusted.
+fn trusted_plugins(project: &Path, is_trusted: &dyn Fn(&Path) -> bool) -> Plugins {
+    let mut places = places(project, is_trusted);
+    places.retain(|place| {
+        let is_used = place == project || is_trusted(place);
+        if !is_used && has_plugins(place) {
+            warn!(
+                directory = %place.display(),
+                "Secrets are bound and steps can write here, so its plugins are not used; name it in GOSSAMER_PLUGINS"
+            );
+        }
+        is_used
+    });
     let Discovery { found, passed_over: _ } = discovery::discover(&places);
     let installed = |Found { kind, name, version: _, path }: Found| {
         let kind = match kind {
@@ -67,17 +84,27 @@ fn plugins_from(project: &Path) -> Plugins {
     Plugins::find(&places, found.into_iter().filter_map(installed))
 }
 
-fn places(project: &Path) -> Vec<PathBuf> {
+/// Goes by names alone, since a step may have written the files.
+fn has_plugins(place: &Path) -> bool {
+    let mut entries = place.read_dir().into_iter().flatten().flatten();
+    entries.any(|entry| {
+        entry.file_name().to_string_lossy().starts_with("optimus-") || entry.path().join("current").is_dir()
+    })
+}
+
+fn places(project: &Path, is_trusted: &dyn Fn(&Path) -> bool) -> Vec<PathBuf> {
     let here = std::env::current_dir().unwrap_or_else(|_| project.to_owned());
     let home = std::env::var_os("HOME").map(PathBuf::from);
     let usual = discovery::places(&here, std::env::current_exe().ok().as_deref(), home.as_deref());
     // Where `plugin install` would install, which comes before all but the working directory, and where it has.
-    let chosen = Place::open(cli::Place {
-        config: None,
-        location: std::env::var_os("GOSSAMER_PLUGINS").map(PathBuf::from),
-    })
-    .ok();
-    let chosen = chosen.map(|place| here.join(place.location)).filter(|location| !usual.contains(location));
+    let location = std::env::var_os("GOSSAMER_PLUGINS").map(PathBuf::from);
+    // The configuration in the working directory can name any place.
+    let chosen = if is_trusted(&here) {
+        Place::open(cli::Place { config: None, location }).ok().map(|place| place.location)
+    } else {
+        location
+    };
+    let chosen = chosen.map(|location| here.join(location)).filter(|location| !usual.contains(location));
     let mut seen = BTreeSet::new();
     let all = [project.to_owned(), here.clone()]
         .into_iter()

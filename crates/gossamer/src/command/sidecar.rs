@@ -3,6 +3,7 @@
 use std::process::ExitCode;
 
 use futures::FutureExt as _;
+use gossamer_agent::Program;
 use gossamer_agent::boxed::run_sidecar;
 use gossamer_agent::sidecar::{Address, EXIT_NO_RESTART, Sidecar as Plugin, SidecarError, Tools};
 use gossamer_agent::supervision::EndKind;
@@ -29,7 +30,13 @@ pub(super) async fn run(options: Sidecar) -> anyhow::Result<ExitCode> {
     let owner = manifest.clone();
     // An agent, which passes `--once`, records these itself.
     if !once {
-        tokio::task::spawn_blocking(move || private.record(&owner)).await?;
+        let record = move || {
+            // What is wrong with the manifest is reported below.
+            let program = Program::read(&owner).ok();
+            private.protected.extend(program.iter().flat_map(Program::mesh_files).cloned());
+            private.record(&owner);
+        };
+        tokio::task::spawn_blocking(record).await?;
     }
     let options = Options::from_environment()?.with(join_file, data);
     let _health = gossamer_node::Health::hold(options.health).await?;

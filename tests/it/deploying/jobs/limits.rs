@@ -189,10 +189,11 @@ fn a_secret_is_only_for_its_projects_and_no_log_shows_it() {
         );
     };
     drivers("['dem*']");
-    let script = r#"cat $JOB_DIR/in/.secret; printf %s "$DB" | base64; echo "$DB" >&2; printf clemen; sleep 0.2; echo tine $LOUD
+    let script = r#"cat $JOB_DIR/in/.secret; printf %s "$DB" | base64; echo "$DB" >&2; printf clemen; sleep 0.2; echo tine $LOUD; echo "$BOTH ${BOTH##*:}"
         curl -sS -d "{\"scheduled_at\": \"$SCHEDULED_AT\", \"instance_type\": 1}" $OPTIMUS_HOSTNAME/api/v1/project/demo/job/load/instance | grep -c 'DB":\|LOUD":'
         echo printed; sleep 600"#;
-    let config = json!({ "SCRIPT": script, "DB": "{{ .secret.db }}", "LOUD": "{{ upper .secret.common }}" });
+    let config = json!({ "SCRIPT": script, "DB": "{{ .secret.db }}", "LOUD": "{{ upper .secret.common }}",
+        "BOTH": "{{ .secret.common }}:{{ upper .secret.db }}" });
     let schedule = json!({ "start_date": "2021-05-25", "interval": "@yearly" });
     mesh.project(&[(
         "load",
@@ -210,7 +211,7 @@ fn a_secret_is_only_for_its_projects_and_no_log_shows_it() {
         live.contains("DB='***'") && live.contains("*** ***\n") && live.ends_with("\n0\nprinted"),
         "{live}"
     );
-    for part in ["tangerine", "4711", "clemen", "CLEMEN", "aXQncyB0"] {
+    for part in ["tangerine", "4711", "clemen", "CLEMEN", "TANGERINE", "aXQncyB0"] {
         assert!(!live.contains(part) && !jobs.logged().contains(part), "{part}: {live}");
     }
     let doctor = "GOSSAMER_TOKEN=$(cat admin.token) gossamer doctor --output json | jq -c .warnings";
