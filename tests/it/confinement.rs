@@ -137,9 +137,7 @@ impl Mesh {
 /// Deploys a project whose only job runs `script` once, with more in its `manifest`. Returns its output, and why it failed.
 fn run_job(site: &Site, project: &str, script: &str, mut manifest: Value) -> String {
     site.write(format!("scratch/{project}.sh"), format!("{EXPECT}{script}\necho ended"));
-    if manifest.get("driver").is_none() {
-        manifest["command"] = json!(["sh", site.path(format!("scratch/{project}.sh"))]);
-    }
+    manifest["command"] = json!(["sh", site.path(format!("scratch/{project}.sh"))]);
     let path = format!("{}:/usr/bin:/bin", site.path("bin").display());
     manifest["environment"] = json!({ "TOP": site.path("bin").parent(), "PATH": path });
     let plugin = json!({ "name": "shell", "plugintype": "task", "manifest": manifest });
