@@ -345,12 +345,13 @@ fn may_pass(refused: &Refused) -> bool {
     }
 }
 
-/// Returns the versions that the configuration and the plans prefer, and those that plans name.
+/// Returns the versions that the configuration and the plans prefer, and all that they name.
 fn wishes(pins: &BTreeMap<PluginName, Version>, plans: &PlanTable) -> Wishes {
     let named = plans
         .iter()
         .flat_map(|(plugin, plan)| plan.versions().map(|version| (plugin.clone(), version.clone())));
-    Wishes { pins: plans::pins(pins, plans), named: named.collect() }
+    let pins = plans::pins(pins, plans);
+    Wishes { named: named.chain(pins.clone()).collect(), pins }
 }
 
 /// Returns what nodes that are not leaving announce, according to gossip.
