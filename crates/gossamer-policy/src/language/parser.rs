@@ -325,8 +325,10 @@ impl Parser<'_> {
         // After `if`, a brace may also start a statement: `{1, 2} == x`, or `{a} or b`.
         let statement = self.attempt(|parser| {
             let statement = parser.statement()?;
-            let is_set = matches!(statement.kind, Kind::Term(Term::Set(_) | Term::Constant(_)));
-            if has_if && !is_set {
+            // A collection alone always holds, so it is a body, or a body with a mistake such as `:` for `==`.
+            let is_collection =
+                matches!(statement.kind, Kind::Term(Term::Set(_) | Term::Object(_) | Term::Constant(_)));
+            if has_if && !is_collection {
                 Ok(statement)
             } else {
                 Err(Error { left: usize::MAX, ..parser.at.expected("a body") })

@@ -121,7 +121,10 @@ impl<'a> Layout<'a> {
         }
         let is_statement = rule.ending == Ending::Head || [INPUT, DATA].contains(&rule.name);
         if let Some(indent) = rule.start.indent() {
-            return is_statement && before.start.indent().is_some_and(|outer| indent > outer);
+            // `role = "admin"` is a rule, too. It is a condition if it continues a body without braces.
+            let continues_body = before.ending == Ending::Statement && !rule.has_body;
+            return (is_statement || continues_body)
+                && before.start.indent().is_some_and(|outer| indent > outer);
         }
         if before.ending == Ending::Statement && !rule.has_body {
             return true;
