@@ -104,7 +104,7 @@ pub(crate) fn secrets(text: &str) -> impl Iterator<Item = &str> {
     actions.flat_map(|action| action.split(".secret").skip(1)).filter_map(|rest| {
         match rest.strip_prefix('.') {
             Some(name) => name.split(|letter: char| !letter.is_alphanumeric() && letter != '_').next(),
-            None => rest.trim_start().strip_prefix('"')?.split('"').next(),
+            None => rest.trim_start().strip_prefix(['"', '`'])?.split(['"', '`']).next(),
         }
     })
 }

@@ -38,6 +38,7 @@ fn encodings(text: &str) -> Vec<String> {
     let hex: String = text.bytes().map(|byte| format!("{byte:02x}")).collect();
     let mut forms = vec![text.to_owned(), hex.to_uppercase(), hex];
     forms.extend(shell(text));
+    forms.extend(literals(text));
     forms.extend(json(text));
     forms.extend(UNESCAPED.into_iter().flat_map(|unescaped| url(text, unescaped)));
     forms.extend((0..3).flat_map(|offset| base64(text, offset)));
@@ -56,6 +57,17 @@ fn shell(text: &str) -> [String; 4] {
         escaped("\"$\\`"),
         escaped(" !\"$&'()*,;<>?[\\]^`{|}"),
     ]
+}
+
+/// As bash writes `$'…'` in the C locale, as Python writes a text and bytes, and as text in HTML.
+fn literals(text: &str) -> [String; 4] {
+    let quoted = text.replace('\\', r"\\").replace('\'', r"\'").replace('\t', r"\t");
+    let bytewise = |escape: fn(u8) -> String| {
+        let encode = |byte: u8| if byte.is_ascii() { char::from(byte).to_string() } else { escape(byte) };
+        quoted.bytes().map(encode).collect::<String>()
+    };
+    let html = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;");
+    [bytewise(|byte| format!("\\{byte:03o}")), bytewise(|byte| format!("\\x{byte:02x}")), html, quoted]
 }
 
 /// With the least escapes, and with those that Go, Python and PHP add.

@@ -116,3 +116,19 @@ fn a_whole_line_is_shown_at_once() {
     assert_eq!(stream.push(b"a tan"), b"a ");
     assert_eq!(stream.finish(), b"tan");
 }
+
+#[test]
+fn secrets_in_the_literals_of_bash_python_and_html_are_masked() {
+    let mask = mask(&["Grüße-2026", r#"ab"cd\ef<1"#]);
+    for printed in
+        [r"Gr\303\274\303\237e-2026", r"Gr\xc3\xbc\xc3\x9fe-2026", r#"ab"cd\\ef<1"#, r"ab&quot;cd\ef&lt;1"]
+    {
+        assert_eq!(mask.apply(&format!("'{printed}'")), "'***'");
+    }
+}
+
+#[test]
+fn a_template_names_a_secret_in_either_kind_of_quotes() {
+    let text = "{{ index .secret \"A\" }} {{ index .secret `B` }} {{ .secret.C }}";
+    assert_eq!(crate::template::secrets(text).collect::<Vec<_>>(), ["A", "B", "C"]);
+}
