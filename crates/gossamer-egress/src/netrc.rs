@@ -196,6 +196,7 @@ fn resembles_binding(word: &str) -> bool {
     let extra = word.chars().filter(is_extra).count();
     (extra <= SLIPS_MAX && lacking.len() <= SLIPS_MAX)
         || word.starts_with("repo")
+        || word.starts_with("project")
         || word.contains("artifacts/")
         || word.contains("/*")
         || word.ends_with("**")

@@ -53,6 +53,7 @@ fn a_binding_that_is_not_understood_withholds_its_login_alone() {
         "Repositories a",
         "repository a",
         "repos a",
+        "projects a",
         "repositories=a",
         "repositories: a",
         "bind artifacts/yum/a",
