@@ -169,6 +169,7 @@ const IMPURE: &[&str] = &["tokio", "Instant::now", "SystemTime::now", "now_utc",
 
 /// The files that may rename, and what: things that are not written in one piece.
 const RENAMERS: &[(&str, &str)] = &[
+    ("gossamer-node/src/private_paths.rs", "moves aside a directory that another user has made"),
     ("gossamer-agent/src/control.rs", "a socket"),
     ("gossamer-install/src/store.rs", "downloads, directories and links"),
     ("gossamer-registry/src/blobs", "uploads and blobs"),
