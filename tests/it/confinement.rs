@@ -297,7 +297,7 @@ fn a_process_that_starts_before_the_core_has_only_what_its_manifest_names_in_the
     let _agent = site.start(HOST, "agent.log", "exec gossamer agent --config depot/agent.toml");
     for name in ["inside", "outside"] {
         site.until(HOST, &format!("grep ended scratch/{name}"));
-        assert_eq!(site.read(&format!("scratch/{name}")).trim(), "ended");
+        assert_eq!(site.read(format!("scratch/{name}")).trim(), "ended");
     }
 }
 
