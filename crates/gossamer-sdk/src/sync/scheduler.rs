@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use futures::stream::{self, StreamExt as _};
 use time::OffsetDateTime;
-use tokio::sync::{Notify, watch};
+use tokio::sync::{Notify, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 use tracing::{Instrument as _, info, info_span, warn};
 
@@ -132,16 +132,20 @@ impl<S: Synchroniser> Scheduler<S> {
             }
             all.insert(repository.to_string(), running.clone());
         }
+        let changing = ApiError::Busy(format!("the owner of {repository} is changing"));
+        let (begun, has_begun) = oneshot::channel();
         let (this, repository) = (Arc::clone(self), repository.clone());
         let span = info_span!("sync", %repository);
         let work = async move {
-            this.run(&repository, plan, running).await;
+            this.run(&repository, plan, running, begun).await;
             this.all().remove(repository.as_str());
             drop(ending);
             this.changed.notify_one();
         };
         self.context.spawn(work.instrument(span).boxed());
-        Ok(())
+        // Until the registry has the start, the next owner would not continue this sync, and would report the result of
+        // the one before it.
+        has_begun.await.map_err(|_| changing)
     }
 
     /// Waits for the end of the running sync, and fails unless it has succeeded.
@@ -229,11 +233,17 @@ impl<S: Synchroniser> Scheduler<S> {
         }
     }
 
-    async fn run(&self, repository: &Of<S>, plan: S::Plan, Running { started, progress, stop, .. }: Running) {
+    /// `begun` is dropped if the repository changes hands before the start, or the failure to start, is recorded.
+    async fn run(&self, repository: &Of<S>, plan: S::Plan, running: Running, begun: oneshot::Sender<()>) {
+        let Running { started, progress, stop, .. } = running;
         let attempt = async {
             let name = repository.to_string();
             self.context.database.write(move |c| table::started(c, &name, started)).await?;
-            self.share(repository).await?;
+            let shared = self.share(repository).await;
+            if self.context.inbox.owns(repository.content()).await? {
+                begun.send(()).ok();
+            }
+            shared?;
             // What a former owner publishes is refused.
             self.context
                 .inbox
