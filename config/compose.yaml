@@ -1,4 +1,4 @@
-# A private core with the bundled plugins. From the root of the repository:
+# A private core with the plugins static, yum and pypi. From the root of the repository:
 #   docker compose --file config/compose.yaml up --build --wait
 #   docker compose --file config/compose.yaml exec core cat data/admin.token
 # More instances: `up --scale static=5`. docs/deploying.md explains it.
