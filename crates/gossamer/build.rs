@@ -8,8 +8,10 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 
 /// The SDK, the library for drivers, and what they need.
-const LIBRARIES: [&str; 11] =
-    ["cluster", "disk", "drivers", "events", "failure", "goplugin", "identity", "node", "oci", "sdk", "wire"];
+const LIBRARIES: [&str; 12] = [
+    "cluster", "disk", "drivers", "events", "failure", "goplugin", "identity", "node", "oci", "sdk", "tls",
+    "wire",
+];
 
 fn main() -> io::Result<()> {
     let output = PathBuf::from(env::var_os("OUT_DIR").unwrap_or_default()).join("libraries.tar.gz");

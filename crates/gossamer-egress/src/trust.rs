@@ -2,14 +2,15 @@
 
 use std::sync::{Arc, OnceLock};
 
+use gossamer_tls::{ServerChain, ServerCheck, server_verifier};
 use reqwest::ClientBuilder;
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::danger::ServerCertVerifier;
 use rustls::client::{WebPkiServerVerifier, verify_server_name};
 use rustls::crypto::aws_lc_rs::default_provider;
+use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
-use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
+use rustls::{CertificateError, ClientConfig, Error, RootCertStore};
 
 /// What [`Trust::in_this_process`] has set.
 static OF_PROCESS: OnceLock<Trust> = OnceLock::new();
@@ -27,8 +28,9 @@ pub enum InvalidTrust {
     Malformed(#[source] Box<dyn std::error::Error + Send + Sync>),
 }
 
+/// Accepts a server by the given certificates, or else by the system's.
 #[derive(Debug)]
-struct Verifier {
+struct GivenRoots {
     given: Vec<CertificateDer<'static>>,
     chains: Arc<WebPkiServerVerifier>,
     system: Option<rustls_platform_verifier::Verifier>,
@@ -85,14 +87,15 @@ impl Trust {
         if given.is_empty() {
             return Err(InvalidTrust::Empty);
         }
-        let (provider, mut roots) = (Arc::new(default_provider()), RootCertStore::empty());
+        let provider = Arc::new(default_provider());
+        let mut roots = RootCertStore::empty();
         // Bundles of a system often have an ancient certificate or two.
         roots.add_parsable_certificates(given.iter().cloned());
         let chains = WebPkiServerVerifier::builder_with_provider(roots.into(), Arc::clone(&provider));
         let system = has_system.then(|| rustls_platform_verifier::Verifier::new(Arc::clone(&provider)).ok());
-        let verifier =
-            Verifier { given, chains: chains.build().map_err(malformed)?, system: system.flatten() };
-        Self::by(Arc::new(verifier))
+        let check =
+            GivenRoots { given, chains: chains.build().map_err(malformed)?, system: system.flatten() };
+        Self::by(server_verifier(check, &provider))
     }
 
     fn by(verifier: Arc<dyn ServerCertVerifier>) -> Result<Self, InvalidTrust> {
@@ -107,52 +110,20 @@ fn malformed(error: impl std::error::Error + Send + Sync + 'static) -> InvalidTr
     InvalidTrust::Malformed(Box::new(error))
 }
 
-// === impl Verifier ===
+// === impl GivenRoots ===
 
-impl ServerCertVerifier for Verifier {
-    fn verify_server_cert(
-        &self,
-        certificate: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        name: &ServerName<'_>,
-        ocsp: &[u8],
-        now: UnixTime,
-    ) -> Result<ServerCertVerified, Error> {
-        match (self.chains.verify_server_cert(certificate, intermediates, name, ocsp, now), &self.system) {
+impl ServerCheck for GivenRoots {
+    fn check_server(&self, chain: &ServerChain<'_>) -> Result<(), Error> {
+        match (chain.verify_with(self.chains.as_ref()), &self.system) {
             // `openssl req -x509` marks a self-signed certificate as an authority, which rustls refuses for a server,
             // after it has checked the dates.
             (Err(Error::InvalidCertificate(CertificateError::Other(_))), _)
-                if self.given.iter().any(|given| given == certificate) =>
+                if self.given.iter().any(|given| given == chain.leaf) =>
             {
-                verify_server_name(&ParsedCertificate::try_from(certificate)?, name)?;
-                Ok(ServerCertVerified::assertion())
+                verify_server_name(&ParsedCertificate::try_from(chain.leaf)?, chain.name)
             }
-            (Err(error), Some(system)) => {
-                system.verify_server_cert(certificate, intermediates, name, ocsp, now).map_err(|_| error)
-            }
+            (Err(error), Some(system)) => chain.verify_with(system).map_err(|_| error),
             (verified, _) => verified,
         }
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.chains.verify_tls12_signature(message, certificate, signature)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.chains.verify_tls13_signature(message, certificate, signature)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.chains.supported_verify_schemes()
     }
 }

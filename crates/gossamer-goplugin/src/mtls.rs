@@ -7,18 +7,14 @@
 use std::fmt;
 use std::sync::Arc;
 
+use gossamer_tls::{ClientCheck, ServerChain, ServerCheck, client_verifier, server_verifier};
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, KeyPair, KeyUsagePurpose,
 };
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::{CryptoProvider, aws_lc_rs, verify_tls12_signature, verify_tls13_signature};
-use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use rustls::{
-    CertificateError, ClientConfig, DigitallySignedStruct, DistinguishedName, OtherError, ServerConfig,
-    SignatureScheme,
-};
+use rustls::crypto::aws_lc_rs;
+use rustls::{CertificateError, ClientConfig, OtherError, ServerConfig};
 use rustls_pki_types::pem::PemObject;
-use rustls_pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer, ServerName, UnixTime};
+use rustls_pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer, UnixTime};
 use time::{Duration, OffsetDateTime};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
@@ -122,7 +118,7 @@ impl Credentials {
     /// [`CredentialsError::Use`].
     pub fn trusting(&self, peer: CertificateDer<'static>) -> Result<Tls, CredentialsError> {
         let provider = Arc::new(aws_lc_rs::default_provider());
-        let pinned = Arc::new(Pinned { peer, provider: Arc::clone(&provider) });
+        let pinned = Pinned { peer };
         let chain = || vec![self.certificate.clone()];
         let key = || PrivateKeyDer::Pkcs8(self.key.clone_key());
 
@@ -130,15 +126,15 @@ impl Credentials {
             .with_safe_default_protocol_versions()
             .map_err(CredentialsError::Use)?
             .dangerous()
-            .with_custom_certificate_verifier(Arc::clone(&pinned) as Arc<dyn ServerCertVerifier>)
+            .with_custom_certificate_verifier(server_verifier(pinned.clone(), &provider))
             .with_client_auth_cert(chain(), key())
             .map_err(CredentialsError::Use)?;
         client.alpn_protocols = vec![ALPN.to_vec()];
 
-        let mut server = ServerConfig::builder_with_provider(provider)
+        let mut server = ServerConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()
             .map_err(CredentialsError::Use)?
-            .with_client_cert_verifier(pinned)
+            .with_client_cert_verifier(client_verifier(pinned, &provider))
             .with_single_cert(chain(), key())
             .map_err(CredentialsError::Use)?;
         server.alpn_protocols = vec![ALPN.to_vec()];
@@ -165,10 +161,9 @@ impl fmt::Debug for Tls {
 // === impl Pinned ===
 
 /// Accepts a single certificate.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Pinned {
     peer: CertificateDer<'static>,
-    provider: Arc<CryptoProvider>,
 }
 
 impl Pinned {
@@ -179,34 +174,6 @@ impl Pinned {
         let other = OtherError(Arc::new(CertificateMismatch));
         Err(rustls::Error::InvalidCertificate(CertificateError::Other(other)))
     }
-
-    fn signed12(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls12_signature(
-            message,
-            certificate,
-            signature,
-            &self.provider.signature_verification_algorithms,
-        )
-    }
-
-    fn signed13(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls13_signature(
-            message,
-            certificate,
-            signature,
-            &self.provider.signature_verification_algorithms,
-        )
-    }
 }
 
 /// Another program answered at the plugin's address.
@@ -214,74 +181,19 @@ impl Pinned {
 #[error("the peer's certificate is not the one that was exchanged")]
 struct CertificateMismatch;
 
-impl ServerCertVerifier for Pinned {
-    fn verify_server_cert(
-        &self,
-        presented: &CertificateDer<'_>,
-        _intermediates: &[CertificateDer<'_>],
-        _name: &ServerName<'_>,
-        _ocsp: &[u8],
-        _now: UnixTime,
-    ) -> Result<ServerCertVerified, rustls::Error> {
-        self.expect(presented).map(|()| ServerCertVerified::assertion())
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        self.signed12(message, certificate, signature)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        self.signed13(message, certificate, signature)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.provider.signature_verification_algorithms.supported_schemes()
+impl ServerCheck for Pinned {
+    fn check_server(&self, chain: &ServerChain<'_>) -> Result<(), rustls::Error> {
+        self.expect(chain.leaf)
     }
 }
 
-impl ClientCertVerifier for Pinned {
-    fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        &[]
-    }
-
-    fn verify_client_cert(
+impl ClientCheck for Pinned {
+    fn check_client(
         &self,
-        presented: &CertificateDer<'_>,
+        leaf: &CertificateDer<'_>,
         _intermediates: &[CertificateDer<'_>],
         _now: UnixTime,
-    ) -> Result<ClientCertVerified, rustls::Error> {
-        self.expect(presented).map(|()| ClientCertVerified::assertion())
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        self.signed12(message, certificate, signature)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        self.signed13(message, certificate, signature)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.provider.signature_verification_algorithms.supported_schemes()
+    ) -> Result<(), rustls::Error> {
+        self.expect(leaf)
     }
 }

@@ -5,7 +5,7 @@ mod verify;
 
 use std::sync::{Arc, LazyLock};
 
-use rustls::client::danger::ServerCertVerifier;
+use gossamer_tls::{ServerCheck, client_verifier, server_verifier};
 use rustls::client::{ResolvesClientCert, Resumption};
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::{IpAddr, Ipv4Addr, ServerName};
@@ -70,7 +70,7 @@ pub(crate) fn server_config(
     let mut config = bases
         .server
         .clone()
-        .with_client_cert_verifier(Arc::new(verifier))
+        .with_client_cert_verifier(client_verifier(verifier, provider()))
         .with_cert_resolver(Arc::new(Resolver(state.clone())));
     config.alpn_protocols = alpns.iter().map(|alpn| alpn.to_vec()).collect();
     // A resumed session would skip the certificates, and with them expiry and renewal.
@@ -85,16 +85,15 @@ pub(crate) fn client_config(
     alpns: &[&[u8]],
 ) -> Arc<ClientConfig> {
     let verifier = MeshVerifier::new(state.clone(), ClientAuth::Required);
-    let config =
-        verified_by(bases, Arc::new(verifier)).with_client_cert_resolver(Arc::new(Resolver(state.clone())));
+    let config = verified_by(bases, verifier).with_client_cert_resolver(Arc::new(Resolver(state.clone())));
     Arc::new(finish(config, alpns))
 }
 
 fn verified_by(
     bases: &Bases,
-    verifier: Arc<dyn ServerCertVerifier>,
+    check: impl ServerCheck,
 ) -> ConfigBuilder<ClientConfig, rustls::client::WantsClientCert> {
-    bases.client.clone().dangerous().with_custom_certificate_verifier(verifier)
+    bases.client.clone().dangerous().with_custom_certificate_verifier(server_verifier(check, provider()))
 }
 
 fn finish(mut config: ClientConfig, alpns: &[&[u8]]) -> ClientConfig {

@@ -3,10 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use gossamer_tls::{ServerChain, ServerCheck};
 use gossamer_wire::{NodeId, Role};
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, SignatureScheme};
+use rustls::{CertificateError, ClientConfig, Error};
 
 use super::verify::{self, Trust, Unwelcome};
 use super::{Bases, TlsError, finish, verified_by};
@@ -32,24 +31,17 @@ pub fn pinned_client_config_except(
     alpns: &[&[u8]],
     shunned: BTreeSet<NodeId>,
 ) -> Result<Arc<ClientConfig>, TlsError> {
-    let verifier = Arc::new(PinnedVerifier { pin, shunned });
-    let config = verified_by(&Bases::new()?, verifier).with_no_client_auth();
+    let config = verified_by(&Bases::new()?, PinnedVerifier { pin, shunned }).with_no_client_auth();
     Ok(Arc::new(finish(config, alpns)))
 }
 
 // === impl PinnedVerifier ===
 
-impl ServerCertVerifier for PinnedVerifier {
+impl ServerCheck for PinnedVerifier {
     /// A root is trusted for its pin alone. Forging one with the same public key is useless, because the leaf must be
     /// signed by that key.
-    fn verify_server_cert(
-        &self,
-        leaf: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        _name: &ServerName<'_>,
-        _ocsp: &[u8],
-        now: UnixTime,
-    ) -> Result<ServerCertVerified, Error> {
+    fn check_server(&self, chain: &ServerChain<'_>) -> Result<(), Error> {
+        let ServerChain { leaf, intermediates, now, .. } = *chain;
         let root = intermediates
             .iter()
             .find(|certificate| Pin::of(certificate) == Ok(self.pin))
@@ -60,30 +52,8 @@ impl ServerCertVerifier for PinnedVerifier {
         let (id, issuers) = verify::named(&certificate, intermediates)?;
         verify::barred(&id, &issuers, |node| self.shunned.contains(&node))?;
         match id.role {
-            Role::Core => Ok(ServerCertVerified::assertion()),
+            Role::Core => Ok(()),
             Role::Plugin(_) | Role::Agent => Err(Unwelcome::NotACore { id }.into()),
         }
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        leaf: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        verify::signature_tls12(message, leaf, signed)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        leaf: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        verify::signature_tls13(message, leaf, signed)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        verify::signature_schemes()
     }
 }

@@ -3,17 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use gossamer_tls::{ClientCheck, ServerChain, ServerCheck};
 use gossamer_wire::{NodeId, Role};
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::verify_server_cert_signed_by_trust_anchor;
-use rustls::crypto::{verify_tls12_signature, verify_tls13_signature};
-use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
+use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
-use rustls::{
-    CertificateError, DigitallySignedStruct, DistinguishedName, Error, OtherError, RootCertStore,
-    SignatureScheme,
-};
+use rustls::{CertificateError, Error, OtherError, RootCertStore};
 use time::OffsetDateTime;
 
 use super::{ClientAuth, TlsError, provider};
@@ -95,89 +91,31 @@ impl MeshVerifier {
     }
 }
 
-impl ServerCertVerifier for MeshVerifier {
+impl ServerCheck for MeshVerifier {
     /// The dialled name is ignored: nodes are identified by their SPIFFE ids.
-    fn verify_server_cert(
-        &self,
-        leaf: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        _name: &ServerName<'_>,
-        _ocsp: &[u8],
-        now: UnixTime,
-    ) -> Result<ServerCertVerified, Error> {
-        self.state.current.load().trust.verify_server(leaf, intermediates, now)?;
-        verify_node(&self.state, leaf, intermediates)?;
-        Ok(ServerCertVerified::assertion())
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        leaf: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        signature_tls12(message, leaf, signed)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        leaf: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        signature_tls13(message, leaf, signed)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        signature_schemes()
+    fn check_server(&self, chain: &ServerChain<'_>) -> Result<(), Error> {
+        self.state.current.load().trust.verify_server(chain.leaf, chain.intermediates, chain.now)?;
+        verify_node(&self.state, chain.leaf, chain.intermediates)
     }
 }
 
-impl ClientCertVerifier for MeshVerifier {
-    fn client_auth_mandatory(&self) -> bool {
+impl ClientCheck for MeshVerifier {
+    fn check_client(
+        &self,
+        leaf: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<(), Error> {
+        let clients = self.state.current.load().trust.clients.clone();
+        clients.verify_client_cert(leaf, intermediates, now)?;
+        verify_node(&self.state, leaf, intermediates)
+    }
+
+    fn requires_certificate(&self) -> bool {
         match self.clients {
             ClientAuth::Required => true,
             ClientAuth::Optional => false,
         }
-    }
-
-    /// No hints: a node has only one certificate to show.
-    fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        &[]
-    }
-
-    fn verify_client_cert(
-        &self,
-        leaf: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        now: UnixTime,
-    ) -> Result<ClientCertVerified, Error> {
-        let clients = self.state.current.load().trust.clients.clone();
-        let verified = clients.verify_client_cert(leaf, intermediates, now)?;
-        verify_node(&self.state, leaf, intermediates)?;
-        Ok(verified)
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        leaf: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        signature_tls12(message, leaf, signed)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        leaf: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        signature_tls13(message, leaf, signed)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        signature_schemes()
     }
 }
 
@@ -229,27 +167,4 @@ impl From<Unwelcome> for Error {
     fn from(unwelcome: Unwelcome) -> Self {
         CertificateError::Other(OtherError(Arc::new(unwelcome))).into()
     }
-}
-
-// === signatures of handshakes ===
-
-/// Never called, since no configuration speaks TLS 1.2.
-pub(super) fn signature_tls12(
-    message: &[u8],
-    leaf: &CertificateDer<'_>,
-    signed: &DigitallySignedStruct,
-) -> Result<HandshakeSignatureValid, Error> {
-    verify_tls12_signature(message, leaf, signed, &provider().signature_verification_algorithms)
-}
-
-pub(super) fn signature_tls13(
-    message: &[u8],
-    leaf: &CertificateDer<'_>,
-    signed: &DigitallySignedStruct,
-) -> Result<HandshakeSignatureValid, Error> {
-    verify_tls13_signature(message, leaf, signed, &provider().signature_verification_algorithms)
-}
-
-pub(super) fn signature_schemes() -> Vec<SignatureScheme> {
-    provider().signature_verification_algorithms.supported_schemes()
 }

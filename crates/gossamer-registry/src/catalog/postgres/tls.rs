@@ -3,15 +3,16 @@
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use gossamer_tls::{ServerChain, ServerCheck, server_verifier};
+use rustls::client::danger::ServerCertVerifier;
 use rustls::client::{WebPkiServerVerifier, verify_server_name};
 use rustls::crypto::CryptoProvider;
 use rustls::crypto::aws_lc_rs::default_provider;
 use rustls::server::ParsedCertificate;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
-use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
+use rustls::{CertificateError, ClientConfig, Error, RootCertStore};
 use rustls_pki_types::pem::PemObject;
-use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::settings::TlsSettings;
@@ -19,7 +20,7 @@ use crate::Cause;
 
 /// Verifies against a file of certificates, as libpq does.
 #[derive(Debug)]
-struct FileVerifier {
+struct RootFile {
     chains: Arc<WebPkiServerVerifier>,
     trusted: Vec<CertificateDer<'static>>,
     checks_name: bool,
@@ -67,9 +68,9 @@ fn verifier(
         roots.add(certificate.clone())?;
     }
     let revoked = settings.revoked.as_deref().map(|path| read(path, "revocation list")).transpose()?;
-    let chains = WebPkiServerVerifier::builder_with_provider(roots.into(), provider);
+    let chains = WebPkiServerVerifier::builder_with_provider(roots.into(), Arc::clone(&provider));
     let chains = chains.with_crls(revoked.unwrap_or_default()).build()?;
-    Ok(Arc::new(FileVerifier { chains, trusted, checks_name: settings.checks_name }))
+    Ok(server_verifier(RootFile { chains, trusted, checks_name: settings.checks_name }, &provider))
 }
 
 /// The items of one kind in a PEM file: at least one.
@@ -81,50 +82,21 @@ fn read<T: PemObject>(path: &Path, what: &str) -> Result<Vec<T>, Cause> {
     Ok(items.ok_or_else(|| format!("{} contains no {what} in PEM format", path.display()))?)
 }
 
-impl ServerCertVerifier for FileVerifier {
-    fn verify_server_cert(
-        &self,
-        certificate: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        name: &ServerName<'_>,
-        ocsp: &[u8],
-        now: UnixTime,
-    ) -> Result<ServerCertVerified, Error> {
+impl ServerCheck for RootFile {
+    fn check_server(&self, chain: &ServerChain<'_>) -> Result<(), Error> {
         use CertificateError::{NotValidForName, NotValidForNameContext, Other};
-        match self.chains.verify_server_cert(certificate, intermediates, name, ocsp, now) {
+        match chain.verify_with(self.chains.as_ref()) {
             // The name is checked last, so the chain is valid.
             Err(Error::InvalidCertificate(NotValidForName | NotValidForNameContext { .. })) => {}
             // `openssl req -x509` marks a self-signed certificate as an authority, which rustls refuses for a server,
             // after it has checked the dates.
             Err(Error::InvalidCertificate(Other(_)))
-                if self.trusted.iter().any(|known| known == certificate) => {}
+                if self.trusted.iter().any(|known| known == chain.leaf) => {}
             verified => return verified,
         }
         if self.checks_name {
-            verify_server_name(&ParsedCertificate::try_from(certificate)?, name)?;
+            verify_server_name(&ParsedCertificate::try_from(chain.leaf)?, chain.name)?;
         }
-        Ok(ServerCertVerified::assertion())
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.chains.verify_tls12_signature(message, certificate, signature)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.chains.verify_tls13_signature(message, certificate, signature)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.chains.supported_verify_schemes()
+        Ok(())
     }
 }
