@@ -6,9 +6,10 @@ use std::sync::Arc;
 
 use futures::StreamExt as _;
 use gossamer_egress::{MANIFEST_TYPES, RemoteRegistry};
+use gossamer_oci::push::{BlobPush, Step};
 use gossamer_oci::{Descriptor, Digest, Manifest, MediaType, Reference, RepositoryName};
 use reqwest::header::{ACCEPT, CONTENT_LENGTH, CONTENT_TYPE, HeaderMap, LOCATION};
-use reqwest::{Body, Method, RequestBuilder, Response, StatusCode};
+use reqwest::{Body, Method, RequestBuilder, Response};
 use serde::Deserialize;
 use tokio_util::io::ReaderStream;
 use url::Url;
@@ -141,25 +142,18 @@ impl Registry {
         digest: &Digest,
         file: &Path,
     ) -> Result<(), Error> {
-        let blob = format!("/v2/{repository}/blobs/{digest}");
-        if self.send(Method::HEAD, &blob, Ok).await?.status() == StatusCode::OK {
-            return Ok(());
+        let mut push = BlobPush::new(repository.as_str(), *digest);
+        while let Some(step) = push.step() {
+            let content = push.wants_content().then_some(file);
+            let body = |request| match content {
+                Some(file) => with_file(request, file),
+                None => Ok(request),
+            };
+            let answer = self.send_step(repository, &step, body).await?;
+            push.advance(answer.status(), location(&answer).as_deref())
+                .map_err(|error| Error::unsuitable(&self.place(repository), error))?;
         }
-        let started = self.send(Method::POST, &format!("/v2/{repository}/blobs/uploads/"), Ok).await?;
-        let place = format!("{}v2/{repository}", self.base);
-        let started = expect(started, StatusCode::ACCEPTED, &place)?;
-        let mut location = header(started.headers(), LOCATION.as_str())
-            .and_then(|location| started.url().join(&location).ok())
-            .ok_or_else(|| Error::unsuitable(&place, "the registry named no place for the upload"))?;
-        location.query_pairs_mut().append_pair("digest", &digest.to_string());
-        let body = |request: RequestBuilder| {
-            let file = std::fs::File::open(file)?;
-            let size = file.metadata()?.len();
-            let stream = ReaderStream::with_capacity(tokio::fs::File::from_std(file), 256 << 10);
-            Ok(request.header(CONTENT_LENGTH, size).body(Body::wrap_stream(stream)))
-        };
-        let stored = self.send(Method::PUT, location.as_str(), body).await?;
-        expect(stored, StatusCode::CREATED, &place).map(drop)
+        Ok(())
     }
 
     pub(crate) async fn push_manifest(
@@ -168,13 +162,30 @@ impl Registry {
         reference: &Reference,
         manifest: &str,
     ) -> Result<(), Error> {
-        let path = format!("/v2/{repository}/manifests/{reference}");
-        let body = |request: RequestBuilder| {
-            let media_type = gossamer_oci::media_type::IMAGE_MANIFEST;
-            Ok(request.header(CONTENT_TYPE, media_type).body(manifest.to_owned()))
+        let step = Step::put_manifest(repository, reference, gossamer_oci::media_type::IMAGE_MANIFEST);
+        self.send_step(repository, &step, |request| Ok(request.body(manifest.to_owned()))).await.map(drop)
+    }
+
+    /// Sends a step of a push. Any answer to a probe is accepted, since a registry may let us push but not pull.
+    async fn send_step(
+        &self,
+        repository: &RepositoryName,
+        step: &Step,
+        body: impl Fn(RequestBuilder) -> io::Result<RequestBuilder>,
+    ) -> Result<Response, Error> {
+        let finish = |request: RequestBuilder| match &step.content_type {
+            Some(content_type) => body(request.header(CONTENT_TYPE, content_type)),
+            None => body(request),
         };
-        let stored = self.send(Method::PUT, &path, body).await?;
-        expect(stored, StatusCode::CREATED, &format!("{}v2/{repository}", self.base)).map(drop)
+        let answer = self.send(step.method.clone(), &step.target, finish).await?;
+        if step.is_probe() || answer.status() == step.success {
+            return Ok(answer);
+        }
+        Err(Error::Refused { place: self.place(repository), status: answer.status().as_u16() })
+    }
+
+    fn place(&self, repository: &RepositoryName) -> String {
+        format!("{}v2/{repository}", self.base)
     }
 
     async fn send(
@@ -192,11 +203,19 @@ fn header(headers: &HeaderMap, name: &str) -> Option<String> {
     headers.get(name)?.to_str().ok().map(str::to_owned)
 }
 
-fn expect(response: Response, status: StatusCode, place: &str) -> Result<Response, Error> {
-    if response.status() == status {
-        return Ok(response);
-    }
-    Err(Error::Refused { place: place.to_owned(), status: response.status().as_u16() })
+/// The URL at which an upload continues. It may be on another host, to which [`RemoteRegistry`] sends no credentials.
+fn location(answer: &Response) -> Option<String> {
+    let mut url = answer.url().join(&header(answer.headers(), LOCATION.as_str())?).ok()?;
+    url.set_fragment(None);
+    Some(url.into())
+}
+
+/// Opens the file anew for each attempt.
+fn with_file(request: RequestBuilder, file: &Path) -> io::Result<RequestBuilder> {
+    let file = std::fs::File::open(file)?;
+    let size = file.metadata()?.len();
+    let stream = ReaderStream::with_capacity(tokio::fs::File::from_std(file), 256 << 10);
+    Ok(request.header(CONTENT_LENGTH, size).body(Body::wrap_stream(stream)))
 }
 
 async fn read(reply: Reply, bytes_max: usize, place: &str) -> Result<Vec<u8>, Error> {

@@ -3,9 +3,11 @@
 mod descriptor;
 mod digest;
 mod error_code;
+pub mod escape;
 mod manifest;
 pub mod media_type;
 mod name;
+pub mod push;
 mod reference;
 mod text;
 

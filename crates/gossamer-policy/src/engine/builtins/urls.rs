@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::net::Ipv6Addr;
 
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use gossamer_oci::escape::COMPONENT;
+use percent_encoding::{AsciiSet, percent_decode_str, utf8_percent_encode};
 use regorus::Value;
 
 use super::types::{OBJECT, STRING};
@@ -27,8 +28,6 @@ pub(super) const BUILTINS: &[Builtin] = &[
 /// Go's limit on the parameters of a query.
 const PARAMETERS_MAX: usize = 10_000;
 
-const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
-
 /// The parts of a URL, still escaped.
 #[derive(Default)]
 pub(super) struct Url<'a> {
@@ -43,7 +42,7 @@ pub(super) struct Url<'a> {
 // === queries ===
 
 fn encode(text: &str) -> String {
-    utf8_percent_encode(text, RESERVED).to_string().replace("%20", "+")
+    utf8_percent_encode(text, COMPONENT).to_string().replace("%20", "+")
 }
 
 fn decode(text: &str) -> Outcome<Vec<u8>> {
@@ -109,7 +108,7 @@ fn parts(call: &mut Call<'_>) -> Outcome {
 }
 
 pub(super) fn escape_path(path: &str) -> String {
-    const ESCAPED: &AsciiSet = &RESERVED
+    const ESCAPED: &AsciiSet = &COMPONENT
         .remove(b'$')
         .remove(b'&')
         .remove(b'+')
