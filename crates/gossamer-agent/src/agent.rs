@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use gossamer_drivers::{Driver, Drivers, Error, ExecInputs, ExecOutputs, Handle, Secrets, Survival};
+use gossamer_node::SyncBoxFuture;
 use gossamer_sdk::Chain;
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
@@ -162,6 +163,14 @@ impl Agent {
     /// Starts an agent with the configuration in `path`: takes over what the last agent left running, then applies the
     /// configuration.
     pub async fn start(path: PathBuf, tools: Tools) -> Result<Self, StartError> {
+        Self::start_boxed(path, tools).await
+    }
+
+    fn start_boxed(path: PathBuf, tools: Tools) -> SyncBoxFuture<'static, Result<Self, StartError>> {
+        SyncBoxFuture::new(Self::launch(path, tools))
+    }
+
+    async fn launch(path: PathBuf, tools: Tools) -> Result<Self, StartError> {
         let (config, desired, rules) = Config::load(&path)?;
         let data = config.data.clone();
         let at = |path: &Path| {

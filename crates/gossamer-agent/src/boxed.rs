@@ -1,6 +1,4 @@
-//! The long-running futures of this crate, boxed here.
-//!
-//! A future is compiled in the crate that polls it. The command line is built without optimisation, and polls these.
+//! Kept for programs that call these. The functions that they wrap box their own work, so new code calls those.
 
 use std::path::PathBuf;
 
@@ -14,13 +12,11 @@ use crate::sidecar::{self, Sidecar, SidecarError};
 type Stop = BoxFuture<'static, ()>;
 
 /// [`Agent::start`].
-#[inline(never)]
 pub fn start_agent(path: PathBuf, tools: crate::Tools) -> LocalBoxFuture<'static, Result<Agent, StartError>> {
     Box::pin(Agent::start(path, tools))
 }
 
 /// [`Sidecar::run`].
-#[inline(never)]
 pub fn run_sidecar(
     sidecar: Sidecar,
     options: Options,
@@ -31,7 +27,6 @@ pub fn run_sidecar(
 }
 
 /// [`Bridge::run`].
-#[inline(never)]
 pub fn run_bridge(
     bridge: Bridge,
     options: Options,

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use futures::future::{Either, select};
+use futures::future::{BoxFuture, Either, LocalBoxFuture, select};
 use gossamer_goplugin::host::{Cookie, Launch, Plugin};
 use gossamer_oci::{InvalidPluginName, PluginName};
 use gossamer_sdk::{Chain, Declaration, Ending, FailurePolicy, Options, Policy, RunError, run_declared};
@@ -107,7 +107,18 @@ impl Bridge {
         options: Options,
         stop: impl Future<Output = ()> + Send + 'static,
     ) -> Result<(), BridgeError> {
-        let stop = stop.boxed().shared();
+        self.run_boxed(options, stop.boxed()).await
+    }
+
+    fn run_boxed(
+        self,
+        options: Options,
+        stop: BoxFuture<'static, ()>,
+    ) -> LocalBoxFuture<'static, Result<(), BridgeError>> {
+        Box::pin(self.keep_running(options, stop.shared()))
+    }
+
+    async fn keep_running(self, options: Options, stop: Stop) -> Result<(), BridgeError> {
         run_with_restarts(self.name.as_str(), RETRY_POLICY, stop.clone(), async |_| {
             self.run_once(&options, stop.clone()).await
         })

@@ -20,7 +20,6 @@ use axum::body::{Body, Bytes};
 use axum::extract::{FromRequestParts, Path as Segments, Query, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
-use axum::serve::Listener;
 use axum::{Json, Router};
 use futures::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use gossamer_sdk::Chain;
@@ -33,11 +32,11 @@ use tokio::net::{TcpListener, UnixListener};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-use tracing::warn;
 
 use crate::agent::{Agent, ExecError, ReloadError, Target, Verb};
 use crate::exec_stream;
 use crate::logs::{From, Line, Lines, Reader};
+use crate::serve::serve;
 
 /// How often a followed log is checked for new output.
 const FOLLOW_EVERY: Duration = Duration::from_millis(100);
@@ -128,18 +127,11 @@ impl Control {
         let (stop, tasks) = (CancellationToken::new(), TaskTracker::new());
         if let Some(measured) = measured {
             let router = Router::new().route("/metrics", get(metrics)).with_state(agent.clone());
-            tasks.spawn(answer(measured, router, stop.clone()));
+            tasks.spawn(serve(measured, router, stop.clone()));
         }
-        tasks.spawn(answer(listener, router(agent), stop.clone()));
+        tasks.spawn(serve(listener, router(agent), stop.clone()));
         tasks.close();
         Serving { stop, tasks, path }
-    }
-}
-
-async fn answer<L: Listener<Addr: std::fmt::Debug>>(listener: L, router: Router, stop: CancellationToken) {
-    let stopped = async move { stop.cancelled().await };
-    if let Err(error) = axum::serve(listener, router).with_graceful_shutdown(stopped).await {
-        warn!(%error, "The agent no longer accepts commands");
     }
 }
 

@@ -20,6 +20,7 @@ mod program;
 mod report;
 mod restarts;
 mod run;
+mod serve;
 pub mod sidecar;
 pub mod supervision;
 mod workload;

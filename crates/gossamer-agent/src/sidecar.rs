@@ -22,7 +22,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use futures::future::{Either, select};
+use futures::future::{BoxFuture, Either, LocalBoxFuture, select};
 use gossamer_drivers::{Driver, Manifest, Secrets};
 use gossamer_sdk::{Context, Ending, Options, PluginError, RunError, run_declared, tell_status};
 use gossamer_sinks::envelope::Envelope;
@@ -112,7 +112,19 @@ impl Sidecar {
         tools: Tools,
         stop: impl Future<Output = ()> + Send + 'static,
     ) -> Result<(), SidecarError> {
-        let stop = stop.boxed().shared();
+        self.run_boxed(options, tools, stop.boxed()).await
+    }
+
+    fn run_boxed(
+        self,
+        options: Options,
+        tools: Tools,
+        stop: BoxFuture<'static, ()>,
+    ) -> LocalBoxFuture<'static, Result<(), SidecarError>> {
+        Box::pin(self.keep_running(options, tools, stop.shared()))
+    }
+
+    async fn keep_running(self, options: Options, tools: Tools, stop: Stop) -> Result<(), SidecarError> {
         let data = options.data.clone();
         let data = data.unwrap_or_else(|| format!("gossamer-{}", self.mesh_config.declaration.name).into());
         let data = std::path::absolute(&data).unwrap_or(data);

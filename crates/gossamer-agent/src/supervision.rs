@@ -239,7 +239,10 @@ impl<R: Rng> Supervisor<R> {
                 if is_ready {
                     self.homes.insert(seat.clone(), home);
                 }
-                self.seats.entry(seat).or_default().found((run, home, is_ready), revision, now);
+                self.seats
+                    .entry(seat)
+                    .or_default()
+                    .found(seat::FoundRun { id: run, home, revision, is_ready }, now);
             }
             Input::Stop(seat) => self.seats.entry(seat).or_default().stop(),
             Input::Start(seat) => self.at(&seat, Seat::start),

@@ -13,9 +13,8 @@ use axum::http::{StatusCode, Uri, header};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
 use gossamer_identity::Identity;
-use hyper::server::conn::http1;
-use hyper_util::rt::{TokioIo, TokioTimer};
-use hyper_util::service::TowerToHyperService;
+use hyper_util::rt::{TokioExecutor, TokioTimer};
+use hyper_util::server::conn::auto;
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
@@ -72,7 +71,10 @@ impl Health {
         if let Some(open) = Self::find(address) {
             return Ok(open);
         }
-        let listener = TcpListener::bind(address).await?;
+        Self::listen(TcpListener::bind(address).await?, state)
+    }
+
+    fn listen(listener: TcpListener, state: Shared) -> io::Result<Self> {
         let address = listener.local_addr()?;
         info!(health = %address, "Serving health and metrics");
         RECORDER.get_or_init(|| match PrometheusBuilder::new().install_recorder() {
@@ -168,9 +170,9 @@ async fn serve(listener: TcpListener, router: Router, stop: CancellationToken) {
 
 /// Serves one request per connection: a client that held its connection open would keep others out.
 async fn exchange(stream: TcpStream, router: Router) {
-    let mut server = http1::Builder::new();
-    server.keep_alive(false).timer(TokioTimer::new()).header_read_timeout(EXCHANGE_MAX);
-    let connection = server.serve_connection(TokioIo::new(stream), TowerToHyperService::new(router));
+    let mut server = auto::Builder::new(TokioExecutor::new()).http1_only();
+    server.http1().keep_alive(false).timer(TokioTimer::new()).header_read_timeout(EXCHANGE_MAX);
+    let connection = crate::serve::connection(server, Box::new(stream), router, CancellationToken::new());
     if let Ok(Err(error)) = timeout(EXCHANGE_MAX, connection).await {
         debug!(%error, "A connection failed");
     }

@@ -1,9 +1,10 @@
 #![doc = include_str!("../README.md")]
 
 mod address;
+mod boxed;
+mod compat;
 pub mod connect;
 mod cores;
-mod deployment;
 mod farewell;
 mod following;
 pub mod generation;
@@ -16,18 +17,20 @@ mod memory;
 mod network;
 mod node;
 mod notify;
-mod options;
 mod presence;
 mod private_paths;
 pub mod readiness;
 pub mod renewing;
+pub mod serve;
+mod settings;
 pub mod signals;
 pub mod traces;
 pub mod trusting;
 
 pub use address::{Address, InvalidAddress};
+pub use boxed::SyncBoxFuture;
+pub use compat::{Deployment, Options};
 pub use cores::Descriptions;
-pub use deployment::{Deployment, Workload};
 pub use farewell::{FarewellError, farewell};
 pub use following::{FOLLOW_PARENT, follow_parent};
 pub use health::Health;
@@ -37,6 +40,6 @@ pub use memory::return_freed_memory;
 pub use network::{Network, Place};
 pub use node::{Node, Start};
 pub use notify::{Notifier, tell_ready, tell_status};
-pub use options::{InvalidOptions, Options};
 pub use presence::Presence;
 pub use private_paths::PrivatePaths;
+pub use settings::{InvalidOptions, Workload};

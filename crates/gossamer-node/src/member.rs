@@ -6,6 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use gossamer_cluster::{Calls, Cluster, ExaminerSlot, PublishError, Refusal, RefusalKind, Tuning};
 use gossamer_identity::{Identity, Peer};
 use gossamer_oci::Digest;
@@ -17,8 +18,11 @@ use tokio_util::task::TaskTracker;
 use tracing::warn;
 
 use crate::joining::{self, JoinError, Notes};
+use crate::settings::Settings;
 use crate::trusting::Trusting;
-use crate::{Deployment, Health, Home, HomeError, Network, Node, Options, PrivatePaths, Start, renewing};
+use crate::{
+    Deployment, Health, Home, HomeError, Network, Node, Options, PrivatePaths, Start, SyncBoxFuture, renewing,
+};
 
 /// A plugin or an agent, until it [leaves](Member::leave) or is dropped. It renews its certificate by itself.
 #[derive(Debug)]
@@ -57,9 +61,19 @@ pub enum MemberError {
     Cluster(#[from] gossamer_cluster::StartError),
 }
 
+/// [`Answers`] of any type.
+trait AnyAnswers: Send + Sync {
+    fn answer<'a>(
+        &'a self,
+        peer: Peer,
+        method: &'a str,
+        request: Bytes,
+    ) -> BoxFuture<'a, Result<Bytes, Refusal>>;
+}
+
 /// Answers what every member answers, and passes on the rest.
-struct MemberCalls<A> {
-    answers: A,
+struct MemberCalls {
+    answers: Box<dyn AnyAnswers>,
     announced: watch::Receiver<Bytes>,
     examiner_slot: ExaminerSlot,
     trusting: Trusting,
@@ -76,21 +90,43 @@ impl Member {
         (role, version): (Role, Option<Version>),
         answers: impl Answers,
     ) -> Result<Self, MemberError> {
-        let deployment = Deployment::from_environment().map_err(|error| HomeError::File {
+        Self::join_boxed(data, options, role, version, Box::new(answers)).await
+    }
+
+    fn join_boxed<'a>(
+        data: &'a Path,
+        options: &'a Options,
+        role: Role,
+        version: Option<Version>,
+        answers: Box<dyn AnyAnswers>,
+    ) -> SyncBoxFuture<'a, Result<Self, MemberError>> {
+        SyncBoxFuture::new(Self::enter(data, options, role, version, answers))
+    }
+
+    async fn enter(
+        data: &Path,
+        options: &Options,
+        role: Role,
+        version: Option<Version>,
+        answers: Box<dyn AnyAnswers>,
+    ) -> Result<Self, MemberError> {
+        // Neither `MemberError` nor `HomeError` has a variant for an invalid variable, and programs match both
+        // exhaustively, so the environment is reported like a file that cannot be read.
+        let settings = options.settings().map_err(|error| HomeError::File {
             path: "the environment".into(),
             source: io::Error::other(error),
         })?;
         let home = Home::at(data)?;
-        record_paths(data, options).await;
-        let unbound = |error| MemberError::Listen(options.health.unwrap_or(([0; 4], 0).into()), error);
-        let health = Health::open(options.health).await.map_err(unbound)?;
+        record_paths(data, &settings).await;
+        let unbound = |error| MemberError::Listen(settings.health.unwrap_or(([0; 4], 0).into()), error);
+        let health = Health::open(settings.health).await.map_err(unbound)?;
         health.not_serving("waits for a core to issue its certificate");
-        let identity = identify(&home, options, &deployment, &role).await?;
+        let identity = identify(&home, &settings, &role).await?;
         health.identify(identity.clone());
         health.not_serving("waits for a route to a core");
-        let seeds = [deployment.cores.clone(), Notes::new(&home.identity()).cores()?].concat();
+        let seeds = [settings.cores.clone(), Notes::new(&home.identity()).cores()?].concat();
         let network =
-            Network { bind: options.bind, advertise: deployment.advertise.clone(), seeds, is_core: false };
+            Network { bind: settings.bind, advertise: settings.advertise.clone(), seeds, is_core: false };
         let place = network.locate(Duration::MAX).await.map_err(unbound)?;
         health.not_serving("not yet");
         let examiner_slot = ExaminerSlot::default();
@@ -111,6 +147,7 @@ impl Member {
         let node = start.join(calls, &tasks, stop.clone()).await?;
         let cluster = node.presence.cluster().clone();
         tasks.spawn(renewing::keep(home.identity(), identity.clone(), cluster, stop.clone()));
+        let deployment = Deployment::from(settings);
         Ok(Self { identity, node, health, deployment, announced, stop: stop.drop_guard(), home })
     }
 
@@ -145,23 +182,18 @@ impl Member {
     }
 }
 
-async fn record_paths(data: &Path, options: &Options) {
+async fn record_paths(data: &Path, settings: &Settings) {
     let mut paths = PrivatePaths::of_process();
     paths.hidden.insert(data.to_owned());
-    paths.hidden.extend(options.join_file.clone());
+    paths.hidden.extend(settings.join_file.clone());
     let data = data.to_owned();
     drop(tokio::task::spawn_blocking(move || paths.record(&data)).await); // it reports its own failure
 }
 
-async fn identify(
-    home: &Home,
-    options: &Options,
-    deployment: &Deployment,
-    role: &Role,
-) -> Result<Identity, MemberError> {
-    let (directory, cores) = (home.identity(), deployment.cores.as_slice());
-    let token = joining::token(options.join.as_deref(), options.join_file.as_deref())?;
-    Ok(match (token, &deployment.workload) {
+async fn identify(home: &Home, settings: &Settings, role: &Role) -> Result<Identity, MemberError> {
+    let (directory, cores) = (home.identity(), settings.cores.as_slice());
+    let token = joining::token(settings.join.as_deref(), settings.join_file.as_deref())?;
+    Ok(match (token, &settings.workload) {
         (None, Some(workload)) => joining::workload::join(&directory, workload, (role, cores)).await?,
         (token, workload) => {
             if workload.is_some() {
@@ -172,9 +204,22 @@ async fn identify(
     })
 }
 
+// === impl AnyAnswers ===
+
+impl<A: Answers> AnyAnswers for A {
+    fn answer<'a>(
+        &'a self,
+        peer: Peer,
+        method: &'a str,
+        request: Bytes,
+    ) -> BoxFuture<'a, Result<Bytes, Refusal>> {
+        Box::pin(Answers::answer(self, peer, method, request))
+    }
+}
+
 // === impl MemberCalls ===
 
-impl<A: Answers> Calls for MemberCalls<A> {
+impl Calls for MemberCalls {
     async fn call(&self, peer: Peer, method: &str, request: Bytes) -> Result<Bytes, Refusal> {
         match method {
             method::PULL => pull(self.announced.borrow().clone(), &request),

@@ -1,8 +1,9 @@
 //! A node with a certificate becomes a member of the cluster, and stays one when addresses change.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use gossamer_cluster::{Calls, Examiner, ExaminerSlot, StartError, Tuning};
+use futures::future::{BoxFuture, join};
+use gossamer_cluster::{Calls, Cluster, Examiner, ExaminerSlot, StartError, Tuning};
 use gossamer_identity::Identity;
 use gossamer_wire::{Generation, Record};
 use semver::Version;
@@ -74,15 +75,25 @@ impl Start {
         let examining = examiner_slot.begin(Examiner::new(identity, cluster.watch(), seeds));
         let (descriptions, cores) = watch::channel(Descriptions::new());
         let node = Node { presence: Presence::new(cluster.clone(), record), place: place.clone(), cores };
-        tasks.spawn(stop.run_until_cancelled_owned(async move {
-            let notes = Notes::new(&directory.join("identity"));
-            tokio::join!(
-                examining,
-                place.follow(&cluster),
-                cores::search(&cluster, &place.network.seeds, &notes, place.network.is_core),
-                cores::learn(&cluster, &notes, &descriptions),
-            )
-        }));
+        let following = follow(cluster, place, &directory, descriptions);
+        tasks.spawn(stop.run_until_cancelled_owned(join(examining, following)));
         Ok(node)
     }
+}
+
+/// Follows the node's own address and those of the cores.
+fn follow(
+    cluster: Cluster,
+    place: Place,
+    directory: &Path,
+    descriptions: watch::Sender<Descriptions>,
+) -> BoxFuture<'static, ()> {
+    let notes = Notes::new(&directory.join("identity"));
+    Box::pin(async move {
+        tokio::join!(
+            place.follow(&cluster),
+            cores::search(&cluster, &place.network.seeds, &notes, place.network.is_core),
+            cores::learn(&cluster, &notes, &descriptions),
+        );
+    })
 }

@@ -16,9 +16,9 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use tracing::{error, info, warn};
 
-use crate::Address;
 use crate::joining::{self, Issuers, JoinError, Notes};
 use crate::log::Chain;
+use crate::{Address, SyncBoxFuture};
 use distrust::DistrustDetector;
 
 /// Why there is no new certificate yet. The old one stays in use.
@@ -44,6 +44,19 @@ pub async fn keep(
     stop: CancellationToken,
 ) {
     let notes = Notes::new(directory.as_ref());
+    keep_boxed(notes, identity, cluster, stop).await;
+}
+
+fn keep_boxed(
+    notes: Notes,
+    identity: Identity,
+    cluster: Cluster,
+    stop: CancellationToken,
+) -> SyncBoxFuture<'static, ()> {
+    SyncBoxFuture::new(renew_until_stopped(notes, identity, cluster, stop))
+}
+
+async fn renew_until_stopped(notes: Notes, identity: Identity, cluster: Cluster, stop: CancellationToken) {
     let mut renewal = Renewal::stored(identity.validity(), renewal::spread(identity.node()));
     let mut distrust = DistrustDetector::new(&identity);
     loop {

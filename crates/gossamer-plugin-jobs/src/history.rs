@@ -113,7 +113,7 @@ impl History {
         let Some(Job { spec, upstream }) = jobs.get(&run.job) else {
             return Decision::End(State::Cancelled, "its job is no longer deployed".to_owned());
         };
-        let obstacles = upstream.iter().filter_map(|name| self.obstacle((run, spec), name, jobs, now));
+        let obstacles = upstream.iter().filter_map(|name| self.obstacle(run, name, jobs, now));
         if let Some(decision) = obstacles.min_by_key(|decision| matches!(decision, Decision::Wait(_))) {
             return decision;
         }
@@ -143,13 +143,8 @@ impl History {
     }
 
     /// Why an upstream job keeps a run from starting.
-    fn obstacle(
-        &self,
-        (run, spec): (&Run, &Spec),
-        name: &str,
-        jobs: &Jobs,
-        now: OffsetDateTime,
-    ) -> Option<Decision> {
+    fn obstacle(&self, run: &Run, name: &str, jobs: &Jobs, now: OffsetDateTime) -> Option<Decision> {
+        let spec = &jobs.get(&run.job)?.spec;
         let (series, pending) = match jobs.get(name) {
             Some(job) => (self.jobs.get(name), self.next_slot(&job.spec, now)),
             None => {

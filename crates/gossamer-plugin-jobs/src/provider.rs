@@ -32,6 +32,17 @@ pub(crate) struct Steps<'a> {
     pub(crate) password: &'a Secret,
 }
 
+/// One step, across all attempts to follow it.
+struct Step {
+    manifest: Manifest,
+    /// With this key, the provider starts the step only once.
+    key: String,
+    /// How long it may run, if the provider does not enforce that itself.
+    limit: Option<Duration>,
+    /// The provider's name for it, once it is started.
+    started: OnceLock<String>,
+}
+
 /// Where the output of a step goes, masked.
 struct Log {
     file: File,
@@ -49,11 +60,11 @@ impl Remote for Steps<'_> {
         async move {
             // Nomad has no limit of its own.
             let limit = manifest.execution_timeout.take_if(|_| self.kind == Kind::Nomad);
-            let (key, started) = (format!("{}/{position}", self.key), OnceLock::new());
+            let step = Step { manifest, key: format!("{}/{position}", self.key), limit, started: OnceLock::new() };
             let patiently = async {
-                let mask = self.mask(&manifest).await?;
+                let mask = self.mask(&step.manifest).await?;
                 loop {
-                    match self.follow((&manifest, &key), (&started, limit), &log, &mask).await {
+                    match self.follow(&step, &log, &mask).await {
                         Err(Error::Unavailable(reason)) => {
                             warn!(provider = %self.kind, reason = mask.apply(&reason), "Cannot follow a step, will retry")
                         }
@@ -65,7 +76,7 @@ impl Remote for Steps<'_> {
             if let Some(ended) = self.signals.stop.run_until_cancelled(patiently).await {
                 return ended.and_then(exit);
             }
-            if let Some(run) = started.get().filter(|_| self.signals.cancelled.is_cancelled()) {
+            if let Some(run) = step.started.get().filter(|_| self.signals.cancelled.is_cancelled()) {
                 self.provider.cancel(run).await.map_err(|error| {
                     format!("it may go on, as {} did not cancel {run}: {error}", self.kind)
                 })?;
@@ -94,13 +105,8 @@ impl Steps<'_> {
     }
 
     /// None if it took too long.
-    async fn follow(
-        &self,
-        (manifest, key): (&Manifest, &str),
-        (started, limit): (&OnceLock<String>, Option<Duration>),
-        log: &Path,
-        mask: &Mask,
-    ) -> Result<Option<Status>, Error> {
+    async fn follow(&self, step: &Step, log: &Path, mask: &Mask) -> Result<Option<Status>, Error> {
+        let Step { manifest, key, limit, started } = step;
         let run = self.provider.start_once(manifest, key).await?;
         let run = started.get_or_init(|| run);
         let mut log = Log::create(log, mask)
@@ -111,7 +117,7 @@ impl Steps<'_> {
             |status: &Status| _ = began.send_replace((status.state == State::Running).then(Instant::now));
         let too_late = async {
             loop {
-                let deadline = beginnings.borrow_and_update().zip(limit).map(|(began, limit)| began + limit);
+                let deadline = beginnings.borrow_and_update().zip(*limit).map(|(began, limit)| began + limit);
                 tokio::select! {
                     () = tokio::time::sleep_until(deadline.unwrap_or_else(Instant::now)), if deadline.is_some() => return,
                     _ = beginnings.changed() => {}

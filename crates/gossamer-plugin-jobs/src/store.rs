@@ -156,8 +156,15 @@ impl Store {
         blob: Option<Bytes>,
     ) -> Result<(), Error> {
         let old = self.manifests.get(name).copied();
+        let tag = tag(name)?;
         let new = loop {
-            match self.try_put(&repository, (&tag(name)?, old), image, blob.clone()).await {
+            let attempt = async {
+                if let Some(blob) = &blob {
+                    self.registry.put_blob(&repository, blob.clone()).await?;
+                }
+                self.move_tag(&repository, &tag, old, image).await
+            };
+            match attempt.await {
                 Ok(Some(new)) => break new,
                 Ok(None) | Err(ClientError::Fenced { .. }) => return Err(Error::Superseded),
                 Err(error) => {
@@ -180,16 +187,14 @@ impl Store {
         Ok(())
     }
 
-    async fn try_put(
+    /// Moves `tag` from the manifest `old` to `image`. None if another owner has moved it.
+    async fn move_tag(
         &self,
         repository: &RepositoryName,
-        (tag, old): (&Tag, Option<Digest>),
+        tag: &Tag,
+        old: Option<Digest>,
         image: &Image,
-        blob: Option<Bytes>,
     ) -> Result<Option<Digest>, ClientError> {
-        if let Some(blob) = blob {
-            self.registry.put_blob(repository, blob).await?;
-        }
         let mut put = self
             .registry
             .put_image_if(repository, tag, image, old.map_or(Precondition::Nothing, Precondition::Only))

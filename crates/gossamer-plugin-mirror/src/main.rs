@@ -3,5 +3,5 @@
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    gossamer_sdk::main::<gossamer_plugin_mirror::Mirror>()
+    gossamer_plugin_mirror::main()
 }

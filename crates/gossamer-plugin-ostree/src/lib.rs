@@ -10,8 +10,12 @@ mod variant;
 
 pub use plugin::Ostree;
 
-/// Runs the plugin until it exits. Not generic, so that it is optimised here even if its caller is not.
-#[inline(never)]
+/// The whole `main` of the plugin's binary. Not generic, so that the plugin is compiled here and not in each caller.
+pub fn main() -> std::process::ExitCode {
+    gossamer_sdk::main::<Ostree>()
+}
+
+/// Runs the plugin until it exits, configured by `options`.
 pub fn main_with(options: gossamer_sdk::Options) -> std::process::ExitCode {
     gossamer_sdk::main_with::<Ostree>(options)
 }

@@ -23,7 +23,7 @@ use tokio::io::AsyncWriteExt as _;
 use tokio_util::io::ReaderStream;
 use url::Url;
 
-use crate::object::{self, Directory, Id, METADATA_BYTES_MAX};
+use crate::object::{self, Commit, Directory, Id, METADATA_BYTES_MAX};
 use crate::plugin::{Format, Repository};
 use crate::refs::{HEADS, Store};
 use crate::settings::{Properties, Remote, Request, SETTINGS};
@@ -161,12 +161,13 @@ impl Pull<'_> {
             format!("{HEADS}{name}")
                 .parse::<FileName>()
                 .map_err(|error| format!("the ref {name:?}: {error}"))?;
-            let mut parent =
+            let head =
                 self.commit(id).await?.ok_or_else(|| format!("the remote lacks the commit of {name}"))?;
+            let mut parent = head.parent;
             // Remotes delete old commits, so the history may end anywhere.
             for _ in 0..u64::try_from(request.depth).unwrap_or(u64::MAX) {
                 let Some(id) = parent else { break };
-                parent = self.commit(&id).await?.flatten();
+                parent = self.commit(&id).await?.and_then(|commit| commit.parent);
             }
         }
         Ok(refs)
@@ -197,8 +198,8 @@ impl Pull<'_> {
         Ok(if names.is_empty() { listed } else { refs })
     }
 
-    /// Returns the parent, if the remote has the commit.
-    async fn commit(&self, id: &Id) -> Result<Option<Option<Id>>, PluginError> {
+    /// Stores a commit with its whole tree, and returns it. None if the remote does not have it.
+    async fn commit(&self, id: &Id) -> Result<Option<Commit>, PluginError> {
         let Some(content) = self.metadata(id, "commit").await? else { return Ok(None) };
         let commit =
             object::commit(&content).ok_or_else(|| format!("the commit {} is malformed", id.hex()))?;
@@ -212,7 +213,7 @@ impl Pull<'_> {
             self.pulls.store.replace(self.repository, &id.path("commitmeta"), detached.into()).await?;
         }
         self.put(&id.path("commit"), content.into(), false).await?;
-        Ok(Some(commit.parent))
+        Ok(Some(commit))
     }
 
     fn directory(

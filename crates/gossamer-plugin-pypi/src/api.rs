@@ -14,7 +14,7 @@ use serde::Deserialize;
 use crate::error::ApiError;
 use crate::filename::FileName;
 use crate::names::{Place, Repository};
-use crate::page::Said;
+use crate::page::FlagOr;
 use crate::page_format::PageFormat;
 use crate::plugin::Pypi;
 
@@ -45,9 +45,9 @@ enum Target {
 /// The requested change of a file, or of all files of a version.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Wish {
+struct YankRequest {
     /// The reason why installers should avoid it (PEP 592), `true` without a reason, or `false`.
-    yanked: Said<String>,
+    yanked: FlagOr<String>,
     /// The version of a project to change. Not needed for a file, which belongs to one version.
     version: Option<String>,
 }
@@ -108,7 +108,7 @@ async fn change(
     body: Bytes,
 ) -> Result<StatusCode, ApiError> {
     let invalid = |error| ApiError::Invalid(format!("expected {{\"yanked\": …}}: {error}"));
-    let Wish { yanked, version } = serde_json::from_slice(&body).map_err(invalid)?;
+    let YankRequest { yanked, version } = serde_json::from_slice(&body).map_err(invalid)?;
     let (place, version, name) = match path.parse()? {
         Target::Project(place) => {
             let version = version.ok_or_else(|| ApiError::Invalid("version is missing".to_owned()))?;

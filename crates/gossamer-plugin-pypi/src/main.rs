@@ -3,5 +3,5 @@
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    gossamer_sdk::main::<gossamer_plugin_pypi::Pypi>()
+    gossamer_plugin_pypi::main()
 }

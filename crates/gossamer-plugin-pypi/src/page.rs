@@ -3,9 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-use gossamer_sdk::{Digest, Tag};
+use gossamer_sdk::{Digest, Tag, escape};
 use pep440_rs::Version;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::{Deserialize, Serialize};
 
 use crate::file::{self, File};
@@ -17,9 +16,6 @@ pub(crate) const PAGE_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// The version of the API that the pages implement.
 const API_VERSION: &str = "1.1";
-
-/// All characters except those that need no escaping in a URL.
-const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 /// The page of a project, with its files.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -66,16 +62,16 @@ pub(crate) struct Entry {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) upload_time: Option<String>,
     /// Whether the file's metadata is available at its URL with `.metadata` appended, and the hashes of that metadata.
-    #[serde(default, skip_serializing_if = "Said::is_no")]
-    pub(crate) core_metadata: Said<BTreeMap<String, String>>,
-    #[serde(default, skip_serializing_if = "Said::is_no")]
-    pub(crate) yanked: Said<String>,
+    #[serde(default, skip_serializing_if = "FlagOr::is_no")]
+    pub(crate) core_metadata: FlagOr<BTreeMap<String, String>>,
+    #[serde(default, skip_serializing_if = "FlagOr::is_no")]
+    pub(crate) yanked: FlagOr<String>,
 }
 
 /// `false`, `true`, or a more precise value.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
-pub(crate) enum Said<T> {
+pub(crate) enum FlagOr<T> {
     Flag(bool),
     More(T),
 }
@@ -168,9 +164,9 @@ impl Entry {
             attribute("requires-python", python);
         }
         let metadata = match core_metadata {
-            Said::Flag(false) => None,
-            Said::Flag(true) => Some("true".to_owned()),
-            Said::More(hashes) => hashes.iter().next().map(|(algorithm, hex)| format!("{algorithm}={hex}")),
+            FlagOr::Flag(false) => None,
+            FlagOr::Flag(true) => Some("true".to_owned()),
+            FlagOr::More(hashes) => hashes.iter().next().map(|(algorithm, hex)| format!("{algorithm}={hex}")),
         };
         if let Some(metadata) = metadata {
             attribute("core-metadata", &metadata);
@@ -194,11 +190,11 @@ impl From<&File> for Entry {
             requires_python: requires_python.clone(),
             size: Some(content.size),
             upload_time: file::written(*uploaded),
-            core_metadata: metadata.map_or(Said::Flag(false), |blob| Said::More(hashes(&blob.digest))),
+            core_metadata: metadata.map_or(FlagOr::Flag(false), |blob| FlagOr::More(hashes(&blob.digest))),
             yanked: match yanked {
-                None => Said::Flag(false),
-                Some(reason) if reason.is_empty() => Said::Flag(true),
-                Some(reason) => Said::More(reason.clone()),
+                None => FlagOr::Flag(false),
+                Some(reason) if reason.is_empty() => FlagOr::Flag(true),
+                Some(reason) => FlagOr::More(reason.clone()),
             },
         }
     }
@@ -206,16 +202,16 @@ impl From<&File> for Entry {
 
 /// The URL of a file, relative to the page of its project.
 fn relative(name: &str) -> String {
-    utf8_percent_encode(name, ESCAPED).to_string()
+    escape::component(name).to_string()
 }
 
 fn hashes(digest: &Digest) -> BTreeMap<String, String> {
     BTreeMap::from([(digest.algorithm().to_string(), digest.hex())])
 }
 
-// === impl Said ===
+// === impl FlagOr ===
 
-impl<T> Said<T> {
+impl<T> FlagOr<T> {
     fn is_no(&self) -> bool {
         matches!(self, Self::Flag(false))
     }
@@ -228,7 +224,7 @@ impl<T> Said<T> {
     }
 }
 
-impl Said<String> {
+impl FlagOr<String> {
     /// The reason why something is yanked; empty if none was given.
     pub(crate) fn reason(&self) -> Option<String> {
         match self {
@@ -239,7 +235,7 @@ impl Said<String> {
     }
 }
 
-impl<T> Default for Said<T> {
+impl<T> Default for FlagOr<T> {
     fn default() -> Self {
         Self::Flag(false)
     }

@@ -19,6 +19,15 @@ use crate::names::{Place, Repository};
 use crate::plugin::Pypi;
 use crate::spool::{self, Spooled};
 
+/// A file that was received and has passed inspection.
+struct Upload {
+    name: FileName,
+    content: Blob,
+    /// The content, on the local disk.
+    file: std::fs::File,
+    inspected: Inspected,
+}
+
 // === impl Pypi ===
 
 impl Pypi {
@@ -32,7 +41,7 @@ impl Pypi {
         // A file that exists already need not be inspected again.
         if !self.has(&place, &name, &content).await? {
             let (file, inspected) = inspect::inspect(file, size, &name).await?;
-            let file = self.store(&place, (name, content, file), inspected).await?;
+            let file = self.store(&place, Upload { name, content, file, inspected }).await?;
             self.publish(&place, &file).await?;
             info!(%place, file = %file.name, size, "Uploaded");
         }
@@ -56,12 +65,8 @@ impl Pypi {
     }
 
     /// Stores the content in the registry, where it is not visible yet.
-    async fn store(
-        &self,
-        place: &Place,
-        (name, content, file): (FileName, Blob, std::fs::File),
-        inspected: Inspected,
-    ) -> Result<File, ApiError> {
+    async fn store(&self, place: &Place, upload: Upload) -> Result<File, ApiError> {
+        let Upload { name, content, file, inspected } = upload;
         let Inspected { requires_python, metadata } = inspected;
         let registry = &self.context.registry;
         let stream = spool::stream(&file).map_err(ApiError::internal)?;

@@ -97,19 +97,26 @@ fn wanted(page: &ProjectPage, name: &str) -> Option<Wanted> {
         return Some(Wanted {
             name: name.to_owned(),
             url: url(entry)?,
-            checksum: checksum(&entry.hashes)?,
+            checksum: checksum(&entry.hashes).ok()?,
             size: entry.size,
         });
     }
     let entry = find(name.strip_suffix(METADATA)?)?;
     let mut url = url(entry)?;
     url.set_path(&format!("{}{METADATA}", url.path()));
-    Some(Wanted { name: name.to_owned(), url, checksum: checksum(entry.core_metadata.more()?)?, size: None })
+    Some(Wanted {
+        name: name.to_owned(),
+        url,
+        checksum: checksum(entry.core_metadata.more()?).ok()?,
+        size: None,
+    })
 }
 
-/// The checksum if there is one. None if it cannot be verified.
-fn checksum(hashes: &std::collections::BTreeMap<String, String>) -> Option<Option<Checksum>> {
-    hashes.iter().next().map(|(algorithm, hex)| Checksum::new(algorithm, hex)).transpose().ok()
+/// The checksum if there is one. An error if it cannot be verified.
+fn checksum(
+    hashes: &std::collections::BTreeMap<String, String>,
+) -> Result<Option<Checksum>, gossamer_sdk::InvalidChecksum> {
+    hashes.iter().next().map(|(algorithm, hex)| Checksum::new(algorithm, hex)).transpose()
 }
 
 /// The tag for content from an upstream. It depends on the setting, so that content from a previous upstream is not

@@ -3,5 +3,5 @@
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    gossamer_sdk::main::<gossamer_plugin_static::Static>()
+    gossamer_plugin_static::main()
 }

@@ -24,8 +24,16 @@ const LOOKS_AT_ONCE: usize = 32;
 #[derive(Clone, Debug)]
 pub(crate) struct KnownContent(pub(crate) Context);
 
-/// What the registry has at a tag, where it differs from what is known.
-enum Correction {
+/// A tag at which the registry differs from what is known.
+struct Correction {
+    tag: Tag,
+    /// The manifest that was known at the tag when it was compared.
+    known: Option<Digest>,
+    present: Content,
+}
+
+/// What the registry has at a tag.
+enum Content {
     Package(Box<Described>),
     Extra(Extra),
     Gone,
@@ -53,13 +61,15 @@ impl Knowledge for KnownContent {
     ) -> Result<usize, PluginError> {
         let Some((repository, part)) = Part::of(name) else { return Ok(0) };
         let keys = properties::keys(&self.0, &repository).await?;
-        let place = (&repository, part);
+        let repository = &repository;
         // Only so many are held in memory, and their writes share commits.
         let corrections = differences.into_iter().map(|difference| {
             let keys = keys.clone();
             async move {
-                let Some(correction) = self.look_into(place, keys, difference).await? else { return Ok(0) };
-                self.write(place, correction).await.map(|()| 1)
+                let Some(correction) = self.look_into(repository, part, keys, difference).await? else {
+                    return Ok(0);
+                };
+                self.write(repository, part, correction).await.map(|()| 1)
             }
         });
         stream::iter(corrections)
@@ -73,11 +83,12 @@ impl KnownContent {
     /// The correction needed at a tag.
     async fn look_into(
         &self,
-        (repository, part): (&Repository, Part),
+        repository: &Repository,
+        part: Part,
         keys: Option<Arc<Keyring>>,
         Difference { tag, known, present }: Difference,
-    ) -> Result<Option<(Tag, Option<Digest>, Correction)>, PluginError> {
-        let correction = match present {
+    ) -> Result<Option<Correction>, PluginError> {
+        let content = match present {
             // What the plugin itself stores there is not pushed metadata.
             Some(_)
                 if part == Part::Repodata
@@ -90,43 +101,44 @@ impl KnownContent {
                 match part {
                     Part::Packages => match event::package(&entry.manifest, entry.digest, &tag, now) {
                         Ok(pushed) => match intake::describe(&self.0, repository, pushed, keys).await {
-                            Ok(described) => Some(Correction::Package(Box::new(described))),
+                            Ok(described) => Some(Content::Package(Box::new(described))),
                             Err(error) if error.is_final() => None,
                             Err(error) => return Err(error.into()),
                         },
                         Err(_) => None,
                     },
                     Part::Repodata => {
-                        event::extra(&entry.manifest, entry.digest, &tag, now).ok().map(Correction::Extra)
+                        event::extra(&entry.manifest, entry.digest, &tag, now).ok().map(Content::Extra)
                     }
                 }
             }
             None => None,
         };
         // Content of another kind replaces what was known.
-        let correction = correction.or_else(|| known.map(|_| Correction::Gone));
-        Ok(correction.map(|correction| (tag, known, correction)))
+        let content = content.or_else(|| known.map(|_| Content::Gone));
+        Ok(content.map(|present| Correction { tag, known, present }))
     }
 
     async fn write(
         &self,
-        (repository, part): (&Repository, Part),
-        (tag, known, correction): (Tag, Option<Digest>, Correction),
+        repository: &Repository,
+        part: Part,
+        Correction { tag, known, present }: Correction,
     ) -> Result<(), PluginError> {
         let repository = repository.clone();
         let correct = move |c: &_| {
             if table::manifest_at(c, (&repository, part), &tag)? != known {
                 return Ok(()); // an event has changed it since, and is newer
             }
-            match (correction, known) {
-                (Correction::Package(described), _) => {
+            match (present, known) {
+                (Content::Package(described), _) => {
                     packages::put(c, &repository, &described.package, &described.elements)
                 }
-                (Correction::Extra(extra), _) => extras::put(c, &repository, &extra),
-                (Correction::Gone, Some(known)) => {
+                (Content::Extra(extra), _) => extras::put(c, &repository, &extra),
+                (Content::Gone, Some(known)) => {
                     table::remove(c, &repository, part, &Gone::Tag(tag, known)).map(drop)
                 }
-                (Correction::Gone, None) => Ok(()),
+                (Content::Gone, None) => Ok(()),
             }
         };
         Ok(self.0.database.write(correct).await?)

@@ -18,6 +18,7 @@ use time::OffsetDateTime;
 
 use crate::answer::RepositoryPackage;
 use crate::event::Pushed;
+use crate::extra::ExtraUpload;
 use crate::intake;
 use crate::package::{About, Package};
 use crate::plugin::{PACKAGE_CONFIG_TYPE, RPM_TYPE, Yum};
@@ -61,7 +62,8 @@ async fn put_package(
     body: Body,
 ) -> Result<Response, ApiError> {
     if let Some((repository, name)) = metadata_path(&path) {
-        return plugin.put_extra((&repository?, name), query.kind, &headers, body).await;
+        let upload = ExtraUpload { name, kind: query.kind, body };
+        return plugin.put_extra(&repository?, upload, &headers).await;
     }
     let (repository, file) = package_path(&path)?;
     let tag = file.tag().ok_or_else(|| ApiError::InvalidArgument("no tag for this name".to_owned()))?;
@@ -80,8 +82,7 @@ async fn put_package(
     let image = image(file.as_str(), (id, size)).map_err(ApiError::internal)?;
     let tagged =
         registry.put_image_if(packages, &tag, &image, present).await?.ok_or(ApiError::PreconditionFailed)?;
-    let is_listed =
-        plugin.until_listed((&repository, Part::Packages), (&tag, tagged.manifest), tagged.event).await?;
+    let is_listed = plugin.until_listed(&repository, Part::Packages, &tag, tagged).await?;
     let pushed = Pushed { tag, manifest: tagged.manifest, id, size, file, time: OffsetDateTime::now_utc() };
     Ok(stored(
         is_listed,

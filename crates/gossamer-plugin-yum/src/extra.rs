@@ -24,15 +24,23 @@ const BYTES_MAX: u64 = 4 << 30;
 /// How much of a file is read to find out what it is.
 const BEGINNING_BYTES: u64 = 64 << 10;
 
+/// A file of metadata as a client sends it.
+pub(crate) struct ExtraUpload<'a> {
+    pub(crate) name: &'a str,
+    /// Its type in `repomd.xml`, if the client names one.
+    pub(crate) kind: Option<String>,
+    pub(crate) body: Body,
+}
+
 impl Yum {
     /// Replaces the repository's metadata of the type that is given, or that the content shows.
     pub(crate) async fn put_extra(
         &self,
-        (repository, name): (&Repository, &str),
-        kind: Option<String>,
+        repository: &Repository,
+        upload: ExtraUpload<'_>,
         headers: &HeaderMap,
-        body: Body,
     ) -> Result<Response, ApiError> {
+        let ExtraUpload { name, kind, body } = upload;
         self.may_change(repository).await?;
         let (registry, part) = (&self.context.registry, repository.metadata());
         let (id, size) = registry.push_blob(part, body).await?;
@@ -54,8 +62,7 @@ impl Yum {
         let tagged =
             registry.put_image_if(part, &tag, &image.map_err(ApiError::internal)?, precondition).await?;
         let tagged = tagged.ok_or(ApiError::PreconditionFailed)?;
-        let is_listed =
-            self.until_listed((repository, Part::Repodata), (&tag, tagged.manifest), tagged.event).await?;
+        let is_listed = self.until_listed(repository, Part::Repodata, &tag, tagged).await?;
         Ok(stored(is_listed, id, json!({ "type": tag, "id": id.hex(), "size": size })))
     }
 

@@ -1,7 +1,7 @@
 //! Removing packages, and waiting until clients see a change.
 
 use gossamer_sdk::beskar::{ApiError, logs};
-use gossamer_sdk::{Digest, Position, Precondition, Tag, lifecycle};
+use gossamer_sdk::{Precondition, Tag, Tagged, lifecycle};
 
 use crate::event::Gone;
 use crate::plugin::Yum;
@@ -50,9 +50,10 @@ impl Yum {
     /// Waits until the metadata lists a push, which is durable already. False if another instance publishes it.
     pub(crate) async fn until_listed(
         &self,
-        (repository, part): (&Repository, Part),
-        (tag, manifest): (&Tag, Digest),
-        event: Option<Position>,
+        repository: &Repository,
+        part: Part,
+        tag: &Tag,
+        Tagged { manifest, event }: Tagged,
     ) -> Result<bool, ApiError> {
         let name = if part == Part::Packages { repository.content() } else { repository.metadata() };
         if !self.reconciler.is_handled(name, event).await? && !self.context.inbox.owns(name).await? {

@@ -8,7 +8,8 @@ use gossamer_identity::Peer;
 use gossamer_node::member::Answers;
 use gossamer_wire::{Finding, Findings, Role, method};
 
-use crate::{Handlers, Inbox};
+use crate::Inbox;
+use crate::plugin::AnyHandlers;
 
 type Examine = Arc<dyn Fn() -> Vec<Finding> + Send + Sync>;
 
@@ -21,7 +22,7 @@ pub(crate) struct Calls {
 
 impl Calls {
     /// From now on, cores get the findings of this plugin.
-    pub(crate) fn report_findings_of<H: Handlers>(&self, plugin: &Arc<H>) {
+    pub(crate) fn report_findings_of(&self, plugin: &Arc<dyn AnyHandlers>) {
         // The plugin holds the cluster, which holds this: a strong reference would keep both for ever.
         let plugin = Arc::downgrade(plugin);
         let examine = move || plugin.upgrade().map(|plugin| plugin.findings()).unwrap_or_default();

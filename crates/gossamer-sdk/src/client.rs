@@ -6,9 +6,11 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::Body;
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use gossamer_cluster::Cluster;
 use gossamer_events::{LogId, Position, Sequence};
 use gossamer_identity::Identity;
+use gossamer_oci::push::Step;
 use gossamer_oci::{Digest, InvalidManifest, Manifest, MediaType, Reference, RepositoryName, Tag};
 use gossamer_wire::NodeId;
 use gossamer_wire::batch::{GIVEN_UP_PATH, GivenUpEvent};
@@ -196,6 +198,12 @@ struct Catalog {
     repositories: Vec<RepositoryName>,
 }
 
+struct CatalogPage {
+    repositories: Vec<RepositoryName>,
+    /// The location of the next page, if there may be more.
+    next: Option<String>,
+}
+
 /// The header that fences off former owners: requests carry the fence under which the plugin owns the repository,
 /// answers the one that may write now.
 const FENCE_HEADER: &str = "gossamer-fence";
@@ -255,7 +263,7 @@ impl RegistryClient {
     ) -> Result<Option<(Digest, Manifest)>, ClientError> {
         let path = format!("/v2/{repository}/manifests/{reference}");
         let ask = || Request::get(&path).header(ACCEPT, MANIFEST_TYPES).body(Body::empty());
-        let Some(answer) = found(self.ask(ask).await?).await? else { return Ok(None) };
+        let Some(answer) = found(self.ask(&ask).await?).await? else { return Ok(None) };
         let media_type = answer.headers().get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
         let media_type: Option<MediaType> = media_type.and_then(|text| text.parse().ok());
         let content = read(answer, Manifest::SIZE_MAX).await?;
@@ -279,7 +287,7 @@ impl RegistryClient {
             let last = tags.last().map(|tag| format!("&last={tag}")).unwrap_or_default();
             let path = format!("/v2/{repository}/tags/list?n={TAGS_PAGE}{last}");
             let ask = || Request::get(&path).body(Body::empty());
-            let Some(answer) = found(self.ask(ask).await?).await? else { return Ok(tags) };
+            let Some(answer) = found(self.ask(&ask).await?).await? else { return Ok(tags) };
             let is_last = !answer.headers().contains_key(LINK);
             let page = read(answer, TAGS_BYTES_MAX).await?;
             let TagList { tags: page } =
@@ -301,9 +309,9 @@ impl RegistryClient {
         // Names are sorted, so the matching ones are adjacent, right after the prefix itself.
         let mut next = Some(catalog_after(prefix));
         while let Some(path) = next {
-            let found;
-            (found, next) = self.catalog(&path, prefix).await?;
-            all.extend(found);
+            let page = self.catalog(&path, prefix).await?;
+            next = page.next;
+            all.extend(page.repositories);
         }
         Ok(all)
     }
@@ -317,32 +325,33 @@ impl RegistryClient {
     ) -> Result<Vec<RepositoryName>, ClientError> {
         let mut next = Some(catalog_after(after.max(prefix)));
         while let Some(path) = next {
-            let found;
-            (found, next) = self.catalog(&path, prefix).await?;
-            if !found.is_empty() {
-                return Ok(found);
+            let page = self.catalog(&path, prefix).await?;
+            next = page.next;
+            if !page.repositories.is_empty() {
+                return Ok(page.repositories);
             }
         }
         Ok(Vec::new())
     }
 
-    /// The repositories below `prefix` on one page of the catalog, and the location of the next page if there may be
-    /// more.
-    async fn catalog(
-        &self,
-        path: &str,
-        prefix: &str,
-    ) -> Result<(Vec<RepositoryName>, Option<String>), ClientError> {
-        let answer = self.ask(|| Request::get(path).body(Body::empty())).await?;
-        let answer = expect(answer, StatusCode::OK).await?;
-        let next = answer.headers().get(LINK).and_then(next_page);
-        let page = read(answer, REPOSITORIES_BYTES_MAX).await?;
-        let Catalog { mut repositories } =
-            serde_json::from_slice(&page).map_err(|_| ClientError::Nonsense("not a list of repositories"))?;
-        let is_meant = |name: &RepositoryName| name.as_str().starts_with(prefix);
-        let next = next.filter(|_| repositories.last().is_none_or(is_meant));
-        repositories.retain(is_meant);
-        Ok((repositories, next))
+    /// The repositories below `prefix` on one page of the catalog.
+    fn catalog<'a>(
+        &'a self,
+        path: &'a str,
+        prefix: &'a str,
+    ) -> BoxFuture<'a, Result<CatalogPage, ClientError>> {
+        Box::pin(async move {
+            let answer = self.ask(&|| Request::get(path).body(Body::empty())).await?;
+            let answer = expect(answer, StatusCode::OK).await?;
+            let next = answer.headers().get(LINK).and_then(next_page);
+            let page = read(answer, REPOSITORIES_BYTES_MAX).await?;
+            let Catalog { mut repositories } = serde_json::from_slice(&page)
+                .map_err(|_| ClientError::Nonsense("not a list of repositories"))?;
+            let is_meant = |name: &RepositoryName| name.as_str().starts_with(prefix);
+            let next = next.filter(|_| repositories.last().is_none_or(is_meant));
+            repositories.retain(is_meant);
+            Ok(CatalogPage { repositories, next })
+        })
     }
 
     /// Deletes a manifest and every tag that points at it.
@@ -362,7 +371,7 @@ impl RegistryClient {
     ) -> Result<Deleted, ClientError> {
         let path = format!("/v2/{repository}/manifests/{reference}");
         let ask = || with_fence(Request::delete(&path)).body(Body::empty());
-        let answer = found(self.ask(ask).await?).await?;
+        let answer = found(self.ask(&ask).await?).await?;
         Ok(answer.map_or(Deleted::Before, |answer| Deleted::Now(event(&answer))))
     }
 
@@ -373,7 +382,7 @@ impl RegistryClient {
         digest: &Digest,
     ) -> Result<Option<Body>, ClientError> {
         let path = format!("/v2/{repository}/blobs/{digest}");
-        let answer = found(self.ask(|| Request::get(&path).body(Body::empty())).await?).await?;
+        let answer = found(self.ask(&|| Request::get(&path).body(Body::empty())).await?).await?;
         Ok(answer.map(Response::into_body))
     }
 
@@ -387,7 +396,7 @@ impl RegistryClient {
         digest: &Digest,
     ) -> Result<Option<u64>, ClientError> {
         let path = format!("/v2/{repository}/blobs/{digest}");
-        let Some(answer) = found(self.ask(|| Request::head(&path).body(Body::empty())).await?).await? else {
+        let Some(answer) = found(self.ask(&|| Request::head(&path).body(Body::empty())).await?).await? else {
             return Ok(None);
         };
         let length = answer.headers().get(CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse().ok());
@@ -410,32 +419,34 @@ impl RegistryClient {
     }
 
     /// Tries one core after the other until one answers. Only for requests that are safe to repeat.
-    async fn ask(
-        &self,
-        request: impl Fn() -> http::Result<Request<Body>>,
-    ) -> Result<Response<Body>, ClientError> {
-        let (mut last, mut outage) = (None, None);
-        for pause in ROUNDS {
-            if !pause.is_zero() {
-                tokio::time::sleep(pause).await;
-            }
-            for core in self.transport.cores().await {
-                match self.send_in_time(core, built(request())?).await {
-                    Ok(answer) if !is_elsewhere(answer.status()) => return Ok(answer),
-                    Ok(answer) => {
-                        last = Some(TransportError::Unavailable(answer.status()));
-                        outage = outage_of(answer).await.or(outage);
-                    }
-                    Err(error) => last = Some(error),
+    fn ask<'a>(
+        &'a self,
+        request: &'a (dyn Fn() -> http::Result<Request<Body>> + Sync),
+    ) -> BoxFuture<'a, Result<Response<Body>, ClientError>> {
+        Box::pin(async move {
+            let (mut last, mut outage) = (None, None);
+            for pause in ROUNDS {
+                if !pause.is_zero() {
+                    tokio::time::sleep(pause).await;
                 }
-                debug!(%core, error = ?last, "A core did not answer, trying the next one");
+                for core in self.transport.cores().await {
+                    match self.send_in_time(core, built(request())?).await {
+                        Ok(answer) if !is_elsewhere(answer.status()) => return Ok(answer),
+                        Ok(answer) => {
+                            last = Some(TransportError::Unavailable(answer.status()));
+                            outage = outage_of(answer).await.or(outage);
+                        }
+                        Err(error) => last = Some(error),
+                    }
+                    debug!(%core, error = ?last, "A core did not answer, trying the next one");
+                }
+                // The core has retried already.
+                if let Some(outage) = outage {
+                    return Err(outage);
+                }
             }
-            // The core has retried already.
-            if let Some(outage) = outage {
-                return Err(outage);
-            }
-        }
-        Err(ClientError::Unreachable(last))
+            Err(ClientError::Unreachable(last))
+        })
     }
 
     async fn send(&self, core: NodeId, mut request: Request<Body>) -> Result<Response<Body>, TransportError> {
@@ -462,6 +473,15 @@ fn catalog_after(name: &str) -> String {
 /// Whether another core may be able to answer.
 fn is_elsewhere(status: StatusCode) -> bool {
     matches!(status, StatusCode::BAD_GATEWAY | StatusCode::SERVICE_UNAVAILABLE | StatusCode::GATEWAY_TIMEOUT)
+}
+
+/// The request for a step of a push, which still needs its body.
+fn request_for(step: &Step) -> http::request::Builder {
+    let request = Request::builder().method(step.method.clone()).uri(&step.target);
+    match &step.content_type {
+        Some(content_type) => request.header(CONTENT_TYPE, content_type),
+        None => request,
+    }
 }
 
 fn built(request: http::Result<Request<Body>>) -> Result<Request<Body>, ClientError> {

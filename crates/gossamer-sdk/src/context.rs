@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use futures::future::BoxFuture;
 use gossamer_wire::{MeshName, NodeId};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -43,14 +44,19 @@ impl Context {
     /// When the plugin stops, it keeps running until the last requests and handlers have finished; then it is dropped
     /// at its next await. Work that a request starts keeps to the rights of its user ([`Delegation`]).
     pub fn spawn(&self, work: impl Future<Output = ()> + Send + 'static) {
-        let (ending, work) = (self.background.ending.clone(), Delegation::current().scope(work));
-        self.background.tasks.spawn(async move { ending.run_until_cancelled(work).await });
+        self.background.spawn(Box::pin(work));
     }
 }
 
 // === impl Background ===
 
 impl Background {
+    fn spawn(&self, work: BoxFuture<'static, ()>) {
+        let ending = self.ending.clone();
+        let work = Delegation::current().scope(work);
+        self.tasks.spawn(async move { ending.run_until_cancelled(work).await });
+    }
+
     /// Drops the running tasks and waits until they are gone.
     pub(crate) async fn end(&self) {
         self.ending.cancel();

@@ -1,13 +1,16 @@
 //! The plugin's own SQLite file: one writer thread that commits in groups, and a few concurrent readers.
 
+use std::any::Any;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use crate::seen::Unsaved;
+use futures::future::BoxFuture;
+use gossamer_node::SyncBoxFuture;
 use rusqlite::config::DbConfig;
 use rusqlite::{Connection, OpenFlags};
-use tokio::sync::{Semaphore, oneshot};
+use tokio::sync::Semaphore;
 
 use crate::Schema;
 
@@ -46,6 +49,10 @@ struct Shared {
     readers: Semaphore,
     seen: Unsaved,
 }
+
+/// Work with a result of any type. Queues and threads know only this, so they are not compiled for each statement.
+type AnyWork = Box<dyn FnOnce(&Connection) -> rusqlite::Result<AnyValue> + Send>;
+type AnyValue = Box<dyn Any + Send>;
 
 /// Why a database operation failed. Nothing was written unless the variant says otherwise.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -101,16 +108,21 @@ impl Database {
         W: FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
         T: Send + 'static,
     {
-        let (reply, answer) = oneshot::channel();
-        let seen = self.shared.seen.get();
-        let work = move |connection: &Connection| {
-            seen.save(connection)?;
-            Ok((work(connection)?, seen))
-        };
-        self.shared.writer.submit(work, reply).await?;
-        let (value, seen) = answer.await.map_err(|_| DatabaseError::Closed)??;
-        self.shared.seen.saved(&seen);
-        Ok(value)
+        downcast(self.write_boxed(erase(work)).await)
+    }
+
+    fn write_boxed(&self, work: AnyWork) -> BoxFuture<'_, Result<AnyValue, DatabaseError>> {
+        Box::pin(async move {
+            let seen = self.shared.seen.get();
+            let unsaved = seen.clone();
+            let work = move |connection: &Connection| {
+                unsaved.save(connection)?;
+                work(connection)
+            };
+            let value = self.shared.writer.run(Box::new(work)).await?;
+            self.shared.seen.saved(&seen);
+            Ok(value)
+        })
     }
 
     /// What is saved together with the next write.
@@ -124,18 +136,21 @@ impl Database {
         W: FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
         T: Send + 'static,
     {
-        let _permit = self.shared.readers.acquire().await.map_err(|_| DatabaseError::Closed)?;
-        let shared = Arc::clone(&self.shared);
-        let read = move || {
-            let connection = shared.lend()?;
-            let result = snapshot(&connection, work);
-            shared.take_back(connection);
-            result
-        };
-        match tokio::task::spawn_blocking(read).await {
-            Ok(result) => result,
-            Err(_) => Err(DatabaseError::Panicked),
-        }
+        downcast(self.read_boxed(erase(work)).await)
+    }
+
+    fn read_boxed(&self, work: AnyWork) -> SyncBoxFuture<'_, Result<AnyValue, DatabaseError>> {
+        SyncBoxFuture::new(async move {
+            let _permit = self.shared.readers.acquire().await.map_err(|_| DatabaseError::Closed)?;
+            let shared = Arc::clone(&self.shared);
+            let read = move || {
+                let connection = shared.lend()?;
+                let result = snapshot(&connection, work);
+                shared.take_back(connection);
+                result
+            };
+            tokio::task::spawn_blocking(read).await.unwrap_or(Err(DatabaseError::Panicked))
+        })
     }
 
     /// Commits the submitted work and stops the writer. Later work fails with `Closed`.
@@ -145,10 +160,21 @@ impl Database {
     }
 }
 
-fn snapshot<T>(
-    connection: &Connection,
-    work: impl FnOnce(&Connection) -> rusqlite::Result<T>,
-) -> Result<T, DatabaseError> {
+fn erase<T: Send + 'static>(
+    work: impl FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
+) -> AnyWork {
+    Box::new(move |connection| Ok(Box::new(work(connection)?)))
+}
+
+/// The result of work that [`erase`] was given. It always has the type `T`; the error only avoids a panic.
+fn downcast<T: 'static>(result: Result<AnyValue, DatabaseError>) -> Result<T, DatabaseError> {
+    match result?.downcast() {
+        Ok(value) => Ok(*value),
+        Err(_) => Err(DatabaseError::Panicked),
+    }
+}
+
+fn snapshot(connection: &Connection, work: AnyWork) -> Result<AnyValue, DatabaseError> {
     let transaction = connection.unchecked_transaction()?;
     Ok(work(&transaction)?)
 }

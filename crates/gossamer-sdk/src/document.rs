@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use futures::future::BoxFuture;
 use gossamer_events::owner_key;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -61,17 +62,31 @@ impl Document {
         registry: &RegistryClient,
         place: &RepositoryName,
     ) -> Result<Option<(Digest, T)>, DocumentError> {
-        let Some((digest, manifest)) = registry.manifest(place, &Reference::Tag(self.tag()?)).await? else {
-            return Ok(None);
-        };
+        let Some((digest, manifest)) = self.manifest(registry, place).await? else { return Ok(None) };
         let unreadable = |reason| DocumentError::Unreadable { manifest: digest, reason };
-        if self
-            .requirement(place)
-            .is_some_and(|required| manifest.annotations().get(REQUIRES) != Some(&required))
-        {
-            return Err(unreadable("they were stored without a check of their author's rights".to_owned()));
-        }
         Ok(Some((digest, self.parse(&manifest).map_err(unreadable)?)))
+    }
+
+    /// The document's manifest, if its author's rights were checked.
+    fn manifest<'a>(
+        &'a self,
+        registry: &'a RegistryClient,
+        place: &'a RepositoryName,
+    ) -> BoxFuture<'a, Result<Option<(Digest, Manifest)>, DocumentError>> {
+        Box::pin(async move {
+            let Some((digest, manifest)) = registry.manifest(place, &Reference::Tag(self.tag()?)).await?
+            else {
+                return Ok(None);
+            };
+            if self
+                .requirement(place)
+                .is_some_and(|required| manifest.annotations().get(REQUIRES) != Some(&required))
+            {
+                let reason = "they were stored without a check of their author's rights".to_owned();
+                return Err(DocumentError::Unreadable { manifest: digest, reason });
+            }
+            Ok(Some((digest, manifest)))
+        })
     }
 
     /// Stores a document, unless another writer has changed it since it was read.
@@ -83,12 +98,24 @@ impl Document {
         precondition: Precondition,
     ) -> Result<Tagged, ApiError> {
         let text = serde_json::to_string(value).map_err(ApiError::internal)?;
-        let mut annotations = BTreeMap::from([(self.annotation.to_owned(), text)]);
-        annotations.extend(self.requirement(place).map(|required| (REQUIRES.to_owned(), required)));
-        let config_media_type = self.config_type.parse().map_err(ApiError::internal)?;
-        let image = Image { config_media_type, layers: Vec::new(), annotations };
-        let written = registry.put_image_if(place, &self.tag()?, &image, precondition).await?;
-        written.ok_or_else(|| ApiError::Aborted("the repository was changed at the same time".to_owned()))
+        self.write_json(registry, place, text, precondition).await
+    }
+
+    fn write_json<'a>(
+        &'a self,
+        registry: &'a RegistryClient,
+        place: &'a RepositoryName,
+        text: String,
+        precondition: Precondition,
+    ) -> BoxFuture<'a, Result<Tagged, ApiError>> {
+        Box::pin(async move {
+            let mut annotations = BTreeMap::from([(self.annotation.to_owned(), text)]);
+            annotations.extend(self.requirement(place).map(|required| (REQUIRES.to_owned(), required)));
+            let config_media_type = self.config_type.parse().map_err(ApiError::internal)?;
+            let image = Image { config_media_type, layers: Vec::new(), annotations };
+            let written = registry.put_image_if(place, &self.tag()?, &image, precondition).await?;
+            written.ok_or_else(|| ApiError::Aborted("the repository was changed at the same time".to_owned()))
+        })
     }
 
     /// Stores a document that has one writer and changes often, and deletes the one before it.

@@ -44,6 +44,15 @@ pub struct Repository<L> {
     layout: PhantomData<L>,
 }
 
+/// A [`Repository`] of any layout, for code that is compiled once for all plugins.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct AnyRepository {
+    content: RepositoryName,
+    metadata: RepositoryName,
+    /// The error of its layout for an invalid name.
+    invalid: InvalidRepository,
+}
+
 /// The text is not the name of one of the plugin's repositories.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
@@ -124,8 +133,7 @@ impl<L: Layout> Repository<L> {
 
     /// Any part. Fails if the whole name is too long.
     pub fn part(&self, name: &str) -> Result<RepositoryName, InvalidRepository> {
-        let bytes_max = RepositoryName::BYTES_MAX.saturating_sub(1 + name.len());
-        format!("{self}/{name}").parse().map_err(|_| InvalidRepository { bytes_max, ..Self::INVALID })
+        part_of(self.as_str(), name, Self::INVALID)
     }
 
     /// The name without `artifacts/{PLUGIN}/`.
@@ -134,7 +142,15 @@ impl<L: Layout> Repository<L> {
     }
 
     pub fn as_str(&self) -> &str {
-        self.content.as_str().rsplit_once('/').map_or("", |(whole, _)| whole)
+        without_part(&self.content)
+    }
+
+    pub(crate) fn erase(&self) -> AnyRepository {
+        AnyRepository {
+            content: self.content.clone(),
+            metadata: self.metadata.clone(),
+            invalid: Self::INVALID,
+        }
     }
 }
 
@@ -170,6 +186,19 @@ impl<L: Layout> Debug for Repository<L> {
     }
 }
 
+fn part_of(
+    repository: &str,
+    name: &str,
+    invalid: InvalidRepository,
+) -> Result<RepositoryName, InvalidRepository> {
+    let bytes_max = RepositoryName::BYTES_MAX.saturating_sub(1 + name.len());
+    format!("{repository}/{name}").parse().map_err(|_| InvalidRepository { bytes_max, ..invalid })
+}
+
+fn without_part(part: &RepositoryName) -> &str {
+    part.as_str().rsplit_once('/').map_or("", |(repository, _)| repository)
+}
+
 impl From<InvalidRepository> for ApiError {
     fn from(error: InvalidRepository) -> Self {
         Self::InvalidArgument(error.to_string())
@@ -179,6 +208,41 @@ impl From<InvalidRepository> for ApiError {
 impl From<InvalidFileName> for ApiError {
     fn from(error: InvalidFileName) -> Self {
         Self::InvalidArgument(error.to_string())
+    }
+}
+
+// === impl AnyRepository ===
+
+impl AnyRepository {
+    pub(crate) fn parse<L: Layout>(text: &str) -> Result<Self, InvalidRepository> {
+        text.parse::<Repository<L>>().map(|repository| repository.erase())
+    }
+
+    /// The repository for the plugin's own code. `L` must be the layout that it was parsed with.
+    pub(crate) fn typed<L: Layout>(&self) -> Repository<L> {
+        Repository { content: self.content.clone(), metadata: self.metadata.clone(), layout: PhantomData }
+    }
+
+    pub(crate) fn content(&self) -> &RepositoryName {
+        &self.content
+    }
+
+    pub(crate) fn metadata(&self) -> &RepositoryName {
+        &self.metadata
+    }
+
+    pub(crate) fn part(&self, name: &str) -> Result<RepositoryName, InvalidRepository> {
+        part_of(self.as_str(), name, self.invalid)
+    }
+
+    pub(crate) fn as_str(&self) -> &str {
+        without_part(&self.content)
+    }
+}
+
+impl fmt::Display for AnyRepository {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.as_str())
     }
 }
 

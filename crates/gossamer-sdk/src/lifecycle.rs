@@ -2,30 +2,34 @@
 //! versions.
 
 mod copy;
+mod hosted;
 mod newest;
 mod retention;
 
 use std::collections::BTreeSet;
+use std::fmt;
+use std::marker::PhantomData;
 use std::sync::{Arc, Mutex};
 
 use axum::Router;
 use axum::extract::State;
 use axum::routing::{get, post};
+use futures::future::BoxFuture;
 use gossamer_events::owner_key;
 use serde::Deserialize;
 use serde_json::json;
 use tokio::sync::Notify;
 
+use self::copy::is_marked_as_snapshot;
 pub use self::copy::is_snapshot;
+use self::hosted::AnyHosted;
 pub use self::newest::{Item, Newest};
 use crate::beskar::{Answer, ApiError, Parameters, required};
-use crate::layout::{Layout, Repository};
-use crate::{Context, RepositoryName, TagEntry};
+use crate::layout::{AnyRepository, Layout, Repository};
+use crate::{Context, Effect, Event, RepositoryName, TagEntry};
 
 /// The part that makes a repository a snapshot. Cores know it.
 const SNAPSHOT_PART: &str = "gossamer.snapshot";
-
-type Of<H> = Repository<<H as Hosted>::Layout>;
 
 /// What a tag is to a copy of its repository.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -87,8 +91,14 @@ pub trait Hosted: Send + Sync + 'static {
 /// repository that it comes to own to [`changed`](Self::changed).
 #[derive(Debug)]
 pub struct Lifecycle<H> {
+    inner: Arc<AnyLifecycle>,
+    format: PhantomData<H>,
+}
+
+/// The [`Lifecycle`] of a format of any type.
+struct AnyLifecycle {
     context: Context,
-    format: H,
+    format: Box<dyn AnyHosted>,
     changes: Mutex<BTreeSet<String>>,
     changed: Notify,
 }
@@ -107,10 +117,36 @@ struct Fields {
     keep_versions: Option<u32>,
 }
 
-type Shared<H> = State<Arc<Lifecycle<H>>>;
+type Shared = State<Arc<AnyLifecycle>>;
+
+// === impl Lifecycle ===
 
 impl<H: Hosted> Lifecycle<H> {
     pub fn start(context: &Context, format: H) -> Arc<Self> {
+        Arc::new(Self { inner: AnyLifecycle::start(context, Box::new(format)), format: PhantomData })
+    }
+
+    pub fn router(self: &Arc<Self>) -> Router {
+        self.inner.router()
+    }
+
+    /// Reports that the repository with this name may have more versions than it keeps.
+    pub fn changed(&self, repository: &str) {
+        self.inner.changed(repository);
+    }
+
+    /// Reports the repository of an event once this effect is committed. It replaces the effect's own callback.
+    pub fn after(self: &Arc<Self>, event: &Event, effect: Effect) -> Effect {
+        let inner = Arc::clone(&self.inner);
+        let repository = event.repository.clone();
+        effect.then(move || inner.changed(owner_key(&repository)))
+    }
+}
+
+// === impl AnyLifecycle ===
+
+impl AnyLifecycle {
+    fn start(context: &Context, format: Box<dyn AnyHosted>) -> Arc<Self> {
         let lifecycle = Arc::new(Self {
             context: context.clone(),
             format,
@@ -121,13 +157,32 @@ impl<H: Hosted> Lifecycle<H> {
         lifecycle
     }
 
-    pub fn router(self: &Arc<Self>) -> Router {
-        let path = |call| format!("/artifacts/{}/api/v1/repository/{call}", H::Layout::PLUGIN);
+    fn router(self: &Arc<Self>) -> Router {
+        let path = |call| format!("/artifacts/{}/api/v1/repository/{call}", self.format.plugin());
         Router::new()
-            .route(&path("promote"), post(promote::<H>))
-            .route(&path("snapshot"), post(snapshot::<H>).delete(delete_snapshot::<H>))
-            .route(&path("retention"), get(retention::<H>).put(set_retention::<H>))
+            .route(&path("promote"), post(promote))
+            .route(&path("snapshot"), post(snapshot).delete(delete_snapshot))
+            .route(&path("retention"), get(retention).put(set_retention))
             .with_state(Arc::clone(self))
+    }
+
+    fn repository(&self, fields: &Fields) -> Result<AnyRepository, ApiError> {
+        Ok(self.format.parse(required("repository", fields.repository.as_deref())?)?)
+    }
+
+    fn source_and_target(&self, fields: &Fields) -> Result<(AnyRepository, AnyRepository), ApiError> {
+        let source = self.format.parse(required("from", fields.from.as_deref())?)?;
+        let target = self.repository(fields)?;
+        if source == target {
+            return Err(ApiError::InvalidArgument("from and repository are the same".to_owned()));
+        }
+        Ok((source, target))
+    }
+}
+
+impl fmt::Debug for AnyLifecycle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("AnyLifecycle").field("plugin", &self.format.plugin()).finish_non_exhaustive()
     }
 }
 
@@ -136,20 +191,35 @@ pub async fn parts<L: Layout>(
     context: &Context,
     repository: &Repository<L>,
 ) -> Result<Vec<RepositoryName>, ApiError> {
-    // The catalog would leave out in silence what the user may not pull.
-    let mut below = context.registry.as_plugin().repositories(&format!("{repository}/")).await?;
-    below.retain(|name| owner_key(name) == repository.as_str());
-    Ok(below)
+    parts_of(context, repository.as_str()).await
+}
+
+fn parts_of<'a>(
+    context: &'a Context,
+    repository: &'a str,
+) -> BoxFuture<'a, Result<Vec<RepositoryName>, ApiError>> {
+    Box::pin(async move {
+        // The catalog would leave out in silence what the user may not pull.
+        let mut below = context.registry.as_plugin().repositories(&format!("{repository}/")).await?;
+        below.retain(|name| owner_key(name) == repository);
+        Ok(below)
+    })
 }
 
 /// Deletes all parts of a repository. A snapshot stays one until the rest is gone.
 pub async fn delete_parts<L: Layout>(context: &Context, repository: &Repository<L>) -> Result<(), ApiError> {
-    let mut parts = parts(context, repository).await?;
-    parts.sort_by_key(|part| last(part) == SNAPSHOT_PART);
-    for part in parts {
-        context.registry.delete_repository(&part).await?;
-    }
-    Ok(())
+    delete_parts_of(context, repository.as_str()).await
+}
+
+fn delete_parts_of<'a>(context: &'a Context, repository: &'a str) -> BoxFuture<'a, Result<(), ApiError>> {
+    Box::pin(async move {
+        let mut parts = parts_of(context, repository).await?;
+        parts.sort_by_key(|part| last(part) == SNAPSHOT_PART);
+        for part in parts {
+            context.registry.delete_repository(&part).await?;
+        }
+        Ok(())
+    })
 }
 
 fn last(part: &RepositoryName) -> &str {
@@ -157,18 +227,6 @@ fn last(part: &RepositoryName) -> &str {
 }
 
 impl Fields {
-    fn repository<L: Layout>(&self) -> Result<Repository<L>, ApiError> {
-        Repository::from_parameter(self.repository.as_deref())
-    }
-
-    fn source_and_target<L: Layout>(&self) -> Result<(Repository<L>, Repository<L>), ApiError> {
-        let (source, target) = (required("from", self.from.as_deref())?.parse()?, self.repository()?);
-        if source == target {
-            return Err(ApiError::InvalidArgument("from and repository are the same".to_owned()));
-        }
-        Ok((source, target))
-    }
-
     fn without_options(&self) -> Result<&Self, ApiError> {
         let invalid =
             || ApiError::InvalidArgument("names, force and dry_run do not apply to a snapshot".to_owned());
@@ -176,52 +234,49 @@ impl Fields {
     }
 }
 
-async fn promote<H: Hosted>(
-    State(this): Shared<H>,
-    Parameters(fields, _): Parameters<Fields>,
-) -> Result<Answer, ApiError> {
-    let (source, target) = fields.source_and_target()?;
+async fn promote(State(this): Shared, Parameters(fields, _): Parameters<Fields>) -> Result<Answer, ApiError> {
+    let (source, target) = this.source_and_target(&fields)?;
     let (copied, present) = this.promote(&source, &target, &fields).await?;
     Ok(Answer(json!({ "copied": copied, "present": present })))
 }
 
-async fn snapshot<H: Hosted>(
-    State(this): Shared<H>,
+async fn snapshot(
+    State(this): Shared,
     Parameters(fields, _): Parameters<Fields>,
 ) -> Result<Answer, ApiError> {
-    let (source, target) = fields.without_options()?.source_and_target()?;
+    let (source, target) = this.source_and_target(fields.without_options()?)?;
     Ok(Answer(json!({ "copied": this.snapshot(&source, &target).await? })))
 }
 
-async fn delete_snapshot<H: Hosted>(
-    State(this): Shared<H>,
+async fn delete_snapshot(
+    State(this): Shared,
     Parameters(fields, _): Parameters<Fields>,
 ) -> Result<Answer, ApiError> {
-    let repository = fields.without_options()?.repository::<H::Layout>()?;
-    if !is_snapshot(&this.context, &repository).await? {
+    let repository = this.repository(fields.without_options()?)?;
+    if !is_marked_as_snapshot(&this.context, &repository).await? {
         return Err(ApiError::NotFound(format!("the snapshot {repository}")));
     }
-    let parts = parts(&this.context, &repository).await?;
-    delete_parts(&this.context, &repository).await?;
+    let parts = parts_of(&this.context, repository.as_str()).await?;
+    delete_parts_of(&this.context, repository.as_str()).await?;
     this.format.settle(&repository, &parts).await?;
     Ok(Answer(json!({})))
 }
 
-async fn retention<H: Hosted>(
-    State(this): Shared<H>,
+async fn retention(
+    State(this): Shared,
     Parameters(fields, _): Parameters<Fields>,
 ) -> Result<Answer, ApiError> {
-    Ok(Answer(json!({ "keep_versions": this.kept(&fields.repository()?).await? })))
+    Ok(Answer(json!({ "keep_versions": this.kept(&this.repository(&fields)?).await? })))
 }
 
-async fn set_retention<H: Hosted>(
-    State(this): Shared<H>,
+async fn set_retention(
+    State(this): Shared,
     Parameters(fields, _): Parameters<Fields>,
 ) -> Result<Answer, ApiError> {
     let keep = fields
         .keep_versions
         .ok_or_else(|| ApiError::InvalidArgument("keep_versions is missing".to_owned()))?;
-    let deleted = this.keep(&fields.repository()?, keep, fields.dry_run).await?;
+    let deleted = this.keep(&this.repository(&fields)?, keep, fields.dry_run).await?;
     let names: Vec<_> = deleted.into_iter().map(|item| item.name).collect();
     Ok(Answer(json!({ "keep_versions": keep, "deleted": names })))
 }

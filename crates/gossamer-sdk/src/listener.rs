@@ -9,9 +9,8 @@ use axum::Router;
 use gossamer_cluster::{until_stale, until_unwelcome};
 use gossamer_identity::{ClientAuth, Identity, Peer};
 use gossamer_wire::Role;
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::rt::{TokioExecutor, TokioTimer};
 use hyper_util::server::conn::auto;
-use hyper_util::service::TowerToHyperService;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_rustls::TlsAcceptor;
@@ -180,16 +179,7 @@ async fn serve_connection(stream: TlsStream<TcpStream>, router: Router, shutdown
         .max_concurrent_streams(STREAMS_MAX)
         .keep_alive_interval(PING_AFTER)
         .keep_alive_timeout(PING_AFTER);
-    let connection = server.serve_connection(TokioIo::new(stream), TowerToHyperService::new(router));
-    let mut connection = std::pin::pin!(connection);
-    let ended = tokio::select! {
-        ended = connection.as_mut() => ended,
-        () = shutdown.cancelled() => {
-            connection.as_mut().graceful_shutdown();
-            connection.await
-        }
-    };
-    if let Err(error) = ended {
+    if let Err(error) = gossamer_node::serve::connection(server, Box::new(stream), router, shutdown).await {
         debug!(%error, "A connection failed");
     }
 }

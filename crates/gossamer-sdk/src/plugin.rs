@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
+use futures::future::BoxFuture;
 use gossamer_events::delivery::FailurePolicy;
 use gossamer_events::{Event, LogId};
 use gossamer_wire::{Finding, Policy};
@@ -125,6 +126,20 @@ pub trait Handlers: Send + Sync + Sized + 'static {
     }
 }
 
+/// [`Handlers`] of any type. The runtime knows a plugin only as this, so that it is compiled once for all plugins.
+pub(crate) trait AnyHandlers: Send + Sync {
+    fn allows_group_commit(&self) -> bool;
+    fn router(self: Arc<Self>) -> Router;
+    fn on_event<'a>(&'a self, log: LogId, event: &'a Event) -> BoxFuture<'a, Result<Effect, Retry>>;
+    fn on_start<'a>(&'a self, key: &'a str) -> BoxFuture<'a, ()>;
+    fn on_stop<'a>(&'a self, key: &'a str) -> BoxFuture<'a, ()>;
+    fn findings(&self) -> Vec<Finding>;
+}
+
+/// Creates a plugin of any type.
+pub(crate) type Make<'a> =
+    Box<dyn FnOnce(Context) -> BoxFuture<'a, Result<Arc<dyn AnyHandlers>, PluginError>> + Send + 'a>;
+
 /// What an event changes in the plugin's own tables, committed together with the mark that it was handled.
 pub struct Effect {
     change: Option<Change>,
@@ -170,6 +185,46 @@ impl<P: Plugin> Handlers for P {
     fn findings(&self) -> Vec<Finding> {
         Plugin::findings(self)
     }
+}
+
+// === impl AnyHandlers ===
+
+impl<H: Handlers> AnyHandlers for H {
+    fn allows_group_commit(&self) -> bool {
+        H::GROUP_COMMIT
+    }
+
+    fn router(self: Arc<Self>) -> Router {
+        Handlers::router(self)
+    }
+
+    fn on_event<'a>(&'a self, log: LogId, event: &'a Event) -> BoxFuture<'a, Result<Effect, Retry>> {
+        Box::pin(Handlers::on_event(self, log, event))
+    }
+
+    fn on_start<'a>(&'a self, key: &'a str) -> BoxFuture<'a, ()> {
+        Box::pin(Handlers::on_start(self, key))
+    }
+
+    fn on_stop<'a>(&'a self, key: &'a str) -> BoxFuture<'a, ()> {
+        Box::pin(Handlers::on_stop(self, key))
+    }
+
+    fn findings(&self) -> Vec<Finding> {
+        Handlers::findings(self)
+    }
+}
+
+/// Hides the type of the plugin that `make` creates.
+pub(crate) fn erase<'a, H, F>(make: impl FnOnce(Context) -> F + Send + 'a) -> Make<'a>
+where
+    H: Handlers,
+    F: Future<Output = Result<H, PluginError>> + Send + 'a,
+{
+    Box::new(move |context| {
+        let making = make(context);
+        Box::pin(async move { Ok(Arc::new(making.await?) as Arc<dyn AnyHandlers>) })
+    })
 }
 
 // === impl Effect ===

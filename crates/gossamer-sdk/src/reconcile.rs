@@ -2,13 +2,15 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::Debug;
+use std::marker::PhantomData;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::channel::oneshot;
-use futures::future::{Shared, join};
+use futures::future::{BoxFuture, Shared, join};
 use gossamer_events::owner_key;
+use gossamer_node::SyncBoxFuture;
 use gossamer_oci::{Digest, RepositoryName, Tag};
 use rusqlite::{Connection, OptionalExtension as _};
 use tokio::time::timeout;
@@ -78,9 +80,33 @@ pub struct Difference {
 /// compared together.
 #[derive(Clone, Debug)]
 pub struct Reconciler<K> {
+    inner: Arc<AnyReconciler>,
+    knowledge: PhantomData<K>,
+}
+
+/// A [`Reconciler`] for knowledge of any type, so that it is compiled once for all plugins.
+#[derive(Debug)]
+struct AnyReconciler {
     context: Context,
-    knowledge: K,
-    state: Arc<Mutex<State>>,
+    knowledge: Arc<dyn AnyKnowledge>,
+    state: Mutex<State>,
+}
+
+/// [`Knowledge`] of any type.
+trait AnyKnowledge: Debug + Send + Sync {
+    fn tags(
+        &self,
+        connection: &Connection,
+        repository: &RepositoryName,
+        after: Option<&Tag>,
+        last: Option<&Tag>,
+    ) -> rusqlite::Result<BTreeMap<Tag, Digest>>;
+
+    fn correct<'a>(
+        &'a self,
+        repository: &'a RepositoryName,
+        differences: Vec<Difference>,
+    ) -> BoxFuture<'a, Result<usize, PluginError>>;
 }
 
 /// One comparison, shared by all who wait for it. Its result is whether the state is proven to be complete.
@@ -95,17 +121,20 @@ struct State {
 
 /// How long a comparison remains valid: until events may have gone to another instance.
 #[derive(Clone, Debug)]
-enum Standing {
-    Owner(Tenure),
-    /// Also of an owner that no core has confirmed. Valid in this run only.
-    Other((Epoch, Option<Tenure>)),
+enum Validity {
+    /// For as long as this instance owns the repository without a break.
+    Tenure(Tenure),
+    /// For as long as this process runs and the set of instances stays the same. It applies to an instance that is not
+    /// the owner, and to an owner that no core has confirmed.
+    Epoch((Epoch, Option<Tenure>)),
 }
 
 // === impl Reconciler ===
 
 impl<K: Knowledge> Reconciler<K> {
     pub fn new(context: Context, knowledge: K) -> Self {
-        Self { context, knowledge, state: Arc::default() }
+        let inner = AnyReconciler { context, knowledge: Arc::new(knowledge), state: Mutex::default() };
+        Self { inner: Arc::new(inner), knowledge: PhantomData }
     }
 
     /// Creates the table of comparisons if it does not exist.
@@ -130,21 +159,12 @@ impl<K: Knowledge> Reconciler<K> {
     /// The owner receives every event and compares once, even across restarts. Other instances compare again when the
     /// set of instances has changed.
     pub async fn reach(&self, repositories: &[&RepositoryName]) -> Result<bool, DatabaseError> {
-        let Some(first) = repositories.first() else { return Ok(true) };
-        let standing = self.standing(first).await?;
-        let key = owner_key(first);
-        // The running comparison may have begun before this instance became the owner.
-        while !self.holds(key, &standing).await? {
-            if !self.comparison(key, repositories, standing.clone()).await.unwrap_or(false) {
-                return Ok(false);
-            }
-        }
-        Ok(true)
+        self.inner.reach(repositories).await
     }
 
     /// Compares now, whatever is known: after many changes at once, this is quicker than waiting for their events.
     pub async fn recheck(&self, repository: &RepositoryName) -> Result<(), ApiError> {
-        Delegation::default().scope(self.compare(repository)).await.map(drop).map_err(ApiError::Internal)
+        self.inner.recheck(repository).await
     }
 
     /// Waits until an event that was caused here is handled. False if there is none, or it goes to another instance.
@@ -153,8 +173,7 @@ impl<K: Knowledge> Reconciler<K> {
         repository: &RepositoryName,
         event: Option<Position>,
     ) -> Result<bool, ApiError> {
-        let Some(event) = event else { return Ok(false) };
-        Ok(self.context.inbox.handled_here(repository, event, HANDLED_MAX).await?)
+        self.inner.is_handled(repository, event).await
     }
 
     /// Deletes what a tag points at, and returns once the plugin's state shows that. False if there is no such tag. What
@@ -165,53 +184,108 @@ impl<K: Knowledge> Reconciler<K> {
         tag: Tag,
         precondition: Precondition,
     ) -> Result<bool, ApiError> {
-        let registry = &self.context.registry;
-        let Some((manifest, _)) = registry.manifest(repository, &tag.clone().into()).await? else {
-            return Ok(false);
-        };
-        if !precondition.is(Some(manifest)) {
-            return Err(ApiError::PreconditionFailed);
-        }
-        let deleted = registry.delete_manifest(repository, &manifest).await?;
-        if !self.is_handled(repository, deleted.event()).await? {
-            let gone = vec![Difference { tag, known: Some(manifest), present: None }];
-            self.knowledge.correct(repository, gone).await.map_err(ApiError::Internal)?;
-        }
-        Ok(true)
+        self.inner.delete(repository, tag, precondition).await
     }
 
     /// Deletes a whole repository of the registry. Returns whether this instance has handled the event of that.
     pub async fn delete_all(&self, repository: &RepositoryName) -> Result<bool, ApiError> {
-        let deleted = self.context.registry.delete_repository(repository).await?;
+        let deleted = self.inner.context.registry.delete_repository(repository).await?;
         self.is_handled(repository, deleted.event()).await
+    }
+}
+
+// === impl AnyReconciler ===
+
+impl AnyReconciler {
+    fn reach<'a>(
+        self: &'a Arc<Self>,
+        repositories: &'a [&RepositoryName],
+    ) -> SyncBoxFuture<'a, Result<bool, DatabaseError>> {
+        SyncBoxFuture::new(async move {
+            let Some(first) = repositories.first() else { return Ok(true) };
+            let validity = self.validity(first).await?;
+            let key = owner_key(first);
+            // The running comparison may have begun before this instance became the owner.
+            while !self.holds(key, &validity).await? {
+                if !self.comparison(key, repositories, validity.clone()).await.unwrap_or(false) {
+                    return Ok(false);
+                }
+            }
+            Ok(true)
+        })
+    }
+
+    fn recheck<'a>(&'a self, repository: &'a RepositoryName) -> BoxFuture<'a, Result<(), ApiError>> {
+        Box::pin(async move {
+            Delegation::default().scope(self.compare(repository)).await.map(drop).map_err(ApiError::Internal)
+        })
+    }
+
+    fn is_handled<'a>(
+        &'a self,
+        repository: &'a RepositoryName,
+        event: Option<Position>,
+    ) -> SyncBoxFuture<'a, Result<bool, ApiError>> {
+        SyncBoxFuture::new(async move {
+            let Some(event) = event else { return Ok(false) };
+            Ok(self.context.inbox.handled_here(repository, event, HANDLED_MAX).await?)
+        })
+    }
+
+    fn delete<'a>(
+        &'a self,
+        repository: &'a RepositoryName,
+        tag: Tag,
+        precondition: Precondition,
+    ) -> BoxFuture<'a, Result<bool, ApiError>> {
+        Box::pin(async move {
+            let registry = &self.context.registry;
+            let Some((manifest, _)) = registry.manifest(repository, &tag.clone().into()).await? else {
+                return Ok(false);
+            };
+            if !precondition.is(Some(manifest)) {
+                return Err(ApiError::PreconditionFailed);
+            }
+            let deleted = registry.delete_manifest(repository, &manifest).await?;
+            if !self.is_handled(repository, deleted.event()).await? {
+                let gone = vec![Difference { tag, known: Some(manifest), present: None }];
+                self.knowledge.correct(repository, gone).await.map_err(ApiError::Internal)?;
+            }
+            Ok(true)
+        })
     }
 
     /// What an earlier run has compared counts only once a core has confirmed that this disk is no older copy.
-    async fn standing(&self, repository: &RepositoryName) -> Result<Standing, DatabaseError> {
+    async fn validity(&self, repository: &RepositoryName) -> Result<Validity, DatabaseError> {
         let Context { inbox, instances, .. } = &self.context;
         let is_confirmed = !instances.is_in_mesh()
             || inbox.is_confirmed()
             || (inbox.owns(repository).await? && inbox.until_confirmed().await);
         Ok(match inbox.tenure(repository).await? {
-            Some(tenure) if is_confirmed => Standing::Owner(tenure),
-            Some(tenure) => Standing::Other((instances.epoch(), Some(tenure))),
-            None => Standing::Other((instances.epoch(), None)),
+            Some(tenure) if is_confirmed => Validity::Tenure(tenure),
+            Some(tenure) => Validity::Epoch((instances.epoch(), Some(tenure))),
+            None => Validity::Epoch((instances.epoch(), None)),
         })
     }
 
-    async fn holds(&self, key: &str, standing: &Standing) -> Result<bool, DatabaseError> {
-        match standing {
-            Standing::Owner(tenure) => {
+    async fn holds(&self, key: &str, validity: &Validity) -> Result<bool, DatabaseError> {
+        match validity {
+            Validity::Tenure(tenure) => {
                 let key = key.to_owned();
                 let compared = self.context.database.read(move |c| compared(c, &key)).await?;
                 Ok(compared.as_deref() == Some(tenure.as_str()))
             }
-            Standing::Other(epoch) => Ok(self.state().others.get(key) == Some(epoch)),
+            Validity::Epoch(epoch) => Ok(self.state().others.get(key) == Some(epoch)),
         }
     }
 
     /// The running comparison, or a new one. Callers may stop waiting without cancelling it.
-    fn comparison(&self, key: &str, repositories: &[&RepositoryName], standing: Standing) -> Comparison {
+    fn comparison(
+        self: &Arc<Self>,
+        key: &str,
+        repositories: &[&RepositoryName],
+        validity: Validity,
+    ) -> Comparison {
         let mut state = self.state();
         if let Some(running) = state.running.get(key) {
             return running.clone();
@@ -219,10 +293,11 @@ impl<K: Knowledge> Reconciler<K> {
         let (done, end) = oneshot::channel();
         let end = end.shared();
         state.running.insert(key.to_owned(), end.clone());
-        let (this, key) = (self.clone(), key.to_owned());
+        let this = Arc::clone(self);
+        let key = key.to_owned();
         let repositories: Vec<_> = repositories.iter().map(|name| (*name).clone()).collect();
         let comparing = async move {
-            let caught_up = this.catch_up(&key, &repositories, standing).await;
+            let caught_up = this.catch_up(&key, &repositories, validity).await;
             if let Err(error) = &caught_up {
                 warn!(repository = key, error = %Chain(error.as_ref()), "Cannot catch up with the registry");
             }
@@ -238,7 +313,7 @@ impl<K: Knowledge> Reconciler<K> {
         &self,
         key: &str,
         repositories: &[RepositoryName],
-        standing: Standing,
+        validity: Validity,
     ) -> Result<bool, PluginError> {
         let (mut corrections, mut is_proven) = (0, true);
         for repository in repositories {
@@ -249,13 +324,13 @@ impl<K: Knowledge> Reconciler<K> {
         if corrections > 0 {
             info!(repository = key, corrections, "Caught up with the registry");
         }
-        match standing {
+        match validity {
             _ if !is_proven => {} // it changes faster than it can be compared: the next caller begins again
-            Standing::Owner(tenure) => {
+            Validity::Tenure(tenure) => {
                 let key = key.to_owned();
                 self.context.database.write(move |c| set_compared(c, &key, &tenure)).await?;
             }
-            Standing::Other(epoch) => {
+            Validity::Epoch(epoch) => {
                 let mut state = self.state();
                 if state.others.len() >= REMEMBERED_MAX {
                     state.others.clear();
@@ -349,11 +424,34 @@ impl<K: Knowledge> Reconciler<K> {
         last: Option<&Tag>,
     ) -> Result<BTreeMap<Tag, Digest>, DatabaseError> {
         let (name, after, last) = (repository.clone(), after.cloned(), last.cloned());
-        self.context.database.read(move |c| K::tags(c, &name, after.as_ref(), last.as_ref())).await
+        let knowledge = Arc::clone(&self.knowledge);
+        self.context.database.read(move |c| knowledge.tags(c, &name, after.as_ref(), last.as_ref())).await
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+// === impl AnyKnowledge ===
+
+impl<K: Knowledge> AnyKnowledge for K {
+    fn tags(
+        &self,
+        connection: &Connection,
+        repository: &RepositoryName,
+        after: Option<&Tag>,
+        last: Option<&Tag>,
+    ) -> rusqlite::Result<BTreeMap<Tag, Digest>> {
+        <K as Knowledge>::tags(connection, repository, after, last)
+    }
+
+    fn correct<'a>(
+        &'a self,
+        repository: &'a RepositoryName,
+        differences: Vec<Difference>,
+    ) -> BoxFuture<'a, Result<usize, PluginError>> {
+        Box::pin(Knowledge::correct(self, repository, differences))
     }
 }
 

@@ -11,11 +11,12 @@ use axum::Router;
 use axum::http::Uri;
 use axum::routing::get;
 use futures::FutureExt as _;
+use futures::future::{BoxFuture, LocalBoxFuture};
 use gossamer_events::delivery::FailurePolicy;
 use gossamer_node::member::{Member, MemberError};
 use gossamer_node::readiness::Check;
 use gossamer_node::traces;
-use gossamer_node::{Notifier, follow_parent, signals};
+use gossamer_node::{Notifier, SyncBoxFuture, follow_parent, signals};
 use gossamer_wire::Role;
 use serde_json::json;
 use tokio::sync::watch;
@@ -29,7 +30,7 @@ use crate::context::Background;
 use crate::declaration::{Declaration, InvalidDeclaration};
 use crate::inbox::{Failures, Handler, Lanes, Report};
 use crate::listener::Listener;
-use crate::plugin::{Handlers, PluginError};
+use crate::plugin::{AnyHandlers, Handlers, Make, PluginError, erase};
 use crate::request_counter::RequestCounter;
 use crate::service::OnChange;
 use crate::{
@@ -79,6 +80,14 @@ pub enum Ending {
     AtOnce,
 }
 
+/// What the `main` of a plugin's binary needs to know of its type.
+struct Program {
+    name: &'static str,
+    version: &'static str,
+    media_types: &'static [&'static str],
+    run: fn(Options) -> LocalBoxFuture<'static, Result<(), RunError>>,
+}
+
 /// A plugin that is a member, serves and handles events.
 struct Running {
     member: Arc<Member>,
@@ -100,36 +109,12 @@ struct Running {
 /// With the single argument `--describe`, the program prints its name, version and media types as JSON instead.
 /// `gossamer dev` and `gossamer plugin test` use this to identify the plugin.
 pub fn main<P: Plugin>() -> ExitCode {
-    if std::env::args_os().nth(1).is_some_and(|argument| argument == DESCRIBE) {
-        println!("{}", json!({ "name": P::NAME, "version": P::VERSION, "media_types": P::MEDIA_TYPES }));
-        return ExitCode::SUCCESS;
-    }
-    match Options::from_environment() {
-        Ok(options) => main_with::<P>(options),
-        Err(error) => {
-            eprintln!("{}: {error}", P::NAME);
-            ExitCode::from(2)
-        }
-    }
+    Program::of::<P>().main()
 }
 
 /// Runs `P` as this process, configured by `options`.
 pub fn main_with<P: Plugin>(options: Options) -> ExitCode {
-    return_freed_memory();
-    start_logging(options.log.as_deref(), "info");
-    if let Err(error) = follow_parent() {
-        eprintln!("{}: {error}", P::NAME);
-        return ExitCode::FAILURE;
-    }
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
-    let ended = runtime.map_err(RunError::Runtime).and_then(|runtime| runtime.block_on(run::<P>(options)));
-    match ended {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("{}: {}", P::NAME, Chain(&error));
-            ExitCode::FAILURE
-        }
-    }
+    Program::of::<P>().main_with(options)
 }
 
 /// Runs `P` until the process is told to stop, by SIGTERM or SIGINT.
@@ -158,28 +143,30 @@ where
     H: Handlers,
     F: Future<Output = Result<H, PluginError>> + Send,
 {
-    traces::start(&format!("gossamer-{}", declaration.name));
-    let mut stop = std::pin::pin!(stop);
-    let running = tokio::select! {
-        started = start(&declaration, &options, make) => started?,
-        _ = stop.as_mut() => return Ok(()),
-    };
-    let ending = stop.await;
-    running.stop(ending).await;
-    traces::flush().await;
-    Ok(())
+    run_boxed(declaration, options, erase(make), Box::pin(stop)).await
+}
+
+fn run_boxed<'a>(
+    declaration: Declaration,
+    options: Options,
+    make: Make<'a>,
+    mut stop: BoxFuture<'a, Ending>,
+) -> SyncBoxFuture<'a, Result<(), RunError>> {
+    SyncBoxFuture::new(async move {
+        traces::start(&format!("gossamer-{}", declaration.name));
+        let running = tokio::select! {
+            started = start(&declaration, &options, make) => started?,
+            _ = stop.as_mut() => return Ok(()),
+        };
+        let ending = stop.await;
+        running.stop(ending).await;
+        traces::flush().await;
+        Ok(())
+    })
 }
 
 /// The only order in which a plugin starts.
-async fn start<H, F>(
-    declaration: &Declaration,
-    options: &Options,
-    make: impl FnOnce(Context) -> F + Send,
-) -> Result<Running, RunError>
-where
-    H: Handlers,
-    F: Future<Output = Result<H, PluginError>> + Send,
-{
+async fn start(declaration: &Declaration, options: &Options, make: Make<'_>) -> Result<Running, RunError> {
     // 1. A directory, a certificate, an address, and a place in the cluster as a member that does not serve yet.
     let Declaration { name, version, .. } = declaration;
     let data = options.data.clone().unwrap_or_else(|| format!("gossamer-{name}").into());
@@ -192,23 +179,20 @@ where
             "Cores will reject this plugin: its certificate does not cover what it announces"
         );
     }
-    let running = serve(Arc::clone(&member), (declaration, options), calls, make).await;
+    let running = serve(Arc::clone(&member), declaration, options, calls, make).await;
     if running.is_err() {
         member.leave().await;
     }
     running
 }
 
-async fn serve<H, F>(
+async fn serve(
     member: Arc<Member>,
-    (declaration, options): (&Declaration, &Options),
+    declaration: &Declaration,
+    options: &Options,
     calls: Calls,
-    make: impl FnOnce(Context) -> F + Send,
-) -> Result<Running, RunError>
-where
-    H: Handlers,
-    F: Future<Output = Result<H, PluginError>> + Send,
-{
+    make: Make<'_>,
+) -> Result<Running, RunError> {
     let (identity, cluster, id) = (member.identity.clone(), member.cluster().clone(), member.identity.id());
     let (requests, accepting, handling) =
         (TaskTracker::new(), CancellationToken::new(), CancellationToken::new());
@@ -231,12 +215,12 @@ where
         background: Background::default(),
     };
     let own = context.background.clone();
-    let plugin = Arc::new(make(context).await.map_err(RunError::Plugin)?);
+    let plugin = make(context).await.map_err(RunError::Plugin)?;
     calls.report_findings_of(&plugin);
     // 4. Work: events, old and new, and requests.
     let failures = failures(declaration.failures, &registry);
     let lanes = Lanes::new(inbox.clone(), arrivals, handler(Arc::clone(&plugin)), failures);
-    requests.spawn(lanes.with_group_commit(H::GROUP_COMMIT).run(handling.clone()));
+    requests.spawn(lanes.with_group_commit(plugin.allows_group_commit()).run(handling.clone()));
     let (request_counter, health, bound) =
         (RequestCounter::default(), member.health.clone(), listener.address());
     let router: Router = service::router(inbox.clone(), on_change(Arc::clone(&plugin)), plugin.router());
@@ -246,7 +230,7 @@ where
     // 5. Only now is the plugin announced. The supervisor learns when requests arrive here, and that all is well.
     let (notifier, announcing) = (Notifier::from_environment(), TaskTracker::new());
     let announced =
-        announce(Arc::clone(&member), (declaration.clone(), bound), inbox.clone(), notifier.clone())?;
+        announce(Arc::clone(&member), declaration.clone(), bound, inbox.clone(), notifier.clone())?;
     announcing.spawn(handling.clone().run_until_cancelled_owned(announced));
     Ok(Running {
         member,
@@ -272,7 +256,8 @@ async fn listen(member: &Member, wanted: Option<SocketAddr>) -> Result<Listener,
 /// Announces the plugin. The future announces it again when its address changes, and follows its readiness.
 fn announce(
     member: Arc<Member>,
-    (declaration, bound): (Declaration, SocketAddr),
+    declaration: Declaration,
+    bound: SocketAddr,
     inbox: Inbox,
     notifier: Notifier,
 ) -> Result<impl Future<Output = ()>, RunError> {
@@ -305,7 +290,7 @@ fn announce(
 }
 
 /// The plugin's handler, in the form that the inbox calls.
-pub(crate) fn handler<H: Handlers>(plugin: Arc<H>) -> Handler {
+pub(crate) fn handler(plugin: Arc<dyn AnyHandlers>) -> Handler {
     Arc::new(move |log, event| {
         let plugin = Arc::clone(&plugin);
         async move {
@@ -322,7 +307,7 @@ pub(crate) fn handler<H: Handlers>(plugin: Arc<H>) -> Handler {
 }
 
 /// Calls the plugin when it becomes the owner of a key, and when it ceases to be.
-pub(crate) fn on_change<H: Handlers>(plugin: Arc<H>) -> OnChange {
+pub(crate) fn on_change(plugin: Arc<dyn AnyHandlers>) -> OnChange {
     Arc::new(move |key, starts| {
         let plugin = Arc::clone(&plugin);
         async move { if starts { plugin.on_start(&key).await } else { plugin.on_stop(&key).await } }.boxed()
@@ -337,6 +322,53 @@ pub(crate) fn failures(policy: FailurePolicy, registry: &RegistryClient) -> Fail
         async move { registry.give_up(&event).await }.boxed()
     });
     Failures { policy, report }
+}
+
+// === impl Program ===
+
+impl Program {
+    fn of<P: Plugin>() -> Self {
+        Self {
+            name: P::NAME,
+            version: P::VERSION,
+            media_types: P::MEDIA_TYPES,
+            run: |options| Box::pin(run::<P>(options)),
+        }
+    }
+
+    fn main(&self) -> ExitCode {
+        let Self { name, version, media_types, run: _ } = self;
+        if std::env::args_os().nth(1).is_some_and(|argument| argument == DESCRIBE) {
+            println!("{}", json!({ "name": name, "version": version, "media_types": media_types }));
+            return ExitCode::SUCCESS;
+        }
+        match Options::from_environment() {
+            Ok(options) => self.main_with(options),
+            Err(error) => {
+                eprintln!("{name}: {error}");
+                ExitCode::from(2)
+            }
+        }
+    }
+
+    fn main_with(&self, options: Options) -> ExitCode {
+        let Self { name, run, .. } = self;
+        return_freed_memory();
+        start_logging(options.log.as_deref(), "info");
+        if let Err(error) = follow_parent() {
+            eprintln!("{name}: {error}");
+            return ExitCode::FAILURE;
+        }
+        let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
+        let ended = runtime.map_err(RunError::Runtime).and_then(|runtime| runtime.block_on(run(options)));
+        match ended {
+            Ok(()) => ExitCode::SUCCESS,
+            Err(error) => {
+                eprintln!("{name}: {}", Chain(&error));
+                ExitCode::FAILURE
+            }
+        }
+    }
 }
 
 // === impl Running ===
@@ -391,7 +423,11 @@ impl From<MemberError> for RunError {
 }
 
 /// Completes once the process is told to stop. If signals are unavailable, never.
-async fn stop_signal() {
+fn stop_signal() -> SyncBoxFuture<'static, ()> {
+    SyncBoxFuture::new(until_signalled())
+}
+
+async fn until_signalled() {
     let (stop, mut reloads) = match (signals::stop(), signals::reloads()) {
         (Ok(stop), Ok(reloads)) => (stop, reloads),
         (Err(error), _) | (_, Err(error)) => {

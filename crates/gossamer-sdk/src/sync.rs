@@ -3,6 +3,7 @@
 mod inventory;
 mod scheduler;
 mod staging;
+mod synchroniser;
 mod table;
 
 use std::sync::atomic::{AtomicU64, Ordering};

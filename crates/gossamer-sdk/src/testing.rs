@@ -36,7 +36,9 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::body::Body;
+use gossamer_events::delivery::FailurePolicy;
 use gossamer_events::{Event, LogId, Position, Sequence};
+use gossamer_node::SyncBoxFuture;
 use gossamer_wire::NodeId;
 use gossamer_wire::batch::{OWNERSHIP_PATH, OwnershipChange};
 use http::{Request, StatusCode};
@@ -46,7 +48,7 @@ use tower::ServiceExt as _;
 
 use crate::context::Background;
 use crate::inbox::Lanes;
-use crate::plugin::PluginError;
+use crate::plugin::{Make, PluginError, erase};
 use crate::{Context, Database, Inbox, Instances, Plugin, RegistryClient, WaitError, runner, service};
 
 mod registry;
@@ -72,32 +74,43 @@ pub struct InProcess {
 impl InProcess {
     /// Starts `P` in `directory`, which keeps its state between starts; `registry` answers `/v2`.
     pub async fn start<P: Plugin>(directory: &Path, registry: Router) -> Result<Self, PluginError> {
-        let database = Database::open(&directory.join("plugin.db"))?;
-        let (inbox, arrivals) = Inbox::open(database.clone()).await?;
-        let registry = RegistryClient::in_process(registry);
-        let context = Context {
-            node: NodeId::random(),
-            mesh: "test".parse()?,
-            registry: registry.clone(),
-            inbox: inbox.clone(),
-            database: database.clone(),
-            instances: Instances::alone(),
-            directory: directory.to_owned(),
-            background: Background::default(),
-        };
-        let background = context.background.clone();
-        let plugin = Arc::new(P::start(context).await?);
-        let (handling, tasks) = (CancellationToken::new(), TaskTracker::new());
-        let lanes = Lanes::new(
-            inbox.clone(),
-            arrivals,
-            runner::handler(Arc::clone(&plugin)),
-            runner::failures(P::failures(), &registry),
-        );
-        tasks.spawn(lanes.with_group_commit(P::GROUP_COMMIT).run(handling.clone()));
-        let service =
-            service::router(inbox.clone(), runner::on_change(Arc::clone(&plugin)), Plugin::router(plugin));
-        Ok(Self { service, inbox, database, handling, tasks, background })
+        Self::start_boxed(directory, registry, erase(P::start), P::failures()).await
+    }
+
+    fn start_boxed<'a>(
+        directory: &'a Path,
+        registry: Router,
+        make: Make<'a>,
+        failures: FailurePolicy,
+    ) -> SyncBoxFuture<'a, Result<Self, PluginError>> {
+        SyncBoxFuture::new(async move {
+            let database = Database::open(&directory.join("plugin.db"))?;
+            let (inbox, arrivals) = Inbox::open(database.clone()).await?;
+            let registry = RegistryClient::in_process(registry);
+            let context = Context {
+                node: NodeId::random(),
+                mesh: "test".parse()?,
+                registry: registry.clone(),
+                inbox: inbox.clone(),
+                database: database.clone(),
+                instances: Instances::alone(),
+                directory: directory.to_owned(),
+                background: Background::default(),
+            };
+            let background = context.background.clone();
+            let plugin = make(context).await?;
+            let (handling, tasks) = (CancellationToken::new(), TaskTracker::new());
+            let lanes = Lanes::new(
+                inbox.clone(),
+                arrivals,
+                runner::handler(Arc::clone(&plugin)),
+                runner::failures(failures, &registry),
+            );
+            tasks.spawn(lanes.with_group_commit(plugin.allows_group_commit()).run(handling.clone()));
+            let service =
+                service::router(inbox.clone(), runner::on_change(Arc::clone(&plugin)), plugin.router());
+            Ok(Self { service, inbox, database, handling, tasks, background })
+        })
     }
 
     /// The router that the plugin's listener would serve.

@@ -10,11 +10,12 @@ use futures::future::BoxFuture;
 use http::uri::{Authority, PathAndQuery, Scheme};
 use http::{HeaderValue, Request, Response, Uri, Version, header};
 use hyper::body::Incoming;
-use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::client::legacy::connect::{Connected, Connection, HttpConnector};
 use hyper_util::client::legacy::{Client, Error};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::UnixStream;
-use tower::Service;
+use tower::{BoxError, Service, ServiceExt as _};
 
 use super::address::Address;
 
@@ -28,18 +29,18 @@ const CONNECT_MAX: Duration = Duration::from_secs(2);
 /// An HTTP client for one program. Cheap to clone; all clones share their connections.
 #[derive(Clone, Debug)]
 pub(super) struct ProgramClient {
-    client: Either,
+    client: Client<Connector, Body>,
     authority: Authority,
 }
 
+/// One type for both kinds of address, so that hyper's client is compiled once.
 #[derive(Clone, Debug)]
-enum Either {
-    Loopback(Client<HttpConnector, Body>),
-    Socket(Client<SocketConnector, Body>),
+enum Connector {
+    Loopback(HttpConnector),
+    Socket(PathBuf),
 }
 
-#[derive(Clone, Debug)]
-struct SocketConnector(PathBuf);
+trait Stream: AsyncRead + AsyncWrite + Connection + Unpin + Send {}
 
 // === impl ProgramClient ===
 
@@ -47,25 +48,22 @@ impl ProgramClient {
     pub(super) fn to(address: &Address) -> Self {
         let mut builder = Client::builder(TokioExecutor::new());
         builder.pool_timer(TokioTimer::new()).pool_idle_timeout(IDLE_MAX);
-        let (client, authority) = match address {
+        let (connector, authority) = match address {
             Address::Loopback(address) => {
                 let mut connector = HttpConnector::new();
                 connector.set_nodelay(true);
                 connector.set_connect_timeout(Some(CONNECT_MAX));
-                (Either::Loopback(builder.build(connector)), address.to_string().parse().ok())
+                (Connector::Loopback(connector), address.to_string().parse().ok())
             }
-            Address::Socket(path) => (Either::Socket(builder.build(SocketConnector(path.clone()))), None),
+            Address::Socket(path) => (Connector::Socket(path.clone()), None),
         };
+        let client = builder.build(connector);
         Self { client, authority: authority.unwrap_or_else(|| Authority::from_static("localhost")) }
     }
 
     /// Sends a request whose URL needs only a path. `Host` is left unchanged.
     pub(super) async fn send(&self, request: Request<Body>) -> Result<Response<Incoming>, Error> {
-        let request = self.address(request);
-        match &self.client {
-            Either::Loopback(client) => client.request(request).await,
-            Either::Socket(client) => client.request(request).await,
-        }
+        self.client.request(self.address(request)).await
     }
 
     fn address(&self, mut request: Request<Body>) -> Request<Body> {
@@ -84,22 +82,41 @@ impl ProgramClient {
     }
 }
 
-// === impl SocketConnector ===
+// === impl Connector ===
 
-impl Service<Uri> for SocketConnector {
-    type Response = TokioIo<UnixStream>;
-    type Error = io::Error;
-    type Future = BoxFuture<'static, io::Result<TokioIo<UnixStream>>>;
+impl Connector {
+    async fn connect(self, uri: Uri) -> Result<Box<dyn Stream>, BoxError> {
+        match self {
+            Self::Loopback(connector) => Ok(Box::new(connector.oneshot(uri).await?.into_inner())),
+            Self::Socket(path) => {
+                let connected = tokio::time::timeout(CONNECT_MAX, UnixStream::connect(path)).await;
+                Ok(Box::new(connected.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??))
+            }
+        }
+    }
+}
 
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+impl Service<Uri> for Connector {
+    type Response = TokioIo<Box<dyn Stream>>;
+    type Error = BoxError;
+    type Future = BoxFuture<'static, Result<Self::Response, BoxError>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), BoxError>> {
         Poll::Ready(Ok(()))
     }
 
-    fn call(&mut self, _: Uri) -> Self::Future {
-        let path = self.0.clone();
-        Box::pin(async move {
-            let connected = tokio::time::timeout(CONNECT_MAX, UnixStream::connect(path)).await;
-            connected.map_err(|_| io::ErrorKind::TimedOut)?.map(TokioIo::new)
-        })
+    fn call(&mut self, uri: Uri) -> Self::Future {
+        let connecting = self.clone().connect(uri);
+        Box::pin(async move { connecting.await.map(TokioIo::new) })
+    }
+}
+
+// === impl Stream ===
+
+impl<S: AsyncRead + AsyncWrite + Connection + Unpin + Send> Stream for S {}
+
+impl Connection for Box<dyn Stream> {
+    fn connected(&self) -> Connected {
+        self.as_ref().connected()
     }
 }

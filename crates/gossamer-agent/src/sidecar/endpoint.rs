@@ -84,11 +84,7 @@ impl Endpoint {
         let (stop, router) =
             (CancellationToken::new(), Router::new().fallback(answer).with_state(Arc::clone(&shared)));
         let listener = listener.tap_io(|stream| drop(stream.set_nodelay(true)));
-        TaskTracker::new().spawn(
-            axum::serve(listener, router)
-                .with_graceful_shutdown(stop.clone().cancelled_owned())
-                .into_future(),
-        );
+        TaskTracker::new().spawn(crate::serve::serve(listener, router, stop.clone()));
         Ok(Self { shared, _listening: Arc::new(stop.drop_guard()) })
     }
 

@@ -75,12 +75,12 @@ enum Listed {
 #[serde(try_from = "serde_json::Value")]
 enum EventsDocument {
     Path(String),
-    Whole(EventsWhole),
+    Table(EventsTable),
 }
 
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct EventsWhole {
+struct EventsTable {
     path: String,
     #[serde(default)]
     mode: Mode,
@@ -257,7 +257,7 @@ impl TryFrom<serde_json::Value> for EventsDocument {
         match value.as_str() {
             Some(path) => Ok(Self::Path(path.to_owned())),
             None => {
-                serde_json::from_value(value).map(Self::Whole).map_err(|error| format!("events: {error}"))
+                serde_json::from_value(value).map(Self::Table).map_err(|error| format!("events: {error}"))
             }
         }
     }
@@ -267,7 +267,7 @@ impl EventsDocument {
     fn failures(&self) -> FailurePolicy {
         match self {
             Self::Path(_) => FailurePolicy::default(),
-            Self::Whole(EventsWhole { attempts, then, .. }) => {
+            Self::Table(EventsTable { attempts, then, .. }) => {
                 FailurePolicy { attempts_max: *attempts, then: *then, ..FailurePolicy::default() }
             }
         }
@@ -276,7 +276,7 @@ impl EventsDocument {
     fn read(self) -> Result<EventsAt, InvalidMeshConfig> {
         let (path, mode, manifest_bytes_max, answer_seconds) = match self {
             Self::Path(path) => (path, Mode::default(), manifest_bytes_max(), answer_seconds()),
-            Self::Whole(EventsWhole { path, mode, manifest_bytes_max, answer_seconds, .. }) => {
+            Self::Table(EventsTable { path, mode, manifest_bytes_max, answer_seconds, .. }) => {
                 (path, mode, manifest_bytes_max, answer_seconds)
             }
         };

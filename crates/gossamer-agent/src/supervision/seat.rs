@@ -41,6 +41,14 @@ struct Run {
     has_state: bool,
 }
 
+/// A run that an earlier agent left behind.
+pub(super) struct FoundRun {
+    pub(super) id: RunId,
+    pub(super) home: Home,
+    pub(super) revision: String,
+    pub(super) is_ready: bool,
+}
+
 #[derive(Debug)]
 struct Going {
     run: Run,
@@ -124,12 +132,8 @@ impl Seat {
 impl Seat {
     /// Adds a run that an earlier agent left behind, the oldest first. If several were ready, the youngest has taken
     /// over.
-    pub(super) fn found(
-        &mut self,
-        (id, home, is_ready): (RunId, Home, bool),
-        revision: String,
-        now: Instant,
-    ) {
+    pub(super) fn found(&mut self, found: FoundRun, now: Instant) {
+        let FoundRun { id, home, revision, is_ready } = found;
         let place = if is_ready { &mut self.serving } else { &mut self.coming };
         let before = place.replace(Run { id, home, since: now, has_state: false });
         self.going.extend(before.map(Going::drained));

@@ -11,6 +11,7 @@ use tokio::time::sleep;
 use tracing::{info, warn};
 
 use super::{A_FEW_ROUNDS, JoinError};
+use crate::SyncBoxFuture;
 use crate::address::{Address, resolve_all};
 
 /// The pause after the first round without an answer. It doubles up to the last, within which a core that comes up is
@@ -104,13 +105,19 @@ impl Issuers {
         }
     }
 
-    async fn round(&self, method: &str, request: &Bytes) -> Result<Round, StrangersError> {
-        let addresses = resolve_all(&self.addresses).await;
-        if addresses.is_empty() && !self.addresses.is_empty() {
-            let names: Vec<_> = self.addresses.iter().map(ToString::to_string).collect();
-            warn!(names = names.join(", "), "No name of a core can be resolved yet");
-            return Ok(Round::Unanswered);
-        }
-        Ok(Strangers::avoiding(addresses, self.pins.clone(), &self.avoided)?.round(method, request).await)
+    fn round<'a>(
+        &'a self,
+        method: &'a str,
+        request: &'a Bytes,
+    ) -> SyncBoxFuture<'a, Result<Round, StrangersError>> {
+        SyncBoxFuture::new(async move {
+            let addresses = resolve_all(&self.addresses).await;
+            if addresses.is_empty() && !self.addresses.is_empty() {
+                let names: Vec<_> = self.addresses.iter().map(ToString::to_string).collect();
+                warn!(names = names.join(", "), "No name of a core can be resolved yet");
+                return Ok(Round::Unanswered);
+            }
+            Ok(Strangers::avoiding(addresses, self.pins.clone(), &self.avoided)?.round(method, request).await)
+        })
     }
 }

@@ -10,7 +10,7 @@ use serde_json::Value;
 use url::Url;
 
 use crate::names::Project;
-use crate::page::{Entry, ProjectPage, Said};
+use crate::page::{Entry, FlagOr, ProjectPage};
 
 #[derive(Deserialize)]
 struct Page {
@@ -96,7 +96,7 @@ fn entry(file: &File, base: &Url) -> Option<Entry> {
         .into_iter()
         .find(|said| !said.is_null());
     // Metadata without a hash would be the only thing that is not verified. Installers then read it from the file.
-    let core_metadata = metadata.and_then(best).map_or_else(Said::default, Said::More);
+    let core_metadata = metadata.and_then(best).map_or_else(FlagOr::default, FlagOr::More);
     let text = |value: &Value| value.as_str().filter(|text| !text.is_empty()).map(str::to_owned);
     is_name.then(|| Entry {
         filename,
@@ -107,7 +107,7 @@ fn entry(file: &File, base: &Url) -> Option<Entry> {
         upload_time: text(&file.upload_time),
         core_metadata,
         yanked: text(&file.yanked)
-            .map_or(Said::Flag(file.yanked.is_string() || file.yanked == true), Said::More),
+            .map_or(FlagOr::Flag(file.yanked.is_string() || file.yanked == true), FlagOr::More),
     })
 }
 

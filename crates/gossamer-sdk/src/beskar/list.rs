@@ -3,7 +3,9 @@
 use axum::body::Body;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse as _, Response};
+use futures::future::BoxFuture;
 use futures::{StreamExt as _, stream};
+use gossamer_node::SyncBoxFuture;
 use serde_json::Value;
 
 use super::{Answer, ApiError, JSON_TYPE, Page};
@@ -11,12 +13,28 @@ use super::{Answer, ApiError, JSON_TYPE, Page};
 /// Entries that are read at a time for a whole list.
 const BATCH: u32 = 1_000;
 
+type Read =
+    Box<dyn Fn(Option<String>, u32) -> BoxFuture<'static, Result<Vec<(String, Value)>, ApiError>> + Send>;
+
 /// Answers `{field: […]}`. `read` returns at most so many entries after a token, each with its own token.
 pub async fn list<R, F>(field: &str, page: &Page, read: R) -> Result<Response, ApiError>
 where
     R: Fn(Option<String>, u32) -> F + Send + 'static,
     F: Future<Output = Result<Vec<(String, Value)>, ApiError>> + Send + 'static,
 {
+    let listing = list_boxed(field, page, Box::new(move |after, limit| Box::pin(read(after, limit))));
+    listing.await
+}
+
+fn list_boxed<'a>(
+    field: &'a str,
+    page: &'a Page,
+    read: Read,
+) -> SyncBoxFuture<'a, Result<Response, ApiError>> {
+    SyncBoxFuture::new(answer(field, page, read))
+}
+
+async fn answer(field: &str, page: &Page, read: Read) -> Result<Response, ApiError> {
     if !page.is_whole() {
         let mut entries = read(page.after()?, page.limit() + 1).await?;
         let next = page.cut(&mut entries, |(token, _)| token.clone());

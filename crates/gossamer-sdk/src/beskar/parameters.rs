@@ -3,8 +3,10 @@
 use std::fmt::Display;
 use std::str::FromStr;
 
-use axum::body::to_bytes;
+use axum::body::{Body, Bytes, to_bytes};
 use axum::extract::{FromRequest, Query, Request};
+use axum::http::{HeaderMap, Uri, header};
+use futures::future::BoxFuture;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
@@ -55,20 +57,18 @@ impl<S: Sync, T: DeserializeOwned> FromRequest<S> for Parameters<T> {
 
     async fn from_request(request: Request, _state: &S) -> Result<Self, ApiError> {
         let (head, body) = request.into_parts();
-        let body = to_bytes(body, BODY_BYTES_MAX).await.map_err(invalid)?;
+        let body = read(body).await?;
         if !body.is_empty() {
-            let mut window = object::<Window>(&body)?;
-            // Beskar ignores `page`, and its client for Go cannot see that a list goes on.
-            let agent = head.headers.get(axum::http::header::USER_AGENT);
-            if agent.is_some_and(|agent| agent.as_bytes().starts_with(b"Go-http-client/")) {
-                window.page.take_if(|page| page.is_first());
-            }
-            return Ok(Self(object(&body)?, window.into()));
+            let page = Page::of_body(&body, &head.headers)?;
+            return Ok(Self(object(&body)?, page));
         }
-        let Query(said) = Query::try_from_uri(&head.uri).map_err(invalid)?;
-        let Query(window) = Query::<Window>::try_from_uri(&head.uri).map_err(invalid)?;
-        Ok(Self(said, window.into()))
+        let Query(fields) = Query::try_from_uri(&head.uri).map_err(invalid)?;
+        Ok(Self(fields, Page::of_query(&head.uri)?))
     }
+}
+
+fn read(body: Body) -> BoxFuture<'static, Result<Bytes, ApiError>> {
+    Box::pin(async { to_bytes(body, BODY_BYTES_MAX).await.map_err(invalid) })
 }
 
 fn object<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiError> {
@@ -89,6 +89,21 @@ fn invalid(error: impl Display) -> ApiError {
 // === impl Page ===
 
 impl Page {
+    fn of_body(body: &[u8], headers: &HeaderMap) -> Result<Self, ApiError> {
+        let mut window = object::<Window>(body)?;
+        // Beskar ignores `page`, and its client for Go cannot see that a list goes on.
+        let agent = headers.get(header::USER_AGENT);
+        if agent.is_some_and(|agent| agent.as_bytes().starts_with(b"Go-http-client/")) {
+            window.page.take_if(|page| page.is_first());
+        }
+        Ok(window.into())
+    }
+
+    fn of_query(uri: &Uri) -> Result<Self, ApiError> {
+        let Query(window) = Query::<Window>::try_from_uri(uri).map_err(invalid)?;
+        Ok(window.into())
+    }
+
     /// The maximum number of entries in the answer.
     pub fn limit(&self) -> u32 {
         if self.size == 0 { PAGE_SIZE_MAX } else { self.size.min(PAGE_SIZE_MAX) }

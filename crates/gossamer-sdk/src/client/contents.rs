@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use axum::body::Body;
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use gossamer_oci::{Digest, Manifest, RepositoryName, Tag};
 use gossamer_wire::contents::{self, CONTENTS_PATH};
 use http::Request;
@@ -30,7 +31,7 @@ impl RegistryClient {
         let place = after.map(|tag| format!("&after={tag}")).unwrap_or_default();
         let path = format!("{CONTENTS_PATH}{repository}?digests=true{place}");
         let ask = || Request::get(&path).body(Body::empty());
-        let Some(answer) = found(self.ask(ask).await?).await? else { return Ok(BTreeMap::new()) };
+        let Some(answer) = found(self.ask(&ask).await?).await? else { return Ok(BTreeMap::new()) };
         let page = read(answer, contents::ENCODED_BYTES_MAX).await?;
         let tags =
             contents::decode_digests(&page).map_err(|_| ClientError::Nonsense("not a page of tags"))?;
@@ -50,34 +51,36 @@ impl RegistryClient {
     }
 
     /// Like [`contents`](Self::contents), with each manifest as it was pushed.
-    pub(crate) async fn originals(
-        &self,
-        repository: &RepositoryName,
-        after: Option<&Tag>,
-    ) -> Result<Vec<(TagEntry, Bytes)>, ClientError> {
-        let mut after = after.cloned();
-        loop {
-            let place = after.as_ref().map(|tag| format!("?after={tag}")).unwrap_or_default();
-            let path = format!("{CONTENTS_PATH}{repository}{place}");
-            let ask = || Request::get(&path).body(Body::empty());
-            let Some(answer) = found(self.ask(ask).await?).await? else { return Ok(Vec::new()) };
-            let page = read(answer, contents::ENCODED_BYTES_MAX).await?;
-            let page =
-                contents::decode(&page).map_err(|_| ClientError::Nonsense("not a page of contents"))?;
-            let Some(last) = page.last() else { return Ok(Vec::new()) };
-            after = Some(last.tag.clone());
-            let entries: Vec<_> = page.into_iter().filter_map(entry).collect();
-            if !entries.is_empty() {
-                return Ok(entries);
+    pub(crate) fn originals<'a>(
+        &'a self,
+        repository: &'a RepositoryName,
+        after: Option<&'a Tag>,
+    ) -> BoxFuture<'a, Result<Vec<(TagEntry, Bytes)>, ClientError>> {
+        Box::pin(async move {
+            let mut after = after.cloned();
+            loop {
+                let place = after.as_ref().map(|tag| format!("?after={tag}")).unwrap_or_default();
+                let path = format!("{CONTENTS_PATH}{repository}{place}");
+                let ask = || Request::get(&path).body(Body::empty());
+                let Some(answer) = found(self.ask(&ask).await?).await? else { return Ok(Vec::new()) };
+                let page = read(answer, contents::ENCODED_BYTES_MAX).await?;
+                let page =
+                    contents::decode(&page).map_err(|_| ClientError::Nonsense("not a page of contents"))?;
+                let Some(last) = page.last() else { return Ok(Vec::new()) };
+                after = Some(last.tag.clone());
+                let entries: Vec<_> = page.into_iter().filter_map(entry).collect();
+                if !entries.is_empty() {
+                    return Ok(entries);
+                }
             }
-        }
+        })
     }
 
     /// Deletes a repository and everything in it, as one event.
     pub async fn delete_repository(&self, repository: &RepositoryName) -> Result<Deleted, ClientError> {
         let path = format!("{CONTENTS_PATH}{repository}");
         let ask = || with_fence(Request::delete(&path)).body(Body::empty());
-        let answer = found(self.ask(ask).await?).await?;
+        let answer = found(self.ask(&ask).await?).await?;
         Ok(answer.map_or(Deleted::Before, |answer| Deleted::Now(event(&answer))))
     }
 }

@@ -3,11 +3,13 @@
 use axum::body::Body;
 use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
+use gossamer_oci::push::Step;
 use gossamer_oci::{Digest, RepositoryName};
+use http::StatusCode;
 use http::header::CONTENT_LENGTH;
-use http::{Request, StatusCode};
 
-use super::{ClientError, Precondition, RegistryClient, TagEntry, expect};
+use super::image::EncodedManifest;
+use super::{ClientError, Precondition, RegistryClient, TagEntry, expect, request_for};
 
 /// Enough for the core to commit them in groups.
 const COPIES_AT_ONCE: usize = 64;
@@ -28,25 +30,25 @@ impl RegistryClient {
                 let blobs: Vec<_> =
                     manifest.blobs().map(|blob| blob.digest).filter(|blob| *blob != empty).collect();
                 for blob in blobs {
-                    self.mount((from, to), &blob).await?;
+                    self.mount(from, to, &blob).await?;
                 }
-                self.put_manifest(to, &tag, (manifest.media_type().as_str(), content), precondition)
-                    .await
-                    .map(drop)
+                let encoded = EncodedManifest { media_type: manifest.media_type().as_str(), content };
+                self.put_manifest(to, &tag, encoded, precondition).await.map(drop)
             });
         stream::iter(copies).buffer_unordered(COPIES_AT_ONCE).try_collect().await
     }
 
     async fn mount(
         &self,
-        (from, to): (&RepositoryName, &RepositoryName),
+        from: &RepositoryName,
+        to: &RepositoryName,
         blob: &Digest,
     ) -> Result<(), ClientError> {
-        let path = format!("/v2/{to}/blobs/uploads/?mount={blob}&from={from}");
-        let answer = self.ask(|| Request::post(&path).header(CONTENT_LENGTH, 0).body(Body::empty())).await?;
+        let step = Step::mount(to, blob, Some(from.as_str()));
+        let answer = self.ask(&|| request_for(&step).header(CONTENT_LENGTH, 0).body(Body::empty())).await?;
         if answer.status() == StatusCode::ACCEPTED {
             return Err(ClientError::Conflict { message: format!("{from} no longer has {blob}") });
         }
-        expect(answer, StatusCode::CREATED).await.map(drop)
+        expect(answer, step.success).await.map(drop)
     }
 }

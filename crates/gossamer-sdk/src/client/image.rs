@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use axum::body::Body;
 use bytes::Bytes;
 use gossamer_events::Position;
+use gossamer_oci::push::Step;
 use gossamer_oci::{Descriptor, Digest, MediaType, RepositoryName, Tag, media_type};
-use http::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderName, IF_MATCH, IF_NONE_MATCH};
-use http::{Request, StatusCode};
+use http::header::{CONTENT_LENGTH, HeaderName, IF_MATCH, IF_NONE_MATCH};
 use serde_json::json;
 
-use super::{ClientError, RegistryClient, event, expect, with_fence};
+use super::{ClientError, RegistryClient, event, expect, request_for, with_fence};
 
 /// A manifest to create: the layers of a tag, and its annotations. Its config is empty and only sets the type.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,6 +36,12 @@ pub struct Tagged {
     pub manifest: Digest,
     /// The event. None if nothing changed or the core did not name it.
     pub event: Option<Position>,
+}
+
+/// A manifest as the registry stores it, byte for byte.
+pub(super) struct EncodedManifest<'a> {
+    pub(super) media_type: &'a str,
+    pub(super) content: Bytes,
 }
 
 // === impl Image ===
@@ -107,14 +113,10 @@ impl RegistryClient {
     /// Stores a small blob in one request. It is not visible until a manifest names it.
     pub async fn put_blob(&self, repository: &RepositoryName, content: Bytes) -> Result<Digest, ClientError> {
         let digest = Digest::sha256(&content);
-        let path = format!("/v2/{repository}/blobs/uploads/?digest={digest}");
-        let ask = || {
-            Request::post(&path)
-                .header(CONTENT_TYPE, media_type::OCTET_STREAM)
-                .header(CONTENT_LENGTH, content.len())
-                .body(Body::from(content.clone()))
-        };
-        expect(self.ask(ask).await?, StatusCode::CREATED).await?;
+        let step = Step::put_blob(repository, &digest);
+        let ask =
+            || request_for(&step).header(CONTENT_LENGTH, content.len()).body(Body::from(content.clone()));
+        expect(self.ask(&ask).await?, step.success).await?;
         Ok(digest)
     }
 
@@ -161,27 +163,27 @@ impl RegistryClient {
         image: &Image,
         present: Precondition,
     ) -> Result<Tagged, ClientError> {
-        self.put_manifest(repository, tag, (media_type::IMAGE_MANIFEST, image.manifest()), present).await
+        let manifest = EncodedManifest { media_type: media_type::IMAGE_MANIFEST, content: image.manifest() };
+        self.put_manifest(repository, tag, manifest, present).await
     }
 
     pub(super) async fn put_manifest(
         &self,
         repository: &RepositoryName,
         tag: &Tag,
-        (media_type, content): (&str, Bytes),
+        manifest: EncodedManifest<'_>,
         present: Precondition,
     ) -> Result<Tagged, ClientError> {
-        let path = format!("/v2/{repository}/manifests/{tag}");
+        let EncodedManifest { media_type, content } = manifest;
+        let step = Step::put_manifest(repository, tag, media_type);
         let ask = || {
-            let mut request = with_fence(Request::put(&path))
-                .header(CONTENT_TYPE, media_type)
-                .header(CONTENT_LENGTH, content.len());
+            let mut request = with_fence(request_for(&step)).header(CONTENT_LENGTH, content.len());
             if let Some((name, value)) = present.header() {
                 request = request.header(name, value);
             }
             request.body(Body::from(content.clone()))
         };
-        let answer = expect(self.ask(ask).await?, StatusCode::CREATED).await?;
+        let answer = expect(self.ask(&ask).await?, step.success).await?;
         Ok(Tagged { manifest: Digest::sha256(&content), event: event(&answer) })
     }
 }

@@ -9,7 +9,7 @@ use axum::body::Body;
 use futures::future::BoxFuture;
 use gossamer_cluster::{Cluster, View, fresh_for, until_unwelcome};
 use gossamer_identity::Identity;
-use gossamer_node::connect::{ConnectError, connect};
+use gossamer_node::connect::{ConnectError, connect, drive};
 use gossamer_wire::{NodeId, Role};
 use http::uri::{Authority, PathAndQuery, Scheme};
 use http::{Request, Response, Uri, Version};
@@ -125,7 +125,7 @@ impl Mesh {
         let (identity, fresh_for) = (self.identity.clone(), fresh_for(&self.identity, &peer));
         self.tasks.spawn(async move {
             tokio::select! {
-                ended = driver => if let Err(error) = ended {
+                ended = drive(driver) => if let Err(error) = ended {
                     debug!(%core, %error, "The connection to a core closed");
                 },
                 reason = until_unwelcome(&identity, &peer) => debug!(%core, ?reason, "Closed a connection to a core"),

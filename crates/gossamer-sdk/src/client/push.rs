@@ -7,17 +7,19 @@ use std::task::{Context, Poll, ready};
 
 use axum::body::{Body, BodyDataStream, HttpBody as _};
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use futures::{Stream, StreamExt as _, stream};
-use gossamer_oci::{Algorithm, Descriptor, Digest, Hasher, RepositoryName, media_type};
+use gossamer_oci::push::Step;
+use gossamer_oci::{Algorithm, Descriptor, Digest, Hasher, RepositoryName};
 use gossamer_wire::NodeId;
-use http::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderName, LOCATION};
-use http::{Request, Response, StatusCode, Uri};
+use http::header::{CONTENT_LENGTH, HeaderName, LOCATION};
+use http::{Response, Uri};
 use tracing::debug;
 
 use super::transport::TransportError;
 use super::{
     Artifact, ClientError, Image, Precondition, Pushed, RegistryClient, Tagged, built, expect, is_elsewhere,
-    outage_of,
+    outage_of, request_for,
 };
 use crate::layout::TITLE;
 
@@ -101,15 +103,25 @@ impl RegistryClient {
         repository: &RepositoryName,
         content: Body,
     ) -> Result<(Digest, u64), ClientError> {
-        // A session takes three requests, and the core syncs its file twice.
-        if content.size_hint().exact().is_some_and(|size| size <= WHOLE_BYTES_MAX as u64) {
-            let whole =
-                axum::body::to_bytes(content, WHOLE_BYTES_MAX).await.map_err(|_| ClientError::Content)?;
-            let size = whole.len() as u64;
-            return Ok((self.put_blob(repository, whole).await?, size));
-        }
-        let session = self.open_session(repository).await?;
-        self.upload(session, content).await
+        self.push_blob_boxed(repository, content).await
+    }
+
+    fn push_blob_boxed<'a>(
+        &'a self,
+        repository: &'a RepositoryName,
+        content: Body,
+    ) -> BoxFuture<'a, Result<(Digest, u64), ClientError>> {
+        Box::pin(async move {
+            // A session takes three requests, and the core syncs its file twice.
+            if content.size_hint().exact().is_some_and(|size| size <= WHOLE_BYTES_MAX as u64) {
+                let whole =
+                    axum::body::to_bytes(content, WHOLE_BYTES_MAX).await.map_err(|_| ClientError::Content)?;
+                let size = whole.len() as u64;
+                return Ok((self.put_blob(repository, whole).await?, size));
+            }
+            let session = self.open_session(repository).await?;
+            self.upload(session, content).await
+        })
     }
 
     /// Like [`push_blob`](Self::push_blob), for content of unknown length that is often small: it waits for the
@@ -131,18 +143,18 @@ impl RegistryClient {
 
     /// Opens an upload on the first core that accepts it. Unfinished uploads expire.
     async fn open_session(&self, repository: &RepositoryName) -> Result<Session, ClientError> {
-        let path = format!("/v2/{repository}/blobs/uploads/");
+        let step = Step::open_upload(repository);
         let (mut last, mut outage) = (None, None);
         for core in self.transport.cores().await {
             let request =
-                Request::post(&path).header(HASH, "sha256").header(CONTENT_LENGTH, 0).body(Body::empty());
+                request_for(&step).header(HASH, "sha256").header(CONTENT_LENGTH, 0).body(Body::empty());
             match self.send_in_time(core, built(request)?).await {
                 Ok(answer) if is_elsewhere(answer.status()) => {
                     last = Some(TransportError::Unavailable(answer.status()));
                     outage = outage_of(answer).await.or(outage);
                 }
                 Ok(answer) => {
-                    let answer = expect(answer, StatusCode::ACCEPTED).await?;
+                    let answer = expect(answer, step.success).await?;
                     let is_hashed = answer.headers().contains_key(HASH);
                     return Ok(Session { core, location: location(&answer)?, is_hashed });
                 }
@@ -157,13 +169,11 @@ impl RegistryClient {
         let Session { core, location: place, is_hashed } = session;
         let meter = Meter::new((!is_hashed).then(|| Hasher::new(Algorithm::Sha256)));
         let metered = Metered { content: content.into_data_stream(), meter: meter.clone() };
-        let request = Request::patch(&place)
-            .header(HASH, "sha256")
-            .header(CONTENT_TYPE, media_type::OCTET_STREAM)
-            .body(Body::from_stream(metered));
+        let step = Step::append(&place);
+        let request = request_for(&step).header(HASH, "sha256").body(Body::from_stream(metered));
         // No deadline here: the content arrives as slowly as its sender likes, and pings detect a dead core.
         let answer = match self.send(core, built(request)?).await {
-            Ok(answer) => expect(answer, StatusCode::ACCEPTED).await?,
+            Ok(answer) => expect(answer, step.success).await?,
             Err(error) => {
                 self.cancel(core, &place).await;
                 return Err(if meter.is_broken() { ClientError::Content } else { ClientError::Lost(error) });
@@ -177,17 +187,15 @@ impl RegistryClient {
     }
 
     async fn finish(&self, core: NodeId, location: &str, digest: &Digest) -> Result<(), ClientError> {
-        let joint = if location.contains('?') { '&' } else { '?' };
-        let request = Request::put(format!("{location}{joint}digest={digest}"))
-            .header(CONTENT_LENGTH, 0)
-            .body(Body::empty());
+        let step = Step::finish_upload(location, digest);
+        let request = request_for(&step).header(CONTENT_LENGTH, 0).body(Body::empty());
         // No deadline here either: a bucket may take minutes to copy the content, and the core limits that.
         let answer = self.send(core, built(request)?).await.map_err(ClientError::Lost)?;
-        expect(answer, StatusCode::CREATED).await.map(drop)
+        expect(answer, step.success).await.map(drop)
     }
 
     async fn cancel(&self, core: NodeId, location: &str) {
-        let Ok(request) = Request::delete(location).body(Body::empty()) else { return };
+        let Ok(request) = request_for(&Step::cancel_upload(location)).body(Body::empty()) else { return };
         if let Err(error) = self.send_in_time(core, request).await {
             debug!(%core, %error, "Cancelling an upload failed; it will expire");
         }

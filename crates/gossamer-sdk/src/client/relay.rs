@@ -42,7 +42,7 @@ impl RegistryClient {
             let content = axum::body::to_bytes(body, Manifest::SIZE_MAX).await;
             let content = content
                 .map_err(|_| refused(StatusCode::PAYLOAD_TOO_LARGE, "the body is too long or cut off"))?;
-            return self.ask(|| request(Body::from(content.clone()))).await;
+            return self.ask(&|| request(Body::from(content.clone()))).await;
         }
         let core = self.transport.cores().await.first().copied().ok_or(ClientError::Unreachable(None))?;
         self.send(core, built(request(body))?).await.map_err(ClientError::Lost)

@@ -7,7 +7,7 @@ use rusqlite::{Connection, TransactionBehavior};
 use tokio::sync::{mpsc, oneshot};
 use tracing::error;
 
-use super::DatabaseError;
+use super::{AnyValue, AnyWork, DatabaseError};
 
 /// Work that may queue for the writer. When the queue is full, callers wait, which puts back-pressure on the cores that
 /// send events.
@@ -23,20 +23,15 @@ pub(super) struct Writer {
 }
 
 enum Command {
-    Work(Box<dyn Work>),
+    Work(Submitted),
     Close(oneshot::Sender<()>),
 }
 
 /// A unit of work in a group: it is run, then told how the commit went.
-trait Work: Send {
-    fn run(&mut self, connection: &Connection) -> Result<(), DatabaseError>;
-    fn settle(self: Box<Self>, outcome: Result<(), DatabaseError>);
-}
-
-struct Submitted<W, T> {
-    work: Option<W>,
-    value: Option<T>,
-    reply: oneshot::Sender<Result<T, DatabaseError>>,
+struct Submitted {
+    work: Option<AnyWork>,
+    value: Option<AnyValue>,
+    reply: oneshot::Sender<Result<AnyValue, DatabaseError>>,
 }
 
 // === impl Writer ===
@@ -48,17 +43,12 @@ impl Writer {
         Self { commands }
     }
 
-    pub(super) async fn submit<T, W>(
-        &self,
-        work: W,
-        reply: oneshot::Sender<Result<T, DatabaseError>>,
-    ) -> Result<(), DatabaseError>
-    where
-        W: FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
-        T: Send + 'static,
-    {
+    /// Returns when the work is on disk.
+    pub(super) async fn run(&self, work: AnyWork) -> Result<AnyValue, DatabaseError> {
+        let (reply, answer) = oneshot::channel();
         let submitted = Submitted { work: Some(work), value: None, reply };
-        self.commands.send(Command::Work(Box::new(submitted))).await.map_err(|_| DatabaseError::Closed)
+        self.commands.send(Command::Work(submitted)).await.map_err(|_| DatabaseError::Closed)?;
+        answer.await.map_err(|_| DatabaseError::Closed)?
     }
 
     pub(super) async fn close(&self) {
@@ -97,7 +87,7 @@ fn write_until_closed(mut connection: Connection, mut commands: mpsc::Receiver<C
 }
 
 /// Runs the group in one transaction, each unit in its own savepoint, and settles all of it.
-fn commit(connection: &mut Connection, group: Vec<Box<dyn Work>>) {
+fn commit(connection: &mut Connection, group: Vec<Submitted>) {
     if group.is_empty() {
         return;
     }
@@ -113,9 +103,9 @@ fn commit(connection: &mut Connection, group: Vec<Box<dyn Work>>) {
     }
 }
 
-type Done = Vec<(Box<dyn Work>, Result<(), DatabaseError>)>;
+type Done = Vec<(Submitted, Result<(), DatabaseError>)>;
 
-fn run(connection: &mut Connection, group: Vec<Box<dyn Work>>, done: &mut Done) -> rusqlite::Result<()> {
+fn run(connection: &mut Connection, group: Vec<Submitted>, done: &mut Done) -> rusqlite::Result<()> {
     let mut group = group.into_iter();
     let started = connection.transaction_with_behavior(TransactionBehavior::Immediate);
     let mut transaction = match started {
@@ -142,11 +132,7 @@ fn run(connection: &mut Connection, group: Vec<Box<dyn Work>>, done: &mut Done) 
 
 // === impl Submitted ===
 
-impl<W, T> Work for Submitted<W, T>
-where
-    W: FnOnce(&Connection) -> rusqlite::Result<T> + Send,
-    T: Send,
-{
+impl Submitted {
     fn run(&mut self, connection: &Connection) -> Result<(), DatabaseError> {
         let Some(work) = self.work.take() else { return Err(DatabaseError::Closed) };
         match catch_unwind(AssertUnwindSafe(|| work(connection))) {
@@ -158,7 +144,7 @@ where
         }
     }
 
-    fn settle(self: Box<Self>, outcome: Result<(), DatabaseError>) {
+    fn settle(self, outcome: Result<(), DatabaseError>) {
         let answer = match (outcome, self.value) {
             (Ok(()), Some(value)) => Ok(value),
             (Ok(()), None) => Err(DatabaseError::Closed),

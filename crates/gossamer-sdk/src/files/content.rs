@@ -23,6 +23,12 @@ struct UploadQuery {
     digest: Option<String>,
 }
 
+/// The content of a file, and the digest that its sender has declared for it.
+struct Upload {
+    content: Body,
+    expected: Option<Digest>,
+}
+
 impl<F: FileFormat> Files<F> {
     /// `PUT` and `DELETE` of `/artifacts/{PLUGIN}/{repository}/{SEPARATOR}/{name}`, and the listings above that.
     pub fn router(&self) -> Router {
@@ -45,6 +51,17 @@ impl<F: FileFormat> Files<F> {
         precondition: Precondition,
         expected: Option<Digest>,
     ) -> Result<File, ApiError> {
+        self.store(repository, name, Upload { content, expected }, precondition).await
+    }
+
+    async fn store(
+        &self,
+        repository: &Repository<F>,
+        name: &FileName,
+        upload: Upload,
+        precondition: Precondition,
+    ) -> Result<File, ApiError> {
+        let Upload { content, expected } = upload;
         let (registry, part) = (&self.context.registry, repository.content());
         let (_, (id, size)) =
             futures::try_join!(registry.put_blob(part, Bytes::new()), registry.push_blob(part, content))?;
@@ -99,7 +116,7 @@ async fn put_file<F: FileFormat>(
     let expected = expected.map_err(|error| ApiError::InvalidArgument(error.to_string()))?;
     // Checked before the content is read, so that a client with `Expect: 100-continue` need not send it in vain.
     let (repository, name, _, precondition) = files.target(&path, &headers).await?;
-    let file = files.put((&repository, &name), body, precondition, expected).await?;
+    let file = files.store(&repository, &name, Upload { content: body, expected }, precondition).await?;
     let etag = [(header::ETAG, format!("\"{}\"", file.id))];
     Ok((StatusCode::CREATED, etag, Answer(json!({ "repository_file": file.record() }))).into_response())
 }

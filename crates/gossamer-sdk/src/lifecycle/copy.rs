@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::{Fields, Hosted, Lifecycle, Of, Role, SNAPSHOT_PART, last, parts};
+use super::{AnyLifecycle, Fields, Role, SNAPSHOT_PART, last, parts_of};
 use crate::beskar::ApiError;
-use crate::layout::{Layout, Repository, TITLE};
+use crate::layout::{AnyRepository, Layout, Repository, TITLE};
 use crate::{
     ClientError, Context, Digest, Document, Manifest, Precondition, RepositoryName, Tag, TagEntry,
     matches_pattern,
@@ -42,19 +42,26 @@ pub async fn is_snapshot<L: Layout>(
     context: &Context,
     repository: &Repository<L>,
 ) -> Result<bool, ClientError> {
+    is_marked_as_snapshot(context, &repository.erase()).await
+}
+
+pub(super) async fn is_marked_as_snapshot(
+    context: &Context,
+    repository: &AnyRepository,
+) -> Result<bool, ClientError> {
     let Ok(part) = repository.part(SNAPSHOT_PART) else { return Ok(false) };
     Ok(!context.registry.digests(&part, None).await?.is_empty())
 }
 
-impl<H: Hosted> Lifecycle<H> {
+impl AnyLifecycle {
     /// Returns how many files were copied, and how many the target had already. A refusal changes nothing.
     pub(super) async fn promote(
         &self,
-        source: &Of<H>,
-        target: &Of<H>,
+        source: &AnyRepository,
+        target: &AnyRepository,
         fields: &Fields,
     ) -> Result<(u64, u64), ApiError> {
-        if is_snapshot(&self.context, target).await? {
+        if is_marked_as_snapshot(&self.context, target).await? {
             return Err(ApiError::Aborted(format!("{target} is a snapshot, and does not change")));
         }
         self.format.ensure_hosted(target).await?;
@@ -63,10 +70,10 @@ impl<H: Hosted> Lifecycle<H> {
         let mut changed = Vec::new();
         for (from, to) in &pairs {
             let (mut pages, mut present, before) =
-                (Pages::of(self, from), Tags::of(&self.context, to), counts.0);
+                (Pages::of(&self.context, from), Tags::of(&self.context, to), counts.0);
             while let Some(mut page) = pages.next().await? {
                 page.retain(|(entry, _)| {
-                    matches!(role::<H>(from, entry), Role::Content | Role::Pointer)
+                    matches!(self.role(from, entry), Role::Content | Role::Pointer)
                         && is_named(entry, &fields.names)
                 });
                 unmatched.retain(|pattern| {
@@ -89,10 +96,10 @@ impl<H: Hosted> Lifecycle<H> {
         }
         for wanted in [Role::Content, Role::Pointer] {
             for (from, to) in pairs.iter().filter(|(_, to)| changed.contains(to)).collect::<Vec<_>>() {
-                let (mut pages, mut present) = (Pages::of(self, from), Tags::of(&self.context, to));
+                let (mut pages, mut present) = (Pages::of(&self.context, from), Tags::of(&self.context, to));
                 while let Some(mut page) = pages.next().await? {
                     page.retain(|(entry, _)| {
-                        role::<H>(from, entry) == wanted && is_named(entry, &fields.names)
+                        self.role(from, entry) == wanted && is_named(entry, &fields.names)
                     });
                     let due = self.due(page, &mut present, fields.force).await?;
                     self.context.registry.copy((from, to), due).await?;
@@ -126,8 +133,8 @@ impl<H: Hosted> Lifecycle<H> {
             {
                 continue;
             }
-            if !(force && H::REPLACES) && role::<H>(present.part, &entry) != Role::Pointer {
-                let advice = if H::REPLACES {
+            if !(force && self.format.replaces()) && self.role(present.part, &entry) != Role::Pointer {
+                let advice = if self.format.replaces() {
                     "to replace it, use --force (in the API: force)"
                 } else {
                     "published files are never replaced"
@@ -143,7 +150,11 @@ impl<H: Hosted> Lifecycle<H> {
     }
 
     /// Returns how many tags were copied.
-    pub(super) async fn snapshot(&self, source: &Of<H>, target: &Of<H>) -> Result<u64, ApiError> {
+    pub(super) async fn snapshot(
+        &self,
+        source: &AnyRepository,
+        target: &AnyRepository,
+    ) -> Result<u64, ApiError> {
         let (registry, marks, mark) =
             (&self.context.registry, target.part(SNAPSHOT_PART)?, Mark { from: source.to_string() });
         if !self.has_tags(source).await? {
@@ -169,7 +180,7 @@ impl<H: Hosted> Lifecycle<H> {
                 FROZEN.write(registry, &marks, &mark, Precondition::Nothing).await?;
                 return self
                     .format
-                    .settle(target, &parts(&self.context, target).await?)
+                    .settle(target, &parts_of(&self.context, target.as_str()).await?)
                     .await
                     .map(|()| copied);
             }
@@ -180,11 +191,11 @@ impl<H: Hosted> Lifecycle<H> {
     /// Returns how many tags were copied, and how many removed.
     async fn make_equal(&self, from: &RepositoryName, to: &RepositoryName) -> Result<(u64, u64), ApiError> {
         let (mut pages, mut present, mut counts) =
-            (Pages::of(self, from), Tags::of(&self.context, to), (0, 0));
+            (Pages::of(&self.context, from), Tags::of(&self.context, to), (0, 0));
         while let Some(page) = pages.next().await? {
             let mut due = Vec::new();
             for (entry, content) in page {
-                if role::<H>(from, &entry) != Role::Private
+                if self.role(from, &entry) != Role::Private
                     && present.at(&entry.tag).await? != Some(entry.digest)
                 {
                     due.push((entry, content, Precondition::Anything));
@@ -193,10 +204,10 @@ impl<H: Hosted> Lifecycle<H> {
             counts.0 += due.len() as u64;
             self.context.registry.copy((from, to), due).await?;
         }
-        let (mut pages, mut original) = (Pages::of(self, to), Tags::of(&self.context, from));
+        let (mut pages, mut original) = (Pages::of(&self.context, to), Tags::of(&self.context, from));
         while let Some(page) = pages.next().await? {
             for (entry, _) in page {
-                if role::<H>(to, &entry) != Role::Private && original.at(&entry.tag).await?.is_none() {
+                if self.role(to, &entry) != Role::Private && original.at(&entry.tag).await?.is_none() {
                     self.context.registry.delete(to, &entry.tag.into()).await?;
                     counts.1 += 1;
                 }
@@ -208,10 +219,14 @@ impl<H: Hosted> Lifecycle<H> {
     /// Each part that either repository has, in the source and in the target.
     async fn pairs(
         &self,
-        source: &Of<H>,
-        target: &Of<H>,
+        source: &AnyRepository,
+        target: &AnyRepository,
     ) -> Result<Vec<(RepositoryName, RepositoryName)>, ApiError> {
-        let all = [parts(&self.context, source).await?, parts(&self.context, target).await?].concat();
+        let all = [
+            parts_of(&self.context, source.as_str()).await?,
+            parts_of(&self.context, target.as_str()).await?,
+        ]
+        .concat();
         let names: BTreeSet<_> = all
             .iter()
             .map(last)
@@ -220,18 +235,18 @@ impl<H: Hosted> Lifecycle<H> {
         names.into_iter().map(|name| Ok((source.part(name)?, target.part(name)?))).collect()
     }
 
-    async fn has_tags(&self, repository: &Of<H>) -> Result<bool, ApiError> {
-        for part in parts(&self.context, repository).await? {
+    async fn has_tags(&self, repository: &AnyRepository) -> Result<bool, ApiError> {
+        for part in parts_of(&self.context, repository.as_str()).await? {
             if !self.context.registry.digests(&part, None).await?.is_empty() {
                 return Ok(true);
             }
         }
         Ok(false)
     }
-}
 
-fn role<H: Hosted>(part: &RepositoryName, entry: &TagEntry) -> Role {
-    H::role(last(part), entry)
+    fn role(&self, part: &RepositoryName, entry: &TagEntry) -> Role {
+        self.format.role(last(part), entry)
+    }
 }
 
 fn title(manifest: &Manifest) -> &str {
@@ -250,8 +265,8 @@ struct Pages<'a> {
 }
 
 impl<'a> Pages<'a> {
-    fn of<H>(lifecycle: &'a Lifecycle<H>, part: &'a RepositoryName) -> Self {
-        Self { context: &lifecycle.context, part, after: None }
+    fn of(context: &'a Context, part: &'a RepositoryName) -> Self {
+        Self { context, part, after: None }
     }
 
     async fn next(&mut self) -> Result<Option<Vec<(TagEntry, Bytes)>>, ClientError> {

@@ -9,8 +9,9 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
-use super::{Hosted, Item, Lifecycle, Newest, Of, is_snapshot};
+use super::{AnyLifecycle, Item, is_marked_as_snapshot};
 use crate::beskar::ApiError;
+use crate::layout::AnyRepository;
 use crate::{Chain, Document, Precondition};
 
 const PART: &str = "gossamer.retention";
@@ -32,9 +33,8 @@ struct Setting {
     keep_versions: u32,
 }
 
-impl<H: Hosted> Lifecycle<H> {
-    /// Reports that the repository with this name may have more versions than it keeps.
-    pub fn changed(&self, repository: &str) {
+impl AnyLifecycle {
+    pub(super) fn changed(&self, repository: &str) {
         let mut changes = self.changes.lock().unwrap_or_else(PoisonError::into_inner);
         if !changes.contains(repository) {
             changes.insert(repository.to_owned());
@@ -42,13 +42,7 @@ impl<H: Hosted> Lifecycle<H> {
         }
     }
 
-    /// Reports the repository of an event once this effect is committed. It replaces the effect's own callback.
-    pub fn after(self: &Arc<Self>, event: &crate::Event, effect: crate::Effect) -> crate::Effect {
-        let (this, repository) = (Arc::clone(self), event.repository.clone());
-        effect.then(move || this.changed(gossamer_events::owner_key(&repository)))
-    }
-
-    pub(super) async fn kept(&self, repository: &Of<H>) -> Result<u32, ApiError> {
+    pub(super) async fn kept(&self, repository: &AnyRepository) -> Result<u32, ApiError> {
         let Ok(part) = repository.part(PART) else { return Ok(0) };
         Ok(SETTING
             .read(&self.context.registry, &part)
@@ -58,7 +52,7 @@ impl<H: Hosted> Lifecycle<H> {
 
     pub(super) async fn keep(
         &self,
-        repository: &Of<H>,
+        repository: &AnyRepository,
         keep_versions: u32,
         is_dry_run: bool,
     ) -> Result<Vec<Item>, ApiError> {
@@ -77,21 +71,20 @@ impl<H: Hosted> Lifecycle<H> {
         Ok(surplus)
     }
 
-    async fn surplus(&self, repository: &Of<H>, keep: u32) -> Result<Vec<Item>, ApiError> {
-        let mut newest = Newest::new(keep as usize);
-        if keep > 0 {
-            if is_snapshot(&self.context, repository).await? {
-                return Err(ApiError::FailedPrecondition(format!(
-                    "{repository} is a snapshot, and keeps all that it has"
-                )));
-            }
-            self.format.ensure_hosted(repository).await?;
-            self.format.versions(repository, &mut newest).await?;
+    async fn surplus(&self, repository: &AnyRepository, keep: u32) -> Result<Vec<Item>, ApiError> {
+        if keep == 0 {
+            return Ok(Vec::new());
         }
-        Ok(newest.surplus())
+        if is_marked_as_snapshot(&self.context, repository).await? {
+            return Err(ApiError::FailedPrecondition(format!(
+                "{repository} is a snapshot, and keeps all that it has"
+            )));
+        }
+        self.format.ensure_hosted(repository).await?;
+        self.format.surplus(repository, keep as usize).await
     }
 
-    async fn delete(&self, repository: &Of<H>, items: &[Item]) -> Result<(), ApiError> {
+    async fn delete(&self, repository: &AnyRepository, items: &[Item]) -> Result<(), ApiError> {
         if items.is_empty() {
             return Ok(());
         }
@@ -117,7 +110,8 @@ impl<H: Hosted> Lifecycle<H> {
             sleep(pause).await;
             let (began, mut least) = (Instant::now(), PAUSE_MIN);
             let changes = std::mem::take(&mut *self.changes.lock().unwrap_or_else(PoisonError::into_inner));
-            for repository in changes.iter().filter_map(|name| name.parse::<Of<H>>().ok()).collect::<Vec<_>>()
+            for repository in
+                changes.iter().filter_map(|name| self.format.parse(name).ok()).collect::<Vec<_>>()
             {
                 let Err(error) = self.trim(&repository).await else { continue };
                 warn!(%repository, error = %Chain(&error), "Cannot delete old versions");
@@ -130,7 +124,7 @@ impl<H: Hosted> Lifecycle<H> {
         }
     }
 
-    async fn trim(&self, repository: &Of<H>) -> Result<(), ApiError> {
+    async fn trim(&self, repository: &AnyRepository) -> Result<(), ApiError> {
         if !self.context.inbox.owns(repository.content()).await? {
             return Ok(());
         }

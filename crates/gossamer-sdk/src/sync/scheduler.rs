@@ -1,19 +1,22 @@
 //! Starts the syncs of the repositories that this instance owns, and continues those that were interrupted.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use futures::FutureExt as _;
+use futures::future::BoxFuture;
 use futures::stream::{self, StreamExt as _};
 use time::OffsetDateTime;
 use tokio::sync::{Notify, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 use tracing::{Instrument as _, info, info_span, warn};
 
+use super::synchroniser::{AnyPlan, AnySynchroniser, erase_plan};
+use super::table::Outcome;
 use super::{LastSync, Progress, Status, Synchroniser, inventory, table};
 use crate::beskar::ApiError;
-use crate::layout::Repository;
+use crate::layout::{AnyRepository, Repository};
 use crate::{Context, DocumentError, PluginError};
 
 /// How often the schedule is checked.
@@ -35,8 +38,14 @@ type Of<S> = Repository<<S as Synchroniser>::Layout>;
 /// [`refresh`](Self::refresh) for each event of a repository's settings.
 #[derive(Debug)]
 pub struct Scheduler<S> {
+    inner: Arc<AnyScheduler>,
+    synchroniser: Arc<S>,
+}
+
+/// The [`Scheduler`] of a synchroniser of any type.
+struct AnyScheduler {
     context: Context,
-    synchroniser: S,
+    synchroniser: Arc<dyn AnySynchroniser>,
     running: Mutex<BTreeMap<String, Running>>,
     changed: Notify,
 }
@@ -50,18 +59,14 @@ struct Running {
     ended: watch::Receiver<()>,
 }
 
+// === impl Scheduler ===
+
 impl<S: Synchroniser> Scheduler<S> {
     pub async fn start(context: &Context, synchroniser: S) -> Result<Arc<Self>, PluginError> {
         context.database.migrate(table::SCHEMA).await?;
-        inventory::clear(context)?;
-        let scheduler = Arc::new(Self {
-            context: context.clone(),
-            synchroniser,
-            running: Mutex::default(),
-            changed: Notify::new(),
-        });
-        context.spawn(Arc::clone(&scheduler).keep_schedule());
-        Ok(scheduler)
+        let synchroniser = Arc::new(synchroniser);
+        let inner = AnyScheduler::start(context, synchroniser.clone())?;
+        Ok(Arc::new(Self { inner, synchroniser }))
     }
 
     pub fn synchroniser(&self) -> &S {
@@ -70,24 +75,12 @@ impl<S: Synchroniser> Scheduler<S> {
 
     /// The repository may have an upstream, and another instance may have synced it.
     pub async fn on_start(&self, key: &str) {
-        self.write_or_warn(key, table::doubt).await;
-        self.changed.notify_one();
+        self.inner.on_start(key).await;
     }
 
     /// Returns once its sync no longer runs. The next owner continues it.
     pub async fn on_stop(&self, key: &str) {
-        self.write_or_warn(key, table::forget).await; // first, or the schedule would continue it here
-        if let Some(running) = self.running(key) {
-            running.stop.cancel();
-            running.end().await;
-        }
-    }
-
-    async fn write_or_warn(&self, key: &str, write: fn(&rusqlite::Connection, &str) -> rusqlite::Result<()>) {
-        let Ok(repository) = key.parse::<Of<S>>() else { return };
-        if let Err(error) = self.context.database.write(move |c| write(c, repository.as_str())).await {
-            warn!(repository = key, %error, "Cannot record which instance syncs this repository");
-        }
+        self.inner.on_stop(key).await;
     }
 
     /// Calls [`refresh`](Self::refresh) for an event of a repository's metadata.
@@ -102,82 +95,153 @@ impl<S: Synchroniser> Scheduler<S> {
 
     /// Takes over the current settings. A sync of what no longer has an upstream stops: it would remove what users push.
     pub async fn refresh(&self, repository: &Of<S>) -> Result<(), ApiError> {
-        let schedule = match self.synchroniser.schedule(repository).await {
-            Err(ApiError::FailedPrecondition(_)) => return Ok(()), // the next sync reports that they are unreadable
-            schedule => schedule?,
-        };
-        let (name, now) = (repository.to_string(), OffsetDateTime::now_utc());
-        self.context.database.write(move |c| table::learn(c, &name, schedule, now)).await?;
-        if let (None, Some(running)) = (schedule, self.running(repository.as_str())) {
-            running.stop.cancel();
-        }
-        self.changed.notify_one();
-        Ok(())
+        self.inner.refresh(&repository.erase()).await
     }
 
     /// Starts a sync, with the rights of the user who asks for it.
     pub async fn begin(self: &Arc<Self>, repository: &Of<S>, plan: S::Plan) -> Result<(), ApiError> {
-        self.ensure_owner(repository).await?;
-        let (ending, ended) = watch::channel(());
-        let started = OffsetDateTime::now_utc();
-        let running = Running { started, progress: Arc::default(), stop: CancellationToken::new(), ended };
-        // A new owner may not have handled the event of the settings yet.
-        let (name, schedule) = (repository.to_string(), self.synchroniser.schedule(repository).await?);
-        self.context.database.write(move |c| table::learn(c, &name, schedule, started)).await?;
-        self.resolve(repository).await?;
-        {
-            let mut all = self.all();
-            if all.contains_key(repository.as_str()) {
-                return Err(ApiError::Aborted(format!("{repository} is being synced")));
-            }
-            all.insert(repository.to_string(), running.clone());
-        }
-        let changing = ApiError::Busy(format!("the owner of {repository} is changing"));
-        let (begun, has_begun) = oneshot::channel();
-        let (this, repository) = (Arc::clone(self), repository.clone());
-        let span = info_span!("sync", %repository);
-        let work = async move {
-            this.run(&repository, plan, running, begun).await;
-            this.all().remove(repository.as_str());
-            drop(ending);
-            this.changed.notify_one();
-        };
-        self.context.spawn(work.instrument(span).boxed());
-        // Until the registry has the start, the next owner would not continue this sync, and would report the result of
-        // the one before it.
-        has_begun.await.map_err(|_| changing)
+        let plan = erase_plan(Arc::clone(&self.synchroniser), repository.clone(), plan);
+        self.inner.begin(&repository.erase(), plan).await
     }
 
     /// Waits for the end of the running sync, and fails unless it has succeeded.
     pub async fn outcome(&self, repository: &Of<S>) -> Result<(), ApiError> {
-        if let Some(running) = self.running(repository.as_str()) {
-            running.end().await;
-        }
-        let LastSync { ended, error, .. } = self.known_status(repository).await?.last;
-        if !error.is_empty() {
-            return Err(ApiError::FailedPrecondition(format!("the sync failed: {error}")));
-        }
-        let interrupted = || {
-            ApiError::Aborted(format!(
-                "the sync was interrupted: {repository} is no longer a mirror, or another instance continues it"
-            ))
-        };
-        ended.map(drop).ok_or_else(interrupted)
+        self.inner.outcome(&repository.erase()).await
     }
 
     /// Refuses a change while the repository is being synced.
     pub fn ensure_idle(&self, repository: &Of<S>) -> Result<(), ApiError> {
-        self.running(repository.as_str())
+        self.inner
+            .running(repository.as_str())
             .map_or(Ok(()), |_| Err(ApiError::Aborted(format!("{repository} is being synced"))))
     }
 
     /// Fails while the repository changes hands: only the owner knows.
     pub async fn status(&self, repository: &Of<S>) -> Result<Status, ApiError> {
-        self.ensure_owner(repository).await?;
-        self.known_status(repository).await
+        self.inner.status(&repository.erase()).await
+    }
+}
+
+// === impl AnyScheduler ===
+
+impl AnyScheduler {
+    fn start(context: &Context, synchroniser: Arc<dyn AnySynchroniser>) -> Result<Arc<Self>, PluginError> {
+        inventory::clear(context)?;
+        let scheduler = Arc::new(Self {
+            context: context.clone(),
+            synchroniser,
+            running: Mutex::default(),
+            changed: Notify::new(),
+        });
+        context.spawn(Arc::clone(&scheduler).keep_schedule());
+        Ok(scheduler)
     }
 
-    async fn known_status(&self, repository: &Of<S>) -> Result<Status, ApiError> {
+    fn on_start<'a>(&'a self, key: &'a str) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            self.write_or_warn(key, table::doubt).await;
+            self.changed.notify_one();
+        })
+    }
+
+    fn on_stop<'a>(&'a self, key: &'a str) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            self.write_or_warn(key, table::forget).await; // first, or the schedule would continue it here
+            if let Some(running) = self.running(key) {
+                running.stop.cancel();
+                running.end().await;
+            }
+        })
+    }
+
+    async fn write_or_warn(&self, key: &str, write: fn(&rusqlite::Connection, &str) -> rusqlite::Result<()>) {
+        let Some(repository) = self.synchroniser.parse(key) else { return };
+        if let Err(error) = self.context.database.write(move |c| write(c, repository.as_str())).await {
+            warn!(repository = key, %error, "Cannot record which instance syncs this repository");
+        }
+    }
+
+    fn refresh<'a>(&'a self, repository: &'a AnyRepository) -> BoxFuture<'a, Result<(), ApiError>> {
+        Box::pin(async move {
+            let schedule = match self.synchroniser.schedule(repository).await {
+                Err(ApiError::FailedPrecondition(_)) => return Ok(()), // the next sync reports that they are unreadable
+                schedule => schedule?,
+            };
+            let (name, now) = (repository.to_string(), OffsetDateTime::now_utc());
+            self.context.database.write(move |c| table::learn(c, &name, schedule, now)).await?;
+            if let (None, Some(running)) = (schedule, self.running(repository.as_str())) {
+                running.stop.cancel();
+            }
+            self.changed.notify_one();
+            Ok(())
+        })
+    }
+
+    fn begin<'a>(
+        self: &'a Arc<Self>,
+        repository: &'a AnyRepository,
+        plan: AnyPlan,
+    ) -> BoxFuture<'a, Result<(), ApiError>> {
+        Box::pin(async move {
+            self.ensure_owner(repository).await?;
+            let (ending, ended) = watch::channel(());
+            let started = OffsetDateTime::now_utc();
+            let running =
+                Running { started, progress: Arc::default(), stop: CancellationToken::new(), ended };
+            // A new owner may not have handled the event of the settings yet.
+            let (name, schedule) = (repository.to_string(), self.synchroniser.schedule(repository).await?);
+            self.context.database.write(move |c| table::learn(c, &name, schedule, started)).await?;
+            self.resolve(repository).await?;
+            {
+                let mut all = self.all();
+                if all.contains_key(repository.as_str()) {
+                    return Err(ApiError::Aborted(format!("{repository} is being synced")));
+                }
+                all.insert(repository.to_string(), running.clone());
+            }
+            let changing = ApiError::Busy(format!("the owner of {repository} is changing"));
+            let (begun, has_begun) = oneshot::channel();
+            let (this, repository) = (Arc::clone(self), repository.clone());
+            let span = info_span!("sync", %repository);
+            let work = async move {
+                this.run(&repository, plan, running, begun).await;
+                this.all().remove(repository.as_str());
+                drop(ending);
+                this.changed.notify_one();
+            };
+            self.context.spawn(work.instrument(span));
+            // Until the registry has the start, the next owner would not continue this sync, and would report the result of
+            // the one before it.
+            has_begun.await.map_err(|_| changing)
+        })
+    }
+
+    fn outcome<'a>(&'a self, repository: &'a AnyRepository) -> BoxFuture<'a, Result<(), ApiError>> {
+        Box::pin(async move {
+            if let Some(running) = self.running(repository.as_str()) {
+                running.end().await;
+            }
+            let LastSync { ended, error, .. } = self.known_status(repository).await?.last;
+            if !error.is_empty() {
+                return Err(ApiError::FailedPrecondition(format!("the sync failed: {error}")));
+            }
+            let interrupted = || {
+                ApiError::Aborted(format!(
+                    "the sync was interrupted: {repository} is no longer a mirror, or another instance continues it"
+                ))
+            };
+            ended.map(drop).ok_or_else(interrupted)
+        })
+    }
+
+    fn status<'a>(&'a self, repository: &'a AnyRepository) -> BoxFuture<'a, Result<Status, ApiError>> {
+        Box::pin(async move {
+            self.ensure_owner(repository).await?;
+            self.known_status(repository).await
+        })
+    }
+
+    async fn known_status(&self, repository: &AnyRepository) -> Result<Status, ApiError> {
         self.resolve(repository).await?;
         // Before the table is read: a sync that ends in between is then in one of them.
         let (running, name) = (self.running(repository.as_str()), repository.to_string());
@@ -197,7 +261,7 @@ impl<S: Synchroniser> Scheduler<S> {
         Ok(Status { is_syncing: last.started.is_some() && last.ended.is_none(), last })
     }
 
-    async fn ensure_owner(&self, repository: &Of<S>) -> Result<(), ApiError> {
+    async fn ensure_owner(&self, repository: &AnyRepository) -> Result<(), ApiError> {
         let waiting = async {
             while !self.context.inbox.owns(repository.content()).await? {
                 tokio::time::sleep(OWNER_LOOK_EVERY).await;
@@ -209,7 +273,7 @@ impl<S: Synchroniser> Scheduler<S> {
     }
 
     /// Reads schedule and last sync from the registry, unless that was done since this instance is the owner.
-    async fn resolve(&self, repository: &Of<S>) -> Result<(), ApiError> {
+    async fn resolve(&self, repository: &AnyRepository) -> Result<(), ApiError> {
         let name = repository.to_string();
         if !self.context.database.read(move |c| table::is_doubtful(c, &name)).await? {
             return Ok(());
@@ -220,13 +284,13 @@ impl<S: Synchroniser> Scheduler<S> {
         Ok(self
             .context
             .database
-            .write(move |c| table::resolve(c, &name, (schedule, last.as_ref()), now))
+            .write(move |c| table::resolve(c, &name, schedule, last.as_ref(), now))
             .await?)
     }
 
     /// The last sync, by whichever instance.
-    async fn recorded(&self, repository: &Of<S>) -> Result<Option<LastSync>, ApiError> {
-        match S::RECORD.read(&self.context.registry, repository.metadata()).await {
+    async fn recorded(&self, repository: &AnyRepository) -> Result<Option<LastSync>, ApiError> {
+        match self.synchroniser.record().read(&self.context.registry, repository.metadata()).await {
             // Losing a damaged record costs no more than an early sync. One of a newer release must not be replaced.
             Err(DocumentError::Unreadable { reason, .. }) if !reason.contains("format version") => Ok(None),
             read => Ok(read?.map(|(_, last)| last)),
@@ -234,7 +298,13 @@ impl<S: Synchroniser> Scheduler<S> {
     }
 
     /// `begun` is dropped if the repository changes hands before the start, or the failure to start, is recorded.
-    async fn run(&self, repository: &Of<S>, plan: S::Plan, running: Running, begun: oneshot::Sender<()>) {
+    async fn run(
+        &self,
+        repository: &AnyRepository,
+        plan: AnyPlan,
+        running: Running,
+        begun: oneshot::Sender<()>,
+    ) {
         let Running { started, progress, stop, .. } = running;
         let attempt = async {
             let name = repository.to_string();
@@ -245,29 +315,23 @@ impl<S: Synchroniser> Scheduler<S> {
             }
             shared?;
             // What a former owner publishes is refused.
-            self.context
-                .inbox
-                .as_owner(repository.content(), self.synchroniser.run(repository, plan, &progress))
-                .await?
+            self.context.inbox.as_owner(repository.content(), plan(Arc::clone(&progress))).await?
         };
-        let Some(outcome) = stop.run_until_cancelled(attempt.boxed()).await else { return };
+        let Some(outcome) = stop.run_until_cancelled(attempt).await else { return };
         let [total, synced] = progress.counts();
         let error = outcome.err().map(|error: PluginError| crate::Chain(error.as_ref()).to_string());
         match &error {
             None => info!(total, "Synced"),
             Some(error) => warn!(error, total, synced, "A sync failed"),
         }
-        self.record_end(repository, (total, synced, error.unwrap_or_default())).await;
+        self.record_end(repository, Outcome { total, synced, error: error.unwrap_or_default() }).await;
     }
 
     /// Failures are only logged: at worst the sync is repeated.
-    async fn record_end(&self, repository: &Of<S>, (total, synced, error): (u64, u64, String)) {
+    async fn record_end(&self, repository: &AnyRepository, outcome: Outcome) {
         let (name, now) = (repository.to_string(), OffsetDateTime::now_utc());
         let recorded = async {
-            self.context
-                .database
-                .write(move |c| table::ended(c, &name, (total, synced, &error), now))
-                .await?;
+            self.context.database.write(move |c| table::ended(c, &name, &outcome, now)).await?;
             self.share(repository).await
         };
         if let Err(error) = recorded.await {
@@ -276,12 +340,12 @@ impl<S: Synchroniser> Scheduler<S> {
     }
 
     /// Stores the state of the last sync in the registry, for the next owner.
-    async fn share(&self, repository: &Of<S>) -> Result<(), ApiError> {
+    async fn share(&self, repository: &AnyRepository) -> Result<(), ApiError> {
         let name = repository.to_string();
         let Some(last) = self.context.database.read(move |c| table::last(c, &name)).await? else {
             return Ok(());
         };
-        let record = S::RECORD;
+        let record = self.synchroniser.record();
         let write = record.replace(&self.context.registry, repository.metadata(), &last);
         self.context.inbox.as_owner(repository.content(), write).await?
     }
@@ -299,10 +363,11 @@ impl<S: Synchroniser> Scheduler<S> {
     }
 
     async fn begin_due(self: &Arc<Self>) -> Result<(), crate::DatabaseError> {
-        let parsed =
-            |names: Vec<String>| names.iter().filter_map(|name| name.parse().ok()).collect::<Vec<Of<S>>>();
+        let parsed = |names: Vec<String>| {
+            names.iter().filter_map(|name| self.synchroniser.parse(name)).collect::<Vec<_>>()
+        };
         let doubtful = parsed(self.context.database.read(table::doubtful).await?);
-        let resolve = |repository: Of<S>| async move {
+        let resolve = |repository: AnyRepository| async move {
             if let Err(error) = self.resolve(&repository).await {
                 warn!(%repository, %error, "Cannot determine whether this is a mirror, will retry");
             }
@@ -314,11 +379,12 @@ impl<S: Synchroniser> Scheduler<S> {
             if is_busy || !self.context.inbox.owns(repository.content()).await? {
                 continue;
             }
-            match async { self.begin(&repository, self.synchroniser.plan(&repository).await?).await }.await {
+            let planning = Arc::clone(&self.synchroniser).plan(&repository);
+            match async { self.begin(&repository, planning.await?).await }.await {
                 Ok(()) => {}
                 // Its settings have to change first, so whoever asks for the status should know.
                 Err(ApiError::FailedPrecondition(reason)) => {
-                    self.record_end(&repository, (0, 0, reason)).await
+                    self.record_end(&repository, Outcome { total: 0, synced: 0, error: reason }).await
                 }
                 Err(error) => warn!(%repository, %error, "Cannot start a sync that is due"),
             }
@@ -334,6 +400,14 @@ impl<S: Synchroniser> Scheduler<S> {
         self.running.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
+
+impl fmt::Debug for AnyScheduler {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("AnyScheduler").field("running", &self.running).finish_non_exhaustive()
+    }
+}
+
+// === impl Running ===
 
 impl Running {
     async fn end(mut self) {

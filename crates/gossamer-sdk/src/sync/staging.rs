@@ -3,6 +3,7 @@
 //! What is staged has tags in a part of its own, so garbage collection keeps it, and the next sync continues from it.
 
 use axum::http::StatusCode;
+use futures::future::BoxFuture;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use serde::{Deserialize, Serialize};
 use tracing::info;
@@ -83,24 +84,30 @@ impl Staging {
 
     /// Adds the new tags, and then moves the others: those are often indexes, which name the new ones.
     pub async fn publish(&self) -> Result<(), PluginError> {
-        for is_new in [true, false] {
-            let mut after = None;
-            loop {
-                let page = self.registry.originals(&self.staged, after.as_ref()).await?;
-                let Some((last, _)) = page.last() else { break };
-                after = Some(last.tag.clone());
-                let mut due = Vec::new();
-                for (entry, content) in page {
-                    let state =
-                        self.wanted.get(entry.tag.as_str())?.filter(|state| *state != State::Published);
-                    if state.is_some_and(|state| (state == State::New) == is_new) {
-                        due.push((entry, content, Precondition::Anything));
+        self.copy_staged().await
+    }
+
+    fn copy_staged(&self) -> BoxFuture<'_, Result<(), PluginError>> {
+        Box::pin(async move {
+            for is_new in [true, false] {
+                let mut after = None;
+                loop {
+                    let page = self.registry.originals(&self.staged, after.as_ref()).await?;
+                    let Some((last, _)) = page.last() else { break };
+                    after = Some(last.tag.clone());
+                    let mut due = Vec::new();
+                    for (entry, content) in page {
+                        let state =
+                            self.wanted.get(entry.tag.as_str())?.filter(|state| *state != State::Published);
+                        if state.is_some_and(|state| (state == State::New) == is_new) {
+                            due.push((entry, content, Precondition::Anything));
+                        }
                     }
+                    self.registry.copy((&self.staged, &self.target), due).await?;
                 }
-                self.registry.copy((&self.staged, &self.target), due).await?;
             }
-        }
-        Ok(())
+            Ok(())
+        })
     }
 
     /// Deletes all that is not part of the published state.
@@ -119,33 +126,35 @@ impl Staging {
         }
     }
 
-    async fn delete_others(&self) -> Result<(), PluginError> {
-        // Somebody may have given another tag to a wanted manifest, so those have to be known first.
-        for is_deleting in [false, true] {
-            let mut after = None;
-            loop {
-                let page = self.registry.digests(&self.target, after.as_ref()).await?;
-                let Some((last, _)) = page.last_key_value() else { break };
-                after = Some(last.clone());
-                let mut gone = Vec::new();
-                for (tag, digest) in page {
-                    match (self.wanted.get(tag.as_str())?, is_deleting) {
-                        (Some(_), false) => self.kept.insert(digest.as_bytes(), &())?,
-                        (Some(State::Replaces(old)), true) if !self.is_kept(&old)? => {
-                            gone.push(Reference::Digest(old))
+    fn delete_others(&self) -> BoxFuture<'_, Result<(), PluginError>> {
+        Box::pin(async move {
+            // Somebody may have given another tag to a wanted manifest, so those have to be known first.
+            for is_deleting in [false, true] {
+                let mut after = None;
+                loop {
+                    let page = self.registry.digests(&self.target, after.as_ref()).await?;
+                    let Some((last, _)) = page.last_key_value() else { break };
+                    after = Some(last.clone());
+                    let mut gone = Vec::new();
+                    for (tag, digest) in page {
+                        match (self.wanted.get(tag.as_str())?, is_deleting) {
+                            (Some(_), false) => self.kept.insert(digest.as_bytes(), &())?,
+                            (Some(State::Replaces(old)), true) if !self.is_kept(&old)? => {
+                                gone.push(Reference::Digest(old))
+                            }
+                            (None, true) => gone.push(if self.is_kept(&digest)? {
+                                Reference::Tag(tag)
+                            } else {
+                                Reference::Digest(digest)
+                            }),
+                            (Some(_), true) | (None, false) => {}
                         }
-                        (None, true) => gone.push(if self.is_kept(&digest)? {
-                            Reference::Tag(tag)
-                        } else {
-                            Reference::Digest(digest)
-                        }),
-                        (Some(_), true) | (None, false) => {}
                     }
+                    self.delete(&self.target, gone).await?;
                 }
-                self.delete(&self.target, gone).await?;
             }
-        }
-        Ok(self.delete_staged().await?)
+            Ok(self.delete_staged().await?)
+        })
     }
 
     async fn delete_staged(&self) -> Result<(), ClientError> {

@@ -57,6 +57,15 @@ pub struct LastSync {
     pub error: String,
 }
 
+/// How a sync has ended.
+#[derive(Debug)]
+pub(super) struct Outcome {
+    pub(super) total: u64,
+    pub(super) synced: u64,
+    /// Why it failed, perhaps even to start; empty if it did not.
+    pub(super) error: String,
+}
+
 /// Adds the columns that tables of earlier versions lack. Their rows are about syncs of this instance.
 fn upgrade(connection: &Connection) -> rusqlite::Result<()> {
     let has = "SELECT 1 FROM pragma_table_info('mirrors') WHERE name = 'known'";
@@ -93,7 +102,8 @@ pub(super) fn is_doubtful(connection: &Connection, repository: &str) -> rusqlite
 pub(super) fn resolve(
     connection: &Connection,
     repository: &str,
-    (properties, last): (Option<(Digest, u64)>, Option<&LastSync>),
+    properties: Option<(Digest, u64)>,
+    last: Option<&LastSync>,
     now: OffsetDateTime,
 ) -> rusqlite::Result<()> {
     if !is_doubtful(connection, repository)? {
@@ -175,11 +185,11 @@ pub(super) fn started(
     schedule(connection, repository, now)
 }
 
-/// Records the end of a sync: how many files were synced, and the error if it failed, perhaps even to start.
+/// Records the end of a sync.
 pub(super) fn ended(
     connection: &Connection,
     repository: &str,
-    (total, synced, error): (u64, u64, &str),
+    Outcome { total, synced, error }: &Outcome,
     now: OffsetDateTime,
 ) -> rusqlite::Result<()> {
     let update =

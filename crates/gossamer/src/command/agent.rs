@@ -50,7 +50,7 @@ async fn run_agent(config: std::path::PathBuf, output: Output) -> anyhow::Result
     // Handled from now on, so that no signal is missed while processes start.
     let mut hangup = gossamer_node::signals::reloads()?;
     let mut stop = std::pin::pin!(stop_signal()?);
-    let agent = gossamer_agent::boxed::start_agent(config, tools).await.context("the agent cannot start")?;
+    let agent = gossamer_agent::Agent::start(config, tools).await.context("the agent cannot start")?;
     match output {
         Output::Text => println!("agent ready"),
         Output::Json => print::json_line(&json!({ "ready": true }))?,

@@ -4,7 +4,6 @@ use std::process::ExitCode;
 
 use futures::FutureExt as _;
 use gossamer_agent::Program;
-use gossamer_agent::boxed::run_sidecar;
 use gossamer_agent::sidecar::{Address, EXIT_NO_RESTART, Sidecar as Plugin, SidecarError, Tools};
 use gossamer_agent::supervision::EndKind;
 use gossamer_node::signals;
@@ -50,8 +49,8 @@ pub(super) async fn run(options: Sidecar) -> anyhow::Result<ExitCode> {
     // SIGHUP drains the plugin and starts it anew, if its manifest is still valid.
     while let Some((plugin, tools)) = next.take().filter(|_| ended.is_ok()) {
         let ending = CancellationToken::new();
-        let mut running =
-            run_sidecar(plugin, options.clone(), tools, ending.clone().cancelled_owned().boxed());
+        let running = plugin.run(options.clone(), tools, ending.clone().cancelled_owned());
+        let mut running = std::pin::pin!(running);
         let mut is_stopping = false;
         ended = loop {
             tokio::select! {

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Wanted {
+struct UploadQuery {
     name: String,
     /// By default the SHA-256 of the name, which a policy can compute.
     tag: Option<String>,
@@ -33,7 +33,7 @@ pub(super) async fn put(
             "a file is stored with PUT; read and delete it below /v2".to_owned(),
         ));
     }
-    let Query(Wanted { name, tag, artifact_type, media_type }) =
+    let Query(UploadQuery { name, tag, artifact_type, media_type }) =
         Query::try_from_uri(&head.uri).map_err(|error| ApiError::InvalidArgument(error.body_text()))?;
     let hashed = Digest::sha256(name.as_bytes()).to_string();
     let artifact_type = artifact_type.or(claimed.map(ToString::to_string));

@@ -34,7 +34,7 @@ pub(super) async fn run(options: PluginBridge) -> anyhow::Result<()> {
     bridge.launch.versions = BTreeSet::from_iter(protocol);
     bridge.launch.mutual_tls = mutual_tls;
     let options = Options::from_environment()?.with(join_file, data);
-    Ok(gossamer_agent::boxed::run_bridge(bridge, options, Box::pin(stop_signal()?)).await?)
+    Ok(bridge.run(options, stop_signal()?).await?)
 }
 
 pub(super) fn discover(place: cli::Place, output: Output) -> anyhow::Result<()> {

@@ -1,0 +1,84 @@
+//! Hides the type of a hosted format, so that promotions, snapshots and retention are compiled once for all formats.
+
+use futures::future::BoxFuture;
+
+use super::{Hosted, Item, Newest, Role};
+use crate::beskar::ApiError;
+use crate::layout::{AnyRepository, InvalidRepository, Layout};
+use crate::{RepositoryName, TagEntry};
+
+/// A [`Hosted`] format of any type. It is only given repositories that it has parsed.
+pub(super) trait AnyHosted: Send + Sync {
+    fn plugin(&self) -> &'static str;
+    fn replaces(&self) -> bool;
+    fn parse(&self, repository: &str) -> Result<AnyRepository, InvalidRepository>;
+    fn role(&self, part: &str, entry: &TagEntry) -> Role;
+    fn ensure_hosted(&self, repository: &AnyRepository) -> BoxFuture<'_, Result<(), ApiError>>;
+
+    fn admit<'a>(
+        &'a self,
+        target: &AnyRepository,
+        from: &'a RepositoryName,
+        entries: Vec<TagEntry>,
+    ) -> BoxFuture<'a, Result<(), ApiError>>;
+
+    fn settle<'a>(
+        &'a self,
+        repository: &AnyRepository,
+        parts: &'a [RepositoryName],
+    ) -> BoxFuture<'a, Result<(), ApiError>>;
+
+    /// The files of all versions but the newest `keep` of each group.
+    fn surplus(&self, repository: &AnyRepository, keep: usize) -> BoxFuture<'_, Result<Vec<Item>, ApiError>>;
+}
+
+impl<H: Hosted> AnyHosted for H {
+    fn plugin(&self) -> &'static str {
+        H::Layout::PLUGIN
+    }
+
+    fn replaces(&self) -> bool {
+        H::REPLACES
+    }
+
+    fn parse(&self, repository: &str) -> Result<AnyRepository, InvalidRepository> {
+        AnyRepository::parse::<H::Layout>(repository)
+    }
+
+    fn role(&self, part: &str, entry: &TagEntry) -> Role {
+        <H as Hosted>::role(part, entry)
+    }
+
+    fn ensure_hosted(&self, repository: &AnyRepository) -> BoxFuture<'_, Result<(), ApiError>> {
+        let repository = repository.typed();
+        Box::pin(async move { Hosted::ensure_hosted(self, &repository).await })
+    }
+
+    fn admit<'a>(
+        &'a self,
+        target: &AnyRepository,
+        from: &'a RepositoryName,
+        entries: Vec<TagEntry>,
+    ) -> BoxFuture<'a, Result<(), ApiError>> {
+        let target = target.typed();
+        Box::pin(async move { Hosted::admit(self, &target, from, entries).await })
+    }
+
+    fn settle<'a>(
+        &'a self,
+        repository: &AnyRepository,
+        parts: &'a [RepositoryName],
+    ) -> BoxFuture<'a, Result<(), ApiError>> {
+        let repository = repository.typed();
+        Box::pin(async move { Hosted::settle(self, &repository, parts).await })
+    }
+
+    fn surplus(&self, repository: &AnyRepository, keep: usize) -> BoxFuture<'_, Result<Vec<Item>, ApiError>> {
+        let repository = repository.typed();
+        Box::pin(async move {
+            let mut newest = Newest::new(keep);
+            self.versions(&repository, &mut newest).await?;
+            Ok(newest.surplus())
+        })
+    }
+}
