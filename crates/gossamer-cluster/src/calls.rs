@@ -1,6 +1,6 @@
 //! How a node answers the calls of others.
 
-use std::future::Future;
+use std::{future::Future, pin::Pin};
 
 use bytes::Bytes;
 use gossamer_identity::Peer;
@@ -25,4 +25,23 @@ pub trait Calls: Send + Sync + 'static {
 
     /// A node without a certificate calls; only the content of its request can vouch for it.
     fn join(&self, method: &str, request: Bytes) -> impl Future<Output = Result<Bytes, Refusal>> + Send;
+}
+
+/// [`Calls`] with its type erased, so that the node is compiled once and not for each implementation.
+pub(crate) trait DynCalls: Send + Sync {
+    fn call<'a>(&'a self, peer: Peer, method: &'a str, request: Bytes) -> BoxedAnswer<'a>;
+
+    fn join<'a>(&'a self, method: &'a str, request: Bytes) -> BoxedAnswer<'a>;
+}
+
+type BoxedAnswer<'a> = Pin<Box<dyn Future<Output = Result<Bytes, Refusal>> + Send + 'a>>;
+
+impl<C: Calls> DynCalls for C {
+    fn call<'a>(&'a self, peer: Peer, method: &'a str, request: Bytes) -> BoxedAnswer<'a> {
+        Box::pin(Calls::call(self, peer, method, request))
+    }
+
+    fn join<'a>(&'a self, method: &'a str, request: Bytes) -> BoxedAnswer<'a> {
+        Box::pin(Calls::join(self, method, request))
+    }
 }

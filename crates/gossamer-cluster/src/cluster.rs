@@ -14,7 +14,7 @@ use tracing::info;
 
 use crate::{
     cache,
-    calls::Calls,
+    calls::{Calls, DynCalls},
     config::Config,
     error::{CallError, PublishError, StartError},
     membership::{Membership, Presence, RECORD_BYTES_MAX, Start},
@@ -55,8 +55,18 @@ impl Config {
     pub async fn join(
         self,
         identity: Identity,
-        mut record: Record,
+        record: Record,
         calls: impl Calls,
+    ) -> Result<Cluster, StartError> {
+        self.start(&identity, record, Box::new(calls))
+    }
+
+    /// Neither generic nor `async`, so that it and the tasks that it spawns are compiled in this crate only.
+    fn start(
+        self,
+        identity: &Identity,
+        mut record: Record,
+        calls: Box<dyn DynCalls>,
     ) -> Result<Cluster, StartError> {
         self.tuning.check()?;
         if record.node != identity.node() {
@@ -65,7 +75,7 @@ impl Config {
         record.revision = record.revision.max(first_revision());
         check_length(&record)?;
         let remembered = cache::load(&self.directory).map_err(StartError::Directory)?;
-        let endpoint = quic::bind(self.bind, &identity)?;
+        let endpoint = quic::bind(self.bind, identity)?;
         let bound =
             endpoint.local_addr().map_err(|source| StartError::Bind { address: self.bind, source })?;
         let address = self.advertised(bound)?;
@@ -94,7 +104,7 @@ impl Config {
             left: left.clone(),
         };
         let node = identity.node();
-        let (shell, call_client) = Shell::new(core, endpoint, &identity, calls, channels);
+        let (shell, call_client) = Shell::new(core, endpoint, identity, calls, channels);
         let tasks = TaskTracker::new();
         tasks.spawn(cache::keep(directory, to_keep));
         tasks.spawn(shell.run());

@@ -137,13 +137,18 @@ impl Examiner {
     }
 
     async fn contacts(&self) -> Vec<Contact> {
+        let mut contacts = self.start_dials().join_all().await;
+        contacts.sort_by_key(|contact| (contact.node, contact.address));
+        contacts
+    }
+
+    /// Not `async`, so that the tasks are compiled in this crate only.
+    fn start_dials(&self) -> JoinSet<Contact> {
         let mut dials = JoinSet::new();
         for target in self.dial_targets() {
             dials.spawn(contact(self.identity.clone(), target));
         }
-        let mut contacts = dials.join_all().await;
-        contacts.sort_by_key(|contact| (contact.node, contact.address));
-        contacts
+        dials
     }
 
     /// The nodes to dial: the dead first, then seeds at which no node was ever seen, then members from our own id

@@ -22,7 +22,7 @@ pub enum Unwelcome {
 
 /// Which of the nodes behind a certificate was evicted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Out {
+enum Evicted {
     Holder,
     Issuer,
 }
@@ -30,9 +30,9 @@ enum Out {
 /// Completes once the peer may not stay, whatever it is doing. The connection must be closed then.
 pub async fn until_unwelcome(identity: &Identity, peer: &Peer) -> Unwelcome {
     let barred = async {
-        match until_out(identity, peer).await {
-            Out::Holder => {}
-            Out::Issuer => sleep(ORPHANED_MAX).await,
+        match until_evicted(identity, peer).await {
+            Evicted::Holder => {}
+            Evicted::Issuer => sleep(ORPHANED_MAX).await,
         }
     };
     match timeout(rest(peer.not_after.into()), barred).await {
@@ -44,20 +44,20 @@ pub async fn until_unwelcome(identity: &Identity, peer: &Peer) -> Unwelcome {
 /// Like [`until_unwelcome`], but allows no time for requests in progress: gossip and calls are repeated, and a node
 /// whose issuer was evicted learns from this that it needs another certificate.
 pub(crate) async fn until_barred(identity: &Identity, peer: &Peer) -> Unwelcome {
-    match timeout(rest(peer.not_after.into()), until_out(identity, peer)).await {
+    match timeout(rest(peer.not_after.into()), until_evicted(identity, peer)).await {
         Ok(_) => Unwelcome::Evicted,
         Err(_) => Unwelcome::Expired,
     }
 }
 
-async fn until_out(identity: &Identity, peer: &Peer) -> Out {
+async fn until_evicted(identity: &Identity, peer: &Peer) -> Evicted {
     let mut evicted = identity.evicted();
     let is_out = |nodes: &BTreeSet<NodeId>| {
         nodes.contains(&peer.id.node) || peer.issuers.iter().any(|issuer| nodes.contains(issuer))
     };
     match evicted.wait_for(|nodes| is_out(nodes)).await {
-        Ok(nodes) if !nodes.contains(&peer.id.node) => Out::Issuer,
-        Ok(_) | Err(_) => Out::Holder,
+        Ok(nodes) if !nodes.contains(&peer.id.node) => Evicted::Issuer,
+        Ok(_) | Err(_) => Evicted::Holder,
     }
 }
 
@@ -74,7 +74,7 @@ pub async fn until_stale(identity: &Identity, peer: &Peer) {
     let ends = peer.not_after.min(identity.validity().not_after);
     tokio::select! {
         () = sleep(rest(ends.into()) * 3 / 4) => {}
-        _ = until_out(identity, peer) => {}
+        _ = until_evicted(identity, peer) => {}
     }
 }
 

@@ -19,7 +19,7 @@ use super::{
     quic::{self, Close},
     transport::Link,
 };
-use crate::{calls::Calls, meter};
+use crate::meter;
 
 /// How many handshakes may run at a time; further ones are refused. Each costs about a millisecond of one processor.
 const HANDSHAKES_MAX: usize = 256;
@@ -31,9 +31,9 @@ const HANDSHAKES_CALM: usize = HANDSHAKES_MAX / 4;
 const HANDSHAKE_MAX: Duration = Duration::from_secs(5);
 
 /// Accepts the connections of the endpoint.
-pub(super) struct Acceptor<C> {
+pub(super) struct Acceptor {
     pub(super) endpoint: Endpoint,
-    pub(super) call_server: Arc<CallServer<C>>,
+    pub(super) call_server: Arc<CallServer>,
     pub(super) pool: Pool,
     pub(super) events: mpsc::Sender<Event>,
     /// Connections for calls that we have made; the other end may call over them, too.
@@ -42,15 +42,15 @@ pub(super) struct Acceptor<C> {
 }
 
 /// What a handshake needs from [`Acceptor`].
-struct Dispatcher<C> {
-    call_server: Arc<CallServer<C>>,
+struct Dispatcher {
+    call_server: Arc<CallServer>,
     pool: Pool,
     events: mpsc::Sender<Event>,
 }
 
 // === impl Acceptor ===
 
-impl<C: Calls> Acceptor<C> {
+impl Acceptor {
     pub(super) async fn run(self, stop: CancellationToken) {
         let Self { endpoint, call_server, pool, events, mut made, tasks } = self;
         let handshakes = Arc::new(Semaphore::new(HANDSHAKES_MAX));
@@ -75,12 +75,7 @@ impl<C: Calls> Acceptor<C> {
 }
 
 /// Begins a handshake, unless there are too many.
-fn greet<C: Calls>(
-    incoming: Incoming,
-    handshakes: &Arc<Semaphore>,
-    dispatcher: &Arc<Dispatcher<C>>,
-    tasks: &TaskTracker,
-) {
+fn greet(incoming: Incoming, handshakes: &Arc<Semaphore>, dispatcher: &Arc<Dispatcher>, tasks: &TaskTracker) {
     let Ok(permit) = Arc::clone(handshakes).try_acquire_owned() else {
         meter::refused("handshakes");
         return incoming.refuse();
@@ -104,7 +99,7 @@ fn greet<C: Calls>(
 
 // === impl Dispatcher ===
 
-impl<C: Calls> Dispatcher<C> {
+impl Dispatcher {
     /// Only joining nodes need no certificate.
     async fn dispatch(&self, connection: Connection) {
         let protocol = quic::protocol_of(&connection);

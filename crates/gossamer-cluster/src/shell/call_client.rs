@@ -3,6 +3,7 @@
 use std::{
     collections::HashMap,
     net::{Ipv6Addr, SocketAddr, UdpSocket},
+    pin::Pin,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
@@ -97,7 +98,18 @@ impl CallClient {
     }
 
     /// Calls a member. The node that answers has that member's certificate and, if its role is known, that role.
-    pub(crate) async fn call(
+    ///
+    /// The future is boxed, so that dialling and the exchange are not compiled again in each crate that calls.
+    pub(crate) fn call<'a>(
+        &'a self,
+        member: &'a Member,
+        method: &'a str,
+        request: &'a [u8],
+    ) -> Pin<Box<dyn Future<Output = Result<Bytes, CallError>> + Send + Sync + 'a>> {
+        Box::pin(self.call_within_limits(member, method, request))
+    }
+
+    async fn call_within_limits(
         &self,
         member: &Member,
         method: &str,

@@ -14,7 +14,7 @@ use super::{
     quic::{self, Close},
 };
 use crate::{
-    calls::{CALL_BYTES_MAX, Calls, JOIN_BYTES_MAX},
+    calls::{CALL_BYTES_MAX, DynCalls, JOIN_BYTES_MAX},
     error::{Refusal, RefusalKind},
     meter,
 };
@@ -36,8 +36,8 @@ const STRANGER_ASKS_MAX: Duration = Duration::from_secs(2);
 const STRANGER_MAX: Duration = Duration::from_secs(30);
 
 /// Everything that is needed to answer.
-pub(super) struct CallServer<C> {
-    calls: C,
+pub(super) struct CallServer {
+    calls: Box<dyn DynCalls>,
     identity: Identity,
     members: Semaphore,
     strangers: Semaphore,
@@ -46,8 +46,8 @@ pub(super) struct CallServer<C> {
 
 // === impl CallServer ===
 
-impl<C: Calls> CallServer<C> {
-    pub(super) fn new(calls: C, identity: Identity, tasks: TaskTracker) -> Self {
+impl CallServer {
+    pub(super) fn new(calls: Box<dyn DynCalls>, identity: Identity, tasks: TaskTracker) -> Self {
         let (members, strangers) = (Semaphore::new(CALLS_MAX), Semaphore::new(STRANGERS_MAX));
         Self { calls, identity, members, strangers, tasks }
     }
