@@ -43,7 +43,7 @@ pub use self::config::Config;
 pub use self::messages::{Failure, Input, Output, Parking, Progress, RoutedHead};
 pub use self::policy::{FailurePolicy, GivenUp};
 use self::scanner::Scanner;
-use self::subscriber::Subscriber;
+use self::subscriber::{FailedAttempt, Subscriber};
 use self::timers::{Timer, Timers};
 use crate::{Cursors, Lane, Sequence, SubscriberName};
 
@@ -163,7 +163,7 @@ impl<R: Rng> Delivery<R> {
                 self.on_lane(&lane, |one, cx| one.acknowledged(cx, &lane, sequence, now));
             }
             Input::Failed { lane, sequence, failure } => self.on_lane(&lane, |one, cx| {
-                one.failed(cx, &lane, (sequence, failure), now);
+                one.failed(cx, FailedAttempt { lane: &lane, sequence, failure }, now);
             }),
             Input::Returned { lane, sequence } => {
                 self.on_lane(&lane, |one, cx| one.returned(cx, &lane, sequence));

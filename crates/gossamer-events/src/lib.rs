@@ -17,7 +17,9 @@ mod timeline;
 pub use event::{Action, Event, Head, Occasion, Origin};
 pub use lane::Lane;
 pub use letter::{DeadLetter, InvalidLetterText, LetterCause, LetterState};
-pub use log::{Backfill, Cursors, EventLog, Found, Wish};
+/// The released name of [`LeaseRequest`].
+pub use log::LeaseRequest as Wish;
+pub use log::{Backfill, Cursors, EventLog, Found, LeaseRequest};
 pub use ownership::{Holding, Owner, Ownership, owner_key, snapshot_marks};
 pub use pattern::{InvalidRepositoryPattern, RepositoryPattern};
 pub use position::{InvalidLogId, LogId, Position};

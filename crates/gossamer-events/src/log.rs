@@ -74,7 +74,7 @@ pub trait EventLog: Send + Sync + 'static {
     /// this core holds the turn.
     fn take_turns(
         &self,
-        wishes: Vec<Wish>,
+        requests: Vec<LeaseRequest>,
         lasts: Duration,
     ) -> impl Future<Output = Result<Vec<SubscriberName>, Self::Error>> + Send;
 
@@ -220,9 +220,9 @@ pub enum Found {
     Gone,
 }
 
-/// A subscriber for which a core requests the turn.
+/// A core's request for the turn with a subscriber: the lease on delivering to it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Wish {
+pub struct LeaseRequest {
     pub subscriber: SubscriberName,
     /// Whether this core can reach the subscriber. If not, it gets the turn only if no core has wanted it for as long
     /// as a turn lasts, and loses it to the first core that can reach the subscriber.

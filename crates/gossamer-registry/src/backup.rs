@@ -17,7 +17,7 @@ use tokio::runtime::Handle;
 
 use crate::catalog::sql::{self, Connection};
 use crate::catalog::{StoredBlob, rows};
-use crate::relocation::content::{AT_ONCE, Moved};
+use crate::relocation::content::{AT_ONCE, ByteProgress};
 use crate::store::Store;
 use crate::{Config, Error, ProgressCallback, RelocationError};
 
@@ -95,7 +95,7 @@ impl Config {
         let (blobs, bytes, mut suspects) = (AtomicU64::new(0), AtomicU64::new(0), BTreeSet::new());
         for _ in 0..ROUNDS_MAX {
             let catalog = CatalogCopy::of(self, &from, &backups.scratch(), on_progress)?;
-            let moved = Moved::new("blobs", rows::linked_blobs(&*catalog.database)?.1, on_progress);
+            let moved = ByteProgress::new("blobs", rows::linked_blobs(&*catalog.database)?.1, on_progress);
             let lacking = failing(&*catalog.database, async |digest, stored| {
                 let size = stored.size;
                 if to.has(&digest, &stored).await? {

@@ -11,7 +11,7 @@ use time::OffsetDateTime;
 use tokio::sync::Mutex;
 use tracing::warn;
 
-use crate::catalog::{Change, Link, StoredBlob};
+use crate::catalog::{Change, Link, Mount, StoredBlob};
 use crate::failpoint::failpoint;
 use crate::index::{Found, Key, Value};
 use crate::registry::{Inner, blocking};
@@ -192,7 +192,7 @@ impl Registry {
         }
         let _counted = self.inner.sessions.count(principal, &self.inner.limits)?;
         if let Some(objects) = &self.inner.objects {
-            return self.put_object(objects, (repository, digest), body).await;
+            return self.put_object(objects, repository, digest, body).await;
         }
         let id = UploadId::random()?;
         let hasher = Some(Hasher::new(digest.algorithm()));
@@ -252,9 +252,9 @@ impl Registry {
         from: &RepositoryName,
     ) -> Result<bool, Error> {
         self.admit(0)?;
-        let (repository, from, at) = (repository.clone(), from.clone(), OffsetDateTime::now_utc());
-        let change = Change::MountBlob { repository, digest: *digest, from, at };
-        match self.inner.catalog.apply(change).await {
+        let at = OffsetDateTime::now_utc();
+        let mount = Mount { repository: repository.clone(), digest: *digest, from: from.clone(), at };
+        match self.inner.catalog.apply(Change::MountBlob(mount)).await {
             Ok(_) => Ok(true),
             Err(Error::BlobUnknown(_)) => Ok(false),
             Err(error) => Err(error),

@@ -28,7 +28,7 @@ pub(crate) mod sql_catalog;
 mod sqlite;
 
 pub(crate) use binding::Binding;
-pub(crate) use collection::{CollectionCatalog, CollectionChange, OrphanRow};
+pub(crate) use collection::{CollectionCatalog, CollectionChange, OrphanRow, Undo};
 pub use events::{Damage, EventsFilter, Extent, Gap, LetterCount, LettersFilter, ListedEvent, Retention};
 pub(crate) use events::{EventCatalog, EventChange, EventsQuery, Heads};
 pub(crate) use postgres::Settings as PostgresSettings;
@@ -179,12 +179,7 @@ pub(crate) enum Change {
     /// The blob is in the store and is added to the repository. Ends its upload.
     LinkBlob(Link),
     /// Refused with `BlobUnknown` if neither `from` nor `repository` has it.
-    MountBlob {
-        repository: RepositoryName,
-        digest: Digest,
-        from: RepositoryName,
-        at: OffsetDateTime,
-    },
+    MountBlob(Mount),
     /// A push has asked for the blob and is about to reference it.
     TouchBlob {
         repository: RepositoryName,
@@ -324,6 +319,15 @@ pub(crate) struct Link {
     pub(crate) at: OffsetDateTime,
 }
 
+/// A blob of the repository `from` to add to `repository`.
+#[derive(Clone, Debug)]
+pub(crate) struct Mount {
+    pub(crate) repository: RepositoryName,
+    pub(crate) digest: Digest,
+    pub(crate) from: RepositoryName,
+    pub(crate) at: OffsetDateTime,
+}
+
 /// A stored blob.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct StoredBlob {
@@ -358,7 +362,7 @@ impl Change {
     pub(crate) fn grows(&self) -> Option<&RepositoryName> {
         match self {
             Self::LinkBlob(link) => Some(&link.repository),
-            Self::MountBlob { repository, .. } => Some(repository),
+            Self::MountBlob(mount) => Some(&mount.repository),
             Self::PutManifest(new) => Some(&new.repository),
             Self::StartUpload(_)
             | Self::AdvanceUpload { .. }

@@ -4,8 +4,8 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use gossamer_events::{
-    Backfill, Cursors, DeadLetter, EventId, EventLog, Found, Head, History, Holding, Lane, LetterCause,
-    LetterState, LogId, Owner, Ownership, Sequence, SubscriberName, TimelineId, Wish,
+    Backfill, Cursors, DeadLetter, EventId, EventLog, Found, Head, History, Holding, Lane, LeaseRequest,
+    LetterCause, LetterState, LogId, Owner, Ownership, Sequence, SubscriberName, TimelineId,
 };
 use gossamer_oci::RepositoryName;
 use metrics::counter;
@@ -74,9 +74,13 @@ impl EventLog for Registry {
         self.inner.is_shared
     }
 
-    async fn take_turns(&self, wishes: Vec<Wish>, lasts: Duration) -> Result<Vec<SubscriberName>, Error> {
+    async fn take_turns(
+        &self,
+        requests: Vec<LeaseRequest>,
+        lasts: Duration,
+    ) -> Result<Vec<SubscriberName>, Error> {
         let (holder, lasts) = (self.inner.holder.clone(), lasts.try_into().unwrap_or(time::Duration::MAX));
-        Ok(self.change(EventChange::TakeTurns { wishes, holder, lasts }).await?.turns)
+        Ok(self.change(EventChange::TakeTurns { requests, holder, lasts }).await?.turns)
     }
 
     async fn park(&self, letter: &DeadLetter) -> Result<(), Error> {

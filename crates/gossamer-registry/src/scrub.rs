@@ -37,7 +37,7 @@ pub struct ScrubReport {
 /// The state of a blob's content.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
-    Whole,
+    Intact,
     Damaged,
     Gone,
 }
@@ -62,7 +62,7 @@ impl Registry {
             (Some(objects), Some(location)) => judge(&digest, hash_object(objects, location, &digest).await)?,
             (Some(_), None) => return Err(Error::Damaged(digest)),
         };
-        if state == State::Whole {
+        if state == State::Intact {
             let at = OffsetDateTime::now_utc();
             self.inner.catalog.apply(Change::Scrubbed { digest, at }).await?;
             return Ok(stored.size);
@@ -106,7 +106,7 @@ impl Registry {
         let (inner, guard) = (Arc::clone(&self.inner), self.inner.guards.exclusive(digest).await);
         let work = move || {
             let state = judge(&digest, hash(&inner.files, &digest))?;
-            if state == State::Whole {
+            if state == State::Intact {
                 return Ok(false);
             }
             // This comes before the blob is recorded as damaged: if even this fails, the problem is the disk and not
@@ -195,7 +195,7 @@ pub(crate) fn hash(files: &Files, digest: &Digest) -> Result<Option<Digest>, Err
 /// Determines a blob's state from the digest of its content. An unreadable sector (EIO) counts as damage, too.
 fn judge(digest: &Digest, hashed: Result<Option<Digest>, Error>) -> Result<State, Error> {
     match hashed {
-        Ok(Some(actual)) if actual == *digest => Ok(State::Whole),
+        Ok(Some(actual)) if actual == *digest => Ok(State::Intact),
         Ok(Some(_)) => Ok(State::Damaged),
         Ok(None) => Ok(State::Gone),
         Err(Error::Io(error)) if Errno::from_io_error(&error) == Some(Errno::IO) => Ok(State::Damaged),

@@ -21,6 +21,7 @@ pub(crate) mod sessions;
 pub(crate) mod shared;
 
 use sessions::Session;
+use shared::Chunk;
 
 /// The ID of an upload: 128 random bits, in hex.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -110,7 +111,7 @@ impl Registry {
         E: Into<Cause>,
     {
         if let Some(objects) = &self.inner.objects {
-            return self.append_object(objects, upload, (span, body)).await;
+            return self.append_object(objects, upload, Chunk { span, body }).await;
         }
         let session = self.inner.sessions.find(upload)?;
         let (mut sink, tail) = self.receive(&session, None, span.as_ref(), body).await?;
@@ -144,7 +145,7 @@ impl Registry {
         E: Into<Cause>,
     {
         if let Some(objects) = &self.inner.objects {
-            return self.finish_object(objects, upload, digest, (span, body)).await;
+            return self.finish_object(objects, upload, digest, Chunk { span, body }).await;
         }
         let session = self.inner.sessions.find(upload)?;
         let (sink, tail) = self.receive(&session, Some(digest), span.as_ref(), body).await?;

@@ -35,6 +35,13 @@ pub(super) struct Subscriber {
     search: Search,
 }
 
+/// An attempt to deliver an event that was not acknowledged.
+pub(super) struct FailedAttempt<'a> {
+    pub(super) lane: &'a Lane,
+    pub(super) sequence: Sequence,
+    pub(super) failure: Failure,
+}
+
 // === impl Subscriber ===
 
 impl Subscriber {
@@ -317,10 +324,10 @@ impl Subscriber {
     pub(super) fn failed<R: Rng>(
         &mut self,
         context: &mut Context<R>,
-        lane: &Lane,
-        (sequence, failure): (Sequence, Failure),
+        attempt: FailedAttempt<'_>,
         now: Instant,
     ) {
+        let FailedAttempt { lane, sequence, failure } = attempt;
         let policy = self.policy;
         let Some(state) = in_phase(&mut self.lanes, lane, sequence, Phase::InFlight) else {
             return;

@@ -8,7 +8,7 @@ use serde::Serialize;
 use super::{BackupError, CatalogCopy, Snapshot, failing};
 use crate::catalog::rows;
 use crate::catalog::sql::{self, Connection, params};
-use crate::relocation::content::Moved;
+use crate::relocation::content::ByteProgress;
 use crate::store::Store;
 use crate::{Config, Error, ProgressCallback};
 
@@ -66,7 +66,7 @@ fn damaged_blobs(
     store: &Store,
     on_progress: &ProgressCallback,
 ) -> Result<BTreeSet<Digest>, Error> {
-    let hashed = Moved::new("verify", rows::linked_blobs(catalog)?.1, on_progress);
+    let hashed = ByteProgress::new("verify", rows::linked_blobs(catalog)?.1, on_progress);
     failing(catalog, async |digest, stored| {
         store.is_whole(digest, &stored).await.inspect(|_| hashed.add(stored.size))
     })

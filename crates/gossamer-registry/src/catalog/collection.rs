@@ -40,14 +40,8 @@ pub(crate) enum CollectionChange {
         rules: Digest,
         amounts: Amounts,
     },
-    /// Restores what the collection at `collected` removed from the repository. Returns it in `Applied::removals`, and
-    /// counts what cannot be restored.
-    Undo {
-        repository: RepositoryName,
-        collected: OffsetDateTime,
-        sparse: bool,
-        stamp: Stamp,
-    },
+    /// Returns what it restores in `Applied::removals`, and counts what cannot be restored.
+    Undo(Undo),
     /// Earlier collections can no longer be undone.
     ForgetCollected {
         before: OffsetDateTime,
@@ -58,6 +52,17 @@ pub(crate) enum CollectionChange {
         location: Option<Arc<str>>,
         at: OffsetDateTime,
     },
+}
+
+/// Restores what one collection removed from one repository.
+#[derive(Clone, Debug)]
+pub(crate) struct Undo {
+    pub(crate) repository: RepositoryName,
+    /// The time of that collection.
+    pub(crate) collected: OffsetDateTime,
+    /// Whether content that a restored manifest references may be missing.
+    pub(crate) sparse: bool,
+    pub(crate) stamp: Stamp,
 }
 
 /// A file or object that belongs to nothing.

@@ -13,8 +13,8 @@ use std::ops::RangeInclusive;
 
 use futures::future::BoxFuture;
 use gossamer_events::{
-    Backfill, Cursors, DeadLetter, Event, Found, Head, History, Holding, Lane, Owner, Ownership, Sequence,
-    SubscriberName, TimelineId, Wish,
+    Backfill, Cursors, DeadLetter, Event, Found, Head, History, Holding, Lane, LeaseRequest, Owner,
+    Ownership, Sequence, SubscriberName, TimelineId,
 };
 use gossamer_oci::RepositoryName;
 use time::OffsetDateTime;
@@ -135,7 +135,7 @@ pub(crate) enum EventChange {
     },
     /// Returns `Applied::turns`.
     TakeTurns {
-        wishes: Vec<Wish>,
+        requests: Vec<LeaseRequest>,
         holder: String,
         lasts: time::Duration,
     },

@@ -68,7 +68,7 @@ impl SqlCatalog {
         let reader = || -> Result<Box<dyn Database>, Error> {
             Ok(Box::new(connect(path)?.read_only().map_err(Fault::from)?))
         };
-        Self::start((Box::new(connection), continuity), reader, (index, quotas), |_| ())
+        Self::start(Writer::new(Box::new(connection), continuity, index, quotas), reader, |_| ())
     }
 
     /// Connects to the shared catalog and starts this core's writer.
@@ -82,32 +82,26 @@ impl SqlCatalog {
         let reader = || Ok(postgres.connection(Role::Reader));
         // This writer does not see the changes of other cores.
         let index = Arc::new(Index::new(0));
-        Self::start((writer, continuity), reader, (index, quotas), |head| listener.listen(head))
+        Self::start(Writer::new(writer, continuity, index, quotas), reader, |head| listener.listen(head))
     }
 
+    /// Opens the readers and starts the writer's thread. `listen` may report the events that other cores append.
     fn start(
-        (connection, continuity): (Box<dyn Database>, Continuity),
+        writer: Writer,
         reader: impl Fn() -> Result<Box<dyn Database>, Error>,
-        (index, quotas): (Arc<Index>, Vec<Quota>),
         listen: impl FnOnce(watch::Sender<Sequence>),
     ) -> Result<Self, Error> {
         let readers = Arc::new(Readers::open(reader)?);
         readers.with(RelocationState::of)?.check()?;
         let newest = readers.with(read::newest)?;
         let log = readers.with(read::log_id)?;
-        let (head, head_seen) = watch::channel(newest);
-        listen(head.clone());
+        writer.head.send_replace(newest);
+        let head = writer.head.subscribe();
+        listen(writer.head.clone());
+        let continuity = writer.continuity.clone();
         let (messages, queue) = mpsc::channel(QUEUE_MAX);
-        let writer = Writer {
-            connection,
-            index,
-            quotas,
-            head,
-            continuity: continuity.clone(),
-            totals: Totals::default(),
-        };
         let thread = thread::Builder::new().name("catalog".into()).spawn(move || writer.run(queue))?;
-        Ok(Self { messages, writer: Mutex::new(Some(thread)), readers, log, continuity, head: head_seen })
+        Ok(Self { messages, writer: Mutex::new(Some(thread)), readers, log, continuity, head })
     }
 
     /// Lets the writer finish the accepted changes, and returns its totals; `None` if it was already stopped.

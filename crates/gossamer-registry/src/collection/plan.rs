@@ -92,6 +92,14 @@ pub enum Item {
     Blob(Digest),
 }
 
+/// The time before a collection in which whatever was pushed is safe from it.
+#[derive(Clone, Copy)]
+struct GracePeriod {
+    start: OffsetDateTime,
+    /// The time of the collection.
+    end: OffsetDateTime,
+}
+
 // === impl CollectionPolicy ===
 
 impl Default for CollectionPolicy {
@@ -139,10 +147,10 @@ impl CollectionPolicy {
     /// What can be removed from the repository: tags, then manifests, then blobs.
     pub(crate) fn plan(&self, inventory: &Inventory, now: OffsetDateTime) -> Vec<Removal> {
         let rule = self.rule(&inventory.repository);
-        let young = now.saturating_sub(self.grace());
+        let grace = GracePeriod { start: now.saturating_sub(self.grace()), end: now };
         let attachments = attachments::of(inventory);
-        let recent = inventory.recent(&attachments, young);
-        let expired = rule.map(|rule| rule.expired(inventory, &attachments, &recent, (young, now)));
+        let recent = inventory.recent(&attachments, grace);
+        let expired = rule.map(|rule| rule.expired(inventory, &attachments, &recent, grace));
         let mut goes = expired.unwrap_or_default();
         let untagged = rule.and_then(|rule| rule.untagged_days).map(|days| days_before(now, days));
         let kept = inventory.kept(&goes, &attachments, untagged, &recent);
@@ -164,7 +172,7 @@ impl CollectionPolicy {
         let manifests = manifests
             .map(|digest| removal(Item::Manifest(*digest), "neither a tag nor a kept manifest needs it"));
         let blobs = inventory.blobs.iter().filter(|(digest, linked, touched)| {
-            !named.contains(digest) && inventory.is_past_grace(*linked, *touched, (young, now))
+            !named.contains(digest) && inventory.is_past_grace(*linked, *touched, grace)
         });
         let blobs = blobs.map(|(digest, ..)| removal(Item::Blob(*digest), "no manifest references it"));
         tags.chain(manifests).chain(blobs).collect()
@@ -184,10 +192,10 @@ impl Rule {
         inventory: &'i Inventory,
         attachments: &Attachments<'_>,
         recent: &BTreeSet<Digest>,
-        (young, now): (OffsetDateTime, OffsetDateTime),
+        grace: GracePeriod,
     ) -> BTreeSet<&'i Tag> {
         let limits_tags = self.keep_newest.is_some() || self.keep_days.is_some();
-        let since = self.keep_days.map(|days| days_before(now, days));
+        let since = self.keep_days.map(|days| days_before(grace.end, days));
         let is_old = |moved: &OffsetDateTime| limits_tags && since.is_none_or(|since| *moved < since);
         let (attached, mut images): (Vec<_>, Vec<_>) =
             inventory.tags.iter().partition(|(tag, ..)| attachments.contains_key(tag));
@@ -202,7 +210,7 @@ impl Rule {
         images
             .chain(attached)
             // A tag goes only together with its manifest, which would otherwise stay untagged.
-            .filter(|(_, digest, moved)| *moved < young && !recent.contains(digest))
+            .filter(|(_, digest, moved)| *moved < grace.start && !recent.contains(digest))
             .map(|(tag, ..)| tag)
             .filter(|tag| !keep.iter().any(|keep| keep.may_match(tag.as_str())))
             .collect()
@@ -213,9 +221,10 @@ impl Rule {
 
 impl Inventory {
     /// The manifests that were pushed, or got an attachment, within the grace period.
-    fn recent(&self, attachments: &Attachments<'_>, young: OffsetDateTime) -> BTreeSet<Digest> {
-        let pushed = self.manifests.iter().filter(|(_, pushed)| **pushed >= young).map(|(digest, _)| *digest);
-        let tags = self.tags.iter().filter(|(.., moved)| *moved >= young);
+    fn recent(&self, attachments: &Attachments<'_>, grace: GracePeriod) -> BTreeSet<Digest> {
+        let pushed =
+            self.manifests.iter().filter(|(_, pushed)| **pushed >= grace.start).map(|(digest, _)| *digest);
+        let tags = self.tags.iter().filter(|(.., moved)| *moved >= grace.start);
         pushed.chain(tags.filter_map(|(tag, ..)| *attachments.get(tag)?)).collect()
     }
 
@@ -261,14 +270,9 @@ impl Inventory {
     }
 
     /// Whether no push can be about to reference the blob.
-    fn is_past_grace(
-        &self,
-        linked: OffsetDateTime,
-        touched: OffsetDateTime,
-        (young, now): (OffsetDateTime, OffsetDateTime),
-    ) -> bool {
-        let is_quiet = !self.has_uploads && self.active < young;
-        touched < young && (is_quiet || linked < now - LEASE_MAX)
+    fn is_past_grace(&self, linked: OffsetDateTime, touched: OffsetDateTime, grace: GracePeriod) -> bool {
+        let is_quiet = !self.has_uploads && self.active < grace.start;
+        touched < grace.start && (is_quiet || linked < grace.end - LEASE_MAX)
     }
 }
 

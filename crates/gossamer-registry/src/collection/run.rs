@@ -15,7 +15,7 @@ use super::{
     plausibility,
 };
 use crate::blobs::files;
-use crate::catalog::{Change, CollectionChange, Stamp, StoredBlob};
+use crate::catalog::{Change, CollectionChange, Stamp, StoredBlob, Undo};
 use crate::registry::blocking;
 use crate::{Author, Error, Registry};
 
@@ -120,8 +120,9 @@ impl Registry {
     pub async fn undo_collection(&self) -> Result<UndoReport, Error> {
         let mut report = UndoReport::default();
         for (repository, collected) in self.query(|catalog| catalog.last_collected()).await? {
-            let (sparse, stamp) = (self.inner.sparse, stamp(OffsetDateTime::now_utc()));
-            let change = CollectionChange::Undo { repository, collected, sparse, stamp };
+            let stamp = stamp(OffsetDateTime::now_utc());
+            let change =
+                CollectionChange::Undo(Undo { repository, collected, sparse: self.inner.sparse, stamp });
             let applied = self.inner.catalog.apply(Change::Collection(change)).await?;
             report.restored += applied.removals.len() as u64;
             report.not_restored += applied.count;

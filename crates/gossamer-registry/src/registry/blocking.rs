@@ -1,5 +1,6 @@
 //! Runs blocking work on threads that may block.
 
+use std::any::Any;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
@@ -8,13 +9,23 @@ use tokio::task::{JoinError, JoinHandle, spawn_blocking};
 
 use crate::Error;
 
+/// The result of any work, with its type erased.
+type AnyResult = Result<Box<dyn Any + Send>, Error>;
+
 /// Runs `work` on a thread that may block.
 pub(crate) async fn run<T, F>(work: F) -> Result<T, Error>
 where
     T: Send + 'static,
     F: FnOnce() -> Result<T, Error> + Send + 'static,
 {
-    joined(spawn_blocking(work)).await
+    let value = joined(spawn(Box::new(move || Ok(Box::new(work()?))))).await?;
+    // The downcast cannot fail, because the box was filled with a `T` above.
+    value.downcast().map(|value| *value).map_err(|_| Error::Closed)
+}
+
+/// Not generic, because tokio's task machinery is compiled again for each type of closure and of result.
+fn spawn(work: Box<dyn FnOnce() -> AnyResult + Send>) -> JoinHandle<AnyResult> {
+    spawn_blocking(work)
 }
 
 /// Like [`run`], and holds `guard` until `work` is done, even if this future is dropped earlier.

@@ -16,7 +16,7 @@ use crate::registry::blocking;
 use crate::scrub::{hash, hash_object};
 use crate::store::Store;
 use crate::uploads::UploadId;
-use crate::uploads::shared::make_object;
+use crate::uploads::shared::{Chunk, make_object};
 
 /// Blobs copied concurrently: enough to hide the latency of a bucket. Each takes about 32 MiB.
 pub(crate) const AT_ONCE: usize = 4;
@@ -30,7 +30,7 @@ impl Store {
         &self,
         from: &Self,
         (digest, stored): (Digest, StoredBlob),
-        moved: &Moved,
+        moved: &ByteProgress,
     ) -> Result<Option<StoredBlob>, Error> {
         let size = stored.size;
         let taken = async {
@@ -51,7 +51,8 @@ impl Store {
                 })
                 .await;
             };
-            let (object, _) = make_object(objects, &digest, (None, content, room)).await?;
+            let (object, _) =
+                make_object(objects, &digest, Chunk { span: None, body: content }, room).await?;
             let actual = hash_object(objects, &object, &digest).await?;
             Ok((Some(object), actual))
         };
@@ -67,16 +68,16 @@ impl Store {
 }
 
 /// Counts the bytes copied, and reports them.
-pub(crate) struct Moved {
+pub(crate) struct ByteProgress {
     stage: &'static str,
     bytes: AtomicU64,
     total: u64,
     on_progress: ProgressCallback,
 }
 
-// === impl Moved ===
+// === impl ByteProgress ===
 
-impl Moved {
+impl ByteProgress {
     pub(crate) fn new(stage: &'static str, total: u64, on_progress: &ProgressCallback) -> Self {
         Self { stage, bytes: AtomicU64::new(0), total, on_progress: Arc::clone(on_progress) }
     }
@@ -95,7 +96,7 @@ impl Relocation {
         let total = rows::blob_bytes(&*self.from.database).map_err(source)?;
         let there = rows::blob_bytes(&*self.to.database).map_err(target)?;
         let (bytes, on_progress) = (AtomicU64::new(there), Arc::clone(&self.on_progress));
-        let moved = Moved { stage: "blobs", bytes, total: total.max(there), on_progress };
+        let moved = ByteProgress { stage: "blobs", bytes, total: total.max(there), on_progress };
         self.done.damaged.clear();
         let (mut after, mut copied) = (String::new(), 0);
         loop {
@@ -112,7 +113,7 @@ impl Relocation {
         Ok(copied)
     }
 
-    fn copy_page(&mut self, page: Vec<(Digest, StoredBlob)>, moved: &Moved) -> Outcome<usize> {
+    fn copy_page(&mut self, page: Vec<(Digest, StoredBlob)>, moved: &ByteProgress) -> Outcome<usize> {
         let (from, to) = (&self.from.store, &self.to.store);
         // Not in a move, where the cores of the source still collect their objects.
         let reuses = matches!(self.purpose, Purpose::Restore { .. });

@@ -71,7 +71,7 @@ impl Registry {
                 }
                 Ok(state)
             });
-            if state.await? != State::Whole {
+            if state.await? != State::Intact {
                 return Ok(());
             }
             None
@@ -106,7 +106,7 @@ pub(super) fn report(digest: Digest, stored: &StoredBlob) {
 async fn whole_copy(objects: &Objects, digest: &Digest, size: u64) -> Result<Option<String>, Error> {
     for location in objects.copies(digest, size).await? {
         match judge(digest, hash_object(objects, &location, digest).await)? {
-            State::Whole => return Ok(Some(location)),
+            State::Intact => return Ok(Some(location)),
             State::Damaged => objects.quarantine(&location, digest).await?,
             State::Gone => {}
         }

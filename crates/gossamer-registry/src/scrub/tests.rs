@@ -15,7 +15,7 @@ use crate::{CollectionOptions, Error};
 #[test]
 fn an_unreadable_blob_is_damaged_and_other_failures_are_no_evidence() {
     let (digest, other) = (Digest::sha256(b"x"), Digest::sha256(b"y"));
-    assert_eq!(judge(&digest, Ok(Some(digest))).unwrap(), State::Whole);
+    assert_eq!(judge(&digest, Ok(Some(digest))).unwrap(), State::Intact);
     assert_eq!(judge(&digest, Ok(Some(other))).unwrap(), State::Damaged);
     assert_eq!(judge(&digest, Ok(None)).unwrap(), State::Gone);
     let failed = |errno: Errno| judge(&digest, Err(io::Error::from(errno).into()));

@@ -36,7 +36,7 @@ struct Open {
 }
 
 /// Counts a blob that is pushed in a single request as an open upload until it is dropped.
-pub(crate) struct Counted<'s> {
+pub(crate) struct SingleRequestUpload<'s> {
     sessions: &'s Sessions,
     principal: String,
 }
@@ -74,12 +74,12 @@ impl Sessions {
     }
 
     /// Counts a blob that is pushed in a single request.
-    pub(crate) fn count(&self, principal: &str, limits: &Limits) -> Result<Counted<'_>, Error> {
+    pub(crate) fn count(&self, principal: &str, limits: &Limits) -> Result<SingleRequestUpload<'_>, Error> {
         let mut open = self.open();
         open.check(principal, limits)?;
         open.single += 1;
         *open.per_principal.entry(principal.to_owned()).or_default() += 1;
-        Ok(Counted { sessions: self, principal: principal.to_owned() })
+        Ok(SingleRequestUpload { sessions: self, principal: principal.to_owned() })
     }
 
     /// The session, if it belongs to this repository and principal.
@@ -148,9 +148,9 @@ impl Open {
     }
 }
 
-// === impl Counted ===
+// === impl SingleRequestUpload ===
 
-impl Drop for Counted<'_> {
+impl Drop for SingleRequestUpload<'_> {
     fn drop(&mut self) {
         let mut open = self.sessions.open();
         open.single -= 1;

@@ -26,9 +26,27 @@ pub(crate) struct Hashers {
     open: Mutex<HashMap<UploadId, (u64, Hasher)>>,
 }
 
+/// The bytes that one request adds to a blob.
+pub(crate) struct Chunk<S> {
+    /// The position that the client states for them, end exclusive.
+    pub(crate) span: Option<Range<u64>>,
+    pub(crate) body: S,
+}
+
+/// An upload that a request continues.
+struct ResumedUpload {
+    row: UploadRow,
+    /// The hash state of the bytes so far, if this core has received them all.
+    hasher: Option<Hasher>,
+}
+
 // === impl Hashers ===
 
 impl Hashers {
+    fn resume(&self, row: UploadRow) -> ResumedUpload {
+        ResumedUpload { hasher: self.take(&row), row }
+    }
+
     fn take(&self, row: &UploadRow) -> Option<Hasher> {
         if row.size == 0 {
             return Some(Hasher::new(row.algorithm));
@@ -103,17 +121,18 @@ impl Registry {
         &self,
         objects: &Objects,
         upload: &Upload,
-        (span, body): (Option<Range<u64>>, S),
+        chunk: Chunk<S>,
     ) -> Result<u64, Error>
     where
         S: Stream<Item = Result<Bytes, E>> + Send,
         E: Into<Cause>,
     {
         let row = self.shared_upload(upload).await?;
-        let room = self.room((&upload.repository, None), row.size, span.as_ref()).await?;
-        let mut hasher = self.inner.hashers.take(&row);
-        let part = self.stage(objects, &row, (span, body, room), &mut hasher).await?;
-        let (start, bytes) = (row.size, part.as_ref().map_or(0, |part| part.bytes));
+        let room = self.room((&upload.repository, None), row.size, chunk.span.as_ref()).await?;
+        let mut resumed = self.inner.hashers.resume(row);
+        let part = self.stage(objects, &mut resumed, chunk, room).await?;
+        let start = resumed.row.size;
+        let bytes = part.as_ref().map_or(0, |part| part.bytes);
         let object = part.as_ref().map(|part| part.object.clone());
         let change = Change::AddPart { id: upload.id, start, part, at: OffsetDateTime::now_utc() };
         if let Err(error) = self.inner.catalog.apply(change).await {
@@ -123,7 +142,7 @@ impl Registry {
             }
             return Err(error);
         }
-        self.inner.hashers.keep(upload.id, start + bytes, hasher);
+        self.inner.hashers.keep(upload.id, start + bytes, resumed.hasher);
         Ok(start + bytes)
     }
 
@@ -132,25 +151,26 @@ impl Registry {
         objects: &Objects,
         upload: &Upload,
         digest: &Digest,
-        (span, body): (Option<Range<u64>>, S),
+        chunk: Chunk<S>,
     ) -> Result<u64, Error>
     where
         S: Stream<Item = Result<Bytes, E>> + Send,
         E: Into<Cause>,
     {
         let row = self.shared_upload(upload).await?;
-        let room = self.room((&upload.repository, Some(digest)), row.size, span.as_ref()).await?;
+        let room = self.room((&upload.repository, Some(digest)), row.size, chunk.span.as_ref()).await?;
         if row.size == 0 {
-            let made = make_object(objects, digest, (span, body, room)).await;
+            let made = make_object(objects, digest, chunk, room).await;
             return self.settle(objects, upload, digest, made).await;
         }
-        let mut hasher = self.inner.hashers.take(&row);
+        let mut resumed = self.inner.hashers.resume(row);
         let id = upload.id;
         let mut parts = self.query(move |catalog| catalog.upload_parts(&id)).await?;
-        let last = self.stage(objects, &row, (span, body, room), &mut hasher).await?;
+        let last = self.stage(objects, &mut resumed, chunk, room).await?;
         let last_object = last.as_ref().map(|part| part.object.clone());
         parts.extend(last);
-        let known = hasher.map(Hasher::finish).filter(|known| known.algorithm() == digest.algorithm());
+        let known =
+            resumed.hasher.map(Hasher::finish).filter(|known| known.algorithm() == digest.algorithm());
         let made = match known {
             Some(actual) if actual != *digest => Err(mismatch(digest, actual)),
             Some(_) => self.join(objects, digest, &parts, true).await,
@@ -169,7 +189,8 @@ impl Registry {
     pub(crate) async fn put_object<S, E>(
         &self,
         objects: &Objects,
-        (repository, digest): (&RepositoryName, &Digest),
+        repository: &RepositoryName,
+        digest: &Digest,
         body: S,
     ) -> Result<u64, Error>
     where
@@ -177,27 +198,28 @@ impl Registry {
         E: Into<Cause>,
     {
         let room = self.room((repository, Some(digest)), 0, None).await?;
-        let (object, size) = make_object(objects, digest, (None, body, room)).await?;
-        self.link_object(objects, (repository, digest), (object, size), None).await
+        let (object, size) = make_object(objects, digest, Chunk { span: None, body }, room).await?;
+        self.link_object(objects, object_link(repository, digest, object, size)).await
     }
 
     /// Stores a body as the next part of an upload; does nothing if it is empty.
     async fn stage<S, E>(
         &self,
         objects: &Objects,
-        row: &UploadRow,
-        (span, body, room): (Option<Range<u64>>, S, Room),
-        hasher: &mut Option<Hasher>,
+        upload: &mut ResumedUpload,
+        chunk: Chunk<S>,
+        room: Room,
     ) -> Result<Option<Part>, Error>
     where
         S: Stream<Item = Result<Bytes, E>>,
         E: Into<Cause>,
     {
+        let ResumedUpload { row, hasher } = upload;
         let object = Objects::part(&row.upload.id, row.size, &UploadId::random()?);
         let mut sink = objects.sink(object);
         let before = hasher.clone();
-        let taken = match sink.take(body, room, hasher).await {
-            Ok(()) => sink.check_end(row.size, span.as_ref()),
+        let taken = match sink.take(chunk.body, room, hasher).await {
+            Ok(()) => sink.check_end(row.size, chunk.span.as_ref()),
             Err(error) => Err(error),
         };
         if taken.is_err() {
@@ -264,9 +286,10 @@ impl Registry {
         made: Result<(String, u64), Error>,
     ) -> Result<u64, Error> {
         match made {
-            Ok(made) => {
+            Ok((object, size)) => {
                 self.inner.hashers.forget(&upload.id);
-                self.link_object(objects, (&upload.repository, digest), made, Some(upload.id)).await
+                let link = object_link(&upload.repository, digest, object, size);
+                self.link_object(objects, Link { upload: Some(upload.id), ..link }).await
             }
             Err(error) => {
                 if matches!(error, Error::DigestMismatch { .. }) {
@@ -277,21 +300,10 @@ impl Registry {
         }
     }
 
-    async fn link_object(
-        &self,
-        objects: &Objects,
-        (repository, digest): (&RepositoryName, &Digest),
-        (object, size): (String, u64),
-        upload: Option<UploadId>,
-    ) -> Result<u64, Error> {
-        let link = Link {
-            repository: repository.clone(),
-            digest: *digest,
-            size,
-            upload,
-            location: Some(object.clone()),
-            at: OffsetDateTime::now_utc(),
-        };
+    /// Adds a new object to its repository, or removes it if it is not needed. Returns its size.
+    async fn link_object(&self, objects: &Objects, link: Link) -> Result<u64, Error> {
+        let size = link.size;
+        let object = link.location.clone();
         let applied = self.inner.catalog.apply(Change::LinkBlob(link)).await;
         // After a failed commit it is unknown whether the object is in use; garbage collection decides later.
         let is_needless = match &applied {
@@ -299,7 +311,7 @@ impl Registry {
             Err(error) => matches!(error, Error::UploadUnknown | Error::QuotaExceeded { .. }),
         };
         if is_needless {
-            self.remove_objects(objects, vec![object]).await;
+            self.remove_objects(objects, object.into_iter().collect()).await;
         }
         applied?;
         metrics::counter!("gossamer_registry_blobs_pushed_bytes_total").increment(size);
@@ -328,7 +340,8 @@ impl Registry {
 pub(crate) async fn make_object<S, E>(
     objects: &Objects,
     digest: &Digest,
-    (span, body, room): (Option<Range<u64>>, S, Room),
+    chunk: Chunk<S>,
+    room: Room,
 ) -> Result<(String, u64), Error>
 where
     S: Stream<Item = Result<Bytes, E>>,
@@ -336,8 +349,8 @@ where
 {
     let mut sink = objects.sink(Objects::location(digest, &UploadId::random()?));
     let mut hasher = Some(Hasher::new(digest.algorithm()));
-    let taken = match sink.take(body, room, &mut hasher).await {
-        Ok(()) => sink.check_end(0, span.as_ref()).and_then(|()| check(digest, hasher)),
+    let taken = match sink.take(chunk.body, room, &mut hasher).await {
+        Ok(()) => sink.check_end(0, chunk.span.as_ref()).and_then(|()| check(digest, hasher)),
         Err(error) => Err(error),
     };
     made(sink, taken).await
@@ -354,6 +367,12 @@ async fn made(sink: ObjectSink, taken: Result<(), Error>) -> Result<(String, u64
             Err(error)
         }
     }
+}
+
+/// The link for a blob that was just written to `object`, outside of any upload.
+fn object_link(repository: &RepositoryName, digest: &Digest, object: String, size: u64) -> Link {
+    let at = OffsetDateTime::now_utc();
+    Link { repository: repository.clone(), digest: *digest, size, upload: None, location: Some(object), at }
 }
 
 fn check(expected: &Digest, hasher: Option<Hasher>) -> Result<(), Error> {

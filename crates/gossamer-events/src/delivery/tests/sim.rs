@@ -305,7 +305,10 @@ impl Sim {
             SimEvent::Arrive(request) => self.arrive(request),
             SimEvent::Store { life, output, reported } => self.store(life, output, reported),
             SimEvent::Claim { life, holding, owner, fence, reported } => {
-                self.claim(life, &holding, (owner, fence), reported);
+                // A transaction ends with the process that began it.
+                if life == self.life {
+                    self.claim(&holding, owner, fence, reported);
+                }
             }
             SimEvent::Stop { life, holding, seat } => self.stop(life, holding, seat),
             SimEvent::HandBack { life, holding, seat, back } => self.hand_back(life, holding, (seat, back)),

@@ -41,12 +41,12 @@ const LIMIT_MARGIN: Duration = Duration::from_secs(2);
 pub(super) struct PostgresConnection {
     postgres: Postgres,
     role: Role,
-    live: RefCell<Option<Arc<Live>>>,
+    live: RefCell<Option<Arc<OpenConnection>>>,
     in_transaction: Cell<bool>,
 }
 
 /// An open connection.
-struct Live {
+struct OpenConnection {
     session: Session,
     generation: u64,
     /// Prepared statements by their text.
@@ -65,7 +65,7 @@ impl PostgresConnection {
     }
 
     /// The connection, which is opened if there is none. Not within a transaction, which is lost with its connection.
-    fn live(&self) -> Result<Arc<Live>> {
+    fn live(&self) -> Result<Arc<OpenConnection>> {
         if let Some(live) = self.current() {
             return Ok(live);
         }
@@ -77,7 +77,11 @@ impl PostgresConnection {
         *self.live.borrow_mut() = None;
         let servers = self.postgres.servers();
         let session = self.postgres.wait(servers.connect(None))?;
-        let live = Arc::new(Live { session, generation: servers.generation(), statements: Mutex::default() });
+        let live = Arc::new(OpenConnection {
+            session,
+            generation: servers.generation(),
+            statements: Mutex::default(),
+        });
         if live.session.backend.is_some() {
             let access = if self.role == Role::Reader { "READ ONLY" } else { "" };
             let limits = self.limits("SESSION");
@@ -90,7 +94,7 @@ impl PostgresConnection {
         Ok(live)
     }
 
-    fn current(&self) -> Option<Arc<Live>> {
+    fn current(&self) -> Option<Arc<OpenConnection>> {
         let live = self.live.borrow().clone().filter(|live| !live.session.client.is_closed())?;
         (self.in_transaction.get() || live.generation == self.postgres.servers().generation()).then_some(live)
     }
@@ -112,7 +116,7 @@ impl PostgresConnection {
     /// Blocks until the server answers. Gives up a connection that is frozen or no longer leads to the primary.
     fn wait<T>(
         &self,
-        live: &Live,
+        live: &OpenConnection,
         answer: impl Future<Output = std::result::Result<T, tokio_postgres::Error>>,
     ) -> Result<T> {
         let limit = match self.role {
@@ -146,7 +150,7 @@ impl PostgresConnection {
         self.wait(&live, live.session.client.batch_execute(sql))
     }
 
-    fn query(&self, sql: &str, parameters: &[ValueRef<'_>]) -> Result<(Arc<Live>, RowStream)> {
+    fn query(&self, sql: &str, parameters: &[ValueRef<'_>]) -> Result<(Arc<OpenConnection>, RowStream)> {
         let (live, text) = (self.live()?, translate(sql, parameters));
         let (client, values) = (&live.session.client, parameters.iter().copied().map(Parameter));
         let rows = if live.session.backend.is_some() {
@@ -157,8 +161,8 @@ impl PostgresConnection {
         Ok((live, rows))
     }
 
-    fn prepare(&self, live: &Live, text: String, parameters: &[ValueRef<'_>]) -> Result<Statement> {
-        let known = |live: &Live| live.statements.lock().ok()?.get(&text).cloned();
+    fn prepare(&self, live: &OpenConnection, text: String, parameters: &[ValueRef<'_>]) -> Result<Statement> {
+        let known = |live: &OpenConnection| live.statements.lock().ok()?.get(&text).cloned();
         if let Some(statement) = known(live) {
             return Ok(statement);
         }

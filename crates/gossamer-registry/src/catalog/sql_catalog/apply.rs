@@ -40,9 +40,7 @@ pub(super) fn apply(
         }
         Change::EndUpload { id } => uploads::end(connection, id),
         Change::LinkBlob(link) => blobs::link(connection, effects, link),
-        Change::MountBlob { repository, digest, from, at } => {
-            blobs::mount(connection, effects, (repository, digest), (from, *at))
-        }
+        Change::MountBlob(mount) => blobs::mount(connection, effects, mount),
         Change::TouchBlob { repository, digest, at } => blobs::touch(connection, repository, digest, *at),
         Change::Collect { repository, policy, stamp } => {
             collect::repository(connection, effects, (repository, policy), stamp)

@@ -57,6 +57,17 @@ pub(super) struct Totals {
 // === impl Writer ===
 
 impl Writer {
+    /// The caller sets `head` to the newest sequence of the log before the writer runs.
+    pub(super) fn new(
+        connection: Box<dyn Database>,
+        continuity: Continuity,
+        index: Arc<Index>,
+        quotas: Vec<Quota>,
+    ) -> Self {
+        let head = watch::Sender::new(Sequence::new(0));
+        Self { connection, index, quotas, head, continuity, totals: Totals::default() }
+    }
+
     /// Runs until it is told to stop, or until no sender is left.
     pub(super) fn run(mut self, mut messages: mpsc::Receiver<Message>) -> Totals {
         let mut stopping = false;

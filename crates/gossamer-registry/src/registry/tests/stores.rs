@@ -3,7 +3,7 @@
 use std::process::Command;
 use std::time::Duration;
 
-use gossamer_events::{EventLog as _, Sequence, Wish};
+use gossamer_events::{EventLog as _, LeaseRequest, Sequence};
 use gossamer_oci::{Algorithm, Digest};
 use gossamer_test_stores::Postgres;
 
@@ -165,7 +165,8 @@ mod shared {
         let Some(two) = one.second().await else { return };
         let ask = async |core: &Fixture, in_reach: bool, lasts: Duration| {
             let subscriber = "yum".parse().unwrap();
-            let given = core.registry.take_turns(vec![Wish { subscriber, in_reach }], lasts).await.unwrap();
+            let given =
+                core.registry.take_turns(vec![LeaseRequest { subscriber, in_reach }], lasts).await.unwrap();
             given.len() == 1
         };
         let (long, short) = (Duration::from_secs(600), Duration::from_millis(1));

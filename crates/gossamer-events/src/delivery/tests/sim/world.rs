@@ -258,16 +258,7 @@ impl Sim {
         }
     }
 
-    pub(super) fn claim(
-        &mut self,
-        life: u32,
-        holding: &Holding,
-        (owner, fence): (Owner, u64),
-        reported: bool,
-    ) {
-        if life != self.life {
-            return; // the transaction ended with the process that made it
-        }
+    pub(super) fn claim(&mut self, holding: &Holding, owner: Owner, fence: u64, reported: bool) {
         let stored = self.stored.entry(holding.subscriber.clone()).or_default();
         let present = stored.owners.get(holding).cloned();
         let ownership = match present.filter(|present| present.fence != fence) {

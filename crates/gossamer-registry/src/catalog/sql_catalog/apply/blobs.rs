@@ -10,8 +10,16 @@ use crate::catalog::sql::{self, Connection, Optional, params};
 use crate::catalog::sql_catalog::column::{microseconds, signed};
 use crate::catalog::sql_catalog::fault::Fault;
 use crate::catalog::sql_catalog::read::{self, stored_blob};
-use crate::catalog::{Applied, Link, StoredBlob};
+use crate::catalog::{Applied, Link, Mount, StoredBlob};
 use crate::index::{Key, Value};
+
+/// A blob that the catalog already has, and the repository that gets it.
+pub(super) struct NewLink<'a> {
+    pub(super) repository: &'a RepositoryName,
+    pub(super) digest: &'a Digest,
+    pub(super) stored: StoredBlob,
+    pub(super) at: OffsetDateTime,
+}
 
 /// Links the blob, and marks the repository as being pushed to. If another object already holds the blob, it remains in
 /// use.
@@ -48,17 +56,13 @@ pub(super) fn link(connection: &Connection, effects: &mut Effects, link: &Link) 
             location = excluded.location, scrubbed = excluded.scrubbed, damaged = NULL";
         connection.prepare_cached(sql)?.execute(params![text, signed(*size), touched, location])?;
     }
-    put_link(connection, effects, (repository, digest), (stored, *at))?;
+    put_link(connection, effects, NewLink { repository, digest, stored, at: *at })?;
     Ok(Applied { is_known, ..Applied::default() })
 }
 
 /// Links a blob of the other repository, or renews an existing link.
-pub(super) fn mount(
-    connection: &Connection,
-    effects: &mut Effects,
-    (repository, digest): (&RepositoryName, &Digest),
-    (from, at): (&RepositoryName, OffsetDateTime),
-) -> Result<Applied, Fault> {
+pub(super) fn mount(connection: &Connection, effects: &mut Effects, mount: &Mount) -> Result<Applied, Fault> {
+    let Mount { repository, digest, from, at } = mount;
     let found = match find(connection, from, digest)? {
         Some(stored) => Some(stored),
         None => find(connection, repository, digest)?,
@@ -66,17 +70,18 @@ pub(super) fn mount(
     let stored = found.ok_or(Error::BlobUnknown(*digest))?;
     connection
         .prepare_cached("UPDATE blobs SET touched = ?2 WHERE digest = ?1")?
-        .execute(params![digest.to_string(), microseconds(at)])?;
-    put_link(connection, effects, (repository, digest), (stored, at))?;
+        .execute(params![digest.to_string(), microseconds(*at)])?;
+    put_link(connection, effects, NewLink { repository, digest, stored, at: *at })?;
     Ok(Applied::default())
 }
 
+/// Adds the link, or renews it if it exists.
 pub(super) fn put_link(
     connection: &Connection,
     effects: &mut Effects,
-    (repository, digest): (&RepositoryName, &Digest),
-    (stored, at): (StoredBlob, OffsetDateTime),
+    link: NewLink<'_>,
 ) -> Result<(), Fault> {
+    let NewLink { repository, digest, stored, at } = link;
     let id = make_repository(connection, repository, at)?;
     let parameters = params![id, digest.to_string(), microseconds(at)];
     let sql = "INSERT INTO blob_links (repository, digest, touched, linked) VALUES (?1, ?2, ?3, ?3)

@@ -15,6 +15,15 @@ use gossamer_oci::RepositoryName;
 /// How long a removed object must not be linked: longer than any push takes between writing its object and its row.
 const REMOVED_FOR: Duration = Duration::DAY;
 
+/// Who asks for a named lease, and for how long.
+pub(super) struct LeaseTerms<'a> {
+    pub(super) name: &'a str,
+    pub(super) holder: &'a str,
+    pub(super) ttl: Duration,
+    /// How long ago the lease must have expired if somebody else held it.
+    pub(super) expired_for: Duration,
+}
+
 /// Counts the rows that the change affects.
 pub(super) fn apply(
     connection: &Connection,
@@ -22,9 +31,7 @@ pub(super) fn apply(
     change: &CollectionChange,
 ) -> Result<Applied, Fault> {
     let count = match change {
-        CollectionChange::Undo { repository, collected, sparse, stamp } => {
-            return undo::restore(connection, effects, (repository, *collected), *sparse, stamp);
-        }
+        CollectionChange::Undo(undo) => return undo::restore(connection, effects, undo),
         CollectionChange::Orphans(rows) => rows
             .iter()
             .map(|(location, row)| put_orphan(connection, location, *row))
@@ -139,20 +146,18 @@ pub(super) fn lease(
     holder: &str,
     ttl: Duration,
 ) -> Result<Applied, Fault> {
-    let given = take_lease(connection, (name, holder), connection.clock()?, (Duration::ZERO, ttl))?;
+    let terms = LeaseTerms { name, holder, ttl, expired_for: Duration::ZERO };
+    let given = take_lease(connection, &terms, connection.clock()?)?;
     Ok(Applied { count: u64::from(given), ..Applied::default() })
 }
 
-/// Grants the lease for `ttl` from `now` to its current holder, or to anyone if it expired at least `over` ago. Returns
-/// whether it was granted.
-pub(super) fn take_lease(
-    connection: &Connection,
-    (name, holder): (&str, &str),
-    now: i64,
-    (over, ttl): (Duration, Duration),
-) -> sql::Result<bool> {
-    let whole = |duration: Duration| i64::try_from(duration.whole_microseconds()).unwrap_or(i64::MAX);
-    let (until, before) = (now.saturating_add(whole(ttl)), now.saturating_sub(whole(over)));
+/// Grants the lease from `now` on to its current holder, or to anyone if it expired long enough ago. Returns whether it
+/// was granted.
+pub(super) fn take_lease(connection: &Connection, terms: &LeaseTerms<'_>, now: i64) -> sql::Result<bool> {
+    let LeaseTerms { name, holder, ttl, expired_for } = *terms;
+    let micros = |duration: Duration| i64::try_from(duration.whole_microseconds()).unwrap_or(i64::MAX);
+    let until = now.saturating_add(micros(ttl));
+    let before = now.saturating_sub(micros(expired_for));
     let sql = "INSERT INTO leases (name, holder, until) VALUES (?1, ?2, ?3)
         ON CONFLICT (name) DO UPDATE SET holder = excluded.holder, until = excluded.until
         WHERE leases.holder = excluded.holder OR leases.until < ?4";

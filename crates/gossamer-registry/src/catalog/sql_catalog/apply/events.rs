@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use gossamer_events::{Action, Event, Lane, Occasion, Origin, Sequence, SubscriberName, Wish};
+use gossamer_events::{Action, Event, Lane, LeaseRequest, Occasion, Origin, Sequence, SubscriberName};
 use gossamer_oci::{Digest, MediaType, RepositoryName, Tag};
 use time::Duration;
 
+use super::collect::LeaseTerms;
 use super::{collect, letters, owners};
 use crate::catalog::sql::{self, Connection, params};
 use crate::catalog::sql_catalog::column::{limit, microseconds, parsed, signed, unsigned};
@@ -44,8 +45,8 @@ pub(super) fn apply(connection: &Connection, change: &EventChange) -> Result<App
             letters::advance_backfill(connection, subscriber, reached.as_ref())?;
             return Ok(counted(due));
         }
-        EventChange::TakeTurns { wishes, holder, lasts } => {
-            let turns = take_turns(connection, wishes, (holder, *lasts))?;
+        EventChange::TakeTurns { requests, holder, lasts } => {
+            let turns = take_turns(connection, requests, holder, *lasts)?;
             return Ok(Applied { turns, ..Applied::default() });
         }
         EventChange::Claim { holding, owner, fence } => {
@@ -70,17 +71,22 @@ fn counted(rows: usize) -> Applied {
 /// Grants the available leases; returns their subscribers.
 fn take_turns(
     connection: &Connection,
-    wishes: &[Wish],
-    (holder, lasts): (&str, Duration),
+    requests: &[LeaseRequest],
+    holder: &str,
+    lasts: Duration,
 ) -> sql::Result<Vec<SubscriberName>> {
     let now = connection.clock()?;
     let mut turns = Vec::new();
-    for Wish { subscriber, in_reach } in wishes {
-        // A core that cannot reach the subscriber gets a lease that is already over, and only if the previous one has
-        // been over for long.
-        let (from, lasts) = if *in_reach { (Duration::ZERO, lasts) } else { (lasts, Duration::ZERO) };
-        let name = format!("deliver/{subscriber}");
-        if collect::take_lease(connection, (&name, holder), now, (from, lasts))? {
+    for LeaseRequest { subscriber, in_reach } in requests {
+        let name = &format!("deliver/{subscriber}");
+        let terms = if *in_reach {
+            LeaseTerms { name, holder, ttl: lasts, expired_for: Duration::ZERO }
+        } else {
+            // A core that cannot reach the subscriber must not block one that can. Its lease expires at once, and is
+            // granted only if no other core has held one for the length of a turn.
+            LeaseTerms { name, holder, ttl: Duration::ZERO, expired_for: lasts }
+        };
+        if collect::take_lease(connection, &terms, now)? {
             turns.push(subscriber.clone());
         }
     }

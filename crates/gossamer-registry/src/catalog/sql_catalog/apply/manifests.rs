@@ -14,6 +14,19 @@ use crate::index::{Key, Value};
 use crate::manifests::StoredManifest;
 use crate::{Condition, Error};
 
+/// A manifest that is being written to a repository, together with its tags.
+struct Push<'a> {
+    /// The row ID of the repository.
+    repository: i64,
+    manifest: &'a StoredManifest,
+    /// In microseconds since 1970.
+    at: i64,
+    /// The sequence that the event of the next written row will get.
+    sequence: Sequence,
+    /// What the rows written so far add to the repository's usage.
+    growth: Growth,
+}
+
 pub(super) fn put(
     connection: &Connection,
     effects: &mut Effects,
@@ -33,20 +46,22 @@ pub(super) fn put(
     check_references(connection, repository, manifest, *sparse)?;
     let value = Value::Manifest(manifest.clone());
     let mut action = Action::TagPut;
-    let (mut sequence, mut growth) = (events::next(connection)?, Growth::default());
-    if store(connection, id, manifest, (sequence, stamp), &mut growth)? {
+    let sequence = events::next(connection)?;
+    let at = microseconds(stamp.at);
+    let mut push = Push { repository: id, manifest, at, sequence, growth: Growth::default() };
+    if store(connection, &mut push)? {
         action = Action::ManifestPut;
         effects.insert(Key::manifest(repository, &manifest.digest), Some(value.clone()));
     }
     let mut moved = Vec::new();
     for tag in tags {
-        if move_tag(connection, (id, tag), manifest, (sequence, stamp), &mut growth)? {
-            sequence = sequence.next();
+        if move_tag(connection, &mut push, tag)? {
+            push.sequence = push.sequence.next();
             effects.insert(Key::tag(repository, tag), Some(value.clone()));
             moved.push(tag);
         }
     }
-    grow(connection, id, growth)?;
+    grow(connection, id, push.growth)?;
     // The first tag is part of the manifest's event; further tags have their own events.
     let events = if action == Action::ManifestPut && moved.is_empty() {
         vec![None]
@@ -145,16 +160,11 @@ fn manifest_size(
 /// Stores the manifest, and returns whether that changed anything. The same bytes with another media type count as a
 /// change. For an unchanged manifest, only the time of the push is updated, so that garbage collection treats it as
 /// recent.
-fn store(
-    connection: &Connection,
-    repository: i64,
-    manifest: &StoredManifest,
-    (sequence, stamp): (Sequence, &Stamp),
-    growth: &mut Growth,
-) -> Result<bool, Fault> {
+fn store(connection: &Connection, push: &mut Push<'_>) -> Result<bool, Fault> {
+    let Push { repository, manifest, at: pushed, .. } = *push;
     let digest = manifest.digest.to_string();
     let media_type = manifest.manifest.media_type().as_str();
-    let (pushed, sequence) = (microseconds(stamp.at), signed(sequence.get()));
+    let sequence = signed(push.sequence.get());
     let sql = "UPDATE manifests SET pushed = ?4 WHERE repository = ?1 AND digest = ?2 AND media_type = ?3";
     if connection.prepare_cached(sql)?.execute(params![repository, digest, media_type, pushed])? > 0 {
         return Ok(false);
@@ -167,8 +177,8 @@ fn store(
         VALUES (?1, ?2, ?3, ?4, ?5, ?6) ON CONFLICT DO NOTHING";
     let parameters = params![repository, digest, media_type, routed_by, pushed, sequence];
     if connection.prepare_cached(sql)?.execute(parameters)? > 0 {
-        growth.manifests += 1;
-        growth.bytes += signed(manifest.content.len() as u64);
+        push.growth.manifests += 1;
+        push.growth.bytes += signed(manifest.content.len() as u64);
     } else {
         let sql = "UPDATE manifests SET media_type = ?3, artifact_type = ?4, pushed = ?5
             WHERE repository = ?1 AND digest = ?2";
@@ -217,19 +227,14 @@ fn store_referrer(connection: &Connection, repository: i64, manifest: &StoredMan
 
 /// Points the tag at the manifest, and returns whether it pointed elsewhere. For an unchanged tag, only the time is
 /// updated.
-fn move_tag(
-    connection: &Connection,
-    (repository, tag): (i64, &Tag),
-    manifest: &StoredManifest,
-    (sequence, stamp): (Sequence, &Stamp),
-    growth: &mut Growth,
-) -> Result<bool, Fault> {
-    let (digest, moved) = (manifest.digest.to_string(), microseconds(stamp.at));
+fn move_tag(connection: &Connection, push: &mut Push<'_>, tag: &Tag) -> Result<bool, Fault> {
+    let Push { repository, manifest, at: moved, sequence, .. } = *push;
+    let digest = manifest.digest.to_string();
     let parameters = params![repository, tag.as_str(), digest, moved, signed(sequence.get())];
     let sql = "INSERT INTO tags (repository, name, digest, moved, sequence) VALUES (?1, ?2, ?3, ?4, ?5)
         ON CONFLICT DO NOTHING";
     if connection.prepare_cached(sql)?.execute(parameters)? > 0 {
-        growth.tags += 1;
+        push.growth.tags += 1;
         return Ok(true);
     }
     let sql = "UPDATE tags SET digest = ?3, moved = ?4, sequence = ?5

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use gossamer_oci::{Digest, Manifest, MediaType, RepositoryName, Tag};
 use time::OffsetDateTime;
 
+use super::blobs::NewLink;
 use super::{Effects, blobs, manifests, repository_id};
 use crate::catalog::sql::{self, Connection, Optional, Row, params};
 use crate::catalog::sql_catalog::column::{maybe_parsed, microseconds, parsed};
 use crate::catalog::sql_catalog::fault::Fault;
 use crate::catalog::sql_catalog::read::stored_blob;
-use crate::catalog::{Applied, NewManifest, Stamp};
+use crate::catalog::{Applied, NewManifest, Stamp, Undo};
 use crate::{Error, Item, Removal, StoredManifest};
 
 /// A removed manifest, or one of its tags.
@@ -52,20 +53,15 @@ pub(super) fn record(connection: &Connection, removal: &Removal, at: OffsetDateT
     connection.prepare_cached(&sql)?.execute(parameters).map(drop)
 }
 
-/// Restores what the collection at `collected` removed, and counts what cannot be restored.
-pub(super) fn restore(
-    connection: &Connection,
-    effects: &mut Effects,
-    (repository, collected): (&RepositoryName, OffsetDateTime),
-    sparse: bool,
-    stamp: &Stamp,
-) -> Result<Applied, Fault> {
+/// Restores what the collection removed, and counts what cannot be restored.
+pub(super) fn restore(connection: &Connection, effects: &mut Effects, undo: &Undo) -> Result<Applied, Fault> {
+    let Undo { repository, collected, sparse, stamp } = undo;
     let mut applied = Applied::default();
     let Some(id) = repository_id(connection, repository)? else { return Ok(applied) };
-    let target = Target { connection, repository, id, sparse, stamp };
+    let target = Target { connection, repository, id, sparse: *sparse, stamp };
     let sql = "DELETE FROM collected WHERE repository = ?1 AND at = ?2
         RETURNING digest, nullif(tag, '') AS tag, media_type, pushed";
-    let rows = connection.prepare_cached(sql)?.query_map([id, microseconds(collected)], Collected::of)?;
+    let rows = connection.prepare_cached(sql)?.query_map([id, microseconds(*collected)], Collected::of)?;
     let mut open = rows.collect::<sql::Result<Vec<_>>>()?;
     open.sort_by_key(|row| row.pushed);
     // An index needs its children, which may come after it.
@@ -109,7 +105,8 @@ impl Target<'_> {
         for blob in manifest.config().into_iter().chain(manifest.layers()).chain(manifest.children()) {
             let stored = connection.prepare_cached(sql)?.query_row([blob.digest.to_string()], stored_blob);
             if let Some(stored) = stored.optional()? {
-                blobs::put_link(connection, effects, (repository, &blob.digest), (stored, stamp.at))?;
+                let link = NewLink { repository, digest: &blob.digest, stored, at: stamp.at };
+                blobs::put_link(connection, effects, link)?;
             }
         }
         let tags = Vec::from_iter(row.tag.clone());
@@ -123,11 +120,11 @@ impl Target<'_> {
             stamp: stamp.clone(),
         };
         let put = match manifests::put(connection, effects, &new) {
-            // Both are found before the manifest is stored.
+            // Both errors come before the manifest is stored, so there is nothing to roll back.
             Err(Fault::Refused(Error::ManifestBlobUnknown(_) | Error::TagKept(_))) => return Ok(None),
             put => put?,
         };
-        // As a new tag, it would displace those that really are the newest.
+        // A restored tag gets its old time back, or `keep_newest` would prefer it to tags that were pushed later.
         if let (Some(tag), Some(_)) = (&row.tag, put.sequence) {
             let sql = "UPDATE tags SET moved = ?3 WHERE repository = ?1 AND name = ?2";
             connection.prepare_cached(sql)?.execute(params![id, tag.as_str(), row.pushed])?;
