@@ -32,7 +32,7 @@ use crate::executor::{self, Tasks, record, usage};
 use crate::{Ended, Error, ExecInputs, ExecOutputs, Exit, Handle, Signal, Status, Task, TaskId};
 use api::{Api, ApiError, part};
 use options::Prepared;
-use runner::{Began, Errand};
+use runner::{Instructions, StartOutcome};
 
 pub(crate) use logins::files as login_files;
 pub use options::LOCAL;
@@ -121,7 +121,7 @@ impl Container {
         let mut news = self.api.pull(&path, logins::of(image).await?).await?;
         while let Some(news) = news.line().await? {
             if let Some(error) = news.get("error").and_then(Value::as_str) {
-                return Err(ApiError::Nonsense(error.to_owned()));
+                return Err(ApiError::Unexpected(error.to_owned()));
             }
         }
         Ok(())
@@ -157,8 +157,8 @@ impl Container {
         let refusal = tokio::select! {
             biased;
             told = told => match told {
-                Began::Started => return Ok(()),
-                Began::Refused(reason) => reason,
+                StartOutcome::Started => return Ok(()),
+                StartOutcome::Refused(reason) => reason,
             },
             exit = task.ended() => format!("its runner {}", exit.exit),
         };
@@ -245,10 +245,10 @@ impl Driver for Container {
         let handle = Handle::before_start(NAME, &task);
         let privileged = task.privileged;
         let (directory, shared) = (task.directory.clone(), [task.local(), task.shared.clone()]);
-        let errand = Errand::new(self.api.clone(), &handle);
+        let instructions = Instructions::new(self.api.clone(), &handle);
         let Prepared { image, program, container, order } =
-            options::prepare(task, self.registry.as_deref(), &errand, &self.tasks.config)?;
-        options::create_directories(&directory, &shared, &errand.state)
+            options::prepare(task, self.registry.as_deref(), &instructions, &self.tasks.config)?;
+        options::create_directories(&directory, &shared, &instructions.state)
             .map_err(Error::failed("create the task's directory"))?;
         self.pull(&image)
             .await
@@ -311,7 +311,8 @@ impl Driver for Container {
         input: ExecInputs,
     ) -> Result<ExecOutputs, Error> {
         self.tasks.running(task)?;
-        exec::run((&self.api, &self.tasks.watchers), &path(task), command, (tty, input)).await
+        let command = exec::Command::create(&self.api, &path(task), command, tty).await?;
+        command.start(input, &self.tasks.watchers).await
     }
 
     async fn stats(&self, task: &TaskId, interval: Duration) -> Result<UsageStream, Error> {

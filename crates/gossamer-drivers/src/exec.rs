@@ -19,7 +19,7 @@ use crate::confinement::{self, Enforced};
 use crate::driver::{Capabilities, Driver, Event, Fingerprint, Health, UsageStream};
 use crate::executor::groups::{Parent, Parents};
 use crate::executor::record::Order;
-use crate::executor::{Tasks, keeper_main, usage};
+use crate::executor::{Tasks, main_loop, usage};
 use crate::{Error, ExecInputs, ExecOutputs, Exit, Handle, Signal, Status, Task, TaskId};
 
 pub use crate::executor::Config;
@@ -56,7 +56,7 @@ pub fn executor_main() -> ExitCode {
         crate::build_steps::builder_main,
         confinement::program_main,
     ];
-    others.iter().find_map(|main| main()).unwrap_or_else(keeper_main)
+    others.iter().find_map(|main| main()).unwrap_or_else(main_loop::main)
 }
 
 // === impl Exec ===

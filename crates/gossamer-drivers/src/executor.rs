@@ -11,7 +11,7 @@
 mod end_watch;
 pub(crate) mod files;
 pub(crate) mod groups;
-mod keeper;
+pub(crate) mod main_loop;
 pub(crate) mod mounts;
 pub(crate) mod record;
 mod running;
@@ -23,7 +23,6 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 pub(crate) use end_watch::EndWatch;
-pub(crate) use keeper::keeper_main;
 pub(crate) use running::Running;
 pub(crate) use tasks::Tasks;
 

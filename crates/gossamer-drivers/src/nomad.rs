@@ -91,7 +91,9 @@ impl Nomad {
     /// Starts `task` with the driver, and stores what is needed to find it again. `mark` is in the environment of its
     /// processes.
     async fn begin(&self, task: Task, mark: String) -> Result<(TaskEntry, Option<Running>), Error> {
-        let (directory, limits) = (task.directory.clone(), (task.timeout, task.survival));
+        let directory = task.directory.clone();
+        let timeout = task.timeout;
+        let survival = task.survival;
         let (home, shared) = (task.home.clone(), task.shared.clone());
         let (stdout, stderr) = (task.stdout.clone(), task.stderr.clone());
         let program = task.command.iter().flatten().next().cloned().unwrap_or_else(|| self.name.clone());
@@ -103,12 +105,12 @@ impl Nomad {
             .map_err(Error::failed("create the task's directories"))?;
         let groups = groups::Scope::new(&config);
         let config = groups.make(config).map_err(Error::failed("create the task's control groups"))?;
-        let place = (directory.clone(), mark);
-        let (answer, guard) = self.supervisor.start(Arc::clone(&session), config, place, limits.1).await?;
+        let guarded = guard::GuardedTask { directory: directory.clone(), mark, survival };
+        let (answer, guard) = self.supervisor.start(Arc::clone(&session), config, guarded).await?;
         let cannot = |reason: String| Error::Start { program, source: reason.into() };
         let entry = match answer.map(Response::into_inner) {
             Ok(answer) if answer.result() == start_task_response::Result::Success => {
-                let record = Record::new(&answer.handle.unwrap_or_default(), id.clone(), limits);
+                let record = Record::new(&answer.handle.unwrap_or_default(), id.clone(), (timeout, survival));
                 TaskEntry::keep(&directory, record).map_err(Error::failed("write into the task's directory"))
             }
             Ok(answer) => Err(cannot(answer.driver_error_msg)),

@@ -54,6 +54,13 @@ pub struct Context {
     pub files: BTreeMap<String, String>,
 }
 
+/// Identifies the task of a job, or one of its hooks. A task and a hook can have the same name.
+#[derive(Clone, Copy)]
+pub(crate) struct UnitId<'a> {
+    pub(crate) kind: Kind,
+    pub(crate) name: &'a Name,
+}
+
 /// Why there is no context.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ContextError {
@@ -171,12 +178,13 @@ impl Context {
         instance: &Instance,
         assets: &Assets,
     ) -> Result<Self, ContextError> {
-        Self::filled((job, kind, name), instance, assets, instance.values(project))
+        Self::filled(job, UnitId { kind, name }, instance, assets, instance.values(project))
     }
 
-    /// The same with these values for the templates.
+    /// Like [`Context::new`], with these values for the templates.
     pub(crate) fn filled(
-        (job, kind, name): (&Job, Kind, &Name),
+        job: &Job,
+        UnitId { kind, name }: UnitId<'_>,
         instance: &Instance,
         assets: &Assets,
         mut values: Values,

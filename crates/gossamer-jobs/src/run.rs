@@ -188,7 +188,13 @@ impl Run<'_> {
     ) -> StepReport {
         let mut attempts = Attempts { mask: mask.clone(), ..Attempts::default() };
         let failed = match extras.remote {
-            Some(remote) => self.remotely(remote, (step, position), extras, &mut attempts).await.err(),
+            Some(remote) => match self.remotely(remote, step, position, extras).await {
+                Ok(made) => {
+                    attempts = Attempts { mask: attempts.mask, ..made };
+                    None
+                }
+                Err(error) => Some(error),
+            },
             None => {
                 self.attempts((step, position), extras, &mut attempts).await.err().map(|error| chain(&error))
             }

@@ -18,7 +18,7 @@ use tokio_util::task::TaskTracker;
 use tonic::service::Routes;
 
 use crate::assets::Assets;
-use crate::context::{Context, ContextError, Instance, Instances};
+use crate::context::{Context, ContextError, Instance, Instances, UnitId};
 use crate::job::{Job, Spec};
 use crate::plugin::{Kind, Phase, PluginError, Plugins, Role};
 use crate::project::Project;
@@ -163,7 +163,8 @@ impl Runtime {
             };
             let values =
                 instance.values(self.project()).into_iter().chain(self.stand_ins(&request, "1")).collect();
-            let error = Context::filled((job, kind, &unit.name), &instance, &job.assets, values).err();
+            let unit = UnitId { kind, name: &unit.name };
+            let error = Context::filled(job, unit, &instance, &job.assets, values).err();
             errors.extend(error.filter(|error| !errors.contains(error)));
         }
         errors
@@ -196,28 +197,30 @@ impl Runtime {
             Kind::Task => job.task.name.clone(),
             Kind::Hook => name.parse().map_err(|_| RegisterError::Name(name.clone()))?,
         };
-        let registered = self.register_with_task((*kind, &name), (*scheduled_at, now), secrets).await;
+        let unit = UnitId { kind: *kind, name: &name };
+        let registered = self.register_with_task(unit, *scheduled_at, now, secrets).await;
         if registered.is_err() && *kind == Kind::Hook && self.is_for_failures(&name).await {
             // What keeps the task from running must not keep this hook from reporting it.
-            return self.register_without_task(&name, (*scheduled_at, now), secrets).or(registered);
+            return self.register_without_task(&name, *scheduled_at, now, secrets).or(registered);
         }
         registered
     }
 
     async fn register_with_task(
         &self,
-        (kind, name): (Kind, &Name),
-        (scheduled_at, now): (UtcDateTime, UtcDateTime),
+        unit: UnitId<'_>,
+        scheduled_at: UtcDateTime,
+        now: UtcDateTime,
         secrets: &Values,
     ) -> Result<Registered, RegisterError> {
         let (project, job) = (self.project(), self.job());
         let task = self.plugins().get(Kind::Task, &job.task.name).await?;
         let destination = task.destination(job).await?;
         let new = Instance::of(self.spec(), destination, scheduled_at, now).ok_or(RegisterError::Time)?;
-        let instance = self.instance(kind, new);
+        let instance = self.instance(unit.kind, new);
         let assets = task.compile_assets(job, &instance).await?;
         let values = instance.values(project).into_iter().chain(secrets.clone()).collect();
-        let context = Context::filled((job, kind, name), &instance, &assets, values)?;
+        let context = Context::filled(job, unit, &instance, &assets, values)?;
         Ok(Registered { instance, context })
     }
 
@@ -225,7 +228,8 @@ impl Runtime {
     fn register_without_task(
         &self,
         hook: &Name,
-        (scheduled_at, now): (UtcDateTime, UtcDateTime),
+        scheduled_at: UtcDateTime,
+        now: UtcDateTime,
         secrets: &Values,
     ) -> Result<Registered, RegisterError> {
         let (project, mut job) = (self.project(), self.job().clone());
@@ -233,7 +237,8 @@ impl Runtime {
         let instance = self.instance(Kind::Hook, new);
         let values: Values = instance.values(project).into_iter().chain(secrets.clone()).collect();
         job.task.config.retain(|(_, value)| template::render(value, &values).is_ok());
-        let context = Context::filled((&job, Kind::Hook, hook), &instance, &Assets::default(), values)?;
+        let unit = UnitId { kind: Kind::Hook, name: hook };
+        let context = Context::filled(&job, unit, &instance, &Assets::default(), values)?;
         Ok(Registered { instance, context })
     }
 

@@ -10,12 +10,12 @@ use crate::How;
 
 /// Decisions, by how they were made.
 pub(crate) struct DecisionMeter {
-    memo: Made,
-    trusted: Made,
-    isolated: Made,
+    memo: DecisionSeries,
+    trusted: DecisionSeries,
+    isolated: DecisionSeries,
 }
 
-struct Made {
+struct DecisionSeries {
     decisions: Counter,
     seconds: Histogram,
 }
@@ -33,15 +33,15 @@ pub(crate) struct MemoMeter {
 impl DecisionMeter {
     pub(crate) fn new() -> Self {
         Self {
-            memo: Made::new(How::Memo),
-            trusted: Made::new(How::Trusted),
-            isolated: Made::new(How::Isolated),
+            memo: DecisionSeries::new(How::Memo),
+            trusted: DecisionSeries::new(How::Trusted),
+            isolated: DecisionSeries::new(How::Isolated),
         }
     }
 
     /// Counts a decision that took this long.
     pub(crate) fn count(&self, how: How, took: Duration) {
-        let Made { decisions, seconds } = match how {
+        let DecisionSeries { decisions, seconds } = match how {
             How::Memo => &self.memo,
             How::Trusted => &self.trusted,
             How::Isolated => &self.isolated,
@@ -51,7 +51,7 @@ impl DecisionMeter {
     }
 }
 
-impl Made {
+impl DecisionSeries {
     fn new(how: How) -> Self {
         Self {
             decisions: counter!("gossamer_policy_decisions_total", "how" => how.as_str()),

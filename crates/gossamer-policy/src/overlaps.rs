@@ -83,7 +83,7 @@ pub struct Witness {
 }
 
 /// One request below `/artifacts/-/` as decided by two policies, each asked with its own plugin's path.
-struct Meeting {
+struct Comparison {
     witness: Witness,
     trails: [Arc<Trail>; 2],
     /// How many of the two decisions are of the kind that was looked for.
@@ -243,8 +243,8 @@ impl Policies {
     /// request for it.
     pub async fn contest(&self, pair: [&Party; 2], media_type: &MediaType) -> Option<Overlap> {
         let answers = |decision: &Decision| !matches!(decision, Decision::NotFound { .. });
-        let meeting = self.meeting(pair, std::slice::from_ref(media_type), answers).await?;
-        let ([first, second], witness) = self.told(pair, meeting).await;
+        let comparison = self.compare_parties(pair, std::slice::from_ref(media_type), answers).await?;
+        let ([first, second], witness) = self.told(pair, comparison).await;
         Some(Overlap::Claimed { media_type: media_type.clone(), first, second, witness })
     }
 
@@ -253,24 +253,24 @@ impl Policies {
         let accept: Vec<_> = pair.iter().flat_map(|party| &party.media_types).cloned().collect();
         let is_content =
             |decision: &Decision| matches!(decision, Decision::Blob { .. } | Decision::Redirect { .. });
-        let meeting = self.meeting(pair, &accept, is_content).await?;
-        let [ours, theirs] = &meeting.trails;
-        if meeting.found < pair.len() || ours.decision == theirs.decision {
+        let comparison = self.compare_parties(pair, &accept, is_content).await?;
+        let [ours, theirs] = &comparison.trails;
+        if comparison.found < pair.len() || ours.decision == theirs.decision {
             return None;
         }
-        let ([first, second], witness) = self.told(pair, meeting).await;
+        let ([first, second], witness) = self.told(pair, comparison).await;
         Some(Overlap::Ambiguous { first, second, witness })
     }
 
     /// The first request below `/artifacts/-/` for which both decisions are of the kind that `is_sought` accepts, else
     /// one for which one is, else one for which none is.
-    async fn meeting(
+    async fn compare_parties(
         &self,
         pair: [&Party; 2],
         accept: &[MediaType],
         is_sought: impl Fn(&Decision) -> bool,
-    ) -> Option<Meeting> {
-        let ([first, second], mut best) = (pair, None::<Meeting>);
+    ) -> Option<Comparison> {
+        let ([first, second], mut best) = (pair, None::<Comparison>);
         let probes = |party| probes::shared(party).into_iter().take(PROBES_MAX / 2);
         for mut input in pair.into_iter().flat_map(probes) {
             input.accept = accept.to_vec();
@@ -286,7 +286,7 @@ impl Policies {
             let found = [&ours, &theirs].into_iter().filter(|decision| is_sought(decision)).count();
             if best.as_ref().is_none_or(|best| best.found < found) {
                 let trails = [our_trail, their_trail];
-                best = Some(Meeting { witness: Witness::of(&input), trails, found });
+                best = Some(Comparison { witness: Witness::of(&input), trails, found });
             }
             if found == pair.len() {
                 break;
@@ -295,8 +295,8 @@ impl Policies {
         best
     }
 
-    async fn told(&self, pair: [&Party; 2], meeting: Meeting) -> ([Box<Side>; 2], Witness) {
-        let Meeting { witness, trails: [ours, theirs], .. } = meeting;
+    async fn told(&self, pair: [&Party; 2], comparison: Comparison) -> ([Box<Side>; 2], Witness) {
+        let Comparison { witness, trails: [ours, theirs], .. } = comparison;
         let [first, second] = pair;
         let sides = [self.side(first, &ours).await, self.side(second, &theirs).await];
         (sides.map(Box::new), witness)

@@ -164,8 +164,8 @@ impl Policies {
         let key = Key::new(policy.digest(), &shown);
         if let Some(remembered) = key.as_ref().and_then(|key| self.shared.memo.recall(key, &*lookups)) {
             let Remembered { decision, lookups } = remembered;
-            let provenance = Provenance { started, how: How::Memo, body_read: false };
-            return Ok(self.trail(policy, input, (decision, lookups), provenance));
+            let provenance = Provenance { started, how: How::Memo, lookups, body_read: false };
+            return Ok(self.trail(policy, input, decision, provenance));
         }
         let host = Recorder::new(lookups, input.body.clone());
         let evaluation = Evaluation { input: shown, host: host.clone(), explain: false };
@@ -188,7 +188,7 @@ impl Policies {
             let remembered = Remembered { decision: decision.clone(), lookups: Arc::clone(&lookups) };
             self.shared.memo.remember(key, remembered);
         }
-        Ok(self.trail(policy, input, (decision, lookups), Provenance { started, how, body_read }))
+        Ok(self.trail(policy, input, decision, Provenance { started, how, lookups, body_read }))
     }
 
     /// Explains how the policy reached the decision of `trail`, by replaying it.
@@ -253,7 +253,7 @@ impl Policies {
         let (output, _) = outcome?;
         let decision = output.decide(&lookups)?;
         let how = if policy.is_trusted() { How::Trusted } else { How::Isolated };
-        Ok(self.trail(policy, input, (decision, lookups), Provenance { started, how, body_read }))
+        Ok(self.trail(policy, input, decision, Provenance { started, how, lookups, body_read }))
     }
 
     /// Counts a decision and returns it with its record.
@@ -261,8 +261,8 @@ impl Policies {
         &self,
         policy: &Policy,
         input: Arc<Input>,
-        (decision, lookups): (Decision, Arc<[(Lookup, Answer)]>),
-        Provenance { started, how, body_read }: Provenance,
+        decision: Decision,
+        Provenance { started, how, lookups, body_read }: Provenance,
     ) -> (Decision, Arc<Trail>) {
         let took = started.elapsed();
         self.shared.meter.count(how, took);
@@ -285,5 +285,7 @@ fn refused(policy: &Policy, error: &EvalError) {
 struct Provenance {
     started: Instant,
     how: How,
+    /// What the policy asked the registry, with the answers.
+    lookups: Arc<[(Lookup, Answer)]>,
     body_read: bool,
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use gossamer_oci::Digest;
 use serde::Serialize;
 
-use crate::engine::suite::{Ran, Tests};
+use crate::engine::suite::{TestRun, Tests};
 use crate::engine::{Engine, Host, Prepared};
 use crate::facts::Reads;
 use crate::language::files;
@@ -181,7 +181,7 @@ fn joined<'a>(modules: impl IntoIterator<Item = &'a (String, String)>) -> Result
     files::join(modules).map_err(|name| SuiteError::Syntax(format!("{name} does not start with `package`")))
 }
 
-fn outcome(text: &str, Ran { name, line, held, prints }: Ran) -> TestOutcome {
+fn outcome(text: &str, TestRun { name, line, held, prints }: TestRun) -> TestOutcome {
     let (verdict, error) = match held {
         Ok(true) => (Verdict::Passed, None),
         Ok(false) => (Verdict::Failed, None),
@@ -195,7 +195,7 @@ fn unknown_keys(text: &str, tests: &Tests) -> Vec<TestOutcome> {
     let (name, keys) = tests.unknown_keys();
     let failure = |(key, line)| TestOutcome {
         error: Some(format!("the output has the key {key}, which a core ignores: correct or remove it")),
-        ..outcome(text, Ran { name: name.clone(), line, held: Ok(false), prints: Vec::new() })
+        ..outcome(text, TestRun { name: name.clone(), line, held: Ok(false), prints: Vec::new() })
     };
     keys.into_iter().map(failure).collect()
 }

@@ -1,5 +1,6 @@
 #![doc = include_str!("../README.md")]
 
+mod admission_status;
 mod agent_announcement;
 pub mod alpn;
 mod announcement;
@@ -28,10 +29,12 @@ mod pull;
 mod record;
 mod role;
 mod routes;
-mod standing;
 mod trust;
 mod workload;
 
+pub use admission_status::AdmissionStatus;
+/// The released name of [`AdmissionStatus`], which is also that of its message.
+pub use admission_status::AdmissionStatus as Standing;
 pub use agent_announcement::{AgentAnnouncement, DriverReport};
 pub use announcement::Announcement;
 pub use cores::{AdminRequest, AdminResponse, CoreDescription};
@@ -51,7 +54,6 @@ pub use pull::{PullRequest, PullResponse};
 pub use record::Record;
 pub use role::Role;
 pub use routes::{LastGood, MediaTypeClaim, PluginRoute, Routes, VersionPlan};
-pub use standing::Standing;
 pub use trust::{Eviction, Trust};
 pub use workload::WorkloadRequest;
 

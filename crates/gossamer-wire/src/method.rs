@@ -23,7 +23,7 @@ pub const DELEGATE: &str = "delegate";
 /// An empty request to the testimony of `gossamer-cluster`, from cores to every node.
 pub const DIAGNOSE: &str = "diagnose";
 
-/// [`crate::PullRequest`] for the caller's own announcement to its [`crate::Standing`], from plugins to cores.
+/// [`crate::PullRequest`] for the caller's own announcement to its [`crate::AdmissionStatus`], from plugins to cores.
 pub const STANDING: &str = "standing";
 
 /// [`crate::EnrolRequest`] to [`crate::EnrolResponse`], from agents to cores.

@@ -17,11 +17,11 @@ use time::OffsetDateTime;
 
 use crate::contents::{self, Tagged};
 use crate::{
-    AgentAnnouncement, Announcement, DeliveryRequest, DeliveryResponse, DriverReport, EnrolRequest,
-    EnrolResponse, EventProtocol, EventsWanted, Eviction, Generation, InvalidMessage, JoinConfirm,
-    JoinConfirmed, JoinRequest, JoinResponse, LastGood, MediaTypeClaim, NodeId, PluginRoute, Policy, Process,
-    Processes, PullRequest, PullResponse, ReattestRequest, Record, RenewRequest, Role, Routes, Standing,
-    Trust, VersionPlan, event,
+    AdmissionStatus, AgentAnnouncement, Announcement, DeliveryRequest, DeliveryResponse, DriverReport,
+    EnrolRequest, EnrolResponse, EventProtocol, EventsWanted, Eviction, Generation, InvalidMessage,
+    JoinConfirm, JoinConfirmed, JoinRequest, JoinResponse, LastGood, MediaTypeClaim, NodeId, PluginRoute,
+    Policy, Process, Processes, PullRequest, PullResponse, ReattestRequest, Record, RenewRequest, Role,
+    Routes, Trust, VersionPlan, event,
 };
 
 // === Words ===
@@ -270,8 +270,8 @@ proptest! {
         reason in "[a-z]{1,20}",
         (process, attributes) in (process(), any::<BTreeMap<bool, u64>>()),
     ) {
-        for standing in [Standing::Undecided, Standing::Admitted, Standing::Refused { reason: reason.clone() }] {
-            prop_assert_eq!(Standing::decode(&standing.encode()).unwrap(), standing);
+        for status in [AdmissionStatus::Undecided, AdmissionStatus::Admitted, AdmissionStatus::Refused { reason: reason.clone() }] {
+            prop_assert_eq!(AdmissionStatus::decode(&status.encode()).unwrap(), status);
         }
         let request = EnrolRequest { plugin, media_types };
         prop_assert_eq!(&EnrolRequest::decode(&request.encode()).unwrap(), &request);

@@ -39,11 +39,11 @@ pub(super) enum ApiError {
     #[error("the daemon's answer is incomplete")]
     Broken(#[from] hyper::Error),
     #[error("cannot parse the daemon's answer: {0}")]
-    Nonsense(String),
+    Unexpected(String),
 }
 
 /// A bidirectional connection to a process that the daemon runs.
-pub(super) type Line = TokioIo<Upgraded>;
+pub(super) type RawStream = TokioIo<Upgraded>;
 
 type Connection = http1::Connection<TokioIo<UnixStream>, Full<Bytes>>;
 
@@ -115,7 +115,7 @@ impl Api {
     }
 
     /// Requests a connection on which both sides send raw data, instead of an answer. (Engine API, "Hijacking")
-    pub(super) async fn open(&self, path: &str, body: Value) -> Result<Line, ApiError> {
+    pub(super) async fn open(&self, path: &str, body: Value) -> Result<RawStream, ApiError> {
         let (mut sender, connection) = self.connect().await?;
         let mut request = request(Method::POST, path, Some(body))?;
         request.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("Upgrade"));
@@ -148,7 +148,7 @@ fn request(method: Method, path: &str, body: Option<Value>) -> Result<Request<Fu
         .header(header::HOST, "docker")
         .header(header::CONTENT_TYPE, "application/json")
         .body(Full::new(Bytes::from(body.map(|body| body.to_string()).unwrap_or_default())))
-        .map_err(nonsense)
+        .map_err(unexpected)
 }
 
 // === impl Answer ===
@@ -186,7 +186,7 @@ impl Answer {
                 return Ok(Some(frame));
             }
             let Some(chunk) = self.chunk().await? else { return Ok(None) };
-            self.frames.push(&chunk).map_err(nonsense)?;
+            self.frames.push(&chunk).map_err(unexpected)?;
         }
     }
 
@@ -200,7 +200,7 @@ impl Answer {
     fn hold(&mut self, chunk: &[u8]) -> Result<(), ApiError> {
         self.pending.extend_from_slice(chunk);
         if self.pending.len() > PENDING_MAX {
-            return Err(ApiError::Nonsense(format!("more than {PENDING_MAX} bytes in one piece")));
+            return Err(ApiError::Unexpected(format!("more than {PENDING_MAX} bytes in one piece")));
         }
         Ok(())
     }
@@ -230,8 +230,8 @@ impl ApiError {
 }
 
 /// For `map_err`.
-pub(super) fn nonsense(error: impl ToString) -> ApiError {
-    ApiError::Nonsense(error.to_string())
+pub(super) fn unexpected(error: impl ToString) -> ApiError {
+    ApiError::Unexpected(error.to_string())
 }
 
 /// Encodes one part of a path or query.
@@ -240,5 +240,5 @@ pub(super) fn part(text: &str) -> String {
 }
 
 fn parsed(bytes: &[u8]) -> Result<Value, ApiError> {
-    serde_json::from_slice(bytes).map_err(nonsense)
+    serde_json::from_slice(bytes).map_err(unexpected)
 }

@@ -12,7 +12,7 @@ use tokio_util::task::TaskTracker;
 use tracing::warn;
 
 use super::STDERR;
-use super::api::{Api, ApiError, Line, nonsense};
+use super::api::{Api, ApiError, RawStream, unexpected};
 use crate::frames::{Frame, Frames};
 use crate::streaming::{self, OutputSender};
 use crate::{Ended, Error, ExecInput, ExecInputs, ExecOutput, ExecOutputs, Exit, TerminalSize};
@@ -26,39 +26,43 @@ const LOOK_EVERY: Duration = Duration::from_millis(50);
 const PIECE: usize = 1 << 15;
 
 /// A command that was created at the daemon.
-struct Command {
+pub(super) struct Command {
     api: Api,
     /// Its API path.
     path: String,
     tty: bool,
 }
 
-/// Runs `command` until it ends, or until it is killed because the output stream was dropped.
-pub(super) async fn run(
-    (api, watchers): (&Api, &TaskTracker),
-    container: &str,
-    command: &[String],
-    (tty, input): (bool, ExecInputs),
-) -> Result<ExecOutputs, Error> {
-    let failed = || Error::failed::<ApiError>("run a command in a container");
-    let order = json!({
-        "AttachStdin": true, "AttachStdout": true, "AttachStderr": true, "Tty": tty, "Cmd": command,
-    });
-    let created = api.post(&format!("{container}/exec"), Some(order)).await.map_err(failed())?;
-    let id = created.get("Id").and_then(Value::as_str).unwrap_or_default();
-    let command = Command { api: api.clone(), path: format!("/exec/{id}"), tty };
-    let start = json!({ "Detach": false, "Tty": tty });
-    let line = api.open(&format!("{}/start", command.path), start).await.map_err(failed())?;
-    let (sender, said) = streaming::channel();
-    watchers.spawn(async move { command.attend(line, (input, sender)).await });
-    Ok(said)
-}
-
 // === impl Command ===
 
 impl Command {
-    async fn attend(&self, line: Line, (input, sender): (ExecInputs, OutputSender)) {
-        let (reader, writer) = tokio::io::split(line);
+    /// Creates `command` in the container with this API path, without starting it.
+    pub(super) async fn create(
+        api: &Api,
+        container: &str,
+        command: &[String],
+        tty: bool,
+    ) -> Result<Self, Error> {
+        let request = json!({
+            "AttachStdin": true, "AttachStdout": true, "AttachStderr": true, "Tty": tty, "Cmd": command,
+        });
+        let created = api.post(&format!("{container}/exec"), Some(request)).await.map_err(failed)?;
+        let id = created.get("Id").and_then(Value::as_str).unwrap_or_default();
+        Ok(Self { api: api.clone(), path: format!("/exec/{id}"), tty })
+    }
+
+    /// Starts the command. It runs until it ends, or until it is killed because the output stream was dropped.
+    pub(super) async fn start(self, input: ExecInputs, watchers: &TaskTracker) -> Result<ExecOutputs, Error> {
+        let request = json!({ "Detach": false, "Tty": self.tty });
+        let stream = self.api.open(&format!("{}/start", self.path), request).await.map_err(failed)?;
+        let (sender, outputs) = streaming::channel();
+        watchers.spawn(async move { self.relay(stream, input, sender).await });
+        Ok(outputs)
+    }
+
+    /// Forwards input and output, and finally sends how the command ended.
+    async fn relay(&self, stream: RawStream, input: ExecInputs, sender: OutputSender) {
+        let (reader, writer) = tokio::io::split(stream);
         let talking = async {
             self.forward_input(writer, input).await;
             std::future::pending().await
@@ -73,13 +77,13 @@ impl Command {
         {
             warn!(%error, command = self.path, "Cannot kill a command in a container; it keeps running");
         }
-        let ended = ended.map(ExecOutput::Exited).map_err(Error::failed("run a command in a container"));
+        let ended = ended.map(ExecOutput::Exited).map_err(failed);
         // The receiver may be gone.
         let _ = sender.send(ended).await;
     }
 
     /// Passes `input` on, and closes the command's standard input when it ends.
-    async fn forward_input(&self, mut writer: WriteHalf<Line>, mut input: ExecInputs) {
+    async fn forward_input(&self, mut writer: WriteHalf<RawStream>, mut input: ExecInputs) {
         while let Some(heard) = input.next().await {
             match heard {
                 // A command that has closed its input may keep running.
@@ -96,7 +100,7 @@ impl Command {
     /// Passes the output on until the command has closed it.
     async fn forward_output(
         &self,
-        mut reader: ReadHalf<Line>,
+        mut reader: ReadHalf<RawStream>,
         sender: &OutputSender,
     ) -> Result<(), ApiError> {
         let (mut frames, mut piece) = (Frames::default(), BytesMut::new());
@@ -110,7 +114,7 @@ impl Command {
                 let _ = sender.send(Ok(ExecOutput::Stdout(piece))).await;
                 continue;
             }
-            frames.push(&piece).map_err(nonsense)?;
+            frames.push(&piece).map_err(unexpected)?;
             while let Some(Frame { stream, data }) = frames.take() {
                 let said = if stream == STDERR { ExecOutput::Stderr } else { ExecOutput::Stdout };
                 let _ = sender.send(Ok(said(data))).await;
@@ -148,12 +152,16 @@ impl Command {
             let known = self.api.get(&format!("{}/json", self.path)).await?;
             match number(&known, "Pid").and_then(Pid::from_raw).map(|pid| kill_process(pid, Signal::KILL)) {
                 Some(Ok(()) | Err(Errno::SRCH)) => return Ok(()),
-                Some(Err(error)) => return Err(nonsense(error)),
+                Some(Err(error)) => return Err(unexpected(error)),
                 None => tokio::time::sleep(LOOK_EVERY).await,
             }
         }
-        Err(nonsense("the command has no process"))
+        Err(unexpected("the command has no process"))
     }
+}
+
+fn failed(error: ApiError) -> Error {
+    Error::failed("run a command in a container")(error)
 }
 
 fn number(known: &Value, key: &str) -> Option<i32> {

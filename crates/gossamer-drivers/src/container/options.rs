@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::runner::{self, Errand};
+use super::runner::{self, Instructions};
 use crate::executor;
 use crate::executor::record::Order;
 use crate::manifest::{ComputeEnvironment, Device, ExtraHost, HostAddress};
@@ -56,7 +56,7 @@ const SHARED: &str = "/alloc";
 pub(super) fn prepare(
     task: Task,
     registry: Option<&str>,
-    errand: &Errand,
+    instructions: &Instructions,
     executor: &executor::Config,
 ) -> Result<Prepared, Error> {
     let local = task.local();
@@ -124,7 +124,12 @@ pub(super) fn prepare(
         container.insert("Entrypoint".to_owned(), json!(command));
         container.insert("Cmd".to_owned(), json!([]));
     }
-    let order = Order::ours(executor, runner::VARIABLE, (errand, &errand.end()), errand.state.clone())?;
+    let order = Order::ours(
+        executor,
+        runner::VARIABLE,
+        (instructions, &instructions.end()),
+        instructions.state.clone(),
+    )?;
     let order = Order { stdout, stderr, timeout, survival, ..order };
     Ok(Prepared { image, program, container, order })
 }

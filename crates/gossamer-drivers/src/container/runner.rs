@@ -16,11 +16,11 @@ use tokio::io::AsyncWriteExt;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::STDERR;
-use super::api::{Answer, Api, ApiError, nonsense};
+use super::api::{Answer, Api, ApiError, unexpected};
 use crate::executor::record;
 use crate::{Ended, Exit, Handle, Signal};
 
-/// The variable that makes an executor's program a runner, or the epilogue of one. It contains an [`Errand`].
+/// The variable that makes an executor's program a runner, or the epilogue of one. It contains [`Instructions`].
 pub(super) const VARIABLE: &str = "GOSSAMER_CONTAINER";
 
 /// `container.json`: whether the container has started.
@@ -28,7 +28,7 @@ pub(super) const BEGAN: &str = "container.json";
 
 /// The runner's instructions. They contain no secrets, which were sent to the daemon.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Errand {
+pub(super) struct Instructions {
     api: Api,
     /// The container's API path.
     container: String,
@@ -40,7 +40,7 @@ pub(super) struct Errand {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Began {
+pub(super) enum StartOutcome {
     Started,
     Refused(String),
 }
@@ -56,9 +56,9 @@ const AGAIN: Duration = Duration::from_millis(500);
 const FORWARDED: &[Signal] =
     &[Signal::HUP, Signal::INT, Signal::QUIT, Signal::TERM, Signal::USR1, Signal::USR2];
 
-// === impl Errand ===
+// === impl Instructions ===
 
-impl Errand {
+impl Instructions {
     pub(super) fn new(api: Api, handle: &Handle) -> Self {
         let container = super::path(&handle.task);
         Self { api, container, state: record::state(&handle.directory), ends: false }
@@ -72,16 +72,19 @@ impl Errand {
 
 /// Runs this process as a runner, if it was started as one.
 pub(crate) fn main() -> Option<ExitCode> {
-    let errand = env::var(VARIABLE).ok()?;
+    let instructions = env::var(VARIABLE).ok()?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let (Ok(runtime), Ok(errand)) = (runtime, serde_json::from_str::<Errand>(&errand)) else {
+    let (Ok(runtime), Ok(instructions)) = (runtime, serde_json::from_str::<Instructions>(&instructions))
+    else {
         return Some(ExitCode::FAILURE);
     };
-    let ended = runtime.block_on(async { if errand.ends { end(&errand).await } else { run(&errand).await } });
+    let ended = runtime.block_on(async {
+        if instructions.ends { end(&instructions).await } else { run(&instructions).await }
+    });
     Some(if ended.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-async fn run(Errand { api, container, state, ends: _ }: &Errand) -> Result<(), ApiError> {
+async fn run(Instructions { api, container, state, ends: _ }: &Instructions) -> Result<(), ApiError> {
     // From here on, signals are forwarded to the container.
     let mut signals = signals();
     let attached = format!("{container}/attach?stream=1&stdout=1&stderr=1");
@@ -92,10 +95,10 @@ async fn run(Errand { api, container, state, ends: _ }: &Errand) -> Result<(), A
     };
     let started = started.await;
     let began = match &started {
-        Ok(_) => Began::Started,
-        Err(error) => Began::Refused(error.to_string()),
+        Ok(_) => StartOutcome::Started,
+        Err(error) => StartOutcome::Refused(error.to_string()),
     };
-    record::write(state, BEGAN, &began).map_err(nonsense)?;
+    record::write(state, BEGAN, &began).map_err(unexpected)?;
     let ended = async {
         pass_on(started?).await?;
         // A container that has closed its outputs may keep running.
@@ -130,7 +133,7 @@ async fn pass_on(mut output: Answer) -> Result<(), ApiError> {
 
 /// Returns one of this process's outputs, for writes that may have to wait.
 fn ours(output: BorrowedFd<'_>) -> Result<tokio::fs::File, ApiError> {
-    let copy = rustix::io::dup(output).map_err(nonsense)?;
+    let copy = rustix::io::dup(output).map_err(unexpected)?;
     Ok(tokio::fs::File::from_std(File::from(copy)))
 }
 
@@ -146,7 +149,7 @@ fn signals() -> impl Stream<Item = Signal> + Unpin {
 }
 
 /// Kills the container if it still runs, removes it, and returns how it ended.
-async fn end(Errand { api, container, .. }: &Errand) -> Result<(), ApiError> {
+async fn end(Instructions { api, container, .. }: &Instructions) -> Result<(), ApiError> {
     let described = async {
         loop {
             match api.get(&format!("{container}/json")).await {
@@ -155,7 +158,7 @@ async fn end(Errand { api, container, .. }: &Errand) -> Result<(), ApiError> {
             }
         }
     };
-    let late = |_| ApiError::Nonsense("no answer".to_owned());
+    let late = |_| ApiError::Unexpected("no answer".to_owned());
     let mut described = tokio::time::timeout(DAEMON, described).await.map_err(late)??;
     let state = |described: &Value, key| described.pointer(key).cloned().unwrap_or_default();
     if state(&described, "/State/Running") == true {

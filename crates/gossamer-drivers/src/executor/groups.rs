@@ -67,7 +67,7 @@ impl Parents {
     /// Finds the groups of this process, and enables missing controllers.
     pub(crate) fn find() -> Self {
         let read = |file: &str| fs::read_to_string(file).unwrap_or_default();
-        let own = Own::parse(&read("/proc/self/mountinfo"), &read("/proc/self/cgroup"));
+        let own = OwnGroups::parse(&read("/proc/self/mountinfo"), &read("/proc/self/cgroup"));
         let unified = own.unified.ok_or("control groups are not mounted".to_owned()).and_then(delegated);
         let either = |v1: Option<PathBuf>| match v1.map(base) {
             Some(path) => writable(&path).map(|()| Parent::V1(path)),
@@ -188,15 +188,15 @@ impl Group {
 
 /// The groups of this process, as directories.
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Own {
+struct OwnGroups {
     unified: Option<PathBuf>,
     cpu: Option<PathBuf>,
     memory: Option<PathBuf>,
 }
 
-// === impl Own ===
+// === impl OwnGroups ===
 
-impl Own {
+impl OwnGroups {
     /// From `/proc/self/mountinfo` (proc_pid_mountinfo(5)) and `/proc/self/cgroup` (cgroups(7)).
     fn parse(mounts: &str, groups: &str) -> Self {
         let directory = |controller: Option<&str>| {

@@ -146,7 +146,7 @@ impl Order {
         let word = |text: &OsStr| {
             text.to_str().map(str::to_owned).ok_or_else(|| Error::failed(failed)("its name is not UTF-8"))
         };
-        let told = |errand: String| vec![(variable.to_owned(), errand)];
+        let told = |instructions: String| vec![(variable.to_owned(), instructions)];
         let during = serde_json::to_string(during).map_err(Error::failed(failed))?;
         let after = serde_json::to_string(after).map_err(Error::failed(failed))?;
         let (program, arguments) = (executor.clone(), arguments.clone());

@@ -22,7 +22,7 @@ use crate::executor::record::{self, Ending, Order};
 use crate::executor::{self, Running};
 use crate::{Ended, Error, Exit, Signal, Survival, TaskId};
 
-/// The variable that makes an executor's program a guard, or the epilogue of one. It contains an [`Errand`].
+/// The variable that makes an executor's program a guard, or the epilogue of one. It contains [`Instructions`].
 const VARIABLE: &str = "GOSSAMER_GUARD";
 
 /// The variable that marks all processes of one start of a task.
@@ -41,7 +41,7 @@ const LOOKS_MAX: u32 = 100;
 
 /// The guard's instructions.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct Errand {
+struct Instructions {
     program: PathBuf,
     config: Map<String, Value>,
     /// The directory of the guarded task.
@@ -52,27 +52,37 @@ struct Errand {
     ends: bool,
 }
 
+/// A task that is about to start, as far as its guard needs to know it.
+pub(super) struct GuardedTask {
+    pub(super) directory: PathBuf,
+    /// The value of [`MARK`] in the environment of its processes.
+    pub(super) mark: String,
+    pub(super) survival: Survival,
+}
+
 /// Runs this process as a guard, if it was started as one.
 #[expect(
     clippy::disallowed_methods,
     reason = "this is the main thread of its process, outside of any runtime"
 )]
 pub(crate) fn main() -> Option<ExitCode> {
-    let errand = env::var(VARIABLE).ok()?;
-    let Ok(errand) = serde_json::from_str::<Errand>(&errand) else { return Some(ExitCode::FAILURE) };
-    if !errand.ends {
+    let instructions = env::var(VARIABLE).ok()?;
+    let Ok(instructions) = serde_json::from_str::<Instructions>(&instructions) else {
+        return Some(ExitCode::FAILURE);
+    };
+    if !instructions.ends {
         loop {
             // A signal ends the guard.
             std::thread::park();
         }
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let ended = runtime.ok().and_then(|runtime| runtime.block_on(end(&errand)).ok());
+    let ended = runtime.ok().and_then(|runtime| runtime.block_on(end(&instructions)).ok());
     Some(if ended.is_some() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
 /// Stops the task with its driver, unless it has ended by itself.
-async fn end(Errand { program, config, directory, mark, ends: _ }: &Errand) -> Result<(), Error> {
+async fn end(Instructions { program, config, directory, mark, ends: _ }: &Instructions) -> Result<(), Error> {
     let entry = match TaskEntry::find(directory) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             kill_marked(mark).await;
@@ -123,21 +133,21 @@ fn marked(variable: &[u8]) -> Vec<Pid> {
     processes.filter(is_marked).filter_map(pid).collect()
 }
 
-/// Starts a guard for the task that is about to start in `directory`, unless the task may outlive us.
+/// Starts a guard for the task that is about to start, unless the task may outlive us.
 pub(super) async fn set(
     driver: &Config,
     executor: &executor::Config,
-    (directory, mark): (&Path, &str),
-    survival: Survival,
+    task: GuardedTask,
 ) -> Result<Option<Running>, Error> {
+    let GuardedTask { directory, mark, survival } = task;
     if survival == Survival::Forever {
         return Ok(None);
     }
     let Config { program, config } = driver.clone();
-    let during =
-        Errand { program, config, directory: directory.to_owned(), mark: mark.to_owned(), ends: false };
-    let after = Errand { ends: true, ..during.clone() };
-    let order = Order::ours(executor, VARIABLE, (&during, &after), record::state(&post(directory)))?;
+    let during = Instructions { program, config, directory: directory.clone(), mark, ends: false };
+    let after = Instructions { ends: true, ..during.clone() };
+    let order =
+        Order::ours(executor, VARIABLE, (&during, &after), record::state(&guard_directory(&directory)))?;
     Running::start(executor.clone(), Order { survival, ..order }).await.map(Some)
 }
 
@@ -150,9 +160,13 @@ pub(super) async fn dismiss(guard: Option<Running>) {
 
 /// Takes over the guard that an earlier driver started, so that it stays.
 pub(super) fn find(task: &TaskId, directory: &Path, survival: Survival) -> Result<Option<Running>, Error> {
-    if survival == Survival::Forever { Ok(None) } else { Running::find(task, &post(directory)).map(Some) }
+    if survival == Survival::Forever {
+        Ok(None)
+    } else {
+        Running::find(task, &guard_directory(directory)).map(Some)
+    }
 }
 
-fn post(directory: &Path) -> PathBuf {
+fn guard_directory(directory: &Path) -> PathBuf {
     record::state(directory).join("guard")
 }

@@ -46,7 +46,7 @@ pub type SharedDriver = Arc<dyn Driver>;
 /// The argument that makes a plugin's program an executor of the `exec` driver.
 const EXECUTOR: &str = "executor";
 
-struct Served {
+struct PluginService {
     plugin: Plugin,
     /// Empty until the driver is configured.
     driver: OnceLock<Arc<dyn Driver>>,
@@ -83,7 +83,7 @@ impl Plugin {
             descriptors: vec![FILE_DESCRIPTOR_SET],
             redirect_output: true,
         };
-        let served = Arc::new(Served { plugin: self, driver: OnceLock::new(), ids: Arc::default() });
+        let served = Arc::new(PluginService { plugin: self, driver: OnceLock::new(), ids: Arc::default() });
         program
             .serve(|_| {
                 Routes::new(BasePluginServer::from_arc(Arc::clone(&served)))
@@ -108,9 +108,9 @@ fn fail(error: &dyn std::error::Error) -> ExitCode {
     ExitCode::FAILURE
 }
 
-// === impl Served ===
+// === impl PluginService ===
 
-impl Served {
+impl PluginService {
     fn driver(&self) -> Result<&Arc<dyn Driver>, Status> {
         self.driver.get().ok_or_else(|| Status::failed_precondition("the driver has no configuration yet"))
     }
@@ -125,7 +125,7 @@ impl Ids {
 }
 
 #[tonic::async_trait]
-impl BasePlugin for Served {
+impl BasePlugin for PluginService {
     async fn plugin_info(
         &self,
         _: Request<PluginInfoRequest>,

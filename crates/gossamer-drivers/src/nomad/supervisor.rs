@@ -3,7 +3,7 @@
 use std::fs;
 use std::io;
 use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,6 +14,7 @@ use tokio_util::task::TaskTracker;
 use tonic::{Code, Response, Status};
 use tracing::warn;
 
+use super::guard::GuardedTask;
 use super::proto::driver::{
     DestroyTaskRequest, DriverTaskEvent, FingerprintRequest, InspectTaskRequest, RecoverTaskRequest,
     StartTaskRequest, StartTaskResponse, StopTaskRequest, TaskConfig, TaskEventsRequest, TaskState,
@@ -27,7 +28,7 @@ use crate::executor::record::Ending;
 use crate::executor::{self, Running};
 use crate::task::TIMEOUT_GRACE;
 use crate::task_registry::{Claim, TaskRegistry};
-use crate::{Ended, Error, Exit, Signal, Survival};
+use crate::{Ended, Error, Exit, Signal};
 
 /// How long the end of a task may take to arrive after the driver has reported the task as stopped.
 pub(super) const SETTLE: Duration = Duration::from_secs(5);
@@ -37,7 +38,7 @@ pub(super) const SETTLE: Duration = Duration::from_secs(5);
 const AGAIN: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(120));
 
 /// The driver's answer to `StartTask`, and the guard of the task.
-type Begun = (Result<Response<StartTaskResponse>, Status>, Option<Running>);
+type StartAnswer = (Result<Response<StartTaskResponse>, Status>, Option<Running>);
 
 #[derive(Debug)]
 pub(super) struct Supervisor {
@@ -160,13 +161,9 @@ impl Supervisor {
     }
 
     /// Starts a guard for the task that is about to start, unless the task may outlive us.
-    async fn start_guard(
-        &self,
-        (directory, mark): (&Path, &str),
-        survival: Survival,
-    ) -> Result<Option<Running>, Error> {
-        TaskEntry::prepare(directory).map_err(Error::failed("write into the task's directory"))?;
-        guard::set(&self.config, &self.executor, (directory, mark), survival).await
+    async fn start_guard(&self, task: GuardedTask) -> Result<Option<Running>, Error> {
+        TaskEntry::prepare(&task.directory).map_err(Error::failed("write into the task's directory"))?;
+        guard::set(&self.config, &self.executor, task).await
     }
 
     /// Starts a guard, then a task with the driver, which can take as long as pulling an image. If the caller is
@@ -175,19 +172,18 @@ impl Supervisor {
         self: &Arc<Self>,
         session: Arc<Session>,
         config: TaskConfig,
-        (directory, mark): (PathBuf, String),
-        survival: Survival,
-    ) -> Result<Begun, Error> {
+        guarded: GuardedTask,
+    ) -> Result<StartAnswer, Error> {
         let (answer, answered) = oneshot::channel();
         let supervisor = Arc::clone(self);
         self.watchers.spawn(async move {
             let id = config.id.clone();
             let request = StartTaskRequest { task: Some(config) };
-            let begun = match supervisor.start_guard((&directory, &mark), survival).await {
+            let started = match supervisor.start_guard(guarded).await {
                 Ok(guard) => Ok((session.client().start_task(request).await, guard)),
                 Err(error) => Err(error),
             };
-            if let Err(Ok((_, guard))) = answer.send(begun) {
+            if let Err(Ok((_, guard))) = answer.send(started) {
                 // This fails if the task has not started, which is fine.
                 let _ = destroy(&session, &id, true).await;
                 guard::dismiss(guard).await;

@@ -46,19 +46,19 @@ fi
 exec "$@""#;
 
 impl Run<'_> {
+    /// Runs the step at `remote`. No attempt is made if the run is stopped before the step's manifest is ready.
     pub(super) async fn remotely(
         &self,
         remote: &dyn Remote,
-        (step, position): (&Step, usize),
+        step: &Step,
+        position: usize,
         extras: &Extras<'_>,
-        attempts: &mut Attempts,
-    ) -> Result<(), String> {
+    ) -> Result<Attempts, String> {
         let Some(manifest) = self.stop.run_until_cancelled(self.portable(step, extras)).await else {
-            return Ok(());
+            return Ok(Attempts::default());
         };
         let (runs, exit) = remote.run(manifest?, position, self.log(step, position)).await?;
-        (attempts.runs, attempts.exit) = (runs, Some(exit));
-        Ok(())
+        Ok(Attempts { runs, exit: Some(exit), ..Attempts::default() })
     }
 
     async fn portable(&self, step: &Step, extras: &Extras<'_>) -> Result<Manifest, String> {

@@ -13,7 +13,7 @@ use crate::{EvalError, Refused};
 
 /// The result of one test.
 #[derive(Debug)]
-pub(crate) struct Ran {
+pub(crate) struct TestRun {
     /// Dotted path, starting with `data`.
     pub(crate) name: String,
     pub(crate) line: u32,
@@ -37,14 +37,14 @@ impl Tests {
     }
 
     /// Runs every test, each with its own host.
-    pub(crate) fn run(&mut self, host: impl Fn() -> Box<dyn Host>) -> Vec<Ran> {
+    pub(crate) fn run(&mut self, host: impl Fn() -> Box<dyn Host>) -> Vec<TestRun> {
         let (program, mut all) = (&self.loaded.program, Vec::new());
         let mut machine = Machine::new(Arc::clone(&self.loaded));
         for test in &program.tests {
             let (name, line) = (test.name.clone(), test.line);
             let Some(entry) = &test.entry else {
                 let why = "a test cannot have variables in its name: use `every` in its body".to_owned();
-                all.push(Ran { name, line, held: Err(EvalError::Policy(why)), prints: Vec::new() });
+                all.push(TestRun { name, line, held: Err(EvalError::Policy(why)), prints: Vec::new() });
                 continue;
             };
             let (value, trace) = machine.run(entry, Value::Undefined, host());
@@ -56,7 +56,7 @@ impl Tests {
             }
             let held =
                 value.map(|value| value == Value::Bool(true)).map_err(|error| relocated(&self.text, error));
-            all.push(Ran { name, line, held, prints: explain::prints(&self.text, &trace) });
+            all.push(TestRun { name, line, held, prints: explain::prints(&self.text, &trace) });
         }
         all
     }

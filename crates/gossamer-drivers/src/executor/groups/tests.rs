@@ -2,17 +2,17 @@
 
 use std::path::PathBuf;
 
-use super::{Own, Parent};
+use super::{OwnGroups, Parent};
 
-fn own(unified: Option<&str>, cpu: Option<&str>, memory: Option<&str>) -> Own {
+fn own(unified: Option<&str>, cpu: Option<&str>, memory: Option<&str>) -> OwnGroups {
     let path = |path: Option<&str>| path.map(PathBuf::from);
-    Own { unified: path(unified), cpu: path(cpu), memory: path(memory) }
+    OwnGroups { unified: path(unified), cpu: path(cpu), memory: path(memory) }
 }
 
 #[test]
 fn a_service_of_systemd_is_in_the_one_hierarchy() {
     let mounts = "30 23 0:26 / /sys/fs/cgroup rw,nosuid shared:4 - cgroup2 cgroup2 rw,nsdelegate";
-    let found = Own::parse(mounts, "0::/system.slice/gossamer.service");
+    let found = OwnGroups::parse(mounts, "0::/system.slice/gossamer.service");
     assert_eq!(found, own(Some("/sys/fs/cgroup/system.slice/gossamer.service"), None, None));
 }
 
@@ -21,7 +21,7 @@ fn each_controller_of_version_1_has_a_hierarchy() {
     let mounts = "33 32 0:30 / /sys/fs/cgroup/cpu,cpuacct rw - cgroup cgroup rw,cpu,cpuacct\n\
                   36 32 0:33 / /sys/fs/cgroup/memory rw - cgroup cgroup rw,memory\n\
                   42 32 0:39 / /sys/fs/cgroup/unified rw - cgroup2 cgroup2 rw";
-    let found = Own::parse(mounts, "4:memory:/a/b\n1:cpu,cpuacct:/\n0::/");
+    let found = OwnGroups::parse(mounts, "4:memory:/a/b\n1:cpu,cpuacct:/\n0::/");
     let expected = own(
         Some("/sys/fs/cgroup/unified/"),
         Some("/sys/fs/cgroup/cpu,cpuacct/"),
@@ -33,7 +33,7 @@ fn each_controller_of_version_1_has_a_hierarchy() {
 #[test]
 fn a_container_sees_its_own_group_as_the_root() {
     let mounts = "36 32 0:33 /docker/1f /sys/fs/cgroup/memory ro - cgroup cgroup rw,memory";
-    assert_eq!(Own::parse(mounts, "4:memory:/docker/1f").memory, Some("/sys/fs/cgroup/memory".into()));
+    assert_eq!(OwnGroups::parse(mounts, "4:memory:/docker/1f").memory, Some("/sys/fs/cgroup/memory".into()));
 }
 
 #[test]

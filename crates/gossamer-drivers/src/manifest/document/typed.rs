@@ -9,7 +9,7 @@ use serde::de::{DeserializeSeed, Deserializer, Error as _, IgnoredAny, MapAccess
 use super::Node;
 
 /// A node of the first reading, and the paths below it that are left alone.
-struct Again<'a>(&'a mut Node, Vec<&'a [&'a str]>);
+struct SecondReading<'a>(&'a mut Node, Vec<&'a [&'a str]>);
 
 pub(super) fn parse(text: &str, paths: &[&[&str]]) -> Result<Node, serde_saphyr::Error> {
     // `yes` and `no` are strings, as in YAML 1.2.
@@ -17,13 +17,13 @@ pub(super) fn parse(text: &str, paths: &[&[&str]]) -> Result<Node, serde_saphyr:
     let mut node: Node = serde_saphyr::from_str_with_options(text, options())?;
     if matches!(node, Node::Object(_)) {
         serde_saphyr::with_deserializer_from_str_with_options(text, options(), |again| {
-            Again(&mut node, paths.to_vec()).deserialize(again)
+            SecondReading(&mut node, paths.to_vec()).deserialize(again)
         })?;
     }
     Ok(node)
 }
 
-impl<'de> DeserializeSeed<'de> for Again<'_> {
+impl<'de> DeserializeSeed<'de> for SecondReading<'_> {
     type Value = ();
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
@@ -44,7 +44,7 @@ impl<'de> DeserializeSeed<'de> for Again<'_> {
     }
 }
 
-impl<'de> Visitor<'de> for Again<'_> {
+impl<'de> Visitor<'de> for SecondReading<'_> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -54,7 +54,7 @@ impl<'de> Visitor<'de> for Again<'_> {
     fn visit_seq<A: SeqAccess<'de>>(self, mut again: A) -> Result<(), A::Error> {
         let Node::List(items) = self.0 else { return Err(A::Error::custom("unexpected list")) };
         for item in items {
-            again.next_element_seed(Again(item, Vec::new()))?;
+            again.next_element_seed(SecondReading(item, Vec::new()))?;
         }
         again.next_element::<IgnoredAny>().map(drop)
     }
@@ -65,7 +65,7 @@ impl<'de> Visitor<'de> for Again<'_> {
             again.next_key::<String>()?;
             let below = self.1.iter().filter_map(|path| path.strip_prefix(&[key.as_str()]));
             let below: Vec<_> = below.map(<[&str]>::to_vec).collect();
-            again.next_value_seed(Again(node, below.iter().map(Vec::as_slice).collect()))?;
+            again.next_value_seed(SecondReading(node, below.iter().map(Vec::as_slice).collect()))?;
         }
         again.next_key::<String>().map(drop)
     }

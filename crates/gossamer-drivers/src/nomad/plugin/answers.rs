@@ -24,7 +24,7 @@ use super::super::proto::driver::{
     TaskEventsRequest, TaskHandle, TaskState, TaskStatsRequest, TaskStatsResponse, TaskStatus,
     WaitTaskRequest, WaitTaskResponse,
 };
-use super::{Served, task, wire};
+use super::{PluginService, task, wire};
 use crate::{Ended, Error, Signal, State};
 
 /// The version of our data in handles. 0 means drivers from before Nomad 0.9.
@@ -36,7 +36,7 @@ const STATS_INTERVAL: Duration = Duration::from_secs(1);
 type Answers<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
 #[tonic::async_trait]
-impl Driver for Served {
+impl Driver for PluginService {
     type FingerprintStream = Answers<FingerprintResponse>;
     type TaskStatsStream = Answers<TaskStatsResponse>;
     type TaskEventsStream = Answers<DriverTaskEvent>;

@@ -45,16 +45,16 @@ const CLEAN_UP_MAX: Duration = Duration::from_secs(20);
 const LOOK_AGAIN: Duration = Duration::from_millis(20);
 
 /// Reads an order from standard input, answers on standard output, and returns when the task has ended.
-pub(crate) fn keeper_main() -> ExitCode {
-    let (answer, keeper) = match prepare().and_then(|(order, owner)| Keeper::start(&order, owner)) {
-        Ok((record, keeper)) => (Answer::Started(record.into()), Some(keeper)),
+pub(crate) fn main() -> ExitCode {
+    let (answer, executor) = match prepare().and_then(|(order, owner)| Executor::start(&order, owner)) {
+        Ok((record, executor)) => (Answer::Started(record.into()), Some(executor)),
         Err(error) => (Answer::Failed(error.to_string()), None),
     };
     let told = send_answer(&answer);
-    let Some(keeper) = keeper else { return ExitCode::FAILURE };
+    let Some(executor) = executor else { return ExitCode::FAILURE };
     // The driver may be gone already. The order's `survival` covers that case, too.
     drop(told);
-    match keeper.run() {
+    match executor.run() {
         Ok(()) => ExitCode::SUCCESS,
         Err(_) => ExitCode::FAILURE,
     }
@@ -81,7 +81,7 @@ fn send_answer(answer: &Answer) -> io::Result<()> {
 }
 
 /// Manages one task until it has ended.
-struct Keeper {
+struct Executor {
     task: Child,
     /// Readable once the task has ended.
     ended: OwnedFd,
@@ -98,14 +98,14 @@ struct Keeper {
     state: PathBuf,
 }
 
-// === impl Keeper ===
+// === impl Executor ===
 
-impl Keeper {
+impl Executor {
     fn start(order: &Order, owner: ProcessIdentity) -> io::Result<(Record, Self)> {
         let groups = &order.surroundings.groups;
         groups.iter().try_for_each(Group::make)?;
         let task = spawn(order).inspect_err(|_| groups.iter().for_each(Group::remove))?;
-        let mut keeper = Self {
+        let mut executor = Self {
             ended: pidfd_open(Pid::from_child(&task), PidfdFlags::empty())?,
             task,
             owner: None,
@@ -117,16 +117,16 @@ impl Keeper {
             epilogue: order.epilogue.clone(),
             state: order.state.clone(),
         };
-        keeper.watch_owner(owner);
+        executor.watch_owner(owner);
         let record = Record {
             boot: record::boot()?,
             executor: identify(rustix::process::getpid())?,
-            task: identify(Pid::from_child(&keeper.task))?,
+            task: identify(Pid::from_child(&executor.task))?,
             started_at: OffsetDateTime::now_utc(),
             surroundings: order.surroundings.clone(),
         };
         record::write(&order.state, RECORD, &record)?;
-        Ok((record, keeper))
+        Ok((record, executor))
     }
 
     fn run(mut self) -> io::Result<()> {

@@ -11,7 +11,7 @@ const BYTES_MAX: usize = 64 * 1024;
 
 /// What a core has decided about the announcement of the node that asks; the answer to [`crate::method::STANDING`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Standing {
+pub enum AdmissionStatus {
     /// The core has not heard of it yet, or is still examining it.
     Undecided,
     /// The node gets requests and events.
@@ -20,9 +20,9 @@ pub enum Standing {
     Refused { reason: String },
 }
 
-// === impl Standing ===
+// === impl AdmissionStatus ===
 
-impl Standing {
+impl AdmissionStatus {
     pub fn encode(&self) -> Bytes {
         let (state, reason) = match self.clone() {
             Self::Undecided => (0, String::new()),
