@@ -1,12 +1,13 @@
-//! How a plugin process is configured: where to join, and which addresses to listen on.
+//! The released views of a member's [`Settings`].
+//!
+//! Programs construct [`Options`] field by field, so it can never gain one. A new setting needs no change here.
 
-use std::env;
-use std::ffi::OsString;
 use std::fmt;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use crate::{Address, Deployment};
+use crate::Address;
+use crate::settings::{Environment, InvalidOptions, Settings, Workload};
 
 /// How a plugin process is configured: where to join, and which addresses to listen on.
 #[derive(Clone, Default)]
@@ -28,12 +29,17 @@ pub struct Options {
     pub log: Option<String>,
 }
 
-/// An environment variable has an invalid value.
-#[derive(Debug, thiserror::Error)]
-#[error("{variable} is not {expected}")]
-pub struct InvalidOptions {
-    pub(crate) variable: &'static str,
-    pub(crate) expected: &'static str,
+/// The settings of a node that depend on where it is deployed.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Deployment {
+    /// Where cores are, besides what a token says.
+    pub cores: Vec<Address>,
+    /// What others dial. Port 0 stands for the bound ones.
+    pub advertise: Option<Address>,
+    pub workload: Option<Workload>,
+    /// Whether the data directory may end with the process. By default it may if the node joins as a workload.
+    pub is_ephemeral: bool,
 }
 
 // === impl Options ===
@@ -42,47 +48,33 @@ impl Options {
     /// Reads `GOSSAMER_JOIN`, `GOSSAMER_JOIN_FILE`, `GOSSAMER_DATA`, `GOSSAMER_LISTEN`, `GOSSAMER_BIND`,
     /// `GOSSAMER_HEALTH` and `GOSSAMER_LOG`, and checks the variables of a [`Deployment`].
     pub fn from_environment() -> Result<Self, InvalidOptions> {
-        Deployment::from_environment()?;
-        Self::from_variables(variable)
-    }
-
-    fn from_variables(variable: impl Fn(&'static str) -> Option<OsString>) -> Result<Self, InvalidOptions> {
-        let text = |name| text(name, variable(name));
-        let address = |name| {
-            let invalid = |expected| InvalidOptions { variable: name, expected };
-            let resolve = |text: String| {
-                let address: Address = text.parse().map_err(|_| invalid("an address and a port"))?;
-                address.resolve_first().map_err(|_| invalid("a name that this machine can resolve"))
-            };
-            text(name)?.map(resolve).transpose()
-        };
-        Ok(Self {
-            join: text("GOSSAMER_JOIN")?,
-            join_file: variable("GOSSAMER_JOIN_FILE").map(PathBuf::from),
-            data: variable("GOSSAMER_DATA").map(PathBuf::from),
-            listen: address("GOSSAMER_LISTEN")?,
-            bind: address("GOSSAMER_BIND")?,
-            health: address("GOSSAMER_HEALTH")?,
-            log: text("GOSSAMER_LOG")?,
-        })
+        Settings::read(Environment::of_process()).map(Self::from)
     }
 
     /// Replaces the options that are given here.
     pub fn with(self, join_file: Option<PathBuf>, data: Option<PathBuf>) -> Self {
         Self { join_file: join_file.or(self.join_file), data: data.or(self.data), ..self }
     }
+
+    /// These options, and the other settings from the environment.
+    pub(crate) fn settings(&self) -> Result<Settings, InvalidOptions> {
+        let mut settings = Settings::of_platform(Environment::of_process())?;
+        settings.join.clone_from(&self.join);
+        settings.join_file.clone_from(&self.join_file);
+        settings.data.clone_from(&self.data);
+        settings.listen = self.listen;
+        settings.bind = self.bind;
+        settings.health = self.health;
+        settings.log.clone_from(&self.log);
+        Ok(settings)
+    }
 }
 
-/// An empty variable counts as unset.
-pub(crate) fn variable(name: &'static str) -> Option<OsString> {
-    env::var_os(name).filter(|value| !value.is_empty())
-}
-
-pub(crate) fn text(
-    variable: &'static str,
-    value: Option<OsString>,
-) -> Result<Option<String>, InvalidOptions> {
-    value.map(OsString::into_string).transpose().map_err(|_| InvalidOptions { variable, expected: "text" })
+impl From<Settings> for Options {
+    fn from(settings: Settings) -> Self {
+        let Settings { join, join_file, data, listen, bind, health, log, .. } = settings;
+        Self { join, join_file, data, listen, bind, health, log }
+    }
 }
 
 impl fmt::Debug for Options {
@@ -99,5 +91,17 @@ impl fmt::Debug for Options {
     }
 }
 
-#[cfg(test)]
-mod tests;
+// === impl Deployment ===
+
+impl Deployment {
+    pub fn from_environment() -> Result<Self, InvalidOptions> {
+        Settings::of_platform(Environment::of_process()).map(Self::from)
+    }
+}
+
+impl From<Settings> for Deployment {
+    fn from(settings: Settings) -> Self {
+        let Settings { cores, advertise, workload, is_ephemeral, .. } = settings;
+        Self { cores, advertise, workload, is_ephemeral }
+    }
+}

@@ -1,0 +1,178 @@
+//! The settings of a plugin, a sidecar or an agent as a member of the mesh, and how they are read from the environment.
+//!
+//! To add one: add a field to [`Settings`], read it in [`Settings::of_platform`], and list its variable in
+//! `docs/deploying.md`.
+
+use std::env;
+use std::ffi::OsString;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+use gossamer_identity::Pin;
+
+use crate::Address;
+
+/// The default of `cluster.listen`.
+const CORE_PORT: u16 = 5002;
+
+const LISTEN: &str = "GOSSAMER_LISTEN";
+const BIND: &str = "GOSSAMER_BIND";
+const CORES: &str = "GOSSAMER_CORES";
+const ADVERTISE: &str = "GOSSAMER_ADVERTISE";
+const TOKEN_FILE: &str = "GOSSAMER_WORKLOAD_TOKEN_FILE";
+const CA_FILE: &str = "GOSSAMER_MESH_CA_FILE";
+const CA_PIN: &str = "GOSSAMER_MESH_CA_PIN";
+const EPHEMERAL: &str = "GOSSAMER_EPHEMERAL";
+
+/// The settings of a member. It has no `Debug`, because the join token is a secret.
+#[derive(Clone, Default)]
+pub(crate) struct Settings {
+    /// `GOSSAMER_JOIN`: the join token, needed once.
+    pub(crate) join: Option<String>,
+    /// `GOSSAMER_JOIN_FILE`: a file that holds the join token.
+    pub(crate) join_file: Option<PathBuf>,
+    /// `GOSSAMER_DATA`: the data directory.
+    pub(crate) data: Option<PathBuf>,
+    /// `GOSSAMER_LISTEN`: the TCP address where cores reach the plugin.
+    pub(crate) listen: Option<SocketAddr>,
+    /// `GOSSAMER_BIND`: the UDP address for the cluster.
+    pub(crate) bind: Option<SocketAddr>,
+    /// `GOSSAMER_HEALTH`: the address for health and metrics.
+    pub(crate) health: Option<SocketAddr>,
+    /// `GOSSAMER_LOG`: the log filter.
+    pub(crate) log: Option<String>,
+    /// `GOSSAMER_CORES`: where cores are, besides what a token says.
+    pub(crate) cores: Vec<Address>,
+    /// `GOSSAMER_ADVERTISE`: what others dial. Port 0 stands for the bound ones.
+    pub(crate) advertise: Option<Address>,
+    /// `GOSSAMER_WORKLOAD_TOKEN_FILE`, with `GOSSAMER_MESH_CA_FILE` or `GOSSAMER_MESH_CA_PIN`.
+    pub(crate) workload: Option<Workload>,
+    /// `GOSSAMER_EPHEMERAL`: whether the data directory may end with the process.
+    pub(crate) is_ephemeral: bool,
+}
+
+/// The identity that a platform gives the node, and the mesh to which it may be shown.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Workload {
+    /// Read for every attempt, because platforms replace the token.
+    pub token_file: PathBuf,
+    pub pins: Vec<Pin>,
+}
+
+/// An environment variable has an invalid value.
+#[derive(Debug, thiserror::Error)]
+#[error("{variable} is not {expected}")]
+pub struct InvalidOptions {
+    variable: &'static str,
+    expected: &'static str,
+}
+
+/// Looks up variables by their names. Tests replace the environment of the process.
+#[derive(Clone, Copy)]
+pub(crate) struct Environment<'a>(&'a dyn Fn(&'static str) -> Option<OsString>);
+
+// === impl Settings ===
+
+impl Settings {
+    /// Reads every variable.
+    pub(crate) fn read(environment: Environment<'_>) -> Result<Self, InvalidOptions> {
+        let of_platform = Self::of_platform(environment)?;
+        Ok(Self {
+            join: environment.text("GOSSAMER_JOIN")?,
+            join_file: environment.path("GOSSAMER_JOIN_FILE"),
+            data: environment.path("GOSSAMER_DATA"),
+            listen: environment.local_address(LISTEN)?,
+            bind: environment.local_address(BIND)?,
+            health: environment.local_address("GOSSAMER_HEALTH")?,
+            log: environment.text("GOSSAMER_LOG")?,
+            ..of_platform
+        })
+    }
+
+    /// Reads the variables that always come from the environment. The others stay unset, because a program may choose
+    /// them itself, and must then not fail for a variable that it does not use.
+    pub(crate) fn of_platform(environment: Environment<'_>) -> Result<Self, InvalidOptions> {
+        let cores = list(environment.text(CORES)?, |core| Address::with_default_port(core, CORE_PORT).ok());
+        let cores = cores.ok_or(invalid(CORES, "a list of HOST[:PORT], separated by commas"))?;
+        let advertise = advertise(environment)?;
+        let workload = workload(environment, &cores)?;
+        let is_ephemeral = match environment.text(EPHEMERAL)?.as_deref() {
+            None => workload.is_some(),
+            Some("true" | "1") => true,
+            Some("false" | "0") => false,
+            Some(_) => return Err(invalid(EPHEMERAL, "true or false")),
+        };
+        Ok(Self { cores, advertise, workload, is_ephemeral, ..Self::default() })
+    }
+}
+
+fn advertise(environment: Environment<'_>) -> Result<Option<Address>, InvalidOptions> {
+    let Some(text) = environment.text(ADVERTISE)? else { return Ok(None) };
+    let address =
+        Address::with_default_port(text.trim(), 0).map_err(|_| invalid(ADVERTISE, "HOST or HOST:PORT"))?;
+    if address.port() != 0
+        && let Some(unset) = [BIND, LISTEN].into_iter().find(|name| environment.get(name).is_none())
+    {
+        return Err(invalid(unset, "set, which a port in GOSSAMER_ADVERTISE needs"));
+    }
+    Ok(Some(address))
+}
+
+fn workload(environment: Environment<'_>, cores: &[Address]) -> Result<Option<Workload>, InvalidOptions> {
+    let pins = list(environment.text(CA_PIN)?, |pin| pin.parse().ok());
+    let mut pins: Vec<Pin> =
+        pins.ok_or(invalid(CA_PIN, "a list of pins, as `gossamer ca show` prints them"))?;
+    if let Some(path) = environment.path(CA_FILE) {
+        let read = gossamer_disk::text::read(path).ok().and_then(|pem| Pin::all_in(&pem));
+        pins.extend(read.ok_or(invalid(CA_FILE, "a readable file with certificates in PEM"))?);
+    }
+    match environment.path(TOKEN_FILE) {
+        None if pins.is_empty() => Ok(None),
+        None => Err(invalid(TOKEN_FILE, "set, and only it needs the CA of the mesh")),
+        Some(_) if pins.is_empty() => {
+            Err(invalid(CA_FILE, "set, nor GOSSAMER_MESH_CA_PIN: a workload needs one"))
+        }
+        Some(_) if cores.is_empty() => Err(invalid(CORES, "set, which a workload needs")),
+        Some(token_file) => Ok(Some(Workload { token_file, pins })),
+    }
+}
+
+fn list<T>(text: Option<String>, parse: impl Fn(&str) -> Option<T>) -> Option<Vec<T>> {
+    text.unwrap_or_default().split([',', ' ', '\n']).filter(|item| !item.is_empty()).map(parse).collect()
+}
+
+fn invalid(variable: &'static str, expected: &'static str) -> InvalidOptions {
+    InvalidOptions { variable, expected }
+}
+
+// === impl Environment ===
+
+impl Environment<'_> {
+    /// That of this process. An empty variable counts as unset.
+    pub(crate) fn of_process() -> Self {
+        Self(&|name| env::var_os(name).filter(|value| !value.is_empty()))
+    }
+
+    fn get(self, name: &'static str) -> Option<OsString> {
+        (self.0)(name)
+    }
+
+    fn path(self, name: &'static str) -> Option<PathBuf> {
+        self.get(name).map(PathBuf::from)
+    }
+
+    fn text(self, name: &'static str) -> Result<Option<String>, InvalidOptions> {
+        self.get(name).map(OsString::into_string).transpose().map_err(|_| invalid(name, "text"))
+    }
+
+    /// An address to listen on. A name is resolved at once.
+    fn local_address(self, name: &'static str) -> Result<Option<SocketAddr>, InvalidOptions> {
+        let Some(text) = self.text(name)? else { return Ok(None) };
+        let address: Address = text.parse().map_err(|_| invalid(name, "an address and a port"))?;
+        address.resolve_first().map(Some).map_err(|_| invalid(name, "a name that this machine can resolve"))
+    }
+}
+
+#[cfg(test)]
+mod tests;
