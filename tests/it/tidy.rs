@@ -10,21 +10,22 @@ const EDGES: &[(&str, &[&str])] = &[
     ("gossamer-oci", &[]),
     ("gossamer-disk", &[]),
     ("gossamer-failure", &[]),
-    ("gossamer-goplugin", &[]),
+    ("gossamer-tls", &[]),
+    ("gossamer-goplugin", &["tls"]),
     ("gossamer-drivers", &["disk", "goplugin"]),
     ("gossamer-gotime", &[]),
     ("gossamer-jobs", &["disk", "drivers", "events", "goplugin", "gotime", "oci"]),
-    ("gossamer-egress", &["disk"]),
+    ("gossamer-egress", &["disk", "tls"]),
     ("gossamer-compute", &["disk", "drivers", "egress"]),
     ("gossamer-events", &["oci"]),
     ("gossamer-install", &["disk", "egress", "oci"]),
     ("gossamer-wire", &["oci", "events"]),
-    ("gossamer-identity", &["disk", "oci", "wire"]),
+    ("gossamer-identity", &["disk", "oci", "tls", "wire"]),
     ("gossamer-cluster", &["disk", "identity", "wire"]),
     ("gossamer-node", &["cluster", "disk", "identity", "oci", "wire"]),
     ("gossamer-access", &["disk", "egress", "oci"]),
     ("gossamer-policy", &["disk", "gotime", "oci"]),
-    ("gossamer-registry", &["disk", "oci", "events"]),
+    ("gossamer-registry", &["disk", "oci", "events", "tls"]),
     ("gossamer-sinks", &["disk", "egress", "events", "oci", "wire"]),
     (
         "gossamer-agent",
@@ -36,8 +37,82 @@ const EDGES: &[(&str, &[&str])] = &[
     (
         "gossamer-server",
         &[
-            "egress", "disk", "access", "policy", "registry", "cluster", "events", "identity", "node", "oci",
-            "sinks", "wire",
+            "disk",
+            "access",
+            "policy",
+            "registry",
+            "cluster",
+            "events",
+            "identity",
+            "node",
+            "oci",
+            "sinks",
+            "wire",
+            "server-base",
+            "server-api",
+            "server-access",
+            "server-issuer",
+            "server-cache",
+            "server-routing",
+            "server-delivery",
+            "server-gateway",
+            "server-http",
+        ],
+    ),
+    ("gossamer-server-base", &[]),
+    ("gossamer-server-api", &["cluster", "policy", "registry"]),
+    ("gossamer-server-access", &["access", "disk", "identity", "oci", "policy", "server-base", "wire"]),
+    (
+        "gossamer-server-issuer",
+        &["access", "cluster", "disk", "identity", "node", "oci", "server-base", "wire"],
+    ),
+    ("gossamer-server-cache", &["disk", "egress", "events", "node", "oci", "registry", "server-base"]),
+    (
+        "gossamer-server-routing",
+        &["cluster", "disk", "events", "identity", "node", "oci", "policy", "server-base", "wire"],
+    ),
+    (
+        "gossamer-server-delivery",
+        &["cluster", "events", "node", "oci", "registry", "server-base", "server-routing", "sinks", "wire"],
+    ),
+    (
+        "gossamer-server-gateway",
+        &[
+            "access",
+            "cluster",
+            "disk",
+            "identity",
+            "node",
+            "oci",
+            "policy",
+            "registry",
+            "server-access",
+            "server-base",
+            "server-routing",
+            "wire",
+        ],
+    ),
+    (
+        "gossamer-server-http",
+        &[
+            "access",
+            "cluster",
+            "egress",
+            "events",
+            "identity",
+            "node",
+            "oci",
+            "policy",
+            "registry",
+            "server-access",
+            "server-api",
+            "server-base",
+            "server-cache",
+            "server-delivery",
+            "server-gateway",
+            "server-issuer",
+            "server-routing",
+            "wire",
         ],
     ),
     ("gossamer-sdk", &["disk", "cluster", "events", "identity", "node", "oci", "wire"]),
@@ -160,7 +235,7 @@ const PURE: &[&str] = &[
     "crates/gossamer-policy/src/table.rs",
     "crates/gossamer-registry/src/store/ownership.rs",
     "crates/gossamer-server/src/binding/rule.rs",
-    "crates/gossamer-server/src/issuer/workloads/rules.rs",
+    "crates/gossamer-server-issuer/src/issuer/workloads/rules.rs",
     "crates/gossamer-registry/src/catalog/postgres/conninfo.rs",
 ];
 
@@ -173,7 +248,7 @@ const RENAMERS: &[(&str, &str)] = &[
     ("gossamer-agent/src/control.rs", "a socket"),
     ("gossamer-install/src/store.rs", "downloads, directories and links"),
     ("gossamer-registry/src/blobs", "uploads and blobs"),
-    ("gossamer-server/src/decisions/log/sink.rs", "a rotated log"),
+    ("gossamer-server-routing/src/decisions/log/sink.rs", "a rotated log"),
 ];
 
 #[test]
@@ -214,7 +289,22 @@ fn crates_depend_only_on_those_below_them() {
 
 #[test]
 fn the_modules_of_the_server_import_each_other_in_one_direction() {
-    let source = root().join("crates/gossamer-server/src");
+    let parts = manifests().into_keys().filter(|package| package.starts_with("gossamer-server"));
+    let imports: BTreeMap<_, _> = parts.map(|part| (part.clone(), module_imports(&part))).collect();
+    assert!(imports["gossamer-server-gateway"]["gateway"].contains("responses"));
+    for (part, mut imports) in imports {
+        while let Some((lowest, _)) =
+            imports.iter().find(|(_, its)| its.iter().all(|name| !imports.contains_key(name)))
+        {
+            imports.remove(&lowest.clone());
+        }
+        assert!(imports.is_empty(), "these modules of {part} are in or above a cycle: {:?}", imports.keys());
+    }
+}
+
+/// The top-level modules of a package, each with those that it names.
+fn module_imports(package: &str) -> BTreeMap<String, BTreeSet<String>> {
+    let source = root().join("crates").join(package).join("src");
     let mut imports: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for file in
         rust_files(&source).iter().filter(|file| !file.ends_with("tests.rs") && !file.ends_with("lib.rs"))
@@ -241,13 +331,18 @@ fn the_modules_of_the_server_import_each_other_in_one_direction() {
             .or_default()
             .extend(named.filter(|name| *name != module).map(str::to_owned));
     }
-    assert!(imports["http"].contains("gateway"));
-    while let Some((lowest, _)) =
-        imports.iter().find(|(_, its)| its.iter().all(|name| !imports.contains_key(name)))
-    {
-        imports.remove(&lowest.clone());
+    imports
+}
+
+#[test]
+fn the_parts_of_the_server_log_under_its_name() {
+    for (package, dependencies) in manifests() {
+        let is_part = package.starts_with("gossamer-server-") && package != "gossamer-server-base";
+        assert!(
+            !is_part || !dependencies.contains("tracing"),
+            "{package} must log with gossamer-server-base"
+        );
     }
-    assert!(imports.is_empty(), "these modules are in or above a cycle: {:?}", imports.keys());
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use gossamer_registry::{CollectionOptions, Error, Registry};
+use gossamer_server_http::http::admin::gc::{COLLECTION, COLLECTION_MAX};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
@@ -34,13 +35,6 @@ pub(crate) fn warn_of_rules(registry: &Registry) {
         warn!(reason, "Correct `registry.collection.rules`");
     }
 }
-
-/// The lease for collecting.
-pub(crate) const COLLECTION: &str = "collection";
-
-/// The longest time that a collection holds the lease. If it takes longer, another one may run at the same time, which
-/// only wastes work.
-pub(crate) const COLLECTION_MAX: Duration = Duration::from_secs(15 * 60);
 
 /// The lease of the core that collected last, held until the next collection is due. It is stored, so the schedule
 /// survives restarts.

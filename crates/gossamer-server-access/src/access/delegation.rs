@@ -1,0 +1,191 @@
+//! Delegation: what a plugin asks of the registry while it answers a user is limited to that user's rights.
+//!
+//! The gateway names the user and the authorised repository in a header, and the SDK sends it back with each request to
+//! the registry. It only ever narrows the plugin's own rights, so it needs no signature and is valid at every core.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use gossamer_oci::{Digest, RepositoryName, Tag};
+use url::form_urlencoded;
+
+use super::{Access, Action, Missing, Principal, User};
+
+/// The longest header. Servers behind sidecars commonly accept 8 KiB for all headers together.
+const TEXT_BYTES_MAX: usize = 4 << 10;
+
+/// Users whose groups do not fit into the header, of at most 24 KiB each.
+const LARGE_MAX: usize = 512;
+
+/// The actions that a token's scope can cover in a repository.
+const SCOPED: [Action; 5] = [Action::Pull, Action::Push, Action::Create, Action::Update, Action::Delete];
+
+/// A user for whom a plugin acts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Delegation {
+    /// Without the restrictions of a token.
+    user: Principal,
+    /// The repository for which the gateway has authorised the request, or the plugin's whole namespace.
+    repository: RepositoryName,
+    /// If the user came with a core's token: the actions that it covers in that repository.
+    scope: Option<Vec<Action>>,
+}
+
+/// The users that headers name by a digest. Only the core that wrote such a header can read it.
+#[derive(Debug, Default)]
+pub(super) struct LargeUsers(Mutex<HashMap<Digest, Principal>>);
+
+// === impl Delegation ===
+
+impl Delegation {
+    pub fn new(principal: &Principal, repository: RepositoryName) -> Self {
+        let covered =
+            || SCOPED.into_iter().filter(|action| principal.is_in_scope(*action, Some(&repository)));
+        let scope = matches!(principal, Principal::Scoped(_)).then(|| covered().collect());
+        Self { user: principal.holder(), repository, scope }
+    }
+
+    pub fn user(&self) -> &Principal {
+        &self.user
+    }
+
+    /// Checks that a plugin may do this for the user.
+    pub async fn check(
+        &self,
+        access: &Access,
+        action: Action,
+        (repository, tag): (&RepositoryName, Option<&Tag>),
+    ) -> Result<(), Box<Missing>> {
+        let has = |action| self.user_may(access, action, repository, tag);
+        let is_within = self.contains(repository);
+        // To change a repository, a plugin has to look at what is there.
+        let may_look = action == Action::Pull && is_within;
+        let is_allowed =
+            has(action).await || (may_look && (has(Action::Push).await || has(Action::Delete).await));
+        if !is_allowed {
+            return Err(Box::new(Missing::new(&self.user, action, Some(repository)).for_tag(tag)));
+        }
+        if is_within { Ok(()) } else { self.check_beyond(access, action, repository).await }
+    }
+
+    /// Whether the user has the right on `repository`, or on the authorised repository if that is stored there.
+    pub async fn user_may(
+        &self,
+        access: &Access,
+        action: Action,
+        repository: &RepositoryName,
+        tag: Option<&Tag>,
+    ) -> bool {
+        if self.scope.as_ref().is_some_and(|scope| !scope.contains(&action)) {
+            return false;
+        }
+        let has_right = match tag {
+            Some(tag) => access.may_tag(&self.user, action, repository, tag).await,
+            None => access.may(&self.user, action, repository).await,
+        };
+        // An operator's policy may have refused in order to protect this very tag.
+        let is_covered = self.is_stored_in(repository) && !access.has_own_policy();
+        has_right || (is_covered && access.may(&self.user, action, &self.repository).await)
+    }
+
+    /// Plugins store a repository one level below its name. Deeper names can belong to a nested repository of others,
+    /// and so can those one level below the plugin's namespace.
+    fn is_stored_in(&self, repository: &RepositoryName) -> bool {
+        let parent = repository.as_str().rsplit_once('/').map(|(parent, _)| parent);
+        let is_namespace = self.repository.as_str().matches('/').count() < 2;
+        parent == Some(self.repository.as_str()) && !is_namespace
+    }
+
+    /// A plugin may change another repository than the authorised one only for a user whom the gateway would have
+    /// authorised for any: one with rights on the plugin as a whole. A token covers no other repository.
+    async fn check_beyond(
+        &self,
+        access: &Access,
+        action: Action,
+        repository: &RepositoryName,
+    ) -> Result<(), Box<Missing>> {
+        let action = if [Action::Create, Action::Update].contains(&action) { Action::Push } else { action };
+        let namespace = self.repository.plugin().and_then(|plugin| super::namespace(&plugin));
+        let is_allowed = match &namespace {
+            _ if action == Action::Pull => true,
+            Some(whole) => access.may(&self.user, action, whole).await,
+            None => false,
+        };
+        if self.scope.is_none() && is_allowed {
+            return Ok(());
+        }
+        let purpose = format!("reach {repository} with a request about {}", self.repository);
+        Err(Box::new(Missing::new(&self.user, action, namespace.as_ref()).needed_to(purpose)))
+    }
+
+    fn contains(&self, repository: &RepositoryName) -> bool {
+        let rest = repository.as_str().strip_prefix(self.repository.as_str());
+        rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+    }
+
+    /// The value of the header, in the form of a query.
+    pub fn encode(&self, access: &Access) -> String {
+        let start = || {
+            let mut text = form_urlencoded::Serializer::new(String::new());
+            text.append_pair("repository", self.repository.as_str());
+            if let Some(scope) = &self.scope {
+                text.append_pair(
+                    "scope",
+                    &scope.iter().map(|action| action.word()).collect::<Vec<_>>().join(" "),
+                );
+            }
+            text
+        };
+        let groups = self.user.groups().iter().map(|group| ("group", group));
+        let whole = start().append_pair("user", &self.user.name()).extend_pairs(groups).finish();
+        if whole.len() <= TEXT_BYTES_MAX {
+            return whole;
+        }
+        let digest = Digest::sha256(whole.as_bytes());
+        access.large_users.keep(digest, &self.user);
+        start().append_pair("large", &digest.to_string()).finish()
+    }
+
+    /// Reads the value of the header. Unknown keys are left to later releases.
+    pub fn decode(access: &Access, text: &[u8]) -> Option<Self> {
+        let (mut user, mut repository, mut scope, mut groups) = (None, None, None, Vec::new());
+        for (key, value) in form_urlencoded::parse(text) {
+            match &*key {
+                "repository" => repository = value.parse().ok(),
+                "user" => user = value.parse().ok(),
+                "group" => groups.push(value.into_owned()),
+                "large" => user = access.large_users.find(&value.parse().ok()?),
+                "scope" => {
+                    let is_named = |action: &Action| value.split(' ').any(|word| word == action.word());
+                    scope = Some(SCOPED.into_iter().filter(is_named).collect());
+                }
+                _ => {}
+            }
+        }
+        let mut user = user?;
+        if let (Principal::User(named), false) = (&user, groups.is_empty()) {
+            user = Principal::User(Arc::new(User { groups, ..User::clone(named) }));
+        }
+        Some(Self { user, repository: repository?, scope })
+    }
+}
+
+// === impl LargeUsers ===
+
+impl LargeUsers {
+    fn keep(&self, digest: Digest, user: &Principal) {
+        let mut users = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if users.len() >= LARGE_MAX && !users.contains_key(&digest) {
+            let any = users.keys().next().copied();
+            any.and_then(|any| users.remove(&any));
+        }
+        users.insert(digest, user.clone());
+    }
+
+    fn find(&self, digest: &Digest) -> Option<Principal> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(digest).cloned()
+    }
+}
+
+#[cfg(test)]
+mod tests;

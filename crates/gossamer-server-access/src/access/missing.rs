@@ -1,0 +1,88 @@
+//! The rights that a principal lacks for a request, in the words of `access.rules`.
+
+use std::fmt;
+
+use gossamer_oci::{RepositoryName, Tag};
+
+use super::{Action, Principal};
+
+/// Why a request is refused. Its text names the principal, the rights and the repository.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Missing {
+    pub principal: Principal,
+    pub action: Action,
+    /// In place of `action`.
+    pub is_deploy: bool,
+    /// Further rights that are missing in the same repository.
+    pub further: Vec<Action>,
+    /// `None` stands for the mesh as a whole.
+    pub repository: Option<RepositoryName>,
+    pub tag: Option<Tag>,
+    /// What the rights are needed for, where the request does not show it.
+    pub purpose: Option<String>,
+}
+
+// === impl Missing ===
+
+impl Missing {
+    pub fn new(principal: &Principal, action: Action, repository: Option<&RepositoryName>) -> Self {
+        let (principal, repository) = (principal.clone(), repository.cloned());
+        Self {
+            principal,
+            action,
+            is_deploy: false,
+            further: Vec::new(),
+            repository,
+            tag: None,
+            purpose: None,
+        }
+    }
+
+    /// Fails unless `lacking` is empty.
+    pub fn unless_none(
+        principal: &Principal,
+        lacking: &[Action],
+        repository: &RepositoryName,
+    ) -> Result<(), Box<Self>> {
+        let mut lacking = lacking.iter().copied();
+        let Some(action) = lacking.next() else { return Ok(()) };
+        // A rule that grants `push` grants these two.
+        let is_included =
+            |next: &Action| action == Action::Push && [Action::Create, Action::Update].contains(next);
+        let further = lacking.filter(|next| !is_included(next)).collect();
+        Err(Box::new(Self { further, ..Self::new(principal, action, Some(repository)) }))
+    }
+
+    pub fn for_tag(self, tag: Option<&Tag>) -> Self {
+        Self { tag: tag.cloned(), ..self }
+    }
+
+    pub fn needed_to(self, purpose: impl Into<String>) -> Self {
+        Self { purpose: Some(purpose.into()), ..self }
+    }
+}
+
+impl fmt::Display for Missing {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { principal, action, is_deploy, further, repository, tag, purpose } = self;
+        let plural = if further.is_empty() { "" } else { "s" };
+        write!(
+            f,
+            "{} lacks the right{plural} `{}`",
+            principal.name(),
+            if *is_deploy { super::DEPLOY } else { action.word() }
+        )?;
+        for (place, action) in further.iter().enumerate() {
+            let joint = if place + 1 == further.len() { " and" } else { "," };
+            write!(f, "{joint} `{}`", action.word())?;
+        }
+        match repository {
+            Some(repository) => write!(f, " on {repository}")?,
+            None => f.write_str(" on the mesh as a whole")?,
+        }
+        if let Some(tag) = tag {
+            write!(f, " for the tag {tag}")?;
+        }
+        purpose.as_ref().map_or(Ok(()), |purpose| write!(f, ", needed to {purpose}"))
+    }
+}

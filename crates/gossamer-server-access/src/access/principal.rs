@@ -1,0 +1,210 @@
+//! The principal on whose behalf a request is made.
+
+use std::borrow::Cow;
+use std::str::FromStr;
+use std::sync::Arc;
+
+use gossamer_access::scope::{CATALOG, Kind, Scope, Verb};
+use gossamer_oci::{PluginName, RepositoryName};
+
+use super::Action;
+
+/// The principal on whose behalf a request is made. The listener or `http::authenticate` puts it into the
+/// request's extensions; a request without one is refused.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum Principal {
+    /// The client sent no credentials.
+    Anonymous,
+    /// The client presented the contents of `admin.token`.
+    Admin,
+    /// A plugin instance, identified by its certificate on the mesh listener.
+    Plugin(PluginName),
+    /// Another core, identified by its certificate on the mesh listener.
+    Core,
+    /// A named user, identified by a password, a token of a configured issuer, or a client certificate.
+    User(Arc<User>),
+    /// The holder of a token that a core of this mesh issued for these scopes only.
+    Scoped(Arc<Scoped>),
+}
+
+/// A named user.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct User {
+    pub kind: UserKind,
+    /// The name within its kind, without a prefix such as `user/`.
+    pub name: String,
+    /// For accounts, the groups in the accounts file. For others, groups prefixed with the issuer's name or
+    /// `certificate`.
+    pub groups: Vec<String>,
+}
+
+/// How a user was identified.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum UserKind {
+    /// By a password of the accounts file.
+    Password,
+    /// By a token of a configured issuer.
+    Oidc,
+    /// By a client certificate.
+    Certificate,
+}
+
+/// A principal, and the scopes of its token.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Scoped {
+    pub holder: Holder,
+    pub access: Vec<Scope>,
+}
+
+/// A principal that can have a token of a core.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum Holder {
+    Anonymous,
+    Admin,
+    User(Arc<User>),
+}
+
+/// The text does not name a principal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "a principal is anonymous, admin, core, plugin/<name>, user/<name>, oidc/<issuer>/<subject> or certificate/<name>"
+)]
+pub struct InvalidPrincipal;
+
+// === impl Principal ===
+
+impl Principal {
+    /// The name that events, logs and policies use, such as `admin`, `plugin/yum` or `user/alice`.
+    pub fn name(&self) -> Cow<'static, str> {
+        match self {
+            Self::Anonymous => Cow::Borrowed("anonymous"),
+            Self::Admin => Cow::Borrowed("admin"),
+            Self::Plugin(name) => Cow::Owned(format!("plugin/{name}")),
+            Self::Core => Cow::Borrowed("core"),
+            Self::User(user) => Cow::Owned(format!("{}/{}", user.kind.prefix(), user.name)),
+            Self::Scoped(scoped) => scoped.holder.principal().name(),
+        }
+    }
+
+    /// The kind of principal, as policies see it.
+    pub fn kind(&self) -> &'static str {
+        match self {
+            Self::Anonymous => "anonymous",
+            Self::Admin => "admin",
+            Self::Plugin(_) => "plugin",
+            Self::Core => "core",
+            Self::User(user) => user.kind.word(),
+            Self::Scoped(scoped) => scoped.holder.principal().kind(),
+        }
+    }
+
+    pub fn groups(&self) -> &[String] {
+        match self {
+            Self::User(user) => &user.groups,
+            Self::Scoped(scoped) => match &scoped.holder {
+                Holder::User(user) => &user.groups,
+                Holder::Anonymous | Holder::Admin => &[],
+            },
+            Self::Anonymous | Self::Admin | Self::Plugin(_) | Self::Core => &[],
+        }
+    }
+
+    /// The principal without the restrictions of its token.
+    pub fn holder(&self) -> Self {
+        match self {
+            Self::Scoped(scoped) => scoped.holder.principal(),
+            Self::Anonymous | Self::Admin | Self::Plugin(_) | Self::Core | Self::User(_) => self.clone(),
+        }
+    }
+
+    /// Whether credentials could still give the client more access.
+    pub fn is_anonymous(&self) -> bool {
+        self.holder() == Self::Anonymous
+    }
+
+    /// Whether the token, if there is one, covers this action.
+    pub fn is_in_scope(&self, action: Action, repository: Option<&RepositoryName>) -> bool {
+        match self {
+            Self::Scoped(scoped) => scoped.covers(action, repository),
+            Self::Anonymous | Self::Admin | Self::Plugin(_) | Self::Core | Self::User(_) => true,
+        }
+    }
+}
+
+impl FromStr for Principal {
+    type Err = InvalidPrincipal;
+
+    /// Users parsed from text have no groups.
+    fn from_str(name: &str) -> Result<Self, InvalidPrincipal> {
+        match name {
+            "anonymous" => return Ok(Self::Anonymous),
+            "admin" => return Ok(Self::Admin),
+            "core" => return Ok(Self::Core),
+            _ => {}
+        }
+        let (prefix, rest) = name.split_once('/').ok_or(InvalidPrincipal)?;
+        if prefix == "plugin" {
+            return rest.parse().map(Self::Plugin).map_err(|_| InvalidPrincipal);
+        }
+        let kinds = [UserKind::Password, UserKind::Oidc, UserKind::Certificate];
+        let kind = kinds.into_iter().find(|kind| kind.prefix() == prefix).ok_or(InvalidPrincipal)?;
+        if rest.is_empty() || rest.chars().any(char::is_control) {
+            return Err(InvalidPrincipal);
+        }
+        Ok(Self::User(Arc::new(User { kind, name: rest.to_owned(), groups: Vec::new() })))
+    }
+}
+
+// === impl UserKind ===
+
+impl UserKind {
+    fn prefix(self) -> &'static str {
+        match self {
+            Self::Password => "user",
+            Self::Oidc => "oidc",
+            Self::Certificate => "certificate",
+        }
+    }
+
+    fn word(self) -> &'static str {
+        match self {
+            Self::Password => "password",
+            Self::Oidc => "oidc",
+            Self::Certificate => "certificate",
+        }
+    }
+}
+
+// === impl Holder ===
+
+impl Holder {
+    /// The holder as a principal, without the restrictions of a token.
+    pub fn principal(&self) -> Principal {
+        match self {
+            Self::Anonymous => Principal::Anonymous,
+            Self::Admin => Principal::Admin,
+            Self::User(user) => Principal::User(Arc::clone(user)),
+        }
+    }
+}
+
+// === impl Scoped ===
+
+impl Scoped {
+    fn covers(&self, action: Action, repository: Option<&RepositoryName>) -> bool {
+        let verb = match action {
+            Action::Pull if repository.is_none() => return true, // only needs a valid token
+            Action::Pull => Verb::Pull,
+            Action::Push | Action::Create | Action::Update => Verb::Push,
+            Action::Delete => Verb::Delete,
+            Action::List => Verb::All,
+            Action::Administer => return false,
+        };
+        let (kind, name) = match repository {
+            Some(repository) => (Kind::Repository, repository.as_str()),
+            None => (Kind::Registry, CATALOG),
+        };
+        let mut here = self.access.iter().filter(|scope| scope.kind == kind && scope.name == name);
+        here.any(|scope| scope.actions.contains(&verb) || scope.actions.contains(&Verb::All))
+    }
+}

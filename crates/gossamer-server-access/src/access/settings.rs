@@ -1,0 +1,121 @@
+//! The `[access]` table, as a core reads it.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+use gossamer_access::oidc;
+use gossamer_disk::Extended;
+use serde::{Deserialize, Deserializer, Serialize};
+
+use super::{AccessError, Mode, TokensConfig};
+
+/// The `[access]` table.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+#[non_exhaustive]
+pub struct Settings {
+    /// Whether access is restricted at all.
+    pub mode: Mode,
+    /// Whether requests without credentials may pull in `private` mode.
+    pub anonymous_pull: bool,
+    /// The file of users and their passwords, maintained with `gossamer user`.
+    pub accounts: Option<PathBuf>,
+    /// The grants that the policy reads.
+    pub rules: Vec<Rule>,
+    /// A policy that replaces the one shipped with the core.
+    pub policy: Option<PathBuf>,
+    /// External issuers whose tokens are accepted.
+    pub issuers: Vec<Issuer>,
+    /// The core as the token server of Docker's protocol.
+    pub tokens: TokensConfig,
+    /// The file with the administrator's token, instead of the one that each core creates.
+    pub admin_token_file: Option<PathBuf>,
+}
+
+/// One grant. It applies to each of the principals in each of the repositories. The policy reads it in `data.rules`.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Rule {
+    /// Patterns for the names of principals and groups.
+    pub principals: Vec<String>,
+    /// Patterns for the names of repositories.
+    #[serde(default)]
+    pub repositories: Vec<String>,
+    /// The rights that the file names, and those that they imply.
+    #[serde(deserialize_with = "with_implied_rights")]
+    pub actions: Vec<Right>,
+}
+
+/// What a rule grants.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Right {
+    Pull,
+    /// `create` and `update`.
+    Push,
+    /// Create new tags, and upload what they need.
+    Create,
+    /// Move existing tags, and upload what they need.
+    Update,
+    Delete,
+    /// List the names of repositories.
+    List,
+    /// Use the admin API. In a rule with repositories other than `**`, only the calls about those.
+    Administer,
+    /// Store what a plugin runs as code. Implies `push` and `pull`.
+    Deploy,
+    /// All but `administer` and `deploy`.
+    #[serde(rename = "*")]
+    All,
+}
+
+/// An entry of `[[access.issuers]]` or `[[join.issuers]]`.
+pub type Issuer = Extended<oidc::Issuer, IssuerExtras>;
+
+/// The keys of an issuer that [`oidc::Issuer`] lacks.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[non_exhaustive]
+pub struct IssuerExtras {
+    /// The file with the bearer token that the issuer demands for its keys.
+    pub token_file: Option<PathBuf>,
+}
+
+impl Settings {
+    /// Refuses `open` on any address that is not loopback.
+    pub fn check(&self, listen: SocketAddr) -> Result<(), AccessError> {
+        match self.mode {
+            Mode::Open if !listen.ip().is_loopback() => Err(AccessError::OpenToTheWorld(listen)),
+            Mode::Open | Mode::Private => Ok(()),
+        }
+    }
+
+    pub(super) fn is_partly_public(&self) -> bool {
+        let mut principals = self.rules.iter().flat_map(|rule| &rule.principals);
+        self.mode == Mode::Private && (self.anonymous_pull || principals.any(|name| name == "anonymous"))
+    }
+}
+
+/// The issuers as [`oidc::Issuers`] takes them: without their token files, which [`token_files`] returns.
+pub fn oidc_issuers(issuers: &[Issuer]) -> Vec<oidc::Issuer> {
+    issuers.iter().map(|issuer| issuer.base.clone()).collect()
+}
+
+/// The `token_file` of each issuer that has one, by the issuer's name.
+pub fn token_files(issuers: &[Issuer]) -> BTreeMap<String, PathBuf> {
+    let named = |issuer: &Issuer| Some((issuer.base.name.clone(), issuer.extra.token_file.clone()?));
+    issuers.iter().filter_map(named).collect()
+}
+
+/// Spells out what `deploy` implies, because an operator's policy may not know that right. The order of the result is
+/// part of the policy's digest.
+fn with_implied_rights<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Right>, D::Error> {
+    let written = Vec::<Right>::deserialize(deserializer)?;
+    if !written.contains(&Right::Deploy) {
+        return Ok(written);
+    }
+    let pushing = written.into_iter().map(|right| if right == Right::Deploy { Right::Push } else { right });
+    Ok(pushing.chain([Right::Pull, Right::Deploy]).collect())
+}

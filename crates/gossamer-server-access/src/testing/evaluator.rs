@@ -1,0 +1,24 @@
+//! Policies with the test binary as their evaluator. Each crate whose tests need them compiles this file.
+
+use gossamer_policy::{Config, Policies, Tuning};
+
+/// A debug binary with all tests in it exceeds the normal memory limit of an evaluator.
+const MEMORY_BYTES: u64 = 4 << 30;
+
+/// Evaluates policies as a core does. The child runs [`evaluator_child`] and nothing else.
+pub(crate) async fn policies() -> Policies {
+    let (_crate_name, child) = concat!(module_path!(), "::evaluator_child").split_once("::").unwrap();
+    let arguments = ["--exact", child, "--ignored", "--quiet", "--test-threads=1"];
+    let config = Config {
+        program: std::env::current_exe().unwrap(),
+        arguments: arguments.map(Into::into).to_vec(),
+        tuning: Tuning { memory_bytes_max: MEMORY_BYTES, ..Tuning::default() },
+    };
+    config.start().await.unwrap()
+}
+
+#[test]
+#[ignore = "not a test: other tests start it as their evaluator"]
+fn evaluator_child() {
+    gossamer_policy::evaluator_main();
+}

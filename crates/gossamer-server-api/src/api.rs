@@ -1,0 +1,45 @@
+//! The types of the admin API, for the core and its clients. [`openapi`] describes them to other languages.
+//!
+//! An answer of an older or newer core can be read: a missing field gets its default, and an unknown one is ignored.
+
+/// Answers, and their parts.
+macro_rules! answers {
+    ($($(#[$meta:meta])* struct $name:ident { $($(#[$field_meta:meta])* $field:ident: $type:ty,)* })*) => {$(
+        #[derive(Clone, Debug, Default, PartialEq, serde::Serialize, serde::Deserialize, schemars::JsonSchema)]
+        #[serde(default)]
+        #[non_exhaustive]
+        $(#[$meta])*
+        pub struct $name { $($(#[$field_meta])* pub $field: $type,)* }
+
+        crate::fields::declare!(answer $name { $($field: $type,)* });
+    )*};
+}
+
+/// Queries and bodies. Cores refuse keys that they do not know, so what is not set is not sent.
+macro_rules! requests {
+    ($($(#[$meta:meta])* struct $name:ident { $($(#[$field_meta:meta])* $field:ident: $type:ty,)* })*) => {$(
+        #[derive(Clone, Debug, Default, PartialEq, serde::Serialize, serde::Deserialize, schemars::JsonSchema)]
+        #[serde(deny_unknown_fields)]
+        #[non_exhaustive]
+        $(#[$meta])*
+        pub struct $name { $($(#[$field_meta])* pub $field: $type,)* }
+
+        crate::fields::declare!(request $name { $($field: $type,)* });
+    )*};
+}
+
+mod authority;
+mod decisions;
+mod events;
+mod mesh;
+mod openapi;
+mod policies;
+mod registry;
+
+pub use authority::*;
+pub use decisions::*;
+pub use events::*;
+pub use mesh::*;
+pub use openapi::openapi;
+pub use policies::*;
+pub use registry::*;

@@ -1,0 +1,152 @@
+//! The `[[caches]]` tables of the configuration.
+
+use std::io;
+use std::net::IpAddr;
+use std::path::PathBuf;
+
+use gossamer_egress::{Client, Guard, InvalidSettings, Network, RemoteRegistry, Settings, authorization};
+use gossamer_oci::RepositoryName;
+use serde::Deserialize;
+use url::{Host, Url};
+
+/// One pull-through cache. `docs/settings.md` explains the keys.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Config {
+    pub prefix: RepositoryName,
+    pub url: String,
+    pub credentials_file: Option<PathBuf>,
+    pub default_namespace: Option<RepositoryName>,
+    #[serde(default)]
+    pub allow: Vec<Network>,
+    #[serde(default = "tag_seconds")]
+    pub tag_seconds: u32,
+    #[serde(default = "keep_days")]
+    pub keep_days: u16,
+    pub bytes_max: Option<u64>,
+}
+
+/// Why a cache cannot be set up.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum InvalidCache {
+    #[error("the cache {0}: {1}")]
+    Setting(RepositoryName, &'static str),
+    #[error("the cache {0}: cannot read credentials_file")]
+    Credentials(RepositoryName, #[source] io::Error),
+    #[error(transparent)]
+    Egress(#[from] InvalidSettings),
+}
+
+/// A cache whose settings have been checked.
+#[derive(Debug)]
+pub struct Upstream {
+    pub(super) config: Config,
+    pub(super) remote: RemoteRegistry,
+    pub(super) pulls: RepositoryName,
+}
+
+fn tag_seconds() -> u32 {
+    60
+}
+
+fn keep_days() -> u16 {
+    30
+}
+
+/// Reads the credentials, and contacts nobody.
+pub fn open(configs: &[Config]) -> Result<Vec<Upstream>, InvalidCache> {
+    let open = |config: &Config| {
+        let covering = configs
+            .iter()
+            .filter(|other| other.prefix == config.prefix || other.below(&config.prefix).is_some());
+        if covering.count() > 1 {
+            return Err(config.invalid("its prefix is that of another cache, or below it"));
+        }
+        config.open()
+    };
+    configs.iter().map(open).collect()
+}
+
+impl Config {
+    /// What follows the prefix in a name.
+    pub(super) fn below<'n>(&self, repository: &'n RepositoryName) -> Option<&'n str> {
+        repository.as_str().strip_prefix(self.prefix.as_str())?.strip_prefix('/')
+    }
+
+    fn open(&self) -> Result<Upstream, InvalidCache> {
+        let pulls = format!("{}/gossamer.cache", self.prefix)
+            .parse()
+            .map_err(|_| self.invalid("its prefix is too long"))?;
+        if self.prefix.as_str().split('/').next() == Some("artifacts") {
+            return Err(self.invalid("names below artifacts/ belong to plugins"));
+        }
+        if self.bytes_max == Some(0) {
+            return Err(self.invalid("bytes_max = 0 would keep nothing; for no limit, leave it out"));
+        }
+        let url = self.url()?;
+        let read = |path| {
+            gossamer_disk::text::read_value(path)
+                .map_err(|error| InvalidCache::Credentials(self.prefix.clone(), error))
+        };
+        let secret = self.credentials_file.as_ref().map(read).transpose()?;
+        if secret.as_ref().is_some_and(|secret| secret.is_empty() || secret.contains(char::is_control)) {
+            return Err(self.invalid("credentials_file has one line: user:password, or a token"));
+        }
+        // The operator has chosen this address, but not those that the upstream redirects to.
+        let named: Vec<IpAddr> = match url.host() {
+            Some(Host::Ipv4(address)) => vec![address.into()],
+            Some(Host::Ipv6(address)) => vec![address.into()],
+            Some(Host::Domain("localhost")) => {
+                vec![[127, 0, 0, 1].into(), std::net::Ipv6Addr::LOCALHOST.into()]
+            }
+            Some(Host::Domain(_)) | None => Vec::new(),
+        };
+        let client = Client::with(Guard::allowing(self.allow.clone()).and(named), Settings::from_env()?)?;
+        Ok(Upstream {
+            config: self.clone(),
+            remote: RemoteRegistry::new(client, url, secret.as_deref().map(authorization)),
+            pulls,
+        })
+    }
+
+    fn url(&self) -> Result<Url, InvalidCache> {
+        let url = self.url.trim().parse::<Url>().ok().filter(|url| matches!(url.scheme(), "http" | "https"));
+        let url = url.ok_or_else(|| self.invalid("url begins with https:// or http://"))?;
+        if !url.username().is_empty() || url.password().is_some() {
+            return Err(self.invalid("url has credentials; put them into credentials_file"));
+        }
+        let is_root = matches!(url.path().trim_matches('/'), "" | "v2") && url.query().is_none();
+        is_root.then_some(url).ok_or_else(|| self.invalid("url names a registry, without a path"))
+    }
+
+    fn invalid(&self, reason: &'static str) -> InvalidCache {
+        InvalidCache::Setting(self.prefix.clone(), reason)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_mistake_is_named() {
+        let config = |(prefix, url): &(&str, &str)| {
+            toml::from_str::<Config>(&format!("prefix = {prefix:?}\nurl = {url:?}")).unwrap()
+        };
+        let good = "https://registry.example/v2/";
+        for (caches, reason) in [
+            (&[("hub", "registry.example")][..], "begins with"),
+            (&[("hub", "https://a:secret@registry.example")], "credentials_file"),
+            (&[("hub", "https://registry.example/library")], "without a path"),
+            (&[("artifacts/hub", good)], "belong to plugins"),
+            (&[("hub", good), ("hub", good)], "another cache"),
+            (&[("hub/a", good), ("hub", good)], "another cache"),
+        ] {
+            let error = open(&caches.iter().map(config).collect::<Vec<_>>()).unwrap_err().to_string();
+            assert!(error.contains(reason) && !error.contains("secret"), "{error}");
+        }
+        assert_eq!(open(&[("hub", good), ("hubble", good)].each_ref().map(config)).unwrap().len(), 2);
+    }
+}

@@ -1,0 +1,101 @@
+//! Notes of the manifests that a cache has fetched. Each is a tag, whose time is that of the last pull.
+//!
+//! They are in the registry, so that cores share them and backups have them. Pushing one again causes no event.
+
+use std::time::Duration;
+
+use gossamer_oci::{Digest, Manifest, Reference, RepositoryName, Tag, media_type};
+use gossamer_registry::{Condition, Error, Page, PutManifest};
+use gossamer_server_base::debug;
+use serde_json::json;
+use time::OffsetDateTime;
+
+use super::Cache;
+
+/// The annotation of a note: `<repository>@<digest>`.
+const SUBJECT: &str = "dev.gossamer.cache.v1.manifest";
+
+const PAGE_BYTES_MAX: usize = 1 << 20;
+
+pub(super) struct Note {
+    pub(super) own: Digest,
+    pub(super) repository: RepositoryName,
+    pub(super) digest: Digest,
+    pub(super) pulled: OffsetDateTime,
+}
+
+impl Cache {
+    pub(super) async fn note_pull(&self, repository: &RepositoryName, digest: &Digest) -> Result<(), Error> {
+        let annotations = json!({ SUBJECT: format!("{repository}@{digest}") });
+        let note = json!({ "schemaVersion": 2, "mediaType": media_type::IMAGE_INDEX, "manifests": [], "annotations": annotations });
+        let put = PutManifest {
+            repository: self.pulls.clone(),
+            reference: Reference::Tag(tag(repository, digest)?),
+            tags: Vec::new(),
+            content_type: media_type::IMAGE_INDEX.parse().ok(),
+            condition: Condition::default(),
+            kept: Vec::new(),
+            content: note.to_string().into(),
+            author: self.author(),
+        };
+        self.registry.put_manifest(put).await.map(drop)
+    }
+
+    /// Returns whether the manifest is the cache's. If so, notes the pull, at most once in `tag_seconds` or an hour.
+    pub(super) async fn pulled_again(
+        &self,
+        repository: &RepositoryName,
+        digest: &Digest,
+    ) -> Result<bool, Error> {
+        let Some(pulled) = self.registry.tag_time(&self.pulls, &tag(repository, digest)?).await? else {
+            return Ok(false);
+        };
+        if pulled + Duration::from_secs(self.config.tag_seconds.min(3600).into()) <= OffsetDateTime::now_utc()
+            && let Err(error) = self.note_pull(repository, digest).await
+        {
+            debug!(%repository, %error, "Cannot note a pull"); // a full disk still serves
+        }
+        Ok(true)
+    }
+
+    /// Whether the manifest has not been pulled since the note was read.
+    pub(super) async fn is_unchanged(&self, note: &Note) -> Result<bool, Error> {
+        Ok(self.registry.tag_time(&self.pulls, &tag(&note.repository, &note.digest)?).await?
+            == Some(note.pulled))
+    }
+
+    pub(super) async fn notes(&self) -> Result<Vec<Note>, Error> {
+        let (mut notes, mut page) = (Vec::new(), Page::default());
+        loop {
+            let found = match self.registry.contents(&self.pulls, &page, PAGE_BYTES_MAX).await {
+                Err(Error::NameUnknown(_)) => Vec::new(),
+                found => found?,
+            };
+            let Some(last) = found.last() else { return Ok(notes) };
+            page.after = Some(last.tag.to_string());
+            for tagged in found {
+                let subject = Manifest::parse(&tagged.content, Some(&tagged.media_type))
+                    .ok()
+                    .and_then(|note| subject(&note));
+                let subject = subject.filter(|(repository, _)| self.config.below(repository).is_some());
+                let noted = subject.zip(self.registry.tag_time(&self.pulls, &tagged.tag).await?);
+                notes.extend(noted.map(|((repository, digest), pulled)| Note {
+                    own: tagged.digest,
+                    repository,
+                    digest,
+                    pulled,
+                }));
+            }
+        }
+    }
+}
+
+fn tag(repository: &RepositoryName, digest: &Digest) -> Result<Tag, Error> {
+    let hash = Digest::sha256(format!("{repository}@{digest}").as_bytes());
+    hash.hex().parse().map_err(|error| Error::Catalog(Box::new(error)))
+}
+
+fn subject(note: &Manifest) -> Option<(RepositoryName, Digest)> {
+    let (repository, digest) = note.annotations().get(SUBJECT)?.split_once('@')?;
+    repository.parse().ok().zip(digest.parse().ok())
+}

@@ -1,0 +1,132 @@
+//! Sends deliveries to one instance that are ready at the same time in one request.
+
+use std::collections::{HashMap, VecDeque};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use gossamer_events::delivery::Failure;
+use gossamer_server_routing::directory::Instance;
+use gossamer_wire::NodeId;
+use gossamer_wire::batch::{BATCH_BYTES_MAX, BATCH_EVENTS_MAX, Delivery, Verdict};
+use tokio::sync::oneshot;
+use tokio_util::task::TaskTracker;
+
+use super::destinations::seat;
+use super::metrics;
+use super::receipts::Receipts;
+use super::transport::Transport;
+
+/// How many requests to one instance are in flight: while it syncs one batch, the next one is on its way.
+const REQUESTS_MAX: usize = 2;
+
+/// Collects deliveries by instance. Cheap to clone; all clones share it.
+///
+/// The number that wait is bounded, because the delivery core limits the deliveries in flight per plugin.
+pub(super) struct Batches<T> {
+    transport: T,
+    queues: Arc<Mutex<HashMap<NodeId, Queue>>>,
+    tasks: TaskTracker,
+    receipts: Arc<Receipts>,
+}
+
+/// The deliveries that wait for one instance.
+#[derive(Default)]
+struct Queue {
+    waiting: VecDeque<Waiting>,
+    requests: usize,
+}
+
+/// Successive events of one lane. They stay in one request, because requests can overtake each other.
+struct Waiting {
+    run: Vec<Delivery>,
+    answer: oneshot::Sender<Result<Vec<Verdict>, Failure>>,
+}
+
+// === impl Batches ===
+
+impl<T: Clone> Clone for Batches<T> {
+    fn clone(&self) -> Self {
+        let Self { transport, queues, tasks, receipts } = self;
+        Self {
+            transport: transport.clone(),
+            queues: Arc::clone(queues),
+            tasks: tasks.clone(),
+            receipts: Arc::clone(receipts),
+        }
+    }
+}
+
+impl<T: Transport> Batches<T> {
+    pub(super) fn new(transport: T, receipts: Arc<Receipts>) -> Self {
+        Self { transport, queues: Arc::default(), tasks: TaskTracker::new(), receipts }
+    }
+
+    /// Sends the run together with others that are ready. Returns a verdict for each of its events.
+    pub(super) async fn deliver(&self, to: &Instance, run: Vec<Delivery>) -> Result<Vec<Verdict>, Failure> {
+        let (answer, answered) = oneshot::channel();
+        let begins = {
+            let mut queues = self.queues.lock().unwrap_or_else(PoisonError::into_inner);
+            let queue = queues.entry(to.node).or_default();
+            queue.waiting.push_back(Waiting { run, answer });
+            let begins = queue.requests < REQUESTS_MAX;
+            queue.requests += usize::from(begins);
+            begins
+        };
+        if begins {
+            self.tasks.spawn(self.clone().work(to.clone()));
+        }
+        answered.await.unwrap_or_else(|_| Err(Failure::Retry { reason: "the delivery was aborted".into() }))
+    }
+
+    /// Sends batches until nothing waits.
+    async fn work(self, to: Instance) {
+        loop {
+            // Includes whatever becomes ready in this round of the runtime.
+            tokio::task::yield_now().await;
+            let Some(batch) = self.take(to.node) else { return };
+            let (mut deliveries, mut answers) = (Vec::new(), Vec::new());
+            for Waiting { run, answer } in batch {
+                answers.push((answer, run.len()));
+                deliveries.extend(run);
+            }
+            metrics::batch(&to.plugin, deliveries.len());
+            match self.transport.post_batch_for_receipt(&to, deliveries).await {
+                Ok((verdicts, receipt)) => {
+                    self.receipts.received((&to.plugin).into(), seat(&to).owner, receipt);
+                    let mut verdicts = verdicts.into_iter();
+                    for (answer, events) in answers {
+                        drop(answer.send(Ok(verdicts.by_ref().take(events).collect()))); // the caller may be gone
+                    }
+                }
+                Err(failure) => {
+                    for (answer, _) in answers {
+                        drop(answer.send(Err(failure.clone())));
+                    }
+                }
+            }
+        }
+    }
+
+    /// Returns the next batch. If there is none, one request fewer is in flight.
+    fn take(&self, node: NodeId) -> Option<Vec<Waiting>> {
+        let mut queues = self.queues.lock().unwrap_or_else(PoisonError::into_inner);
+        let queue = queues.get_mut(&node)?;
+        let (mut batch, mut events, mut bytes) = (Vec::new(), 0, 0);
+        while let Some(next) = queue.waiting.front() {
+            events += next.run.len();
+            bytes += next.run.iter().map(|delivery| delivery.event.len()).sum::<usize>();
+            let fits = batch.is_empty() || (bytes <= BATCH_BYTES_MAX && events <= BATCH_EVENTS_MAX);
+            if !fits {
+                break;
+            }
+            batch.extend(queue.waiting.pop_front());
+        }
+        if !batch.is_empty() {
+            return Some(batch);
+        }
+        queue.requests = queue.requests.saturating_sub(1);
+        if queue.requests == 0 {
+            queues.remove(&node);
+        }
+        None
+    }
+}

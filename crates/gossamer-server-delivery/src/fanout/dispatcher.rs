@@ -1,0 +1,586 @@
+//! The task that delivers events.
+
+use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
+use std::future::Future;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::FutureExt as _;
+use gossamer_events::delivery::{self, Delivery, Failure, FailurePolicy, Input, Output, Parking, RoutedHead};
+use gossamer_events::owners::{self, Owners, Seats as _};
+use gossamer_events::{EventLog, Head, Holding, Lane, Owner, Sequence, SubscriberName};
+use gossamer_server_base::{error, warn};
+use gossamer_server_routing::directory::Instance;
+use rand::rngs::SmallRng;
+use tokio::sync::{mpsc, watch};
+use tokio::task::{AbortHandle, Id, JoinError, JoinSet};
+use tokio::time::{Instant, Interval, MissedTickBehavior, interval, sleep_until};
+use tokio_util::sync::CancellationToken;
+
+use super::destinations::{Destinations, Present};
+use super::job::{EndedDelivery, FencedOwner, JobContext, JobResult, PendingDelivery, StopOutcome};
+use super::transport::Transport;
+use super::turns::{self, Turns};
+use super::{Config, Order, State, Subscriber, metrics};
+
+mod handshakes;
+mod subscribers;
+
+/// How often the state of delivery is published, which walks over every lane.
+const REPORT_PERIOD: Duration = Duration::from_secs(5);
+
+/// How many holdings have their owner remembered although they are idle: some 300 bytes each.
+const HOLDINGS_KEPT: usize = 4_096;
+
+/// How many holdings change owners at the same time. More wait, because each change takes a request to two instances.
+const MOVING_MAX: usize = 256;
+
+/// The pause before a STOP or START that failed is repeated.
+const REMIND_AFTER: Duration = Duration::from_secs(1);
+
+/// How many held lanes are shown.
+const HELD_SHOWN_MAX: usize = 1_000;
+
+/// Delivers events until it is told to stop.
+///
+/// The delivery core and the ownership core bound the jobs in progress: a number of deliveries per subscriber, one
+/// read and one write per lane, one step per holding, and one scan in total.
+pub struct Dispatcher<L, D, T> {
+    core: Delivery<SmallRng>,
+    owners: Owners,
+    delivery: delivery::Config,
+    context: JobContext<L, T>,
+    head: watch::Receiver<Sequence>,
+    destinations: watch::Receiver<Arc<D>>,
+    /// The destinations that both cores currently use.
+    current: Arc<D>,
+    subscribers: BTreeMap<SubscriberName, Known>,
+    /// `None` if no other core delivers from this log.
+    turns: Option<Turns>,
+    ask: Interval,
+    sinks: BTreeMap<SubscriberName, Arc<dyn Subscriber>>,
+    /// Applies to plugins whose announcement does not mention failures.
+    policy: FailurePolicy,
+    /// Deliveries that the ownership core has not released yet: at most one per lane.
+    asked: HashMap<Lane, PendingDelivery>,
+    /// Lanes in which a letter's event was delivered but the letter is not removed yet. If such an event were handed
+    /// back in the meantime, its new letter would be lost.
+    unsettled: HashSet<Lane>,
+    held: BTreeMap<Lane, Parking>,
+    /// Instances that have left, until they cannot be reached. They are told what they no longer own.
+    departed: BTreeMap<Owner, Instance>,
+    /// Subscribers whose owners are to be surveyed, and the key to start after.
+    surveys: VecDeque<(SubscriberName, String)>,
+    is_surveying: bool,
+    /// What the delivery core and the ownership core are to be told next.
+    inputs: VecDeque<CoreInput>,
+    jobs: JoinSet<JobResult>,
+    /// Jobs whose results are awaited. The results of others are ignored.
+    awaited: HashMap<Id, Job>,
+    wake: Option<Instant>,
+    /// When the ownership core is to be reminded of a STOP that failed.
+    remind: Option<Instant>,
+    report: Interval,
+    /// Whether the age of the oldest undelivered events is being read.
+    is_aging: bool,
+    state: watch::Sender<Arc<State>>,
+    orders: mpsc::Receiver<Order>,
+    grace: Duration,
+    stopping: Stopping,
+}
+
+/// A subscriber as the delivery core knows it.
+struct Known {
+    is_started: bool,
+    /// It has no instance and the log does not know it. It is started as a new one when an instance appears.
+    is_awaited: bool,
+    /// Whether the delivery core releases events.
+    is_attached: bool,
+    /// Empty for a sink, which is always available.
+    instances: Vec<Instance>,
+    handshakes: BTreeMap<Owner, handshakes::Handshake>,
+    /// A handshake may have made events due that the delivery core does not know of.
+    has_recovered: bool,
+    policy: FailurePolicy,
+}
+
+/// A job in progress.
+struct Job {
+    /// What the delivery core or the ownership core is told if the job is aborted.
+    broken_off: JobResult,
+    handle: AbortHandle,
+}
+
+/// A message to the delivery core or the ownership core.
+enum CoreInput {
+    Delivery(Input),
+    Owners(owners::Input),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stopping {
+    No,
+    By(Instant),
+    Stopped,
+}
+
+enum Trigger {
+    Closing,
+    Appended,
+    Destinations,
+    Ordered(Order),
+    Done(Result<(Id, JobResult), JoinError>),
+    Wake,
+    Remind,
+    Ask,
+    Report,
+    GraceOver,
+}
+
+// === impl Dispatcher ===
+
+impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
+    pub(super) fn new(
+        config: Config<L, D, T>,
+        state: watch::Sender<Arc<State>>,
+        orders: mpsc::Receiver<Order>,
+    ) -> Self {
+        let Config { log, head, destinations, transport, sinks, delivery, grace } = config;
+        let current = Arc::clone(&destinations.borrow());
+        let every = |period| {
+            let mut interval = interval(period);
+            interval.set_missed_tick_behavior(MissedTickBehavior::Delay);
+            interval
+        };
+        Self {
+            policy: delivery.policy(),
+            core: Delivery::new(delivery.clone(), rand::make_rng()),
+            delivery,
+            owners: Owners::new(HOLDINGS_KEPT),
+            head,
+            destinations,
+            current,
+            subscribers: BTreeMap::new(),
+            turns: log.is_shared().then(Turns::default),
+            ask: every(turns::ASK_EVERY),
+            sinks: sinks.into_iter().map(|sink| (sink.name(), sink)).collect(),
+            asked: HashMap::new(),
+            unsettled: HashSet::new(),
+            held: BTreeMap::new(),
+            departed: BTreeMap::new(),
+            surveys: VecDeque::new(),
+            is_surveying: false,
+            inputs: VecDeque::new(),
+            jobs: JoinSet::new(),
+            awaited: HashMap::new(),
+            wake: None,
+            remind: None,
+            report: every(REPORT_PERIOD),
+            is_aging: false,
+            state,
+            orders,
+            grace,
+            stopping: Stopping::No,
+            context: JobContext::new(Arc::new(log), transport),
+        }
+    }
+
+    /// Delivers until `closing` is cancelled. Then waits for what is in flight, for as long as the grace period lasts,
+    /// and records all progress.
+    pub async fn run(mut self, closing: CancellationToken) {
+        let log = Arc::clone(&self.context.log);
+        let mut interrupted = pin!(log.interrupted());
+        self.begin();
+        while self.stopping != Stopping::Stopped {
+            let trigger = tokio::select! {
+                () = closing.cancelled(), if self.stopping == Stopping::No => Trigger::Closing,
+                () = &mut interrupted => {
+                    if closing.is_cancelled() || closing.run_until_cancelled(self.resume()).await.is_none() {
+                        return;
+                    }
+                    interrupted.set(log.interrupted());
+                    continue;
+                }
+                () = grace_over(self.stopping) => Trigger::GraceOver,
+                Ok(()) = self.destinations.changed() => Trigger::Destinations,
+                Ok(()) = self.head.changed() => Trigger::Appended,
+                Some(order) = self.orders.recv() => Trigger::Ordered(order),
+                Some(done) = self.jobs.join_next_with_id() => Trigger::Done(done),
+                () = until(self.wake) => Trigger::Wake,
+                () = until(self.remind) => Trigger::Remind,
+                _ = self.ask.tick(), if self.turns.is_some() => Trigger::Ask,
+                _ = self.report.tick() => Trigger::Report,
+            };
+            self.step(trigger);
+            self.pump();
+        }
+        if let Some(turns) = self.turns {
+            self.context.end_turns(turns.held()).await;
+        }
+    }
+
+    fn begin(&mut self) {
+        self.head.mark_changed();
+        self.destinations.mark_changed();
+        let sinks: Vec<_> = self.sinks.values().map(|sink| (sink.name(), sink.policy())).collect();
+        for (name, policy) in sinks {
+            self.introduce(name, Vec::new(), policy);
+        }
+    }
+
+    fn step(&mut self, trigger: Trigger) {
+        match trigger {
+            Trigger::Closing => {
+                self.stopping = Stopping::By(Instant::now() + self.grace);
+                // Deliveries that wait for their owner are not in flight: no instance has them.
+                let waiting: Vec<_> = self.asked.drain().collect();
+                self.enqueue(Input::Stop);
+                for (lane, PendingDelivery { sequence, .. }) in waiting {
+                    self.enqueue(Input::Returned { lane, sequence });
+                }
+            }
+            Trigger::Appended => {
+                let head = *self.head.borrow_and_update();
+                self.enqueue(Input::Appended { head });
+            }
+            Trigger::Destinations => self.follow(),
+            Trigger::Ordered(Order::Redriven(subscriber)) => self.enqueue(Input::Redriven { subscriber }),
+            Trigger::Ordered(Order::GiveUp(lane)) => self.enqueue(Input::GivenUp { lane }),
+            Trigger::Ordered(Order::Forget(subscriber, asker)) => {
+                self.forget(subscriber);
+                asker.send(()).ok(); // the asker may have given up
+            }
+            Trigger::Ordered(Order::Publish(asker)) => {
+                self.publish();
+                drop(asker.send(Arc::clone(&self.state.borrow()))); // the asker may have given up
+            }
+            Trigger::Done(done) => self.done(done),
+            Trigger::Wake => {
+                self.wake = None;
+                self.enqueue(Input::Tick);
+            }
+            Trigger::Remind => {
+                self.remind = None;
+                let subscribers: Vec<_> = self.subscribers.keys().cloned().collect();
+                subscribers.iter().for_each(|subscriber| self.begin_handshakes(subscriber));
+                self.inputs.push_back(CoreInput::Owners(owners::Input::Changed));
+            }
+            Trigger::Ask => self.ask_for_turns(),
+            Trigger::Report => self.publish(),
+            Trigger::GraceOver => {
+                warn!(unfinished = self.jobs.len(), "Grace period over, dropping deliveries");
+                self.stopping = Stopping::Stopped;
+            }
+        }
+    }
+
+    // === Delivery core and ownership core ===
+
+    fn enqueue(&mut self, input: Input) {
+        self.inputs.push_back(CoreInput::Delivery(input));
+    }
+
+    /// Processes the inputs and carries out what both cores request, until nothing is left.
+    fn pump(&mut self) {
+        while let Some(input) = self.inputs.pop_front() {
+            match input {
+                CoreInput::Delivery(input) => {
+                    let outputs: Vec<_> = self.core.handle(input, Instant::now().into_std()).collect();
+                    outputs.into_iter().for_each(|output| self.perform(output));
+                }
+                CoreInput::Owners(input) => {
+                    let current = Arc::clone(&self.current);
+                    let present = Present { destinations: &*current, departed: &self.departed };
+                    let outputs: Vec<_> = self.owners.handle(input, &present).collect();
+                    outputs.into_iter().for_each(|output| self.perform_ownership(output));
+                }
+            }
+        }
+        self.survey_on();
+    }
+
+    fn perform(&mut self, output: Output) {
+        let context = self.context.clone();
+        match output {
+            Output::Scan { after, limit } => {
+                self.send(JobResult::Input(Input::ScanFailed), context.scan(after, limit));
+            }
+            Output::Load { lane, after, limit } => {
+                let broken_off = Input::LoadFailed { lane: lane.clone() };
+                self.send(JobResult::Input(broken_off), context.load(lane, after, limit));
+            }
+            Output::FindDue { subscriber, after, limit } => {
+                let broken_off = Input::DueNotFound { subscriber: subscriber.clone() };
+                self.send(JobResult::Input(broken_off), context.find_due(subscriber, after, limit));
+            }
+            Output::LoadDue { lane, limit } => {
+                let broken_off = Input::DueNotLoaded { lane: lane.clone() };
+                self.send(JobResult::Input(broken_off), context.load_due(lane, limit));
+            }
+            Output::Deliver { lane, sequence, attempt, is_letter } => {
+                self.deliver(PendingDelivery { lane, sequence, attempt, is_letter, following: Vec::new() });
+            }
+            Output::Settle { lane, sequence } => {
+                let broken_off = Input::SettleFailed { lane: lane.clone(), sequence };
+                self.send(JobResult::Input(broken_off), context.settle(lane, sequence));
+            }
+            Output::Held(parking) => {
+                warn!(lane = %parking.lane, sequence = %parking.sequence, attempts = parking.attempts,
+                    reason = parking.reason, "A lane is held at an event that is not accepted");
+                self.held.insert(parking.lane.clone(), parking);
+            }
+            Output::Park(parking) => {
+                let (lane, sequence) = (parking.lane.clone(), parking.sequence);
+                self.held.remove(&lane);
+                self.send(JobResult::Input(Input::ParkFailed { lane, sequence }), context.park(parking));
+            }
+            Output::Commit { lane, cursor } => {
+                let broken_off = Input::CommitFailed { lane: lane.clone() };
+                self.send(JobResult::Input(broken_off), context.commit(lane, cursor));
+            }
+            Output::CommitLow { subscriber, low } => {
+                let broken_off = Input::CommitLowFailed { subscriber: subscriber.clone() };
+                self.send(JobResult::Input(broken_off), context.commit_low(subscriber, low));
+            }
+            Output::WakeAt(deadline) => self.wake = Some(Instant::from_std(deadline)),
+            Output::Stopped => self.stopping = Stopping::Stopped,
+        }
+    }
+
+    /// Hands the event to a sink. For a plugin, the ownership core first determines the owner of the lane.
+    fn deliver(&mut self, delivery: PendingDelivery) {
+        let (lane, sequence) = (delivery.lane.clone(), delivery.sequence);
+        if let Some(sink) = self.sinks.get(&lane.subscriber).cloned() {
+            let broken_off = JobResult::Input(Input::Failed { lane, sequence, failure: broken_off() });
+            let context = self.context.clone();
+            return self.send(broken_off, context.hand_to(delivery, sink));
+        }
+        self.asked.insert(lane.clone(), delivery);
+        self.inputs.push_back(CoreInput::Owners(owners::Input::Asked { lane, sequence }));
+    }
+
+    fn perform_ownership(&mut self, output: owners::Output) {
+        let Some((output, knows_timelines)) = self.after_handshake(output) else { return };
+        let (context, current) = (self.context.clone(), Arc::clone(&self.current));
+        let failed = |holding: &Holding| {
+            JobResult::Owners(owners::Input::Failed {
+                holding: holding.clone(),
+                failure: Failure::Unreachable,
+            })
+        };
+        match output {
+            owners::Output::Find { holding } => self.send(failed(&holding), context.find_owner(holding)),
+            owners::Output::Stop { holding, seat, fence } => {
+                let departed = self.departed.get(&seat.owner).cloned();
+                self.send(
+                    failed(&holding),
+                    context.stop_owner(holding, FencedOwner { seat, fence }, current, departed),
+                );
+            }
+            owners::Output::Claim { holding, owner, fence } => {
+                self.send(failed(&holding), context.claim(holding, owner, fence));
+            }
+            owners::Output::Start { holding, seat, fence } => {
+                self.send(
+                    failed(&holding),
+                    context.start_owner(holding, FencedOwner { seat, fence }, current),
+                );
+            }
+            owners::Output::Release { lane, sequence, seat, fence } => {
+                let Some(delivery) =
+                    self.asked.remove(&lane).filter(|delivery| delivery.sequence == sequence)
+                else {
+                    self.inputs.push_back(CoreInput::Owners(owners::Input::Done { lane }));
+                    return;
+                };
+                let delivery = PendingDelivery { following: self.core.following(&lane), ..delivery };
+                let (result, is_letter) = (Err(broken_off()), delivery.is_letter);
+                let broken_off = JobResult::Delivered(EndedDelivery {
+                    lane,
+                    sequence,
+                    is_letter,
+                    result,
+                    disowned_by: None,
+                });
+                self.send(
+                    broken_off,
+                    context.deliver(delivery, FencedOwner { seat, fence }, knows_timelines, current),
+                );
+            }
+            owners::Output::Return { lane, sequence } => {
+                if self.asked.remove(&lane).is_some() {
+                    self.enqueue(Input::Returned { lane, sequence });
+                }
+            }
+            owners::Output::Refuse { lane, sequence, failure } => {
+                if self.asked.remove(&lane).is_some() {
+                    self.enqueue(Input::Failed { lane, sequence, failure });
+                }
+            }
+            owners::Output::Remind => {
+                self.remind.get_or_insert_with(|| Instant::now() + REMIND_AFTER);
+            }
+        }
+    }
+
+    fn send(&mut self, broken_off: JobResult, job: impl Future<Output = JobResult> + Send + 'static) {
+        self.spawn(broken_off, job);
+    }
+
+    fn spawn(
+        &mut self,
+        broken_off: JobResult,
+        job: impl Future<Output = JobResult> + Send + 'static,
+    ) -> AbortHandle {
+        // Boxed, so that tokio's task is compiled once for all kinds of jobs.
+        let handle = self.jobs.spawn(job.boxed());
+        self.awaited.insert(handle.id(), Job { broken_off, handle: handle.clone() });
+        handle
+    }
+
+    // === Results of jobs ===
+
+    fn done(&mut self, done: Result<(Id, JobResult), JoinError>) {
+        let id = done.as_ref().map_or_else(JoinError::id, |(id, _)| *id);
+        let Some(Job { broken_off, .. }) = self.awaited.remove(&id) else { return };
+        let done = match done {
+            Ok((_, done)) => done,
+            Err(failure) if failure.is_cancelled() => broken_off,
+            Err(failure) => {
+                error!(%failure, "A step of the delivery failed");
+                broken_off
+            }
+        };
+        match done {
+            JobResult::Input(input) => {
+                if let Input::Settled { lane, .. } | Input::SettleFailed { lane, .. } = &input
+                    && self.unsettled.remove(lane)
+                {
+                    self.inputs.push_back(CoreInput::Owners(owners::Input::Done { lane: lane.clone() }));
+                }
+                self.enqueue(input);
+            }
+            JobResult::Owners(input) => self.inputs.push_back(CoreInput::Owners(input)),
+            JobResult::Scanned(heads) => {
+                let heads = self.route(heads);
+                self.enqueue(Input::Scanned { heads });
+            }
+            JobResult::Loaded { lane, heads } => {
+                let heads = self.route(heads);
+                self.enqueue(Input::Loaded { lane, heads });
+            }
+            JobResult::Delivered(ended) => self.delivered(ended),
+            JobResult::Stopped { holding, lanes, end } => {
+                lanes.into_iter().for_each(|lane| self.enqueue(Input::RedrivenIn { lane }));
+                self.stopped(holding, end);
+            }
+            JobResult::Surveyed { subscriber, found, next } => {
+                self.surveyed(subscriber, found, next);
+            }
+            JobResult::Handshake { subscriber, owner, outcome } => {
+                self.handshake_ended(subscriber, owner, outcome)
+            }
+            JobResult::NotStarted { subscriber } => self.start(subscriber),
+            JobResult::Unknown { subscriber } => self.wait_for(&subscriber),
+            JobResult::Started { subscriber, cursors } => self.started(subscriber, cursors),
+            JobResult::Turns { requests, given } => self.take_turns(&requests, given),
+            JobResult::Aged(ages) => {
+                self.is_aging = false;
+                let is_ours =
+                    |name: &SubscriberName| self.subscribers.get(name).is_some_and(|known| known.is_started);
+                let ages = ages.iter().filter(|(name, _)| is_ours(name));
+                ages.for_each(|(subscriber, seconds)| metrics::oldest(subscriber, *seconds));
+            }
+        }
+    }
+
+    fn stopped(&mut self, holding: Holding, end: StopOutcome) {
+        let failure = Failure::Unreachable;
+        match end {
+            StopOutcome::Completed => {
+                self.inputs.push_back(CoreInput::Owners(owners::Input::Stopped { holding }))
+            }
+            StopOutcome::NotStored => {
+                self.inputs.push_back(CoreInput::Owners(owners::Input::Failed { holding, failure }))
+            }
+            StopOutcome::Unreachable(seat) => {
+                // An instance that is absent and cannot be told is gone. Otherwise the STOP is repeated.
+                self.departed.remove(&seat.owner);
+                let present = Present { destinations: &*self.current, departed: &self.departed };
+                let is_gone = present.seat(&holding, seat.owner).is_none();
+                self.inputs.push_back(CoreInput::Owners(owners::Input::Failed { holding, failure }));
+                if is_gone {
+                    self.inputs.push_back(CoreInput::Owners(owners::Input::Changed));
+                }
+            }
+        }
+    }
+
+    fn delivered(&mut self, ended: EndedDelivery) {
+        let EndedDelivery { lane, sequence, is_letter, result, disowned_by } = ended;
+        if is_letter && result.is_ok() {
+            self.unsettled.insert(lane.clone());
+        } else {
+            self.inputs.push_back(CoreInput::Owners(owners::Input::Done { lane: lane.clone() }));
+        }
+        if let Some(owner) = disowned_by {
+            self.repeat_handshake(&lane.subscriber, owner);
+            // The instance is told again that it is the owner, and the event is sent again at once.
+            self.inputs.push_back(CoreInput::Owners(owners::Input::Disowned { lane: lane.clone() }));
+            return self.enqueue(Input::Returned { lane, sequence });
+        }
+        if result.is_ok() {
+            self.held.remove(&lane);
+        }
+        let input = match result {
+            Ok(following) => {
+                Input::Acknowledged { sequence: self.core.stored_run(&lane, sequence, &following), lane }
+            }
+            Err(failure) => Input::Failed { lane, sequence, failure },
+        };
+        self.enqueue(input);
+    }
+
+    fn route(&self, heads: Vec<Head>) -> Vec<RoutedHead> {
+        let route = |head: Head| {
+            let mut to: Vec<SubscriberName> =
+                self.current.plugin_of(&head).into_iter().map(SubscriberName::from).collect();
+            to.extend(self.sinks.values().filter(|sink| sink.wants(&head)).map(|sink| sink.name()));
+            let Head { sequence, repository, media_type: _ } = head;
+            RoutedHead { sequence, repository, to }
+        };
+        heads.into_iter().map(route).collect()
+    }
+
+    fn publish(&mut self) {
+        let progress: Vec<_> = self.core.progress().collect();
+        progress.iter().for_each(metrics::progress);
+        let behind = progress.iter().filter(|one| one.lag > 0);
+        let behind: Vec<_> = behind.map(|one| (one.subscriber.clone(), one.low)).collect();
+        if !behind.is_empty() && !std::mem::replace(&mut self.is_aging, true) {
+            self.send(JobResult::Aged(Vec::new()), self.context.clone().age(behind));
+        }
+        metrics::owners(self.owners.len());
+        let held = self.held.values().take(HELD_SHOWN_MAX).cloned().collect();
+        self.state.send_replace(Arc::new(State { progress, held }));
+    }
+}
+
+fn broken_off() -> Failure {
+    Failure::Retry { reason: "the delivery was aborted".into() }
+}
+
+async fn until(deadline: Option<Instant>) {
+    match deadline {
+        Some(deadline) => sleep_until(deadline).await,
+        None => std::future::pending().await,
+    }
+}
+
+async fn grace_over(stopping: Stopping) {
+    match stopping {
+        Stopping::By(deadline) => sleep_until(deadline).await,
+        Stopping::No | Stopping::Stopped => std::future::pending().await,
+    }
+}

@@ -1,0 +1,158 @@
+//! Sinks outside the mesh as subscribers: which events they receive, and how.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
+use gossamer_events::delivery::{Failure, FailurePolicy};
+use gossamer_events::{Event, Head, LogId, SubscriberName, TimelineId};
+use gossamer_server_base::debug;
+use gossamer_sinks::{DeliveryError, Filter, OpenError, Sink};
+use gossamer_wire::MeshName;
+use metrics::counter;
+
+use crate::fanout::Subscriber;
+
+/// Every configured sink. Cheap to clone.
+#[derive(Clone, Default)]
+pub struct Sinks {
+    subscribers: Arc<[Arc<dyn Subscriber>]>,
+    outages: Outages,
+}
+
+/// The sinks whose last delivery has to be repeated, with the reason.
+type Outages = Arc<Mutex<BTreeMap<SubscriberName, String>>>;
+
+/// One sink, with its own lanes.
+struct SinkSubscriber<S> {
+    name: SubscriberName,
+    filter: Filter,
+    policy: FailurePolicy,
+    backfill: bool,
+    sink: Arc<S>,
+    outages: Outages,
+}
+
+// === impl Sinks ===
+
+impl Sinks {
+    /// Checks what can be checked without a connection. Blocks while it reads the files that sinks need.
+    pub fn open(config: gossamer_sinks::Config, mesh: &MeshName) -> Result<Self, OpenError> {
+        let (mesh, outages) = (mesh.to_string(), Outages::default());
+        let mut subscribers: Vec<Arc<dyn Subscriber>> = Vec::new();
+        for webhook in config.webhooks {
+            let (name, filter, policy) =
+                (webhook.name.subscriber(), webhook.filter(), webhook.retry.policy());
+            let backfill = webhook.backfill;
+            let sink = Arc::new(webhook.open(&mesh)?);
+            subscribers.push(Arc::new(SinkSubscriber {
+                name,
+                filter,
+                policy,
+                backfill,
+                sink,
+                outages: Arc::clone(&outages),
+            }));
+        }
+        for nats in config.nats {
+            let (name, filter, policy) = (nats.name.subscriber(), nats.filter(), nats.retry.policy());
+            let backfill = nats.backfill;
+            let sink = Arc::new(nats.open(&mesh)?);
+            subscribers.push(Arc::new(SinkSubscriber {
+                name,
+                filter,
+                policy,
+                backfill,
+                sink,
+                outages: Arc::clone(&outages),
+            }));
+        }
+        Ok(Self { subscribers: subscribers.into(), outages })
+    }
+
+    /// Returns all sinks, for the dispatcher.
+    pub fn subscribers(&self) -> Vec<Arc<dyn Subscriber>> {
+        self.subscribers.to_vec()
+    }
+
+    #[doc(hidden)]
+    pub fn outages(&self) -> BTreeMap<SubscriberName, String> {
+        self.outages.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub fn names(&self) -> impl Iterator<Item = SubscriberName> + '_ {
+        self.subscribers.iter().map(|subscriber| subscriber.name())
+    }
+
+    /// Whether this sink exists and the event is for it.
+    pub fn wants(&self, name: &SubscriberName, head: &Head) -> bool {
+        self.subscribers.iter().any(|subscriber| subscriber.name() == *name && subscriber.wants(head))
+    }
+}
+
+// === impl SinkSubscriber ===
+
+impl<S: Sink> Subscriber for SinkSubscriber<S> {
+    fn name(&self) -> SubscriberName {
+        self.name.clone()
+    }
+
+    fn policy(&self) -> FailurePolicy {
+        self.policy
+    }
+
+    fn wants_backfill(&self) -> bool {
+        self.backfill
+    }
+
+    fn wants(&self, head: &Head) -> bool {
+        self.filter.wants(head)
+    }
+
+    fn deliver(&self, log: LogId, event: Arc<Event>) -> BoxFuture<'static, Result<(), Failure>> {
+        self.deliver_in(log, TimelineId::first_of(log), event)
+    }
+
+    fn deliver_in(
+        &self,
+        log: LogId,
+        timeline: TimelineId,
+        event: Arc<Event>,
+    ) -> BoxFuture<'static, Result<(), Failure>> {
+        let (sink, name) = (Arc::clone(&self.sink), self.name.clone());
+        let outages = Arc::clone(&self.outages);
+        async move {
+            let delivered = sink.deliver_in(log, timeline, &event).await;
+            let mut outages = outages.lock().unwrap_or_else(PoisonError::into_inner);
+            match &delivered {
+                Ok(()) | Err(DeliveryError::Refused { .. }) => outages.remove(&name),
+                Err(DeliveryError::Unreachable { reason } | DeliveryError::Later { reason }) => {
+                    outages.insert(name.clone(), reason.clone())
+                }
+            };
+            judge(&name, delivered)
+        }
+        .boxed()
+    }
+}
+
+/// Counts the outcome of a delivery, and converts it to the result that the dispatcher expects.
+fn judge(name: &SubscriberName, delivered: Result<(), DeliveryError>) -> Result<(), Failure> {
+    let outcome = match &delivered {
+        Ok(()) => "delivered",
+        Err(DeliveryError::Unreachable { .. }) => "unreachable",
+        Err(DeliveryError::Later { .. }) => "later",
+        Err(DeliveryError::Refused { .. }) => "refused",
+    };
+    let sink = name.to_string();
+    counter!("gossamer_sinks_deliveries_total", "sink" => sink, "outcome" => outcome).increment(1);
+    delivered.map_err(|error| match error {
+        DeliveryError::Unreachable { reason } => {
+            debug!(sink = %name, reason, "A sink is not reachable");
+            Failure::Unreachable
+        }
+        DeliveryError::Later { reason } => Failure::Retry { reason },
+        DeliveryError::Refused { reason } => Failure::Refused { reason },
+    })
+}

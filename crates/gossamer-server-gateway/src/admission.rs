@@ -1,0 +1,232 @@
+//! An operator's policy that admits or refuses pushes and pulls by what the registry knows of the artifact.
+
+mod allowance;
+mod artifact;
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
+use futures::future::BoxFuture;
+use gossamer_node::Chain;
+use gossamer_oci::{RepositoryName, Tag};
+use gossamer_policy::{Attempt, Decision, EvalError, Input, Lookups, Policies, Policy, PolicySource, Trail};
+use gossamer_registry::{Registry, StoredManifest};
+use gossamer_server_access::access::{Action, AuthzError, Principal, read_policy};
+use gossamer_server_base::error;
+use gossamer_server_base::extensions::ClientAddress;
+use gossamer_server_routing::decisions::{self, Decided, DecisionId, Decisions, Record};
+use http::StatusCode;
+use http::request::Parts;
+use serde::Deserialize;
+use serde_json::json;
+
+use crate::lookups::RegistryLookups;
+use crate::responses::problem::Problem;
+use allowance::Allowances;
+
+/// The `[admission]` table.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Config {
+    /// A file with Rego, or a directory of such files.
+    pub policy: PathBuf,
+    /// A JSON file that the policy reads as `data`.
+    pub data: Option<PathBuf>,
+}
+
+/// The admission policy. If a core has one, it is in the extensions of every request. Cheap to clone.
+#[derive(Clone)]
+pub struct Admission(Arc<Shared>);
+
+struct Shared {
+    policies: Policies,
+    policy: ArcSwap<Policy>,
+    registry: Registry,
+    lookups: Arc<dyn Lookups>,
+    decisions: Arc<Decisions>,
+    allowances: Allowances,
+}
+
+/// What a client with the rights for it wants to do.
+pub struct Question<'a> {
+    /// The user, also if a plugin acts for them.
+    pub principal: &'a Principal,
+    /// `Pull` or `Push`.
+    pub action: Action,
+    pub repository: &'a RepositoryName,
+    /// The tag that is pulled, or those that are set. The policy is asked about each.
+    pub tags: &'a [Tag],
+    pub manifest: &'a StoredManifest,
+}
+
+/// Why an artifact was not admitted.
+#[derive(Clone, Debug)]
+pub struct Refusal {
+    pub problem: Problem,
+    trail: Option<Arc<Trail>>,
+    attempt: Option<Arc<Attempt>>,
+}
+
+// === impl Config ===
+
+impl Config {
+    /// Reads and compiles the policy.
+    #[doc(hidden)]
+    pub fn compile(&self, policies: &Policies) -> Result<Arc<Policy>, AuthzError> {
+        let unusable = |path: &Path, source| AuthzError::Read { path: path.to_owned(), source };
+        let module = read_policy(&self.policy)?;
+        let data = self
+            .data
+            .iter()
+            .map(|path| gossamer_disk::text::read(path).map_err(|error| unusable(path, error)));
+        let data = data.collect::<Result<String, _>>()?;
+        let digest = gossamer_wire::Policy { module: module.clone(), data: data.clone() }.digest();
+        let source = PolicySource::parse(digest, module, &data)
+            .map_err(|error| unusable(self.data.as_ref().unwrap_or(&self.policy), io::Error::other(error)))?;
+        policies.trust(&source).map_err(|error| unusable(&self.policy, io::Error::other(error)))
+    }
+}
+
+// === impl Admission ===
+
+impl Admission {
+    pub fn new(
+        policy: Arc<Policy>,
+        policies: &Policies,
+        registry: &Registry,
+        decisions: &Arc<Decisions>,
+    ) -> Self {
+        Self(Arc::new(Shared {
+            policies: policies.clone(),
+            policy: ArcSwap::new(policy),
+            registry: registry.clone(),
+            lookups: Arc::new(RegistryLookups::new(registry.clone())),
+            decisions: Arc::clone(decisions),
+            allowances: Allowances::new(),
+        }))
+    }
+
+    pub fn replace(&self, policy: Arc<Policy>) {
+        self.0.policy.store(policy);
+    }
+
+    /// The policy that applies to a request. Nodes of the mesh may read everything: a plugin lists what it could not
+    /// serve, and its events would otherwise become dead letters.
+    pub fn of(head: &Parts, action: Action) -> Option<&Self> {
+        let admission = head.extensions.get()?;
+        let is_node = matches!(head.extensions.get(), Some(Principal::Plugin(_) | Principal::Core));
+        (action != Action::Pull || !is_node).then_some(admission)
+    }
+
+    pub fn policy(&self) -> Arc<Policy> {
+        self.0.policy.load_full()
+    }
+
+    /// Fails unless the policy admits the artifact under every tag.
+    ///
+    /// Boxed, so that it is compiled once, here, and not in each crate that awaits it.
+    #[inline(never)]
+    pub fn check<'a>(
+        &'a self,
+        head: &'a Parts,
+        question: Question<'a>,
+    ) -> BoxFuture<'a, Result<(), Refusal>> {
+        Box::pin(async move {
+            let Question { principal, action, repository, tags, manifest } = question;
+            let mut allowance = self.0.allowances.open().await?;
+            let artifact = artifact::describe(&self.0.registry, repository, manifest, &mut allowance).await?;
+            let untagged = tags.is_empty().then_some(None);
+            let tags: Vec<Option<&Tag>> = tags.iter().map(Some).chain(untagged).collect();
+            for tag in tags {
+                let mut access = json!({
+                    "principal": { "name": principal.name(), "kind": principal.kind(), "groups": principal.groups() },
+                    "action": action,
+                    "repository": repository,
+                    "artifact": artifact,
+                });
+                if let (Some(access), Some(tag)) = (access.as_object_mut(), tag) {
+                    access.insert("tag".to_owned(), json!(tag));
+                }
+                let mut input = Input::new(head.method.as_str(), head.uri.path());
+                input.principal = principal.name();
+                input.access = Some(access);
+                // Records of refusals outlive the allowance, so they do not keep a large input.
+                let forget =
+                    |refusal: Refusal| if allowance.is_large() { refusal.problem.into() } else { refusal };
+                self.decide(input).await.map_err(forget)?;
+            }
+            Ok(())
+        })
+    }
+
+    async fn decide(&self, input: Input) -> Result<(), Refusal> {
+        let Shared { policies, policy, lookups, decisions, .. } = &*self.0;
+        let policy = &policy.load_full();
+        let refusal = match policies.attempt(policy, input, Arc::clone(lookups)).await {
+            Ok((Decision::Forward { .. }, _)) => return Ok(()),
+            Ok((decision, trail)) => {
+                Refusal { problem: denial(&decision), trail: Some(trail), attempt: None }
+            }
+            Err(attempt) => {
+                error!(error = %Chain(&attempt.error), "The admission policy failed, so the request is refused");
+                let may_pass = matches!(attempt.error, EvalError::Lookup(_) | EvalError::Busy);
+                let status = if may_pass {
+                    StatusCode::SERVICE_UNAVAILABLE
+                } else {
+                    StatusCode::INTERNAL_SERVER_ERROR
+                };
+                let problem = Problem::new(status, "the admission policy failed");
+                Refusal { problem, trail: None, attempt: Some(attempt) }
+            }
+        };
+        decisions.remember(policy);
+        Err(refusal)
+    }
+
+    /// Records the refusal of a request that has no other record.
+    pub fn keep(&self, head: &Parts, principal: &Principal, refusal: &Refusal) -> DecisionId {
+        let mut record = Record::begin(decisions::Request {
+            method: head.method.clone(),
+            target: head.uri.path_and_query().map(ToString::to_string).unwrap_or_default(),
+            principal: principal.name(),
+            client: head.extensions.get::<ClientAddress>().map(|client| client.0),
+        });
+        refusal.note(&mut record);
+        let id = record.id;
+        self.0.decisions.keep(record);
+        id
+    }
+}
+
+fn denial(decision: &Decision) -> Problem {
+    let Decision::Deny { status, reason } = decision else {
+        let detail = "the admission policy failed: the action of its output is neither forward nor deny";
+        return Problem::new(StatusCode::INTERNAL_SERVER_ERROR, detail);
+    };
+    let colon = if reason.is_empty() { "" } else { ": " };
+    let status = StatusCode::from_u16(*status).unwrap_or(StatusCode::FORBIDDEN);
+    Problem::new(status, format!("refused by the admission policy{colon}{reason}"))
+}
+
+// === impl Refusal ===
+
+impl Refusal {
+    /// Makes the refusal the decision that `record` explains.
+    pub fn note(&self, record: &mut Record) {
+        record.status = self.problem.status();
+        record.detail = Some(self.problem.detail().to_owned());
+        record.decision = self.trail.as_ref().map(Decided::of).unwrap_or_default();
+        record.trail.clone_from(&self.trail);
+        record.attempt.clone_from(&self.attempt);
+        record.failure = self.attempt.as_ref().map(|attempt| Chain(&attempt.error).to_string());
+    }
+}
+
+impl From<Problem> for Refusal {
+    fn from(problem: Problem) -> Self {
+        Self { problem, trail: None, attempt: None }
+    }
+}

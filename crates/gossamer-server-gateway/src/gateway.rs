@@ -1,0 +1,253 @@
+//! Routes an artifact request: selects a plugin, evaluates its policy and answers accordingly.
+
+mod accept;
+mod access;
+mod admitted;
+mod attribution;
+mod blob;
+mod body;
+mod canary;
+mod decide;
+mod forward;
+pub mod input;
+mod modified;
+mod offer;
+mod record_builder;
+mod replicas;
+mod rewrite;
+
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::response::IntoResponse as _;
+use futures::future::BoxFuture;
+use gossamer_oci::PluginName;
+use gossamer_policy::{Decision, Lookups, Policies, Selected};
+use gossamer_registry::Registry;
+use gossamer_server_access::access::{Access, Principal};
+use gossamer_server_base::warn;
+use gossamer_server_routing::decisions::{Decisions, Record, Verdict};
+use gossamer_server_routing::directory::{Directory, Instance};
+use gossamer_server_routing::proxy::Pool;
+use gossamer_server_routing::trials::Trials;
+use http::header::{self, HeaderMap, HeaderValue};
+use http::request::Parts;
+use http::{Request, Response, StatusCode, Uri};
+
+use crate::responses::problem::{DECISION, Problem};
+use crate::responses::sandbox;
+
+use body::RequestBody;
+use canary::{PolicyRequest, Ruling};
+use forward::Destination;
+use modified::Modified;
+use record_builder::RecordBuilder;
+
+pub use access::{changes_by_get, is_management};
+pub use offer::Offer;
+pub use replicas::ranked;
+
+/// Everything that is needed to answer a routed request.
+pub struct Gateway {
+    pub directory: Directory,
+    pub policies: Policies,
+    pub lookups: Arc<dyn Lookups>,
+    pub registry: Registry,
+    pub proxy: Pool,
+    pub access: Arc<Access>,
+    pub decisions: Arc<Decisions>,
+    pub trials: Trials,
+    pub blobs: BlobAnswers,
+}
+
+/// How a blob that a policy selected is served.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum BlobAnswers {
+    /// 200, 206 or 304 from the artifact's own URL.
+    #[default]
+    Inline,
+    /// 307 to `/v2/<repository>/blobs/<digest>`.
+    Redirect,
+}
+
+/// A request that has been decided but not answered.
+struct Considered {
+    plugin: PluginName,
+    decision: Decision,
+    /// For a forwarded request: the instances to try, in order.
+    instances: Vec<Instance>,
+    body: RequestBody,
+    modified: Option<Modified>,
+}
+
+// === impl Gateway ===
+
+impl Gateway {
+    /// Answers one request, even if it fails, and records why it was answered that way.
+    pub async fn serve(&self, request: Request<Body>) -> Response<Body> {
+        let mut record = RecordBuilder::open(&request);
+        let response = match self.answer(&mut record, request).await {
+            Ok(response) => response,
+            Err(problem) => {
+                record.answered(&problem);
+                problem.decided(record.id()).into_response()
+            }
+        };
+        self.finish(record, response)
+    }
+
+    /// Adds the headers that every routed answer has, and keeps its record.
+    fn finish(&self, record: RecordBuilder, mut response: Response<Body>) -> Response<Body> {
+        let headers = response.headers_mut();
+        if let Ok(id) = HeaderValue::from_str(record.id()) {
+            headers.insert(DECISION, id);
+        }
+        if record.is_by_media_type() {
+            headers.append(header::VARY, HeaderValue::from_static("accept, content-type"));
+        }
+        sandbox::apply(headers);
+        let is_counted = record.is_counted();
+        let record = record.close(response.status());
+        if record.status.is_server_error() {
+            let failure = record.failure.as_deref().unwrap_or_default();
+            warn!(decision = %record.id, target = record.target, status = record.status.as_u16(), failure, "Routed request failed");
+        }
+        if is_counted {
+            self.trials.answered(&record);
+        }
+        self.decisions.keep(record);
+        response
+    }
+
+    /// Whether the requested host is mounted to a plugin.
+    pub fn is_on_mounted_host<B>(&self, request: &Request<B>) -> bool {
+        self.is_mounted((request.uri(), request.headers()), request.uri().path())
+    }
+
+    /// Whether `path` on the requested host belongs to a plugin.
+    fn is_mounted(&self, (uri, headers): (&Uri, &HeaderMap), path: &str) -> bool {
+        let host = input::host(uri, headers).map(input::without_port).unwrap_or_default();
+        self.directory.snapshot().is_on_mounted_host(host, path)
+    }
+
+    /// Decides one request without answering it. Nothing is sent or recorded.
+    pub async fn dry_run(&self, request: Request<Body>) -> Record {
+        let mut record = RecordBuilder::open(&request).for_dry_run();
+        let status = self.answer(&mut record, request).await.map(|response| response.status());
+        let status =
+            status.inspect_err(|problem| record.answered(problem)).unwrap_or_else(|problem| problem.status());
+        record.close_quietly(status)
+    }
+
+    /// Boxed, so that it is compiled once, here, and not in each crate that awaits it.
+    #[inline(never)]
+    fn answer<'a>(
+        &'a self,
+        record: &'a mut RecordBuilder,
+        request: Request<Body>,
+    ) -> BoxFuture<'a, Result<Response<Body>, Problem>> {
+        Box::pin(async move {
+            let (head, Considered { plugin, decision, instances, body, modified }) =
+                self.consider(record, request).await?;
+            match decision {
+                Decision::Blob { repository, digest, media_type, cache_control } => {
+                    let blob = blob::Chosen { repository, digest, media_type, cache_control, modified };
+                    // A host that belongs to a plugin does not serve the registry, so there is nothing to redirect to.
+                    let has_no_registry = self.is_mounted((&head.uri, &head.headers), "/v2/");
+                    let answers = if has_no_registry { BlobAnswers::Inline } else { self.blobs };
+                    blob::answer(&self.registry, answers, record, &head, blob).await
+                }
+                Decision::Redirect { location } => redirect(&location),
+                Decision::Forward { key: _ } if record.is_dry_run() => self.foresee(record, instances),
+                Decision::Forward { key } => {
+                    let request = Request::from_parts(head, body.into_inner());
+                    self.forward(
+                        record,
+                        Destination { plugin: &plugin, key: key.as_deref(), instances },
+                        request,
+                    )
+                    .await
+                }
+                Decision::Deny { status, reason } => {
+                    Err(Problem::new(StatusCode::from_u16(status).unwrap_or(StatusCode::FORBIDDEN), reason))
+                }
+                Decision::NotFound { reason } => Err(Problem::new(StatusCode::NOT_FOUND, reason)),
+            }
+        })
+    }
+
+    /// What forwarding would come to if the first instance answered with 200.
+    fn foresee(
+        &self,
+        record: &mut RecordBuilder,
+        instances: Vec<Instance>,
+    ) -> Result<Response<Body>, Problem> {
+        let replicas = forward::expected(&self.proxy, instances);
+        let is_taken = replicas.iter().any(|replica| matches!(replica.verdict, Verdict::Chosen { .. }));
+        record.asked(replicas);
+        let nobody =
+            || Problem::new(StatusCode::SERVICE_UNAVAILABLE, "no instance of the plugin can take it");
+        is_taken.then(Response::default).ok_or_else(nobody)
+    }
+
+    /// Does everything up to the answer: selects the plugin, evaluates its policy and ranks the instances.
+    async fn consider(
+        &self,
+        record: &mut RecordBuilder,
+        request: Request<Body>,
+    ) -> Result<(Parts, Considered), Problem> {
+        let snapshot = self.directory.snapshot();
+        let (mut head, body) = request.into_parts();
+        let mut body = RequestBody::new(body);
+        let principal = head.extensions.get::<Principal>().unwrap_or(&Principal::Anonymous);
+        let is_anonymous = principal.is_anonymous();
+        let mut input = input::input(head.method.as_str(), &head.uri, &head.headers, principal)?;
+        rewrite::resolve_media_type(self, principal, &mut input).await?;
+        let route = decide::select(&snapshot, record, &input)?;
+        if route.by == Selected::MediaType {
+            record.by_media_type();
+        }
+        rewrite::rewrite_path(&snapshot, &route, &mut input, &mut head)?;
+        let plugin = route.plugin.clone();
+        let settled = self
+            .settle(record, &snapshot, route, PolicyRequest { head: &head, input, body: &mut body })
+            .await;
+        // Clients without rights on the plugin are refused, and not told why its policy failed. If it may succeed later,
+        // rights on a single repository may be enough, so clients should retry. But one without credentials whose
+        // requests break the policy is asked for them, because a quarantine of its address does not hold for users.
+        let should_log_in = is_anonymous && record.has_exceeded_limits();
+        if let Err(problem) = &settled
+            && (problem.status() != StatusCode::SERVICE_UNAVAILABLE || should_log_in)
+        {
+            access::check_plugin(&self.access, &head, &plugin).await?;
+        }
+        let settled = settled?;
+        access::check_decision(&self.access, &head, &plugin, &settled.trail)
+            .await
+            .inspect_err(|_| record.refused())?;
+        let checked = self.check_overwrite(&settled, &mut head, &mut body, record.is_dry_run());
+        checked.await.inspect_err(|_| record.refused())?;
+        let Ruling { route, decision, trail } = settled;
+        admitted::check_blob(&self.registry, record, &head, &trail).await?;
+        let instances = match &decision {
+            Decision::Forward { key } => replicas::ranked(&snapshot, &route, key.as_deref(), record.id()),
+            Decision::Blob { .. }
+            | Decision::Redirect { .. }
+            | Decision::Deny { .. }
+            | Decision::NotFound { .. } => Vec::new(),
+        };
+        let modified = Modified::of(&self.registry, &head, &trail).await;
+        Ok((head, Considered { plugin: route.plugin, decision, instances, body, modified }))
+    }
+}
+
+/// Always 307, never 301: what a name refers to can change.
+fn redirect(location: &str) -> Result<Response<Body>, Problem> {
+    let location = HeaderValue::from_str(location)
+        .map_err(|_| Problem::new(StatusCode::BAD_GATEWAY, "the policy's location is not valid"))?;
+    let mut response = Response::new(Body::empty());
+    *response.status_mut() = StatusCode::TEMPORARY_REDIRECT;
+    response.headers_mut().insert(header::LOCATION, location);
+    Ok(response)
+}

@@ -1,0 +1,119 @@
+//! Tests of the authorisation of routed requests.
+
+use std::sync::Arc;
+
+use gossamer_oci::Digest;
+use gossamer_policy::{Answer, How, Input, Lookup};
+use gossamer_server_access::access::{Config, Rule, RuleAction, User, UserKind};
+use http::Request;
+
+use super::*;
+
+#[test]
+fn a_management_call_is_one_in_every_spelling() {
+    for path in [
+        "/artifacts/yum/api/v1/repository",
+        "/artifacts/yum/%61pi/v1/x",
+        "//artifacts/yum//api",
+        "/artifacts/yum/api/doc",
+    ] {
+        assert!(is_management(path), "{path}");
+    }
+    for path in ["/artifacts/yum/api/v1/doc/swagger.yaml", "/artifacts/yum/r/repo/api", "/artifacts/yum"] {
+        assert!(!is_management(path), "{path}");
+    }
+}
+
+/// The trail of a policy that looked up these repositories and then decided.
+fn trail(decision: Decision, looked_into: &[&str]) -> Trail {
+    let look =
+        |name: &&str| (Lookup::Tags { repository: name.parse().unwrap() }, Answer::Tags(Arc::from([])));
+    Trail {
+        policy: Digest::sha256(b""),
+        input: Arc::new(Input::default()),
+        lookups: looked_into.iter().map(look).collect(),
+        body_read: false,
+        decision,
+        micros: 0,
+        how: How::Trusted,
+    }
+}
+
+fn blob(repository: &str) -> Trail {
+    let (repository, digest) = (repository.parse().unwrap(), Digest::sha256(b""));
+    trail(Decision::Blob { repository, digest, media_type: None, cache_control: None }, &[])
+}
+
+fn forward(key: &str) -> Trail {
+    trail(Decision::Forward { key: Some(key.to_owned()).filter(|key| !key.is_empty()) }, &[])
+}
+
+#[tokio::test]
+async fn rights_on_one_repository_are_enough_for_that_one_only() {
+    let rules = vec![Rule {
+        principals: vec!["user/writer".to_owned()],
+        repositories: vec!["artifacts/static/docs/**".to_owned(), "team/**".to_owned()],
+        actions: vec![RuleAction::Pull, RuleAction::Push],
+    }];
+    let access = crate::testing::access(&Config { rules, ..Config::default() }).await;
+    let writer = User { kind: UserKind::Password, name: "writer".to_owned(), groups: Vec::new() };
+    let writer = Principal::User(Arc::new(writer));
+    let missing = || Decision::NotFound { reason: String::new() };
+    let redirect = |location: &str| trail(Decision::Redirect { location: location.to_owned() }, &[]);
+    let (file, call) = ("/artifacts/static/docs/file/a", "/artifacts/static/api/v1/repository");
+    let rows = [
+        (Method::GET, file, blob("artifacts/static/docs/files"), true),
+        (Method::PUT, file, forward("artifacts/static/docs"), true),
+        (Method::GET, file, trail(missing(), &["artifacts/static/docs/files"]), true),
+        (Method::DELETE, file, forward("artifacts/static/docs"), false),
+        (Method::GET, file, blob("artifacts/static/victim/files"), false),
+        (Method::PUT, file, forward("artifacts/static/victim"), false),
+        (Method::GET, file, trail(missing(), &["artifacts/static/victim/files"]), false),
+        (Method::GET, file, trail(missing(), &[]), false),
+        (Method::GET, file, redirect("../simple/"), true),
+        (Method::GET, file, redirect("https://cdn.example/a?signature=1"), false),
+        (Method::GET, file, redirect("//cdn.example/a?signature=1"), false),
+        (Method::POST, call, forward("artifacts/static/docs"), true),
+        // The policy cannot find a repository in a body such as `["artifacts/static/victim", true]`.
+        (Method::POST, call, forward(""), false),
+        (Method::POST, call, forward("team/app"), false),
+        (Method::POST, call, forward("no repository"), false),
+    ];
+    for (method, path, trail, expected) in rows {
+        let request =
+            Request::builder().method(method.clone()).uri(path).extension(writer.clone()).body(()).unwrap();
+        let (head, ()) = request.into_parts();
+        let checked = check_decision(&access, &head, &"static".parse().unwrap(), &trail).await;
+        assert_eq!(checked.is_ok(), expected, "{method} {path} {:?}", trail.decision);
+    }
+}
+
+#[test]
+fn calls_that_sync_or_set_up_a_mirror_are_known_in_every_spelling() {
+    let head = |method: &str, call: &str| {
+        let request = Request::builder().method(method).uri(format!("/artifacts/yum/{call}"));
+        request.body(()).unwrap().into_parts().0
+    };
+    for call in ["api/v1/repository/sync", "api/v1/repository/sync%3Aurl", "api//v1/repository/%73ync/"] {
+        assert_eq!(actions(&head("GET", call)), MIRROR, "{call}");
+    }
+    for call in ["api/v1/repository/sync:status", "a/b/repository/sync"] {
+        assert_ne!(actions(&head("GET", call)), MIRROR, "{call}");
+    }
+    let rows = [
+        (r#"{"mirror": true}"#, true),
+        (r#"{"mirror_urls": ["https://a.test/"]}"#, true),
+        (r#"{"mirror": null, "sync_every_seconds": 60}"#, true),
+        ("[true]", true),
+        (r#"{"mirror": false, "mirror_urls": []}"#, false),
+        (r#"{"mirror": null, "gpg_key": ""}"#, false),
+        ("null", false),
+    ];
+    for (properties, expected) in rows {
+        let body = Body::Whole(format!("{{\"properties\": {properties}}}").into());
+        for method in ["POST", "PUT"] {
+            assert_eq!(sets_up_mirror(&head(method, "api/v1/repository"), &body), expected, "{properties}");
+            assert!(!sets_up_mirror(&head(method, "api/v1/other"), &body));
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! Asks the admission policy, if there is one, about the artifact whose blob a router has chosen.
+
+use gossamer_oci::{Digest, Reference, RepositoryName, Tag};
+use gossamer_policy::{Answer, Decision, Lookup, Trail};
+use gossamer_registry::{Error, Registry};
+use gossamer_server_access::access::Action;
+use http::StatusCode;
+use http::request::Parts;
+
+use super::record_builder::RecordBuilder;
+use crate::admission::{Admission, Question};
+use crate::responses::problem::Problem;
+
+/// Downloading a file is a pull of the manifest in which the router found it.
+pub(super) async fn check_blob(
+    registry: &Registry,
+    record: &mut RecordBuilder,
+    head: &Parts,
+    trail: &Trail,
+) -> Result<(), Problem> {
+    let Some(admission) = Admission::of(head, Action::Pull) else { return Ok(()) };
+    let Decision::Blob { repository, digest, .. } = &trail.decision else { return Ok(()) };
+    let principal = super::access::principal(head)?;
+    for (reference, tag) in sources(trail, repository, digest) {
+        let manifest = registry.manifest(repository, &reference).await.map_err(|error| {
+            let is_gone = matches!(error, Error::NameUnknown(_) | Error::ManifestUnknown(_));
+            if is_gone { changed() } else { Problem::of_registry(&error, "cannot read the file") }
+        })?;
+        if manifest.manifest.blobs().chain(manifest.manifest.layers()).all(|blob| blob.digest != *digest) {
+            // A tag that has moved names another artifact than the one that would be served.
+            if reference.tag().is_some() {
+                return Err(changed());
+            }
+            continue;
+        }
+        let question = Question {
+            principal,
+            action: Action::Pull,
+            repository,
+            tags: tag.as_slice(),
+            manifest: &manifest,
+        };
+        admission.check(head, question).await.map_err(|refusal| record.not_admitted(refusal))?;
+    }
+    Ok(())
+}
+
+/// The manifests of `repository` that the router looked into and that may have the blob, with their tags.
+pub(super) fn sources(
+    trail: &Trail,
+    repository: &RepositoryName,
+    blob: &Digest,
+) -> Vec<(Reference, Option<Tag>)> {
+    let here = trail.lookups.iter().filter(|(lookup, _)| lookup.repository() == repository);
+    let sources = here.filter_map(|pair| match pair {
+        (Lookup::BlobDigest { reference, .. }, Answer::BlobDigest(Some(found))) if found.digest == *blob => {
+            Some((reference.reference.clone(), reference.reference.tag().cloned()))
+        }
+        (Lookup::Manifest { reference }, Answer::Manifest(Some(found))) => {
+            Some((Reference::Digest(found.digest), reference.reference.tag().cloned()))
+        }
+        _ => None,
+    });
+    sources.collect()
+}
+
+fn changed() -> Problem {
+    Problem::new(StatusCode::SERVICE_UNAVAILABLE, "the file has just been changed: try again")
+}

@@ -1,0 +1,276 @@
+//! Forwards a request to the first plugin instance that can take it.
+
+use axum::body::Body;
+use gossamer_node::Chain;
+use gossamer_oci::PluginName;
+use gossamer_server_access::access::Delegation;
+use gossamer_server_base::headers::{DELEGATION, REFUSAL, escape, unescape};
+use gossamer_server_routing::decisions::{Replica, Verdict};
+use gossamer_server_routing::directory::Instance;
+use gossamer_server_routing::proxy::headers::{
+    ClientSide, USER, add_forwarded, ensure_traceparent, lists, strip_client_only, strip_keeping_trailers,
+};
+use gossamer_server_routing::proxy::{Failed, InstanceHealth, Pass, Pool, Reached, SendError};
+use http::uri::{Authority, Scheme};
+use http::{HeaderValue, Method, Request, Response, StatusCode, Uri, Version, header};
+
+use super::Gateway;
+use super::access::{self, DeferredRefusal, is_management};
+use super::input::host;
+use super::record_builder::RecordBuilder;
+use super::replicas::{self, Candidate};
+use crate::listeners::Secured;
+use crate::responses::problem::Problem;
+
+/// Where a policy has sent a request.
+pub(super) struct Destination<'a> {
+    pub(super) plugin: &'a PluginName,
+    /// The repository that the policy named.
+    pub(super) key: Option<&'a str>,
+    /// In the order in which they are tried.
+    pub(super) instances: Vec<Instance>,
+}
+
+impl Gateway {
+    /// Forwards a request that is authorised for its key, with the delegation for its user. If it fails for a right that the
+    /// user lacks, the answer is the same refusal that the gateway gives, whatever the plugin has made of it.
+    pub(super) async fn forward(
+        &self,
+        record: &mut RecordBuilder,
+        destination: Destination<'_>,
+        request: Request<Body>,
+    ) -> Result<Response<Body>, Problem> {
+        let Destination { plugin, key, instances } = destination;
+        if lists(request.headers(), &header::UPGRADE, "websocket") {
+            let detail = "WebSocket does not pass the gateway; a plugin can stream its answer instead";
+            return Err(Problem::new(StatusCode::NOT_IMPLEMENTED, detail));
+        }
+        let (mut head, body) = request.into_parts();
+        let principal = access::principal(&head)?.clone();
+        let deferred = head.extensions.remove::<DeferredRefusal>();
+        let delegation = Delegation::new(&principal, access::authorised(plugin, key)?).encode(&self.access);
+        let delegation = HeaderValue::try_from(delegation).map_err(|_| {
+            Problem::new(StatusCode::INTERNAL_SERVER_ERROR, "cannot name the user to the plugin")
+        })?;
+        let mut request = for_plugin(Request::from_parts(head, body), record)?;
+        request.headers_mut().insert(DELEGATION, delegation);
+        request.headers_mut().insert(USER, escape(&principal.name()));
+        let mut answered = send(&self.proxy, record, plugin, instances, request).await;
+        let status = answered.as_ref().ok().map(Response::status);
+        let reported = answered.as_mut().ok().and_then(|response| response.headers_mut().remove(REFUSAL));
+        let reported = reported.map(|missing| Problem::lacking(&principal, unescape(&missing)));
+        deferred.and_then(|deferred| deferred.refusal(status)).or(reported).map_or(answered, Err)
+    }
+}
+
+/// Tries `instances` in order, starting with those known to respond. A request is sent to the next instance if it was
+/// certainly not processed, or if processing it twice is harmless, its body is still available and the plugin's retry
+/// budget allows it.
+async fn send(
+    proxy: &Pool,
+    record: &mut RecordBuilder,
+    plugin: &PluginName,
+    instances: Vec<Instance>,
+    request: Request<Body>,
+) -> Result<Response<Body>, Problem> {
+    let pass = match proxy.enter(plugin).await {
+        Ok(pass) if is_management(request.uri().path()) => pass.for_management(),
+        Ok(pass) => pass,
+        Err(rejected) => {
+            record.failed(rejected.to_string());
+            return Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, "the plugin is overloaded"));
+        }
+    };
+    let candidates = replicas::candidates(instances, |instance| proxy.wanted(instance));
+    let mut replicas: Vec<Replica> = candidates.iter().map(waiting).collect();
+    let answered = attempts(proxy, &candidates, &mut replicas, request, &pass).await;
+    record.asked(replicas);
+    match answered {
+        Ok(response) => Ok(for_client(response)),
+        Err(Some(error)) => {
+            if !matches!(error, SendError::CutShort { .. }) {
+                record.failed(Chain(&error).to_string());
+            }
+            Err(unanswered(&error))
+        }
+        Err(None) => {
+            let nobody = if candidates.is_empty() {
+                "no instance of the plugin is running"
+            } else {
+                "no instance of the plugin responds"
+            };
+            record.failed(nobody);
+            Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, nobody))
+        }
+    }
+}
+
+/// The first answer, or the last failure if any instance was tried.
+async fn attempts(
+    proxy: &Pool,
+    candidates: &[Candidate],
+    replicas: &mut [Replica],
+    request: Request<Body>,
+    pass: &Pass,
+) -> Result<Response<Body>, Option<SendError>> {
+    let may_repeat = may_repeat(&request);
+    let mut next = Some(Box::new(request));
+    let mut last = None;
+    let mut sent = 0;
+    let in_turn = candidates.iter().zip(replicas).filter(|(candidate, _)| candidate.is_asked());
+    for (candidate, replica) in in_turn {
+        let Some(attempt) = next.take() else { break };
+        match proxy.stream(&candidate.instance, *attempt, pass).await {
+            Ok(response) => {
+                replica.verdict = Verdict::Chosen { because: chosen_because(last.is_some()).into() };
+                return Ok(response);
+            }
+            Err(Failed { error, reached, request }) => {
+                replica.verdict = Verdict::Failed { because: Chain(&error).to_string().into() };
+                last = Some(error);
+                next = match reached {
+                    Reached::Nobody => request,
+                    Reached::Perhaps => {
+                        sent += 1;
+                        let again = may_repeat && sent < proxy.attempts_max();
+                        request.filter(|_| again && granted(&candidate.instance, pass))
+                    }
+                };
+            }
+        }
+    }
+    Err(last)
+}
+
+/// Asks the retry budget, and counts the result.
+fn granted(instance: &Instance, pass: &Pass) -> bool {
+    let is_granted = pass.may_retry();
+    let outcome = if is_granted { "granted" } else { "refused" };
+    let labels = [("plugin", instance.plugin.to_string()), ("outcome", outcome.to_owned())];
+    metrics::counter!("gossamer_proxy_retries_total", &labels).increment(1);
+    is_granted
+}
+
+/// Whether a second instance may process the request after a first one has (RFC 9110 section 9.2.2). A second DELETE
+/// would return 404, and a second conditional PUT 412. Management calls are never repeated, because some of Beskar's
+/// start a synchronisation with a GET.
+fn may_repeat<B>(request: &Request<B>) -> bool {
+    let is_conditional = [header::IF_MATCH, header::IF_NONE_MATCH, header::IF_UNMODIFIED_SINCE]
+        .iter()
+        .any(|condition| request.headers().contains_key(condition));
+    match *request.method() {
+        _ if is_management(request.uri().path()) => false,
+        Method::GET | Method::HEAD | Method::OPTIONS => true,
+        Method::PUT => !is_conditional,
+        _ => false,
+    }
+}
+
+/// What [`send`] would record if the first instance took the request.
+pub(super) fn expected(proxy: &Pool, instances: Vec<Instance>) -> Vec<Replica> {
+    let candidates = replicas::candidates(instances, |instance| proxy.standing(instance));
+    let mut replicas: Vec<Replica> = candidates.iter().map(waiting).collect();
+    let first = candidates.iter().zip(&mut replicas).find(|(candidate, _)| candidate.is_asked());
+    if let Some((_, replica)) = first {
+        replica.verdict = Verdict::Chosen { because: chosen_because(false).into() };
+    }
+    replicas
+}
+
+fn waiting(candidate: &Candidate) -> Replica {
+    let Candidate { instance, standing } = candidate;
+    let verdict = match standing {
+        InstanceHealth::Well => {
+            Verdict::NotNeeded { because: "an instance before it in rendezvous order got the request".into() }
+        }
+        InstanceHealth::Stalled => Verdict::NotNeeded {
+            because: "it is not answering its requests, so others are tried first".into(),
+        },
+        InstanceHealth::Ejected => {
+            Verdict::Failed { because: "it is ejected, because it did not answer earlier requests".into() }
+        }
+    };
+    Replica { node: instance.node, service: instance.service, version: instance.version.clone(), verdict }
+}
+
+fn chosen_because(is_second_choice: bool) -> &'static str {
+    if is_second_choice {
+        "first reachable instance in rendezvous order"
+    } else {
+        "first in rendezvous order"
+    }
+}
+
+/// Path and query are forwarded unchanged. Connection headers and credentials are removed.
+fn for_plugin(request: Request<Body>, record: &RecordBuilder) -> Result<Request<Body>, Problem> {
+    let (mut head, body) = request.into_parts();
+    let host = host(&head.uri, &head.headers).map(str::to_owned);
+    strip_keeping_trailers(&mut head.headers);
+    strip_client_only(&mut head.headers);
+    head.headers.remove(header::HOST);
+    let is_secured = head.extensions.get::<Secured>().is_some();
+    add_forwarded(
+        &mut head.headers,
+        &ClientSide { address: record.client(), host: host.clone(), is_secured },
+    );
+    ensure_traceparent(&mut head.headers);
+    let authority = host.and_then(|host| host.parse::<Authority>().ok());
+    let mut parts = head.uri.into_parts();
+    parts.scheme = authority.as_ref().map(|_| Scheme::HTTPS);
+    parts.authority = authority;
+    head.uri = Uri::from_parts(parts)
+        .map_err(|_| Problem::new(StatusCode::BAD_REQUEST, "cannot forward the request's target"))?;
+    head.version = Version::HTTP_2;
+    head.extensions.clear();
+    Ok(Request::from_parts(head, body))
+}
+
+fn for_client(response: Response<Body>) -> Response<Body> {
+    let (mut head, body) = response.into_parts();
+    strip_keeping_trailers(&mut head.headers);
+    head.version = Version::HTTP_11;
+    head.extensions.clear();
+    // Some clients, such as twine, show the status line and nothing else. HTTP/2, which plugins speak, has none.
+    let reason = head.headers.remove("gossamer-reason").filter(|_| head.status.is_client_error());
+    if let Some(Ok(reason)) = reason.map(|reason| hyper::ext::ReasonPhrase::try_from(reason.as_bytes())) {
+        head.extensions.insert(reason);
+    }
+    Response::from_parts(head, body)
+}
+
+fn unanswered(error: &SendError) -> Problem {
+    match error {
+        SendError::Connect { .. } => Problem::new(StatusCode::BAD_GATEWAY, "the plugin cannot be reached"),
+        SendError::Busy { .. } => Problem::new(StatusCode::SERVICE_UNAVAILABLE, "the plugin is overloaded"),
+        SendError::TimedOut { .. } => {
+            Problem::new(StatusCode::GATEWAY_TIMEOUT, "the plugin did not answer in time")
+        }
+        SendError::BrokenOff { .. } => {
+            Problem::new(StatusCode::BAD_GATEWAY, "the plugin closed the connection early")
+        }
+        SendError::CutShort { .. } => {
+            Problem::new(StatusCode::BAD_REQUEST, "the body ended early or arrived too slowly")
+        }
+        SendError::Answer { .. } => Problem::new(StatusCode::BAD_GATEWAY, "cannot read the plugin's answer"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_what_may_be_processed_twice_is_repeated() {
+        let ask = |method: Method, path: &str| {
+            may_repeat(&Request::builder().method(method).uri(path).body(()).unwrap())
+        };
+        assert!(ask(Method::GET, "/artifacts/yum/epel/repo/a.rpm"));
+        assert!(ask(Method::PUT, "/artifacts/yum/epel/repo/a.rpm"));
+        assert!(!ask(Method::DELETE, "/artifacts/yum/epel/repo/a.rpm"));
+        assert!(!ask(Method::GET, "/artifacts/yum/api/v1/repository/sync"));
+        assert!(ask(Method::GET, "/artifacts/yum/api/v1/doc/swagger.yaml"));
+        let conditional =
+            Request::put("/artifacts/static/docs/file/a").header(header::IF_MATCH, "*").body(()).unwrap();
+        assert!(!may_repeat(&conditional));
+    }
+}

@@ -1,0 +1,15 @@
+#![doc = include_str!("../README.md")]
+
+pub mod admission;
+pub mod gateway;
+pub mod listeners;
+pub mod lookups;
+pub mod overlaps;
+pub mod responses;
+#[cfg(test)]
+#[path = "../../gossamer-server-access/src/testing.rs"]
+mod testing;
+
+// Where the shared test helpers look for it.
+#[cfg(test)]
+use gossamer_server_access::access;

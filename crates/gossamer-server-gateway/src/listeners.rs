@@ -1,0 +1,211 @@
+//! The two listeners of a core: HTTP for clients, and HTTP/2 over mutual TLS for the mesh.
+
+mod answers;
+mod connection;
+pub mod descriptors;
+mod heads;
+mod idle;
+mod measure;
+mod mesh;
+mod pace;
+mod screen;
+#[cfg(test)]
+mod tests;
+pub mod tls;
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use gossamer_identity::Identity;
+use gossamer_server_base::{debug, warn};
+use rustix::net::sockopt::{set_socket_keepalive, set_tcp_keepidle, set_tcp_keepintvl};
+use serde::Deserialize;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+use connection::{Connection, Origin};
+use pace::Patience;
+
+/// The pause after a failed accept, which is nearly always caused by a lack of file descriptors.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+
+/// TCP keepalive: the delay before the first probe, and the time between further ones. The kernel gives up after nine.
+const KEEPALIVE_AFTER: Duration = Duration::from_secs(60);
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The `[connections]` table of the configuration; it applies to each listener separately.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct Config {
+    /// The maximum number of open connections. Further ones wait in the kernel's queue.
+    pub open_max: usize,
+    /// The time limit for the TLS handshake, and for the head of a request from its first byte to its last header.
+    pub header_timeout_ms: u64,
+    /// How long a connection may have no traffic before it is closed, unless the core still has to answer a request on
+    /// it. It is also closed if the client has read none of its answers for this long.
+    pub idle_timeout_ms: u64,
+    /// The maximum number of concurrent requests on one HTTP/2 connection.
+    pub streams_max: u32,
+    /// The maximum size of a request's headers in bytes, each counted with 32 bytes of overhead. Beyond it, the answer
+    /// is 431.
+    pub header_bytes_max: u32,
+    /// How long the core waits for a body in total, before the received bytes earn it more time.
+    pub body_grace_ms: u64,
+    /// The minimum rate of a body. A slower one would hold a connection, a slot at the plugin and an upload to no
+    /// purpose.
+    pub body_bytes_per_second_min: u64,
+    /// The longest pause within a body.
+    pub body_idle_ms: u64,
+}
+
+/// Marks a request that came over TLS, in its extensions.
+#[derive(Clone, Copy, Debug)]
+pub struct Secured;
+
+/// A listener that is bound but does not accept connections yet.
+#[derive(Debug)]
+pub struct Listener {
+    tcp: TcpListener,
+    address: SocketAddr,
+    config: Config,
+}
+
+/// The protocol of a listener, and how it identifies clients.
+#[derive(Clone)]
+pub enum ListenerKind {
+    /// HTTP/1.1 and HTTP/2 without TLS; clients are identified by their headers.
+    Public,
+    /// HTTP/1.1 and HTTP/2 over TLS; clients can also be identified by a certificate.
+    Secured(Arc<tls::Tls>),
+    /// HTTP/2 over mutual TLS; clients are identified by their certificates.
+    Mesh(Identity),
+}
+
+// === impl Config ===
+
+impl Default for Config {
+    fn default() -> Self {
+        Self {
+            open_max: 8_192,
+            header_timeout_ms: 15_000,
+            idle_timeout_ms: 75_000,
+            streams_max: 128, // the default of nginx; each can hold a plugin's slot, a file and its buffers
+            header_bytes_max: 32 << 10, // room for long tokens
+            body_grace_ms: 20_000,
+            body_bytes_per_second_min: 500, // a sixth of the rate of the slowest modems
+            body_idle_ms: 60_000,
+        }
+    }
+}
+
+impl Config {
+    fn header_timeout(&self) -> Duration {
+        Duration::from_millis(self.header_timeout_ms)
+    }
+
+    fn idle_timeout(&self) -> Duration {
+        Duration::from_millis(self.idle_timeout_ms)
+    }
+
+    fn patience(&self) -> Patience {
+        Patience {
+            grace: Duration::from_millis(self.body_grace_ms),
+            bytes_per_second_min: self.body_bytes_per_second_min,
+            silence_max: Duration::from_millis(self.body_idle_ms),
+        }
+    }
+}
+
+// === impl Listener ===
+
+impl Listener {
+    /// Binds the address. From now on, the kernel queues connections.
+    pub async fn bind(address: SocketAddr, config: Config) -> io::Result<Self> {
+        let tcp = TcpListener::bind(address).await?;
+        keep_alive(&tcp)?;
+        let address = tcp.local_addr()?;
+        Ok(Self { tcp, address, config })
+    }
+
+    /// The bound address, with the port that the kernel chose.
+    pub fn address(&self) -> SocketAddr {
+        self.address
+    }
+
+    /// Accepts connections until `closing` is cancelled. They run on `connections`; after the cancellation, each
+    /// finishes its current requests.
+    pub async fn serve(
+        self,
+        kind: ListenerKind,
+        app: Router,
+        connections: TaskTracker,
+        closing: CancellationToken,
+    ) {
+        let Self { tcp, address: _, config } = self;
+        let config = Arc::new(config);
+        let permits = Arc::new(Semaphore::new(config.open_max));
+        while let Some((stream, client)) = accept(&tcp, &closing).await {
+            let acquired = closing.run_until_cancelled(Arc::clone(&permits).acquire_owned()).await;
+            let Some(Ok(permit)) = acquired else { break };
+            let connection = Connection {
+                origin: Origin { client, is_secured: false, principal: None },
+                app: app.clone(),
+                config: Arc::clone(&config),
+                closing: closing.clone(),
+            };
+            spawn(&connections, kind.clone(), stream, connection, permit);
+        }
+    }
+}
+
+/// Serves a connection in a task of its own. Never inlined, so that hyper's server is compiled once, in this crate.
+#[inline(never)]
+fn spawn(
+    tasks: &TaskTracker,
+    kind: ListenerKind,
+    stream: TcpStream,
+    connection: Connection,
+    permit: OwnedSemaphorePermit,
+) {
+    let client = connection.origin.client;
+    tasks.spawn(async move {
+        let served = match kind {
+            ListenerKind::Public => connection.serve(Box::new(stream)).await,
+            ListenerKind::Secured(tls) => tls::serve(stream, connection, &tls).await,
+            ListenerKind::Mesh(identity) => mesh::serve(stream, connection, &identity).await,
+        };
+        if let Err(error) = served {
+            debug!(%client, %error, "Connection ended early");
+        }
+        drop(permit);
+    });
+}
+
+/// Detects clients that disappear while they wait for an answer. Accepted connections inherit these options.
+fn keep_alive(tcp: &TcpListener) -> io::Result<()> {
+    set_socket_keepalive(tcp, true)?;
+    set_tcp_keepidle(tcp, KEEPALIVE_AFTER)?;
+    set_tcp_keepintvl(tcp, KEEPALIVE_INTERVAL)?;
+    Ok(())
+}
+
+/// The next connection, or `None` once `closing` is cancelled.
+async fn accept(tcp: &TcpListener, closing: &CancellationToken) -> Option<(TcpStream, SocketAddr)> {
+    loop {
+        match closing.run_until_cancelled(tcp.accept()).await? {
+            Ok((stream, client)) => match stream.set_nodelay(true) {
+                Ok(()) => return Some((stream, client)),
+                Err(error) => debug!(%client, %error, "Connection was closed before it was accepted"),
+            },
+            Err(error) => {
+                warn!(%error, "Cannot accept connections, will try again");
+                tokio::time::sleep(ACCEPT_PAUSE).await;
+            }
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! TLS for clients: a certificate that is reloaded when it changes, and optional client certificates.
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use gossamer_access::certificate::{NameFrom, holder};
+use gossamer_access::{WatchError, Watched};
+use gossamer_server_access::access::{Principal, User, UserKind};
+use serde::Deserialize;
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+use tokio_rustls::TlsAcceptor;
+use tokio_rustls::rustls::crypto::aws_lc_rs::default_provider;
+use tokio_rustls::rustls::pki_types::pem::PemObject as _;
+use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use tokio_rustls::rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
+use tokio_rustls::rustls::{RootCertStore, ServerConfig, version};
+
+use super::connection::{Connection, Ended, Origin};
+
+/// The `[tls]` table of the configuration. Without a certificate, clients connect over plain HTTP.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct Config {
+    /// The core's certificate for clients and its intermediate certificates, in PEM.
+    pub certificate: Option<PathBuf>,
+    /// The private key of the certificate, in PEM.
+    pub key: Option<PathBuf>,
+    /// The authorities that issue client certificates, in PEM. Without them, clients are not asked for a certificate.
+    pub client_authorities: Option<PathBuf>,
+    pub clients: Clients,
+    /// The field of a client certificate that contains the user's name.
+    pub name_from: NameFrom,
+}
+
+/// Whether a client needs a certificate.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Clients {
+    /// Clients without a certificate can authenticate in another way.
+    #[default]
+    Optional,
+    Required,
+}
+
+/// Why clients cannot be served over TLS.
+#[derive(Debug, thiserror::Error)]
+pub enum TlsError {
+    #[error("tls.certificate and tls.key must be set together")]
+    Half,
+    #[error("tls.client_authorities needs tls.certificate, because client certificates need TLS")]
+    NoServer,
+    #[error("tls.clients = \"required\" needs tls.client_authorities")]
+    NoAuthorities,
+    #[error(transparent)]
+    Files(#[from] WatchError),
+}
+
+/// The current TLS configuration, and the rule that maps client certificates to names.
+#[derive(Debug)]
+pub struct Tls {
+    server: Watched<Arc<ServerConfig>>,
+    name_from: NameFrom,
+}
+
+type Cause = Box<dyn std::error::Error + Send + Sync>;
+
+// === impl Config ===
+
+impl Config {
+    /// Reads the files. Returns `None` if TLS is not configured.
+    #[doc(hidden)]
+    pub fn open(&self) -> Result<Option<Tls>, TlsError> {
+        let Self { certificate, key, client_authorities, clients, name_from } = self.clone();
+        let mut files = match (certificate, key) {
+            (Some(certificate), Some(key)) => vec![certificate, key],
+            (None, None) if client_authorities.is_some() => return Err(TlsError::NoServer),
+            (None, None) => return Ok(None),
+            (Some(_), None) | (None, Some(_)) => return Err(TlsError::Half),
+        };
+        if clients == Clients::Required && client_authorities.is_none() {
+            return Err(TlsError::NoAuthorities);
+        }
+        files.extend(client_authorities);
+        let server = Watched::open(files, move |contents| server(contents, clients))?;
+        Ok(Some(Tls { server, name_from }))
+    }
+}
+
+/// Builds the configuration from the certificate, the key and, if there is a third file, the client authorities.
+fn server(contents: &[Vec<u8>], clients: Clients) -> Result<Arc<ServerConfig>, Cause> {
+    let [certificate, key, authorities @ ..] = contents else { return Err("files are missing".into()) };
+    let chain = certificates(certificate)?;
+    let key = PrivateKeyDer::from_pem_slice(key)?;
+    let provider = Arc::new(default_provider());
+    let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
+        .with_protocol_versions(&[&version::TLS13, &version::TLS12])?;
+    let mut config = match authorities.first() {
+        None => builder.with_no_client_auth().with_single_cert(chain, key)?,
+        Some(authorities) => {
+            let mut roots = RootCertStore::empty();
+            for authority in certificates(authorities)? {
+                roots.add(authority)?;
+            }
+            let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider);
+            let verifier = match clients {
+                Clients::Optional => verifier.allow_unauthenticated().build()?,
+                Clients::Required => verifier.build()?,
+            };
+            let mut config = builder.with_client_cert_verifier(verifier).with_single_cert(chain, key)?;
+            // A resumed session would skip the check of the certificate, including its expiry.
+            config.session_storage = Arc::new(NoServerSessionStorage {});
+            config.send_tls13_tickets = 0;
+            config
+        }
+    };
+    config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+    Ok(Arc::new(config))
+}
+
+fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, Cause> {
+    let certificates: Vec<_> = CertificateDer::pem_slice_iter(pem).collect::<Result<_, _>>()?;
+    if certificates.is_empty() { Err("the file contains no certificate".into()) } else { Ok(certificates) }
+}
+
+/// Serves one connection, on behalf of the user in the client certificate if there is one.
+pub(super) async fn serve(stream: TcpStream, connection: Connection, tls: &Tls) -> Result<(), Ended> {
+    let acceptor = TlsAcceptor::from(Arc::clone(&*tls.server.get()));
+    let stream = timeout(connection.config.header_timeout(), acceptor.accept(stream)).await??;
+    let leaf = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
+    let principal = leaf.map(|leaf| principal(leaf, tls.name_from)).transpose()?;
+    let origin = Origin { principal, is_secured: true, ..connection.origin };
+    Connection { origin, ..connection }.serve(Box::new(stream)).await
+}
+
+fn principal(leaf: &CertificateDer<'_>, from: NameFrom) -> Result<Principal, io::Error> {
+    let holder = holder(leaf, from).map_err(io::Error::other)?;
+    let groups = holder.groups.into_iter().map(|unit| format!("certificate/{unit}")).collect();
+    Ok(Principal::User(Arc::new(User { kind: UserKind::Certificate, name: holder.name, groups })))
+}

@@ -1,0 +1,115 @@
+//! Errors as `application/problem+json` (RFC 9457).
+
+#[cfg(test)]
+mod tests;
+
+use axum::response::{IntoResponse, Response};
+use gossamer_registry::Error;
+use gossamer_server_access::access::Principal;
+use http::header::{self, HeaderValue};
+use http::{HeaderName, StatusCode};
+use serde::Serialize;
+
+/// The id of the routing decision, which `explain` accepts.
+pub const DECISION: HeaderName = HeaderName::from_static("gossamer-decision");
+
+/// The challenge for clients with missing or wrong credentials (RFC 7617 section 2).
+pub const CHALLENGE: HeaderValue = HeaderValue::from_static("Basic realm=\"gossamer\", charset=\"UTF-8\"");
+
+const PROBLEM_JSON: HeaderValue = HeaderValue::from_static("application/problem+json");
+
+/// An error as a client sees it. It does not reveal causes; those are logged where they are handled.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Problem {
+    #[serde(serialize_with = "as_number")]
+    status: StatusCode,
+    title: &'static str,
+    detail: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    decision: Option<String>,
+}
+
+// === impl Problem ===
+
+impl Problem {
+    /// A problem whose title is the standard reason phrase of the status.
+    pub fn new(status: StatusCode, detail: impl Into<String>) -> Self {
+        let title = status.canonical_reason().unwrap_or("Error");
+        Self { status, title, detail: detail.into(), decision: None }
+    }
+
+    /// 503 with the reason if the registry's storage is unavailable; otherwise 500 with `detail`.
+    #[doc(hidden)]
+    pub fn of_registry(error: &Error, detail: &str) -> Self {
+        Self::unavailable(error).unwrap_or_else(|| Self::new(StatusCode::INTERNAL_SERVER_ERROR, detail))
+    }
+
+    /// 503 with the reason, if the same request may succeed later.
+    #[doc(hidden)]
+    pub fn unavailable(error: &Error) -> Option<Self> {
+        let is_temporary = matches!(error, Error::ReadOnly | Error::Busy | Error::Closed);
+        let reason =
+            error.outage().map(ToString::to_string).or_else(|| is_temporary.then(|| error.to_string()))?;
+        Some(Self::new(StatusCode::SERVICE_UNAVAILABLE, reason))
+    }
+
+    /// The status of the response.
+    pub fn status(&self) -> StatusCode {
+        self.status
+    }
+
+    /// The explanation for the client.
+    pub fn detail(&self) -> &str {
+        &self.detail
+    }
+
+    /// Adds the id of the decision that led to the error.
+    pub fn decided(mut self, id: impl Into<String>) -> Self {
+        self.decision = Some(id.into());
+        self
+    }
+
+    /// 401 for anonymous clients, which can still send credentials; 403 for everyone else.
+    pub fn refused(is_anonymous: bool, what: &str) -> Self {
+        if is_anonymous {
+            Self::new(StatusCode::UNAUTHORIZED, format!("credentials are required to {what}"))
+        } else {
+            Self::new(StatusCode::FORBIDDEN, format!("these credentials do not allow you to {what}"))
+        }
+    }
+
+    /// Like [`refused`](Self::refused), with a sentence that names the missing right.
+    #[doc(hidden)]
+    pub fn lacking(principal: &Principal, missing: impl std::fmt::Display) -> Self {
+        if principal.is_anonymous() {
+            Self::new(StatusCode::UNAUTHORIZED, format!("credentials are required: {missing}"))
+        } else {
+            Self::new(StatusCode::FORBIDDEN, missing.to_string())
+        }
+    }
+}
+
+impl IntoResponse for Problem {
+    fn into_response(self) -> Response {
+        let id = self.decision.as_deref().and_then(|id| HeaderValue::from_str(id).ok());
+        // A struct of numbers and strings can always be serialised.
+        let body = serde_json::to_vec(&self).unwrap_or_default();
+        let mut response = (self.status, [(header::CONTENT_TYPE, PROBLEM_JSON)], body).into_response();
+        let headers = response.headers_mut();
+        if let Some(id) = id {
+            headers.insert(DECISION, id);
+        }
+        if self.status == StatusCode::UNAUTHORIZED {
+            headers.insert(header::WWW_AUTHENTICATE, CHALLENGE);
+        }
+        if self.status == StatusCode::SERVICE_UNAVAILABLE {
+            headers.insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
+        }
+        response
+    }
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde calls it by reference")]
+fn as_number<S: serde::Serializer>(status: &StatusCode, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_u16(status.as_u16())
+}

@@ -1,0 +1,93 @@
+//! The HTTP interface: one module per part of the URL space, what they share, and the routers of both listeners.
+
+pub mod admin;
+pub mod artifacts;
+pub mod authenticate;
+mod author;
+mod challenge;
+mod console;
+mod contents;
+mod delegated;
+mod denied;
+mod feed;
+mod forgery;
+mod given_up;
+mod handler;
+pub mod health;
+mod logs;
+pub mod metrics;
+mod seen;
+pub mod token;
+pub mod v2;
+
+use std::sync::Arc;
+
+use axum::middleware::from_fn_with_state;
+use axum::routing::get;
+use axum::{Extension, Router};
+
+use crate::health::Health;
+use gossamer_server_cache::cache::Caches;
+use gossamer_server_gateway::admission::Admission;
+use gossamer_server_gateway::gateway::Gateway;
+use gossamer_server_gateway::responses::sandbox;
+pub use gossamer_server_gateway::responses::{content, problem, ranges};
+
+/// In the extensions of a request that `explain` made up: it must change nothing, and is not recorded.
+#[derive(Clone, Copy, Debug)]
+struct DryRun;
+
+/// What both listeners share.
+#[derive(Clone)]
+pub struct AppState {
+    pub v2: v2::V2,
+    pub gateway: Arc<Gateway>,
+    pub admin: Arc<admin::Admin>,
+    pub health: Health,
+}
+
+/// The routers for clients, for nodes, and for what other cores pass on; all under the admission policy if there is one.
+pub fn routers(state: AppState, admission: Option<&Admission>, caches: Option<&Caches>) -> [Router; 3] {
+    let caching = |router: Router| {
+        caches.into_iter().fold(router, |router, caches| router.layer(Extension(caches.clone())))
+    };
+    let admitting = |router: Router| match admission {
+        Some(admission) => router.layer(Extension(admission.clone())),
+        None => router,
+    };
+    [public(state.clone()), mesh(state.clone()), admin::router(state.admin)].map(admitting).map(caching)
+}
+
+/// The router for clients: everything.
+pub fn public(state: AppState) -> Router {
+    let AppState { v2, gateway, admin, health } = state;
+    let measures =
+        Router::new().route("/metrics", get(handler::boxed(&admin.agents, metrics::show))).with_state(());
+    let open = measures.merge(health::router(health));
+    v2::router(v2)
+        .layer(from_fn_with_state(Arc::clone(&gateway), artifacts::offers))
+        .merge(admin::router(admin))
+        .layer(from_fn_with_state(Arc::clone(&gateway), artifacts::mounted_hosts))
+        .merge(token::router(Arc::clone(&gateway.access)))
+        .layer(from_fn_with_state(Arc::clone(&gateway), authenticate::authenticate))
+        .merge(artifacts::public_router(gateway))
+        .merge(open)
+}
+
+/// The router for nodes of the mesh, which are identified by their certificates: the registry and the gateway.
+pub fn mesh(state: AppState) -> Router {
+    let AppState { v2, gateway, admin: _, health } = state;
+    let given_up = given_up::router(v2.registry.clone());
+    let contents = contents::router(&v2);
+    let feed = feed::router(&v2);
+    let seen = from_fn_with_state(v2.registry.clone(), seen::name);
+    let delegated = from_fn_with_state(Arc::clone(&v2.access), delegated::read);
+    v2::router(v2)
+        .merge(contents)
+        .layer(delegated)
+        .layer(seen)
+        .merge(artifacts::router(gateway))
+        .merge(given_up)
+        .merge(feed)
+        .merge(health::router(health))
+}

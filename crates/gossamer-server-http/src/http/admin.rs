@@ -1,0 +1,129 @@
+//! `/api/v1`: the state of this core, for operators and the command line.
+
+mod browse;
+mod ca;
+mod doctor;
+mod dry_run;
+pub mod events;
+mod explain;
+pub mod gc;
+mod inboxes;
+mod input;
+mod members;
+pub mod other_cores;
+mod plugins;
+mod policies;
+mod processes;
+mod record;
+mod repositories;
+mod routes;
+mod session;
+mod tokens;
+mod why_not;
+
+use std::sync::Arc;
+
+use axum::extract::{Request, State};
+use axum::middleware::{Next, from_fn_with_state};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{any, delete, get, post};
+use axum::{Json, Router};
+use gossamer_cluster::{Cluster, ExaminerSlot};
+use gossamer_server_access::access::{Access, Action, Missing, Principal};
+use gossamer_server_api::{Fields, api};
+use gossamer_server_gateway::gateway::Gateway;
+use gossamer_server_issuer::issuer::Issuer;
+use gossamer_server_routing::agents::Agents;
+use gossamer_server_routing::decisions::Refusal;
+use http::StatusCode;
+use percent_encoding::percent_decode_str;
+
+use super::handler::boxed;
+use super::problem::Problem;
+
+/// What the admin API reads and changes.
+pub struct Admin {
+    pub cluster: Cluster,
+    pub agents: Agents,
+    pub gateway: Arc<Gateway>,
+    pub issuer: Issuer,
+    /// What this core has observed of the other cores.
+    pub examiner_slot: ExaminerSlot,
+    pub events: events::Events,
+    /// `registry.deletes` of the configuration.
+    pub deletes: bool,
+}
+
+/// Serves `/api/v1`. Everything before the layer requires a principal with admin rights.
+pub fn router(admin: Arc<Admin>) -> Router {
+    Router::new()
+        .route("/api/v1/members", get(boxed(&admin, members::list)))
+        .route("/api/v1/plugins", get(boxed(&admin, plugins::list)))
+        .route("/api/v1/processes", get(boxed(&admin, processes::list)))
+        .route("/api/v1/routes", get(boxed(&admin, routes::list)))
+        .route("/api/v1/doctor", get(boxed(&admin, doctor::examine)))
+        .route("/api/v1/explain", get(boxed(&admin, explain::explain)))
+        .route("/api/v1/decisions", get(boxed(&admin, explain::recent)))
+        .route("/api/v1/decisions/{id}", get(boxed(&admin, explain::decision)))
+        .route("/api/v1/members/{node}/evict", post(boxed(&admin, ca::evict)))
+        .route("/api/v1/ca", get(boxed(&admin, ca::show)))
+        .route("/api/v1/ca/rotate", post(boxed(&admin, ca::rotate)))
+        .route("/api/v1/tokens", post(boxed(&admin, tokens::create)).get(boxed(&admin, tokens::list)))
+        .route("/api/v1/tokens/{id}", delete(boxed(&admin, tokens::revoke)))
+        .merge(policies::router(&admin))
+        .merge(events::router(&admin))
+        .merge(repositories::router(&admin))
+        .merge(gc::router(&admin))
+        .layer(from_fn_with_state(Arc::clone(&admin), administer))
+        .route("/api/v1/version", get(boxed(&admin, version)))
+        .route("/api/v1/openapi.json", get(boxed(&admin, openapi)))
+        .route("/api/v1/session", get(boxed(&admin, session::show)).post(boxed(&admin, session::begin)))
+        .route("/api/v1/browse", get(boxed(&admin, browse::repositories)))
+        .route("/api/v1/browse/{*name}", get(boxed(&admin, browse::artifacts)))
+        .route("/api/{*rest}", any(boxed(&admin, unknown)))
+        .with_state(())
+}
+
+async fn administer(State(admin): State<Arc<Admin>>, request: Request, next: Next) -> Response {
+    let principal = request.extensions().get::<Principal>().cloned().unwrap_or(Principal::Anonymous);
+    let Err(missing) = check(&admin.gateway.access, &principal, request.uri().path()).await else {
+        return next.run(request).await;
+    };
+    let problem = Problem::lacking(&principal, missing);
+    if request.extensions().get::<super::DryRun>().is_some() {
+        return problem.into_response();
+    }
+    let refusal = Refusal { principal: principal.name(), status: problem.status(), detail: problem.detail() };
+    let id = admin.gateway.decisions.refuse(&request, refusal);
+    problem.decided(id.as_str()).into_response()
+}
+
+/// A call about one repository, which deletes it, is also open to those who administer that repository and may delete
+/// in it. Every other call shows or changes the mesh as a whole.
+async fn check(access: &Access, principal: &Principal, path: &str) -> Result<(), Box<Missing>> {
+    if access.may_everywhere(principal, Action::Administer).await {
+        return Ok(());
+    }
+    let name =
+        path.strip_prefix("/api/v1/repositories/").map(|name| percent_decode_str(name).decode_utf8_lossy());
+    let Some(repository) = name.and_then(|name| name.parse().ok()).filter(|_| !principal.is_anonymous())
+    else {
+        return Err(Box::new(Missing::new(principal, Action::Administer, None)));
+    };
+    access.require(principal, &[Action::Administer, Action::Delete], &repository).await
+}
+
+async fn version() -> Json<api::Version> {
+    Json(
+        Fields::<api::Version> { name: "gossamer".to_owned(), version: env!("CARGO_PKG_VERSION").to_owned() }
+            .build(),
+    )
+}
+
+async fn openapi() -> Json<serde_json::Value> {
+    Json(api::openapi())
+}
+
+async fn unknown() -> Problem {
+    Problem::new(StatusCode::NOT_FOUND, "the admin API has no such path")
+}

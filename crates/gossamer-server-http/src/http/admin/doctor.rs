@@ -1,0 +1,111 @@
+//! `GET /api/v1/doctor`: the likely causes of problems, with all the data that they are derived from.
+
+mod members;
+mod plugins;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::State;
+use axum::{Extension, Json};
+use gossamer_cluster::diagnosis::diagnose;
+use gossamer_node::Chain;
+use gossamer_registry::Outage;
+use gossamer_server_api::{Fields, api, json, texts};
+use gossamer_server_cache::cache::Caches;
+use http::StatusCode;
+
+use super::Admin;
+use crate::doctor::consult;
+use crate::http::problem::Problem;
+
+const AUTHORITY_NOTICE: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+
+pub(super) async fn examine(
+    State(admin): State<Arc<Admin>>,
+    caches: Option<Extension<Caches>>,
+) -> Result<Json<api::Diagnosis>, Problem> {
+    let examiner = admin.examiner_slot.examiner().ok_or_else(|| {
+        Problem::new(StatusCode::SERVICE_UNAVAILABLE, "this core has not joined the cluster yet")
+    })?;
+    let (observations, mut findings, of_plugins, warnings) = tokio::join!(
+        consult(&admin.cluster, examiner),
+        storage(&admin),
+        plugins::findings(&admin),
+        members::warnings(&admin.cluster, caches.as_ref().and_then(|caches| caches.client()).cloned())
+    );
+    findings.extend(of_plugins.into_iter().chain(authorities(&admin)));
+    findings.extend(admin.events.sinks.outages().into_iter().map(|(sink, reason)| {
+        let advice = "Check that the receiver runs, and its address and credentials. Events wait meanwhile.";
+        finding(&admin, "sink-unavailable", &format!("{sink}: {reason}"), advice)
+    }));
+    findings.extend(admin.gateway.access.mistakes().iter().map(|mistake| {
+        finding(
+            &admin,
+            "access-rule",
+            mistake,
+            "Correct the rule in the configuration, and send the core SIGHUP.",
+        )
+    }));
+    findings.extend(diagnose(&observations).iter().map(api::Finding::from));
+    let (heard, unheard) = (observations.reports.len(), texts(&observations.unheard));
+    Ok(Json(
+        Fields::<api::Diagnosis> { findings, warnings, heard, unheard, observations: json(&observations) }
+            .build(),
+    ))
+}
+
+/// The authorities that end soon. A healthy intermediate is renewed 45 days before its end.
+fn authorities(admin: &Admin) -> Vec<api::Finding> {
+    let ending = admin.issuer.authorities().into_iter().filter_map(|(name, validity)| {
+        let end = validity?.not_after;
+        (end - time::OffsetDateTime::now_utc() < AUTHORITY_NOTICE).then_some((name, end))
+    });
+    let advice = |name| match (name, admin.issuer.has_supplied_root()) {
+        (_, true) => {
+            "Supply a renewed `ca.certificate` with the same key and subject, and restart the cores."
+        }
+        ("root", false) => "Run `gossamer ca rotate` on the core that holds the root.",
+        (_, false) => "Start the core that holds the root, which renews the authorities of the others.",
+    };
+    let found = |(name, end)| {
+        finding(admin, "authority-expiring", &format!("the {name} ends at {end}"), advice(name))
+    };
+    ending.map(found).collect()
+}
+
+/// What is wrong with this core's catalog and bucket.
+async fn storage(admin: &Admin) -> Vec<api::Finding> {
+    let registry = &admin.gateway.registry;
+    let (catalog, bucket) = tokio::join!(registry.probe_catalog(), registry.probe_bucket(Duration::ZERO));
+    let errors =
+        [("catalog-unavailable", catalog.err()), ("bucket-unavailable", bucket.and_then(Result::err))];
+    let findings = errors.into_iter().filter_map(|(cause, error)| {
+        let error = error?;
+        let evidence = error.outage().map_or(Chain(&error), |outage| Chain(outage)).to_string();
+        let advice = error.outage().map_or("Look at the log of this core.", Outage::advice);
+        Some(finding(admin, cause, &evidence, advice))
+    });
+    findings.collect()
+}
+
+/// A fault of this core, in the form of the cluster's findings.
+fn finding(admin: &Admin, cause: &str, evidence: &str, advice: &str) -> api::Finding {
+    finding_of(&[admin.cluster.node()], cause, &[evidence.to_owned()], advice)
+}
+
+fn finding_of(
+    nodes: &[gossamer_wire::NodeId],
+    cause: &str,
+    evidence: &[String],
+    advice: &str,
+) -> api::Finding {
+    Fields::<api::Finding> {
+        cause: cause.to_owned(),
+        confidence: 100,
+        nodes: texts(nodes),
+        evidence: evidence.to_vec(),
+        advice: advice.to_owned(),
+    }
+    .build()
+}

@@ -1,0 +1,105 @@
+//! The warnings: what plugin instances and agents report about themselves, and this core about its caches.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::future::join_all;
+use gossamer_cluster::{CallError, Cluster, RefusalKind};
+use gossamer_egress::Client;
+use gossamer_node::Chain;
+use gossamer_server_api::api;
+use gossamer_wire::{Finding, Findings, NodeId, Role, method};
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+
+use super::finding_of;
+
+/// A member may have to read a file or two.
+const ANSWER_MAX: Duration = Duration::from_secs(3);
+
+/// The members that report the same finding.
+#[derive(Default)]
+struct Reporters {
+    nodes: BTreeSet<NodeId>,
+    roles: BTreeSet<String>,
+}
+
+/// `of_caches` is the client with which this core's caches ask their upstreams.
+pub(super) async fn warnings(cluster: &Cluster, of_caches: Option<Client>) -> Vec<api::Finding> {
+    let view = cluster.view();
+    let members = view.members().filter_map(|member| Some((member.node, member.role()?.clone())));
+    let members: Vec<_> = members.filter(|(_, role)| *role != Role::Core).collect();
+    let reports =
+        members.into_iter().map(|(node, role)| async move { (node, role, ask(cluster, node).await) });
+    let mut reports = join_all(reports).await;
+    if let Some(client) = of_caches {
+        let own = spawn_blocking(move || client.findings(Finding::new)).await;
+        reports.push((cluster.node(), Role::Core, own.unwrap_or_else(|error| unchecked(error.to_string()))));
+    }
+    merge(reports)
+}
+
+async fn ask(cluster: &Cluster, node: NodeId) -> Vec<Finding> {
+    let reason = match timeout(ANSWER_MAX, cluster.call(node, method::FINDINGS, Bytes::new())).await {
+        Ok(Ok(answer)) => match Findings::decode(&answer) {
+            Ok(answer) => return answer.findings,
+            Err(error) => Chain(&error).to_string(),
+        },
+        Ok(Err(CallError::Refused(refusal))) if refusal.kind == RefusalKind::UnknownMethod => {
+            let evidence =
+                "it is of release 0.1.0, which neither confines jobs nor binds credentials".to_owned();
+            return vec![Finding::new("member-unchecked", vec![evidence], "Upgrade it.")];
+        }
+        Ok(Err(error)) => Chain(&error).to_string(),
+        Err(_) => CallError::TimedOut.to_string(),
+    };
+    unchecked(reason)
+}
+
+/// A member that fails to answer is named, so that its silence does not pass for good health.
+fn unchecked(reason: String) -> Vec<Finding> {
+    let advice = "Its own warnings are missing here. Look at its log, and ask again.";
+    vec![Finding::new("member-unchecked", vec![reason], advice)]
+}
+
+/// One warning for each distinct finding, with all who report it.
+fn merge(reports: Vec<(NodeId, Role, Vec<Finding>)>) -> Vec<api::Finding> {
+    let mut merged = BTreeMap::<Finding, Reporters>::new();
+    for (node, role, findings) in reports {
+        for finding in findings {
+            let reporters = merged.entry(finding).or_default();
+            reporters.nodes.insert(node);
+            reporters.roles.insert(role.to_string());
+        }
+    }
+    let warning = |(finding, Reporters { nodes, roles }): (Finding, Reporters)| {
+        let mut evidence = finding.evidence().to_vec();
+        evidence.push(format!("concerns {}", Vec::from_iter(roles).join(", ")));
+        finding_of(&Vec::from_iter(nodes), finding.cause(), &evidence, finding.advice())
+    };
+    merged.into_iter().map(warning).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn equal_findings_of_several_members_become_one() {
+        let finding = |host: &str| Finding::new("login-unbound", vec![host.to_owned()], "Bind it.");
+        let report = |number, plugin: &str, findings| {
+            (NodeId::from_bytes([number; 16]), Role::Plugin(plugin.parse().unwrap()), findings)
+        };
+        let merged = merge(vec![
+            report(1, "yum", vec![finding("a"), finding("a")]),
+            report(2, "yum", vec![finding("a"), finding("b")]),
+            report(3, "pypi", vec![finding("a")]),
+        ]);
+        let shown: Vec<_> = merged.iter().map(|one| (one.nodes.len(), one.evidence.join("; "))).collect();
+        assert_eq!(
+            shown,
+            [(3, "a; concerns plugin/pypi, plugin/yum".to_owned()), (1, "b; concerns plugin/yum".to_owned())]
+        );
+    }
+}

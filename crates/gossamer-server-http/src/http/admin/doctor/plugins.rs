@@ -1,0 +1,54 @@
+//! Findings about plugins: those that are stuck, refused or absent.
+
+use gossamer_oci::PluginName;
+use gossamer_server_api::api;
+use gossamer_server_routing::directory::{AnnouncementState, Instance, Plugin};
+use gossamer_wire::{InboxReport, StuckEvent};
+
+use super::finding_of;
+use crate::http::admin::{Admin, inboxes};
+
+pub(super) async fn findings(admin: &Admin) -> Vec<api::Finding> {
+    let inboxes = inboxes::ask(admin).await;
+    let mut findings: Vec<_> = inboxes.iter().filter_map(stuck).collect();
+    let marks = admin.gateway.registry.low_water_marks().await.unwrap_or_default();
+    for (name, plugin) in admin.gateway.directory.snapshot().plugins() {
+        findings.extend(refused(name, plugin));
+        // The routes of a plugin outlive it, so its absence matters only while something waits for it.
+        let is_subscribed = marks.iter().any(|(subscriber, _)| subscriber.plugin().as_ref() == Some(name));
+        if plugin.announced.is_empty() && (is_subscribed || admin.gateway.decisions.has_failed_for(name)) {
+            let evidence = [format!("{name} has no instance, so its requests fail and its events wait")];
+            let advice = format!("Start it. If it is gone for good, run `gossamer events forget {name}`.");
+            findings.push(finding_of(&[], "plugin-absent", &evidence, &advice));
+        }
+    }
+    findings
+}
+
+fn stuck((instance, report): &(Instance, InboxReport)) -> Option<api::Finding> {
+    report.stuck.first()?;
+    let events = report.stuck.iter().map(|StuckEvent { repository, sequence, attempts, seconds, reason }| {
+        format!("event {sequence} of {repository}, for {seconds} s and {attempts} attempts: {reason}")
+    });
+    let backlog = format!("{} has {} events in its inbox", instance.plugin, report.pending);
+    let evidence: Vec<_> = std::iter::once(backlog).chain(events).collect();
+    let advice = "Remove the cause; see the plugin's log. Later events of these repositories wait meanwhile.";
+    Some(finding_of(&[instance.node], "plugin-stuck", &evidence, advice))
+}
+
+fn refused<'a>(name: &'a PluginName, plugin: &'a Plugin) -> impl Iterator<Item = api::Finding> + 'a {
+    plugin.announced.iter().filter_map(move |(hint, announced)| {
+        let reason = match &announced.standing {
+            AnnouncementState::Refused { reason } => reason.clone(),
+            AnnouncementState::HeldBack(obstacle) => obstacle.to_string(),
+            AnnouncementState::Pulling
+            | AnnouncementState::Retrying { .. }
+            | AnnouncementState::Judging
+            | AnnouncementState::Admitted => {
+                return None;
+            }
+        };
+        let advice = "Correct the plugin's policy or media types, or start it with a token that grants them.";
+        Some(finding_of(&[hint.node], "plugin-refused", &[format!("{name}: {reason}")], advice))
+    })
+}

@@ -1,0 +1,107 @@
+//! `/api/v1/events`: the event log of the repositories, and its delivery to subscribers.
+
+mod dead;
+mod lanes;
+mod listing;
+mod replay;
+mod subscribers;
+mod tail;
+mod types;
+mod verify;
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
+use axum::Router;
+use axum::routing::{delete, get, post};
+use gossamer_events::{Head, SubscriberName};
+use gossamer_node::Chain;
+use gossamer_server_base::error;
+use gossamer_server_delivery::fanout::{Destinations, Fanout};
+use gossamer_server_delivery::sinks::Sinks;
+use gossamer_server_routing::directory::Snapshot;
+use http::StatusCode;
+use tokio::sync::Semaphore;
+
+use super::Admin;
+use crate::http::handler::boxed;
+use crate::http::problem::Problem;
+
+/// Event streams that may be open at once. Each reads the log separately.
+const TAILS_MAX: usize = 64;
+
+/// What this part of the admin API needs besides the registry and the directory.
+pub struct Events {
+    fanout: Fanout,
+    pub(super) sinks: Sinks,
+    /// Set while the core is stopping, which ends the streams.
+    leaving: Arc<AtomicBool>,
+    tails: Arc<Semaphore>,
+}
+
+/// Which events are for which subscriber, at this moment.
+struct Interests {
+    snapshot: Arc<Snapshot>,
+    sinks: Sinks,
+}
+
+pub(super) fn router(admin: &Arc<Admin>) -> Router {
+    Router::new()
+        .route("/api/v1/events", get(boxed(admin, listing::list)))
+        .route("/api/v1/events/{sequence}", get(boxed(admin, listing::show)))
+        .route("/api/v1/events/tail", get(boxed(admin, tail::tail)))
+        .route("/api/v1/events/lanes", get(boxed(admin, lanes::list)))
+        .route("/api/v1/events/lanes/give-up", post(boxed(admin, lanes::give_up)))
+        .route("/api/v1/events/subscribers/{name}", delete(boxed(admin, subscribers::forget)))
+        .route("/api/v1/events/replay", post(boxed(admin, replay::replay)))
+        .route("/api/v1/events/verify", post(boxed(admin, verify::verify)))
+        .route("/api/v1/events/dead", get(boxed(admin, dead::list)))
+        .route("/api/v1/events/dead/redrive", post(boxed(admin, dead::redrive)))
+        .route("/api/v1/events/dead/drop", post(boxed(admin, dead::drop)))
+}
+
+// === impl Events ===
+
+impl Events {
+    pub fn new(fanout: Fanout, sinks: Sinks, leaving: Arc<AtomicBool>) -> Self {
+        Self { fanout, sinks, leaving, tails: Arc::new(Semaphore::new(TAILS_MAX)) }
+    }
+}
+
+/// Refuses unknown subscribers. Otherwise a mistyped name would look like a subscriber that has received everything.
+async fn somebody(admin: &Admin, name: Option<&SubscriberName>) -> Result<(), Problem> {
+    let Some(name) = name.filter(|name| !Interests::now(admin).names().contains(name)) else { return Ok(()) };
+    let marks = admin.gateway.registry.low_water_marks().await.map_err(|error| failed(&error))?;
+    if marks.iter().any(|(known, _)| known == name) {
+        return Ok(()); // not running, but known to the log
+    }
+    Err(Problem::new(StatusCode::NOT_FOUND, format!("no plugin or sink is named {name}")))
+}
+
+// === impl Interests ===
+
+impl Interests {
+    fn now(admin: &Admin) -> Self {
+        let snapshot = admin.gateway.directory.snapshot();
+        Self { snapshot, sinks: admin.events.sinks.clone() }
+    }
+
+    fn is_for(&self, subscriber: &SubscriberName, head: &Head) -> bool {
+        match subscriber.plugin() {
+            Some(plugin) => self.snapshot.plugin_of(head) == Some(plugin),
+            None => self.sinks.wants(subscriber, head),
+        }
+    }
+
+    /// All subscribers that events can be for.
+    fn names(&self) -> Vec<SubscriberName> {
+        let plugins = Destinations::plugins(&*self.snapshot).into_iter().map(SubscriberName::from);
+        plugins.chain(self.sinks.names()).collect()
+    }
+}
+
+/// The registry failed. The reason is logged here.
+fn failed(error: &gossamer_registry::Error) -> Problem {
+    error!(error = %Chain(error), "Cannot read or change the event log");
+    Problem::of_registry(error, "the event log is unavailable at the moment")
+}

@@ -1,0 +1,58 @@
+//! Delivers events again to a subscriber that has already had them.
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::{Extension, Json};
+use gossamer_events::{LetterCause, Sequence, SubscriberName};
+use gossamer_registry::EventsFilter;
+use gossamer_server_api::{Fields, api};
+use time::OffsetDateTime;
+
+use super::types::{Moment, Repositories, number};
+use super::{failed, listing, somebody};
+use crate::http::admin::Admin;
+use crate::http::admin::input::{BodyOf, bad, body, field};
+use crate::http::logs::Change;
+use crate::http::problem::Problem;
+
+/// Events that one request replays, in one transaction. The response says where to continue.
+const REPLAYED_MAX: usize = 1_000;
+
+pub(super) async fn replay(
+    State(admin): State<Arc<Admin>>,
+    wanted: BodyOf<api::ReplayEvents>,
+) -> Result<(Extension<Change>, Json<api::Replayed>), Problem> {
+    let wanted = body(wanted)?;
+    let (subscriber, after, through): (SubscriberName, _, _) =
+        (field("subscriber", &wanted.subscriber)?, wanted.after, wanted.through);
+    let (repository, since): (Option<Repositories>, Option<Moment>) =
+        (field("repository", &wanted.repository)?, field("since", &wanted.since)?);
+    let change = Change::of(&wanted);
+    if after.is_none() && since.is_none() {
+        return Err(bad("give a starting point: after or since"));
+    }
+    somebody(&admin, Some(&subscriber)).await?;
+    let registry = &admin.gateway.registry;
+    let head = *registry.events_head().borrow();
+    let through = through.map_or(head, |through| head.min(Sequence::new(through)));
+    let mut filter = EventsFilter {
+        from: after.map(Sequence::new),
+        since: since.map(|moment| moment.resolve(OffsetDateTime::now_utc())),
+        ..EventsFilter::default()
+    };
+    if let Some(repository) = repository {
+        repository.narrow(&mut filter);
+    }
+    let page = listing::page(&admin, filter, Some(&subscriber), REPLAYED_MAX).await?;
+    let next = page.next.filter(|next| *next < through);
+    let wanted = page.events.into_iter().filter(|item| item.sequence <= through);
+    let events: Vec<_> = wanted.filter_map(|item| Some((item.event?.repository, item.sequence))).collect();
+    let replayed = registry.make_due(&subscriber, events, LetterCause::Replay).await;
+    let replayed = replayed.map_err(|error| failed(&error))?;
+    admin.events.fanout.redriven(subscriber).await;
+    Ok((
+        Extension(change),
+        Json(Fields::<api::Replayed> { replayed, through: through.get(), next: number(next) }.build()),
+    ))
+}

@@ -1,0 +1,76 @@
+//! `/artifacts/…` and every path that no other module serves: the entrance to the gateway.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::{Request, State};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use futures::future::{Either, ready};
+use gossamer_server_gateway::gateway::{Gateway, Offer};
+use http::{Method, StatusCode};
+
+use super::authenticate::authenticated;
+
+/// Passes every request to the gateway.
+pub fn router(gateway: Arc<Gateway>) -> Router {
+    Router::new().fallback(serve).with_state(gateway)
+}
+
+/// Like [`router`] behind [`authenticate`](super::authenticate::authenticate) and [`mounted_hosts`]. As middleware, each
+/// would clone and box all that is behind it for every download.
+pub(super) fn public_router(gateway: Arc<Gateway>) -> Router {
+    let handler = async |State(gateway): State<Arc<Gateway>>, request: Request| {
+        authenticated(&gateway, request, |request| {
+            if let Some(page) = console(&gateway, &request) {
+                return Either::Left(ready(page));
+            }
+            let is_root = is_root(&gateway, &request) && !gateway.is_on_mounted_host(&request);
+            if is_root {
+                Either::Left(ready(root(request.method())))
+            } else {
+                Either::Right(gateway.serve(request))
+            }
+        })
+        .await
+    };
+    Router::new().fallback(handler).with_state(gateway)
+}
+
+async fn serve(State(gateway): State<Arc<Gateway>>, request: Request) -> Response {
+    if is_root(&gateway, &request) { root(request.method()) } else { gateway.serve(request).await }
+}
+
+/// A plugin that is mounted at the console's paths keeps them.
+fn console(gateway: &Gateway, request: &Request) -> Option<Response> {
+    let page = super::console::answer(request.uri().path(), request.headers())
+        .filter(|_| request.method().is_safe())?;
+    let snapshot = gateway.directory.snapshot();
+    let is_taken = ["/", "/console", "/console/"].into_iter().any(|path| snapshot.is_mounted(path));
+    (!is_taken && !gateway.is_on_mounted_host(request)).then_some(page)
+}
+
+/// Load balancers and people request the bare root. It belongs to no plugin unless one is mounted there.
+fn is_root(gateway: &Gateway, request: &Request) -> bool {
+    request.uri().path() == "/" && !gateway.directory.snapshot().is_mounted("/")
+}
+
+/// On a host that is mounted to a plugin, every path is the plugin's: a repository may have a directory called `v2`.
+pub async fn mounted_hosts(State(gateway): State<Arc<Gateway>>, request: Request, next: Next) -> Response {
+    if gateway.is_on_mounted_host(&request) { gateway.serve(request).await } else { next.run(request).await }
+}
+
+/// Lets a plugin answer a read of the registry if its policy decides to.
+pub async fn offers(State(gateway): State<Arc<Gateway>>, request: Request, next: Next) -> Response {
+    match gateway.offer(request).await {
+        Offer::Taken(response) => response,
+        Offer::Declined(request) => next.run(request).await,
+    }
+}
+
+fn root(method: &Method) -> Response {
+    match *method {
+        Method::GET | Method::HEAD => "gossamer\n".into_response(),
+        _ => StatusCode::METHOD_NOT_ALLOWED.into_response(),
+    }
+}

@@ -1,0 +1,173 @@
+//! `/gossamer/v1/contents/{repository}`, for plugins: lists a complete repository in pages, and deletes it.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::{Extension, Path, Query, State};
+use axum::response::{IntoResponse, Response};
+use axum::routing::get;
+use gossamer_node::Chain;
+use gossamer_oci::RepositoryName;
+use gossamer_registry::{Error, Page, Registry, TaggedManifest};
+use gossamer_server_access::access::{Access, Action, Missing, Principal};
+use gossamer_server_base::error;
+use gossamer_server_base::headers::GOSSAMER_FENCE;
+use gossamer_server_base::headers::{REFUSAL, escape};
+use gossamer_wire::contents::{self, CONTENTS_PATH, MANIFESTS_BYTES_MAX, TAGGED_MAX, Tagged};
+use http::{HeaderMap, StatusCode};
+use serde::Deserialize;
+
+use super::author;
+use super::delegated::Delegated;
+use super::handler::boxed;
+use super::v2::V2;
+use crate::http::problem::Problem;
+
+#[derive(Clone)]
+struct Shared {
+    registry: Registry,
+    access: Arc<Access>,
+    /// `registry.deletes` of the configuration.
+    deletes: bool,
+}
+
+#[derive(Deserialize)]
+struct Place {
+    /// The last tag of the previous page.
+    after: Option<String>,
+    /// Whether the manifests are left out.
+    #[serde(default)]
+    digests: bool,
+}
+
+pub(super) fn router(v2: &V2) -> Router {
+    let path = format!("{CONTENTS_PATH}{{*repository}}");
+    let V2 { registry, access, settings } = v2;
+    let shared = Shared { registry: registry.clone(), access: Arc::clone(access), deletes: settings.deletes };
+    Router::new().route(&path, get(boxed(&shared, page)).delete(boxed(&shared, remove))).with_state(())
+}
+
+/// The tags after `after`, in byte order. An empty page is the end.
+async fn page(
+    State(Shared { registry, access, .. }): State<Shared>,
+    principal: Option<Extension<Principal>>,
+    delegated: Option<Extension<Delegated>>,
+    Path(repository): Path<String>,
+    Query(Place { after, digests }): Query<Place>,
+) -> Response {
+    let repository = match allowed(&access, principal.as_deref(), &repository, Action::Pull).await {
+        Ok(repository) => repository,
+        Err(refusal) => return refusal.into_response(),
+    };
+    if let Some(delegated) = delegated
+        && let Err(missing) = delegated.check(Action::Pull, &repository, None).await
+    {
+        return refused(&missing);
+    }
+    let page = Page { after, limit: Some(TAGGED_MAX) };
+    let encoded = if digests {
+        registry.tag_digests(&repository, &page).await.map(|tags| contents::encode_digests(&tags))
+    } else {
+        read(&registry, &repository, &page).await.map(|tagged| contents::encode(&tagged))
+    };
+    match encoded {
+        Ok(encoded) => encoded.into_response(),
+        Err(error) => failed(&repository, &error),
+    }
+}
+
+async fn read(registry: &Registry, repository: &RepositoryName, page: &Page) -> Result<Vec<Tagged>, Error> {
+    let found = registry.contents(repository, page, MANIFESTS_BYTES_MAX).await?;
+    let tagged = found.into_iter().map(|TaggedManifest { tag, digest, media_type, content }| Tagged {
+        tag,
+        digest,
+        media_type,
+        manifest: content,
+    });
+    Ok(tagged.collect())
+}
+
+/// Deletes the repository with everything in it, as a single event.
+async fn remove(
+    State(Shared { registry, access, deletes }): State<Shared>,
+    principal: Option<Extension<Principal>>,
+    delegated: Option<Extension<Delegated>>,
+    Path(repository): Path<String>,
+    headers: HeaderMap,
+) -> Response {
+    if !deletes {
+        return (StatusCode::METHOD_NOT_ALLOWED, "deletes are turned off\n").into_response();
+    }
+    let repository = match allowed(&access, principal.as_deref(), &repository, Action::Delete).await {
+        Ok(repository) => repository,
+        Err(refusal) => return refusal.into_response(),
+    };
+    if let Some(delegated) = delegated {
+        match missing_to_delete((&registry, &access), &delegated, &repository).await {
+            Ok(None) => {}
+            Ok(Some(missing)) => return refused(&missing),
+            Err(error) => return failed(&repository, &error),
+        }
+    }
+    let log = registry.log();
+    let author = author::of(principal.as_deref().unwrap_or(&Principal::Anonymous), &headers, log);
+    match registry.delete_repository(&repository, author).await {
+        Ok(sequence) => {
+            let mut response = StatusCode::ACCEPTED.into_response();
+            author::name_event(response.headers_mut(), log, sequence);
+            response
+        }
+        Err(error) => failed(&repository, &error),
+    }
+}
+
+/// Deleting a repository for a user takes the right to delete each of its tags, as it would through `/v2`.
+async fn missing_to_delete(
+    (registry, access): (&Registry, &Access),
+    delegated: &Delegated,
+    repository: &RepositoryName,
+) -> Result<Option<Box<Missing>>, Error> {
+    if let Err(missing) = delegated.check(Action::Delete, repository, None).await {
+        return Ok(Some(missing));
+    }
+    let mut page = Page { after: None, limit: (!access.has_own_policy()).then_some(1) };
+    loop {
+        let tags = registry.tags(repository, &page).await?;
+        for tag in &tags.items {
+            if let Err(missing) = delegated.check(Action::Delete, repository, Some(tag)).await {
+                return Ok(Some(missing));
+            }
+        }
+        if !tags.more || !access.has_own_policy() {
+            return Ok(None);
+        }
+        page.after = tags.items.last().map(ToString::to_string);
+    }
+}
+
+fn refused(missing: &Missing) -> Response {
+    (StatusCode::FORBIDDEN, [(REFUSAL, escape(missing))], format!("{missing}\n")).into_response()
+}
+
+async fn allowed(
+    access: &Access,
+    principal: Option<&Principal>,
+    repository: &str,
+    action: Action,
+) -> Result<RepositoryName, StatusCode> {
+    let repository = repository.parse().map_err(|_| StatusCode::BAD_REQUEST)?;
+    let is_allowed = access.may(principal.ok_or(StatusCode::FORBIDDEN)?, action, &repository).await;
+    is_allowed.then_some(repository).ok_or(StatusCode::FORBIDDEN)
+}
+
+fn failed(repository: &RepositoryName, error: &Error) -> Response {
+    if matches!(error, Error::NameUnknown(_)) {
+        return StatusCode::NOT_FOUND.into_response();
+    }
+    if let Error::Fenced { present, .. } = error {
+        let fence = [(GOSSAMER_FENCE, present.to_string())];
+        return (StatusCode::PRECONDITION_FAILED, fence, format!("{error}\n")).into_response();
+    }
+    error!(%repository, error = %Chain(error), "Cannot read or delete the contents of a repository");
+    Problem::of_registry(error, "cannot read or delete the contents").into_response()
+}

@@ -1,0 +1,49 @@
+//! Requests that a plugin makes for a user: reads the delegation, and marks the refusals that the user should see.
+
+use std::sync::Arc;
+
+use axum::extract::{Request, State};
+use axum::middleware::Next;
+use axum::response::{IntoResponse as _, Response};
+use gossamer_oci::{RepositoryName, Tag};
+use gossamer_server_access::access::{Access, Action, Delegation, Missing, Principal};
+use gossamer_server_base::headers::DELEGATION;
+use http::StatusCode;
+
+use super::problem::Problem;
+
+/// In the extensions of a request that a plugin makes for a user.
+#[derive(Clone, Debug)]
+pub(super) struct Delegated {
+    access: Arc<Access>,
+    delegation: Arc<Delegation>,
+}
+
+/// Puts [`Delegated`] into the extensions. A header that cannot be read must not leave the plugin its own rights.
+pub(super) async fn read(State(access): State<Arc<Access>>, mut request: Request, next: Next) -> Response {
+    if let Some(text) = request.headers().get(DELEGATION) {
+        let Some(delegation) = Delegation::decode(&access, text.as_bytes()) else {
+            let detail = "this core does not know the user for whom the plugin acts";
+            return Problem::new(StatusCode::SERVICE_UNAVAILABLE, detail).into_response();
+        };
+        request.extensions_mut().insert(Delegated { access, delegation: Arc::new(delegation) });
+    }
+    next.run(request).await
+}
+
+// === impl Delegated ===
+
+impl Delegated {
+    pub(super) fn user(&self) -> &Principal {
+        self.delegation.user()
+    }
+
+    pub(super) async fn check(
+        &self,
+        action: Action,
+        repository: &RepositoryName,
+        tag: Option<&Tag>,
+    ) -> Result<(), Box<Missing>> {
+        self.delegation.check(&self.access, action, (repository, tag)).await
+    }
+}

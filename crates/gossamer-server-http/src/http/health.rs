@@ -1,0 +1,28 @@
+//! `/livez` and `/readyz`, for supervisors and load balancers.
+
+use axum::Router;
+use axum::extract::State;
+use axum::response::Response;
+use axum::routing::get;
+use gossamer_node::readiness;
+use http::Uri;
+
+use super::handler::boxed;
+use crate::health::Health;
+
+/// Serves both paths. Neither needs a principal.
+pub fn router(health: Health) -> Router {
+    Router::new()
+        .route("/livez", get(boxed(&health, live)))
+        .route("/readyz", get(boxed(&health, ready)))
+        .with_state(())
+}
+
+/// Answers if the process is alive: a restart could fix nothing else.
+async fn live() -> &'static str {
+    "ok\n"
+}
+
+async fn ready(State(health): State<Health>, uri: Uri) -> Response {
+    readiness::answer(&health.checks().await, &uri)
+}

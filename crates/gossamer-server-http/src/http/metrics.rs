@@ -1,0 +1,59 @@
+//! `GET /metrics`: the metrics of this process in the Prometheus text format.
+
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use axum::extract::State;
+use axum::response::{IntoResponse, Response};
+use gossamer_server_base::warn;
+use gossamer_server_routing::agents::Agents;
+use http::{StatusCode, header};
+use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
+use tokio_util::sync::CancellationToken;
+
+use super::problem::Problem;
+
+const TEXT: &str = "text/plain; version=0.0.4; charset=utf-8";
+
+/// Upper bounds of the histogram buckets in seconds: from a cached decision to a request that timed out.
+const SECONDS: [f64; 14] =
+    [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.05, 0.1, 0.25, 0.5, 1.0, 5.0, 30.0];
+
+/// How often the values of histograms are counted. Until then, each value takes memory.
+const COUNT_EVERY: Duration = Duration::from_secs(5);
+
+/// One recorder serves the whole process, even if several servers run in it.
+static RECORDER: OnceLock<Option<PrometheusHandle>> = OnceLock::new();
+
+/// Starts recording metrics. Does nothing if the process already records them.
+pub fn install() {
+    RECORDER.get_or_init(|| {
+        let builder = PrometheusBuilder::new().set_buckets(&SECONDS);
+        match builder.and_then(PrometheusBuilder::install_recorder) {
+            Ok(handle) => Some(handle),
+            Err(error) => {
+                warn!(%error, "Another recorder is installed in this process, so /metrics is off");
+                None
+            }
+        }
+    });
+}
+
+/// Counts the values of histograms until `closing`. Otherwise a core whose metrics nobody reads would keep them all.
+pub async fn count(closing: CancellationToken) {
+    let Some(handle) = RECORDER.get().and_then(Option::as_ref) else { return };
+    while closing.run_until_cancelled(tokio::time::sleep(COUNT_EVERY)).await.is_some() {
+        handle.run_upkeep();
+    }
+}
+
+/// Renders the metrics recorded so far, and the agents' reports on their drivers.
+pub async fn show(State(agents): State<Agents>) -> Response {
+    match RECORDER.get().and_then(Option::as_ref) {
+        Some(handle) => {
+            handle.run_upkeep();
+            ([(header::CONTENT_TYPE, TEXT)], handle.render() + &agents.metrics()).into_response()
+        }
+        None => Problem::new(StatusCode::NOT_FOUND, "this process does not record metrics").into_response(),
+    }
+}

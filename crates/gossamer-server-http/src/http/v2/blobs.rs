@@ -1,0 +1,45 @@
+//! `/v2/<name>/blobs/<digest>`: reads a blob, or removes it from its repository.
+
+use axum::response::{IntoResponse, Response};
+use gossamer_oci::{Digest, RepositoryName, media_type};
+use gossamer_server_access::access::Action;
+use http::header::LOCATION;
+use http::{HeaderValue, Method, StatusCode};
+
+use super::Call;
+use super::error::Failure;
+use crate::http::content;
+
+/// A repository does not know the type of a blob; only manifests contain it.
+const CONTENT_TYPE: HeaderValue = HeaderValue::from_static(media_type::OCTET_STREAM);
+
+pub(super) async fn answer(
+    call: &Call<'_>,
+    repository: &RepositoryName,
+    digest: &Digest,
+) -> Result<Response, Failure> {
+    match *call.method() {
+        Method::GET | Method::HEAD => {
+            call.require(Action::Pull, repository).await?;
+            let blob = call.registry().blob(repository, digest).await?;
+            if call.method() == Method::HEAD {
+                blob.check_redirect().await?;
+                // A client that checks for a blob may be about to reference it.
+                call.registry().touch_blob(repository, digest).await;
+            } else if let Some(url) = blob.signed_url().await?
+                && let Ok(url) = HeaderValue::try_from(url)
+            {
+                return Ok((StatusCode::TEMPORARY_REDIRECT, [(LOCATION, url)]).into_response());
+            }
+            Ok(content::blob(call.method(), call.headers(), &blob, CONTENT_TYPE).await?)
+        }
+        Method::DELETE => {
+            call.require_deletes("GET, HEAD")?;
+            call.require(Action::Delete, repository).await?;
+            super::snapshots::require_mutable(call, repository).await?;
+            call.registry().delete_blob(repository, digest).await?;
+            Ok(StatusCode::ACCEPTED.into_response())
+        }
+        _ => Err(Failure::MethodNotAllowed { allow: "GET, HEAD, DELETE" }),
+    }
+}

@@ -1,0 +1,267 @@
+//! Converts failures to OCI error JSON, in one exhaustive match. Internal errors are logged once in full, and not
+//! revealed to the client.
+
+use std::error::Error as _;
+use std::sync::Arc;
+
+use axum::Json;
+use axum::response::{IntoResponse, Response};
+use gossamer_node::Chain;
+use gossamer_oci::{
+    ErrorBody, ErrorCode, InvalidDigest, InvalidManifest, InvalidReference, InvalidRepositoryName, InvalidTag,
+};
+use gossamer_registry::{Error, Outage};
+use gossamer_server_access::access::Missing;
+use gossamer_server_access::access::deferred::InvalidRequirement;
+use gossamer_server_base::headers::{REFUSAL, escape};
+use gossamer_server_gateway::admission::Refusal;
+use gossamer_server_routing::decisions::DecisionId;
+use http::header::{ALLOW, RANGE, RETRY_AFTER, WWW_AUTHENTICATE};
+use http::{HeaderName, HeaderValue, StatusCode};
+
+use super::headers;
+use super::manifests::TAGS_MAX;
+use super::uploads::received;
+use crate::http::problem::{CHALLENGE, DECISION};
+
+/// `Retry-After` of a 429, in seconds: uploads take minutes, not moments.
+const RETRY_AFTER_SECONDS: HeaderValue = HeaderValue::from_static("30");
+
+/// `Retry-After` in an outage and while the registry is being moved, in seconds.
+const SOON_SECONDS: HeaderValue = HeaderValue::from_static("5");
+
+/// Why a request failed.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Failure {
+    #[error("not found")]
+    NotFound,
+    #[error("method not allowed; allowed: {allow}")]
+    MethodNotAllowed { allow: &'static str },
+    #[error("credentials are required{}", .0.as_ref().map(|missing| format!(": {missing}")).unwrap_or_default())]
+    Unauthorized(Option<Box<Missing>>),
+    /// `is_for_user` if it is not the client that lacks the right, but the user for whom it acts.
+    #[error("{missing}")]
+    Denied { missing: Box<Missing>, is_for_user: bool },
+    #[error(transparent)]
+    Requirement(#[from] InvalidRequirement),
+    /// Clients show the message and no header, so the message has the id, too.
+    #[error("{}{}", refusal.problem.detail(), id.map(|id| format!(" (decision {id})")).unwrap_or_default())]
+    NotAdmitted { refusal: Arc<Refusal>, id: Option<DecisionId>, is_for_user: bool },
+    #[error(transparent)]
+    Name(#[from] InvalidRepositoryName),
+    #[error(transparent)]
+    Digest(#[from] InvalidDigest),
+    #[error(transparent)]
+    Tag(#[from] InvalidTag),
+    #[error("there is no such tag: {0}")]
+    NoSuchTag(InvalidTag),
+    #[error("a repository name can have at most {limit} bytes")]
+    NameTooLong { limit: usize },
+    #[error("the digest parameter is missing")]
+    NoDigest,
+    #[error("invalid parameter {0}")]
+    Parameter(&'static str),
+    #[error("a push can set at most {TAGS_MAX} tags")]
+    TooManyTags,
+    #[error("a manifest can have at most {limit} bytes")]
+    ManifestTooLarge { limit: usize },
+    #[error("the Content-Type is not a media type")]
+    ContentType,
+    /// A snapshot or a cache.
+    #[error("{0}")]
+    ReadOnly(String),
+    #[error("{reason}")]
+    Upstream { status: StatusCode, code: ErrorCode, reason: String },
+    #[error(transparent)]
+    Registry(Box<Error>),
+}
+
+/// The response for the client.
+struct ErrorResponse {
+    status: StatusCode,
+    /// `None` for internal errors, which are not revealed.
+    code: Option<ErrorCode>,
+    header: Option<(HeaderName, HeaderValue)>,
+}
+
+// === impl Failure ===
+
+impl Failure {
+    #[cfg(test)]
+    pub(super) fn status(&self) -> StatusCode {
+        self.response().status
+    }
+
+    fn response(&self) -> ErrorResponse {
+        match self {
+            Self::NotFound => response(StatusCode::NOT_FOUND, ErrorCode::NameUnknown),
+            Self::MethodNotAllowed { allow } => {
+                response(StatusCode::METHOD_NOT_ALLOWED, ErrorCode::Unsupported)
+                    .with(ALLOW, HeaderValue::from_static(allow))
+            }
+            Self::Unauthorized(_) => {
+                response(StatusCode::UNAUTHORIZED, ErrorCode::Unauthorized).with(WWW_AUTHENTICATE, CHALLENGE)
+            }
+            Self::Denied { is_for_user: false, .. } => response(StatusCode::FORBIDDEN, ErrorCode::Denied),
+            Self::Denied { missing, is_for_user: true } => {
+                response(StatusCode::FORBIDDEN, ErrorCode::Denied).with(REFUSAL, escape(missing))
+            }
+            Self::NotAdmitted { refusal, id, .. } => ErrorResponse {
+                header: id.map(|id| (DECISION, headers::value(id))),
+                ..response(refusal.problem.status(), ErrorCode::Denied)
+            },
+            Self::Name(_) | Self::NameTooLong { .. } => {
+                response(StatusCode::BAD_REQUEST, ErrorCode::NameInvalid)
+            }
+            Self::Digest(_) | Self::NoDigest => response(StatusCode::BAD_REQUEST, ErrorCode::DigestInvalid),
+            Self::Tag(_) | Self::ContentType | Self::Requirement(_) => {
+                response(StatusCode::BAD_REQUEST, ErrorCode::ManifestInvalid)
+            }
+            Self::NoSuchTag(_) => response(StatusCode::NOT_FOUND, ErrorCode::ManifestUnknown),
+            Self::Parameter(_) => response(StatusCode::BAD_REQUEST, ErrorCode::Unsupported),
+            Self::TooManyTags => response(StatusCode::URI_TOO_LONG, ErrorCode::ManifestInvalid),
+            Self::ManifestTooLarge { .. } => {
+                response(StatusCode::PAYLOAD_TOO_LARGE, ErrorCode::ManifestInvalid)
+            }
+            Self::ReadOnly(_) => response(StatusCode::CONFLICT, ErrorCode::Denied),
+            Self::Upstream { status, code, .. } => response(*status, *code),
+            Self::Registry(error) => of_registry(error),
+        }
+    }
+
+    /// The message for people. For a wrapped error, this is the innermost reason, which is the most useful one.
+    fn message(&self) -> String {
+        match self {
+            Self::Registry(error) => match (&**error, error.source()) {
+                (Error::ManifestInvalid(reason), _) => reason.to_string(),
+                (error, Some(source)) => format!("{error}: {source}"),
+                (error, None) => error.to_string(),
+            },
+            Self::NotFound
+            | Self::MethodNotAllowed { .. }
+            | Self::Unauthorized(_)
+            | Self::Denied { .. }
+            | Self::Requirement(_)
+            | Self::NotAdmitted { .. }
+            | Self::Name(_)
+            | Self::Digest(_)
+            | Self::Tag(_)
+            | Self::NoSuchTag(_)
+            | Self::NameTooLong { .. }
+            | Self::NoDigest
+            | Self::Parameter(_)
+            | Self::TooManyTags
+            | Self::ManifestTooLarge { .. }
+            | Self::ReadOnly(_)
+            | Self::Upstream { .. }
+            | Self::ContentType => self.to_string(),
+        }
+    }
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        Self::Registry(Box::new(error))
+    }
+}
+
+impl From<InvalidReference> for Failure {
+    fn from(error: InvalidReference) -> Self {
+        match error {
+            InvalidReference::Tag(error) => Self::Tag(error),
+            InvalidReference::Digest(error) => Self::Digest(error),
+        }
+    }
+}
+
+impl IntoResponse for Failure {
+    fn into_response(self) -> Response {
+        if let Self::Registry(error) = &self
+            && let Some(outage) = error.outage()
+        {
+            return unavailable(outage);
+        }
+        let ErrorResponse { status, code, header } = self.response();
+        if status.is_server_error() {
+            gossamer_server_base::error!(error = %Chain(&self), %status, "Registry request failed");
+        }
+        let mut response = match code {
+            Some(code) => (status, Json(ErrorBody::new(code, self.message()))).into_response(),
+            None => (status, Json(ErrorBody { errors: Vec::new() })).into_response(),
+        };
+        response.headers_mut().extend(header);
+        if matches!(self, Self::NotAdmitted { is_for_user: true, .. }) && status.is_client_error() {
+            response.headers_mut().insert(REFUSAL, escape(&self));
+        }
+        if let Self::NotAdmitted { refusal, id: None, .. } = self {
+            response.extensions_mut().insert(refusal); // for `explain`
+        }
+        response
+    }
+}
+
+// === impl ErrorResponse ===
+
+impl ErrorResponse {
+    fn with(self, name: HeaderName, value: HeaderValue) -> Self {
+        Self { header: Some((name, value)), ..self }
+    }
+}
+
+fn response(status: StatusCode, code: ErrorCode) -> ErrorResponse {
+    ErrorResponse { status, code: Some(code), header: None }
+}
+
+/// The specification has no code for an outage. Docker's registry uses this one, so clients know it and retry.
+fn unavailable(outage: &Outage) -> Response {
+    let status = StatusCode::SERVICE_UNAVAILABLE;
+    gossamer_server_base::error!(error = %Chain(outage), %status, "Registry request failed");
+    let body = serde_json::json!({ "errors": [{ "code": "UNAVAILABLE", "message": outage.to_string() }] });
+    (status, [(RETRY_AFTER, SOON_SECONDS)], Json(body)).into_response()
+}
+
+fn our_fault(status: StatusCode) -> ErrorResponse {
+    ErrorResponse { status, code: None, header: None }
+}
+
+fn of_registry(error: &Error) -> ErrorResponse {
+    match error {
+        Error::NameUnknown(_) => response(StatusCode::NOT_FOUND, ErrorCode::NameUnknown),
+        Error::BlobUnknown(_) => response(StatusCode::NOT_FOUND, ErrorCode::BlobUnknown),
+        Error::ManifestUnknown(_) => response(StatusCode::NOT_FOUND, ErrorCode::ManifestUnknown),
+        Error::ManifestInvalid(InvalidManifest::TooLarge { .. }) => {
+            response(StatusCode::PAYLOAD_TOO_LARGE, ErrorCode::ManifestInvalid)
+        }
+        Error::ManifestInvalid(_) | Error::ManifestBlobSize { .. } => {
+            response(StatusCode::BAD_REQUEST, ErrorCode::ManifestInvalid)
+        }
+        Error::ManifestBlobUnknown(_) => response(StatusCode::BAD_REQUEST, ErrorCode::ManifestBlobUnknown),
+        Error::DigestMismatch { .. } => response(StatusCode::BAD_REQUEST, ErrorCode::DigestInvalid),
+        Error::UploadUnknown => response(StatusCode::NOT_FOUND, ErrorCode::BlobUploadUnknown),
+        Error::UploadBusy => response(StatusCode::CONFLICT, ErrorCode::BlobUploadInvalid),
+        Error::TooManyUploads { .. } => response(StatusCode::TOO_MANY_REQUESTS, ErrorCode::TooManyRequests)
+            .with(RETRY_AFTER, RETRY_AFTER_SECONDS),
+        Error::RangeInvalid { offset } => {
+            response(StatusCode::RANGE_NOT_SATISFIABLE, ErrorCode::BlobUploadInvalid)
+                .with(RANGE, headers::value(received(*offset)))
+        }
+        Error::TooLarge { .. } => response(StatusCode::PAYLOAD_TOO_LARGE, ErrorCode::SizeInvalid),
+        Error::Body(_) => response(StatusCode::BAD_REQUEST, ErrorCode::BlobUploadInvalid),
+        Error::QuotaExceeded { .. } => response(StatusCode::FORBIDDEN, ErrorCode::Denied),
+        Error::TagKept(_) => response(StatusCode::FORBIDDEN, ErrorCode::Denied),
+        Error::Conflict(_) => response(StatusCode::PRECONDITION_FAILED, ErrorCode::Denied),
+        Error::Fenced { present, .. } => response(StatusCode::PRECONDITION_FAILED, ErrorCode::Denied)
+            .with(headers::GOSSAMER_FENCE, headers::value(present)),
+        Error::StorageFull => response(StatusCode::INSUFFICIENT_STORAGE, ErrorCode::Denied),
+        Error::ReadOnly | Error::Busy | Error::Moved(_) => {
+            response(StatusCode::SERVICE_UNAVAILABLE, ErrorCode::Denied).with(RETRY_AFTER, SOON_SECONDS)
+        }
+        Error::Closed => our_fault(StatusCode::SERVICE_UNAVAILABLE),
+        Error::Damaged(_)
+        | Error::Io(_)
+        | Error::Catalog(_)
+        | Error::CatalogVersion { .. }
+        | Error::Arriving
+        | Error::Locked => our_fault(StatusCode::INTERNAL_SERVER_ERROR),
+    }
+}

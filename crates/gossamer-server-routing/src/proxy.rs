@@ -1,0 +1,65 @@
+//! HTTP/2 over mutual TLS to plugin instances, with pooled connections and bodies streamed in both directions.
+
+mod body;
+pub mod breakers;
+pub mod budget;
+mod error;
+pub mod headers;
+pub mod limits;
+mod pool;
+mod replay;
+mod shared_breakers;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use gossamer_oci::PluginName;
+use serde::Deserialize;
+
+pub use breakers::InstanceHealth;
+pub use error::{Failed, Reached, SendError};
+pub use limits::{Limits, Pass, Rejected};
+pub use pool::Pool;
+pub use replay::ResumedBody;
+
+/// The `[proxy]` table of the configuration.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct Config {
+    /// The time limit for the TCP and TLS handshakes together, per instance tried.
+    pub connect_timeout_ms: u64,
+    /// The maximum number of concurrent requests to one instance. Further ones go to the next instance, or are answered
+    /// 503.
+    pub requests_per_instance_max: usize,
+    /// The limits of each plugin.
+    pub limits: Limits,
+    /// Limits of individual plugins, which replace `limits`.
+    pub plugins: BTreeMap<PluginName, Limits>,
+    /// When a request may be sent a second time.
+    pub retries: budget::Config,
+    /// When an instance is ejected.
+    pub ejection: breakers::Config,
+}
+
+// === impl Config ===
+
+impl Default for Config {
+    fn default() -> Self {
+        Self {
+            connect_timeout_ms: 1_000,
+            requests_per_instance_max: 512,
+            limits: Limits::default(),
+            plugins: BTreeMap::new(),
+            retries: budget::Config::default(),
+            ejection: breakers::Config::default(),
+        }
+    }
+}
+
+impl Config {
+    fn connect_timeout(&self) -> Duration {
+        Duration::from_millis(self.connect_timeout_ms)
+    }
+}
