@@ -60,7 +60,7 @@ static ANY_TAG: LazyLock<Option<Tag>> = LazyLock::new(|| "latest".parse().ok());
 pub const TOKEN_USER: &str = "jwt";
 
 /// The right to store what a plugin runs as code. Programs match on [`Action`], so it cannot get a further variant.
-pub const DEPLOY: &str = "deploy";
+pub(crate) const DEPLOY: &str = "deploy";
 
 /// The kind of access that a request needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]

@@ -21,10 +21,15 @@ mod turns;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use gossamer_events::delivery::{self, Parking, Progress};
 use gossamer_events::{EventLog, Lane, LogId, Sequence, SubscriberName};
+use gossamer_registry::Registry;
+use gossamer_server_routing::directory::Snapshot;
+use gossamer_server_routing::proxy::Pool;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
 
 pub use self::destinations::Destinations;
 pub use self::dispatcher::Dispatcher;
@@ -90,6 +95,17 @@ impl<L: EventLog, D: Destinations, T: Transport> Config<L, D, T> {
         let shares = self.log.is_shared().then(|| self.log.id());
         (Fanout { state, orders, shares }, Dispatcher::new(self, publish, taken))
     }
+}
+
+/// Opens the delivery of a core, and returns the task that delivers until `closing` is cancelled. Not generic and boxed,
+/// so that the dispatcher is compiled in this crate and not in the server.
+#[inline(never)]
+pub fn start(
+    config: Config<Registry, Snapshot, Pool>,
+    closing: CancellationToken,
+) -> (Fanout, BoxFuture<'static, ()>) {
+    let (fanout, dispatcher) = config.open();
+    (fanout, Box::pin(dispatcher.run(closing)))
 }
 
 // === impl Fanout ===
