@@ -17,10 +17,19 @@ const RULES: &str = r#"
 const FILE: &str = "/artifacts/static/docs/file/a";
 const ACCEPT_STATIC: &str = "Accept: application/vnd.ciq.static.file.v1.config+json";
 
-/// The user, the request line, a header or a body, the status, and the plugin.
-type Row<'a> = (&'a str, &'a str, &'a str, u16, Option<&'a str>);
+/// A request, and how both the core and its explanation must answer it.
+#[derive(Clone, Copy)]
+struct Case<'a> {
+    user: &'a str,
+    /// The method and the path.
+    line: &'a str,
+    /// A header, a body in JSON, or nothing.
+    more: &'a str,
+    status: u16,
+    plugin: Option<&'a str>,
+}
 
-async fn agree(mesh: &TestMesh, (user, line, more, status, plugin): Row<'_>) {
+async fn agree(mesh: &TestMesh, Case { user, line, more, status, plugin }: Case<'_>) {
     let (method, path) = line.split_once(' ').unwrap();
     let mut real = request(mesh, user, method.parse().unwrap(), path);
     let mut arguments = vec!["--user", user, method, path];
@@ -69,7 +78,7 @@ async fn explain_agrees_with_the_answer_on_every_path() {
     let (get_file, accept_guest) = (format!("GET {FILE}"), format!("Accept: {GUEST_TYPE}"));
     let unchanged = format!("If-None-Match: \"{}\"", oci::digest(b"content"));
     let weighted = format!("{ACCEPT_STATIC};q=0.5, {GUEST_TYPE}");
-    let rows: &[Row<'_>] = &[
+    let rows: &[(&str, &str, &str, u16, Option<&str>)] = &[
         ("anonymous", "GET /livez", "", 200, None),
         ("anonymous", "GET /", "", 200, None),
         ("anonymous", "GET /nowhere", "", 404, None),
@@ -104,13 +113,16 @@ async fn explain_agrees_with_the_answer_on_every_path() {
         ("sam", "GET /artifacts/-/docs/file/a", &weighted, 200, Some("guest")),
         ("sam", "GET /artifacts/-/docs/file/a", "", 404, None),
     ];
-    for row in rows {
-        agree(&mesh, *row).await;
+    for &(user, line, more, status, plugin) in rows {
+        agree(&mesh, Case { user, line, more, status, plugin }).await;
     }
     mesh.process("guest-1").stop();
     mesh.until("the guest is gone", async || mesh.instances("guest").await.is_empty()).await;
-    agree(&mesh, ("sam", "GET /artifacts/guest/x", "", 503, Some("guest"))).await;
-    agree(&mesh, ("sam", "GET /v2/team/app/manifests/claimed", "", 200, None)).await;
+    let gone =
+        Case { user: "sam", line: "GET /artifacts/guest/x", more: "", status: 503, plugin: Some("guest") };
+    agree(&mesh, gone).await;
+    agree(&mesh, Case { line: "GET /v2/team/app/manifests/claimed", status: 200, plugin: None, ..gone })
+        .await;
 
     let before = mesh.api("/api/v1/ca").await;
     for (method, path) in [("POST", "/api/v1/ca/rotate"), ("DELETE", "/api/v1/repositories/team/app")] {

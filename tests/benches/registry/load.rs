@@ -1,6 +1,6 @@
 //! Load generators: wrk for reads, and our own clients for pushes.
 
-use std::io::{BufReader, Write};
+use std::io::{BufRead as _, BufReader, Write};
 use std::net::TcpStream;
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -148,13 +148,13 @@ impl Client {
 
     /// With POST and PUT, which every registry supports.
     pub fn push_blob(&mut self, content: &[u8]) {
-        let started = self.ask(("POST", &format!("/v2/{REPOSITORY}/blobs/uploads/")), "", b"", 202);
+        let started = self.ask(&request("POST", &format!("/v2/{REPOSITORY}/blobs/uploads/"), "", b""), 202);
         let location = started.header("location");
         // Some registries return an absolute URL.
         let path = location.find("/v2/").map_or(location, |at| &location[at..]);
         let sign = if path.contains('?') { '&' } else { '?' };
         let path = format!("{path}{sign}digest={}", digest(content));
-        self.ask(("PUT", &path), "application/octet-stream", content, 201);
+        self.ask(&request("PUT", &path, "application/octet-stream", content), 201);
     }
 
     /// An image with this layer only.
@@ -167,14 +167,18 @@ impl Client {
         let manifest =
             format!(r#"{{"schemaVersion":2,"mediaType":"{IMAGE}","config":{config},"layers":[{layer}]}}"#);
         let path = format!("/v2/{REPOSITORY}/manifests/{tag}");
-        self.ask(("PUT", &path), IMAGE, manifest.as_bytes(), 201);
+        self.ask(&request("PUT", &path, IMAGE, manifest.as_bytes()), 201);
     }
 
-    fn ask(&mut self, (method, path): (&str, &str), content_type: &str, body: &[u8], status: u16) -> Answer {
-        let request = raw::request(method, path, &[&format!("Content-Type: {content_type}")], body);
-        self.0.get_mut().write_all(&request).unwrap();
+    fn ask(&mut self, request: &[u8], status: u16) -> Answer {
+        self.0.get_mut().write_all(request).unwrap();
         let answer = raw::read_answer(&mut self.0, true).unwrap();
-        assert_eq!(answer.status, status, "{method} {path}: {}", answer.text());
+        let request_line = || request.lines().next().unwrap().unwrap();
+        assert_eq!(answer.status, status, "{}: {}", request_line(), answer.text());
         answer
     }
+}
+
+fn request(method: &str, path: &str, content_type: &str, body: &[u8]) -> Vec<u8> {
+    raw::request(method, path, &[&format!("Content-Type: {content_type}")], body)
 }

@@ -1,13 +1,13 @@
 //! Public pull with private push, with real clients: by `anonymous_pull` and by a rule, with and without a token realm.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use gossamer_tests::process::Process;
 use gossamer_tests::tool;
 use reqwest::Method;
 
-use super::stage::{Core, Stage, basic, bearer, challenge};
+use super::stage::{Stage, basic, bearer, challenge};
 use crate::registry::image_layout;
 
 const PASSWORD: &str = "long-enough-secret";
@@ -27,23 +27,21 @@ struct Client<'a> {
 }
 
 impl Client<'_> {
-    /// What the client said, if it failed.
-    fn run(&self, stage: &Stage, (home, core): (&str, &Core), lines: &str, name: &str) -> Result<(), String> {
-        let home = stage.path(&format!("{home}-{}", core.address().replace(':', "-")));
-        std::fs::create_dir_all(&home).unwrap();
+    /// Runs the commands with the logins in `home`. Returns what the client said if one fails.
+    fn run(&self, stage: &Stage, home: &Path, lines: &str) -> Result<(), String> {
+        std::fs::create_dir_all(home).unwrap();
         // Without a file, some clients look for the system's store of credentials.
         let logins = home.join("config.json");
         if !logins.exists() {
             std::fs::write(&logins, r#"{"auths":{"unused.test":{}}}"#).unwrap();
         }
         lines.split(';').try_for_each(|line| {
-            let line = line.replace("HOST", core.address()).replace("NAME", name);
             let mut command = Command::new(&self.program);
             command
                 .current_dir(stage.path(""))
                 .args(self.common.split_whitespace())
                 .args(line.split_whitespace());
-            command.env("HOME", &home).env("DOCKER_CONFIG", &home).env("XDG_CACHE_HOME", &home);
+            command.env("HOME", home).env("DOCKER_CONFIG", home).env("XDG_CACHE_HOME", home);
             command.env("REGISTRY_AUTH_FILE", &logins).env("HELM_REGISTRY_CONFIG", &logins);
             let output = tool::output(&mut command);
             let said = || format!("{line}: {}", String::from_utf8_lossy(&output.stderr));
@@ -61,7 +59,10 @@ impl Client<'_> {
             };
             let core = if has_realm { stage.start_with_tokens(&access, "") } else { stage.start(&access) };
             let what = format!("by rule: {is_by_rule}, with a realm: {has_realm}");
-            let run = |home, lines: &str, name| self.run(stage, (home, &core), lines, name);
+            let run = |user: &str, lines: &str, name: &str| {
+                let home = stage.path(&format!("{user}-{}", core.address().replace(':', "-")));
+                self.run(stage, &home, &lines.replace("HOST", core.address()).replace("NAME", name))
+            };
             let login = |password| run("pat", &format!("{} -u pat -p {password} HOST", self.login), "");
             let is_refused = |result: Result<(), String>| {
                 let said = result.expect_err(&what).to_lowercase();

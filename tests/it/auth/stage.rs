@@ -35,6 +35,13 @@ pub(super) struct Core {
     pub(super) client: Client,
 }
 
+/// How a further core enters the mesh of the first.
+struct Invitation<'a> {
+    token: &'a str,
+    /// The cluster address of the first core.
+    seed: &'a str,
+}
+
 impl Stage {
     pub(super) fn new() -> Self {
         Self { directory: tempfile::tempdir().unwrap(), network: None, log_filter: "trace" }
@@ -81,19 +88,19 @@ impl Stage {
 
     /// A private core with these lines in `[access]`.
     pub(super) fn start(&self, access: &str) -> Core {
-        self.start_core("core", &free_address(), (access, ""), None)
+        self.start_core(&free_address(), access, "", None)
     }
 
     /// Like `start`, with a token server and these lines in `[access.tokens]`.
     pub(super) fn start_with_tokens(&self, access: &str, tokens: &str) -> Core {
         let address = free_address();
         let tokens = format!("[access.tokens]\nrealm = \"http://{address}/token\"\n{tokens}\n");
-        self.start_core("core", &address, (access, &tokens), None)
+        self.start_core(&address, access, &tokens, None)
     }
 
     /// A private core with these lines in `[access]` and these additional tables.
     pub(super) fn start_with(&self, access: &str, tables: &str) -> Core {
-        self.start_core("core", &free_address(), (access, tables), None)
+        self.start_core(&free_address(), access, tables, None)
     }
 
     /// An additional core in the mesh of `core`, with the same accounts.
@@ -104,9 +111,8 @@ impl Stage {
         let token: Value = token.json().await.unwrap();
         let address = free_address();
         let tokens = format!("[access.tokens]\nrealm = \"http://{address}/token\"\n");
-        let seeds = format!("seeds = [{:?}]", core.cluster);
-        let join = (token["token"].as_str().unwrap(), seeds.as_str());
-        self.start_core("further", &address, (access, &tokens), Some(join))
+        let invitation = Invitation { token: token["token"].as_str().unwrap(), seed: &core.cluster };
+        self.start_core(&address, access, &tokens, Some(&invitation))
     }
 
     /// The error output of a core that must not start with these tables.
@@ -126,11 +132,12 @@ impl Stage {
 
     fn start_core(
         &self,
-        name: &str,
         address: &str,
-        (access, tables): (&str, &str),
-        join: Option<(&str, &str)>,
+        access: &str,
+        tables: &str,
+        invitation: Option<&Invitation<'_>>,
     ) -> Core {
+        let name = if invitation.is_some() { "further" } else { "core" };
         let data = self.path(name);
         std::fs::create_dir_all(&data).unwrap();
         std::fs::write(data.join("admin.token"), ADMIN).unwrap();
@@ -138,7 +145,8 @@ impl Stage {
             std::fs::write(self.accounts(), "").unwrap();
         }
         let (accounts, config) = (self.accounts(), self.path(&format!("{name}.toml")));
-        let seeds = join.map_or("", |(_, seeds)| seeds);
+        let seeds =
+            invitation.map(|invitation| format!("seeds = [{:?}]", invitation.seed)).unwrap_or_default();
         let text = format!(
             "mesh = \"test\"\ndata = {data:?}\nlisten = {address:?}\nmesh_listen = \"127.0.0.1:0\"\n\n\
              [cluster]\nlisten = \"127.0.0.1:0\"\n{seeds}\n[access]\naccounts = {accounts:?}\n{access}\n{tables}\n"
@@ -153,8 +161,8 @@ impl Stage {
             .arg(&config)
             .env("GOSSAMER_LOG", self.log_filter);
         command.env("RUST_LOG", self.log_filter);
-        if let Some((token, _)) = join {
-            command.env("GOSSAMER_JOIN", token).arg("--own-registry");
+        if let Some(invitation) = invitation {
+            command.env("GOSSAMER_JOIN", invitation.token).arg("--own-registry");
         }
         let (process, line) = Process::start_and_read_line(&mut command, &self.path(&format!("{name}.log")));
         let ready: Value = serde_json::from_str(&line).unwrap();

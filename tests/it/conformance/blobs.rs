@@ -59,15 +59,26 @@ fn streamed(registry: &Registry, repository: &str, digest: &str, content: &[u8])
 
 /// end-5 with one range.
 fn in_a_chunk(registry: &Registry, repository: &str, digest: &str, content: &[u8]) -> Answer {
-    chunked(registry, repository, digest, content, (content.len().max(1), false))
+    let chunking = Chunking { size: content.len().max(1), last_in_put: false };
+    chunked(registry, repository, digest, content, chunking)
 }
 
 fn in_chunks(registry: &Registry, repository: &str, digest: &str, content: &[u8]) -> Answer {
-    chunked(registry, repository, digest, content, (content.len() / 3 + 1, false))
+    let chunking = Chunking { size: content.len() / 3 + 1, last_in_put: false };
+    chunked(registry, repository, digest, content, chunking)
 }
 
 fn last_chunk_in_put(registry: &Registry, repository: &str, digest: &str, content: &[u8]) -> Answer {
-    chunked(registry, repository, digest, content, (content.len() / 3 + 1, true))
+    let chunking = Chunking { size: content.len() / 3 + 1, last_in_put: true };
+    chunked(registry, repository, digest, content, chunking)
+}
+
+/// How a blob is divided among requests.
+#[derive(Clone, Copy)]
+struct Chunking {
+    size: usize,
+    /// Whether the last chunk goes with the closing `PUT` instead of a `PATCH`.
+    last_in_put: bool,
 }
 
 fn chunked(
@@ -75,7 +86,7 @@ fn chunked(
     repository: &str,
     digest: &str,
     content: &[u8],
-    (size, last_in_put): (usize, bool),
+    Chunking { size, last_in_put }: Chunking,
 ) -> Answer {
     let mut location = registry.start_upload(repository);
     let mut offset = 0;

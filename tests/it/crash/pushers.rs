@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::io::BufRead as _;
 use std::net::TcpStream;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -99,7 +100,7 @@ impl Pusher {
     fn one_request(&mut self, stream: &mut TcpStream, content: &[u8]) -> std::io::Result<()> {
         let digest = digest(content);
         let path = format!("/v2/{REPOSITORY}/blobs/uploads/?digest={digest}");
-        ask(stream, ("POST", &path), &[], content, 201)?;
+        ask(stream, &raw::request("POST", &path, &[], content), 201)?;
         self.ledger.blobs.insert(digest);
         Ok(())
     }
@@ -108,17 +109,19 @@ impl Pusher {
     fn chunks(&mut self, stream: &mut TcpStream, content: &[u8]) -> std::io::Result<()> {
         let (first, second) = content.split_at(content.len() / 2);
         for finish in [false, true] {
-            let started = ask(stream, ("POST", &format!("/v2/{REPOSITORY}/blobs/uploads/")), &[], b"", 202)?;
+            let start = raw::request("POST", &format!("/v2/{REPOSITORY}/blobs/uploads/"), &[], b"");
+            let started = ask(stream, &start, 202)?;
             let location = started.header("location").to_owned();
             self.ledger.uploads.insert(location.clone(), (Vec::new(), first.to_vec()));
-            ask(stream, ("PATCH", &location), &[], first, 202)?;
+            ask(stream, &raw::request("PATCH", &location, &[], first), 202)?;
             self.ledger.uploads.insert(location.clone(), (first.to_vec(), Vec::new()));
             if finish {
                 // From here on it may be an upload or a blob.
                 self.ledger.uploads.remove(&location);
                 let range = format!("Content-Range: {}-{}", first.len(), content.len() - 1);
                 let digest = digest(content);
-                ask(stream, ("PUT", &format!("{location}?digest={digest}")), &[&range], second, 201)?;
+                let path = format!("{location}?digest={digest}");
+                ask(stream, &raw::request("PUT", &path, &[&range], second), 201)?;
                 self.ledger.blobs.insert(digest);
             }
         }
@@ -128,7 +131,7 @@ impl Pusher {
     /// A wrong digest, so that the file is discarded, then the right one.
     fn refused(&mut self, stream: &mut TcpStream, content: &[u8]) -> std::io::Result<()> {
         let path = format!("/v2/{REPOSITORY}/blobs/uploads/?digest={}", digest(b"something else"));
-        ask(stream, ("POST", &path), &[], content, 400)?;
+        ask(stream, &raw::request("POST", &path, &[], content), 400)?;
         self.one_request(stream, content)
     }
 
@@ -142,7 +145,8 @@ impl Pusher {
         self.ledger.tags.insert(tag.to_owned(), Some(digest(&content)));
         self.ledger.open_tags.insert(tag.to_owned());
         let path = format!("/v2/{REPOSITORY}/manifests/{tag}");
-        let put = ask(stream, ("PUT", &path), &[&format!("Content-Type: {IMAGE}")], &content, 201)?;
+        let put =
+            ask(stream, &raw::request("PUT", &path, &[&format!("Content-Type: {IMAGE}")], &content), 201)?;
         self.ledger.sequences.push(put.header("gossamer-sequence").parse().unwrap());
         self.ledger.open_tags.remove(tag);
         Ok(())
@@ -150,7 +154,7 @@ impl Pusher {
 
     fn delete(&mut self, stream: &mut TcpStream, tag: &str) -> std::io::Result<()> {
         self.ledger.open_tags.insert(tag.to_owned());
-        ask(stream, ("DELETE", &format!("/v2/{REPOSITORY}/manifests/{tag}")), &[], b"", 202)?;
+        ask(stream, &raw::request("DELETE", &format!("/v2/{REPOSITORY}/manifests/{tag}"), &[], b""), 202)?;
         self.ledger.tags.insert(tag.to_owned(), None);
         self.ledger.open_tags.remove(tag);
         Ok(())
@@ -158,15 +162,10 @@ impl Pusher {
 }
 
 /// Sends one request, which a running core answers with `status`.
-fn ask(
-    stream: &mut TcpStream,
-    (method, path): (&str, &str),
-    headers: &[&str],
-    body: &[u8],
-    status: u16,
-) -> std::io::Result<Answer> {
-    let answer = raw::exchange(stream, &raw::request(method, path, headers, body))?;
-    assert_eq!(answer.status, status, "{method} {path}: {}", answer.text());
+fn ask(stream: &mut TcpStream, request: &[u8], status: u16) -> std::io::Result<Answer> {
+    let answer = raw::exchange(stream, request)?;
+    let request_line = || request.lines().next().unwrap().unwrap();
+    assert_eq!(answer.status, status, "{}: {}", request_line(), answer.text());
     Ok(answer)
 }
 
