@@ -9,9 +9,9 @@ use axum::body::Body;
 use futures::{FutureExt as _, TryStreamExt as _, stream};
 use gossamer_egress::{Client, Status, read};
 use gossamer_sdk::sync::Inventory;
-use gossamer_sdk::{BodyReader, Context, PluginError};
+use gossamer_sdk::{BodyReader, Context, PluginError, escape};
 use html5gum::{Token, Tokenizer};
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use percent_encoding::percent_decode_str;
 use reqwest::header::{ACCEPT, CONTENT_LENGTH, ETAG, LAST_MODIFIED};
 use reqwest::{Method, Response, StatusCode};
 use serde::de::{DeserializeSeed, Deserializer, Error as _, MapAccess, SeqAccess, Visitor};
@@ -21,8 +21,6 @@ use crate::entry::{DIRECTORY, Details, Entry, REGULAR, Record};
 use crate::settings::Source;
 use crate::sync::{DOWNLOADS_MAX, ENTRIES_MAX};
 
-const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~').remove(b'/');
-
 /// The page of a directory with some hundred thousand files.
 const PAGE_BYTES_MAX: usize = 64 << 20;
 
@@ -31,13 +29,9 @@ const DEPTH_MAX: usize = 32;
 
 const WEB: &str = "/artifacts/mirror/web/v1/";
 
-pub(crate) fn escaped(path: &str) -> impl fmt::Display {
-    utf8_percent_encode(path, ESCAPED)
-}
-
 fn below(base: &Url, path: &str) -> Url {
     let mut url = base.clone();
-    url.set_path(&format!("{}/{}", base.path().trim_end_matches('/'), escaped(path)));
+    url.set_path(&format!("{}/{}", base.path().trim_end_matches('/'), escape::path(path)));
     url
 }
 

@@ -5,11 +5,11 @@ use axum::extract::{Path, State};
 use axum::response::{IntoResponse as _, Redirect, Response};
 use axum::routing::get;
 use gossamer_sdk::beskar::{ApiError, Page};
+use gossamer_sdk::escape;
 use gossamer_sdk::files::Files;
 use gossamer_sdk::rusqlite::OptionalExtension as _;
 
 use crate::entry::{Details, LINK, REGULAR, follow};
-use crate::http::escaped;
 use crate::plugin::{Format, Repository};
 
 /// As in Beskar.
@@ -23,7 +23,7 @@ async fn answer(State(files): State<Files<Format>>, Path(whole): Path<String>) -
     let missing = || ApiError::NotFound(whole.clone());
     // Redirects are relative, so that they hold behind every mount.
     let redirect = |to: &str| {
-        Redirect::temporary(&format!("{}{}", "../".repeat(whole.matches('/').count()), escaped(to)))
+        Redirect::temporary(&format!("{}{}", "../".repeat(whole.matches('/').count()), escape::path(to)))
             .into_response()
     };
     let Some(rest) = whole.strip_prefix("web/v1/") else {

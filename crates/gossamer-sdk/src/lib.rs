@@ -74,7 +74,7 @@ pub use gossamer_events::delivery::{FailurePolicy, GivenUp};
 pub use gossamer_events::{Action, Event, LogId, Occasion, Origin, Position, Sequence, TimelineId};
 pub use gossamer_oci::{
     Descriptor, Digest, InvalidManifest, InvalidMediaType, Manifest, MediaType, Reference, RepositoryName,
-    Tag,
+    Tag, escape,
 };
 pub use gossamer_wire::{Finding, NodeId, Policy, feed};
 pub use {axum, rusqlite};

@@ -2,8 +2,9 @@
 
 use std::fmt::Display;
 
+use gossamer_oci::escape::component;
 use http::{HeaderName, HeaderValue};
-use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, percent_decode, utf8_percent_encode};
+use percent_encoding::{AsciiSet, CONTROLS, percent_decode, utf8_percent_encode};
 
 pub const DOCKER_CONTENT_DIGEST: HeaderName = HeaderName::from_static("docker-content-digest");
 pub const DOCKER_UPLOAD_UUID: HeaderName = HeaderName::from_static("docker-upload-uuid");
@@ -27,9 +28,6 @@ pub const DELEGATION: HeaderName = HeaderName::from_static("gossamer-delegation"
 /// From the registry to a plugin, and from there back to the gateway: the right that the user lacks.
 pub const REFUSAL: HeaderName = HeaderName::from_static("gossamer-refusal");
 
-/// Characters that need no encoding in a query (RFC 3986, `unreserved`).
-const QUERY: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
-
 /// Formats `text` as a header value. It must be a digest, name, tag, media type or path of this registry, all of which
 /// are printable ASCII.
 pub fn value(text: impl Display) -> HeaderValue {
@@ -38,10 +36,10 @@ pub fn value(text: impl Display) -> HeaderValue {
 
 /// The `Link` to the page of `path` after `last`, with the other `parameters` unchanged.
 pub fn next_page(path: &str, last: &str, parameters: &[(&str, Option<&str>)]) -> HeaderValue {
-    let mut link = format!("<{path}?last={}", utf8_percent_encode(last, QUERY));
+    let mut link = format!("<{path}?last={}", component(last));
     for (key, given) in parameters {
         if let Some(given) = given {
-            link.push_str(&format!("&{key}={}", utf8_percent_encode(given, QUERY)));
+            link.push_str(&format!("&{key}={}", component(given)));
         }
     }
     value(link + ">; rel=\"next\"")

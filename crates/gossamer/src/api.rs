@@ -5,7 +5,10 @@ use std::time::Duration;
 use anyhow::Context;
 use gossamer_egress::Trust;
 use gossamer_node::Chain;
-use reqwest::{Method, RequestBuilder, Response, StatusCode};
+use gossamer_oci::push::Step;
+use gossamer_oci::{Digest, media_type};
+use reqwest::header::CONTENT_TYPE;
+use reqwest::{Body, Method, RequestBuilder, Response, StatusCode};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -98,6 +101,31 @@ impl Api {
             Some((user, password)) => request.basic_auth(user, Some(password)),
             None => request.bearer_auth(token),
         }
+    }
+
+    /// The request for a step of a push, which still needs its body.
+    pub(crate) fn request_for(&self, step: &Step) -> RequestBuilder {
+        let request = self.request(step.method.clone(), &step.target);
+        match &step.content_type {
+            Some(content_type) => request.header(CONTENT_TYPE, content_type),
+            None => request,
+        }
+    }
+
+    /// Pushes blobs from memory, and then the image manifest that names them. Returns the answer to the manifest.
+    pub(crate) async fn push_image(
+        &self,
+        repository: &str,
+        tag: &str,
+        blobs: Vec<Vec<u8>>,
+        manifest: Body,
+    ) -> anyhow::Result<Response> {
+        for blob in blobs {
+            let step = Step::put_blob(repository, &Digest::sha256(&blob));
+            self.send(self.request_for(&step).body(blob)).await?;
+        }
+        let step = Step::put_manifest(repository, tag, media_type::IMAGE_MANIFEST);
+        self.send(self.request_for(&step).body(manifest)).await
     }
 
     /// Sends `request`. Any status but 2xx is a failure with the core's reason.

@@ -1,14 +1,12 @@
 //! Where metadata says that a file is: at which URL the upstream has it, and at which path clients ask a mirror. Pure.
 
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use gossamer_sdk::escape;
+use percent_encoding::percent_decode_str;
 use quick_xml::events::BytesStart;
 use serde::{Deserialize, Serialize};
 use url::Url;
 
 use super::walk::{Unreadable, attribute};
-
-/// As dnf escapes a path. `+` is among them, since S3 takes it for a space.
-const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~').remove(b'/');
 
 /// The longest path, in bytes, as in most systems.
 const PATH_BYTES_MAX: usize = 4096;
@@ -101,7 +99,7 @@ impl Location {
         let path = format!(
             "{}/{}",
             url.path().trim_end_matches('/'),
-            utf8_percent_encode(self.href.trim_start_matches('/'), ESCAPED)
+            escape::path(self.href.trim_start_matches('/'))
         );
         url.set_path(&path);
         url

@@ -20,6 +20,18 @@ use crate::{dev, logging, print};
 /// What is written besides a manifest for each plugin.
 const NAMES: [&str; 7] = ["core.toml", "agent.toml", "agent.token", "accounts", "tls.pem", "tls.key", "data"];
 
+/// The mesh that is set up, from options that have all been accepted.
+struct Setup<'a> {
+    /// The text of `core.toml`.
+    core: String,
+    /// The same text, parsed.
+    config: Config,
+    administrator: Account,
+    /// The names in the core's certificate. Without any, it serves plain HTTP on this machine.
+    hosts: &'a [String],
+    plugins: &'a [&'a Bundled],
+}
+
 pub(super) async fn run(options: Init, output: Output) -> anyhow::Result<()> {
     let Init { directory, mesh, user, password, hosts, port, plugins } = options;
     let whole = std::path::absolute(&directory).context("cannot find the directory")?;
@@ -31,13 +43,14 @@ pub(super) async fn run(options: Init, output: Output) -> anyhow::Result<()> {
     let urls = hosts.iter().map(|host| url(host, port)).collect::<Result<Vec<_>, _>>()?;
     let core = core(&whole, &mesh, port, !hosts.is_empty());
     let config = Config::parse(&core).context("cannot use these options")?;
-    let account = Account {
+    let administrator = Account {
         name: user::parse(&user)?,
         groups: vec![user::parse("admins")?],
         hash: user::hash(password)?,
     };
     // Nothing is written before all that was typed has been accepted.
-    let written = write(&whole, (&config, &core), account, (&hosts, &plugins)).await;
+    let setup = Setup { core, config, administrator, hosts: &hosts, plugins: &plugins };
+    let written = write(&whole, setup).await;
     written.with_context(|| format!("cannot write into {}", whole.display()))?;
     logging::start("warn");
     let recorded = whole.clone();
@@ -87,16 +100,12 @@ fn url(host: &str, port: u16) -> Result<String, Failure> {
     address.filter(|_| !host.starts_with('[')).map(|address| format!("https://{address}")).ok_or_else(invalid)
 }
 
-async fn write(
-    directory: &Path,
-    (config, core): (&Config, &str),
-    account: Account,
-    (hosts, plugins): (&[String], &[&Bundled]),
-) -> anyhow::Result<()> {
+async fn write(directory: &Path, setup: Setup<'_>) -> anyhow::Result<()> {
+    let Setup { core, config, administrator, hosts, plugins } = setup;
     fs::create_dir_all(directory)?;
     let is_dedicated = directory.read_dir()?.next().is_none();
     AccountsFile::new(directory.join("accounts")).update(|accounts| {
-        accounts.put(account.clone());
+        accounts.put(administrator.clone());
         anyhow::Ok(())
     })?;
     if !hosts.is_empty() {
@@ -133,7 +142,7 @@ fn core(directory: &Path, mesh: &str, port: u16, is_public: bool) -> String {
         String::new()
     };
     format!(
-        "# A core. config/core.toml of Gossamer has every key; `gossamer config check` tests this file.\n\
+        "# A core. docs/settings.md of Gossamer has every key; `gossamer config check` tests this file.\n\
          mesh = {mesh}\ndata = {data}\nlisten = {for_clients}\nmesh_listen = {for_plugins}\n\n\
          [cluster]\nlisten = {for_gossip}\n{tls}\n\
          [access]\n# Add users with `gossamer user --accounts FILE add NAME`.\naccounts = {accounts}\n\

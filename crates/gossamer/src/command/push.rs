@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
+use gossamer_oci::escape;
 use reqwest::header::CONTENT_LENGTH;
 use reqwest::{Body, Method, StatusCode};
 use serde_json::json;
@@ -19,9 +19,6 @@ use super::managed::Managed;
 use crate::api::Api;
 use crate::cli::{Output, Push, PushFiles};
 use crate::print;
-
-/// All characters except the unreserved ones of RFC 3986.
-const SEGMENT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 /// The files of a directory that are uploaded at a time.
 const JOBS: usize = 8;
@@ -71,7 +68,7 @@ fn yum_files(
 ) -> anyhow::Result<Vec<Vec<Upload>>> {
     let place = format!("/{}/repo", Managed::new(api, "yum", &repo));
     let is_package = |name: &str| name.ends_with(".rpm") || name.ends_with(".srpm");
-    let query = kind.map(|kind| format!("?type={}", escaped(kind))).unwrap_or_default();
+    let query = kind.map(|kind| format!("?type={}", escape::component(kind))).unwrap_or_default();
     let uploads = |given: &PathBuf| {
         let mut found = walk::files(given)?;
         found.retain(|(_, name)| is_package(name) || !given.is_dir());
@@ -81,7 +78,7 @@ fn yum_files(
             "--type is for metadata, not for packages"
         );
         let path = |name: &str| {
-            let name = escaped(name.rsplit('/').next().unwrap_or(name)).to_string();
+            let name = escape::component(name.rsplit('/').next().unwrap_or(name)).to_string();
             if is_package(&name) {
                 format!("{place}/{name}")
             } else {
@@ -110,13 +107,8 @@ async fn put(api: &Api, (file, path): &Upload) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The text as one segment of a path.
-pub(super) fn escaped(text: &str) -> PercentEncode<'_> {
-    utf8_percent_encode(text, SEGMENT)
-}
-
 fn below(place: &str, name: &str) -> String {
-    name.split('/').fold(place.to_owned(), |path, segment| format!("{path}/{}", escaped(segment)))
+    format!("{place}/{}", escape::path(name))
 }
 
 fn file_name(file: &Path) -> anyhow::Result<&str> {

@@ -1,10 +1,10 @@
 //! `gossamer pypi`: the settings of Python package indexes, with the API of the pypi plugin.
 
 use anyhow::Context as _;
+use gossamer_oci::escape;
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::push::escaped;
 use crate::api::Api;
 use crate::cli::{Output, Pypi, PypiUpstream, PypiYank};
 use crate::print;
@@ -48,7 +48,7 @@ async fn yank(options: PypiYank, api: &Api, output: Output) -> anyhow::Result<()
     let PypiYank { repository, project, release: version, reason, undo } = options;
     let yanked = reason.map_or(json!(!undo), Value::from);
     let wish = json!({ "version": version, "yanked": yanked });
-    let path = format!("{}/simple/{}/", place(&repository), escaped(&project));
+    let path = format!("{}/simple/{}/", place(&repository), escape::component(&project));
     let sent = api.send(api.request(Method::PATCH, &path).json(&wish)).await;
     sent.with_context(|| format!("cannot change {project} {version}"))?;
     match output {

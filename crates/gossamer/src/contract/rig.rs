@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use gossamer_identity::Identity;
-use gossamer_sdk::Digest;
+use gossamer_oci::Digest;
+use gossamer_oci::media_type::IMAGE_MANIFEST;
 use gossamer_server::Server;
 use gossamer_server::api;
 use reqwest::{Method, StatusCode};
@@ -193,21 +194,15 @@ impl Rig {
     /// Pushes a small artifact of this media type below the plugin's path. Returns the sequence of its event.
     pub(super) async fn push(&self, media_type: &str, tag: &str) -> anyhow::Result<u64> {
         let repository = format!("artifacts/{}/contract/files", self.plugin);
-        let blob = async |content: &'static [u8]| {
-            let digest = Digest::sha256(content);
-            let path = format!("/v2/{repository}/blobs/uploads/?digest={digest}");
-            self.api.send(self.api.request(Method::POST, &path).body(content)).await?;
-            anyhow::Ok(json!({ "mediaType": media_type, "digest": digest, "size": content.len() }))
-        };
-        let (config, layer) = (blob(b"{}").await?, blob(b"a test of the contract\n").await?);
-        let manifest_type = "application/vnd.oci.image.manifest.v1+json";
+        let config = b"{}";
+        let layer = b"a test of the contract\n";
+        let describe = |blob: &[u8]| json!({ "mediaType": media_type, "digest": Digest::sha256(blob), "size": blob.len() });
         let manifest = json!({
-            "schemaVersion": 2, "mediaType": manifest_type, "config": config, "layers": [layer],
+            "schemaVersion": 2, "mediaType": IMAGE_MANIFEST, "config": describe(config), "layers": [describe(layer)],
             "annotations": { "org.opencontainers.image.title": tag },
         });
-        let path = format!("/v2/{repository}/manifests/{tag}");
-        let put = self.api.request(Method::PUT, &path).header("content-type", manifest_type);
-        let answer = self.api.send(put.body(manifest.to_string())).await?;
+        let blobs = vec![config.to_vec(), layer.to_vec()];
+        let answer = self.api.push_image(&repository, tag, blobs, manifest.to_string().into()).await?;
         let sequence =
             answer.headers().get("gossamer-sequence").and_then(|value| value.to_str().ok()?.parse().ok());
         sequence.context("the core did not report the event of the push")

@@ -4,16 +4,13 @@ use axum::body::Body;
 use axum::http::header;
 use axum::response::{Html, IntoResponse as _, Response};
 use futures::{StreamExt as _, stream};
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use gossamer_oci::escape;
 
 use super::Place;
 use crate::beskar::{ApiError, Page, written};
 use crate::files::table::directory::Entry;
 use crate::files::{File, FileFormat, Files};
 use crate::layout::Repository;
-
-/// Characters that need no encoding in a component of a path or query (RFC 3986, `unreserved`).
-const COMPONENT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 /// The page has inline styles and loads nothing.
 const CONTENT_SECURITY: &str = "default-src 'none'; style-src 'unsafe-inline'";
@@ -105,7 +102,7 @@ fn answer(page: Body) -> Response {
 }
 
 pub(super) fn link(component: &str) -> impl std::fmt::Display {
-    utf8_percent_encode(component, COMPONENT)
+    escape::component(component)
 }
 
 /// Escapes text for use in content and in attributes.

@@ -193,9 +193,9 @@ pub(super) async fn entry(copier: &Copier<'_>, files: &str, record: &Record) -> 
             annotations: BTreeMap::new(),
         };
         for (from, blob) in content.iter().chain([&(files.to_owned(), empty)]) {
-            copier.blob((from, files), blob).await?;
+            copier.blob(from, files, blob).await?;
         }
-        copier.put(files, &tag, (media_type::IMAGE_MANIFEST, manifest.into())).await?;
+        copier.put(files, &tag, media_type::IMAGE_MANIFEST, manifest.into()).await?;
     }
     Ok(outcome)
 }

@@ -5,9 +5,10 @@ use std::fmt::Display;
 
 use anyhow::Context as _;
 use gossamer_egress::{RemoteRegistry, read};
+use gossamer_oci::push::{BlobPush, Step};
 use gossamer_oci::{Algorithm, Descriptor, Digest, Manifest, MediaType};
 use reqwest::header::{CONTENT_LENGTH, CONTENT_TYPE, IF_NONE_MATCH, LOCATION};
-use reqwest::{Body, Method, Response, StatusCode, Url};
+use reqwest::{Body, Method, RequestBuilder, Response, StatusCode};
 
 use crate::api::Api;
 
@@ -93,7 +94,7 @@ impl<'a> Copier<'a> {
         anyhow::ensure!(depth < DEPTH_MAX, "its manifests are nested more than {DEPTH_MAX} deep");
         let (content, manifest) = self.fetch(repository, &reference).await?;
         for blob in manifest.blobs() {
-            self.blob((repository, repository), blob)
+            self.blob(repository, repository, blob)
                 .await
                 .with_context(|| format!("cannot copy {}", blob.digest))?;
         }
@@ -104,7 +105,7 @@ impl<'a> Copier<'a> {
             reference.parse().map_or(Algorithm::Sha256, |digest: Digest| digest.algorithm()),
             &content,
         );
-        self.put(repository, reference, (manifest.media_type().as_str(), content)).await?;
+        self.put(repository, reference, manifest.media_type().as_str(), content).await?;
         self.referrers(repository, &digest, depth).await
     }
 
@@ -139,56 +140,61 @@ impl<'a> Copier<'a> {
         &self,
         repository: &str,
         reference: &str,
-        (media_type, content): (&str, Vec<u8>),
+        media_type: &str,
+        content: Vec<u8>,
     ) -> anyhow::Result<()> {
-        let mut request =
-            self.target.request(Method::PUT, &format!("/v2/{repository}/manifests/{reference}"));
+        let mut request = self.target.request_for(&Step::put_manifest(repository, reference, media_type));
         if !self.overwrite && !reference.contains(':') {
             request = request.header(IF_NONE_MATCH, "*");
         }
-        self.target.send(request.header(CONTENT_TYPE, media_type).body(content)).await.map(drop)
+        self.target.send(request.body(content)).await.map(drop)
     }
 
     /// Streams a blob, unless the target has it in any repository that the user may pull from. The target checks its digest.
-    pub(super) async fn blob(
-        &self,
-        (from, to): (&str, &str),
-        Descriptor { digest, size, .. }: &Descriptor,
-    ) -> anyhow::Result<()> {
+    pub(super) async fn blob(&self, from: &str, to: &str, blob: &Descriptor) -> anyhow::Result<()> {
         let target = self.target;
-        if target.find(target.request(Method::HEAD, &format!("/v2/{to}/blobs/{digest}"))).await?.is_some() {
-            return Ok(());
-        }
-        let begun = target
-            .send(target.request(Method::POST, &format!("/v2/{to}/blobs/uploads/?mount={digest}")))
-            .await?;
-        if begun.status() == StatusCode::CREATED {
-            return Ok(());
-        }
-        let location =
-            begun.headers().get(LOCATION).and_then(|location| begun.url().join(location.to_str().ok()?).ok());
-        let upload = location.as_ref().map(Url::path).context("the core has begun no upload")?;
-        let stream = async {
-            let content = match size {
-                0 => Body::default(),
-                _ => Body::wrap_stream(
-                    succeeded(
-                        self.source.send(Method::GET, &format!("/v2/{from}/blobs/{digest}"), Ok).await?,
-                    )?
-                    .bytes_stream(),
-                ),
+        let mut push = BlobPush::new(to, blob.digest).mounting();
+        while let Some(step) = push.step() {
+            let request = target.request_for(&step);
+            let sent = if step.is_probe() {
+                target.find(request).await
+            } else if push.wants_content() {
+                self.send_content(request, from, blob).await.map(Some)
+            } else {
+                target.send(request).await.map(Some)
             };
-            let request = target
-                .request(Method::PUT, &format!("{upload}?digest={digest}"))
-                .header(CONTENT_LENGTH, *size);
-            target.send(request.body(content)).await.map(drop)
-        };
-        let streamed = stream.await;
-        if streamed.is_err() {
-            drop(target.send(target.request(Method::DELETE, upload)).await); // otherwise it expires
+            if let (Err(_), Some(cancellation)) = (&sent, push.cancellation()) {
+                drop(target.send(target.request_for(&cancellation)).await);
+            }
+            let answer = sent?;
+            let status = answer.as_ref().map_or(StatusCode::NOT_FOUND, Response::status);
+            let location = answer.as_ref().and_then(location_path);
+            push.advance(status, location.as_deref()).ok().context("the core has begun no upload")?;
         }
-        streamed
+        Ok(())
     }
+
+    /// Sends `request` to the target, with the source's blob as its body.
+    async fn send_content(
+        &self,
+        request: RequestBuilder,
+        from: &str,
+        Descriptor { digest, size, .. }: &Descriptor,
+    ) -> anyhow::Result<Response> {
+        let content = if *size == 0 {
+            Body::default()
+        } else {
+            let answer = self.source.send(Method::GET, &format!("/v2/{from}/blobs/{digest}"), Ok).await?;
+            Body::wrap_stream(succeeded(answer)?.bytes_stream())
+        };
+        self.target.send(request.header(CONTENT_LENGTH, *size).body(content)).await
+    }
+}
+
+/// Only the path of the `Location`, so that the user's credentials go to no other host.
+fn location_path(answer: &Response) -> Option<String> {
+    let location = answer.headers().get(LOCATION)?.to_str().ok()?;
+    Some(answer.url().join(location).ok()?.path().to_owned())
 }
 
 pub(super) fn succeeded(answer: Response) -> anyhow::Result<Response> {

@@ -8,10 +8,8 @@ use anyhow::{Context as _, bail};
 use gossamer_jobs::bundle::Bundle;
 use gossamer_jobs::check::{CheckedProject, Finding, Missing};
 use gossamer_jobs::workspace::Workspace;
-use gossamer_oci::{Digest, media_type};
+use gossamer_oci::Digest;
 use gossamer_plugin_jobs::types::{LATEST, ProjectName, Status};
-use reqwest::Method;
-use reqwest::header::CONTENT_TYPE;
 use serde_json::json;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
@@ -85,13 +83,8 @@ async fn push(api: &Api, name: &ProjectName, bundle: Vec<u8>) -> anyhow::Result<
         (Digest::sha256(&bundle), bundle.len() as u64),
         &OffsetDateTime::now_utc().format(&Rfc3339)?,
     )?;
-    for blob in [Vec::new(), bundle] {
-        let path = format!("/v2/{}/blobs/uploads/?digest={}", name.pushed(), Digest::sha256(&blob));
-        api.send(api.request(Method::POST, &path).header(CONTENT_TYPE, media_type::OCTET_STREAM).body(blob))
-            .await?;
-    }
-    let request = api.request(Method::PUT, &format!("/v2/{}/manifests/{LATEST}", name.pushed()));
-    api.send(request.header(CONTENT_TYPE, media_type::IMAGE_MANIFEST).body(manifest.clone())).await?;
+    let config = Vec::new();
+    api.push_image(name.pushed().as_str(), LATEST, vec![config, bundle], manifest.clone().into()).await?;
     Ok(Digest::sha256(&manifest))
 }
 
