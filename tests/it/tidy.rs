@@ -59,7 +59,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "server-http",
         ],
     ),
-    ("gossamer-server-base", &[]),
+    ("gossamer-server-base", &["oci"]),
     ("gossamer-server-api", &["cluster", "policy", "registry"]),
     ("gossamer-server-access", &["access", "disk", "identity", "oci", "policy", "server-base", "wire"]),
     (
@@ -97,6 +97,7 @@ const EDGES: &[(&str, &[&str])] = &[
         &[
             "access",
             "cluster",
+            "disk",
             "egress",
             "events",
             "identity",

@@ -1,8 +1,11 @@
 #![doc = include_str!("../README.md")]
 
 mod atomic;
+pub mod duration;
+mod extended;
 mod format;
 pub mod text;
 
 pub use atomic::{Readers, ReplaceOptions, replace, sync_directory};
+pub use extended::Extended;
 pub use format::{Format, NewerFormat};

@@ -236,7 +236,7 @@ pub(crate) struct Dev {
 
 #[derive(Debug, Args)]
 pub(crate) struct Core {
-    /// Configuration file (TOML); `config/core.toml` documents every key.
+    /// Configuration file (TOML); `docs/settings.md` documents every key.
     #[arg(long, env = "GOSSAMER_CONFIG")]
     pub config: PathBuf,
     /// File with a join token, for the first start of an additional core; `GOSSAMER_JOIN` may hold the token itself.
@@ -275,7 +275,7 @@ pub(crate) struct TokenCreate {
     /// plugins need none.
     #[arg(long, value_delimiter = ',')]
     pub media_types: Vec<String>,
-    /// How long the token is valid: a number with s, m, h or d; at most 7d, or 366d with `--uses`.
+    /// How long the token is valid, such as 90s, 1h30m or 1d; at most 7d, or 366d with `--uses`.
     #[arg(long, default_value = "15m")]
     pub ttl: String,
     /// How many nodes may join with it: 1 to 1000, or `unlimited` [default: 1].

@@ -10,6 +10,7 @@ mod command;
 mod contract;
 mod deadline;
 mod dev;
+mod duration;
 mod exit;
 mod instance;
 mod locations;

@@ -66,7 +66,7 @@ pub(crate) struct EventsList {
     /// Only events after this sequence; with --newest, before it.
     #[arg(long, value_name = "SEQUENCE")]
     pub after: Option<u64>,
-    /// Only events since this time: RFC 3339, or an age (15m, 2h, 1d).
+    /// Only events since this time: RFC 3339, or an age (15m, 1h30m, 1d).
     #[arg(long, value_name = "TIME")]
     pub since: Option<String>,
     /// Only events before this time.
@@ -107,7 +107,7 @@ pub(crate) struct EventsReplay {
     /// First sequence to deliver.
     #[arg(long, value_name = "SEQUENCE")]
     pub from: Option<u64>,
-    /// Deliver events since this time: RFC 3339, or an age (15m, 2h, 1d).
+    /// Deliver events since this time: RFC 3339, or an age (15m, 1h30m, 1d).
     #[arg(long, value_name = "TIME")]
     pub since: Option<String>,
     /// Last sequence to deliver.

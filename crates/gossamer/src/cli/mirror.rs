@@ -41,7 +41,7 @@ pub(crate) struct MirrorSet {
     /// Leave out what matches, as rsync would: `*.iso`, `/debug/`. May be repeated.
     #[arg(long = "exclude", value_name = "PATTERN")]
     pub exclusions: Vec<String>,
-    /// Synchronise automatically, this long after each run: a number with s, m, h or d; `0s` for never.
+    /// Synchronise automatically, this long after each run, such as 90s, 1h30m or 1d; `0s` for never.
     #[arg(long, value_name = "DURATION")]
     pub every: Option<String>,
     /// Proceed even if the repository has pushed files. The first sync deletes those that the upstream lacks.

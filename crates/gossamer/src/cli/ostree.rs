@@ -46,7 +46,7 @@ pub(crate) struct OstreeMirror {
     /// Accept commits without a signature.
     #[arg(long, conflicts_with = "key")]
     pub no_gpg_verify: bool,
-    /// Synchronise automatically, this long after each run: a number with s, m, h or d.
+    /// Synchronise automatically, this long after each run, such as 90s, 1h30m or 1d.
     #[arg(long, value_name = "DURATION")]
     pub every: Option<String>,
     /// Start the synchronisation and return at once.

@@ -50,7 +50,7 @@ pub(crate) struct MirrorOptions {
     /// the upstream has signed it.
     #[arg(long, value_enum, value_name = "WHEN")]
     pub signed_metadata: Option<SignedMetadata>,
-    /// Synchronise automatically, this long after each run: a number with s, m, h or d; `0s` for never.
+    /// Synchronise automatically, this long after each run, such as 90s, 1h30m or 1d; `0s` for never.
     #[arg(long, value_name = "DURATION")]
     pub every: Option<String>,
     /// The value of a variable in a mirror's URLs and lists: `--var releasever=9 --var basearch=x86_64`. Replaces all.

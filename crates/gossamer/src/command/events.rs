@@ -15,6 +15,7 @@ use super::answer::{cell, short};
 use super::policy::encoded;
 use crate::api::Api;
 use crate::cli::{Events, EventsList, EventsReplay, Output};
+use crate::duration::moment;
 use crate::print;
 
 pub(super) async fn run(command: Events, api: &Api, output: Output) -> anyhow::Result<()> {
@@ -37,8 +38,10 @@ pub(super) async fn run(command: Events, api: &Api, output: Output) -> anyhow::R
 async fn list(options: EventsList, api: &Api, output: Output) -> anyhow::Result<()> {
     let EventsList { which, after, since, until, newest, limit } = options;
     let mut query = EventsQuery::default();
-    (query.subscriber, query.repository, query.since, query.until) =
-        (which.plugin, which.repository, since, until);
+    query.subscriber = which.plugin;
+    query.repository = which.repository;
+    query.since = since.map(moment);
+    query.until = until.map(moment);
     query.order = newest.then(|| "newest".to_owned());
     let (mut events, mut next, mut more) = (Vec::new(), after, true);
     while more && events.len() < limit {
@@ -118,8 +121,10 @@ async fn show(sequence: u64, api: &Api, output: Output) -> anyhow::Result<()> {
 async fn replay(options: EventsReplay, api: &Api, output: Output) -> anyhow::Result<()> {
     let EventsReplay { plugin, repository, from, since, through } = options;
     let (mut body, mut replayed) = (ReplayEvents::default(), 0);
-    (body.subscriber, body.repository, body.since, body.through) =
-        (plugin.clone(), repository, since, through);
+    body.subscriber = plugin.clone();
+    body.repository = repository;
+    body.since = since.map(moment);
+    body.through = through;
     body.after = from.map(|from| from.saturating_sub(1));
     loop {
         let answer =

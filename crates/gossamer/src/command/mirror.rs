@@ -4,9 +4,9 @@ use serde_json::{Map, Value, json};
 
 use super::answer::{items, text};
 use super::managed::{Managed, Syncs};
-use super::token::seconds;
 use crate::api::Api;
 use crate::cli::{Mirror, MirrorSet, Output};
+use crate::duration::seconds;
 use crate::print;
 
 pub(super) async fn run(command: Mirror, api: &Api, output: Output) -> anyhow::Result<()> {

@@ -5,10 +5,10 @@ use serde_json::json;
 
 use super::answer::{items, text};
 use super::managed::{Managed, Syncs};
-use super::token::seconds;
 use super::yum::keys;
 use crate::api::Api;
 use crate::cli::{Ostree, OstreeMirror, Output};
+use crate::duration::seconds;
 use crate::exit::{Class, Failure};
 use crate::print;
 

@@ -8,7 +8,7 @@ use reqwest::Method;
 use super::answer::{cell, date};
 use crate::api::{Answer, Api};
 use crate::cli::{Output, Token, TokenCreate};
-use crate::exit::{Class, Failure};
+use crate::duration::seconds;
 use crate::print;
 
 pub(super) async fn run(command: Token, api: &Api, output: Output) -> anyhow::Result<()> {
@@ -70,36 +70,4 @@ pub(crate) async fn create(
 
 async fn ask(api: &Api, wanted: &NewToken) -> anyhow::Result<Answer<CreatedToken>> {
     api.call(api.request(Method::POST, "/api/v1/tokens").json(wanted)).await
-}
-
-/// Parses a duration, a number with a unit, into seconds.
-pub(super) fn seconds(ttl: &str) -> Result<u64, Failure> {
-    let invalid = || {
-        Failure::new(Class::Failed, format!("{ttl:?} is not a duration"))
-            .advise("Write a number and a unit: 90s, 15m, 2h or 1d.")
-    };
-    let (number, unit) = ttl.split_at_checked(ttl.len().saturating_sub(1)).ok_or_else(invalid)?;
-    let scale = match unit {
-        "s" => 1,
-        "m" => 60,
-        "h" => 3_600,
-        "d" => 86_400,
-        _ => return Err(invalid()),
-    };
-    number.parse::<u64>().ok().and_then(|number| number.checked_mul(scale)).ok_or_else(invalid)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::seconds;
-
-    #[test]
-    fn durations_have_a_number_and_a_unit() {
-        assert_eq!(seconds("90s").unwrap(), 90);
-        assert_eq!(seconds("15m").unwrap(), 900);
-        assert_eq!(seconds("1d").unwrap(), 86_400);
-        for text in ["", "m", "15", "1w", "-1s", "é", "99999999999999999999d"] {
-            assert!(seconds(text).is_err(), "{text:?} was accepted");
-        }
-    }
 }

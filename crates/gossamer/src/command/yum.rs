@@ -9,9 +9,9 @@ use serde_json::{Map, Value, json};
 
 use super::answer::items;
 use super::managed::{Managed, Syncs};
-use super::token::seconds;
 use crate::api::Api;
 use crate::cli::{Compression, MirrorOptions, Output, SignedMetadata, Yum, YumMirror, YumSettings};
+use crate::duration::seconds;
 use crate::print;
 
 pub(super) async fn run(command: Yum, api: &Api, output: Output) -> anyhow::Result<()> {

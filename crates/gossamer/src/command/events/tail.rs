@@ -10,6 +10,7 @@ use tokio::time::{sleep, timeout};
 use super::row;
 use crate::api::Api;
 use crate::cli::{EventsTail, Output};
+use crate::duration::moment;
 
 /// The core sends an empty line at least every ten seconds; a connection without one is dead.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
@@ -74,8 +75,8 @@ impl Tail {
     async fn open(&mut self, api: &Api) -> anyhow::Result<Response> {
         let (mut query, which) = (TailQuery::default(), &self.options.which);
         (query.subscriber, query.repository) = (which.plugin.clone(), which.repository.clone());
-        (query.after, query.since) =
-            (self.after, self.options.since.clone().filter(|_| self.after.is_none()));
+        query.after = self.after;
+        query.since = self.options.since.clone().filter(|_| self.after.is_none()).map(moment);
         let request = api.request(Method::GET, "/api/v1/events/tail").query(&query);
         let answer = api.send(request.header(SEEN, self.seen.join(","))).await?;
         let header = |name| answer.headers().get(name).and_then(|value| value.to_str().ok());

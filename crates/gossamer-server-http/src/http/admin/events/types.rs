@@ -55,7 +55,7 @@ impl Moment {
     pub(super) fn resolve(self, now: OffsetDateTime) -> OffsetDateTime {
         match self {
             Self::At(time) => time,
-            Self::Ago(duration) => now - duration,
+            Self::Ago(age) => now.saturating_sub(age.try_into().unwrap_or(time::Duration::MAX)),
         }
     }
 }
@@ -67,17 +67,13 @@ impl TryFrom<String> for Moment {
         if let Ok(time) = OffsetDateTime::parse(&text, &Rfc3339) {
             return Ok(Self::At(time));
         }
-        let invalid = || format!("{text:?} is neither an RFC 3339 time nor a number with s, m, h or d");
-        let unit = text.chars().last().ok_or_else(invalid)?;
-        let seconds: u64 = match unit {
-            's' => 1,
-            'm' => 60,
-            'h' => 3_600,
-            'd' => 86_400,
-            _ => return Err(invalid()),
-        };
-        let number: u32 = text.trim_end_matches(unit).parse().map_err(|_| invalid())?;
-        Ok(Self::Ago(Duration::from_secs(seconds.saturating_mul(u64::from(number)))))
+        // Clients may rely on a last unit that is repeated, as in `15mm`, being read as one.
+        let mut age = text.clone();
+        while ["ss", "mm", "hh", "dd"].iter().any(|twice| age.ends_with(twice)) {
+            age.pop();
+        }
+        let invalid = || format!("{text:?} is neither an RFC 3339 time nor an age such as 15m, 1h30m or 7d");
+        gossamer_disk::duration::parse(&age).map(Self::Ago).ok_or_else(invalid)
     }
 }
 
@@ -160,8 +156,13 @@ mod tests {
         let parse = |text: &str| Moment::try_from(text.to_owned());
         let now = OffsetDateTime::from_unix_timestamp(1_000_000).unwrap();
         assert_eq!(parse("15m").unwrap().resolve(now).unix_timestamp(), 1_000_000 - 900);
+        assert_eq!(parse("1h30m").unwrap().resolve(now).unix_timestamp(), 1_000_000 - 5_400);
+        assert_eq!(parse("15mm").unwrap().resolve(now).unix_timestamp(), 1_000_000 - 900);
+        for longer_than_the_calendar in ["99999999d", "18446744073709551615s"] {
+            assert_eq!(parse(longer_than_the_calendar).unwrap().resolve(now).year(), -9999);
+        }
         assert_eq!(parse("1970-01-01T00:00:10Z").unwrap().resolve(now).unix_timestamp(), 10);
-        for text in ["", "m", "15", "15w", "-1s", "yesterday", "99999999999s", "é"] {
+        for text in ["", "m", "15", "15w", "-1s", "yesterday", "99999999999999999999s", "é"] {
             assert!(parse(text).is_err(), "{text:?}");
         }
     }

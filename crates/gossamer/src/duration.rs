@@ -1,0 +1,44 @@
+//! The flags that take a duration, and the forms in which cores and plugins get it.
+
+use gossamer_disk::duration;
+
+use crate::exit::{Class, Failure};
+
+/// Parses a duration into seconds.
+pub(crate) fn seconds(text: &str) -> Result<u64, Failure> {
+    duration::parse(text).map(|duration| duration.as_secs()).ok_or_else(|| {
+        Failure::new(Class::Failed, format!("{text:?} is not a duration"))
+            .advise("Write whole numbers with the units s, m, h or d: 90s, 15m, 1h30m or 1d.")
+    })
+}
+
+/// A time or an age, as every release of the core reads it. Older cores take one number of 32 bits with one unit, so an
+/// age is sent in seconds. Anything else is left for the core to read or refuse.
+pub(crate) fn moment(text: String) -> String {
+    let seconds = duration::parse(&text).and_then(|age| u32::try_from(age.as_secs()).ok());
+    seconds.map_or(text, |seconds| format!("{seconds}s"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn durations_have_a_number_and_a_unit() {
+        assert_eq!(seconds("90s").unwrap(), 90);
+        assert_eq!(seconds("15m").unwrap(), 900);
+        assert_eq!(seconds("1h30m").unwrap(), 5_400);
+        assert_eq!(seconds("1d").unwrap(), 86_400);
+        for text in ["", "m", "15", "1w", "-1s", "é", "99999999999999999999d"] {
+            assert!(seconds(text).is_err(), "{text:?} was accepted");
+        }
+    }
+
+    #[test]
+    fn an_age_is_sent_with_one_unit() {
+        assert_eq!(moment("1h30m".to_owned()), "5400s");
+        for text in ["2026-01-01T00:00:00Z", "99999d", "yesterday"] {
+            assert_eq!(moment(text.to_owned()), text);
+        }
+    }
+}
