@@ -16,8 +16,8 @@ pub use gossamer_registry::{Progress, ProgressCallback};
 use gossamer_registry::{RelocationError, RelocationReport};
 use serde::Serialize;
 
-use crate::config::Config;
 use crate::layout::Layout;
+use crate::settings::Settings;
 
 /// How often the identity is read until it is the same twice. A rotation changes several of its files.
 const READS_MAX: usize = 50;
@@ -65,9 +65,9 @@ pub enum Error {
     Backup(#[from] BackupError),
 }
 
-impl Config {
+impl Settings {
     /// Adds a snapshot of this core, which may run, to `directory`. If it is whole, only the newest `keep` remain.
-    pub fn back_up(
+    pub(crate) fn back_up(
         &self,
         directory: &Path,
         keep: Option<NonZeroUsize>,
@@ -80,14 +80,14 @@ impl Config {
     }
 
     /// Hashes all that the registry of this core has. The core may run.
-    pub fn verify(&self, on_progress: &ProgressCallback) -> Result<VerifyReport, Error> {
+    pub(crate) fn verify(&self, on_progress: &ProgressCallback) -> Result<VerifyReport, Error> {
         let layout = Layout::at(&self.data).map_err(BackupError::at(&self.data))?;
         self.core(&layout)?.ok_or_else(|| Error::NoCore(self.data.clone()))?;
         Ok(self.stores(&layout).verify(on_progress)?)
     }
 
     /// Restores a snapshot to the places that this configuration names. If it is interrupted, the same call continues.
-    pub fn restore(
+    pub(crate) fn restore(
         &self,
         snapshot: Snapshot,
         scope: Scope,
@@ -104,7 +104,8 @@ impl Config {
         }
         let is_whole =
             layout.generation().exists() && matches!(self.authority(&layout.identity()), Ok(Some(_)));
-        let (info, files) = (snapshot.info().clone(), snapshot.attachments()?);
+        let info = snapshot.info().clone();
+        let files = snapshot.attachments()?;
         let write = || {
             if is_whole { Ok(()) } else { write_state(&layout, &files).map_err(BackupError::at(&self.data)) }
         };

@@ -3,18 +3,17 @@
 //! A mesh is known by its name and by the node that holds its root, which a rotation does not change. A root that no
 //! core has made is known by its pin.
 
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 
 use gossamer_identity::{Authority, Grant, JoinToken, NodeKey, SuppliedRoot};
-use gossamer_node::Address;
 use gossamer_registry::{Adoption, CatalogMesh, Error};
 use tracing::{info, warn};
 
-use crate::config::Config;
 use crate::error::StartError;
 use crate::issuer::{Issuer, OpenError, TOKEN_LIFETIME_MAX, entering};
 use crate::layout::Layout;
+use crate::settings::Settings;
 
 mod rule;
 
@@ -27,21 +26,15 @@ pub enum OwnRegistry {
     Refuse,
 }
 
-impl Config {
+impl Settings {
     /// Makes the configured store that of the configured catalog, whatever its marker says. The core must be stopped.
-    pub async fn adopt_store(&self) -> Result<Adoption, StartError> {
+    pub(crate) async fn adopt_store(&self) -> Result<Adoption, StartError> {
         Ok(self.stores(&self.layout()?).adopt_store().await?)
     }
 
-    /// Makes the configured catalog that of this core's mesh, which is founded if there is none. Returns the mesh.
-    pub async fn adopt_catalog(&self) -> Result<String, StartError> {
-        self.adopt_catalog_below(None).await
-    }
-
-    pub(crate) async fn adopt_catalog_below(
-        &self,
-        root: Option<&SuppliedRoot>,
-    ) -> Result<String, StartError> {
+    /// Makes the configured catalog that of this core's mesh, which is that of `root` or is founded if there is none.
+    /// Returns the mesh.
+    pub(crate) async fn adopt_catalog(&self, root: Option<&SuppliedRoot>) -> Result<String, StartError> {
         let layout = self.layout()?;
         let stores = self.stores(&layout);
         // Fails if the core runs, or if the catalog is not that of the store.
@@ -57,10 +50,9 @@ impl Config {
     }
 
     /// Founds the mesh before the core's first start, and creates a token with which a node on this machine joins it
-    /// within [`TOKEN_LIFETIME_MAX`]. The core must be stopped.
-    pub async fn found(&self, grant: Grant) -> Result<JoinToken, StartError> {
+    /// within [`TOKEN_LIFETIME_MAX`]. The core must be stopped. `listen` is `cluster.listen`, resolved.
+    pub(crate) async fn found(&self, listen: SocketAddr, grant: Grant) -> Result<JoinToken, StartError> {
         let issuer = Issuer::open(&self.layout()?.identity(), &self.mesh, self.lifetimes()?)?;
-        let listen = self.cluster.listen;
         let ip = if listen.ip().is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { listen.ip() };
         issuer.advertise(vec![(ip, listen.port()).into()]);
         let token = issuer.create_token(grant, TOKEN_LIFETIME_MAX).await;
@@ -73,30 +65,28 @@ impl Config {
     /// Claims the catalog for the mesh of a supplied root, and certifies this core's authority with it.
     pub(crate) async fn enter_below(&self, root: &SuppliedRoot) -> Result<(), StartError> {
         let layout = self.layout()?;
-        let (stores, identity) = (self.stores(&layout), layout.identity());
+        let stores = self.stores(&layout);
+        let identity = layout.identity();
         if self.authority(&identity)?.is_some_and(|held| held.pin() != root.pin()) {
             let reason = "its authority is below another root than `ca.certificate`. To keep that mesh, supply ca.crt \
                           and ca.key from the identity directory of its first core";
             return Err(StartError::Data { path: self.data.clone(), source: std::io::Error::other(reason) });
         }
-        let (has_run, is_shared) = (layout.generation().exists(), stores.postgres.is_some());
+        let has_run = layout.generation().exists();
+        let is_shared = stores.postgres.is_some();
         let core = Core { has_authority: true, has_token: false, has_run, is_shared, may_own_registry: true };
         let catalog = stores.mesh().await?;
         rule::before_joining(core, &catalog).map_err(refused)?;
-        claim(&stores, (core, catalog), self.mesh_id_below(root)).await?;
+        claim(&stores, core, catalog, self.mesh_id_below(root)).await?;
         root.install(&identity).map_err(OpenError::from)?;
         Ok(())
     }
 
     /// Joins the mesh that issued the token, if there is one, and claims the catalog for this core's mesh.
-    pub(crate) async fn enter(
-        &self,
-        token: Option<JoinToken>,
-        own: OwnRegistry,
-        seeds: &[Address],
-    ) -> Result<(), StartError> {
+    pub(crate) async fn enter(&self, token: Option<JoinToken>, own: OwnRegistry) -> Result<(), StartError> {
         let layout = self.layout()?;
-        let (stores, identity) = (self.stores(&layout), layout.identity());
+        let stores = self.stores(&layout);
+        let identity = layout.identity();
         let authority = self.authority(&identity)?;
         let core = Core {
             has_authority: authority.is_some(),
@@ -108,14 +98,14 @@ impl Config {
         let catalog = stores.mesh().await?;
         rule::before_joining(core, &catalog).map_err(refused)?;
         match (&token, &self.join_file) {
-            (Some(token), _) => entering::enter_at(&identity, &self.mesh, token, seeds).await?,
+            (Some(token), _) => entering::enter_at(&identity, &self.mesh, token, &self.cluster.seeds).await?,
             (None, Some(path)) if !core.has_authority => {
                 warn!(file = %path.display(), "There is no join token, so this core does not join a mesh");
             }
             (None, _) => {}
         }
         // The claim comes before the root is created: of two cores that start at once, only one founds the mesh.
-        claim(&stores, (core, catalog), self.mesh_id(&identity)?).await?;
+        claim(&stores, core, catalog, self.mesh_id(&identity)?).await?;
         if !core.has_authority && !core.has_token {
             let data = std::path::absolute(&self.data).unwrap_or_default();
             info!(mesh = %self.mesh, data = %data.display(), "Founding a new mesh");
@@ -156,7 +146,8 @@ impl Config {
 
 async fn claim(
     stores: &gossamer_registry::Config,
-    (core, catalog): (Core, CatalogMesh),
+    core: Core,
+    catalog: CatalogMesh,
     mesh: String,
 ) -> Result<(), StartError> {
     let owner = match catalog {

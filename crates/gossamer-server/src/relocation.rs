@@ -2,10 +2,10 @@
 
 use gossamer_registry::{Error, ProgressCallback, RelocationError, RelocationReport};
 
-use crate::config::Config;
 use crate::layout::Layout;
+use crate::settings::Settings;
 
-impl Config {
+impl Settings {
     /// Returns the configuration with which a core with this data directory opens its registry.
     pub(crate) fn stores(&self, layout: &Layout) -> gossamer_registry::Config {
         gossamer_registry::Config {
@@ -24,16 +24,17 @@ impl Config {
     ///
     /// # Errors
     /// The registry stays where it was.
-    pub async fn relocate(
+    pub(crate) async fn relocate(
         &self,
         to: &Self,
         on_progress: ProgressCallback,
     ) -> Result<RelocationReport, RelocationError> {
-        let open = |config: &Self, place| {
-            let layout = Layout::open(&config.data).map_err(Error::from);
+        let open = |settings: &Self, place| {
+            let layout = Layout::open(&settings.data).map_err(Error::from);
             layout.map_err(|source| RelocationError::Registry { place, source })
         };
-        let (source, target) = (self.stores(&open(self, "the source")?), open(to, "the target")?);
+        let source = self.stores(&open(self, "the source")?);
+        let target = open(to, "the target")?;
         // With neither, the operator has named a core that founds a mesh, and that one claims the catalog.
         let stays_in_mesh = to.join_file.is_some() || to.data == self.data;
         source.relocate_in_mesh(to.stores(&target), stays_in_mesh, on_progress).await

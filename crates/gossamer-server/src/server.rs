@@ -1,8 +1,11 @@
 //! A running core: its addresses, its background tasks, and how it stops.
 
 mod keep;
+mod local;
+mod membership;
 mod port;
 mod reload;
+mod services;
 mod setup;
 mod start;
 

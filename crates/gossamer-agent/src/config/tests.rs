@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use super::{Config, Desired};
+use crate::confinement::Keys;
 use crate::program::Program;
 use crate::supervision::SeatName;
 
@@ -43,6 +44,24 @@ fn the_example_is_read_and_shows_every_key() {
             assert!(EXAMPLE.contains(&format!("{key} = ")), "config/agent.toml does not show {key} {table}");
         }
     }
+    for key in Keys::TOP.into_iter().chain(Keys::OF_PROCESS) {
+        assert!(EXAMPLE.contains(&format!("{key} = ")), "config/agent.toml does not show {key}");
+    }
+}
+
+#[test]
+fn the_commented_keys_of_the_example_show_the_defaults() {
+    const NO_DEFAULTS: [&str; 9] =
+        ["control", "metrics_listen", "drivers", "plugins", "hide", "expose", "driver", "name", "installed"];
+    let is_default = |line: &&str| {
+        let table = line.parse::<toml::Table>().unwrap_or_default();
+        line.contains(" = ") && table.keys().any(|key| !NO_DEFAULTS.contains(&key.as_str()))
+    };
+    let lines = EXAMPLE.lines().map(|line| line.strip_prefix("# ").filter(is_default).unwrap_or(line));
+    let uncommented = lines.collect::<Vec<_>>().join("\n");
+    assert!(uncommented.contains("\nfailures_max = "), "{uncommented}");
+    let read = |text| format!("{:?}", Config::without_keys(text).unwrap());
+    assert_eq!(read(&uncommented), read(EXAMPLE));
 }
 
 #[test]

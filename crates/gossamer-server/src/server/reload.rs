@@ -9,12 +9,13 @@ use gossamer_policy::{Policies, Policy};
 use toml::{Table, Value};
 
 use super::InvalidSetup;
+use super::local::LocalState;
 use crate::access::{Access, AccessError, Rules};
 use crate::admission::Admission;
-use crate::config::ConfigFile;
 use crate::decisions::Decisions;
 use crate::error::StartError;
 use crate::issuer::Issuer;
+use crate::settings::Settings;
 
 /// The parts of `access` that are not reloaded.
 const FIXED_IN_ACCESS: [&str; 2] = ["tokens", "admin_token_file"];
@@ -27,27 +28,21 @@ pub(super) struct Reloadable {
 
 pub(super) struct Reloader {
     /// The file, and what of it is fixed since the start.
-    pub(super) file: Option<(PathBuf, Table)>,
-    pub(super) listen: SocketAddr,
-    pub(super) policies: Policies,
-    pub(super) access: Arc<Access>,
-    pub(super) admission: Option<Admission>,
-    pub(super) decisions: Arc<Decisions>,
-    pub(super) issuer: Issuer,
+    file: Option<(PathBuf, Table)>,
+    listen: SocketAddr,
+    policies: Policies,
+    access: Arc<Access>,
+    admission: Option<Admission>,
+    decisions: Arc<Decisions>,
+    issuer: Issuer,
 }
 
 impl Reloadable {
-    pub(super) fn read(file: &ConfigFile, policies: &Policies) -> Result<Self, AccessError> {
-        let ConfigFile { config, additions, .. } = file;
-        let accepts_certificates = config.tls.client_authorities.is_some();
+    pub(super) fn read(settings: &Settings, policies: &Policies) -> Result<Self, AccessError> {
+        let accepts_certificates = settings.tls.client_authorities.is_some();
         Ok(Self {
-            rules: Rules::new(
-                policies.clone(),
-                (&config.access, &additions.deploying_rules),
-                &additions.issuer_token_files,
-                accepts_certificates,
-            )?,
-            admission: additions
+            rules: Rules::new(policies.clone(), &settings.access, accepts_certificates)?,
+            admission: settings
                 .admission
                 .as_ref()
                 .map(|admission| admission.compile(policies))
@@ -57,14 +52,21 @@ impl Reloadable {
 }
 
 impl Reloader {
+    /// `listen` is the address for clients, which decides whether `access.mode` may become `open`.
+    pub(super) fn new(local: LocalState, listen: SocketAddr) -> Self {
+        let LocalState { settings, policies, access, admission, decisions, issuer, .. } = local;
+        let file = settings.program.file.map(|path| (path.clone(), fixed(&path)));
+        Self { file, listen, policies, access, admission, decisions, issuer }
+    }
+
     pub(super) fn reload(&self) -> Result<Vec<String>, InvalidSetup> {
         self.decisions.reopen_log();
         let Some((path, at_start)) = &self.file else { return Ok(Vec::new()) };
-        let file = ConfigFile::read(path)?;
-        file.config.access.check(self.listen).map_err(StartError::from)?;
+        let settings = Settings::read(path)?;
+        settings.access.check(self.listen).map_err(StartError::from)?;
         let Reloadable { rules, admission } =
-            Reloadable::read(&file, &self.policies).map_err(StartError::from)?;
-        self.issuer.admit_workloads(file.additions.join.open()?);
+            Reloadable::read(&settings, &self.policies).map_err(StartError::from)?;
+        self.issuer.admit_workloads(settings.join.workloads().open()?);
         self.access.replace(rules);
         if let Some((running, policy)) = self.admission.as_ref().zip(admission) {
             running.replace(policy);
@@ -76,7 +78,7 @@ impl Reloader {
 }
 
 /// The keys of a file that a reload does not adopt. Of `admission`, that is whether there is one.
-pub(super) fn fixed(path: &Path) -> Table {
+fn fixed(path: &Path) -> Table {
     let mut table: Table =
         gossamer_disk::text::read(path).ok().and_then(|text| text.parse().ok()).unwrap_or_default();
     table.remove("join");

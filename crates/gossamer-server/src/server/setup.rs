@@ -2,26 +2,30 @@
 //! touches its data.
 
 use std::io;
+use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use gossamer_access::WatchError;
 use gossamer_identity::{InvalidRoot, SuppliedRoot};
 use gossamer_node::Address;
 
+use super::Addresses;
 use super::reload::Reloadable;
 use crate::access::Administrators;
 use crate::cache::{self, InvalidCache, Upstream};
-use crate::config::{Additions, Config, ConfigError, ConfigFile};
 use crate::error::StartError;
 use crate::evaluator;
 use crate::issuer::entering;
 use crate::issuer::workloads::{InvalidJoin, Workloads};
 use crate::layout::Layout;
+use crate::settings::{ConfigError, Settings};
 
 /// What a core is started from.
 #[derive(Debug)]
 pub struct Setup {
-    pub(super) file: ConfigFile,
+    pub(super) settings: Settings,
+    /// The three addresses to listen on, resolved.
+    pub(super) listen: Addresses,
     pub(super) root: Option<SuppliedRoot>,
     pub(super) administrators: Option<Administrators>,
     pub(super) workloads: Workloads,
@@ -60,65 +64,72 @@ impl From<StartError> for InvalidSetup {
     }
 }
 
-impl ConfigFile {
+impl Setup {
+    /// For settings that name none of the files that [`Setup::prepare`] reads.
+    pub(crate) fn new(settings: Settings, listen: Addresses) -> Self {
+        Self {
+            settings,
+            listen,
+            root: None,
+            administrators: None,
+            workloads: Workloads::default(),
+            upstreams: Vec::new(),
+        }
+    }
+
     /// Reads the root, the admin token and the rules for joining. `token` is as for [`Setup::start`].
-    pub fn prepare(mut self, token: Option<&str>) -> Result<Setup, InvalidSetup> {
-        let token = entering::token(token, self.config.join_file.as_deref()).map_err(StartError::from)?;
-        if let Some((here, there)) = self.ambiguous_data().filter(|_| token.is_none()) {
+    pub(crate) fn prepare(settings: Settings, token: Option<&str>) -> Result<Self, InvalidSetup> {
+        let token = entering::token(token, settings.join_file.as_deref()).map_err(StartError::from)?;
+        if let Some((here, there)) = settings.ambiguous_data().filter(|_| token.is_none()) {
             return Err(InvalidSetup::AmbiguousData(here, there));
         }
-        let Self { config, additions: Additions { names, ca, admin_token_file, join, caches, .. }, .. } =
-            &mut self;
-        for (name, address) in [
-            (&names.listen, &mut config.listen),
-            (&names.mesh_listen, &mut config.mesh_listen),
-            (&names.cluster_listen, &mut config.cluster.listen),
-        ] {
-            if let Some(name) = name {
-                *address = name.resolve_first().map_err(|error| InvalidSetup::Listen(name.clone(), error))?;
-            }
-        }
-        let root =
-            ca.as_ref().map(|ca| SuppliedRoot::read(&config.mesh, &ca.certificate, &ca.key)).transpose()?;
-        let administrators = admin_token_file.as_deref().map(Administrators::supplied).transpose()?;
-        let (workloads, upstreams) = (join.open()?, cache::open(caches)?);
-        Ok(Setup { file: self, root, administrators, workloads, upstreams })
+        let listen = Addresses {
+            http: resolve(&settings.listen)?,
+            mesh: resolve(&settings.mesh_listen)?,
+            cluster: resolve(&settings.cluster.listen)?,
+        };
+        let root = settings
+            .ca
+            .as_ref()
+            .map(|ca| SuppliedRoot::read(&settings.mesh, &ca.certificate, &ca.key))
+            .transpose()?;
+        let administrators =
+            settings.access.admin_token_file.as_deref().map(Administrators::supplied).transpose()?;
+        let workloads = settings.join.workloads().open()?;
+        let upstreams = cache::open(&settings.caches)?;
+        Ok(Self { settings, listen, root, administrators, workloads, upstreams })
     }
 
-    /// Like [`Config::adopt_catalog`], for the mesh of the supplied root if there is one.
-    pub async fn adopt_catalog(self) -> Result<String, InvalidSetup> {
-        let Setup { file, root, .. } = self.prepare(None)?;
-        Ok(file.config.adopt_catalog_below(root.as_ref()).await?)
-    }
-}
-
-impl Setup {
     /// Reads every other file that a start would, and compiles the policies. Writes nothing, listens nowhere and
     /// contacts no service. Returns warnings.
     pub async fn check(&self) -> Result<Vec<String>, StartError> {
-        let config = &self.file.config;
-        config.access.check(config.listen)?;
-        config.tls.open()?;
-        config.lifetimes()?;
-        config.sinks().await?;
-        let layout = Layout::at(&config.data)
-            .map_err(|source| StartError::Data { path: config.data.clone(), source })?;
-        config.stores(&layout).check()?;
-        let policies =
-            evaluator::config(config.policies.clone()).map_err(StartError::Evaluator)?.start().await?;
-        Ok([Reloadable::read(&self.file, &policies)?.rules.mistakes, self.warnings()].concat())
+        let settings = &self.settings;
+        settings.access.check(self.listen.http)?;
+        settings.tls.open()?;
+        settings.lifetimes()?;
+        settings.sinks().await?;
+        let layout = Layout::at(&settings.data)
+            .map_err(|source| StartError::Data { path: settings.data.clone(), source })?;
+        settings.stores(&layout).check()?;
+        let policies = evaluator::start(&settings.policies).await?;
+        Ok([Reloadable::read(settings, &policies)?.rules.mistakes, self.warnings()].concat())
+    }
+
+    pub(crate) async fn adopt_catalog(self) -> Result<String, StartError> {
+        self.settings.adopt_catalog(self.root.as_ref()).await
     }
 
     pub(super) fn warnings(&self) -> Vec<String> {
-        let ConfigFile { config, additions, .. } = &self.file;
-        let has_seeds = !config.cluster.seeds.is_empty() || !additions.names.seeds.is_empty();
+        let settings = &self.settings;
         let warnings = [
             (
-                self.root.is_some() && config.registry.postgres.is_some() && !has_seeds,
+                self.root.is_some()
+                    && settings.registry.postgres.is_some()
+                    && settings.cluster.seeds.is_empty(),
                 "cores that share `ca` and a catalog find each other only through cluster.seeds, which is empty",
             ),
             (
-                self.root.is_some() && config.join_file.is_some(),
+                self.root.is_some() && settings.join_file.is_some(),
                 "join_file is not used, because there is `ca`",
             ),
         ];
@@ -126,14 +137,6 @@ impl Setup {
     }
 }
 
-impl From<Config> for Setup {
-    fn from(config: Config) -> Self {
-        Self {
-            file: config.into(),
-            root: None,
-            administrators: None,
-            workloads: Workloads::default(),
-            upstreams: Vec::new(),
-        }
-    }
+fn resolve(address: &Address) -> Result<SocketAddr, InvalidSetup> {
+    address.resolve_first().map_err(|error| InvalidSetup::Listen(address.clone(), error))
 }

@@ -11,9 +11,9 @@ pub(super) async fn run(command: Adopt, output: Output) -> anyhow::Result<()> {
     logging::start("warn");
     let (json, text) = match command {
         Adopt::Store(target) => {
-            let config = ConfigFile::read(&target.config)?.config;
+            let file = ConfigFile::read(&target.config)?;
             eprintln!("Looking for each blob of the catalog");
-            let adopted = config.adopt_store().await.context("the store was not adopted")?;
+            let adopted = file.adopt_store().await.context("the store was not adopted")?;
             let mut text = format!("The store {} now belongs to this catalog.", adopted.store);
             if adopted.missing > 0 {
                 text +=

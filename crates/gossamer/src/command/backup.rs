@@ -19,7 +19,7 @@ const PUSH_AGAIN: &str = "Push them again. `gossamer verify --config FILE` names
 pub(super) async fn back_up(options: Backup, output: Output) -> anyhow::Result<()> {
     let Backup { directory, config, keep, list: only_list } = options;
     let Some(config) = config.filter(|_| !only_list) else { return list(&directory, output) };
-    let config = ConfigFile::read(&config)?.config;
+    let file = ConfigFile::read(&config)?;
     let report = with_progress(move |progress| {
         // It has the root key, so jobs on this machine must not see it.
         let mut paths = gossamer_node::PrivatePaths::default();
@@ -32,7 +32,7 @@ pub(super) async fn back_up(options: Backup, output: Output) -> anyhow::Result<(
         if is_new || is_empty || snapshots(&directory).is_ok_and(|all| !all.is_empty()) {
             paths.record_directory(&directory);
         }
-        let report = config.back_up(&directory, keep, &progress);
+        let report = file.back_up(&directory, keep, &progress);
         if report.is_ok() {
             paths.record(&directory);
         } else if is_new {
@@ -66,15 +66,14 @@ pub(super) async fn restore(options: Restore, output: Output) -> anyhow::Result<
     let Restore { directory, config: path, snapshot, reuse_store, identity_only } = options;
     let file = ConfigFile::read(&path)?;
     let private = file.private_paths();
-    let config = file.config;
     let scope = match (identity_only, reuse_store) {
         (true, _) => Scope::Identity,
         (false, true) => Scope::ReusingStore,
         (false, false) => Scope::All,
     };
     let report = with_progress(move |progress| {
-        let report = config.restore(Snapshot::open(&directory, snapshot)?, scope, progress);
-        private.record(&config.data);
+        let report = file.restore(Snapshot::open(&directory, snapshot)?, scope, progress);
+        private.record(&file.config.data);
         Ok(report?)
     });
     let report = report.await.context("the restore did not finish")?;
@@ -96,7 +95,7 @@ pub(super) async fn restore(options: Restore, output: Output) -> anyhow::Result<
 pub(super) async fn verify(options: Verify, output: Output) -> anyhow::Result<()> {
     let Verify { directory, snapshot, config } = options;
     let report = with_progress(move |progress| match config {
-        Some(config) => Ok(ConfigFile::read(&config)?.config.verify(&progress)?),
+        Some(config) => Ok(ConfigFile::read(&config)?.verify(&progress)?),
         None => Ok(Snapshot::open(&directory.unwrap_or_default(), snapshot)?.verify(&progress)?),
     });
     let report = report.await.context("cannot verify")?;

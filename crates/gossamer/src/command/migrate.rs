@@ -14,7 +14,8 @@ use crate::{logging, print};
 pub(super) async fn run(options: Migrate, output: Output) -> anyhow::Result<()> {
     logging::start("warn");
     let Migrate { from, to } = options;
-    let (source, target) = (ConfigFile::read(&from)?.config, ConfigFile::read(&to)?.config);
+    let source = ConfigFile::read(&from)?;
+    let target = ConfigFile::read(&to)?;
     let moved = source.relocate(&target, stages::show()).await;
     let moved = moved.map_err(|error| {
         let failure = Failure::new(Class::Failed, "the registry was not moved").advise(error.advice());

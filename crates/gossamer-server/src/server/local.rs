@@ -1,0 +1,153 @@
+//! Opens what a core has before it talks to any other node: keys, registry, policies and sinks.
+
+use std::sync::{Arc, OnceLock, Weak};
+
+use axum::Router;
+use gossamer_cluster::ExaminerSlot;
+use gossamer_identity::Identity;
+use gossamer_node::generation;
+use gossamer_policy::Policies;
+use gossamer_registry::Registry;
+use gossamer_wire::Generation;
+use tokio::task::spawn_blocking;
+
+use super::reload::Reloadable;
+use super::{Setup, StartError};
+use crate::access::{Access, AccessError, AdminToken, Administrators};
+use crate::admission::Admission;
+use crate::cache::Upstream;
+use crate::decisions::Decisions;
+use crate::directory::Directory;
+use crate::evaluator;
+use crate::fanout::Fanout;
+use crate::issuer::{self, Issuer};
+use crate::layout::Layout;
+use crate::settings::Settings;
+use crate::sinks::Sinks;
+
+/// What a core needs before it joins the cluster.
+pub(super) struct LocalState {
+    pub(super) settings: Settings,
+    pub(super) layout: Layout,
+    pub(super) issuer: Issuer,
+    pub(super) identity: Identity,
+    pub(super) generation: Generation,
+    pub(super) policies: Policies,
+    pub(super) registry: Registry,
+    pub(super) sinks: Sinks,
+    pub(super) access: Arc<Access>,
+    pub(super) admission: Option<Admission>,
+    pub(super) upstreams: Vec<Upstream>,
+    pub(super) decisions: Arc<Decisions>,
+    /// Set once the core has joined the cluster.
+    pub(super) directory: Arc<OnceLock<Directory>>,
+    /// Set once events are delivered.
+    pub(super) fanout: Arc<OnceLock<Fanout>>,
+    /// Set once the core serves.
+    pub(super) admin: Arc<OnceLock<Weak<Router>>>,
+    /// Active once the core has joined the cluster.
+    pub(super) examiner_slot: ExaminerSlot,
+}
+
+/// Who this core is, as its data directory says.
+struct Credentials {
+    issuer: Issuer,
+    identity: Identity,
+    generation: Generation,
+    administrators: Administrators,
+}
+
+impl LocalState {
+    pub(super) async fn open(setup: Setup, registry: Registry) -> Result<Self, StartError> {
+        let Setup { settings, root, administrators, workloads, upstreams, listen: _ } = setup;
+        let layout = settings.layout()?;
+        let issuing = issuer::Settings {
+            names: settings.core_names(),
+            bundled: settings.program.bundled.clone(),
+            root,
+        };
+        let Credentials { issuer, identity, generation, administrators } =
+            Credentials::open(&settings, layout.clone(), issuing, administrators).await?;
+        issuer.admit_workloads(workloads);
+        let policies = evaluator::start(&settings.policies).await?;
+        let sinks = settings.sinks().await?;
+        let Reloadable { rules, admission } = Reloadable::read(&settings, &policies)?;
+        let access = Access::with(rules, &settings.access.tokens, administrators, Some(identity.clone()));
+        let decisions = Arc::new(Decisions::open(&settings.decisions).map_err(|source| {
+            StartError::Data { path: settings.decisions.log.file.clone().unwrap_or_default(), source }
+        })?);
+        let admission = admission.map(|policy| Admission::new(policy, &policies, &registry, &decisions));
+        Ok(Self {
+            settings,
+            layout,
+            issuer,
+            identity,
+            generation,
+            policies,
+            registry,
+            sinks,
+            access: Arc::new(access),
+            admission,
+            upstreams,
+            decisions,
+            directory: Arc::default(),
+            fanout: Arc::default(),
+            admin: Arc::default(),
+            examiner_slot: ExaminerSlot::default(),
+        })
+    }
+}
+
+impl Credentials {
+    /// Creates what is missing. There is no admin token of this core's own if the operator has `supplied` one.
+    async fn open(
+        settings: &Settings,
+        layout: Layout,
+        issuing: issuer::Settings,
+        supplied: Option<Administrators>,
+    ) -> Result<Self, StartError> {
+        let mesh = settings.mesh.clone();
+        let lifetimes = settings.lifetimes()?;
+        let opened = spawn_blocking(move || {
+            let issuer = Issuer::open_with(&layout.identity(), &mesh, lifetimes, issuing)?;
+            let generation = generation::begin(&layout.generation())
+                .map_err(|source| StartError::Data { path: layout.root().to_owned(), source })?;
+            let identity = issuer.own_identity()?;
+            let administrators = match supplied {
+                Some(supplied) => supplied,
+                None => {
+                    let own = AdminToken::load_or_create(&layout.admin_token()).map_err(AccessError::from)?;
+                    Administrators::of_cores(own, layout.other_admin_tokens())
+                }
+            };
+            Ok(Self { issuer, identity, generation, administrators })
+        });
+        opened.await.map_err(|_| StartError::BrokenOff)?
+    }
+}
+
+impl Settings {
+    /// Comes before anything else is written, because the disk may be full.
+    pub(super) async fn open_registry(&self) -> Result<Registry, StartError> {
+        let layout = self.layout()?;
+        gossamer_registry::prepare_disk(&layout.registry());
+        let registry = self.stores(&layout).open().await?;
+        gossamer_registry::prepare_disk(&layout.registry()); // a new registry had no directory before
+        Ok(registry)
+    }
+
+    /// Opens the sinks. This reads their files but makes no connections.
+    pub(super) async fn sinks(&self) -> Result<Sinks, StartError> {
+        let config = gossamer_sinks::Config { webhooks: self.webhooks.clone(), nats: self.nats.clone() };
+        config.check()?;
+        let mesh = self.mesh.clone();
+        let opened = spawn_blocking(move || Sinks::open(config, &mesh));
+        Ok(opened.await.map_err(|_| StartError::BrokenOff)??)
+    }
+
+    /// The DNS names, with ports, by which other nodes can find the cores when their addresses change.
+    fn core_names(&self) -> Vec<String> {
+        let own = self.cluster.advertise.iter().filter(|address| address.port() != 0);
+        own.chain(&self.cluster.seeds).filter(|address| address.is_name()).map(ToString::to_string).collect()
+    }
+}

@@ -1,0 +1,190 @@
+//! Starts what a core runs once it is in the cluster, and hands it to the HTTP handlers.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+use gossamer_cluster::Cluster;
+use gossamer_node::Presence;
+use gossamer_server_delivery::fanout::{self, Fanout, retention};
+use tokio::sync::watch;
+
+use super::local::LocalState;
+use super::{Background, StartError};
+use crate::agents::Agents;
+use crate::directory::{self, Directory, Rules, Seal};
+use crate::gateway::Gateway;
+use crate::health::{Disk, Health, Routes, Storage};
+use crate::http::AppState;
+use crate::http::admin::{Admin, events::Events};
+use crate::http::v2::V2;
+use crate::lookups::RegistryLookups;
+use crate::proxy::Pool;
+use crate::trials::Trials;
+
+/// How long deliveries in progress may take once the core is told to stop. Shorter than the grace period of all
+/// background tasks. What is not acknowledged by then is delivered again after the next start.
+const DELIVERY_GRACE: Duration = Duration::from_secs(3);
+
+/// The parts of a core that depend on the cluster. Their tasks run in the [`Background`].
+pub(super) struct Services {
+    cluster: Cluster,
+    pub(super) routing: Routing,
+    delivery: Delivery,
+    agents: Agents,
+    /// Set once the core is told to stop.
+    pub(super) leaving: Arc<AtomicBool>,
+}
+
+/// Which plugin gets a request, and the connections to it.
+pub(super) struct Routing {
+    directory: Directory,
+    pub(super) proxy: Pool,
+    trials: Trials,
+}
+
+/// The delivery of events to plugins and sinks, and the retention of their log.
+struct Delivery {
+    fanout: Fanout,
+    log: watch::Receiver<Arc<retention::Log>>,
+}
+
+// === impl Services ===
+
+impl Services {
+    pub(super) async fn start(
+        local: &LocalState,
+        presence: &Presence,
+        background: &Background,
+    ) -> Result<Self, StartError> {
+        let cluster = presence.cluster().clone();
+        let routing = Routing::start(local, presence, background).await?;
+        let delivery = Delivery::start(local, &routing, background);
+        let (agents, follower) = Agents::of(cluster.clone());
+        background.tasks().spawn(follower.run(background.closing()));
+        Ok(Self { cluster, routing, delivery, agents, leaving: Arc::default() })
+    }
+
+    /// What the handlers of both listeners share. `has_seeds` says whether this core expects to meet other members.
+    pub(super) fn http_state(&self, local: &LocalState, has_seeds: bool) -> AppState {
+        let gateway = Arc::new(self.routing.gateway(local));
+        let v2 = V2 {
+            registry: local.registry.clone(),
+            access: Arc::clone(&local.access),
+            settings: local.settings.registry.api(),
+        };
+        let admin = Admin {
+            cluster: self.cluster.clone(),
+            agents: self.agents.clone(),
+            gateway: Arc::clone(&gateway),
+            issuer: local.issuer.clone(),
+            examiner_slot: local.examiner_slot.clone(),
+            events: Events::new(self.delivery.fanout.clone(), local.sinks.clone(), Arc::clone(&self.leaving)),
+            deletes: local.settings.registry.deletes,
+        };
+        AppState { v2, gateway, admin: Arc::new(admin), health: self.health(local, has_seeds) }
+    }
+
+    fn health(&self, local: &LocalState, has_seeds: bool) -> Health {
+        let awaited = local.settings.program.awaited.clone();
+        Health {
+            identity: local.identity.clone(),
+            issuer: local.issuer.clone(),
+            registry: local.registry.clone(),
+            storage: Storage::default(),
+            disk: Disk::new(local.layout.root()),
+            leaving: Arc::clone(&self.leaving),
+            log: self.delivery.log.clone(),
+            fanout: self.delivery.fanout.clone(),
+            routes: Routes::new(self.cluster.clone(), self.routing.directory.clone(), awaited, has_seeds),
+        }
+    }
+}
+
+// === impl Routing ===
+
+impl Routing {
+    /// Restores the last routes, then follows the cluster.
+    async fn start(
+        local: &LocalState,
+        presence: &Presence,
+        background: &Background,
+    ) -> Result<Self, StartError> {
+        let settings = &local.settings;
+        let proxy = Pool::new(
+            local.identity.clone(),
+            settings.proxy.clone(),
+            background.tasks().clone(),
+            background.closing(),
+        );
+        proxy.report_to(presence.cluster().clone());
+        let trials = open_trials(local, background)?;
+        let cache = local.layout.announcements();
+        let config = directory::Config {
+            presence: presence.clone(),
+            policies: local.policies.clone(),
+            proxy: proxy.clone(),
+            cache: cache.clone(),
+            seal: Seal::new(local.identity.reset_key()),
+            mounts: settings.gateway.mounts.clone(),
+            pins: settings.gateway.pins.clone(),
+            rules: Rules { conflicts: settings.gateway.conflicts, given: settings.gateway.claims.clone() },
+            plans: trials.plans().clone(),
+            trusted: settings.policies.trusted.iter().copied().collect(),
+        };
+        let (directory, mut follower) =
+            config.open().map_err(|source| StartError::Data { path: cache, source })?;
+        follower.remember().await;
+        drop(local.directory.set(directory.clone())); // set only here
+        background.tasks().spawn(follower.run(background.closing()));
+        Ok(Self { directory, proxy, trials })
+    }
+
+    fn gateway(&self, local: &LocalState) -> Gateway {
+        Gateway {
+            directory: self.directory.clone(),
+            policies: local.policies.clone(),
+            lookups: Arc::new(RegistryLookups::new(local.registry.clone())),
+            registry: local.registry.clone(),
+            proxy: self.proxy.clone(),
+            access: Arc::clone(&local.access),
+            decisions: Arc::clone(&local.decisions),
+            trials: self.trials.clone(),
+            blobs: local.settings.gateway.blobs,
+        }
+    }
+}
+
+/// Resumes the trials of operators.
+fn open_trials(local: &LocalState, background: &Background) -> Result<Trials, StartError> {
+    let plans = local.layout.rollouts();
+    let lookups = Arc::new(RegistryLookups::new(local.registry.clone()));
+    let (trials, worker) =
+        Trials::open((plans.clone(), local.identity.node()), local.policies.clone(), lookups)
+            .map_err(|source| StartError::Data { path: plans, source })?;
+    background.tasks().spawn(worker.run(background.closing()));
+    Ok(trials)
+}
+
+// === impl Delivery ===
+
+impl Delivery {
+    fn start(local: &LocalState, routing: &Routing, background: &Background) -> Self {
+        let config = fanout::Config {
+            log: local.registry.clone(),
+            head: local.registry.events_head(),
+            destinations: routing.directory.watch(),
+            transport: routing.proxy.clone(),
+            sinks: local.sinks.subscribers(),
+            delivery: local.settings.delivery.clone(),
+            grace: DELIVERY_GRACE,
+        };
+        let (fanout, dispatcher) = fanout::start(config, background.closing());
+        background.tasks().spawn(dispatcher);
+        drop(local.fanout.set(fanout.clone())); // set only here
+        let (trimmer, log) =
+            retention::Trimmer::new(local.registry.clone(), local.settings.retention.clone());
+        background.tasks().spawn(trimmer.run(background.closing()));
+        Self { fanout, log }
+    }
+}

@@ -1,0 +1,354 @@
+//! The settings of a core: every key of its file, in the one type from which it starts.
+//!
+//! To add a setting, add a field here and a row to `docs/settings.md`, which a test compares. If the setting names a file,
+//! also list it in `paths`. Some tables are read straight into the released struct of the part that uses them, which may
+//! not gain a field: give such a table the type [`gossamer_disk::Extended`], as [`Issuer`] has.
+
+mod file;
+mod paths;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use gossamer_identity::GrantPattern;
+use gossamer_node::Address;
+use gossamer_oci::{Digest, MediaType, PluginName};
+use gossamer_policy::Mount;
+use gossamer_wire::MeshName;
+use semver::Version;
+use serde::Deserialize;
+
+use crate::access::settings::{Issuer, oidc_issuers, token_files};
+use crate::directory::Conflicts;
+use crate::fanout::retention;
+use crate::gateway::BlobAnswers;
+use crate::http::v2;
+use crate::issuer::{Lifetimes, OverlapTooShort, workloads};
+use crate::{access, admission, cache, decisions, listeners, proxy};
+
+pub use file::ConfigError;
+pub(crate) use file::{parse, read};
+
+pub(crate) const LISTEN: SocketAddr = on(Ipv4Addr::LOCALHOST, 5000);
+pub(crate) const MESH_LISTEN: SocketAddr = on(Ipv4Addr::UNSPECIFIED, 5001);
+pub(crate) const CLUSTER_LISTEN: SocketAddr = on(Ipv4Addr::UNSPECIFIED, 5002);
+
+/// The settings of a core. Only `mesh` and `data` are required.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Settings {
+    /// The mesh that this core starts or belongs to; the trust domain of every certificate.
+    pub(crate) mesh: MeshName,
+    /// The directory for keys, registry and caches. One core per directory.
+    pub(crate) data: PathBuf,
+    /// The token with which an additional core joins at its first start. Without one, a core starts its own mesh.
+    pub(crate) join_file: Option<PathBuf>,
+    /// The root of the mesh, if the operator supplies it.
+    pub(crate) ca: Option<Ca>,
+    /// Who may join without a token.
+    #[serde(default)]
+    pub(crate) join: Join,
+    /// How long the certificates that this core issues are valid. Each is renewed at half of that.
+    #[serde(default = "default_certificate_seconds")]
+    pub(crate) certificate_seconds: u64,
+    /// How long a rotated root is trusted alongside the next one. By default a week and twice `certificate_seconds`.
+    pub(crate) root_overlap_seconds: Option<u64>,
+    /// The address for clients: HTTP/1.1 and HTTP/2, without TLS unless `tls` is set.
+    #[serde(default = "default_listen")]
+    pub(crate) listen: Address,
+    /// The address for plugins, over mutual TLS.
+    #[serde(default = "default_mesh_listen")]
+    pub(crate) mesh_listen: Address,
+    /// How plugins reach `mesh_listen`, if that differs from the bound address.
+    pub(crate) mesh_advertise: Option<Address>,
+    /// Gossip, calls and joining.
+    #[serde(default)]
+    pub(crate) cluster: Cluster,
+    /// TLS for clients, and their certificates.
+    #[serde(default)]
+    pub(crate) tls: listeners::tls::Config,
+    /// Who may do what.
+    #[serde(default)]
+    pub(crate) access: access::settings::Settings,
+    /// The policy that can refuse pushes and pulls.
+    pub(crate) admission: Option<admission::Config>,
+    /// How artifact requests are answered.
+    #[serde(default)]
+    pub(crate) gateway: Gateway,
+    /// How many decisions are kept, and where they are logged.
+    #[serde(default)]
+    pub(crate) decisions: decisions::Config,
+    /// How the policies of plugins are evaluated.
+    #[serde(default)]
+    pub(crate) policies: Policies,
+    /// Storage, limits and maintenance of the registry.
+    #[serde(default)]
+    pub(crate) registry: Registry,
+    /// Pull-through caches of other registries.
+    #[serde(default)]
+    pub(crate) caches: Vec<cache::Config>,
+    /// The delivery of events to plugins.
+    #[serde(default)]
+    pub(crate) delivery: gossamer_events::delivery::Config,
+    /// How long events stay in the log.
+    #[serde(default)]
+    pub(crate) retention: retention::Config,
+    /// Requests that are forwarded to plugins.
+    #[serde(default)]
+    pub(crate) proxy: proxy::Config,
+    /// The limits of each listener.
+    #[serde(default)]
+    pub(crate) connections: listeners::Config,
+    /// Webhooks that receive events, outside the mesh.
+    #[serde(default)]
+    pub(crate) webhooks: Vec<gossamer_sinks::WebhookConfig>,
+    /// NATS servers that receive events.
+    #[serde(default)]
+    pub(crate) nats: Vec<gossamer_sinks::NatsConfig>,
+    /// How long requests may take to finish once the core is told to stop.
+    #[serde(default = "default_grace_ms")]
+    pub(crate) grace_ms: u64,
+    /// What is not a key of the file.
+    #[serde(skip)]
+    pub(crate) program: Program,
+}
+
+/// What the program that runs the core adds to its settings.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Program {
+    /// The file from which it has read the settings. A reload reads it again.
+    pub(crate) file: Option<PathBuf>,
+    /// What these plugins are granted where an operator names no media types.
+    pub(crate) bundled: BTreeMap<PluginName, Vec<GrantPattern>>,
+    /// Plugins without which the core is not ready.
+    pub(crate) awaited: Vec<PluginName>,
+}
+
+/// The `[ca]` table: the root of the mesh, if the operator supplies it.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Ca {
+    /// The root's certificate, in PEM.
+    pub certificate: PathBuf,
+    /// Its key, in PEM.
+    pub key: PathBuf,
+}
+
+/// The `[join]` table: who may join with the identity that their platform gives them.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(crate) struct Join {
+    /// The platforms whose tokens are accepted.
+    pub(crate) issuers: Vec<Issuer>,
+    /// What the holders of these tokens are granted.
+    pub(crate) rules: Vec<workloads::Rule>,
+}
+
+/// The `[cluster]` table: gossip, calls and joining, over QUIC.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(crate) struct Cluster {
+    /// The UDP address to bind.
+    pub(crate) listen: Address,
+    /// How other nodes reach it, if that differs from the bound address.
+    pub(crate) advertise: Option<Address>,
+    /// Members to contact at start, in addition to the members known from the last run.
+    pub(crate) seeds: Vec<Address>,
+    /// The timing of the protocol.
+    pub(crate) tuning: gossamer_cluster::Tuning,
+}
+
+/// The `[gateway]` table: how artifact requests are answered.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(crate) struct Gateway {
+    /// Whether a blob is sent from the artifact's own URL, or by a 307 to its location under `/v2`.
+    pub(crate) blobs: BlobAnswers,
+    /// Additional hosts and paths that lead to a plugin, besides `/artifacts/<plugin>/`.
+    pub(crate) mounts: Vec<Mount>,
+    /// Plugins that are pinned to one version, even if newer ones are announced.
+    pub(crate) pins: BTreeMap<PluginName, Version>,
+    /// What happens to an announcement that claims a media type which another plugin was given first. Must be the same
+    /// on all cores.
+    pub(crate) conflicts: Conflicts,
+    /// Media types that belong to a plugin, whichever plugin claimed them first. Must be the same on all cores.
+    pub(crate) claims: BTreeMap<MediaType, PluginName>,
+}
+
+/// The `[policies]` table: how the policies of plugins are evaluated.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(crate) struct Policies {
+    /// The program that evaluates untrusted policies, and its arguments. By default the `evaluator` command of this
+    /// executable.
+    pub(crate) evaluator: Vec<String>,
+    /// Digests of policies that may run in this process. `gossamer core` adds those of the bundled plugins.
+    pub(crate) trusted: Vec<Digest>,
+    /// The resource limits of policies.
+    pub(crate) tuning: gossamer_policy::Tuning,
+}
+
+/// The `[registry]` table.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(crate) struct Registry {
+    /// The limits of the registry.
+    pub(crate) limits: gossamer_registry::Limits,
+    /// Accept manifests that refer to blobs or manifests which the repository does not have.
+    pub(crate) sparse: bool,
+    /// Whether blobs, manifests and tags can be deleted; if not, deletes are answered 405 for everyone.
+    pub(crate) deletes: bool,
+    /// The smallest chunk that clients are asked to send, in bytes.
+    pub(crate) chunk_bytes_min: Option<u64>,
+    /// How many bytes of a refused request's body are read, so that the client receives the response.
+    pub(crate) refused_bytes_max: u64,
+    /// How long the client may take to send them.
+    pub(crate) refused_ms_max: u64,
+    /// The catalog that several cores share; an embedded one if not set.
+    pub(crate) postgres: Option<gossamer_registry::SharedCatalog>,
+    /// The bucket that stores blobs; files if not set.
+    pub(crate) objects: Option<gossamer_registry::ObjectsConfig>,
+    /// What is garbage-collected, and which tags are kept.
+    pub(crate) collection: gossamer_registry::CollectionPolicy,
+    /// How much repositories may hold.
+    pub(crate) quotas: Vec<gossamer_registry::Quota>,
+    /// How often garbage is collected; 0 for never.
+    pub(crate) collect_seconds: u64,
+    /// How often every blob is hashed again; 0 for never.
+    pub(crate) scrub_seconds: u64,
+    /// How many bytes per second are read for that.
+    pub(crate) scrub_bytes_per_second: u64,
+}
+
+// === impl Settings ===
+
+impl Settings {
+    /// The defaults, as for a file that has only these two keys.
+    pub(crate) fn new(mesh: MeshName, data: PathBuf) -> Self {
+        Self {
+            mesh,
+            data,
+            join_file: None,
+            ca: None,
+            join: Join::default(),
+            certificate_seconds: default_certificate_seconds(),
+            root_overlap_seconds: None,
+            listen: default_listen(),
+            mesh_listen: default_mesh_listen(),
+            mesh_advertise: None,
+            cluster: Cluster::default(),
+            tls: Default::default(),
+            access: Default::default(),
+            admission: None,
+            gateway: Gateway::default(),
+            decisions: Default::default(),
+            policies: Policies::default(),
+            registry: Registry::default(),
+            caches: Vec::new(),
+            delivery: Default::default(),
+            retention: Default::default(),
+            proxy: Default::default(),
+            connections: Default::default(),
+            webhooks: Vec::new(),
+            nats: Vec::new(),
+            grace_ms: default_grace_ms(),
+            program: Program::default(),
+        }
+    }
+
+    /// How long the certificates of this core are valid, and how long two roots are trusted side by side.
+    pub(crate) fn lifetimes(&self) -> Result<Lifetimes, OverlapTooShort> {
+        let lifetimes = Lifetimes::of(Duration::from_secs(self.certificate_seconds));
+        match self.root_overlap_seconds {
+            Some(seconds) => lifetimes.with_overlap(Duration::from_secs(seconds)),
+            None => Ok(lifetimes),
+        }
+    }
+}
+
+impl Join {
+    /// The table as the certificate issuer takes it.
+    pub(crate) fn workloads(&self) -> workloads::Config {
+        let mut config = workloads::Config::default();
+        config.issuers = oidc_issuers(&self.issuers);
+        config.token_files = token_files(&self.issuers);
+        config.rules.clone_from(&self.rules);
+        config
+    }
+}
+
+impl Registry {
+    /// The settings of the API below `/v2`.
+    pub(crate) fn api(&self) -> v2::Settings {
+        let Self { deletes, chunk_bytes_min, refused_bytes_max, refused_ms_max, .. } = *self;
+        v2::Settings { deletes, chunk_bytes_min, refused_bytes_max, refused_ms_max }
+    }
+}
+
+// === defaults ===
+
+impl Default for Cluster {
+    fn default() -> Self {
+        Self { listen: CLUSTER_LISTEN.into(), advertise: None, seeds: Vec::new(), tuning: Default::default() }
+    }
+}
+
+impl Default for Registry {
+    fn default() -> Self {
+        let v2::Settings { deletes, chunk_bytes_min, refused_bytes_max, refused_ms_max } =
+            v2::Settings::default();
+        Self {
+            limits: gossamer_registry::Limits::default(),
+            sparse: false,
+            deletes,
+            chunk_bytes_min,
+            refused_bytes_max,
+            refused_ms_max,
+            postgres: None,
+            objects: None,
+            collection: gossamer_registry::CollectionPolicy::default(),
+            quotas: Vec::new(),
+            collect_seconds: 24 * 60 * 60,
+            scrub_seconds: 30 * 24 * 60 * 60,
+            scrub_bytes_per_second: 16 << 20,
+        }
+    }
+}
+
+impl Default for Gateway {
+    fn default() -> Self {
+        Self {
+            blobs: BlobAnswers::Inline,
+            mounts: Vec::new(),
+            pins: BTreeMap::new(),
+            conflicts: Conflicts::Hold,
+            claims: BTreeMap::new(),
+        }
+    }
+}
+
+fn default_listen() -> Address {
+    LISTEN.into()
+}
+
+fn default_mesh_listen() -> Address {
+    MESH_LISTEN.into()
+}
+
+/// A day, so that a stolen key is useful for no longer than that.
+pub(crate) fn default_certificate_seconds() -> u64 {
+    24 * 60 * 60
+}
+
+pub(crate) fn default_grace_ms() -> u64 {
+    30_000
+}
+
+const fn on(ip: Ipv4Addr, port: u16) -> SocketAddr {
+    SocketAddr::new(IpAddr::V4(ip), port)
+}

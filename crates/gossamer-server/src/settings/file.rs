@@ -1,0 +1,48 @@
+//! Reads the settings from a TOML file, with errors that quote no secret.
+
+use std::path::{Path, PathBuf};
+
+use serde::de::DeserializeOwned;
+
+use super::Settings;
+
+/// Why a configuration cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum ConfigError {
+    #[error("cannot read {path}")]
+    Read { path: PathBuf, source: std::io::Error },
+    #[error("cannot parse {path}")]
+    Parse { path: PathBuf, source: toml::de::Error },
+}
+
+impl Settings {
+    /// A relative path in the file leads from the working directory or, if nothing is there, from the file's.
+    pub(crate) fn read(path: &Path) -> Result<Self, ConfigError> {
+        let mut settings: Self = read(path)?;
+        settings.program.file = Some(path.to_owned());
+        settings.find_beside(path);
+        Ok(settings)
+    }
+}
+
+pub(crate) fn read<T: DeserializeOwned>(path: &Path) -> Result<T, ConfigError> {
+    let text = gossamer_disk::text::read(path)
+        .map_err(|source| ConfigError::Read { path: path.to_owned(), source })?;
+    parse(&text).map_err(|source| ConfigError::Parse { path: path.to_owned(), source })
+}
+
+pub(crate) fn parse<T: DeserializeOwned>(text: &str) -> Result<T, toml::de::Error> {
+    toml::from_str(text).map_err(|mut error| {
+        let lines: Vec<_> = text.split('\n').map(without_secrets).collect();
+        error.set_input(Some(&lines.join("\n")));
+        error
+    })
+}
+
+/// An error quotes its line, which may hold a password or a key. Keeps the length, so that positions still fit.
+fn without_secrets(line: &str) -> String {
+    let may_be_secret = ["@", "password", "secret", "_key", "token"].iter().any(|word| line.contains(word));
+    let (shown, hidden) =
+        line.split_at(line.find(['"', '\'']).filter(|_| may_be_secret).unwrap_or(line.len()));
+    shown.to_owned() + &"*".repeat(hidden.len())
+}
