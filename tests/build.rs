@@ -1,8 +1,8 @@
-//! Compiles the services of the go-plugin fixtures without protoc.
+//! Compiles the services of the go-plugin fixtures without protoc, and chooses how many tests run at once.
 
 use std::error::Error;
 use std::path::PathBuf;
-use std::{env, fs};
+use std::{env, fs, thread};
 
 use prost::Message;
 
@@ -10,7 +10,16 @@ use prost::Message;
 /// folder.
 const SERVICES: [&str; 2] = ["kv", "counter"];
 
+/// Tests with processes wait on timers about half of their time, so one for each processor would leave it idle.
+const TESTS_PER_PROCESSOR: usize = 2;
+
 fn main() -> Result<(), Box<dyn Error>> {
+    // Cargo also sets this variable when it runs the tests of this package, and of no other.
+    println!("cargo:rerun-if-env-changed=RUST_TEST_THREADS");
+    if env::var_os("RUST_TEST_THREADS").is_none() {
+        let threads = thread::available_parallelism()?.get() * TESTS_PER_PROCESSOR;
+        println!("cargo:rustc-env=RUST_TEST_THREADS={threads}");
+    }
     for service in SERVICES {
         let file = format!("fixtures/goplugin/{service}.proto");
         println!("cargo:rerun-if-changed={file}");

@@ -21,5 +21,6 @@ pub mod site;
 pub mod split_network;
 pub mod standalone;
 pub mod steady_load;
+mod times;
 pub mod tool;
 pub mod usage;
