@@ -147,7 +147,8 @@ impl Runtime {
 
     /// Fills in every template of the job without running or registering anything, and returns what is wrong with them.
     pub fn check_templates(&self, scheduled_at: UtcDateTime) -> Vec<ContextError> {
-        let (job, mut errors) = (self.job(), Vec::new());
+        let job = self.job();
+        let mut errors = Vec::new();
         let Some(instance) = Instance::of(self.spec(), String::new(), scheduled_at, scheduled_at) else {
             return errors;
         };
@@ -177,7 +178,8 @@ impl Runtime {
         now: UtcDateTime,
         secrets: &Values,
     ) -> Result<Registered, RegisterError> {
-        let (project, job) = (self.project(), self.job());
+        let project = self.project();
+        let job = self.job();
         let Request { project: asked_project, job: asked_job, kind, name, scheduled_at } = request;
         // Images pass on the variable PROJECT, which a configuration may have set to something else.
         let has_own = job
@@ -213,7 +215,8 @@ impl Runtime {
         now: UtcDateTime,
         secrets: &Values,
     ) -> Result<Registered, RegisterError> {
-        let (project, job) = (self.project(), self.job());
+        let project = self.project();
+        let job = self.job();
         let task = self.plugins().get(Kind::Task, &job.task.name).await?;
         let destination = task.destination(job).await?;
         let new = Instance::of(self.spec(), destination, scheduled_at, now).ok_or(RegisterError::Time)?;
@@ -232,7 +235,8 @@ impl Runtime {
         now: UtcDateTime,
         secrets: &Values,
     ) -> Result<Registered, RegisterError> {
-        let (project, mut job) = (self.project(), self.job().clone());
+        let project = self.project();
+        let mut job = self.job().clone();
         let new = Instance::of(self.spec(), String::new(), scheduled_at, now).ok_or(RegisterError::Time)?;
         let instance = self.instance(Kind::Hook, new);
         let values: Values = instance.values(project).into_iter().chain(secrets.clone()).collect();

@@ -143,7 +143,8 @@ impl Member {
             tuning: Tuning::default(),
             examiner_slot,
         };
-        let (tasks, stop) = (TaskTracker::new(), CancellationToken::new());
+        let tasks = TaskTracker::new();
+        let stop = CancellationToken::new();
         let node = start.join(calls, &tasks, stop.clone()).await?;
         let cluster = node.presence.cluster().clone();
         tasks.spawn(renewing::keep(home.identity(), identity.clone(), cluster, stop.clone()));
@@ -191,7 +192,8 @@ async fn record_paths(data: &Path, settings: &Settings) {
 }
 
 async fn identify(home: &Home, settings: &Settings, role: &Role) -> Result<Identity, MemberError> {
-    let (directory, cores) = (home.identity(), settings.cores.as_slice());
+    let directory = home.identity();
+    let cores = settings.cores.as_slice();
     let token = joining::token(settings.join.as_deref(), settings.join_file.as_deref())?;
     Ok(match (token, &settings.workload) {
         (None, Some(workload)) => joining::workload::join(&directory, workload, (role, cores)).await?,
@@ -266,7 +268,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_member_gossips_no_service_until_it_announces_one() {
-        let (issuer, data) = (TestIssuer::start().await, tempfile::tempdir().unwrap());
+        let issuer = TestIssuer::start().await;
+        let data = tempfile::tempdir().unwrap();
         let options = Options { join: Some(issuer.token(yum()).reveal()), ..Options::default() };
         let member = Member::join(data.path(), &options, (yum().role, None), Nothing).await.unwrap();
         let gossiped = |view: &gossamer_cluster::View| {

@@ -142,7 +142,8 @@ impl fmt::Display for Overlap {
                 write!(f, "{} answers with {repository}, which belongs to {owner}", by.plugin)
             }
             Self::Ambiguous { first, second, .. } => {
-                let (first, second) = (&first.plugin, &second.plugin);
+                let first = &first.plugin;
+                let second = &second.plugin;
                 write!(
                     f,
                     "below /artifacts/-/, {first} and {second} have content of one name: the order of Accept decides"
@@ -187,7 +188,8 @@ impl Policies {
 
     /// Finds the repositories of other plugins that `party` sends its own requests to, with one witness for each owner.
     async fn trespasses(&self, party: &Party, parties: &[Party]) -> Vec<Overlap> {
-        let (mut found, mut owners) = (Vec::new(), BTreeSet::new());
+        let mut found = Vec::new();
+        let mut owners = BTreeSet::new();
         let own = probes::own(&party.policy.facts().literals, &party.plugin);
         for input in own.into_iter().chain(party.recorded.iter().cloned()).take(PROBES_MAX) {
             let Some((decision, trail)) = self.probe(party, input).await else { continue };
@@ -219,7 +221,8 @@ impl Policies {
         }
         let literals = &owner.policy.facts().literals;
         let own = std::iter::once(respelt).chain(probes::own(literals, &owner.plugin));
-        let (mut beside, mut first) = (None, None);
+        let mut beside = None;
+        let mut first = None;
         for input in own.chain(owner.recorded.iter().cloned()).take(PROBES_MAX) {
             let Some((decision, trail)) = self.probe(owner, input).await else { continue };
             match owned(&decision) {
@@ -235,7 +238,8 @@ impl Policies {
         else {
             return Owners::NoPolicy;
         };
-        let (side, witness) = (Box::new(self.side(owner, &trail).await), Witness::of(&trail.input));
+        let side = Box::new(self.side(owner, &trail).await);
+        let witness = Witness::of(&trail.input);
         if leads { Owners::Rule { side, witness } } else { Owners::NoRule { side, witness } }
     }
 
@@ -270,7 +274,8 @@ impl Policies {
         accept: &[MediaType],
         is_sought: impl Fn(&Decision) -> bool,
     ) -> Option<Comparison> {
-        let ([first, second], mut best) = (pair, None::<Comparison>);
+        let [first, second] = pair;
+        let mut best = None::<Comparison>;
         let probes = |party| probes::shared(party).into_iter().take(PROBES_MAX / 2);
         for mut input in pair.into_iter().flat_map(probes) {
             input.accept = accept.to_vec();

@@ -424,7 +424,8 @@ impl RegistryClient {
         request: &'a (dyn Fn() -> http::Result<Request<Body>> + Sync),
     ) -> BoxFuture<'a, Result<Response<Body>, ClientError>> {
         Box::pin(async move {
-            let (mut last, mut outage) = (None, None);
+            let mut last = None;
+            let mut outage = None;
             for pause in ROUNDS {
                 if !pause.is_zero() {
                     tokio::time::sleep(pause).await;
@@ -505,7 +506,8 @@ async fn outage_of(answer: Response<Body>) -> Option<ClientError> {
 }
 
 async fn refused(answer: Response<Body>) -> ClientError {
-    let (status, is_fenced) = (answer.status(), answer.headers().contains_key(FENCE_HEADER));
+    let status = answer.status();
+    let is_fenced = answer.headers().contains_key(FENCE_HEADER);
     let text = read(answer, REFUSAL_BYTES_MAX).await.unwrap_or_default();
     let message = String::from_utf8_lossy(&text).into_owned();
     match status {

@@ -315,7 +315,8 @@ impl AnyReconciler {
         repositories: &[RepositoryName],
         validity: Validity,
     ) -> Result<bool, PluginError> {
-        let (mut corrections, mut is_proven) = (0, true);
+        let mut corrections = 0;
+        let mut is_proven = true;
         for repository in repositories {
             let (corrected, proven) = self.compare(repository).await?;
             corrections += corrected;
@@ -344,9 +345,14 @@ impl AnyReconciler {
     /// Corrects differences from the registry, page by page. Returns the number of corrections and whether the state is
     /// complete now.
     async fn compare(&self, repository: &RepositoryName) -> Result<(usize, bool), PluginError> {
-        let (mut after, mut corrected, mut is_proven, mut next_page) = (None, 0, true, None);
+        let mut after = None;
+        let mut corrected = 0;
+        let mut is_proven = true;
+        let mut next_page = None;
         loop {
-            let (mut last, mut is_right, mut read_ahead) = (None, false, next_page.take());
+            let mut last = None;
+            let mut is_right = false;
+            let mut read_ahead = next_page.take();
             // An event that is handled meanwhile can make a correction wrong. Only a pass without differences proves
             // the page.
             for _ in 0..LOOKS_MAX {
@@ -423,7 +429,9 @@ impl AnyReconciler {
         after: Option<&Tag>,
         last: Option<&Tag>,
     ) -> Result<BTreeMap<Tag, Digest>, DatabaseError> {
-        let (name, after, last) = (repository.clone(), after.cloned(), last.cloned());
+        let name = repository.clone();
+        let after = after.cloned();
+        let last = last.cloned();
         let knowledge = Arc::clone(&self.knowledge);
         self.context.database.read(move |c| knowledge.tags(c, &name, after.as_ref(), last.as_ref())).await
     }

@@ -170,7 +170,8 @@ async fn start(declaration: &Declaration, options: &Options, make: Make<'_>) -> 
     // 1. A directory, a certificate, an address, and a place in the cluster as a member that does not serve yet.
     let Declaration { name, version, .. } = declaration;
     let data = options.data.clone().unwrap_or_else(|| format!("gossamer-{name}").into());
-    let (role, calls) = (Role::Plugin(name.clone()), Calls::default());
+    let role = Role::Plugin(name.clone());
+    let calls = Calls::default();
     let member =
         Arc::new(Member::join(&data, options, (role.clone(), Some(version.clone())), calls.clone()).await?);
     if member.identity.id().role != role {
@@ -193,9 +194,12 @@ async fn serve(
     calls: Calls,
     make: Make<'_>,
 ) -> Result<Running, RunError> {
-    let (identity, cluster, id) = (member.identity.clone(), member.cluster().clone(), member.identity.id());
-    let (requests, accepting, handling) =
-        (TaskTracker::new(), CancellationToken::new(), CancellationToken::new());
+    let identity = member.identity.clone();
+    let cluster = member.cluster().clone();
+    let id = member.identity.id();
+    let requests = TaskTracker::new();
+    let accepting = CancellationToken::new();
+    let handling = CancellationToken::new();
     // 2. A port, before it is announced; and the events that were acknowledged but not handled yet.
     let listener = listen(&member, options.listen).await?;
     let database = Database::open(&member.home.database())?;
@@ -221,14 +225,16 @@ async fn serve(
     let failures = failures(declaration.failures, &registry);
     let lanes = Lanes::new(inbox.clone(), arrivals, handler(Arc::clone(&plugin)), failures);
     requests.spawn(lanes.with_group_commit(plugin.allows_group_commit()).run(handling.clone()));
-    let (request_counter, health, bound) =
-        (RequestCounter::default(), member.health.clone(), listener.address());
+    let request_counter = RequestCounter::default();
+    let health = member.health.clone();
+    let bound = listener.address();
     let router: Router = service::router(inbox.clone(), on_change(Arc::clone(&plugin)), plugin.router());
     let router =
         request_counter.counting(router.route("/readyz", get(async move |uri: Uri| health.answer(&uri))));
     requests.spawn(listener.serve(identity, router, requests.clone(), accepting.clone()));
     // 5. Only now is the plugin announced. The supervisor learns when requests arrive here, and that all is well.
-    let (notifier, announcing) = (Notifier::from_environment(), TaskTracker::new());
+    let notifier = Notifier::from_environment();
+    let announcing = TaskTracker::new();
     let announced =
         announce(Arc::clone(&member), declaration.clone(), bound, inbox.clone(), notifier.clone())?;
     announcing.spawn(handling.clone().run_until_cancelled_owned(announced));
@@ -261,11 +267,15 @@ fn announce(
     inbox: Inbox,
     notifier: Notifier,
 ) -> Result<impl Future<Output = ()>, RunError> {
-    let (cluster, announced) = (member.cluster().clone(), member.announced());
-    let (standings, known) = watch::channel(standing::Standings::new());
-    let (views, mut moves, health) = (cluster.watch(), cluster.watch_address(), member.health.clone());
+    let cluster = member.cluster().clone();
+    let announced = member.announced();
+    let (statuses, known) = watch::channel(standing::Statuses::new());
+    let views = cluster.watch();
+    let mut moves = cluster.watch_address();
+    let health = member.health.clone();
     let publish = move |address: SocketAddr| {
-        let (node, generation) = (member.identity.node(), member.home.generation());
+        let node = member.identity.node();
+        let generation = member.home.generation();
         let service = member.node.place.advertised(bound, address.ip());
         info!(plugin = %declaration.name, %node, %generation, %service, "Serving");
         member.announce(declaration.announcement(node, generation, service).encode(), Some(service))
@@ -283,7 +293,7 @@ fn announce(
             async { while moves.changed().await.is_ok() && publish(*moves.borrow_and_update()).is_ok() {} };
         tokio::join!(
             moved,
-            standing::follow(cluster, announced, standings, notifier.clone()),
+            standing::follow(cluster, announced, statuses, notifier.clone()),
             notifier.feed_watchdog()
         );
     })

@@ -8,7 +8,7 @@ use gossamer_cluster::{CallError, Cluster, Refusal, RefusalKind, View};
 use gossamer_node::Notifier;
 use gossamer_node::readiness::Check;
 use gossamer_oci::Digest;
-use gossamer_wire::{NodeId, PullRequest, Role, Standing, method};
+use gossamer_wire::{AdmissionStatus, NodeId, PullRequest, Role, method};
 use semver::Version;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
@@ -25,13 +25,13 @@ const ANSWER_MAX: Duration = Duration::from_secs(3);
 const ALONE_MAX: Duration = Duration::from_secs(10);
 
 /// The last answer of each core.
-pub(crate) type Standings = BTreeMap<NodeId, Standing>;
+pub(crate) type Statuses = BTreeMap<NodeId, AdmissionStatus>;
 
 /// Ready if a core in the view routes here and none refuses: one that is starting must not make every plugin unready.
-pub(crate) fn check(standings: &Standings, view: &View) -> Check {
+pub(crate) fn check(statuses: &Statuses, view: &View) -> Check {
     let cores = cores(view);
-    let answers = || cores.iter().filter_map(|core| standings.get(core));
-    let admitted = answers().filter(|standing| **standing == Standing::Admitted).count();
+    let answers = || cores.iter().filter_map(|core| statuses.get(core));
+    let admitted = answers().filter(|status| **status == AdmissionStatus::Admitted).count();
     match answers().find_map(refusal) {
         Some(reason) => Check::failed("cores", format!("refused: {reason}")),
         None if cores.is_empty() => Check::failed("cores", "sees no core"),
@@ -42,14 +42,14 @@ pub(crate) fn check(standings: &Standings, view: &View) -> Check {
     }
 }
 
-/// Keeps `standings` up to date, and tells the supervisor once every core routes here.
+/// Keeps `statuses` up to date, and tells the supervisor once every core routes here.
 pub(crate) async fn follow(
     cluster: Cluster,
     announced: watch::Receiver<Bytes>,
-    standings: watch::Sender<Standings>,
+    statuses: watch::Sender<Statuses>,
     notifier: Notifier,
 ) {
-    let (mut answers, began) = (standings.subscribe(), Instant::now());
+    let (mut answers, began) = (statuses.subscribe(), Instant::now());
     let notify = async {
         loop {
             let cores = cores(&cluster.view());
@@ -62,13 +62,13 @@ pub(crate) async fn follow(
             drop(answers.changed().await); // the sender is ours
         }
     };
-    tokio::join!(notify, ask_all(&cluster, announced, &standings, &notifier));
+    tokio::join!(notify, ask_all(&cluster, announced, &statuses, &notifier));
 }
 
 async fn ask_all(
     cluster: &Cluster,
     mut announced: watch::Receiver<Bytes>,
-    standings: &watch::Sender<Standings>,
+    statuses: &watch::Sender<Statuses>,
     notifier: &Notifier,
 ) {
     let (mut views, mut pause) = (cluster.watch(), PAUSE_MIN);
@@ -77,7 +77,7 @@ async fn ask_all(
         let asked = cores(&cluster.view());
         let answers =
             futures::future::join_all(asked.iter().map(|core| ask(cluster, *core, question.clone()))).await;
-        standings.send_modify(|known| {
+        statuses.send_modify(|known| {
             known.retain(|core, _| asked.contains(core));
             // A core that could not be asked keeps its last answer for as long as it is in the view.
             for (core, answer) in
@@ -90,7 +90,7 @@ async fn ask_all(
                 known.insert(core, answer);
             }
         });
-        let is_routed = !asked.is_empty() && is_routed(&standings.borrow(), &asked);
+        let is_routed = !asked.is_empty() && is_routed(&statuses.borrow(), &asked);
         let other_cores = async { views.wait_for(|view| cores(view) != asked).await.is_ok() };
         pause = tokio::select! {
             () = sleep(if is_routed { PAUSE_ROUTED } else { pause }) => (pause + pause / 2).min(PAUSE_MAX),
@@ -100,12 +100,12 @@ async fn ask_all(
     }
 }
 
-fn is_routed(standings: &Standings, cores: &[NodeId]) -> bool {
-    cores.iter().all(|core| standings.get(core) == Some(&Standing::Admitted))
+fn is_routed(statuses: &Statuses, cores: &[NodeId]) -> bool {
+    cores.iter().all(|core| statuses.get(core) == Some(&AdmissionStatus::Admitted))
 }
 
-fn refusal(standing: &Standing) -> Option<&str> {
-    if let Standing::Refused { reason } = standing { Some(reason) } else { None }
+fn refusal(status: &AdmissionStatus) -> Option<&str> {
+    if let AdmissionStatus::Refused { reason } = status { Some(reason) } else { None }
 }
 
 fn cores(view: &View) -> Vec<NodeId> {
@@ -113,10 +113,14 @@ fn cores(view: &View) -> Vec<NodeId> {
 }
 
 /// An older core that does not know the question is taken to route here.
-async fn ask(cluster: &Cluster, core: NodeId, question: Bytes) -> Option<Standing> {
+async fn ask(cluster: &Cluster, core: NodeId, question: Bytes) -> Option<AdmissionStatus> {
     match timeout(ANSWER_MAX, cluster.call(core, method::STANDING, question)).await.ok()? {
-        Ok(answer) => Standing::decode(&answer).ok().map(|standing| advised(standing, &cluster.view(), core)),
-        Err(CallError::Refused(Refusal { kind: RefusalKind::UnknownMethod, .. })) => Some(Standing::Admitted),
+        Ok(answer) => {
+            AdmissionStatus::decode(&answer).ok().map(|status| advised(status, &cluster.view(), core))
+        }
+        Err(CallError::Refused(Refusal { kind: RefusalKind::UnknownMethod, .. })) => {
+            Some(AdmissionStatus::Admitted)
+        }
         Err(error) => {
             debug!(%core, %error, "A core did not report whether it routes to this plugin");
             None
@@ -125,16 +129,16 @@ async fn ask(cluster: &Cluster, core: NodeId, question: Bytes) -> Option<Standin
 }
 
 /// An older core may refuse a policy only because it uses what that core lacks, and cannot say so itself.
-fn advised(standing: Standing, view: &View, core: NodeId) -> Standing {
+fn advised(status: AdmissionStatus, view: &View, core: NodeId) -> AdmissionStatus {
     let record =
         view.having(&Role::Core).find(|member| member.node == core).and_then(|core| core.record.as_ref());
     let ours = Version::parse(env!("CARGO_PKG_VERSION")).ok();
-    match (refusal(&standing), record.and_then(|record| record.version.as_ref())) {
-        (Some(reason), Some(theirs)) if Some(theirs) < ours.as_ref() => Standing::Refused {
+    match (refusal(&status), record.and_then(|record| record.version.as_ref())) {
+        (Some(reason), Some(theirs)) if Some(theirs) < ours.as_ref() => AdmissionStatus::Refused {
             reason: format!(
                 "{reason}; this core is of the older release {theirs}: upgrade it if the plugin needs a newer one"
             ),
         },
-        _ => standing,
+        _ => status,
     }
 }

@@ -99,7 +99,8 @@ impl InProcess {
             };
             let background = context.background.clone();
             let plugin = make(context).await?;
-            let (handling, tasks) = (CancellationToken::new(), TaskTracker::new());
+            let handling = CancellationToken::new();
+            let tasks = TaskTracker::new();
             let lanes = Lanes::new(
                 inbox.clone(),
                 arrivals,

@@ -39,11 +39,13 @@ struct SinkSubscriber<S> {
 impl Sinks {
     /// Checks what can be checked without a connection. Blocks while it reads the files that sinks need.
     pub fn open(config: gossamer_sinks::Config, mesh: &MeshName) -> Result<Self, OpenError> {
-        let (mesh, outages) = (mesh.to_string(), Outages::default());
+        let mesh = mesh.to_string();
+        let outages = Outages::default();
         let mut subscribers: Vec<Arc<dyn Subscriber>> = Vec::new();
         for webhook in config.webhooks {
-            let (name, filter, policy) =
-                (webhook.name.subscriber(), webhook.filter(), webhook.retry.policy());
+            let name = webhook.name.subscriber();
+            let filter = webhook.filter();
+            let policy = webhook.retry.policy();
             let backfill = webhook.backfill;
             let sink = Arc::new(webhook.open(&mesh)?);
             subscribers.push(Arc::new(SinkSubscriber {
@@ -56,7 +58,9 @@ impl Sinks {
             }));
         }
         for nats in config.nats {
-            let (name, filter, policy) = (nats.name.subscriber(), nats.filter(), nats.retry.policy());
+            let name = nats.name.subscriber();
+            let filter = nats.filter();
+            let policy = nats.retry.policy();
             let backfill = nats.backfill;
             let sink = Arc::new(nats.open(&mesh)?);
             subscribers.push(Arc::new(SinkSubscriber {
@@ -120,7 +124,8 @@ impl<S: Sink> Subscriber for SinkSubscriber<S> {
         timeline: TimelineId,
         event: Arc<Event>,
     ) -> BoxFuture<'static, Result<(), Failure>> {
-        let (sink, name) = (Arc::clone(&self.sink), self.name.clone());
+        let sink = Arc::clone(&self.sink);
+        let name = self.name.clone();
         let outages = Arc::clone(&self.outages);
         async move {
             let delivered = sink.deliver_in(log, timeline, &event).await;

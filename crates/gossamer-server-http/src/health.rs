@@ -66,7 +66,8 @@ pub struct Disk {
 impl Health {
     /// Returns every check, in the order in which an operator would look. The core is ready if all are ok.
     pub async fn checks(&self) -> Vec<Check> {
-        let (own, now) = (self.identity.validity(), OffsetDateTime::now_utc());
+        let own = self.identity.validity();
+        let now = OffsetDateTime::now_utc();
         let identity = [ends("certificate", own.not_after, now), in_time(own, now)];
         let lifetime = self.issuer.lifetimes().certificate;
         let authorities = self.issuer.authorities();
@@ -110,7 +111,8 @@ impl Disk {
     }
 
     async fn check(&self) -> Check {
-        let (mut seen, data) = (Arc::clone(&self.seen).lock_owned().await, self.data.clone());
+        let mut seen = Arc::clone(&self.seen).lock_owned().await;
+        let data = self.data.clone();
         // The probe owns the lock, because it continues even if the client disconnects.
         let probed = tokio::task::spawn_blocking(move || {
             let now = Instant::now();

@@ -208,7 +208,8 @@ impl IssuerState {
     /// Checks the token and issues. What was issued is recorded on disk before the node is answered.
     fn join(&self, request: &[u8]) -> Result<Bytes, CertificateError> {
         let JoinRequest { token_id, secret, csr, authority_csr } = JoinRequest::decode(request)?;
-        let (id, secret) = (token_id.parse()?, secret.parse()?);
+        let id = token_id.parse()?;
+        let secret = secret.parse()?;
         let request = SigningRequest::parse(&csr)?;
         self.admit(request.node())?;
         let (issued, authority) = self.ledger(|ledger| {
@@ -235,7 +236,8 @@ impl IssuerState {
 
     fn confirm(&self, request: &[u8]) -> Result<Bytes, CertificateError> {
         let JoinConfirm { token_id, secret, certificate_digest } = JoinConfirm::decode(request)?;
-        let (id, secret) = (token_id.parse()?, secret.parse()?);
+        let id = token_id.parse()?;
+        let secret = secret.parse()?;
         self.ledger(|ledger| {
             ledger.update(|ledger| {
                 ledger.confirm(id, &secret, certificate_digest).map_err(CertificateError::from)

@@ -60,7 +60,8 @@ impl Agents {
             format!("# HELP {name} 1 while the agent can run programs by the driver\n# TYPE {name} gauge\n");
         for (agent, announcement) in &*self.announced() {
             for driver in &announcement.drivers {
-                let (label, up) = (escaped(&driver.name), u8::from(driver.is_healthy()));
+                let label = escaped(&driver.name);
+                let up = u8::from(driver.is_healthy());
                 // Writing to a `String` cannot fail.
                 let _ = writeln!(text, "{name}{{agent=\"{agent}\",driver=\"{label}\"}} {up}");
             }

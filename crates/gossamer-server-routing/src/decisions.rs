@@ -49,7 +49,8 @@ pub struct Refusal<'a> {
 pub fn asked<B>(request: &http::Request<B>) -> Request {
     let target = request.uri().path_and_query().map(|target| target.as_str().to_owned());
     let client = request.extensions().get::<ClientAddress>().map(|client| client.0);
-    let (method, principal) = (request.method().clone(), Cow::Borrowed("unknown"));
+    let method = request.method().clone();
+    let principal = Cow::Borrowed("unknown");
     Request { method, target: target.unwrap_or_default(), principal, client }
 }
 

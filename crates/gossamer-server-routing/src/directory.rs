@@ -280,7 +280,8 @@ impl Follower {
             self.spawn(async move { Input::Pulled(hint, Err(PullFailure::Unanswered(reason))) });
             return;
         }
-        let (cluster, proxy) = (self.config.presence.cluster().clone(), self.config.proxy.clone());
+        let cluster = self.config.presence.cluster().clone();
+        let proxy = self.config.proxy.clone();
         let pulls = Arc::clone(&self.pulls);
         self.spawn(async move {
             let _permit = pulls.acquire().await;

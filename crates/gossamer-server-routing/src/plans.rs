@@ -161,7 +161,8 @@ impl Plans {
 
     async fn save(&self) -> io::Result<Arc<PlanTable>> {
         let _turn = self.shared.writing.lock().await;
-        let (path, table) = (self.shared.file.clone(), self.table());
+        let path = self.shared.file.clone();
+        let table = self.table();
         let written = Arc::clone(&table);
         spawn_blocking(move || file::store(&path, &written)).await.map_err(io::Error::other)??;
         Ok(table)

@@ -65,7 +65,8 @@ fn run() -> Outcome<()> {
     })?;
     println!("{:<12}{:>14}{:>14}{:>12}{:>9}", "decision", "without, µs", "with, µs", "record, µs", "ratio");
     for (name, [without, with]) in &rows {
-        let (record, ratio) = (with - without, with / without);
+        let record = with - without;
+        let ratio = with / without;
         println!("{name:<12}{without:>14.2}{with:>14.2}{record:>12.2}{ratio:>9.3}");
     }
     let [(_, [without, with]), (_, [known, kept])] = &rows;

@@ -17,7 +17,10 @@ use gossamer_server_gateway::lookups;
 use gossamer_server_http::health;
 
 pub use binding::OwnRegistry;
-pub use compat::paths::{access, admission, agents, api, cache, decisions, directory, fanout, gateway, http, issuer, listeners, proxy, sinks, trials};
+pub use compat::paths::{
+    access, admission, agents, api, cache, decisions, directory, fanout, gateway, http, issuer, listeners,
+    proxy, sinks, trials,
+};
 pub use config::{Config, ConfigError, ConfigFile};
 pub use evaluator::{EVALUATOR_COMMAND, evaluator};
 pub use server::{Addresses, InvalidSetup, Server, Setup, StartError};

@@ -134,7 +134,8 @@ fn failed(error: impl std::error::Error + Send + Sync + 'static) -> reqsign_core
 impl HttpSend for Machine {
     async fn http_send(&self, request: http::Request<Bytes>) -> Signed<http::Response<Bytes>> {
         let answer = self.send(request).await.map_err(failed)?;
-        let (status, headers) = (answer.status(), answer.headers().clone());
+        let status = answer.status();
+        let headers = answer.headers().clone();
         let mut whole = http::Response::new(read(answer, ANSWER_BYTES_MAX).await.map_err(failed)?);
         (*whole.status_mut(), *whole.headers_mut()) = (status, headers);
         Ok(whole)

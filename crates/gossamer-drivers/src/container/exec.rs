@@ -103,7 +103,8 @@ impl Command {
         mut reader: ReadHalf<RawStream>,
         sender: &OutputSender,
     ) -> Result<(), ApiError> {
-        let (mut frames, mut piece) = (Frames::default(), BytesMut::new());
+        let mut frames = Frames::default();
+        let mut piece = BytesMut::new();
         loop {
             piece.reserve(PIECE);
             if reader.read_buf(&mut piece).await.unwrap_or_default() == 0 {

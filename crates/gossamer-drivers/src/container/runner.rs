@@ -118,7 +118,8 @@ async fn run(Instructions { api, container, state, ends: _ }: &Instructions) -> 
 }
 
 async fn pass_on(mut output: Answer) -> Result<(), ApiError> {
-    let (mut stdout, mut stderr) = (ours(rustix::stdio::stdout())?, ours(rustix::stdio::stderr())?);
+    let mut stdout = ours(rustix::stdio::stdout())?;
+    let mut stderr = ours(rustix::stdio::stderr())?;
     while let Some(frame) = output.frame().await? {
         // If the output cannot be written, it is lost and the container keeps running.
         let output = if frame.stream == STDERR { &mut stderr } else { &mut stdout };

@@ -172,7 +172,8 @@ impl Executor {
             Err(error) => return Err(error.into()),
         }
         let mut gone = watched.iter().map(|descriptor| !descriptor.revents().is_empty());
-        let (ended, orphaned) = (gone.next() == Some(true), gone.next() == Some(true));
+        let ended = gone.next() == Some(true);
+        let orphaned = gone.next() == Some(true);
         if orphaned {
             self.orphan();
         }
@@ -291,7 +292,8 @@ fn settle(command: &mut Command, surroundings: &Surroundings, mut complain: Pipe
         surroundings;
     let doors = groups.iter().map(|group| Ok((group.door()?, group.is_shared())));
     let doors = doors.collect::<io::Result<Vec<_>>>()?;
-    let (data_max, user) = (*data_max, user.clone().map(|user| (user.uid(), user.gid(), user.groups())));
+    let data_max = *data_max;
+    let user = user.clone().map(|user| (user.uid(), user.gid(), user.groups()));
     let surroundings = surroundings.clone();
     // SAFETY: this process has a single thread, so no lock is held in the child.
     unsafe {

@@ -199,7 +199,8 @@ impl Supervisor {
         task: TaskEntry,
         guard: Option<Running>,
     ) {
-        let (supervisor, (id, task)) = (Arc::clone(self), claim.keep(task));
+        let supervisor = Arc::clone(self);
+        let (id, task) = claim.keep(task);
         if task.has_ended() {
             return;
         }
@@ -266,7 +267,8 @@ impl Supervisor {
 /// The exit that the driver has on record. Nomad's drivers kill a task's executor as soon as they have recorded it, which
 /// can cut off the answer to those who wait. (`StopTask` in drivers/rawexec/driver.go)
 async fn recorded_exit(session: &Session, record: &Record) -> Option<Exit> {
-    let (mut client, request) = (session.client(), InspectTaskRequest { task_id: record.id.clone() });
+    let mut client = session.client();
+    let request = InspectTaskRequest { task_id: record.id.clone() };
     let answer = tokio::time::timeout(SETTLE, client.inspect_task(request)).await.ok()?.ok()?;
     let status = answer.into_inner().task.filter(|status| status.state() == TaskState::Exited)?;
     // The record does not say why a task was lost, so one that looks like success proves nothing.

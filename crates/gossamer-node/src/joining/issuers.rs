@@ -56,7 +56,8 @@ impl Issuers {
         (key, authority_csr): (NodeKey, Option<Bytes>),
         patience: Patience,
     ) -> Result<(Identity, JoinResponse), JoinError> {
-        let (token_id, secret) = (token.id().to_string(), token.secret().reveal());
+        let token_id = token.id().to_string();
+        let secret = token.secret().reveal();
         let request =
             JoinRequest { token_id, secret, csr: key.signing_request()?.into(), authority_csr }.encode();
         info!(mesh = %token.mesh(), node = %key.node(), token = %token.id(), "Joining");
@@ -68,7 +69,8 @@ impl Issuers {
     /// Burns the token, and returns whether a core has answered. A failure does not keep the node out: the token is tied
     /// to its key, and expires.
     pub async fn confirm(&self, token: &JoinToken, identity: &Identity) -> bool {
-        let (token_id, secret) = (token.id().to_string(), token.secret().reveal());
+        let token_id = token.id().to_string();
+        let secret = token.secret().reveal();
         let request =
             JoinConfirm { token_id, secret, certificate_digest: identity.peer().certificate }.encode();
         match self.ask(A_FEW_ROUNDS, method::CONFIRM, || Ok(request.clone())).await {
@@ -91,7 +93,8 @@ impl Issuers {
         method: &str,
         request: impl Fn() -> Result<Bytes, JoinError>,
     ) -> Result<Bytes, JoinError> {
-        let (mut pause, mut rounds) = (PAUSE_FIRST, 1_u32);
+        let mut pause = PAUSE_FIRST;
+        let mut rounds = 1_u32;
         loop {
             match (self.round(method, &request()?).await?, patience) {
                 (Round::Answered(answer), _) => return Ok(answer),

@@ -88,7 +88,8 @@ impl Registry {
             metrics::counter!("gossamer_registry_uploads_refused_total").increment(1);
             return Err(Error::TooManyUploads { limit });
         }
-        let (id, repository) = (UploadId::random()?, repository.clone());
+        let id = UploadId::random()?;
+        let repository = repository.clone();
         let upload = Upload { id, repository, principal: principal.to_owned() };
         let touched = OffsetDateTime::now_utc();
         let row = UploadRow { upload: upload.clone(), algorithm, size: 0, touched };

@@ -131,7 +131,8 @@ impl RegistryClient {
         repository: &RepositoryName,
         content: Body,
     ) -> Result<(Digest, u64), ClientError> {
-        let (mut rest, mut beginning) = (content.into_data_stream(), Vec::new());
+        let mut rest = content.into_data_stream();
+        let mut beginning = Vec::new();
         while beginning.len() <= WHOLE_BYTES_MAX {
             let Some(piece) = rest.next().await else {
                 return self.push_blob(repository, beginning.into()).await;
@@ -144,7 +145,8 @@ impl RegistryClient {
     /// Opens an upload on the first core that accepts it. Unfinished uploads expire.
     async fn open_session(&self, repository: &RepositoryName) -> Result<Session, ClientError> {
         let step = Step::open_upload(repository);
-        let (mut last, mut outage) = (None, None);
+        let mut last = None;
+        let mut outage = None;
         for core in self.transport.cores().await {
             let request =
                 request_for(&step).header(HASH, "sha256").header(CONTENT_LENGTH, 0).body(Body::empty());

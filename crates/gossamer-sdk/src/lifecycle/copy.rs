@@ -66,11 +66,13 @@ impl AnyLifecycle {
         }
         self.format.ensure_hosted(target).await?;
         let pairs = self.pairs(source, target).await?;
-        let (mut counts, mut unmatched) = ((0, 0), fields.names.iter().collect::<BTreeSet<_>>());
+        let mut counts = (0, 0);
+        let mut unmatched = fields.names.iter().collect::<BTreeSet<_>>();
         let mut changed = Vec::new();
         for (from, to) in &pairs {
-            let (mut pages, mut present, before) =
-                (Pages::of(&self.context, from), Tags::of(&self.context, to), counts.0);
+            let mut pages = Pages::of(&self.context, from);
+            let mut present = Tags::of(&self.context, to);
+            let before = counts.0;
             while let Some(mut page) = pages.next().await? {
                 page.retain(|(entry, _)| {
                     matches!(self.role(from, entry), Role::Content | Role::Pointer)
@@ -79,7 +81,8 @@ impl AnyLifecycle {
                 unmatched.retain(|pattern| {
                     !page.iter().any(|(entry, _)| matches_pattern(pattern, title(&entry.manifest)))
                 });
-                let (named, due) = (page.len() as u64, self.due(page, &mut present, fields.force).await?);
+                let named = page.len() as u64;
+                let due = self.due(page, &mut present, fields.force).await?;
                 counts = (counts.0 + due.len() as u64, counts.1 + named - due.len() as u64);
                 self.format.admit(target, from, due.into_iter().map(|(entry, ..)| entry).collect()).await?;
             }
@@ -96,7 +99,8 @@ impl AnyLifecycle {
         }
         for wanted in [Role::Content, Role::Pointer] {
             for (from, to) in pairs.iter().filter(|(_, to)| changed.contains(to)).collect::<Vec<_>>() {
-                let (mut pages, mut present) = (Pages::of(&self.context, from), Tags::of(&self.context, to));
+                let mut pages = Pages::of(&self.context, from);
+                let mut present = Tags::of(&self.context, to);
                 while let Some(mut page) = pages.next().await? {
                     page.retain(|(entry, _)| {
                         self.role(from, entry) == wanted && is_named(entry, &fields.names)
@@ -155,8 +159,9 @@ impl AnyLifecycle {
         source: &AnyRepository,
         target: &AnyRepository,
     ) -> Result<u64, ApiError> {
-        let (registry, marks, mark) =
-            (&self.context.registry, target.part(SNAPSHOT_PART)?, Mark { from: source.to_string() });
+        let registry = &self.context.registry;
+        let marks = target.part(SNAPSHOT_PART)?;
+        let mark = Mark { from: source.to_string() };
         if !self.has_tags(source).await? {
             return Err(ApiError::NotFound(source.to_string()));
         }
@@ -171,7 +176,8 @@ impl AnyLifecycle {
         }
         let mut copied = 0;
         for _ in 0..PASSES_MAX {
-            let (pairs, mut changes) = (self.pairs(source, target).await?, 0);
+            let pairs = self.pairs(source, target).await?;
+            let mut changes = 0;
             for (from, to) in &pairs {
                 let (added, removed) = self.make_equal(from, to).await?;
                 (copied, changes) = (copied + added, changes + added + removed);
@@ -190,8 +196,9 @@ impl AnyLifecycle {
 
     /// Returns how many tags were copied, and how many removed.
     async fn make_equal(&self, from: &RepositoryName, to: &RepositoryName) -> Result<(u64, u64), ApiError> {
-        let (mut pages, mut present, mut counts) =
-            (Pages::of(&self.context, from), Tags::of(&self.context, to), (0, 0));
+        let mut pages = Pages::of(&self.context, from);
+        let mut present = Tags::of(&self.context, to);
+        let mut counts = (0, 0);
         while let Some(page) = pages.next().await? {
             let mut due = Vec::new();
             for (entry, content) in page {
@@ -204,7 +211,8 @@ impl AnyLifecycle {
             counts.0 += due.len() as u64;
             self.context.registry.copy((from, to), due).await?;
         }
-        let (mut pages, mut original) = (Pages::of(&self.context, to), Tags::of(&self.context, from));
+        let mut pages = Pages::of(&self.context, to);
+        let mut original = Tags::of(&self.context, from);
         while let Some(page) = pages.next().await? {
             for (entry, _) in page {
                 if self.role(to, &entry) != Role::Private && original.at(&entry.tag).await?.is_none() {

@@ -108,7 +108,8 @@ impl AnyLifecycle {
         loop {
             self.changed.notified().await;
             sleep(pause).await;
-            let (began, mut least) = (Instant::now(), PAUSE_MIN);
+            let began = Instant::now();
+            let mut least = PAUSE_MIN;
             let changes = std::mem::take(&mut *self.changes.lock().unwrap_or_else(PoisonError::into_inner));
             for repository in
                 changes.iter().filter_map(|name| self.format.parse(name).ok()).collect::<Vec<_>>()

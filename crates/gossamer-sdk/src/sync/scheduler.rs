@@ -167,7 +167,8 @@ impl AnyScheduler {
                 Err(ApiError::FailedPrecondition(_)) => return Ok(()), // the next sync reports that they are unreadable
                 schedule => schedule?,
             };
-            let (name, now) = (repository.to_string(), OffsetDateTime::now_utc());
+            let name = repository.to_string();
+            let now = OffsetDateTime::now_utc();
             self.context.database.write(move |c| table::learn(c, &name, schedule, now)).await?;
             if let (None, Some(running)) = (schedule, self.running(repository.as_str())) {
                 running.stop.cancel();
@@ -189,7 +190,8 @@ impl AnyScheduler {
             let running =
                 Running { started, progress: Arc::default(), stop: CancellationToken::new(), ended };
             // A new owner may not have handled the event of the settings yet.
-            let (name, schedule) = (repository.to_string(), self.synchroniser.schedule(repository).await?);
+            let name = repository.to_string();
+            let schedule = self.synchroniser.schedule(repository).await?;
             self.context.database.write(move |c| table::learn(c, &name, schedule, started)).await?;
             self.resolve(repository).await?;
             {
@@ -201,7 +203,8 @@ impl AnyScheduler {
             }
             let changing = ApiError::Busy(format!("the owner of {repository} is changing"));
             let (begun, has_begun) = oneshot::channel();
-            let (this, repository) = (Arc::clone(self), repository.clone());
+            let this = Arc::clone(self);
+            let repository = repository.clone();
             let span = info_span!("sync", %repository);
             let work = async move {
                 this.run(&repository, plan, running, begun).await;
@@ -244,7 +247,8 @@ impl AnyScheduler {
     async fn known_status(&self, repository: &AnyRepository) -> Result<Status, ApiError> {
         self.resolve(repository).await?;
         // Before the table is read: a sync that ends in between is then in one of them.
-        let (running, name) = (self.running(repository.as_str()), repository.to_string());
+        let running = self.running(repository.as_str());
+        let name = repository.to_string();
         let last = self.context.database.read(move |c| table::last(c, &name)).await?;
         // A new owner may be asked before `on_start` has told it to look.
         let last = match last.filter(|last| last.started.is_some() || last.ended.is_some()) {
@@ -278,9 +282,10 @@ impl AnyScheduler {
         if !self.context.database.read(move |c| table::is_doubtful(c, &name)).await? {
             return Ok(());
         }
-        let (schedule, last) =
-            (self.synchroniser.schedule(repository).await?, self.recorded(repository).await?);
-        let (name, now) = (repository.to_string(), OffsetDateTime::now_utc());
+        let schedule = self.synchroniser.schedule(repository).await?;
+        let last = self.recorded(repository).await?;
+        let name = repository.to_string();
+        let now = OffsetDateTime::now_utc();
         Ok(self
             .context
             .database
@@ -329,7 +334,8 @@ impl AnyScheduler {
 
     /// Failures are only logged: at worst the sync is repeated.
     async fn record_end(&self, repository: &AnyRepository, outcome: Outcome) {
-        let (name, now) = (repository.to_string(), OffsetDateTime::now_utc());
+        let name = repository.to_string();
+        let now = OffsetDateTime::now_utc();
         let recorded = async {
             self.context.database.write(move |c| table::ended(c, &name, &outcome, now)).await?;
             self.share(repository).await

@@ -158,7 +158,8 @@ impl Staging {
     }
 
     async fn delete_staged(&self) -> Result<(), ClientError> {
-        let (mut after, mut seen) = (None, 0);
+        let mut after = None;
+        let mut seen = 0;
         loop {
             let page = self.registry.digests(&self.staged, after.as_ref()).await?;
             let Some((last, _)) = page.last_key_value() else { break };

@@ -148,7 +148,10 @@ impl Delegation {
 
     /// Reads the value of the header. Unknown keys are left to later releases.
     pub fn decode(access: &Access, text: &[u8]) -> Option<Self> {
-        let (mut user, mut repository, mut scope, mut groups) = (None, None, None, Vec::new());
+        let mut user = None;
+        let mut repository = None;
+        let mut scope = None;
+        let mut groups = Vec::new();
         for (key, value) in form_urlencoded::parse(text) {
             match &*key {
                 "repository" => repository = value.parse().ok(),

@@ -26,7 +26,8 @@ pub struct Missing {
 
 impl Missing {
     pub fn new(principal: &Principal, action: Action, repository: Option<&RepositoryName>) -> Self {
-        let (principal, repository) = (principal.clone(), repository.cloned());
+        let principal = principal.clone();
+        let repository = repository.cloned();
         Self {
             principal,
             action,

@@ -180,8 +180,9 @@ async fn rules_grant_what_they_say_and_no_more() {
         rule(&["user/operator"], &[], &[RuleAction::Administer]),
     ];
     let access = crate::testing::access(&Config { rules, ..Config::default() }).await;
-    let (alice, eve, robot) =
-        (user("alice", &["dev"]), user("eve", &["de", "developers"]), user("ci-1", &[]));
+    let alice = user("alice", &["dev"]);
+    let eve = user("eve", &["de", "developers"]);
+    let robot = user("ci-1", &[]);
     let rows = [
         (&alice, Action::Pull, "team/app", true),
         (&alice, Action::Push, "team/app/deep", true),
@@ -267,7 +268,8 @@ is_frozen if {
 "#;
     std::fs::write(&policy, text).unwrap();
     let access = crate::testing::access(&Config { policy: Some(policy), ..Config::default() }).await;
-    let (alice, app) = (user("alice", &["dev"]), repository("team/app"));
+    let alice = user("alice", &["dev"]);
+    let app = repository("team/app");
     let tag = |text: &str| text.parse().unwrap();
     assert!(access.allows_tag(&alice, Action::Create, &app, &tag("v1")));
     assert!(!access.allows_tag(&alice, Action::Update, &app, &tag("v1")));

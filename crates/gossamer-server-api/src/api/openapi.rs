@@ -74,10 +74,8 @@ const OPERATIONS: &[Operation] = &[
 pub fn openapi() -> Value {
     let settings = SchemaSettings::draft2020_12()
         .with(|settings| settings.definitions_path = "/components/schemas".into());
-    let (mut answers, mut requests) = (
-        settings.clone().for_serialize().into_generator(),
-        settings.with(|settings| settings.inline_subschemas = true).into_generator(),
-    );
+    let mut answers = settings.clone().for_serialize().into_generator();
+    let mut requests = settings.with(|settings| settings.inline_subschemas = true).into_generator();
     let mut paths = Map::new();
     for operation in OPERATIONS {
         let mut words = operation.0.split(' ');

@@ -60,7 +60,8 @@ impl Proxied {
 
     /// The download goes on if its clients leave.
     fn start(&self, digest: Digest, answer: Response) -> Result<Download, Error> {
-        let (this, spool) = (self.clone(), Spool::new(&self.cache.spools)?);
+        let this = self.clone();
+        let spool = Spool::new(&self.cache.spools)?;
         let download = Download { follower: spool.follower(), size: size(&answer) };
         self.downloads().insert((self.local.clone(), digest), download.clone());
         self.cache.run(async move {

@@ -47,9 +47,11 @@ impl Cache {
     }
 
     async fn evict(&self) -> Result<usize, Error> {
-        let (notes, mut cached) = (self.notes().await?, Vec::new());
+        let notes = self.notes().await?;
+        let mut cached = Vec::new();
         for note in &notes {
-            let (mut children, mut blobs) = (Vec::new(), Vec::new());
+            let mut children = Vec::new();
+            let mut blobs = Vec::new();
             match self.registry.manifest(&note.repository, &note.digest.into()).await {
                 Ok(stored) => {
                     children.extend(stored.manifest.children().iter().map(|child| child.digest));
@@ -92,7 +94,8 @@ fn plan(cached: &[Cached], oldest: Option<OffsetDateTime>, bytes_max: Option<u64
         |one: &Cached| by_parent.get(&one.digest).map_or(one.pulled, |parent| one.pulled.max(*parent));
     let mut newest_first: Vec<_> = cached.iter().enumerate().collect();
     newest_first.sort_by_key(|(_, one)| Reverse(pulled(one)));
-    let (mut counted, mut bytes) = (HashSet::new(), 0u64);
+    let mut counted = HashSet::new();
+    let mut bytes = 0u64;
     let first = newest_first.iter().position(|(_, one)| {
         let before = bytes;
         bytes = one

@@ -92,9 +92,9 @@ impl Proxied {
     }
 
     async fn fetch(&self, reference: &Reference) -> Result<(), Miss> {
-        let (cache, invalid) = (&self.cache, |reason| {
-            Miss::Unavailable(format!("the upstream's manifest {reference} is invalid: {reason}"))
-        });
+        let cache = &self.cache;
+        let invalid =
+            |reason| Miss::Unavailable(format!("the upstream's manifest {reference} is invalid: {reason}"));
         let answer =
             self.checked(self.upstream.manifest(Method::GET, &self.remote, reference).await?, reference)?;
         let media_type: Option<MediaType> =

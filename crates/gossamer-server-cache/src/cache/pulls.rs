@@ -65,7 +65,8 @@ impl Cache {
     }
 
     pub(super) async fn notes(&self) -> Result<Vec<Note>, Error> {
-        let (mut notes, mut page) = (Vec::new(), Page::default());
+        let mut notes = Vec::new();
+        let mut page = Page::default();
         loop {
             let found = match self.registry.contents(&self.pulls, &page, PAGE_BYTES_MAX).await {
                 Err(Error::NameUnknown(_)) => Vec::new(),

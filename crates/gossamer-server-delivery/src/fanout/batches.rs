@@ -83,7 +83,8 @@ impl<T: Transport> Batches<T> {
             // Includes whatever becomes ready in this round of the runtime.
             tokio::task::yield_now().await;
             let Some(batch) = self.take(to.node) else { return };
-            let (mut deliveries, mut answers) = (Vec::new(), Vec::new());
+            let mut deliveries = Vec::new();
+            let mut answers = Vec::new();
             for Waiting { run, answer } in batch {
                 answers.push((answer, run.len()));
                 deliveries.extend(run);
@@ -110,7 +111,9 @@ impl<T: Transport> Batches<T> {
     fn take(&self, node: NodeId) -> Option<Vec<Waiting>> {
         let mut queues = self.queues.lock().unwrap_or_else(PoisonError::into_inner);
         let queue = queues.get_mut(&node)?;
-        let (mut batch, mut events, mut bytes) = (Vec::new(), 0, 0);
+        let mut batch = Vec::new();
+        let mut events = 0;
+        let mut bytes = 0;
         while let Some(next) = queue.waiting.front() {
             events += next.run.len();
             bytes += next.run.iter().map(|delivery| delivery.event.len()).sum::<usize>();

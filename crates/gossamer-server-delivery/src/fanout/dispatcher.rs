@@ -331,7 +331,8 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
                 self.held.insert(parking.lane.clone(), parking);
             }
             Output::Park(parking) => {
-                let (lane, sequence) = (parking.lane.clone(), parking.sequence);
+                let lane = parking.lane.clone();
+                let sequence = parking.sequence;
                 self.held.remove(&lane);
                 self.send(JobResult::Input(Input::ParkFailed { lane, sequence }), context.park(parking));
             }
@@ -350,7 +351,8 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
 
     /// Hands the event to a sink. For a plugin, the ownership core first determines the owner of the lane.
     fn deliver(&mut self, delivery: PendingDelivery) {
-        let (lane, sequence) = (delivery.lane.clone(), delivery.sequence);
+        let lane = delivery.lane.clone();
+        let sequence = delivery.sequence;
         if let Some(sink) = self.sinks.get(&lane.subscriber).cloned() {
             let broken_off = JobResult::Input(Input::Failed { lane, sequence, failure: broken_off() });
             let context = self.context.clone();
@@ -362,7 +364,8 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
 
     fn perform_ownership(&mut self, output: owners::Output) {
         let Some((output, knows_timelines)) = self.after_handshake(output) else { return };
-        let (context, current) = (self.context.clone(), Arc::clone(&self.current));
+        let context = self.context.clone();
+        let current = Arc::clone(&self.current);
         let failed = |holding: &Holding| {
             JobResult::Owners(owners::Input::Failed {
                 holding: holding.clone(),
@@ -395,7 +398,8 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
                     return;
                 };
                 let delivery = PendingDelivery { following: self.core.following(&lane), ..delivery };
-                let (result, is_letter) = (Err(broken_off()), delivery.is_letter);
+                let result = Err(broken_off());
+                let is_letter = delivery.is_letter;
                 let broken_off = JobResult::Delivered(EndedDelivery {
                     lane,
                     sequence,

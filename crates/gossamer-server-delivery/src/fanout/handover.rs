@@ -76,7 +76,8 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
         destinations: Arc<impl Destinations>,
         departed: Option<Instance>,
     ) -> JobResult {
-        let (mut lanes, mut kept) = (BTreeSet::new(), Sequence::ZERO);
+        let mut lanes = BTreeSet::new();
+        let mut kept = Sequence::ZERO;
         let end = loop {
             let stop = vec![(holding.key.clone(), fence)];
             let change = OwnershipChange { log: self.log.id(), start: Vec::new(), stop, kept };

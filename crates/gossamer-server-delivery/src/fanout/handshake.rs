@@ -67,7 +67,9 @@ impl<L: EventLog, D: Destinations, T: Transport> Handshake<'_, L, D, T> {
         if self.destinations.protocol(self.instance) == EventProtocol::Single {
             return Ok(false);
         }
-        let (log, receipts, owner) = (&*self.context.log, &self.context.receipts, seat(self.instance).owner);
+        let log = &*self.context.log;
+        let receipts = &self.context.receipts;
+        let owner = seat(self.instance).owner;
         // Each side's evidence is read before what it is compared with, which can only have grown meanwhile.
         let receipt = receipts.highest(log, &self.subscriber, owner).await.map_err(failed)?;
         let Some(Answer::Status(status)) = self.ask(Step::Status).await? else { return Ok(false) };
@@ -95,7 +97,8 @@ impl<L: EventLog, D: Destinations, T: Transport> Handshake<'_, L, D, T> {
     /// Makes the instance agree with the log on what it owns, and returns that.
     async fn align_holdings(&self) -> Result<BTreeMap<String, u64>, Failure> {
         let JobContext { log, transport, .. } = self.context;
-        let (mut all, mut next) = (BTreeMap::new(), Some(String::new()));
+        let mut all = BTreeMap::new();
+        let mut next = Some(String::new());
         while let Some(after) = next {
             let mut found = log.owners(&self.subscriber, &after, HOLDINGS_MAX).await.map_err(failed)?;
             next = found.last().filter(|_| found.len() == HOLDINGS_MAX).map(|last| last.holding.key.clone());
@@ -126,7 +129,9 @@ impl<L: EventLog, D: Destinations, T: Transport> Handshake<'_, L, D, T> {
                 && owned.contains_key(owner_key(&head.repository))
                 && self.destinations.plugin_of(head).as_ref() == Some(&self.instance.plugin)
         };
-        let (mut events, mut after, mut trimmed) = (0, Sequence::ZERO, Sequence::ZERO);
+        let mut events = 0;
+        let mut after = Sequence::ZERO;
+        let mut trimmed = Sequence::ZERO;
         while after < through {
             let mut heads = log.heads(after, OFFERED_MAX).await.map_err(failed)?;
             if heads.is_empty() {

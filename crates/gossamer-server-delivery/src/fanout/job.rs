@@ -468,7 +468,8 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
 
     pub(super) async fn park(self, parking: Parking) -> JobResult {
         let Parking { lane, sequence, attempts, cause, reason } = parking;
-        let (state, since) = (LetterState::Parked, OffsetDateTime::now_utc());
+        let state = LetterState::Parked;
+        let since = OffsetDateTime::now_utc();
         let letter = DeadLetter { lane, sequence, state, cause, attempts, reason, since };
         let parked = self.record(&letter.lane.subscriber, || self.log.park(&letter)).await;
         let DeadLetter { lane, reason, .. } = letter;
@@ -532,7 +533,8 @@ pub(super) fn warn_log(error: &(dyn Error + 'static), doing: impl Display) {
 
 /// The first failure of an event is logged as a warning, further ones only for debugging; the metrics count them all.
 fn warn_delivery(lane: &Lane, sequence: Sequence, attempt: u32, failure: &Failure) {
-    let (subscriber, repository) = (&lane.subscriber, &lane.repository);
+    let subscriber = &lane.subscriber;
+    let repository = &lane.repository;
     let reason = match failure {
         Failure::Unreachable => "no instance could be reached, or none had room for it",
         Failure::Gone => "the log no longer has it",

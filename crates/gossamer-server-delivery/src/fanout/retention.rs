@@ -86,7 +86,8 @@ impl Trimmer {
         let Config { age_seconds, bytes, events, unpassed_events } = self.config;
         let now = OffsetDateTime::now_utc();
         let since = age_seconds.map(|age| now - Duration::from_secs(age));
-        let (extent, marks) = (self.registry.log_extent().await?, self.registry.low_water_marks().await?);
+        let extent = self.registry.log_extent().await?;
+        let marks = self.registry.low_water_marks().await?;
         let letters = self.registry.letter_counts().await?;
         let mut held_by = None;
         if since.is_some() || bytes.is_some() || events.is_some() {
@@ -99,7 +100,8 @@ impl Trimmer {
                 self.trim(plan, *may_go.start(), now).await?;
             }
         }
-        let (gaps, damaged) = (self.registry.gaps().await?, self.registry.damaged_events().await?);
+        let gaps = self.registry.gaps().await?;
+        let damaged = self.registry.damaged_events().await?;
         measure(&extent, &marks, &letters, (&gaps, &damaged));
         self.state.send_replace(Arc::new(Log { extent, held_by, letters, gaps, damaged }));
         Ok(())

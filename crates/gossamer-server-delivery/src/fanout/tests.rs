@@ -130,7 +130,8 @@ impl EventLog for Log {
         requests: Vec<LeaseRequest>,
         lasts: Duration,
     ) -> Result<Vec<SubscriberName>, Broken> {
-        let (core, now) = (self.1.unwrap_or_default(), Instant::now());
+        let core = self.1.unwrap_or_default();
+        let now = Instant::now();
         self.ask(|kept| {
             let mut given = Vec::new();
             for LeaseRequest { subscriber, in_reach } in requests {
@@ -407,7 +408,9 @@ impl Bench {
     fn new() -> Self {
         let (head, _) = watch::channel(Sequence::ZERO);
         let (mesh, _) = watch::channel(Arc::default());
-        let (log, wire, delivery) = (Log::default(), Wire::default(), delivery::Config::default());
+        let log = Log::default();
+        let wire = Wire::default();
+        let delivery = delivery::Config::default();
         Self { log, wire, head, mesh, sinks: Vec::new(), delivery }
     }
 

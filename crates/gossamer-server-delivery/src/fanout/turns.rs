@@ -119,7 +119,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_turn_begins_and_ends_with_the_answer_or_by_itself() {
-        let (mut turns, now) = (Turns::default(), Instant::now());
+        let mut turns = Turns::default();
+        let now = Instant::now();
         assert!(turns.ask(now) && !turns.ask(now), "one question at a time");
         let changes = turns.answered(&requests(true), Some(vec![name("a")]), now);
         assert_eq!(changes, Changes { begun: vec![name("a")], ended: vec![], again: true });
@@ -135,14 +136,16 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn an_answer_that_comes_too_late_gives_nothing() {
-        let (mut turns, now) = (Turns::default(), Instant::now());
+        let mut turns = Turns::default();
+        let now = Instant::now();
         turns.ask(now);
         assert_eq!(turns.answered(&requests(true), Some(vec![name("a")]), now + LASTS), Changes::default());
     }
 
     #[tokio::test(start_paused = true)]
     async fn the_turn_of_an_unreachable_subscriber_is_asked_for_before_anything_is_delivered() {
-        let (mut turns, now) = (Turns::default(), Instant::now());
+        let mut turns = Turns::default();
+        let now = Instant::now();
         turns.ask(now);
         turns.answered(&requests(false), Some(vec![name("a")]), now);
         assert!(turns.held.contains_key(&name("a")) && !turns.may_deliver(&name("a")));

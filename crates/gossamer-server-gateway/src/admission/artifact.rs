@@ -134,7 +134,9 @@ impl Repository<'_> {
     /// The indexes above a manifest, at any depth. An image for several platforms is signed by its index, and pulled
     /// by the manifests below.
     async fn indexes(&mut self, digest: Digest) -> Result<Vec<Value>, Problem> {
-        let (mut seen, mut open, mut indexes) = (BTreeSet::new(), vec![digest], Vec::new());
+        let mut seen = BTreeSet::new();
+        let mut open = vec![digest];
+        let mut indexes = Vec::new();
         while let Some(child) = open.pop() {
             let parents = self.registry.parents(self.name, &child, RELATED_MAX + 1).await.map_err(unread)?;
             for parent in parents {

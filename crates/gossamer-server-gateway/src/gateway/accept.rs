@@ -33,7 +33,8 @@ fn thousandths(text: &str) -> Option<u16> {
 
 /// Splits at `separator`, except within quoted strings.
 fn split(text: &str, separator: char) -> impl Iterator<Item = &str> {
-    let (mut is_quoted, mut is_escaped) = (false, false);
+    let mut is_quoted = false;
+    let mut is_escaped = false;
     text.split(move |next| {
         let was_escaped = std::mem::take(&mut is_escaped);
         match next {

@@ -142,8 +142,11 @@ fn sets_up_mirror(head: &Parts, body: &Body) -> bool {
 pub fn is_management(path: &str) -> bool {
     let path = percent_encoding::percent_decode_str(path).decode_utf8_lossy();
     let mut segments = path.split('/').filter(|segment| !segment.is_empty());
-    let (artifacts, _plugin, api) = (segments.next(), segments.next(), segments.next());
-    let (_version, doc) = (segments.next(), segments.next());
+    let artifacts = segments.next();
+    let _plugin = segments.next();
+    let api = segments.next();
+    let _version = segments.next();
+    let doc = segments.next();
     artifacts == Some("artifacts") && api == Some("api") && doc != Some("doc")
 }
 

@@ -110,7 +110,8 @@ async fn converse(
             extensions.insert(Secured);
         }
         let patience = state.patience;
-        let (answers, awaited) = (state.answers.clone(), state.answers.begin());
+        let answers = state.answers.clone();
+        let awaited = state.answers.begin();
         let mut app = app.clone();
         async move {
             let is_http2 = request.version() == Version::HTTP_2;

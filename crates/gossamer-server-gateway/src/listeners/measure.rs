@@ -14,7 +14,8 @@ pub(super) struct Measure {
 
 impl Measure {
     pub(super) fn begin<B>(request: &mut Request<B>) -> Self {
-        let (path, method) = (request.uri().path(), traces::method(request.method()));
+        let path = request.uri().path();
+        let method = traces::method(request.method());
         let object = object(path);
         let route = ["/v2", "/artifacts", "/api", "/token"].into_iter().find(|route| path.starts_with(route));
         // Probes, scrapes and a plugin's waiting for pushes would be most of all traces.

@@ -24,7 +24,9 @@ const IDLE: Duration = Duration::from_secs(3);
 async fn served(app: Router) -> (SocketAddr, DropGuard) {
     let config = Config { idle_timeout_ms: 3000, ..Config::default() };
     let listener = Listener::bind("127.0.0.1:0".parse().unwrap(), config).await.unwrap();
-    let (address, tasks, closing) = (listener.address(), TaskTracker::new(), CancellationToken::new());
+    let address = listener.address();
+    let tasks = TaskTracker::new();
+    let closing = CancellationToken::new();
     tasks.spawn(listener.serve(ListenerKind::Public, app, tasks.clone(), closing.clone()));
     (address, closing.drop_guard())
 }

@@ -40,7 +40,8 @@ impl Routes {
     }
 
     fn has_learnt(&self) -> bool {
-        let (view, snapshot) = (self.cluster.view(), self.directory.snapshot());
+        let view = self.cluster.view();
+        let snapshot = self.directory.snapshot();
         let mut cores = view.others().filter(|member| member.role() == Some(&Role::Core));
         let agrees = cores
             .any(|core| core.record.as_ref().is_some_and(|its| its.route_table == Some(snapshot.digest())));
@@ -50,7 +51,8 @@ impl Routes {
 
     /// Routes come from other cores, but instances only from the plugins themselves.
     fn knows_all_plugins(&self) -> bool {
-        let (view, snapshot) = (self.cluster.view(), self.directory.snapshot());
+        let view = self.cluster.view();
+        let snapshot = self.directory.snapshot();
         view.others()
             .filter_map(|member| member.role()?.plugin())
             .all(|plugin| !snapshot.instances(plugin).is_empty())

@@ -24,7 +24,8 @@ fn a_certificate_with_overdue_renewal_is_not_ready_before_it_expires() {
 
 #[test]
 fn an_authority_that_ends_before_what_it_would_issue_is_not_ready() {
-    let (now, day) = (OffsetDateTime::UNIX_EPOCH, Duration::from_secs(24 * 60 * 60));
+    let now = OffsetDateTime::UNIX_EPOCH;
+    let day = Duration::from_secs(24 * 60 * 60);
     let validity = Validity { not_before: now, not_after: now + Span::days(90) };
     let at = |days: i64| authority("authority", Some(validity), day, now + Span::days(days));
     assert!(at(1).ok && !at(1).detail.contains("renewed"), "{:?}", at(1));

@@ -39,7 +39,8 @@ pub(super) async fn authenticated<F: Future<Output = Response>>(
     request: Request,
     next: impl FnOnce(Request) -> F,
 ) -> Response {
-    let (mut entry, is_console) = (Entry::begin(&request), request.headers().contains_key(CONSOLE));
+    let mut entry = Entry::begin(&request);
+    let is_console = request.headers().contains_key(CONSOLE);
     let is_open = forgery::is_from_browser(request.headers())
         && gateway.access.may_everywhere(&Principal::Anonymous, Action::Administer).await;
     let mut response = match forgery::refusal(request.method(), request.uri(), request.headers(), is_open) {

@@ -77,8 +77,9 @@ impl Feed {
     }
 
     async fn wait(&self, plugin: &PluginName, mut seen: Option<History>) -> Result<Page, Problem> {
-        let (mut head, deadline, mut page) =
-            (self.registry.events_head(), Instant::now() + WAIT_MAX, Page::default());
+        let mut head = self.registry.events_head();
+        let deadline = Instant::now() + WAIT_MAX;
+        let mut page = Page::default();
         loop {
             head.mark_unchanged();
             let history = self.registry.history().await.map_err(unreadable)?.unwrap_or_default();
@@ -125,7 +126,8 @@ impl Feed {
         }
         let through =
             listing.items.last().filter(|_| listing.more).map_or(head, |last| last.sequence.min(head));
-        let (own, principal) = (Origin::Plugin { name: plugin.clone() }, Principal::Plugin(plugin.clone()));
+        let own = Origin::Plugin { name: plugin.clone() };
+        let principal = Principal::Plugin(plugin.clone());
         let is_push = |event: &Event| {
             [Action::ManifestPut, Action::TagPut].contains(&event.action)
                 && event.origin != own

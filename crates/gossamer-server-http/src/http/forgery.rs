@@ -14,14 +14,13 @@ pub(super) fn refusal(
     is_open: bool,
 ) -> Option<&'static str> {
     let text = |name: &str| headers.get(name).map(|value| value.to_str().unwrap_or_default());
-    let (site, origin) = (text("sec-fetch-site"), text(ORIGIN.as_str()));
+    let site = text("sec-fetch-site");
+    let origin = text(ORIGIN.as_str());
     if !is_from_browser(headers) {
         return None;
     }
-    let (path, host) = (
-        uri.path(),
-        uri.authority().map(http::uri::Authority::as_str).or(text(HOST.as_str())).unwrap_or_default(),
-    );
+    let path = uri.path();
+    let host = uri.authority().map(http::uri::Authority::as_str).or(text(HOST.as_str())).unwrap_or_default();
     let may_change = !method.is_safe() || is_management(path);
     // A name of another site can be made to resolve to this machine, and the browser then takes both for one site.
     if (origin.is_some() && may_change || path.starts_with("/api/")) && !is_local(host) && is_open {
@@ -76,7 +75,8 @@ mod tests {
             ("GET /api/v1/tokens", "user-agent Mozilla/5.0|host evil.example:5000", true, true),
             ("GET /api/v1/tokens", "user-agent Mozilla/5.0|host registry.example", false, false),
         ] {
-            let ((method, path), mut all) = (request.split_once(' ').unwrap(), http::HeaderMap::new());
+            let (method, path) = request.split_once(' ').unwrap();
+            let mut all = http::HeaderMap::new();
             for (name, value) in ["host localhost:5000"]
                 .into_iter()
                 .chain(headers.split('|'))

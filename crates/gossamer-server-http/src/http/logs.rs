@@ -40,7 +40,8 @@ impl Change {
 
 impl Entry {
     pub(super) fn begin(request: &Request) -> Option<Box<Self>> {
-        let (method, path) = (request.method(), request.uri().path());
+        let method = request.method();
+        let path = request.uri().path();
         // An upload changes nothing until a manifest names it, and a token changes nothing at all.
         let is_preparation =
             || path == "/token" || (path.starts_with("/v2/") && path.rsplit('/').nth(1) == Some("uploads"));
@@ -62,23 +63,19 @@ impl Entry {
     pub(super) fn end(&self, response: &Response) {
         let header =
             |name| response.headers().get::<http::HeaderName>(name).and_then(|value| value.to_str().ok());
-        let (method, path, status) =
-            (self.method.as_str(), without_secrets(self.uri.path()), response.status().as_u16());
-        let (principal, client) = (
-            self.principal.as_ref().map_or("unknown".into(), Principal::name),
-            self.client.map(gossamer_server_base::tracing::field::display),
-        );
-        let (principal, decision) = (principal.as_ref(), header(DECISION));
-        let (bytes, agent) = (
-            header(CONTENT_LENGTH).and_then(|bytes| bytes.parse::<u64>().ok()),
-            self.agent.as_ref().and_then(|agent| agent.to_str().ok()),
-        );
+        let method = self.method.as_str();
+        let path = without_secrets(self.uri.path());
+        let status = response.status().as_u16();
+        let principal = self.principal.as_ref().map_or("unknown".into(), Principal::name);
+        let client = self.client.map(gossamer_server_base::tracing::field::display);
+        let principal = principal.as_ref();
+        let decision = header(DECISION);
+        let bytes = header(CONTENT_LENGTH).and_then(|bytes| bytes.parse::<u64>().ok());
+        let agent = self.agent.as_ref().and_then(|agent| agent.to_str().ok());
         debug!(target: "access", principal, client, method, path, status, bytes, seconds = self.began.elapsed().as_secs_f64(), agent, decision, "Request");
         if self.is_change {
-            let (change, digest) = (
-                response.extensions().get::<Change>().map(|change| change.0.as_str()),
-                header(http::HeaderName::from_static("docker-content-digest")),
-            );
+            let change = response.extensions().get::<Change>().map(|change| change.0.as_str());
+            let digest = header(http::HeaderName::from_static("docker-content-digest"));
             info!(target: "audit", principal, client, method, path, status, change, digest, event = header(GOSSAMER_SEQUENCE), decision, "Change");
         }
     }

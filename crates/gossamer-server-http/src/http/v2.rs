@@ -274,8 +274,9 @@ impl Call<'_> {
         if let Some(denials) = self.parts.extensions.get::<Denials>() {
             denials.note(&missing);
         }
-        let (principal, action, repository) =
-            (&missing.principal, missing.action, missing.repository.as_ref());
+        let principal = &missing.principal;
+        let action = missing.action;
+        let repository = missing.repository.as_ref();
         if principal != self.principal {
             return Failure::Denied { missing, is_for_user: self.delegated.is_some() };
         }

@@ -124,7 +124,8 @@ impl Issuer {
             return self.come_back(cluster, csr.into()).await;
         }
         let request = RenewRequest { csr: csr.into() }.encode();
-        let (view, holders) = (cluster.view(), authority.root_holders());
+        let view = cluster.view();
+        let holders = authority.root_holders();
         // Without the holder, any core may have been supplied with the root.
         let mut cores: Vec<_> = view.having(&Role::Core).filter(|core| core.node != view.me()).collect();
         cores.retain(|core| {
@@ -187,7 +188,8 @@ impl IssuerState {
     fn delegated(&self, authority: Vec<Bytes>) -> Bytes {
         let loaded = self.authority.load();
         let roots = loaded.roots().iter().map(|root| root.to_vec().into()).collect();
-        let (mesh, cores) = (loaded.mesh().clone(), self.cores.load().to_vec());
+        let mesh = loaded.mesh().clone();
+        let cores = self.cores.load().to_vec();
         JoinResponse { chain: Vec::new(), roots, mesh, cores, authority }.encode()
     }
 

@@ -121,13 +121,16 @@ pub async fn enter_at(
     let at = directory.to_owned();
     let keys = blocking(move || Ok((NodeKey::load_or_create(&at)?, AuthorityKey::load_or_create(&at)?)));
     let (key, authority) = keys.await?;
-    let (issuers, failed) = (Issuers::of(token, seeds), |error| EnterError::of(error, directory));
+    let issuers = Issuers::of(token, seeds);
+    let failed = |error| EnterError::of(error, directory);
     let keys = (key, Some(authority.signing_request()?.into()));
     let (identity, response) = issuers.join(token, keys, Patience::Endless).await.map_err(failed)?;
     Notes::new(directory).note_names(token.names()).map_err(failed)?;
     let certificates = response.authority.iter().map(|der| der.to_vec().into()).collect();
     // The authority is stored last: once it is there, the core has joined.
-    let (at, mesh, joined) = (directory.to_owned(), mesh.clone(), identity.clone());
+    let at = directory.to_owned();
+    let mesh = mesh.clone();
+    let joined = identity.clone();
     let cores: String = token.cores().iter().map(|core| format!("{core}\n")).collect();
     let stored = blocking(move || {
         let path = at.join(CORES_FILE);

@@ -57,8 +57,10 @@ async fn follow(issuer: &Issuer, cluster: &Cluster) {
 }
 
 async fn tell_all(issuer: &Issuer, cluster: &Cluster) {
-    let (mut news, mut views) = (issuer.news(), cluster.watch());
-    let (mut told, mut calls) = (SentStates::new(), FuturesUnordered::new());
+    let mut news = issuer.news();
+    let mut views = cluster.watch();
+    let mut told = SentStates::new();
+    let mut calls = FuturesUnordered::new();
     let mut calling = BTreeSet::new();
     loop {
         let trust = issuer.trust();

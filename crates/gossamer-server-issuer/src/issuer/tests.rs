@@ -163,7 +163,8 @@ async fn a_core_that_invents_evictions_can_be_evicted_and_no_eviction_lasts_for_
     let directory = tempfile::tempdir().unwrap();
     let issuer = issuer(&directory);
     let authority = issuer.state.authority.load_full();
-    let (key, now) = (NodeKey::generate().unwrap(), OffsetDateTime::now_utc());
+    let key = NodeKey::generate().unwrap();
+    let now = OffsetDateTime::now_utc();
     let bad = authority.enrol(key, &Grant::role(Role::Core), HOUR, now).unwrap().peer();
     let invent = |_| Eviction { node: NodeId::random(), until: i64::MAX };
     let evictions = (0..Trust::EVICTIONS_MAX).map(invent).collect();

@@ -91,7 +91,8 @@ impl IssuerState {
         if grant.role == Role::Core && !authority.is_root() && self.settings.root.is_none() {
             return Err(TokenError::NotTheRoot);
         }
-        let (mesh, pin) = (authority.mesh().clone(), authority.pin());
+        let mesh = authority.mesh().clone();
+        let pin = authority.pin();
         let older =
             authority.roots().iter().filter_map(|root| Pin::of(root).ok().filter(|older| *older != pin));
         let token = JoinToken::new(self.node, cores, mesh, pin, grant)?.with_older_pins(older.collect());

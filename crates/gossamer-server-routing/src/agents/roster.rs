@@ -97,7 +97,8 @@ mod tests {
 
     #[test]
     fn an_agent_is_asked_once_for_each_announcement_and_not_too_often() {
-        let (node, mut roster) = (NodeId::from_bytes([1; 16]), Roster::default());
+        let node = NodeId::from_bytes([1; 16]);
+        let mut roster = Roster::default();
         let now = tokio::time::Instant::now().into_std();
         let [first, second] = ["first", "second"].map(|text| Digest::sha256(text.as_bytes()));
         roster.hear(&BTreeMap::from([(node, first)]), now);

@@ -116,10 +116,12 @@ pub fn differences(here: &[PluginRoute], there: &[PluginRoute]) -> Vec<Differenc
     let ways = |routes: &[PluginRoute]| -> BTreeMap<PluginName, Way> {
         routes.iter().map(|route| (route.plugin.clone(), Way::of(route))).collect()
     };
-    let (mut here, mut there) = (ways(here), ways(there));
+    let mut here = ways(here);
+    let mut there = ways(there);
     let names: BTreeSet<PluginName> = here.keys().chain(there.keys()).cloned().collect();
     let compared = names.into_iter().map(|plugin| {
-        let (here, there) = (here.remove(&plugin), there.remove(&plugin));
+        let here = here.remove(&plugin);
+        let there = there.remove(&plugin);
         Difference { plugin, here, there }
     });
     compared.filter(|difference| difference.here != difference.there).collect()

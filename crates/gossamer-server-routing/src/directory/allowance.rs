@@ -80,7 +80,8 @@ mod tests {
     #[test]
     fn a_node_that_announces_too_often_has_to_wait() {
         let mut allowances = Allowances::default();
-        let (node, other) = (NodeId::from_bytes([1; 16]), NodeId::from_bytes([2; 16]));
+        let node = NodeId::from_bytes([1; 16]);
+        let other = NodeId::from_bytes([2; 16]);
         let now = tokio::time::Instant::now().into_std();
         for number in 0..BURST {
             assert_eq!(allowances.take(node, digest(number), now), Ok(()));

@@ -311,7 +311,8 @@ impl<P: Clone> Roster<P> {
         let is_due = |judgement: &Judgement<P>| judgement.until().is_some_and(|until| until <= self.now);
         let due = self.policies.iter().filter(|(_, judgement)| is_due(judgement));
         for digest in due.map(|(digest, _)| *digest).collect::<Vec<_>>() {
-            let (policy, judgement) = (self.policy(&digest), self.policies.remove(&digest));
+            let policy = self.policy(&digest);
+            let judgement = self.policies.remove(&digest);
             if let (Some(policy), Some(judgement)) = (policy, judgement) {
                 self.policies.insert(digest, judgement.again());
                 outputs.push(Output::Judge(digest, policy));

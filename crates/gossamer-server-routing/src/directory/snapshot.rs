@@ -94,7 +94,8 @@ impl Snapshot {
             let plugin = Plugin::new(&table, &name, plugin);
             (name, plugin)
         });
-        let (plans, claimed) = (Arc::default(), Vec::new());
+        let plans = Arc::default();
+        let claimed = Vec::new();
         Self { plugins: plugins.collect(), table, mounts: mounts.to_vec(), plans, claimed }
     }
 
@@ -219,8 +220,10 @@ impl Snapshot {
             media_type: claim.media_type.clone(),
             since_ms: claim.since.as_millis(),
         });
-        let (claims, plans) = (claims.collect(), self.plans.register());
-        let (plugins, last_good) = (plugins.collect(), last_good.collect());
+        let claims = claims.collect();
+        let plans = self.plans.register();
+        let plugins = plugins.collect();
+        let last_good = last_good.collect();
         Routes { digest: self.digest(), plugins, last_good, claims, plans }
     }
 
@@ -237,21 +240,21 @@ impl Snapshot {
     }
 
     /// Returns the state of an announcement, as its node is told.
-    pub fn standing(&self, hint: &Hint) -> gossamer_wire::Standing {
+    pub fn standing(&self, hint: &Hint) -> gossamer_wire::AdmissionStatus {
         let plugin = self.plugins.get(&hint.plugin);
         let announced = plugin.and_then(|plugin| plugin.announced.get(hint));
         match announced.map(|announced| &announced.standing) {
-            Some(AnnouncementState::Admitted) => gossamer_wire::Standing::Admitted,
+            Some(AnnouncementState::Admitted) => gossamer_wire::AdmissionStatus::Admitted,
             Some(AnnouncementState::Refused { reason }) => {
-                gossamer_wire::Standing::Refused { reason: reason.clone() }
+                gossamer_wire::AdmissionStatus::Refused { reason: reason.clone() }
             }
             Some(AnnouncementState::HeldBack(obstacle)) => {
-                gossamer_wire::Standing::Refused { reason: obstacle.to_string() }
+                gossamer_wire::AdmissionStatus::Refused { reason: obstacle.to_string() }
             }
             Some(
                 AnnouncementState::Pulling | AnnouncementState::Retrying { .. } | AnnouncementState::Judging,
             )
-            | None => gossamer_wire::Standing::Undecided,
+            | None => gossamer_wire::AdmissionStatus::Undecided,
         }
     }
 

@@ -42,7 +42,8 @@ pub(super) fn load(path: &Path, me: NodeId) -> io::Result<PlanTable> {
     let entries: BTreeMap<PluginName, Entry> = serde_json::from_slice(&content).map_err(|error| {
         io::Error::new(io::ErrorKind::InvalidData, format!("{}: {error}", path.display()))
     })?;
-    let (mut plans, mut stamps) = (BTreeMap::new(), BTreeMap::new());
+    let mut plans = BTreeMap::new();
+    let mut stamps = BTreeMap::new();
     for (plugin, entry) in entries {
         let (stamp, plan) = match entry {
             Entry::Stamped(Stamped { generation, by, plan }) => (Stamp { generation, by }, plan),

@@ -99,7 +99,8 @@ impl Pool {
     pub fn new(identity: Identity, config: Config, tasks: TaskTracker, closing: CancellationToken) -> Self {
         let gates = Gates::new(config.limits.clone(), config.plugins.clone(), config.retries.clone());
         let breakers = SharedBreakers::new(config.ejection.clone());
-        let (peers, cluster) = (Mutex::default(), OnceLock::new());
+        let peers = Mutex::default();
+        let cluster = OnceLock::new();
         Self {
             shared: Arc::new(Shared { identity, config, peers, gates, breakers, cluster, tasks, closing }),
         }
@@ -126,7 +127,8 @@ impl Pool {
     /// it has been silent for long enough.
     pub fn wanted(&self, instance: &Instance) -> InstanceHealth {
         if self.shared.breakers.wanted(instance) {
-            let (pool, instance) = (self.clone(), instance.clone());
+            let pool = self.clone();
+            let instance = instance.clone();
             self.shared.tasks.spawn(async move { pool.probe(&instance).await });
         }
         self.standing(instance)
@@ -316,8 +318,10 @@ impl Pool {
         let (sender, driver, peer) = timeout(self.shared.config.connect_timeout(), opening)
             .await
             .map_err(|_| ConnectError::TimedOut)??;
-        let (node, closing) = (instance.node, self.shared.closing.clone());
-        let (identity, peer) = (self.shared.identity.clone(), Arc::new(peer));
+        let node = instance.node;
+        let closing = self.shared.closing.clone();
+        let identity = self.shared.identity.clone();
+        let peer = Arc::new(peer);
         let certified = Arc::clone(&peer);
         self.shared.tasks.spawn(async move {
             tokio::select! {

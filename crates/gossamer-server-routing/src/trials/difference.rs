@@ -144,8 +144,8 @@ impl Change {
             Decision::Blob { .. } => Outcome::Blob,
             Decision::Forward { .. } => Outcome::Forward,
         };
-        let (from, to) =
-            (outcome(&difference.ours), difference.theirs.as_ref().map_or(Outcome::Failure, outcome));
+        let from = outcome(&difference.ours);
+        let to = difference.theirs.as_ref().map_or(Outcome::Failure, outcome);
         Self { is_detail: from == to, to, from }
     }
 }

@@ -97,7 +97,8 @@ async fn cores_that_tell_each_other_their_plans_end_with_the_same_ones() {
 
     // Of two plans made without knowing of each other, the one of the larger node wins.
     one.ask(yum(), Command::Shadow(version("2.0.0")), versions()).await.unwrap();
-    let (of_one, of_two) = (one.table().register(), two.table().register());
+    let of_one = one.table().register();
+    let of_two = two.table().register();
     one.adopt(&of_two);
     two.adopt(&of_one);
     assert_eq!(two.table(), one.table());

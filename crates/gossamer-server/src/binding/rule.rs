@@ -46,7 +46,8 @@ pub(super) enum Refusal {
 
 /// What can be refused without using up the token.
 pub(super) fn before_joining(core: Core, catalog: &CatalogMesh) -> Result<(), Refusal> {
-    let (joins, founds) = (!core.has_authority && core.has_token, !core.has_authority && !core.has_token);
+    let joins = !core.has_authority && core.has_token;
+    let founds = !core.has_authority && !core.has_token;
     match catalog {
         CatalogMesh::New if core.has_authority && core.has_run => Err(Refusal::Missing),
         CatalogMesh::New if joins && !core.may_own_registry => Err(Refusal::OwnRegistry),

@@ -23,7 +23,8 @@ async fn a_restart_does_not_postpone_the_next_collection() {
 async fn an_interrupted_collection_is_due_again_at_once() {
     let directory = tempfile::tempdir().unwrap();
     let registry = gossamer_registry::Config::new(directory.path()).open().await.unwrap();
-    let (closing, day) = (CancellationToken::new(), Duration::from_secs(24 * 60 * 60));
+    let closing = CancellationToken::new();
+    let day = Duration::from_secs(24 * 60 * 60);
     closing.cancel();
     assert!(!take_turn(&registry, day, &closing).await.unwrap());
     registry.close().await;

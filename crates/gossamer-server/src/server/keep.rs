@@ -64,7 +64,8 @@ impl Service {
 
 /// Tells joining nodes the addresses of the cores.
 pub(super) async fn cores(issuer: Issuer, cluster: Cluster) {
-    let (mut views, mut moves) = (cluster.watch(), cluster.watch_address());
+    let mut views = cluster.watch();
+    let mut moves = cluster.watch_address();
     loop {
         issuer.advertise(addresses(&cluster));
         tokio::select! {

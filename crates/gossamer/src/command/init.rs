@@ -57,7 +57,8 @@ pub(super) async fn run(options: Init, output: Output) -> anyhow::Result<()> {
     tokio::task::spawn_blocking(move || record_paths(&recorded)).await??;
     let url = urls.into_iter().next().unwrap_or_else(|| format!("http://127.0.0.1:{port}"));
     let [core, agent, ca] = ["core.toml", "agent.toml", "tls.pem"].map(|name| directory.join(name));
-    let (agent, ca) = ((!plugins.is_empty()).then_some(agent), (!hosts.is_empty()).then_some(ca));
+    let agent = (!plugins.is_empty()).then_some(agent);
+    let ca = (!hosts.is_empty()).then_some(ca);
     if output == Output::Json {
         return print::json(&json!({ "core": core, "agent": agent, "ca": ca, "address": url, "user": user }));
     }
@@ -134,7 +135,8 @@ fn manifest(directory: &Path, plugin: &Bundled) -> PathBuf {
 fn core(directory: &Path, mesh: &str, port: u16, is_public: bool) -> String {
     let [data, accounts, certificate, key] = ["data/core", "accounts", "tls.pem", "tls.key"]
         .map(|name| toml::Value::from(directory.join(name).display().to_string()));
-    let (mesh, ip) = (toml::Value::from(mesh), if is_public { "0.0.0.0" } else { "127.0.0.1" });
+    let mesh = toml::Value::from(mesh);
+    let ip = if is_public { "0.0.0.0" } else { "127.0.0.1" };
     let [for_clients, for_plugins, for_gossip] = [0, 1, 2].map(|next| format!("\"{ip}:{}\"", port + next));
     let tls = if is_public {
         format!("\n[tls]\ncertificate = {certificate}\nkey = {key}\n")

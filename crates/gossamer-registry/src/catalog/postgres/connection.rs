@@ -151,8 +151,10 @@ impl PostgresConnection {
     }
 
     fn query(&self, sql: &str, parameters: &[ValueRef<'_>]) -> Result<(Arc<OpenConnection>, RowStream)> {
-        let (live, text) = (self.live()?, translate(sql, parameters));
-        let (client, values) = (&live.session.client, parameters.iter().copied().map(Parameter));
+        let live = self.live()?;
+        let text = translate(sql, parameters);
+        let client = &live.session.client;
+        let values = parameters.iter().copied().map(Parameter);
         let rows = if live.session.backend.is_some() {
             self.wait(&live, client.query_raw(&self.prepare(&live, text, parameters)?, values))?
         } else {

@@ -63,7 +63,8 @@ fn verifier(
             .get_or_init(|| rustls_platform_verifier::Verifier::new(provider).map(Arc::new))
             .clone()?);
     };
-    let (trusted, mut roots) = (read::<CertificateDer<'_>>(path, "certificate")?, RootCertStore::empty());
+    let trusted = read::<CertificateDer<'_>>(path, "certificate")?;
+    let mut roots = RootCertStore::empty();
     for certificate in &trusted {
         roots.add(certificate.clone())?;
     }

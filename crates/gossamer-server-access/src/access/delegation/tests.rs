@@ -30,7 +30,8 @@ fn with_token(user: Arc<User>, scope: &str) -> Principal {
 
 #[tokio::test]
 async fn a_plugin_does_only_what_its_user_may_in_the_authorised_repository() {
-    let (writing, reading) = (access().await, access().await);
+    let writing = access().await;
+    let reading = access().await;
     let ci = Principal::User(user("robot", &["ci".to_owned()]));
     let [reader, owner, exact] = ["reader", "owner", "exact"].map(|name| Principal::User(user(name, &[])));
     let token = with_token(user("owner", &[]), "repository:artifacts/p/a:push");

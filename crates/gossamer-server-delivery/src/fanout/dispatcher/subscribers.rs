@@ -160,7 +160,8 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
         if let Some(known) = self.subscribers.get_mut(&subscriber) {
             known.is_awaited = false;
         }
-        let (context, is_there) = (self.context.clone(), self.is_in_reach(&subscriber));
+        let context = self.context.clone();
+        let is_there = self.is_in_reach(&subscriber);
         let broken_off = JobResult::NotStarted { subscriber: subscriber.clone() };
         if let Some(sink) = self.sinks.get(&subscriber).cloned() {
             let backfill = sink.wants_backfill().then_some(move |head: &Head| sink.wants(head));
@@ -272,7 +273,8 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
         }
         if let Some((subscriber, after)) = self.surveys.pop_front() {
             self.is_surveying = true;
-            let (found, next) = (Vec::new(), Some(after.clone()));
+            let found = Vec::new();
+            let next = Some(after.clone());
             let broken_off = JobResult::Surveyed { subscriber: subscriber.clone(), found, next };
             let context = self.context.clone();
             self.send(broken_off, context.survey(subscriber, after));

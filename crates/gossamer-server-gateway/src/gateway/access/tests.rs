@@ -40,7 +40,8 @@ fn trail(decision: Decision, looked_into: &[&str]) -> Trail {
 }
 
 fn blob(repository: &str) -> Trail {
-    let (repository, digest) = (repository.parse().unwrap(), Digest::sha256(b""));
+    let repository = repository.parse().unwrap();
+    let digest = Digest::sha256(b"");
     trail(Decision::Blob { repository, digest, media_type: None, cache_control: None }, &[])
 }
 
@@ -60,7 +61,8 @@ async fn rights_on_one_repository_are_enough_for_that_one_only() {
     let writer = Principal::User(Arc::new(writer));
     let missing = || Decision::NotFound { reason: String::new() };
     let redirect = |location: &str| trail(Decision::Redirect { location: location.to_owned() }, &[]);
-    let (file, call) = ("/artifacts/static/docs/file/a", "/artifacts/static/api/v1/repository");
+    let file = "/artifacts/static/docs/file/a";
+    let call = "/artifacts/static/api/v1/repository";
     let rows = [
         (Method::GET, file, blob("artifacts/static/docs/files"), true),
         (Method::PUT, file, forward("artifacts/static/docs"), true),

@@ -39,8 +39,9 @@ pub(super) async fn repositories(
     if !access.may_everywhere(&principal, Action::List).await {
         return Err(Problem::lacking(&principal, Missing::new(&principal, Action::List, None)));
     }
-    let (search, offset, began) =
-        (search.unwrap_or_default().to_lowercase(), offset.unwrap_or(0), Instant::now());
+    let search = search.unwrap_or_default().to_lowercase();
+    let offset = offset.unwrap_or(0);
+    let began = Instant::now();
     let answer = |repositories, next| Ok(Json(Fields::<api::Repositories> { repositories, next }.build()));
     let mut found = Vec::new();
     let mut page = Page { after: None, limit: None };

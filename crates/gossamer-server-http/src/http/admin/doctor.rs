@@ -48,7 +48,8 @@ pub(super) async fn examine(
         )
     }));
     findings.extend(diagnose(&observations).iter().map(api::Finding::from));
-    let (heard, unheard) = (observations.reports.len(), texts(&observations.unheard));
+    let heard = observations.reports.len();
+    let unheard = texts(&observations.unheard);
     Ok(Json(
         Fields::<api::Diagnosis> { findings, warnings, heard, unheard, observations: json(&observations) }
             .build(),

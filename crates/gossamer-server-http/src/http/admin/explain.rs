@@ -58,7 +58,8 @@ pub(super) async fn explain(
     let (handler, record) = if is_known {
         dry_run::run(&admin, request).await
     } else {
-        let (status, detail) = (StatusCode::UNAUTHORIZED, Some("there is no such account".to_owned()));
+        let status = StatusCode::UNAUTHORIZED;
+        let detail = Some("there is no such account".to_owned());
         (Handler::Core, Record { status, detail, ..dry_run::begin(&request) })
     };
     let mut shown = shown(&admin.gateway, admission.as_ref(), &record, why_not.as_ref()).await;
@@ -135,7 +136,8 @@ async fn shown(
     record: &Record,
     plugin: Option<&PluginName>,
 ) -> api::Explanation {
-    let (admission, access) = (admission.map(Admission::policy), gateway.access.current_policy());
+    let admission = admission.map(Admission::policy);
+    let access = gateway.access.current_policy();
     let admission = admission.as_ref();
     let mut shown = record::explanation(record);
     shown.passed_over = passed_over(record);

@@ -36,7 +36,8 @@ pub(super) struct Answers<T> {
 pub(super) async fn ask<T: DeserializeOwned>(cluster: &Cluster, head: &Parts) -> Answers<T> {
     let target = head.uri.path_and_query().map(ToString::to_string).unwrap_or_default();
     let request = AdminRequest { method: head.method.to_string(), target }.encode();
-    let (view, is_relayed) = (cluster.view(), head.extensions.get::<Relayed>().is_some());
+    let view = cluster.view();
+    let is_relayed = head.extensions.get::<Relayed>().is_some();
     let cores: Vec<NodeId> = view
         .having(&Role::Core)
         .map(|core| core.node)

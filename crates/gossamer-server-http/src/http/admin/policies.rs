@@ -156,7 +156,8 @@ async fn diff(
 /// Decides recent requests again with both versions. Denials come first.
 async fn compare(admin: &Admin, name: &PluginName, from: &Active, to: &Active) -> (usize, Vec<Difference>) {
     let gateway = &admin.gateway;
-    let (mut compared, mut differences) = (0, Vec::new());
+    let mut compared = 0;
+    let mut differences = Vec::new();
     for trail in gateway.decisions.trails(name, COMPARED_MAX) {
         let lookups = Arc::clone(&gateway.lookups);
         let decided =

@@ -79,7 +79,9 @@ fn process(process: Process) -> api::Process {
         memory_bytes,
         cpu_percent,
     } = process;
-    let (plugin, node, running_seconds) = (text(plugin), text(node), running.as_secs());
+    let plugin = text(plugin);
+    let node = text(node);
+    let running_seconds = running.as_secs();
     Fields::<api::Process> {
         name,
         instance,

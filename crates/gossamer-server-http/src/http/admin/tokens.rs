@@ -95,8 +95,8 @@ pub(super) async fn revoke(
     let no_id =
         |_| Problem::new(StatusCode::BAD_REQUEST, "this is not the id of a token; see `gossamer token list`");
     let id: TokenId = id.parse().map_err(no_id)?;
-    let (maker, unknown) =
-        (id.maker(), || Problem::new(StatusCode::NOT_FOUND, format!("no core knows the token {id}")));
+    let maker = id.maker();
+    let unknown = || Problem::new(StatusCode::NOT_FOUND, format!("no core knows the token {id}"));
     let answer = |revoked: api::Revoked| (Extension(Change::of(&revoked)), Json(revoked));
     if maker == admin.cluster.node() {
         let is_known = admin.issuer.revoke(id).await.map_err(|error| refusal(&error))?;

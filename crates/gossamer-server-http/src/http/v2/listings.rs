@@ -55,7 +55,8 @@ pub(super) async fn catalog(call: &Call<'_>) -> Result<Response, Failure> {
 /// each repository at most twice.
 async fn visible(call: &Call<'_>, page: Page) -> Result<Listing<RepositoryName>, Failure> {
     let limit = page.limit.unwrap_or(usize::MAX).min(call.registry().limits().page_max);
-    let (mut items, mut read) = (Vec::new(), Page { after: page.after, limit: None });
+    let mut items = Vec::new();
+    let mut read = Page { after: page.after, limit: None };
     if limit == 0 {
         return Ok(Listing { items, more: false });
     }

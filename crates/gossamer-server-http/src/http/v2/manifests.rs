@@ -51,7 +51,8 @@ pub(super) async fn answer(
 }
 
 async fn put(call: &Call<'_>, put: PutManifest) -> Result<Response, Failure> {
-    let (repository, tags) = (put.repository.clone(), put.tags.clone());
+    let repository = put.repository.clone();
+    let tags = put.tags.clone();
     // The plugin must find a record when it learns of the push. But a push that fails must replace none.
     let mut redeployed = None;
     if let Some(deployment) = Deployment::of_push(&put) {

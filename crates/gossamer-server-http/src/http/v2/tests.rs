@@ -349,7 +349,8 @@ async fn the_catalog_reveals_no_hidden_repository() {
     for repository in ["hidden/a", "hidden/b", "open/a", "open/b", "hidden/z"] {
         client.push_blob(repository, "{}").await;
     }
-    let (mut seen, mut next) = (Vec::new(), "/v2/_catalog?n=1".to_owned());
+    let mut seen = Vec::new();
+    let mut next = "/v2/_catalog?n=1".to_owned();
     while !next.is_empty() {
         let answer = client.get(&next).await;
         assert!(!format!("{:?}", answer.headers).contains("hidden"), "{:?}", answer.headers);

@@ -103,7 +103,8 @@ mod tests {
             rule("audience = 'x'\nrequire = { job = 'x', space = { name = 'x' } }\nplugin = 'x'").unwrap(),
             rule("require = { job = 'y' }\nagent = ['x']").unwrap(),
         ];
-        let (mut rng, mut granted) = (SmallRng::seed_from_u64(1), 0);
+        let mut rng = SmallRng::seed_from_u64(1);
+        let mut granted = 0;
         for _ in 0..2_000 {
             let [aud, job, space, wanted] = [(); 4].map(|()| *["x", "y", "xx"].choose(&mut rng).unwrap());
             let issuer = if rng.random_bool(0.8) { "nomad" } else { "other" };

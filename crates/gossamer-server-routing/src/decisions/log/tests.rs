@@ -103,7 +103,8 @@ fn each_outcome_has_its_own_rate() {
 #[test]
 fn a_file_that_was_moved_away_is_opened_again_when_asked() {
     let directory = tempfile::tempdir().unwrap();
-    let (path, moved) = (directory.path().join("log"), directory.path().join("moved"));
+    let path = directory.path().join("log");
+    let moved = directory.path().join("moved");
     let log = config(&path).open().unwrap().unwrap();
     log.offer(&Arc::new(record(200)));
     while std::fs::metadata(&path).unwrap().len() == 0 {
@@ -120,7 +121,8 @@ fn a_file_that_was_moved_away_is_opened_again_when_asked() {
 #[test]
 fn a_file_that_grew_too_large_is_rotated() {
     let directory = tempfile::tempdir().unwrap();
-    let (path, old) = (directory.path().join("log"), directory.path().join("log.1"));
+    let path = directory.path().join("log");
+    let old = directory.path().join("log.1");
     for _ in 0..10 {
         write(&Config { file_bytes_max: 1_000, ..config(&path) }, [record(200)]);
     }

@@ -52,7 +52,8 @@ async fn write(cache: Cache, mut wanted: watch::Receiver<Vec<Kept>>) {
         if latest == written {
             continue;
         }
-        let (cache, kept) = (cache.clone(), latest.clone());
+        let cache = cache.clone();
+        let kept = latest.clone();
         match spawn_blocking(move || cache.keep(&kept)).await {
             Ok(Ok(())) => written = latest,
             Ok(Err(error)) => {

@@ -31,7 +31,8 @@ fn only_file(directory: &Path) -> PathBuf {
 fn exactly_what_is_kept_is_loaded() {
     let directory = tempfile::tempdir().unwrap();
     let cache = cache(&directory.path().join("announcements"));
-    let (yum, files) = (kept("yum"), kept("static"));
+    let yum = kept("yum");
+    let files = kept("static");
     cache.keep(&[yum.clone(), files]).unwrap();
     assert_eq!(cache.load().unwrap().len(), 2);
     cache.keep(std::slice::from_ref(&yum)).unwrap();

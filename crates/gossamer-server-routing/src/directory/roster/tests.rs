@@ -94,7 +94,8 @@ fn candidates(roster: &Roster<String>) -> Vec<String> {
 #[test]
 fn an_announcement_is_pulled_once_and_its_policy_judged_once() {
     let mut roster = roster(BTreeMap::new());
-    let (one, other) = (announce(1, "1.0.0", "same"), announce(2, "1.0.0", "same"));
+    let one = announce(1, "1.0.0", "same");
+    let other = announce(2, "1.0.0", "same");
     let hints = BTreeSet::from([hint(&one), hint(&other)]);
     let outputs = roster.handle(Input::Hints(hints.clone()), start());
     assert_eq!(outputs.iter().filter(|output| matches!(output, Output::Pull(_))).count(), 2);
@@ -128,7 +129,8 @@ fn a_refused_policy_leaves_the_last_good_one_and_says_why() {
 #[test]
 fn a_downgrade_takes_effect_when_the_newer_version_is_gone() {
     let mut roster = roster(BTreeMap::new());
-    let (old, new) = (announce(1, "1.0.0", "old"), announce(2, "2.0.0", "new"));
+    let old = announce(1, "1.0.0", "old");
+    let new = announce(2, "2.0.0", "new");
     settle(&mut roster, &[&old, &new], start());
     assert_eq!(best(&roster).announcement.version, "2.0.0".parse().unwrap());
     settle(&mut roster, &[&old], start());
@@ -247,7 +249,8 @@ fn what_the_disk_remembers_is_routed_by_until_a_node_announces() {
 
 #[test]
 fn the_latest_memory_of_an_absent_plugin_wins_in_any_order() {
-    let (old, new) = (announce(1, "2.0.0", "old"), announce(2, "1.0.0", "new"));
+    let old = announce(1, "2.0.0", "old");
+    let new = announce(2, "1.0.0", "new");
     for order in [[kept(1, &old), kept(2, &new)], [kept(2, &new), kept(1, &old)]] {
         let mut roster = roster(BTreeMap::new());
         for kept in order {

@@ -263,7 +263,9 @@ fn one_that_hangs_costs_a_bounded_number_of_requests_and_is_used_again_afterward
         let mut rng = SmallRng::seed_from_u64(seed);
         let mut room = Room::new();
         let hangs = rng.random_range(1_000..20_000)..rng.random_range(25_000..40_000);
-        let (mut held, mut wasted, mut used_again) = (Vec::new(), 0, false);
+        let mut held = Vec::new();
+        let mut wasted = 0;
+        let mut used_again = false;
         for millis in 0..60_000_u64 {
             room.pass(1);
             let (late, waiting): (Vec<u64>, Vec<u64>) =

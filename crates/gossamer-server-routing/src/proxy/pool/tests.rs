@@ -62,7 +62,8 @@ impl Room {
             service: listener.local_addr().unwrap(),
             announcement: Digest::sha256(b""),
         };
-        let (tasks, closing) = (TaskTracker::new(), CancellationToken::new());
+        let tasks = TaskTracker::new();
+        let closing = CancellationToken::new();
         tasks.spawn(serve(listener, own, each, tasks.clone()));
         let core = Self::identity(&authority, Role::Core);
         let config = Config { limits, ..Config::default() };
@@ -90,7 +91,9 @@ where
     let acceptor = TlsAcceptor::from(identity.server_config(&[b"h2"], ClientAuth::Required));
     let number = Arc::new(AtomicUsize::new(0));
     while let Ok((stream, _)) = listener.accept().await {
-        let (acceptor, each, number) = (acceptor.clone(), each.clone(), Arc::clone(&number));
+        let acceptor = acceptor.clone();
+        let each = each.clone();
+        let number = Arc::clone(&number);
         tasks.spawn(async move {
             let Ok(stream) = acceptor.accept(stream).await else { return };
             let Ok(mut connection) = h2::server::handshake(stream).await else { return };

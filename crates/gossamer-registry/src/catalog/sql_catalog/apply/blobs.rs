@@ -31,7 +31,8 @@ pub(super) fn link(connection: &Connection, effects: &mut Effects, link: &Link) 
             return Err(Error::UploadUnknown.into());
         }
     }
-    let (text, touched) = (digest.to_string(), microseconds(*at));
+    let text = digest.to_string();
+    let touched = microseconds(*at);
     let kept = match location {
         Some(location) => {
             let sql = "SELECT 1 FROM removals WHERE object = ?1";

@@ -148,7 +148,8 @@ pub(super) fn commit_cursor(connection: &Connection, lane: &Lane, cursor: Sequen
     let sql = "INSERT INTO lane_cursors (plugin, repository, sequence) VALUES (?1, ?2, ?3)
         ON CONFLICT (plugin, repository) DO UPDATE SET sequence = excluded.sequence
         WHERE excluded.sequence > lane_cursors.sequence";
-    let (subscriber, repository) = (lane.subscriber.as_str(), lane.repository.as_str());
+    let subscriber = lane.subscriber.as_str();
+    let repository = lane.repository.as_str();
     connection.prepare_cached(sql)?.execute(params![subscriber, repository, signed(cursor.get())]).map(drop)
 }
 
@@ -173,7 +174,9 @@ fn trim(connection: &Connection, through: Sequence, entries: usize, gaps: &[Gap]
             WHERE e.sequence <= ?1 AND {} ORDER BY e.sequence LIMIT ?2) RETURNING digest, bytes",
         read::NO_LETTERS
     );
-    let (mut events, mut bytes, mut digests) = (0_u64, 0_u64, BTreeSet::new());
+    let mut events = 0_u64;
+    let mut bytes = 0_u64;
+    let mut digests = BTreeSet::new();
     connection.prepare_cached(&sql)?.each(params![signed(through.get()), limit(entries)], |row| {
         bytes = bytes.saturating_add(unsigned(row, "bytes")?);
         events = events.saturating_add(1);

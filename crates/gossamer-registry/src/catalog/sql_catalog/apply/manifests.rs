@@ -71,7 +71,8 @@ pub(super) fn put(
     let mut applied = Applied::default();
     for tag in events {
         let media_type = manifest.routed_by();
-        let (digest, bytes) = (&manifest.digest, manifest.content.len() as u64);
+        let digest = &manifest.digest;
+        let bytes = manifest.content.len() as u64;
         let event = NewEvent { repository, action, digest, tag, media_type, bytes, stamp };
         applied.sequence = Some(append(connection, &event)?);
         action = Action::TagPut;
@@ -274,7 +275,8 @@ pub(super) fn delete(
         .ok_or_else(unknown)?;
     grow(connection, id, growth)?;
     effects.insert(Key::manifest(repository, digest), None);
-    let (action, media_type) = (Action::ManifestDelete, media_type.as_ref());
+    let action = Action::ManifestDelete;
+    let media_type = media_type.as_ref();
     let event = NewEvent { repository, action, digest, tag: None, media_type, bytes, stamp };
     Ok(Applied { sequence: Some(append(connection, &event)?), ..Applied::default() })
 }
@@ -304,7 +306,9 @@ pub(super) fn delete_tag(
     grow(connection, id, Growth { tags: -1, ..Growth::default() })?;
     effects.insert(Key::tag(repository, tag), None);
     let bytes = manifest_size(connection, repository, &digest)?.unwrap_or_default();
-    let (action, digest, media_type) = (Action::TagDelete, &digest, media_type.as_ref());
+    let action = Action::TagDelete;
+    let digest = &digest;
+    let media_type = media_type.as_ref();
     let event = NewEvent { repository, action, digest, tag: Some(tag), media_type, bytes, stamp };
     Ok(Applied { sequence: Some(append(connection, &event)?), ..Applied::default() })
 }
@@ -328,7 +332,9 @@ pub(super) fn delete_repository(
         connection.prepare_cached(&format!("DELETE FROM {table} WHERE repository = ?1"))?.execute([id])?;
     }
     connection.prepare_cached("DELETE FROM repositories WHERE id = ?1")?.execute([id])?;
-    let (action, digest, bytes) = (Action::RepositoryDelete, &Digest::sha256(&[]), 0);
+    let action = Action::RepositoryDelete;
+    let digest = &Digest::sha256(&[]);
+    let bytes = 0;
     let mut applied = Applied::default();
     for media_type in media_types.iter().map(Option::as_ref) {
         let event = NewEvent { repository, action, digest, tag: None, media_type, bytes, stamp };

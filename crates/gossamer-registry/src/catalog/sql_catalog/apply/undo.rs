@@ -86,7 +86,8 @@ pub(super) fn restore(connection: &Connection, effects: &mut Effects, undo: &Und
 
 impl Collected {
     fn of(row: &Row<'_>) -> sql::Result<Self> {
-        let (digest, tag) = (parsed(row, "digest")?, maybe_parsed(row, "tag")?);
+        let digest = parsed(row, "digest")?;
+        let tag = maybe_parsed(row, "tag")?;
         Ok(Self { digest, tag, media_type: parsed(row, "media_type")?, pushed: row.get("pushed")? })
     }
 }

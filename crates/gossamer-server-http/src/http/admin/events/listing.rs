@@ -79,7 +79,8 @@ pub(super) async fn page(
     limit: usize,
 ) -> Result<Page, Problem> {
     let interests = Interests::now(admin);
-    let (mut events, mut looked_at) = (Vec::new(), 0);
+    let mut events = Vec::new();
+    let mut looked_at = 0;
     loop {
         let want = limit.saturating_sub(events.len()).max(1);
         let want = if subscriber.is_some() { want.max(LIMIT_DEFAULT) } else { want };

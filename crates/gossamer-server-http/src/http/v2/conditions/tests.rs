@@ -9,7 +9,8 @@ use super::of;
 
 #[test]
 fn entity_tags_are_digests_in_quotes() {
-    let (one, two) = (Digest::sha256(b"1"), Digest::sha256(b"2"));
+    let one = Digest::sha256(b"1");
+    let two = Digest::sha256(b"2");
     let mut headers = HeaderMap::new();
     assert_eq!(of(&headers), Condition::default());
     headers.append(IF_MATCH, format!("\"{one}\" , \"other\", W/\"{two}\"").parse().unwrap());

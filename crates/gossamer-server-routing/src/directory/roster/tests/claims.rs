@@ -33,8 +33,8 @@ fn claim(plugin: &str, media_type: &str, since_ms: u64) -> Claim {
 #[test]
 fn a_later_claim_is_held_back_and_told_why() {
     let mut roster = roster(BTreeMap::new());
-    let (yum, dnf) =
-        (claiming(1, "yum", "1.0.0", &["a/rpm"]), claiming(2, "dnf", "1.0.0", &["a/deb", "a/rpm"]));
+    let yum = claiming(1, "yum", "1.0.0", &["a/rpm"]);
+    let dnf = claiming(2, "dnf", "1.0.0", &["a/deb", "a/rpm"]);
     settle(&mut roster, &[&yum], start());
     settle(&mut roster, &[&yum, &dnf], start());
     assert_eq!(routed(&roster), ["yum 1.0.0"]);
@@ -48,7 +48,8 @@ fn a_later_claim_is_held_back_and_told_why() {
 #[test]
 fn a_version_that_is_held_back_leaves_the_last_good_one_active() {
     let mut roster = roster(BTreeMap::new());
-    let (yum, old) = (claiming(1, "yum", "1.0.0", &["a/rpm"]), claiming(2, "dnf", "1.0.0", &["a/deb"]));
+    let yum = claiming(1, "yum", "1.0.0", &["a/rpm"]);
+    let old = claiming(2, "dnf", "1.0.0", &["a/deb"]);
     let new = claiming(2, "dnf", "2.0.0", &["a/deb", "a/rpm"]);
     settle(&mut roster, &[&yum, &old], start());
     settle(&mut roster, &[&yum, &new], start());
@@ -58,7 +59,8 @@ fn a_version_that_is_held_back_leaves_the_last_good_one_active() {
 #[test]
 fn a_claim_stays_while_its_plugin_is_away_and_ends_when_the_plugin_drops_it() {
     let mut roster = roster(BTreeMap::new());
-    let (yum, dnf) = (claiming(1, "yum", "1.0.0", &["a/rpm"]), claiming(2, "dnf", "1.0.0", &["a/rpm"]));
+    let yum = claiming(1, "yum", "1.0.0", &["a/rpm"]);
+    let dnf = claiming(2, "dnf", "1.0.0", &["a/rpm"]);
     settle(&mut roster, &[&yum], start());
     settle(&mut roster, &[&dnf], start());
     assert_eq!(routed(&roster), ["yum 1.0.0"], "it may be back in a moment");
@@ -69,7 +71,8 @@ fn a_claim_stays_while_its_plugin_is_away_and_ends_when_the_plugin_drops_it() {
 
 #[test]
 fn the_older_claim_wins_on_every_core_once_they_have_told_each_other() {
-    let (yum, dnf) = (claiming(1, "yum", "1.0.0", &["a/rpm"]), claiming(2, "dnf", "1.0.0", &["a/rpm"]));
+    let yum = claiming(1, "yum", "1.0.0", &["a/rpm"]);
+    let dnf = claiming(2, "dnf", "1.0.0", &["a/rpm"]);
     for order in [[&yum, &dnf], [&dnf, &yum]] {
         let mut roster = roster(BTreeMap::new());
         settle(&mut roster, &order[..1], start());
@@ -82,7 +85,8 @@ fn the_older_claim_wins_on_every_core_once_they_have_told_each_other() {
 
 #[test]
 fn an_operator_can_give_a_media_type_to_one_plugin_or_to_none() {
-    let (yum, dnf) = (claiming(1, "yum", "1.0.0", &["a/rpm"]), claiming(2, "dnf", "1.0.0", &["a/rpm"]));
+    let yum = claiming(1, "yum", "1.0.0", &["a/rpm"]);
+    let dnf = claiming(2, "dnf", "1.0.0", &["a/rpm"]);
     let live = |rules: Rules| {
         let clock = Clock { at: start(), since: Since::default() };
         let mut roster = Roster::new(Preferences::default(), rules, clock);
@@ -99,7 +103,8 @@ fn an_operator_can_give_a_media_type_to_one_plugin_or_to_none() {
 #[test]
 fn what_was_held_back_is_shown_after_a_restart_and_what_was_good_is_routed() {
     let mut roster = roster(BTreeMap::new());
-    let (yum, dnf) = (claiming(1, "yum", "1.0.0", &["a/rpm"]), claiming(2, "dnf", "1.0.0", &["a/rpm"]));
+    let yum = claiming(1, "yum", "1.0.0", &["a/rpm"]);
+    let dnf = claiming(2, "dnf", "1.0.0", &["a/rpm"]);
     let bad = announce(3, "3.0.0", "bad");
     settle(&mut roster, &[&yum], start());
     settle(&mut roster, &[&yum, &dnf, &bad], start());

@@ -221,7 +221,8 @@ fn live(seed: u64, begin: Instant) -> Result<(), String> {
         stranger.take(life.cores[0].told());
         stranger.settle(&life.world, &mut life.rng);
     }
-    let (expected, found) = (stranger.table(), life.cores[0].table());
+    let expected = stranger.table();
+    let found = life.cores[0].table();
     let is_same = expected.routes().all(|route| found.plugin(&route.plugin) == Some(route));
     if is_same { Ok(()) } else { Err(format!("seed {seed}: {expected:?} but {found:?}")) }
 }
