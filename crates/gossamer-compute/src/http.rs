@@ -1,6 +1,5 @@
 //! Requests to the providers that are plain JSON over HTTP.
 
-use bytes::Bytes;
 use gossamer_egress::{Client, Guard, Settings, read};
 use reqwest::Response;
 use serde::de::DeserializeOwned;
@@ -26,16 +25,14 @@ pub(crate) fn client(settings: Settings) -> Result<Client, Error> {
 }
 
 pub(crate) async fn accepted(answer: Response) -> Result<Response, Error> {
-    if answer.status().is_success() { Ok(answer) } else { Err(failure(answer).await.0) }
-}
-
-/// The error that the status of an unsuccessful answer stands for, and the answer's body.
-pub(crate) async fn failure(answer: Response) -> (Error, Bytes) {
     let status = answer.status();
+    if status.is_success() {
+        return Ok(answer);
+    }
     let host = answer.url().host_str().unwrap_or_default().to_owned();
-    let body = read(answer, ANSWER_BYTES_MAX).await.unwrap_or_default();
-    let said: String = String::from_utf8_lossy(&body).chars().take(MESSAGE_CHARACTERS_MAX).collect();
-    (Error::of_status(status.as_u16(), format!("{host} answered {status}: {}", said.trim())), body)
+    let said = read(answer, ANSWER_BYTES_MAX).await.unwrap_or_default();
+    let said: String = String::from_utf8_lossy(&said).chars().take(MESSAGE_CHARACTERS_MAX).collect();
+    Err(Error::of_status(status.as_u16(), format!("{host} answered {status}: {}", said.trim())))
 }
 
 pub(crate) async fn json<T: DeserializeOwned>(answer: Response) -> Result<T, Error> {

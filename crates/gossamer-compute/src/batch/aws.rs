@@ -90,32 +90,17 @@ impl Service {
                 gossamer_failure::chain(&error)
             ))
         })?;
-        let answer = self.machine.send(http::Request::from_parts(head, body)).await?;
-        if answer.status().is_success() {
-            return web::json(answer).await;
+        // These services answer both with 400.
+        match web::json(self.machine.send(http::Request::from_parts(head, body)).await?).await {
+            Err(Error::Rejected(said)) if said.contains("ResourceNotFoundException") => {
+                Err(Error::NotFound(said))
+            }
+            Err(Error::Rejected(said)) if said.contains("ThrottlingException") => {
+                Err(Error::Unavailable(said))
+            }
+            other => other,
         }
-        let (error, body) = web::failure(answer).await;
-        Err(classify(error, &body))
     }
-}
-
-/// These services answer with 400 also for a missing resource and for throttling, so only the error code tells those
-/// from an invalid request.
-fn classify(error: Error, body: &[u8]) -> Error {
-    let Error::Rejected(message) = error else { return error };
-    match error_code(body).as_deref() {
-        Some("ResourceNotFoundException") => Error::NotFound(message),
-        Some("ThrottlingException") => Error::Unavailable(message),
-        Some(_) | None => Error::Rejected(message),
-    }
-}
-
-/// In AWS's JSON protocols, the code is in one of these fields, and may be written as `namespace#Code:address`.
-fn error_code(body: &[u8]) -> Option<String> {
-    let body: Value = serde_json::from_slice(body).ok()?;
-    let field = ["__type", "code", "Code"].into_iter().find_map(|name| body.get(name)?.as_str())?;
-    let qualified = field.split(':').next()?;
-    qualified.rsplit('#').next().map(str::to_owned)
 }
 
 impl Machine {
@@ -175,35 +160,5 @@ impl CryptoProvider for Machine {
 
     fn hmac_sha256(&self, key: &[u8], input: &[u8]) -> Signed<[u8; 32]> {
         hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), input).as_ref().try_into().map_err(failed)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn classified(status: u16, body: &str) -> Error {
-        classify(Error::of_status(status, body.to_owned()), body.as_bytes())
-    }
-
-    #[test]
-    fn a_rejection_is_classified_by_its_error_code() {
-        for body in [
-            r#"{"__type":"ResourceNotFoundException","message":"no such stream"}"#,
-            r#"{"__type":"com.amazonaws.logs#ResourceNotFoundException"}"#,
-            r#"{"code":"ResourceNotFoundException:http://example.test/a#b"}"#,
-        ] {
-            assert!(matches!(classified(400, body), Error::NotFound(message) if message == body), "{body}");
-        }
-        let throttled = r#"{"__type":"ThrottlingException","message":"Rate exceeded"}"#;
-        assert!(matches!(classified(400, throttled), Error::Unavailable(_)));
-        assert!(matches!(classified(403, throttled), Error::Denied(_)));
-    }
-
-    #[test]
-    fn a_code_that_the_message_only_quotes_does_not_count() {
-        for body in [r#"{"__type":"ClientException","message":"bad name ThrottlingException"}"#, "[]", ""] {
-            assert!(matches!(classified(400, body), Error::Rejected(_)), "{body}");
-        }
     }
 }
