@@ -28,7 +28,7 @@ pub trait Calls: Send + Sync + 'static {
 }
 
 /// [`Calls`] with its type erased, so that the node is compiled once and not for each implementation.
-pub(crate) trait DynCalls: Send + Sync {
+pub(crate) trait AnyCalls: Send + Sync {
     fn call<'a>(&'a self, peer: Peer, method: &'a str, request: Bytes) -> BoxedAnswer<'a>;
 
     fn join<'a>(&'a self, method: &'a str, request: Bytes) -> BoxedAnswer<'a>;
@@ -36,7 +36,7 @@ pub(crate) trait DynCalls: Send + Sync {
 
 type BoxedAnswer<'a> = Pin<Box<dyn Future<Output = Result<Bytes, Refusal>> + Send + 'a>>;
 
-impl<C: Calls> DynCalls for C {
+impl<C: Calls> AnyCalls for C {
     fn call<'a>(&'a self, peer: Peer, method: &'a str, request: Bytes) -> BoxedAnswer<'a> {
         Box::pin(Calls::call(self, peer, method, request))
     }

@@ -14,7 +14,7 @@ use tracing::info;
 
 use crate::{
     cache,
-    calls::{Calls, DynCalls},
+    calls::{AnyCalls, Calls},
     config::Config,
     error::{CallError, PublishError, StartError},
     membership::{Membership, Presence, RECORD_BYTES_MAX, Start},
@@ -66,7 +66,7 @@ impl Config {
         self,
         identity: &Identity,
         mut record: Record,
-        calls: Box<dyn DynCalls>,
+        calls: Box<dyn AnyCalls>,
     ) -> Result<Cluster, StartError> {
         self.tuning.check()?;
         if record.node != identity.node() {

@@ -39,7 +39,7 @@ use self::{
 };
 use crate::{
     cache::Addresses,
-    calls::DynCalls,
+    calls::AnyCalls,
     membership::{Destination, Input, Membership, Output},
     meter,
     view::View,
@@ -148,7 +148,7 @@ impl Shell {
         core: Membership<StdRng>,
         endpoint: Endpoint,
         identity: &Identity,
-        calls: Box<dyn DynCalls>,
+        calls: Box<dyn AnyCalls>,
         channels: Channels,
     ) -> (Self, call_client::CallClient) {
         let (events, received) = mpsc::channel(EVENTS_MAX);

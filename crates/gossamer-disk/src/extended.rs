@@ -17,6 +17,7 @@ use serde_json::{Map, Value};
 /// structs that derive `Deserialize`, and every field of `Extra` must be optional.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
+#[doc(hidden)]
 pub struct Extended<Base, Extra> {
     pub base: Base,
     pub extra: Extra,

@@ -189,10 +189,12 @@ impl Run<'_> {
         let mut attempts = Attempts { mask: mask.clone(), ..Attempts::default() };
         let failed = match extras.remote {
             Some(remote) => match self.remotely(remote, step, position, extras).await {
-                Ok(made) => {
-                    attempts = Attempts { mask: attempts.mask, ..made };
+                Ok(Some((runs, exit))) => {
+                    attempts.runs = runs;
+                    attempts.exit = Some(exit);
                     None
                 }
+                Ok(None) => None,
                 Err(error) => Some(error),
             },
             None => {

@@ -11,6 +11,7 @@ use futures::future::BoxFuture;
 
 /// A [`BoxFuture`] that is also `Sync` and unwind safe, so that a public future that awaits it loses no auto trait.
 #[must_use = "futures do nothing unless they are awaited"]
+#[doc(hidden)]
 pub struct SyncBoxFuture<'a, T>(Mutex<BoxFuture<'a, T>>);
 
 impl<'a, T> SyncBoxFuture<'a, T> {

@@ -69,6 +69,7 @@ pub async fn connect(
 }
 
 /// Boxes `driver`, so that it is compiled here instead of in the crate that polls it.
+#[doc(hidden)]
 pub fn drive(driver: Driver) -> BoxFuture<'static, hyper::Result<()>> {
     Box::pin(driver)
 }

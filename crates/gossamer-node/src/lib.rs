@@ -21,6 +21,7 @@ mod presence;
 mod private_paths;
 pub mod readiness;
 pub mod renewing;
+#[doc(hidden)]
 pub mod serve;
 mod settings;
 pub mod signals;

@@ -5,6 +5,7 @@ use std::fmt::Display;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 /// What [`component`] escapes: all characters except the unreserved ones of RFC 3986.
+#[doc(hidden)]
 pub const COMPONENT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 const PATH: &AsciiSet = &COMPONENT.remove(b'/');

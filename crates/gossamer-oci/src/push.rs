@@ -123,6 +123,9 @@ impl BlobPush {
     }
 
     /// Lets the registry take the blob from any repository that the client may pull from.
+    ///
+    /// The step that asks for this has two normal answers: 201 if the registry has mounted the blob, and 202 if it has
+    /// opened an upload instead. Pass either to [`advance`](Self::advance).
     #[must_use]
     pub fn mounting(self) -> Self {
         Self { may_mount: true, ..self }

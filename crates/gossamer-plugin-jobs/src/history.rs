@@ -111,7 +111,7 @@ impl History {
 
     pub(crate) fn decide(&self, run: &Run, jobs: &Jobs, now: OffsetDateTime) -> Decision {
         let Some(Job { spec, upstream }) = jobs.get(&run.job) else {
-            return Decision::End(State::Cancelled, "its job is no longer deployed".to_owned());
+            return undeployed();
         };
         let obstacles = upstream.iter().filter_map(|name| self.obstacle(run, name, jobs, now));
         if let Some(decision) = obstacles.min_by_key(|decision| matches!(decision, Decision::Wait(_))) {
@@ -144,7 +144,7 @@ impl History {
 
     /// Why an upstream job keeps a run from starting.
     fn obstacle(&self, run: &Run, name: &str, jobs: &Jobs, now: OffsetDateTime) -> Option<Decision> {
-        let spec = &jobs.get(&run.job)?.spec;
+        let Some(Job { spec, .. }) = jobs.get(&run.job) else { return Some(undeployed()) };
         let (series, pending) = match jobs.get(name) {
             Some(job) => (self.jobs.get(name), self.next_slot(&job.spec, now)),
             None => {
@@ -227,4 +227,9 @@ fn slot_after(spec: &Spec, time: OffsetDateTime) -> Option<OffsetDateTime> {
 
 fn of_slot(spec: &Spec, slot: OffsetDateTime, now: OffsetDateTime) -> Run {
     Run { next_slot: slot_after(spec, slot), ..Run::new(spec.job.name.as_str(), slot, None, now) }
+}
+
+/// What becomes of a run whose job is unknown.
+fn undeployed() -> Decision {
+    Decision::End(State::Cancelled, "its job is no longer deployed".to_owned())
 }

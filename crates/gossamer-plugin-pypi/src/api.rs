@@ -44,7 +44,7 @@ enum Target {
 
 /// The requested change of a file, or of all files of a version.
 #[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, expecting = "an object")]
 struct YankRequest {
     /// The reason why installers should avoid it (PEP 592), `true` without a reason, or `false`.
     yanked: FlagOr<String>,

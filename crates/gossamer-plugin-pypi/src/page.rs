@@ -19,6 +19,7 @@ const API_VERSION: &str = "1.1";
 
 /// The page of a project, with its files.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(expecting = "the page of a project")]
 pub(crate) struct ProjectPage {
     #[serde(default)]
     meta: Meta,
@@ -30,6 +31,7 @@ pub(crate) struct ProjectPage {
 
 /// The page of a repository, with its projects.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(expecting = "a page with projects")]
 pub(crate) struct RootPage {
     #[serde(default)]
     meta: Meta,
@@ -37,19 +39,20 @@ pub(crate) struct RootPage {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
+#[serde(rename_all = "kebab-case", expecting = "an object with api-version")]
 struct Meta {
     api_version: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(expecting = "a project with its name")]
 struct Listed {
     name: String,
 }
 
 /// One file on a project's page. The URL is relative, so that the page is valid below every mount.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
+#[serde(rename_all = "kebab-case", expecting = "a file with its name and URL")]
 pub(crate) struct Entry {
     pub(crate) filename: String,
     pub(crate) url: String,
@@ -70,7 +73,7 @@ pub(crate) struct Entry {
 
 /// `false`, `true`, or a more precise value.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(untagged)]
+#[serde(untagged, expecting = "expected true, false, a reason for yanked, or hashes for core-metadata")]
 pub(crate) enum FlagOr<T> {
     Flag(bool),
     More(T),

@@ -34,6 +34,11 @@ mod standing;
 pub mod sync;
 pub mod testing;
 
+/// Percent-encoding of text that becomes part of a URL.
+pub mod escape {
+    pub use gossamer_oci::escape::{component, path};
+}
+
 /// The former names of [`reconcile`].
 pub mod in_step {
     pub use crate::reconcile::{Difference, Knowledge, Reconciler as InStep, TAGS_MAX};
@@ -74,7 +79,7 @@ pub use gossamer_events::delivery::{FailurePolicy, GivenUp};
 pub use gossamer_events::{Action, Event, LogId, Occasion, Origin, Position, Sequence, TimelineId};
 pub use gossamer_oci::{
     Descriptor, Digest, InvalidManifest, InvalidMediaType, Manifest, MediaType, Reference, RepositoryName,
-    Tag, escape,
+    Tag,
 };
 pub use gossamer_wire::{Finding, NodeId, Policy, feed};
 pub use {axum, rusqlite};

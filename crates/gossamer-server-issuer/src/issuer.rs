@@ -83,6 +83,8 @@ struct IssuerState {
 }
 
 /// What an issuer knows from the configuration, besides lifetimes and workloads.
+///
+/// Internal to the server's crates: `gossamer_server` does not export it, so its fields may change.
 #[derive(Debug, Default)]
 pub struct Settings {
     /// DNS names of cores, with ports.

@@ -42,7 +42,7 @@ pub struct EventsAt {
 
 /// The `mesh` section of a manifest, as written.
 #[derive(Clone, Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, expecting = "a table")]
 pub struct MeshDocument {
     plugin: Option<String>,
     version: String,
@@ -65,7 +65,7 @@ pub struct MeshDocument {
 
 /// A list, or the name of a file with one entry per line.
 #[derive(Clone, Debug, Deserialize)]
-#[serde(untagged)]
+#[serde(untagged, expecting = "expected a list of media types, or the name of a file with them")]
 enum Listed {
     Here(Vec<String>),
     File(PathBuf),
@@ -79,7 +79,7 @@ enum EventsDocument {
 }
 
 #[derive(Clone, Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, expecting = "a path, or a table with one")]
 struct EventsTable {
     path: String,
     #[serde(default)]

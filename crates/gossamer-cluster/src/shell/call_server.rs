@@ -14,7 +14,7 @@ use super::{
     quic::{self, Close},
 };
 use crate::{
-    calls::{CALL_BYTES_MAX, DynCalls, JOIN_BYTES_MAX},
+    calls::{AnyCalls, CALL_BYTES_MAX, JOIN_BYTES_MAX},
     error::{Refusal, RefusalKind},
     meter,
 };
@@ -37,7 +37,7 @@ const STRANGER_MAX: Duration = Duration::from_secs(30);
 
 /// Everything that is needed to answer.
 pub(super) struct CallServer {
-    calls: Box<dyn DynCalls>,
+    calls: Box<dyn AnyCalls>,
     identity: Identity,
     members: Semaphore,
     strangers: Semaphore,
@@ -47,7 +47,7 @@ pub(super) struct CallServer {
 // === impl CallServer ===
 
 impl CallServer {
-    pub(super) fn new(calls: Box<dyn DynCalls>, identity: Identity, tasks: TaskTracker) -> Self {
+    pub(super) fn new(calls: Box<dyn AnyCalls>, identity: Identity, tasks: TaskTracker) -> Self {
         let (members, strangers) = (Semaphore::new(CALLS_MAX), Semaphore::new(STRANGERS_MAX));
         Self { calls, identity, members, strangers, tasks }
     }

@@ -8,7 +8,7 @@ use gossamer_drivers::manifest::{Argument, Credential, Variable};
 use gossamer_drivers::{Exit, Manifest};
 use time::UtcDateTime;
 
-use super::{Attempts, Extras, Run};
+use super::{Extras, Run};
 use crate::assets::VARIABLES_FILE;
 use crate::context::Context;
 use crate::output;
@@ -46,19 +46,19 @@ fi
 exec "$@""#;
 
 impl Run<'_> {
-    /// Runs the step at `remote`. No attempt is made if the run is stopped before the step's manifest is ready.
+    /// Runs the step at `remote`, and returns how often it ran and how it ended. `None` if the run was stopped before the
+    /// step's manifest was ready.
     pub(super) async fn remotely(
         &self,
         remote: &dyn Remote,
         step: &Step,
         position: usize,
         extras: &Extras<'_>,
-    ) -> Result<Attempts, String> {
+    ) -> Result<Option<(u32, Exit)>, String> {
         let Some(manifest) = self.stop.run_until_cancelled(self.portable(step, extras)).await else {
-            return Ok(Attempts::default());
+            return Ok(None);
         };
-        let (runs, exit) = remote.run(manifest?, position, self.log(step, position)).await?;
-        Ok(Attempts { runs, exit: Some(exit), ..Attempts::default() })
+        remote.run(manifest?, position, self.log(step, position)).await.map(Some)
     }
 
     async fn portable(&self, step: &Step, extras: &Extras<'_>) -> Result<Manifest, String> {

@@ -68,7 +68,8 @@ impl SqlCatalog {
         let reader = || -> Result<Box<dyn Database>, Error> {
             Ok(Box::new(connect(path)?.read_only().map_err(Fault::from)?))
         };
-        Self::start(Writer::new(Box::new(connection), continuity, index, quotas), reader, |_| ())
+        let new_writer = |newest| Writer::new(Box::new(connection), continuity, index, quotas, newest);
+        Self::start(new_writer, reader, |_| ())
     }
 
     /// Connects to the shared catalog and starts this core's writer.
@@ -82,12 +83,13 @@ impl SqlCatalog {
         let reader = || Ok(postgres.connection(Role::Reader));
         // This writer does not see the changes of other cores.
         let index = Arc::new(Index::new(0));
-        Self::start(Writer::new(writer, continuity, index, quotas), reader, |head| listener.listen(head))
+        let new_writer = |newest| Writer::new(writer, continuity, index, quotas, newest);
+        Self::start(new_writer, reader, |head| listener.listen(head))
     }
 
     /// Opens the readers and starts the writer's thread. `listen` may report the events that other cores append.
     fn start(
-        writer: Writer,
+        new_writer: impl FnOnce(Sequence) -> Writer,
         reader: impl Fn() -> Result<Box<dyn Database>, Error>,
         listen: impl FnOnce(watch::Sender<Sequence>),
     ) -> Result<Self, Error> {
@@ -95,7 +97,7 @@ impl SqlCatalog {
         readers.with(RelocationState::of)?.check()?;
         let newest = readers.with(read::newest)?;
         let log = readers.with(read::log_id)?;
-        writer.head.send_replace(newest);
+        let writer = new_writer(newest);
         let head = writer.head.subscribe();
         listen(writer.head.clone());
         let continuity = writer.continuity.clone();

@@ -1,14 +1,7 @@
-//! The released types of the `[access]` table. Programs construct them, so new keys and rights go into [`Settings`].
+//! The mode and the `[access.tokens]` table, which the settings share with the released `Config`.
 
-use std::net::SocketAddr;
-use std::path::PathBuf;
-
-use gossamer_access::oidc::Issuer;
 use serde::{Deserialize, Serialize};
 use url::Url;
-
-use super::AccessError;
-use super::settings::{self, Right, Settings};
 
 /// Whether this core restricts access.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,58 +12,6 @@ pub enum Mode {
     /// `authz.rego` decides. Anonymous requests cannot change state.
     #[default]
     Private,
-}
-
-/// The `[access]` table of the configuration.
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct Config {
-    /// Defaults to `private`.
-    pub mode: Mode,
-    /// Whether requests without credentials may pull in `private` mode.
-    pub anonymous_pull: bool,
-    /// The file of users and their passwords, maintained with `gossamer user`.
-    pub accounts: Option<PathBuf>,
-    /// The grants that the policy reads.
-    pub rules: Vec<Rule>,
-    /// A policy that replaces the one shipped with the core.
-    pub policy: Option<PathBuf>,
-    /// External issuers whose tokens are accepted.
-    pub issuers: Vec<Issuer>,
-    pub tokens: TokensConfig,
-}
-
-/// One grant. It applies to each of the principals in each of the repositories.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Rule {
-    /// Names of principals, or `group/<name>` for a group, which may contain `*` and `**`; `authenticated` for everyone
-    /// with a name.
-    pub principals: Vec<String>,
-    /// `*` matches anything within one component, `**` matches anything.
-    #[serde(default)]
-    pub repositories: Vec<String>,
-    pub actions: Vec<RuleAction>,
-}
-
-/// What a rule grants.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum RuleAction {
-    Pull,
-    /// `create` and `update`.
-    Push,
-    /// Create new tags, and upload what they need.
-    Create,
-    /// Move existing tags, and upload what they need.
-    Update,
-    Delete,
-    /// List the names of repositories.
-    List,
-    /// Use the admin API. In a rule with repositories other than `**`, only the calls about those.
-    Administer,
-    #[serde(rename = "*")]
-    All,
 }
 
 /// The `[access.tokens]` table: the core as the token server of Docker's protocol.
@@ -87,56 +28,6 @@ pub struct TokensConfig {
     pub seconds: u64,
     /// How long a refresh token is valid; 0 turns refresh tokens off.
     pub refresh_seconds: u64,
-}
-
-// === impl Config ===
-
-impl Config {
-    /// Refuses `open` on any address that is not loopback.
-    pub fn check(&self, listen: SocketAddr) -> Result<(), AccessError> {
-        Settings::from(self.clone()).check(listen)
-    }
-}
-
-impl From<Config> for Settings {
-    fn from(config: Config) -> Self {
-        Self {
-            mode: config.mode,
-            anonymous_pull: config.anonymous_pull,
-            accounts: config.accounts,
-            rules: config.rules.into_iter().map(Into::into).collect(),
-            policy: config.policy,
-            issuers: config.issuers.into_iter().map(Into::into).collect(),
-            tokens: config.tokens,
-            ..Self::default()
-        }
-    }
-}
-
-impl From<Rule> for settings::Rule {
-    fn from(rule: Rule) -> Self {
-        Self {
-            principals: rule.principals,
-            repositories: rule.repositories,
-            actions: rule.actions.into_iter().map(Right::from).collect(),
-            ..Self::default()
-        }
-    }
-}
-
-impl From<RuleAction> for Right {
-    fn from(action: RuleAction) -> Self {
-        match action {
-            RuleAction::Pull => Self::Pull,
-            RuleAction::Push => Self::Push,
-            RuleAction::Create => Self::Create,
-            RuleAction::Update => Self::Update,
-            RuleAction::Delete => Self::Delete,
-            RuleAction::List => Self::List,
-            RuleAction::Administer => Self::Administer,
-            RuleAction::All => Self::All,
-        }
-    }
 }
 
 impl Default for TokensConfig {

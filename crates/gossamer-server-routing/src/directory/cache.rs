@@ -29,7 +29,7 @@ const LENGTH_BYTES: usize = 4;
 /// What an announcement is kept for, as stored in the file.
 const LAST_GOOD: u8 = 0;
 const PLANNED: u8 = 1;
-const SHELVED: u8 = 2;
+const UNROUTED: u8 = 2;
 
 /// One file per announcement, named after the hexadecimal digits of its digest and sealed with a secret of this node,
 /// so that only announcements that this core checked itself are loaded from its disk.
@@ -107,7 +107,7 @@ impl Cache {
         let part = match *part {
             LAST_GOOD => Part::LastGood,
             PLANNED => Part::Planned,
-            SHELVED => Part::Shelved { reason: String::from_utf8_lossy(reason).into_owned() },
+            UNROUTED => Part::Shelved { reason: String::from_utf8_lossy(reason).into_owned() },
             other => return Err(format!("it is kept for an unknown reason: {other}")),
         };
         let announcement = Announcement::decode(content).map_err(|error| error.to_string())?;
@@ -121,7 +121,7 @@ fn head(kept: &Kept) -> Vec<u8> {
     let (part, reason) = match &kept.part {
         Part::LastGood => (LAST_GOOD, ""),
         Part::Planned => (PLANNED, ""),
-        Part::Shelved { reason } => (SHELVED, reason.as_str()),
+        Part::Shelved { reason } => (UNROUTED, reason.as_str()),
     };
     let length = u32::try_from(reason.len()).unwrap_or(0);
     let reason = if length == 0 { "" } else { reason };

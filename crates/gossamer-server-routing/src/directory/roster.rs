@@ -53,7 +53,7 @@ pub(super) struct Roster<P> {
     /// Versions that plans name, as they were last seen.
     planned: BTreeMap<(PluginName, Version), Active<P>>,
     /// Versions that were refused or held back when their plugin was last present. They are only shown.
-    shelved: BTreeMap<PluginName, Vec<UnroutedVersion>>,
+    last_unrouted: BTreeMap<PluginName, Vec<UnroutedVersion>>,
     /// What waits for the judgement of policies.
     offered: Vec<Offer>,
     preferences: Preferences,
@@ -109,7 +109,7 @@ impl<P: Clone> Roster<P> {
             claims: Claims::new(rules),
             barred: BTreeMap::new(),
             planned: BTreeMap::new(),
-            shelved: BTreeMap::new(),
+            last_unrouted: BTreeMap::new(),
             offered: Vec::new(),
             preferences,
             now: clock.at,
@@ -152,7 +152,9 @@ impl<P: Clone> Roster<P> {
             announcement: Arc::clone(&active.announcement),
             part: Part::Planned,
         });
-        good.chain(planned).chain(self.shelf().into_values().flatten().map(UnroutedVersion::kept)).collect()
+        good.chain(planned)
+            .chain(self.unrouted().into_values().flatten().map(UnroutedVersion::kept))
+            .collect()
     }
 
     /// Returns the media types that plugins are routed by, and since when.
@@ -187,8 +189,8 @@ impl<P: Clone> Roster<P> {
                 plugin.candidates.push(active.clone());
             }
         }
-        for (name, shelved) in self.shelf() {
-            plugins.entry(name).or_insert_with(unknown).shelved = shelved;
+        for (name, unrouted) in self.unrouted() {
+            plugins.entry(name).or_insert_with(unknown).unrouted = unrouted;
         }
         plugins
     }
@@ -245,7 +247,7 @@ impl<P: Clone> Roster<P> {
         let mut offer = Offer { kept: Vec::new(), claims };
         for kept in kept {
             if let Part::Shelved { reason } = kept.part {
-                self.shelve(UnroutedVersion { announcement: kept.announcement, reason });
+                self.remember_unrouted(UnroutedVersion { announcement: kept.announcement, reason });
                 continue;
             }
             outputs.extend(self.wanted_judgement(&kept.announcement));

@@ -321,7 +321,7 @@ pub(super) fn route<P>(active: &roster::Active<P>) -> gossamer_policy::Route {
 
 impl Plugin {
     fn new(table: &RouteTable, name: &PluginName, known: roster::Plugin<Arc<Policy>>) -> Self {
-        let roster::Plugin { candidates, announced, last_good, held, shelved } = known;
+        let roster::Plugin { candidates, announced, last_good, held, unrouted } = known;
         let chosen = table.plugin(name);
         let versions = versions(&candidates);
         let active = candidates.into_iter().find(|candidate| {
@@ -343,7 +343,7 @@ impl Plugin {
             })
             .collect();
         let last_good = last_good.map(|kept| (kept.announcement.digest(), kept));
-        Self { active, versions, announced, instances, last_good, held, shelved }
+        Self { active, versions, announced, instances, last_good, held, shelved: unrouted }
     }
 }
 

@@ -67,8 +67,9 @@ pub struct Noted {
 }
 
 /// How a shadow has decided, compared with the active version.
+///
+/// Internal to the server's crates: `gossamer_server` does not export it, so its fields may change.
 #[derive(Debug, Serialize)]
-#[non_exhaustive]
 pub struct Comparison {
     pub active: Version,
     pub shadow: Version,
@@ -81,8 +82,9 @@ pub struct Comparison {
 }
 
 /// Requests whose outcome would change in the same way, because of the same rules.
+///
+/// Internal to the server's crates: `gossamer_server` does not export it, so its fields may change.
 #[derive(Debug, Serialize)]
-#[non_exhaustive]
 pub struct DifferenceGroup {
     pub from: &'static str,
     pub to: &'static str,

@@ -43,15 +43,8 @@ fn no_time_is_a_mistake() {
 fn the_example_is_understood_and_names_every_key() {
     let example = include_str!("../../../../config/core.toml");
     let tables = &example[example.find("# [[webhooks]]").unwrap()..];
-    let text: String = tables.lines().map(|line| line.strip_prefix("# ").unwrap_or(line)).fold(
-        String::new(),
-        |text, line| {
-            // What introduces the second table is prose.
-            let is_prose = line.starts_with("Events to NATS");
-            if is_prose { text } else { text + line + "\n" }
-        },
-    );
-    let config = parse(&text);
+    let lines: Vec<_> = tables.lines().map(|line| line.strip_prefix("# ").unwrap_or(line)).collect();
+    let config = parse(&lines.join("\n"));
     assert_eq!(config.check(), Ok(()));
     assert_eq!((config.webhooks.len(), config.nats.len()), (1, 1));
     for key in

@@ -7,7 +7,7 @@ use gossamer_jobs::context::Context;
 use gossamer_jobs::output;
 use gossamer_jobs::plugin::Kind;
 use gossamer_jobs::runtime::parse_time;
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use gossamer_oci::escape;
 use reqwest::{Client, Response, StatusCode};
 use serde::Deserialize;
 use serde_json::json;
@@ -39,8 +39,11 @@ pub(super) async fn run(command: Admin) -> anyhow::Result<()> {
     let BuildInstance { job, project, output_dir, kind, name, scheduled_at, host } = options;
     let kind: Kind = kind.parse()?;
     parse_time(&scheduled_at).map_err(anyhow::Error::msg)?;
-    let part = |text: &str| utf8_percent_encode(text, NON_ALPHANUMERIC).to_string();
-    let url = format!("http://{host}/api/v1/project/{}/job/{}/instance", part(&project), part(&job));
+    let url = format!(
+        "http://{host}/api/v1/project/{}/job/{}/instance",
+        escape::component(&project),
+        escape::component(&job)
+    );
     let body = json!({
         "scheduled_at": scheduled_at,
         "instance_name": name,

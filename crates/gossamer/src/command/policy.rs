@@ -3,8 +3,8 @@
 mod show;
 mod test;
 
+use gossamer_oci::escape;
 use gossamer_server::api::{DiffQuery, Guard, Planned, PolicyCommand};
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use reqwest::Method;
 
 use crate::api::Api;
@@ -54,5 +54,5 @@ fn canary(options: PolicyCanary) -> PolicyCommand {
 }
 
 pub(super) fn encoded(text: &str) -> String {
-    utf8_percent_encode(text, NON_ALPHANUMERIC).to_string()
+    escape::component(text).to_string()
 }

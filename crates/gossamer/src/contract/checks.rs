@@ -1,8 +1,8 @@
 //! The checks. Each reports what it found in one line.
 
 use anyhow::{Context as _, bail, ensure};
+use gossamer_oci::escape;
 use gossamer_server::api;
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use reqwest::{Method, StatusCode};
 use serde_json::json;
 
@@ -25,8 +25,7 @@ pub(super) async fn policy(rig: &Rig) -> anyhow::Result<Verdict> {
     for method in METHODS {
         for end in ODD.iter().chain(&["/docs/", "/docs/file/a.txt", "/api/v1/doc/", "/docs/a/b/c/d/e/f"]) {
             let target = format!("/artifacts/{}{end}", rig.plugin);
-            let url = utf8_percent_encode(&target, NON_ALPHANUMERIC);
-            let path = format!("/api/v1/explain?method={method}&url={url}");
+            let path = format!("/api/v1/explain?method={method}&url={}", escape::component(&target));
             let Ok(decision) = rig.api.read::<api::Explanation>(&path).await.map(|answer| answer.typed)
             else {
                 continue;

@@ -57,14 +57,15 @@ pub(super) struct Totals {
 // === impl Writer ===
 
 impl Writer {
-    /// The caller sets `head` to the newest sequence of the log before the writer runs.
+    /// `newest` is the sequence of the last event in the log.
     pub(super) fn new(
         connection: Box<dyn Database>,
         continuity: Continuity,
         index: Arc<Index>,
         quotas: Vec<Quota>,
+        newest: Sequence,
     ) -> Self {
-        let head = watch::Sender::new(Sequence::new(0));
+        let head = watch::Sender::new(newest);
         Self { connection, index, quotas, head, continuity, totals: Totals::default() }
     }
 

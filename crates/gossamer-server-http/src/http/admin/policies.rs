@@ -189,14 +189,14 @@ fn outline(name: &PluginName, plugin: &Plugin, plan: &Plan) -> api::Policy {
         active: text(plugin.active.as_ref().map(|active| &active.announcement.version)),
         plan: plan.into(),
         versions: plugin.versions.values().map(version).collect(),
-        not_routed: plugin.shelved.iter().map(|shelved| not_routed(plugin, shelved)).collect(),
+        not_routed: plugin.shelved.iter().map(|unrouted| not_routed(plugin, unrouted)).collect(),
     }
     .build()
 }
 
 /// A version that was refused, or held back because another plugin holds one of its media types.
-fn not_routed(plugin: &Plugin, shelved: &UnroutedVersion) -> api::NotRouted {
-    let UnroutedVersion { announcement, reason } = shelved;
+fn not_routed(plugin: &Plugin, unrouted: &UnroutedVersion) -> api::NotRouted {
+    let UnroutedVersion { announcement, reason } = unrouted;
     let held = plugin.held.iter().find(|held| held.active.announcement == *announcement);
     Fields::<api::NotRouted> {
         version: announcement.version.to_string(),
@@ -236,7 +236,7 @@ fn source(active: &Active) -> api::Source {
 }
 
 fn shadow(comparison: &Comparison) -> api::Shadow {
-    let Comparison { active, shadow, requests, different, others, differences, .. } = comparison;
+    let Comparison { active, shadow, requests, different, others, differences } = comparison;
     Fields::<api::Shadow> {
         active: active.to_string(),
         shadow: shadow.to_string(),
@@ -248,7 +248,7 @@ fn shadow(comparison: &Comparison) -> api::Shadow {
     .build()
 }
 
-fn group(DifferenceGroup { from, to, rules, count, witness, .. }: &DifferenceGroup) -> api::DifferenceGroup {
+fn group(DifferenceGroup { from, to, rules, count, witness }: &DifferenceGroup) -> api::DifferenceGroup {
     Fields::<api::DifferenceGroup> {
         from: (*from).to_owned(),
         to: (*to).to_owned(),
@@ -257,4 +257,46 @@ fn group(DifferenceGroup { from, to, rules, count, witness, .. }: &DifferenceGro
         more: Map::from_iter([("rules".to_owned(), json(rules))]),
     }
     .build()
+}
+
+#[cfg(test)]
+mod tests {
+    use gossamer_policy::Decision;
+
+    use super::*;
+
+    /// Clients of the releases got the JSON of the comparison itself.
+    #[test]
+    fn a_shadow_and_its_groups_keep_their_json() {
+        let witness = |theirs| Difference {
+            method: "GET".to_owned(),
+            path: "/a".to_owned(),
+            ours: Decision::Forward { key: None },
+            theirs,
+            rules: Vec::new(),
+        };
+        let denied = DifferenceGroup {
+            from: "forward",
+            to: "deny",
+            rules: ["file".to_owned(), "output".to_owned()].into(),
+            count: 4,
+            witness: witness(Ok(Decision::Deny { status: 403, reason: "no".to_owned() })),
+        };
+        let failed = DifferenceGroup {
+            from: "forward",
+            to: "failure",
+            rules: [].into(),
+            count: 2,
+            witness: witness(Err("it failed".to_owned())),
+        };
+        let comparison = Comparison {
+            active: Version::new(1, 0, 0),
+            shadow: Version::new(2, 0, 0),
+            requests: 9,
+            different: 7,
+            others: 1,
+            differences: vec![denied, failed],
+        };
+        assert_eq!(json(&shadow(&comparison)), json(&comparison));
+    }
 }

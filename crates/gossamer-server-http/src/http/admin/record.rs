@@ -98,3 +98,89 @@ fn replica(Replica { node, service, version, verdict }: &Replica) -> api::Replic
     }
     .build()
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use gossamer_oci::Digest;
+    use gossamer_policy::{Answer, Decision, How, Input, Lookup, Trail};
+    use gossamer_server_routing::decisions::{Decided, Request};
+    use http::{Method, StatusCode};
+    use semver::Version;
+    use serde_json::Value;
+
+    use super::*;
+
+    fn undecided() -> Record {
+        let target = "/artifacts/yum?a=b".to_owned();
+        Record::begin(Request { method: Method::GET, target, principal: "admin".into(), client: None })
+    }
+
+    fn forwarded() -> Record {
+        let policy = Digest::sha256(b"policy");
+        let input = Arc::new(Input::new("GET", "/artifacts/yum"));
+        let lookup = Lookup::Tags { repository: "a/b".parse().unwrap() };
+        let trail = Arc::new(Trail {
+            policy,
+            input: Arc::clone(&input),
+            lookups: Arc::new([(lookup, Answer::Manifest(None))]),
+            body_read: true,
+            decision: Decision::Forward { key: None },
+            micros: 7,
+            how: How::Isolated,
+        });
+        let verdicts = [
+            Verdict::Failed { because: "it is down".into() },
+            Verdict::Chosen { because: "it is next".into() },
+            Verdict::NotNeeded { because: "another answered".into() },
+        ];
+        let replicas = verdicts.map(|verdict| Replica {
+            node: "07".repeat(16).parse().unwrap(),
+            service: "127.0.0.1:5001".parse().unwrap(),
+            version: Version::new(1, 0, 0),
+            verdict,
+        });
+        Record {
+            client: Some("[::1]:4000".parse().unwrap()),
+            selected: Some(Chosen {
+                plugin: "yum".parse().unwrap(),
+                version: Version::new(2, 0, 0),
+                policy,
+                because: "its path".into(),
+            }),
+            decision: Decided::of(&trail),
+            trail: Some(trail),
+            input: Some(input),
+            replicas: replicas.to_vec(),
+            detail: Some("try again".to_owned()),
+            status: StatusCode::BAD_GATEWAY,
+            failure: Some("the answer broke off".to_owned()),
+            micros: 9,
+            ..undecided()
+        }
+    }
+
+    /// Clients of the releases got the JSON of the record itself.
+    #[test]
+    fn an_explanation_keeps_the_json_of_its_record() {
+        for record in [undecided(), forwarded()] {
+            let mut expected = json(&record);
+            expected["passed_over"] = Value::Null;
+            assert_eq!(json(&explanation(&record)), expected);
+        }
+    }
+
+    #[test]
+    fn a_summary_agrees_with_the_json_of_its_record() {
+        for record in [undecided(), forwarded()] {
+            let whole = json(&record);
+            let shown = json(&summary(&record));
+            for key in ["id", "time", "method", "target", "principal", "status", "micros"] {
+                assert_eq!(shown[key], whole[key], "{key}");
+            }
+            assert_eq!(shown["plugin"], whole["selected"]["plugin"]);
+            assert_eq!(shown["action"], whole["decision"]["action"]);
+        }
+    }
+}

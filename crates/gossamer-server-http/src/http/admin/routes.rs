@@ -117,3 +117,30 @@ fn difference(Difference { plugin, here, there }: &Difference) -> api::RouteDiff
     }
     .build()
 }
+
+#[cfg(test)]
+mod tests {
+    use gossamer_server_api::json;
+
+    use super::*;
+
+    /// Clients of the releases got the JSON of the difference itself.
+    #[test]
+    fn a_difference_keeps_its_json() {
+        let way = |version: &str| Way {
+            version: version.to_owned(),
+            policy: Digest::sha256(b"policy"),
+            media_types: ["a/b".parse().unwrap(), "a/c".parse().unwrap()].into(),
+        };
+        let both = Difference {
+            plugin: "yum".parse().unwrap(),
+            here: Some(way("1.0.0")),
+            there: Some(way("2.0.0")),
+        };
+        let only_here = Difference { there: None, ..both.clone() };
+        let only_there = Difference { here: None, ..both.clone() };
+        for own in [both, only_here, only_there] {
+            assert_eq!(json(&difference(&own)), json(&own));
+        }
+    }
+}

@@ -47,12 +47,12 @@ fn what_is_planned_or_held_back_is_kept_as_that_with_its_reason() {
     let directory = tempfile::tempdir().unwrap();
     let cache = cache(directory.path());
     let planned = Kept { part: Part::Planned, ..kept("yum") };
-    let shelved =
+    let unrouted =
         Kept { part: Part::Shelved { reason: "yum was first \u{1f642}".to_owned() }, ..kept("dnf") };
-    cache.keep(&[planned.clone(), shelved.clone()]).unwrap();
+    cache.keep(&[planned.clone(), unrouted.clone()]).unwrap();
     let mut loaded = cache.load().unwrap();
     loaded.sort_by(|one, other| other.announcement.plugin.cmp(&one.announcement.plugin));
-    assert_eq!(loaded, [planned.clone(), shelved]);
+    assert_eq!(loaded, [planned.clone(), unrouted]);
     let good = Kept { part: Part::LastGood, ..planned.clone() };
     cache.keep(&[good.clone(), planned]).unwrap();
     assert_eq!(cache.load().unwrap(), [good], "what is routed by is kept as that");

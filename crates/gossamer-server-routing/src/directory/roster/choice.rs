@@ -15,7 +15,7 @@ use super::{Active, AnnouncementState, Entry, Hint, Judgement, Kept, Part, Roste
 const PASSES_MAX: usize = 4;
 
 /// How many versions of one plugin are shown although they are not routed by: the newest ones.
-const SHELVED_MAX: usize = 8;
+const UNROUTED_MAX: usize = 8;
 
 /// An announcement that a plugin could be routed by, and where it is announced. A planned one need not be announced.
 type Candidate<P> = (Option<Hint>, Active<P>);
@@ -229,10 +229,10 @@ impl<P: Clone> Roster<P> {
 
     /// Returns what is not routed by, and why: for plugins that are present what they announce, for others what is
     /// remembered.
-    pub(super) fn shelf(&self) -> BTreeMap<PluginName, Vec<UnroutedVersion>> {
-        let mut shelf: BTreeMap<PluginName, Vec<UnroutedVersion>> = BTreeMap::new();
+    pub(super) fn unrouted(&self) -> BTreeMap<PluginName, Vec<UnroutedVersion>> {
+        let mut by_plugin: BTreeMap<PluginName, Vec<UnroutedVersion>> = BTreeMap::new();
         for (hint, entry) in &self.announced {
-            let shelved = shelf.entry(hint.plugin.clone()).or_default();
+            let versions = by_plugin.entry(hint.plugin.clone()).or_default();
             let described = self.describe(hint, entry);
             let reason = match described.standing {
                 AnnouncementState::Refused { reason } => reason,
@@ -245,32 +245,32 @@ impl<P: Clone> Roster<P> {
                 }
             };
             if let Some(announcement) = described.announcement {
-                add(shelved, UnroutedVersion { announcement, reason });
+                add(versions, UnroutedVersion { announcement, reason });
             }
         }
-        for (plugin, shelved) in &self.shelved {
-            shelf.entry(plugin.clone()).or_insert_with(|| shelved.clone());
+        for (plugin, versions) in &self.last_unrouted {
+            by_plugin.entry(plugin.clone()).or_insert_with(|| versions.clone());
         }
-        shelf.retain(|_, shelved| !shelved.is_empty());
-        shelf
+        by_plugin.retain(|_, versions| !versions.is_empty());
+        by_plugin
     }
 
     /// Remembers a version that the last run of this core did not route by.
-    pub(super) fn shelve(&mut self, shelved: UnroutedVersion) {
-        add(self.shelved.entry(shelved.announcement.plugin.clone()).or_default(), shelved);
+    pub(super) fn remember_unrouted(&mut self, unrouted: UnroutedVersion) {
+        add(self.last_unrouted.entry(unrouted.announcement.plugin.clone()).or_default(), unrouted);
     }
 }
 
 /// Adds a version. Keeps one of each version and policy, and only the newest ones.
-fn add(known: &mut Vec<UnroutedVersion>, shelved: UnroutedVersion) {
-    let rank = |shelved: &UnroutedVersion| {
-        let Announcement { version, policy, .. } = &*shelved.announcement;
+fn add(known: &mut Vec<UnroutedVersion>, unrouted: UnroutedVersion) {
+    let rank = |unrouted: &UnroutedVersion| {
+        let Announcement { version, policy, .. } = &*unrouted.announcement;
         (version.clone(), policy.digest())
     };
-    if !known.iter().any(|other| rank(other) == rank(&shelved)) {
-        known.push(shelved);
-        known.sort_by_cached_key(|shelved| std::cmp::Reverse(rank(shelved)));
-        known.truncate(SHELVED_MAX);
+    if !known.iter().any(|other| rank(other) == rank(&unrouted)) {
+        known.push(unrouted);
+        known.sort_by_cached_key(|unrouted| std::cmp::Reverse(rank(unrouted)));
+        known.truncate(UNROUTED_MAX);
     }
 }
 

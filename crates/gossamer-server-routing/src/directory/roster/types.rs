@@ -114,7 +114,7 @@ pub(in crate::directory) struct Plugin<P> {
     /// What is admitted and alive, but held back.
     pub held: Vec<Held<P>>,
     /// Versions that were refused or held back when it was last present.
-    pub shelved: Vec<UnroutedVersion>,
+    pub unrouted: Vec<UnroutedVersion>,
 }
 
 /// A version that is held back, and the claim that prevents it.
@@ -140,7 +140,7 @@ impl<P> Default for Plugin<P> {
             announced: BTreeMap::new(),
             last_good: None,
             held: Vec::new(),
-            shelved: Vec::new(),
+            unrouted: Vec::new(),
         }
     }
 }

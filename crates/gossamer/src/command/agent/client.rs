@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::Context;
 use gossamer_agent::Config;
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use gossamer_oci::escape;
 use reqwest::{Body, Method, Response, StatusCode};
 use serde_json::Value;
 
@@ -17,7 +17,7 @@ pub(super) struct AgentClient {
 
 /// The path of a request about a process. The name may contain any characters.
 pub(super) fn process(name: &str, what: &str) -> String {
-    format!("/v1/processes/{}/{what}", utf8_percent_encode(name, NON_ALPHANUMERIC))
+    format!("/v1/processes/{}/{what}", escape::component(name))
 }
 
 // === impl AgentClient ===

@@ -7,7 +7,7 @@ use anyhow::Context as _;
 use futures::{StreamExt as _, stream};
 use gossamer_agent::exec_stream;
 use gossamer_drivers::{ExecInput, ExecOutput, TerminalSize};
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use gossamer_oci::escape;
 use reqwest::Body;
 use rustix::termios::{OptionalActions, Termios, tcgetattr, tcgetwinsize, tcsetattr};
 use tokio::signal::unix::{SignalKind, signal};
@@ -37,8 +37,7 @@ pub(super) async fn run(client: &AgentClient, options: AgentExec) -> anyhow::Res
     std::thread::spawn(move || forward_stdin(&sender));
     let heard = stream::unfold(heard, async |mut heard| heard.recv().await.map(|next| (next, heard)));
     let command = serde_json::to_string(&command)?;
-    let command = utf8_percent_encode(&command, NON_ALPHANUMERIC);
-    let path = format!("{}?tty={tty}&command={command}", process(&name, "exec"));
+    let path = format!("{}?tty={tty}&command={}", process(&name, "exec"), escape::component(&command));
     let answer =
         client.post_stream(&path, Body::wrap_stream(exec_stream::encode_input(heard.boxed()))).await?;
     let _raw = tty.then(RawMode::begin).transpose().context("cannot use the terminal")?;

@@ -42,7 +42,7 @@ fn a_later_claim_is_held_back_and_told_why() {
     assert_eq!(standing(&roster, "dnf"), AnnouncementState::HeldBack(obstacle));
     assert_eq!(standing(&roster, "yum"), AnnouncementState::Admitted);
     let dnf = &roster.plugins()["dnf"];
-    assert!(dnf.shelved[0].reason.contains("yum was given a/rpm first"), "{:?}", dnf.shelved);
+    assert!(dnf.unrouted[0].reason.contains("yum was given a/rpm first"), "{:?}", dnf.unrouted);
 }
 
 #[test]
@@ -114,8 +114,8 @@ fn what_was_held_back_is_shown_after_a_restart_and_what_was_good_is_routed() {
     let outputs = again.handle(Input::Offered(kept, claims), start());
     answer(&mut again, outputs, &[], start());
     assert_eq!(routed(&again), ["yum 1.0.0"]);
-    assert_eq!(again.plugins()["dnf"].shelved[0].reason, roster.plugins()["dnf"].shelved[0].reason);
-    assert_eq!(again.plugins()["yum"].shelved[0].reason, "it is bad");
+    assert_eq!(again.plugins()["dnf"].unrouted[0].reason, roster.plugins()["dnf"].unrouted[0].reason);
+    assert_eq!(again.plugins()["yum"].unrouted[0].reason, "it is bad");
     settle(&mut again, &[&dnf], start());
     assert_eq!(routed(&again), ["yum 1.0.0"], "returning first makes no difference");
 }
