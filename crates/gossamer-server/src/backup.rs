@@ -67,7 +67,7 @@ pub enum Error {
 
 impl Settings {
     /// Adds a snapshot of this core, which may run, to `directory`. If it is whole, only the newest `keep` remain.
-    pub(crate) fn back_up(
+    pub fn back_up(
         &self,
         directory: &Path,
         keep: Option<NonZeroUsize>,
@@ -80,14 +80,14 @@ impl Settings {
     }
 
     /// Hashes all that the registry of this core has. The core may run.
-    pub(crate) fn verify(&self, on_progress: &ProgressCallback) -> Result<VerifyReport, Error> {
+    pub fn verify(&self, on_progress: &ProgressCallback) -> Result<VerifyReport, Error> {
         let layout = Layout::at(&self.data).map_err(BackupError::at(&self.data))?;
         self.core(&layout)?.ok_or_else(|| Error::NoCore(self.data.clone()))?;
         Ok(self.stores(&layout).verify(on_progress)?)
     }
 
     /// Restores a snapshot to the places that this configuration names. If it is interrupted, the same call continues.
-    pub(crate) fn restore(
+    pub fn restore(
         &self,
         snapshot: Snapshot,
         scope: Scope,

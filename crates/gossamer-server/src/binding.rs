@@ -28,13 +28,13 @@ pub enum OwnRegistry {
 
 impl Settings {
     /// Makes the configured store that of the configured catalog, whatever its marker says. The core must be stopped.
-    pub(crate) async fn adopt_store(&self) -> Result<Adoption, StartError> {
+    pub async fn adopt_store(&self) -> Result<Adoption, StartError> {
         Ok(self.stores(&self.layout()?).adopt_store().await?)
     }
 
     /// Makes the configured catalog that of this core's mesh, which is that of `root` or is founded if there is none.
     /// Returns the mesh.
-    pub(crate) async fn adopt_catalog(&self, root: Option<&SuppliedRoot>) -> Result<String, StartError> {
+    pub(crate) async fn adopt_catalog_for(&self, root: Option<&SuppliedRoot>) -> Result<String, StartError> {
         let layout = self.layout()?;
         let stores = self.stores(&layout);
         // Fails if the core runs, or if the catalog is not that of the store.

@@ -24,3 +24,4 @@ pub use compat::paths::{
 pub use config::{Config, ConfigError, ConfigFile};
 pub use evaluator::{EVALUATOR_COMMAND, evaluator};
 pub use server::{Addresses, InvalidSetup, Server, Setup, StartError};
+pub use settings::Settings;

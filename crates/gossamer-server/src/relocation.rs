@@ -24,7 +24,7 @@ impl Settings {
     ///
     /// # Errors
     /// The registry stays where it was.
-    pub(crate) async fn relocate(
+    pub async fn relocate(
         &self,
         to: &Self,
         on_progress: ProgressCallback,

@@ -1,11 +1,13 @@
 //! The settings of a core: every key of its file, in the one type from which it starts.
 //!
-//! To add a setting, add a field here and a row to `docs/settings.md`, which a test compares. If the setting names a file,
-//! also list it in `paths`. Some tables are read straight into the released struct of the part that uses them, which may
-//! not gain a field: give such a table the type [`gossamer_disk::Extended`], as [`Issuer`] has.
+//! To add a setting, add a field here (for `[access]`, in `gossamer-server-access`), its default to `Settings::new`, and a
+//! row to `docs/settings.md`, which a test compares. If the setting names a file, also list it in `paths`. Some tables are
+//! read straight into the released struct of the part that uses them, which may not gain a field: give such a table the
+//! type `gossamer_disk::Extended`, as `Issuer` has.
 
 mod file;
 mod paths;
+mod program;
 #[cfg(test)]
 mod tests;
 
@@ -14,7 +16,6 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use gossamer_identity::GrantPattern;
 use gossamer_node::Address;
 use gossamer_oci::{Digest, MediaType, PluginName};
 use gossamer_policy::Mount;
@@ -32,15 +33,16 @@ use crate::{access, admission, cache, decisions, listeners, proxy};
 
 pub use file::ConfigError;
 pub(crate) use file::{parse, read};
+use program::Program;
 
 pub(crate) const LISTEN: SocketAddr = on(Ipv4Addr::LOCALHOST, 5000);
 pub(crate) const MESH_LISTEN: SocketAddr = on(Ipv4Addr::UNSPECIFIED, 5001);
 pub(crate) const CLUSTER_LISTEN: SocketAddr = on(Ipv4Addr::UNSPECIFIED, 5002);
 
-/// The settings of a core. Only `mesh` and `data` are required.
+/// The settings of a core. Only `mesh` and `data` are required. Its fields are private, so that it can gain more.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Settings {
+pub struct Settings {
     /// The mesh that this core starts or belongs to; the trust domain of every certificate.
     pub(crate) mesh: MeshName,
     /// The directory for keys, registry and caches. One core per directory.
@@ -115,17 +117,6 @@ pub(crate) struct Settings {
     /// What is not a key of the file.
     #[serde(skip)]
     pub(crate) program: Program,
-}
-
-/// What the program that runs the core adds to its settings.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Program {
-    /// The file from which it has read the settings. A reload reads it again.
-    pub(crate) file: Option<PathBuf>,
-    /// What these plugins are granted where an operator names no media types.
-    pub(crate) bundled: BTreeMap<PluginName, Vec<GrantPattern>>,
-    /// Plugins without which the core is not ready.
-    pub(crate) awaited: Vec<PluginName>,
 }
 
 /// The `[ca]` table: the root of the mesh, if the operator supplies it.

@@ -10,7 +10,7 @@ use gossamer_plugin_pypi::Pypi;
 use gossamer_plugin_static::Static;
 use gossamer_plugin_yum::Yum;
 use gossamer_sdk::{Options, Plugin};
-use gossamer_server::ConfigFile;
+use gossamer_server::Settings;
 
 use crate::exit::{Class, Failure};
 
@@ -62,13 +62,14 @@ pub(crate) fn find(name: &str) -> Result<&'static Bundled, Failure> {
 
 /// Tells a core what it may assume of the bundled plugins. Their policies, and that of sidecars, ship with this program,
 /// so they are as trusted as it is.
-pub(crate) fn introduce(file: &mut ConfigFile) {
-    let policies =
-        PLUGINS.iter().map(|plugin| (plugin.policy)()).chain([gossamer_agent::sidecar::default_policy()]);
-    file.config.policies.trusted.extend(policies.map(|policy| policy.digest()));
-    file.additions
-        .bundled
-        .extend(PLUGINS.iter().filter_map(|plugin| Some((plugin.name.parse().ok()?, plugin.grant()))));
+pub(crate) fn introduce(settings: &mut Settings) {
+    for plugin in PLUGINS.iter() {
+        settings.trust_policy((plugin.policy)().digest());
+        if let Ok(name) = plugin.name.parse() {
+            settings.set_default_grant(name, plugin.grant());
+        }
+    }
+    settings.trust_policy(gossamer_agent::sidecar::default_policy().digest());
 }
 
 // === impl Bundled ===

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context;
-use gossamer_server::{Addresses, Config, ConfigFile, Server, StartError};
+use gossamer_server::{Addresses, Server, Settings, StartError};
 use serde_json::{Value, json};
 
 use crate::api::Api;
@@ -21,6 +21,9 @@ use plugins::Plugins;
 
 /// The default of `--address`, where other commands look for a core.
 const DEFAULT_ADDRESS: &str = "127.0.0.1:5000";
+
+/// As in the README.
+const INSTALL_COMMAND: &str = r#"cargo install --locked --git "file://$PWD" gossamer"#;
 
 /// Name of the mesh, which is part of every certificate.
 const MESH: &str = "dev";
@@ -82,13 +85,10 @@ pub(crate) async fn core(
     data: &Path,
     programs: &[Program],
 ) -> anyhow::Result<Server> {
-    let mut file = ConfigFile::from(Config::local(MESH.parse()?, data.join("core")));
-    bundled::introduce(&mut file);
-    file.additions.awaited = programs.iter().filter_map(|program| program.plugin.parse().ok()).collect();
-    let config = &mut file.config;
-    config.listen = listen;
-    config.access.mode = gossamer_server::access::Mode::Open;
-    file.prepare(None)?.start(None, gossamer_server::OwnRegistry::Refuse).await.map_err(|error| {
+    let awaited = programs.iter().filter_map(|program| program.plugin.parse().ok()).collect();
+    let mut settings = Settings::for_development(MESH.parse()?, data.join("core"), listen, awaited);
+    bundled::introduce(&mut settings);
+    settings.prepare(None)?.start(None, gossamer_server::OwnRegistry::Refuse).await.map_err(|error| {
         let failure = Failure::new(Class::Failed, format!("cannot start the core on {listen}"));
         let is_taken = matches!(error, StartError::Listen { .. });
         let advice = "Choose another address with --listen.";
@@ -149,6 +149,7 @@ fn announce(addresses: &Addresses, data: &Path, started: &[Value], output: Outpu
     if output == Output::Json {
         return print::json_line(&json!({
             "http": http, "mesh": addresses.mesh, "cluster": addresses.cluster, "data": data, "plugins": started,
+            "optimised": !cfg!(debug_assertions),
         }));
     }
     let field = |plugin: &Value, key: &str| {
@@ -161,6 +162,12 @@ fn announce(addresses: &Addresses, data: &Path, started: &[Value], output: Outpu
         println!("plugin   {instance}  at /artifacts/{name}/  process {pid}  log {log}");
     }
     println!("data     {}", data.display());
+    if cfg!(debug_assertions) {
+        println!(
+            "build    unoptimised, so many times slower. To install the fast program, run in the checkout:"
+        );
+        println!("         {INSTALL_COMMAND}");
+    }
     println!();
     let runs = |name: &str| started.iter().any(|plugin| field(plugin, "plugin") == name);
     if runs("static") {

@@ -116,7 +116,7 @@ impl Setup {
     }
 
     pub(crate) async fn adopt_catalog(self) -> Result<String, StartError> {
-        self.settings.adopt_catalog(self.root.as_ref()).await
+        self.settings.adopt_catalog_for(self.root.as_ref()).await
     }
 
     pub(super) fn warnings(&self) -> Vec<String> {

@@ -16,8 +16,8 @@ pub enum ConfigError {
 }
 
 impl Settings {
-    /// A relative path in the file leads from the working directory or, if nothing is there, from the file's.
-    pub(crate) fn read(path: &Path) -> Result<Self, ConfigError> {
+    /// Reads a TOML file. A relative path in it leads from the working directory or, if nothing is there, from the file's.
+    pub fn read(path: &Path) -> Result<Self, ConfigError> {
         let mut settings: Self = read(path)?;
         settings.program.file = Some(path.to_owned());
         settings.find_beside(path);

@@ -33,7 +33,7 @@ impl Settings {
     }
 
     /// What jobs and confined processes on the core's machine are kept from.
-    pub(crate) fn private_paths(&self) -> PrivatePaths {
+    pub fn private_paths(&self) -> PrivatePaths {
         let issuers = || self.access.issuers.iter().chain(&self.join.issuers).map(|issuer| &issuer.base);
         let mut certificates = vec![&self.tls.certificate, &self.tls.client_authorities];
         certificates.extend(issuers().map(|issuer| &issuer.ca));

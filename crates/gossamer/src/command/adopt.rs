@@ -1,7 +1,7 @@
 //! `gossamer adopt`: overrules a core's refusal of its store or its catalog.
 
 use anyhow::Context as _;
-use gossamer_server::ConfigFile;
+use gossamer_server::Settings;
 use serde_json::json;
 
 use crate::cli::{Adopt, Output};
@@ -11,9 +11,9 @@ pub(super) async fn run(command: Adopt, output: Output) -> anyhow::Result<()> {
     logging::start("warn");
     let (json, text) = match command {
         Adopt::Store(target) => {
-            let file = ConfigFile::read(&target.config)?;
+            let settings = Settings::read(&target.config)?;
             eprintln!("Looking for each blob of the catalog");
-            let adopted = file.adopt_store().await.context("the store was not adopted")?;
+            let adopted = settings.adopt_store().await.context("the store was not adopted")?;
             let mut text = format!("The store {} now belongs to this catalog.", adopted.store);
             if adopted.missing > 0 {
                 text +=
@@ -22,7 +22,7 @@ pub(super) async fn run(command: Adopt, output: Output) -> anyhow::Result<()> {
             (json!(adopted), text)
         }
         Adopt::Catalog(target) => {
-            let mesh = ConfigFile::read(&target.config)?
+            let mesh = Settings::read(&target.config)?
                 .adopt_catalog()
                 .await
                 .context("the catalog was not adopted")?;

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::Context as _;
-use gossamer_server::ConfigFile;
+use gossamer_server::Settings;
 use gossamer_server::backup::{ProgressCallback, Scope, Snapshot, SnapshotInfo, snapshots};
 use indicatif::HumanBytes;
 use serde_json::json;
@@ -19,7 +19,7 @@ const PUSH_AGAIN: &str = "Push them again. `gossamer verify --config FILE` names
 pub(super) async fn back_up(options: Backup, output: Output) -> anyhow::Result<()> {
     let Backup { directory, config, keep, list: only_list } = options;
     let Some(config) = config.filter(|_| !only_list) else { return list(&directory, output) };
-    let file = ConfigFile::read(&config)?;
+    let settings = Settings::read(&config)?;
     let report = with_progress(move |progress| {
         // It has the root key, so jobs on this machine must not see it.
         let mut paths = gossamer_node::PrivatePaths::default();
@@ -32,7 +32,7 @@ pub(super) async fn back_up(options: Backup, output: Output) -> anyhow::Result<(
         if is_new || is_empty || snapshots(&directory).is_ok_and(|all| !all.is_empty()) {
             paths.record_directory(&directory);
         }
-        let report = file.back_up(&directory, keep, &progress);
+        let report = settings.back_up(&directory, keep, &progress);
         if report.is_ok() {
             paths.record(&directory);
         } else if is_new {
@@ -64,16 +64,16 @@ pub(super) async fn back_up(options: Backup, output: Output) -> anyhow::Result<(
 
 pub(super) async fn restore(options: Restore, output: Output) -> anyhow::Result<()> {
     let Restore { directory, config: path, snapshot, reuse_store, identity_only } = options;
-    let file = ConfigFile::read(&path)?;
-    let private = file.private_paths();
+    let settings = Settings::read(&path)?;
+    let private = settings.private_paths();
     let scope = match (identity_only, reuse_store) {
         (true, _) => Scope::Identity,
         (false, true) => Scope::ReusingStore,
         (false, false) => Scope::All,
     };
     let report = with_progress(move |progress| {
-        let report = file.restore(Snapshot::open(&directory, snapshot)?, scope, progress);
-        private.record(&file.config.data);
+        let report = settings.restore(Snapshot::open(&directory, snapshot)?, scope, progress);
+        private.record(settings.data());
         Ok(report?)
     });
     let report = report.await.context("the restore did not finish")?;
@@ -95,7 +95,7 @@ pub(super) async fn restore(options: Restore, output: Output) -> anyhow::Result<
 pub(super) async fn verify(options: Verify, output: Output) -> anyhow::Result<()> {
     let Verify { directory, snapshot, config } = options;
     let report = with_progress(move |progress| match config {
-        Some(config) => Ok(ConfigFile::read(&config)?.verify(&progress)?),
+        Some(config) => Ok(Settings::read(&config)?.verify(&progress)?),
         None => Ok(Snapshot::open(&directory.unwrap_or_default(), snapshot)?.verify(&progress)?),
     });
     let report = report.await.context("cannot verify")?;

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::ExitCode;
 
-use gossamer_server::ConfigFile;
+use gossamer_server::Settings;
 use serde_json::json;
 
 use crate::cli::{Config, Output};
@@ -40,9 +40,9 @@ pub(super) async fn run(Config::Check { files }: Config, output: Output) -> anyh
 }
 
 async fn core(path: &Path) -> anyhow::Result<Vec<String>> {
-    let mut file = ConfigFile::read(path)?;
-    bundled::introduce(&mut file);
-    Ok(file.prepare(super::core::join_token().as_deref())?.check().await?)
+    let mut settings = Settings::read(path)?;
+    bundled::introduce(&mut settings);
+    Ok(settings.prepare(super::core::join_token().as_deref())?.check().await?)
 }
 
 fn agent(path: &Path) -> anyhow::Result<Vec<String>> {

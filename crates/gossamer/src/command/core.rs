@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::Context;
 use gossamer_node::{Chain, signals};
-use gossamer_server::{ConfigFile, OwnRegistry, Server};
+use gossamer_server::{OwnRegistry, Server, Settings};
 use serde_json::json;
 use tracing::{info, warn};
 
@@ -14,16 +14,18 @@ use crate::{bundled, deadline, logging, print};
 pub(super) async fn run(options: Core, output: Output) -> anyhow::Result<()> {
     logging::start("info");
     let mut reloads = signals::reloads()?;
-    let mut file = ConfigFile::read(&options.config)?;
-    bundled::introduce(&mut file);
-    file.config.join_file = options.join_file.or(file.config.join_file.take());
-    let scheme = if file.config.tls.certificate.is_some() { "https" } else { "http" };
+    let mut settings = Settings::read(&options.config)?;
+    bundled::introduce(&mut settings);
+    if let Some(file) = options.join_file {
+        settings.set_join_file(file);
+    }
+    let scheme = if settings.has_tls() { "https" } else { "http" };
     let token = join_token();
     let own = if options.own_registry { OwnRegistry::Allow } else { OwnRegistry::Refuse };
     let mut stopped = std::pin::pin!(signals::stop()?);
-    file.config.grace_ms = deadline::enforce(file.config.grace())?.as_millis().try_into()?;
-    let recorded = record_paths(&file);
-    let setup = file.prepare(token.as_deref()).context("cannot start the core")?;
+    settings.set_grace(deadline::enforce(settings.grace())?);
+    let recorded = record_paths(&settings);
+    let setup = settings.prepare(token.as_deref()).context("cannot start the core")?;
     recorded.await;
     let server = tokio::select! {
         started = setup.start(token.as_deref(), own) => started.context("cannot start the core")?,
@@ -52,16 +54,16 @@ pub(super) async fn run(options: Core, output: Output) -> anyhow::Result<()> {
 }
 
 /// Tells the other nodes of this machine what to keep from jobs. Awaiting it creates the data directory.
-fn record_paths(file: &ConfigFile) -> impl Future<Output = ()> + use<> {
-    let paths = file.private_paths();
-    let data = file.config.data.clone();
+fn record_paths(settings: &Settings) -> impl Future<Output = ()> + use<> {
+    let paths = settings.private_paths();
+    let data = settings.data().to_owned();
     async move { drop(tokio::task::spawn_blocking(move || paths.record_directory(&data)).await) }
 }
 
 /// Records the files that a changed configuration names. They have a record of their own, because the core goes on
 /// using some of the earlier ones.
 async fn add_paths(config: PathBuf) {
-    let add = move || ConfigFile::read(&config).map(|file| file.private_paths().record(&config));
+    let add = move || Settings::read(&config).map(|settings| settings.private_paths().record(&config));
     drop(tokio::task::spawn_blocking(add).await); // the reload has reported what is wrong with it
 }
 

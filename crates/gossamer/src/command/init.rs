@@ -8,7 +8,7 @@ use gossamer_access::accounts::{Account, AccountsFile};
 use gossamer_disk::Readers;
 use gossamer_identity::{Grant, GrantPattern, write_self_signed};
 use gossamer_node::{Address, PrivatePaths};
-use gossamer_server::{Config, ConfigFile};
+use gossamer_server::{Config, Settings};
 use serde_json::json;
 
 use super::user;
@@ -75,8 +75,8 @@ pub(super) async fn run(options: Init, output: Output) -> anyhow::Result<()> {
 
 /// The agent may start its processes before the core has recorded anything, and a job may run before the agent has.
 fn record_paths(directory: &Path) -> anyhow::Result<()> {
-    let core = ConfigFile::read(&directory.join("core.toml"))?;
-    core.private_paths().record_directory(&core.config.data);
+    let core = Settings::read(&directory.join("core.toml"))?;
+    core.private_paths().record_directory(core.data());
     let token = directory.join("agent.token");
     let mut of_agent = PrivatePaths::default();
     of_agent.hidden.insert(token.clone());

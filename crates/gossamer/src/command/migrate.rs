@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use gossamer_server::ConfigFile;
+use gossamer_server::Settings;
 use indicatif::HumanBytes;
 
 use super::stages;
@@ -14,8 +14,8 @@ use crate::{logging, print};
 pub(super) async fn run(options: Migrate, output: Output) -> anyhow::Result<()> {
     logging::start("warn");
     let Migrate { from, to } = options;
-    let source = ConfigFile::read(&from)?;
-    let target = ConfigFile::read(&to)?;
+    let source = Settings::read(&from)?;
+    let target = Settings::read(&to)?;
     let moved = source.relocate(&target, stages::show()).await;
     let moved = moved.map_err(|error| {
         let failure = Failure::new(Class::Failed, "the registry was not moved").advise(error.advice());

@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use futures::future::LocalBoxFuture;
 use gossamer_identity::{Grant, JoinToken};
-use gossamer_node::PrivatePaths;
 use gossamer_registry::{Adoption, ProgressCallback, RelocationError, RelocationReport};
 use gossamer_wire::MeshName;
 
@@ -39,57 +38,9 @@ impl ConfigFile {
         Setup::prepare(self.into(), token)
     }
 
-    /// What jobs and confined processes on the core's machine are kept from.
-    pub fn private_paths(&self) -> PrivatePaths {
-        self.settings().private_paths()
-    }
-
     /// Like [`Config::adopt_catalog`], for the mesh of the supplied root if there is one.
     pub async fn adopt_catalog(self) -> Result<String, InvalidSetup> {
-        Ok(self.prepare(None)?.adopt_catalog().await?)
-    }
-
-    /// Like [`Config::adopt_store`].
-    pub async fn adopt_store(&self) -> Result<Adoption, StartError> {
-        self.settings().adopt_store().await
-    }
-
-    /// Like [`Config::relocate`].
-    pub async fn relocate(
-        &self,
-        to: &Self,
-        on_progress: ProgressCallback,
-    ) -> Result<RelocationReport, RelocationError> {
-        self.settings().relocate(&to.settings(), on_progress).await
-    }
-
-    /// Like [`Config::back_up`].
-    pub fn back_up(
-        &self,
-        directory: &Path,
-        keep: Option<NonZeroUsize>,
-        on_progress: &ProgressCallback,
-    ) -> Result<BackupReport, backup::Error> {
-        self.settings().back_up(directory, keep, on_progress)
-    }
-
-    /// Like [`Config::verify`].
-    pub fn verify(&self, on_progress: &ProgressCallback) -> Result<VerifyReport, backup::Error> {
-        self.settings().verify(on_progress)
-    }
-
-    /// Like [`Config::restore`].
-    pub fn restore(
-        &self,
-        snapshot: Snapshot,
-        scope: Scope,
-        on_progress: ProgressCallback,
-    ) -> Result<RestoreReport, backup::Error> {
-        self.settings().restore(snapshot, scope, on_progress)
-    }
-
-    fn settings(&self) -> Settings {
-        self.clone().into()
+        Settings::from(self).adopt_catalog().await
     }
 }
 
@@ -154,7 +105,7 @@ impl Config {
 
     /// Makes the configured catalog that of this core's mesh, which is founded if there is none. Returns the mesh.
     pub async fn adopt_catalog(&self) -> Result<String, StartError> {
-        self.settings().adopt_catalog(None).await
+        self.settings().adopt_catalog_for(None).await
     }
 
     /// Makes the configured store that of the configured catalog, whatever its marker says. The core must be stopped.

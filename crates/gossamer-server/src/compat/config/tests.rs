@@ -85,3 +85,9 @@ fn config_reads_the_same_defaults_and_refuses_keys_that_it_would_lose() {
         assert!(ConfigFile::parse(&text).is_ok() && Config::parse(&text).is_err(), "{keys}");
     }
 }
+
+#[test]
+fn the_released_type_reads_the_example() {
+    let example = Config::parse(include_str!("../../../../../config/core.toml"));
+    assert!(example.is_ok(), "{example:?}");
+}

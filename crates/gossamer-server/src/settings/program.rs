@@ -1,0 +1,91 @@
+//! What the program that runs a core reads from its settings, and adds to them.
+
+use std::collections::BTreeMap;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use gossamer_identity::GrantPattern;
+use gossamer_oci::{Digest, PluginName};
+use gossamer_wire::MeshName;
+
+use super::Settings;
+use crate::access::Mode;
+use crate::server::{InvalidSetup, Setup};
+
+/// The settings that are not keys of the file.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Program {
+    /// The file from which the settings were read. A reload reads it again.
+    pub(crate) file: Option<PathBuf>,
+    /// What these plugins are granted where an operator names no media types.
+    pub(crate) bundled: BTreeMap<PluginName, Vec<GrantPattern>>,
+    /// Plugins without which the core is not ready.
+    pub(crate) awaited: Vec<PluginName>,
+}
+
+impl Settings {
+    /// A core for trying things out: open to everyone who can reach `listen`, with its other ports on loopback, and ready
+    /// only while the `awaited` plugins are.
+    pub fn for_development(
+        mesh: MeshName,
+        data: PathBuf,
+        listen: SocketAddr,
+        awaited: Vec<PluginName>,
+    ) -> Self {
+        let any_port = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
+        let mut settings = Self::new(mesh, data);
+        settings.listen = listen.into();
+        settings.mesh_listen = any_port.into();
+        settings.cluster.listen = any_port.into();
+        settings.access.mode = Mode::Open;
+        settings.program.awaited = awaited;
+        settings
+    }
+
+    /// The data directory.
+    pub fn data(&self) -> &Path {
+        &self.data
+    }
+
+    /// Whether clients are served with TLS.
+    pub fn has_tls(&self) -> bool {
+        self.tls.certificate.is_some()
+    }
+
+    /// How long the core may take to stop.
+    pub fn grace(&self) -> Duration {
+        Duration::from_millis(self.grace_ms)
+    }
+
+    /// Overrides `grace_ms`.
+    pub fn set_grace(&mut self, grace: Duration) {
+        self.grace_ms = grace.as_millis().try_into().unwrap_or(u64::MAX);
+    }
+
+    /// Overrides `join_file`.
+    pub fn set_join_file(&mut self, file: PathBuf) {
+        self.join_file = Some(file);
+    }
+
+    /// Adds to `policies.trusted`.
+    pub fn trust_policy(&mut self, policy: Digest) {
+        self.policies.trusted.push(policy);
+    }
+
+    /// Sets what a plugin is granted where an operator names no media types.
+    pub fn set_default_grant(&mut self, plugin: PluginName, media_types: Vec<GrantPattern>) {
+        self.program.bundled.insert(plugin, media_types);
+    }
+
+    /// Reads the root, the admin token and the rules for joining. `token` is as for [`Setup::start`].
+    pub fn prepare(self, token: Option<&str>) -> Result<Setup, InvalidSetup> {
+        Setup::prepare(self, token)
+    }
+
+    /// Makes the configured catalog that of this core's mesh, which is that of the supplied root, or is founded if there
+    /// is none. Returns the mesh.
+    pub async fn adopt_catalog(self) -> Result<String, InvalidSetup> {
+        Ok(self.prepare(None)?.adopt_catalog().await?)
+    }
+}
