@@ -81,6 +81,10 @@ fn parse(line: &str) -> Option<Mount> {
 
 /// The kernel writes white space and backslashes as three octal digits.
 fn unescaped(text: &str) -> String {
+    // Few texts have one, and a task's start reads thousands.
+    if !text.contains('\\') {
+        return text.to_owned();
+    }
     [("\\040", " "), ("\\011", "\t"), ("\\012", "\n"), ("\\134", "\\")]
         .iter()
         .fold(text.to_owned(), |text, (code, letter)| text.replace(code, letter))
