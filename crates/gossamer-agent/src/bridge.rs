@@ -110,6 +110,7 @@ impl Bridge {
         self.run_boxed(options, stop.boxed()).await
     }
 
+    /// The compiler cannot prove that the async closure of the restarts is `Send`.
     fn run_boxed(
         self,
         options: Options,

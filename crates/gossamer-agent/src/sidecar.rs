@@ -115,6 +115,7 @@ impl Sidecar {
         self.run_boxed(options, tools, stop.boxed()).await
     }
 
+    /// The compiler cannot prove that the async closure of the restarts is `Send`.
     fn run_boxed(
         self,
         options: Options,
