@@ -10,14 +10,12 @@ use prost::Message;
 /// folder.
 const SERVICES: [&str; 2] = ["kv", "counter"];
 
-/// Tests with processes wait on timers about half of their time, so one for each processor would leave it idle.
-const TESTS_PER_PROCESSOR: usize = 2;
-
 fn main() -> Result<(), Box<dyn Error>> {
     // Cargo also sets this variable when it runs the tests of this package, and of no other.
     println!("cargo:rerun-if-env-changed=RUST_TEST_THREADS");
     if env::var_os("RUST_TEST_THREADS").is_none() {
-        let threads = thread::available_parallelism()?.get() * TESTS_PER_PROCESSOR;
+        // Tests with processes wait on timers for part of their time. Three keep two processors busy.
+        let threads = (thread::available_parallelism()?.get() * 3).div_ceil(2);
         println!("cargo:rustc-env=RUST_TEST_THREADS={threads}");
     }
     for service in SERVICES {

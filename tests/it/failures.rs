@@ -26,6 +26,7 @@ async fn told(health: &str, path: &str) -> (StatusCode, String) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_plugin_whose_certificate_expires_while_its_issuer_is_down_reports_it_and_returns_without_a_token()
 {
+    gossamer_tests::running::alone();
     let mut mesh = TestMesh::start_with(PROGRAMS, SETTINGS).await;
     let token = mesh.token("static", &["application/vnd.ciq.static.*"]).await;
     let mut command = mesh.command();

@@ -136,6 +136,7 @@ const RATE: u32 = 200;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn replacing_every_instance_at_a_steady_rate_fails_no_request() {
+    gossamer_tests::running::alone();
     let rate = std::env::var("GOSSAMER_RATE").map_or(RATE, |text| text.parse().unwrap());
     // The first request for each path is evaluated, and a busy machine may interrupt that for long.
     let mut mesh = guests(3, "policies.tuning.evaluation_ms_max = 10000\n").await;

@@ -21,7 +21,7 @@ pub struct Process {
 impl Process {
     /// Starts `command` with its standard error written to `log`.
     pub fn start(command: &mut Command, log: &Path) -> Self {
-        crate::times::start();
+        crate::running::start();
         let file = File::options().create(true).append(true).open(log).unwrap();
         let child = command.stdin(Stdio::null()).stderr(file).spawn().unwrap();
         Self { child, log: log.to_owned() }

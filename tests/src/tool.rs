@@ -55,6 +55,6 @@ pub fn run(command: &mut Command) -> String {
 
 /// Runs `command` to its end, whatever its exit code.
 pub fn output(command: &mut Command) -> Output {
-    crate::times::start();
+    crate::running::start();
     command.output().unwrap_or_else(|error| panic!("cannot run {command:?}: {error}"))
 }

@@ -8,6 +8,8 @@ const HOST: &str = "host";
 
 #[test]
 fn what_init_writes_is_valid_private_and_serves_every_bundled_plugin() {
+    // `doctor` reports a node whose timers are late.
+    gossamer_tests::running::alone();
     let Some(site) = site(&[HOST, "laptop"], &["python3"]) else { return };
     site.name(&[("depot.test", site.net.address(HOST).to_string())]);
     site.run(HOST, "ip route add default dev eth0");

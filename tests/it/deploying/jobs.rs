@@ -295,7 +295,7 @@ fn a_run_can_attach_to_its_artifact_with_oras_and_do_nothing_else() {
     let Some(mesh) = Mesh::new(&["oras"], "") else { return };
     let oras = gossamer_tests::tool::find("oras").unwrap();
     let script = format!(
-        "set -e; export HOME=$PWD; o() {{ echo $GOSSAMER_REGISTRY_PASSWORD | {} \"$@\" --plain-http -u run --password-stdin; }}
+        "set -e; exec 2>&1; export HOME=$PWD; o() {{ echo $GOSSAMER_REGISTRY_PASSWORD | {} \"$@\" --plain-http -u run --password-stdin; }}
          echo fine >report; o attach --artifact-type text/x.report $GOSSAMER_ARTIFACT report
          o tag $GOSSAMER_ARTIFACT mine || o manifest fetch ${{GOSSAMER_ARTIFACT%%/*}}/team/other:t1 || curl -f $GOSSAMER_REGISTRY/v2/ || echo confined",
         oras.display()

@@ -1,0 +1,85 @@
+//! Knows which tests with processes are running: records how long each takes, and lets one have the machine to itself.
+
+use std::cell::OnceCell;
+use std::fs::File;
+use std::io::Write;
+use std::sync::{Condvar, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+/// After this, a test starts although it is not its turn. It may hold a lock that a running test waits for.
+const WAIT_MAX: Duration = Duration::from_secs(120);
+
+static COUNTS: Mutex<Counts> = Mutex::new(Counts { running: 0, exclusive: 0 });
+static ENDED: Condvar = Condvar::new();
+
+thread_local! {
+    /// The runner gives each test a thread with the test's name, and ends the thread with the test.
+    static TEST: OnceCell<Test> = const { OnceCell::new() };
+}
+
+struct Counts {
+    running: usize,
+    /// The tests that run alone, or wait to.
+    exclusive: usize,
+}
+
+struct Test {
+    name: String,
+    is_exclusive: bool,
+    started: Instant,
+}
+
+/// Waits for the other tests with processes to end, and keeps new ones waiting until the calling test ends. It is for
+/// tests that fail if a process is late by a fraction of a second, and must be their first call.
+pub fn alone() {
+    register(true);
+}
+
+/// Counts the calling test as running, unless it is counted already. When it ends, a line with its seconds and its name
+/// is appended to the file that `GOSSAMER_TIMES` names.
+pub(crate) fn start() {
+    register(false);
+}
+
+fn register(is_exclusive: bool) {
+    let thread = std::thread::current();
+    // Only the name of a test has a module in it.
+    let Some(name) = thread.name().filter(|name| name.contains("::")) else { return };
+    TEST.with(|test| {
+        test.get_or_init(|| Test::wait_for_turn(name, is_exclusive));
+    });
+}
+
+// === impl Test ===
+
+impl Test {
+    fn wait_for_turn(name: &str, is_exclusive: bool) -> Self {
+        let mut counts = COUNTS.lock().unwrap_or_else(PoisonError::into_inner);
+        counts.exclusive += usize::from(is_exclusive);
+        let must_wait =
+            |counts: &mut Counts| if is_exclusive { counts.running > 0 } else { counts.exclusive > 0 };
+        let waited = ENDED.wait_timeout_while(counts, WAIT_MAX, must_wait);
+        let (mut counts, _) = waited.unwrap_or_else(PoisonError::into_inner);
+        counts.running += 1;
+        Self { name: name.to_owned(), is_exclusive, started: Instant::now() }
+    }
+
+    fn record_time(&self) {
+        let Some(path) = std::env::var_os("GOSSAMER_TIMES") else { return };
+        let line = format!("{:.1}\t{}\n", self.started.elapsed().as_secs_f64(), self.name);
+        let file = File::options().create(true).append(true).open(&path);
+        if let Err(error) = file.and_then(|mut file| file.write_all(line.as_bytes())) {
+            eprintln!("cannot record the time in {}: {error}", path.display());
+        }
+    }
+}
+
+impl Drop for Test {
+    fn drop(&mut self) {
+        self.record_time();
+        let mut counts = COUNTS.lock().unwrap_or_else(PoisonError::into_inner);
+        counts.running -= 1;
+        counts.exclusive -= usize::from(self.is_exclusive);
+        ENDED.notify_all();
+    }
+}
