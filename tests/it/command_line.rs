@@ -72,6 +72,7 @@ async fn dev_runs_a_whole_mesh_and_leaves_no_process() {
     let processes: Vec<u64> =
         ready["plugins"].as_array().unwrap().iter().map(|plugin| plugin["pid"].as_u64().unwrap()).collect();
     assert_eq!(processes.len(), 2, "{ready:#}");
+    assert_eq!(ready["optimised"], !cfg!(debug_assertions));
 
     let client = reqwest::Client::new();
     let url = format!("{base}/artifacts/static/docs/file/x");

@@ -12,6 +12,7 @@ mod availability;
 mod backup;
 mod bad_input;
 mod bridge;
+mod building;
 mod clients;
 mod collection;
 mod command_line;

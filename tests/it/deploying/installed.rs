@@ -22,7 +22,7 @@ fn tour(site: &Site, prefix: &str) {
         .lines()
         .next()
         .unwrap()
-        .replace("cargo run --release --", "exec unshare --pid --fork --mount-proc --kill-child gossamer");
+        .replace("cargo run --", "exec unshare --pid --fork --mount-proc --kill-child gossamer");
     let mut dev = site.start(HOST, "dev.log", &format!("{prelude}{start}"));
     site.until_instances(HOST, "static", 2);
     // The tour kills a process, which must be one of this `dev`.
@@ -48,7 +48,9 @@ fn the_debian_package_and_the_tarball_run_the_tour_and_write_crates_with_all_tha
     let Some(site) = site(&[HOST], &["dpkg-deb", "strip", "skopeo", "pgrep", "nsenter", "cargo"]) else {
         return;
     };
-    site.run(HOST, &format!("GOSSAMER={} {CONFIG}/../.ci/package packages", PROGRAMS.gossamer));
+    // An unoptimised program is large, and takes minutes to compress well.
+    let quickly = "GZIP=-1 DPKG_DEB_COMPRESSOR_LEVEL=1";
+    site.run(HOST, &format!("{quickly} GOSSAMER={} {CONFIG}/../.ci/package packages", PROGRAMS.gossamer));
     site.run(
         HOST,
         "dpkg-deb -x packages/*.deb deb; mkdir tar; tar -C tar --strip-components 1 -xf packages/*.tar.gz",
