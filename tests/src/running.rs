@@ -6,8 +6,10 @@ use std::io::Write;
 use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-/// After this, a test starts although it is not its turn. It may hold a lock that a running test waits for.
-const WAIT_MAX: Duration = Duration::from_secs(120);
+/// How long a test waits to be alone. Then it starts anyway, so that one hung test does not stop the others.
+const ALONE_WAIT_MAX: Duration = Duration::from_secs(300);
+/// The other tests must outwait both that time and its run.
+const OTHERS_WAIT_MAX: Duration = Duration::from_secs(900);
 
 static COUNTS: Mutex<Counts> = Mutex::new(Counts { running: 0, exclusive: 0 });
 static ENDED: Condvar = Condvar::new();
@@ -58,8 +60,12 @@ impl Test {
         counts.exclusive += usize::from(is_exclusive);
         let must_wait =
             |counts: &mut Counts| if is_exclusive { counts.running > 0 } else { counts.exclusive > 0 };
-        let waited = ENDED.wait_timeout_while(counts, WAIT_MAX, must_wait);
-        let (mut counts, _) = waited.unwrap_or_else(PoisonError::into_inner);
+        let limit = if is_exclusive { ALONE_WAIT_MAX } else { OTHERS_WAIT_MAX };
+        let waited = ENDED.wait_timeout_while(counts, limit, must_wait);
+        let (mut counts, wait) = waited.unwrap_or_else(PoisonError::into_inner);
+        if wait.timed_out() {
+            eprintln!("{name} has waited {limit:?} for its turn, and starts beside other tests");
+        }
         counts.running += 1;
         Self { name: name.to_owned(), is_exclusive, started: Instant::now() }
     }
