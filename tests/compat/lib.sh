@@ -6,7 +6,7 @@ shopt -s inherit_errexit
 
 # The releases by their commits, the oldest first. Both call themselves 0.1.0.
 releases=(c51f357 0f43d0e)
-# The one that `released_program` builds. The published figures of the benchmarks compare with the first.
+# The one that `released_program` builds: by default the first.
 commit=${GOSSAMER_RELEASE:-${releases[0]}}
 repository=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 target=$(realpath -m "${CARGO_TARGET_DIR:-$repository/target}")
