@@ -64,6 +64,19 @@ impl From<StartError> for InvalidSetup {
     }
 }
 
+impl Settings {
+    /// Reads the root, the admin token and the rules for joining. `token` is as for [`Setup::start`].
+    pub fn prepare(self, token: Option<&str>) -> Result<Setup, InvalidSetup> {
+        Setup::prepare(self, token)
+    }
+
+    /// Makes the configured catalog that of this core's mesh, which is that of the supplied root, or is founded if there
+    /// is none. Returns the mesh.
+    pub async fn adopt_catalog(self) -> Result<String, InvalidSetup> {
+        Ok(self.prepare(None)?.adopt_catalog().await?)
+    }
+}
+
 impl Setup {
     /// For settings that name none of the files that [`Setup::prepare`] reads.
     pub(crate) fn new(settings: Settings, listen: Addresses) -> Self {

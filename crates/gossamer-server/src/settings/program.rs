@@ -11,7 +11,6 @@ use gossamer_wire::MeshName;
 
 use super::Settings;
 use crate::access::Mode;
-use crate::server::{InvalidSetup, Setup};
 
 /// The settings that are not keys of the file.
 #[derive(Clone, Debug, Default)]
@@ -76,16 +75,5 @@ impl Settings {
     /// Sets what a plugin is granted where an operator names no media types.
     pub fn set_default_grant(&mut self, plugin: PluginName, media_types: Vec<GrantPattern>) {
         self.program.bundled.insert(plugin, media_types);
-    }
-
-    /// Reads the root, the admin token and the rules for joining. `token` is as for [`Setup::start`].
-    pub fn prepare(self, token: Option<&str>) -> Result<Setup, InvalidSetup> {
-        Setup::prepare(self, token)
-    }
-
-    /// Makes the configured catalog that of this core's mesh, which is that of the supplied root, or is founded if there
-    /// is none. Returns the mesh.
-    pub async fn adopt_catalog(self) -> Result<String, InvalidSetup> {
-        Ok(self.prepare(None)?.adopt_catalog().await?)
     }
 }
