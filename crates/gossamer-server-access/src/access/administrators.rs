@@ -39,7 +39,7 @@ impl Administrators {
         Watched::open(vec![path.to_owned()], parse).map(Self::Supplied)
     }
 
-    pub fn of_own(own: AdminToken) -> Self {
+    pub(super) fn of_own(own: AdminToken) -> Self {
         Self::OfCores { own, others: ArcSwap::default(), file: None }
     }
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::Body;
 use axum::response::IntoResponse;
+use gossamer_node::serve::Stream;
 use gossamer_server_access::access::Principal;
 use gossamer_server_base::extensions::ClientAddress;
 use http::header::{CONNECTION, HeaderMap, HeaderValue};
@@ -17,7 +18,6 @@ use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_util::sync::CancellationToken;
 use tower::Service as _;
 
@@ -59,11 +59,6 @@ pub(super) struct Connection {
     pub(super) config: Arc<Config>,
     pub(super) closing: CancellationToken,
 }
-
-/// TCP, with or without TLS. hyper's server is generic over the stream, and would otherwise be compiled for each.
-pub(super) trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
-
-impl<S: AsyncRead + AsyncWrite + Unpin + Send> Stream for S {}
 
 // === impl Connection ===
 

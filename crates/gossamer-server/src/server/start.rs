@@ -114,7 +114,7 @@ async fn serve(
         accepting,
         connections,
         background,
-        grace: Duration::from_millis(local.settings.grace_ms),
+        grace: local.settings.grace(),
         reloader: Reloader::new(local, listen.http),
         _admin: admin,
     })
