@@ -8,7 +8,7 @@ use std::time::Duration;
 use gossamer_tests::mesh::TestMesh;
 use gossamer_tests::netns::NetMesh;
 use gossamer_tests::process::Process;
-use gossamer_tests::tool;
+use gossamer_tests::{running, tool};
 use rustix::process::Signal;
 use serde_json::Value;
 
@@ -136,6 +136,13 @@ fn copy_directory(from: &Path, to: &Path) {
 
 // === in network namespaces ===
 
+/// A mesh on a machine that is otherwise idle. For a minute after a node's timers were a quarter of a second late, the
+/// doctor takes that for the cause of its suspicions and of unanswered handshakes, and names no fault of the network.
+fn quiet_mesh(plugins: &[&str]) -> Option<NetMesh> {
+    running::alone();
+    NetMesh::start(PROGRAMS, plugins)
+}
+
 fn until_found(mesh: &NetMesh, cause: &str, host: &str) {
     let node = mesh.node_of(host);
     mesh.until(&format!("the doctor reports {cause}"), |mesh| {
@@ -145,7 +152,7 @@ fn until_found(mesh: &NetMesh, cause: &str, host: &str) {
 
 #[test]
 fn a_path_that_is_dead_in_one_direction_is_reported_as_a_one_way_link() {
-    let Some(mesh) = NetMesh::start(PROGRAMS, &["one", "two", "three"]) else { return };
+    let Some(mesh) = quiet_mesh(&["one", "two", "three"]) else { return };
     mesh.until("all agree", NetMesh::agrees);
     mesh.net.drop_one_way("one", "two");
     let pair = [mesh.node_of("one"), mesh.node_of("two")];
@@ -157,7 +164,7 @@ fn a_path_that_is_dead_in_one_direction_is_reported_as_a_one_way_link() {
 
 #[test]
 fn a_host_whose_udp_is_blocked_is_reported() {
-    let Some(mesh) = NetMesh::start(PROGRAMS, &["one", "two"]) else { return };
+    let Some(mesh) = quiet_mesh(&["one", "two"]) else { return };
     mesh.until("all agree", NetMesh::agrees);
     mesh.net.block_udp("two");
     until_found(&mesh, "blocked-udp", "two");
@@ -166,7 +173,7 @@ fn a_host_whose_udp_is_blocked_is_reported() {
 /// Disconnected repeatedly, each time long enough to be suspected and too briefly to be declared dead.
 #[test]
 fn a_host_that_is_repeatedly_disconnected_has_a_flapping_link() {
-    let Some(mesh) = NetMesh::start(PROGRAMS, &["one", "two", "three"]) else { return };
+    let Some(mesh) = quiet_mesh(&["one", "two", "three"]) else { return };
     mesh.until("all agree", NetMesh::agrees);
     let node = mesh.node_of("two");
     let state = |mesh: &NetMesh| {
