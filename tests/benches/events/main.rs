@@ -19,7 +19,7 @@ const PROGRAMS: Programs = Programs {
     guest: env!("CARGO_BIN_EXE_guest-plugin"),
 };
 
-/// Concurrent clients, each with its own repository (DESIGN section 12).
+/// Concurrent clients, each with its own repository.
 const PUSHERS: usize = 64;
 
 #[tokio::main]

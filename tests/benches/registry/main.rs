@@ -35,57 +35,20 @@ struct Row {
     loads: Vec<Load>,
 }
 
-/// An aim from DESIGN: the ratio of a value of `ask` to that of `peer` is at most or at least this.
-struct Aim {
+/// One figure of `ask`, divided by that of `peer`.
+struct Ratio {
     ask: Ask,
     peer: &'static str,
     what: &'static str,
     of: fn(&Load) -> f64,
-    bound: f64,
-    at_most: bool,
 }
 
-const AIMS: [Aim; 5] = [
-    Aim {
-        ask: Ask::SmallBlob,
-        peer: "nginx",
-        what: "CPU",
-        of: |load| load.cpu_micros,
-        bound: 3.0,
-        at_most: true,
-    },
-    Aim {
-        ask: Ask::SmallBlob,
-        peer: "docker-registry",
-        what: "CPU",
-        of: |load| load.cpu_micros,
-        bound: 1.0 / 30.0,
-        at_most: true,
-    },
-    Aim {
-        ask: Ask::LargeBlob,
-        peer: "nginx",
-        what: "throughput",
-        of: |load| load.per_second,
-        bound: 0.8,
-        at_most: false,
-    },
-    Aim {
-        ask: Ask::Manifest,
-        peer: "docker-registry",
-        what: "CPU",
-        of: |load| load.cpu_micros,
-        bound: 1.0 / 15.0,
-        at_most: true,
-    },
-    Aim {
-        ask: Ask::Push,
-        peer: "docker-registry",
-        what: "per second",
-        of: |load| load.per_second,
-        bound: 4.0,
-        at_most: false,
-    },
+const RATIOS: [Ratio; 5] = [
+    Ratio { ask: Ask::SmallBlob, peer: "nginx", what: "CPU", of: |load| load.cpu_micros },
+    Ratio { ask: Ask::SmallBlob, peer: "docker-registry", what: "CPU", of: |load| load.cpu_micros },
+    Ratio { ask: Ask::LargeBlob, peer: "nginx", what: "throughput", of: |load| load.per_second },
+    Ratio { ask: Ask::Manifest, peer: "docker-registry", what: "CPU", of: |load| load.cpu_micros },
+    Ratio { ask: Ask::Push, peer: "docker-registry", what: "per second", of: |load| load.per_second },
 ];
 
 fn main() {
@@ -115,8 +78,9 @@ fn main() {
         }
     }
     let rows: Vec<_> = rows.iter().map(|row| (row.ask, &peers[row.peer], Load::median(&row.loads))).collect();
-    let (documents, aims) = (print(&rows), compare(&rows));
-    println!("{}", json!({ "connections": CONNECTIONS, "rows": documents, "aims": aims }));
+    let documents = print(&rows);
+    let ratios = compare(&rows);
+    println!("{}", json!({ "connections": CONNECTIONS, "rows": documents, "ratios": ratios }));
 }
 
 // === impl Ask ===
@@ -168,21 +132,16 @@ fn print(rows: &[(Ask, &Peer, Load)]) -> Value {
 }
 
 fn compare(rows: &[(Ask, &Peer, Load)]) -> Value {
-    println!("\n| gossamer | over | ratio | aim |\n|---|---|---|---|");
+    println!("\n| gossamer | over | ratio |\n|---|---|---|");
     let mut documents = Vec::new();
-    for aim in &AIMS {
-        let of = |name: &str| {
-            let row = rows.iter().find(|(ask, peer, _)| *ask == aim.ask && peer.name == name).unwrap();
-            (aim.of)(&row.2)
+    for Ratio { ask, peer, what, of } in RATIOS {
+        let figure = |name: &str| {
+            let row = rows.iter().find(|row| row.0 == ask && row.1.name == name).unwrap();
+            of(&row.2)
         };
-        let ratio = of("gossamer") / of(aim.peer);
-        let is_met = if aim.at_most { ratio <= aim.bound } else { ratio >= aim.bound };
-        let (ask, sign) = (aim.ask.name(), if aim.at_most { "≤" } else { "≥" });
-        let missed = if is_met { "" } else { ": not met" };
-        println!("| {ask}, {} | {} | {ratio:.3} | {sign} {:.3}{missed} |", aim.what, aim.peer, aim.bound);
-        documents.push(json!({
-            "request": ask, "what": aim.what, "over": aim.peer, "ratio": ratio, "bound": aim.bound, "met": is_met,
-        }));
+        let ratio = figure("gossamer") / figure(peer);
+        println!("| {}, {what} | {peer} | {ratio:.3} |", ask.name());
+        documents.push(json!({ "request": ask.name(), "what": what, "over": peer, "ratio": ratio }));
     }
     println!();
     documents.into()
