@@ -290,6 +290,25 @@ async fn exec_runs_a_command_next_to_a_process_as_if_it_ran_locally() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn exec_reports_the_answer_although_its_input_goes_on() {
+    let mut agent = Agent::new().await;
+    agent.add("one", &["sleep", "1000"], "");
+    agent.start();
+    agent.until("one", "running").await;
+    let with_endless_input = |process, script| {
+        let zeros = std::fs::File::open("/dev/zero").unwrap();
+        let ended = tool::output(beside(&agent, process, script).stdin(zeros));
+        (ended.status.code(), ended.stdout.len(), String::from_utf8(ended.stderr).unwrap())
+    };
+    // Whether the client writes again before it has read the answer is a matter of chance.
+    for _ in 0..10 {
+        let (code, _, said) = with_endless_input("two", "exit");
+        assert_eq!(code, Some(3), "{said}");
+        assert_eq!(with_endless_input("one", "head -c 300000; exit 4"), (Some(4), 300_000, String::new()));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn exec_gives_the_command_the_callers_terminal() {
     let Some(script) = tool::find("script") else { return };
     let mut agent = Agent::new().await;

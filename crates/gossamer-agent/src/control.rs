@@ -29,6 +29,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 use tokio::net::{TcpListener, UnixListener};
+use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -198,17 +199,34 @@ async fn exec(
     QueryParams(ExecQuery { command, tty }): QueryParams<ExecQuery>,
     body: Body,
 ) -> Response {
+    let input = exec_stream::decode_input(read_to_end(body));
     let command = match serde_json::from_str::<Vec<String>>(&command) {
         Ok(command) => command,
         Err(error) => return refusal(StatusCode::BAD_REQUEST, &error),
     };
-    let input = exec_stream::decode_input(body.into_data_stream());
     match agent.exec(Target::of(&target), (&command, tty), input).await {
         Ok(output) => Body::from_stream(exec_stream::encode_output(output)).into_response(),
         Err(error @ ExecError::Unknown(_)) => refusal(StatusCode::NOT_FOUND, &error),
         Err(error @ ExecError::Stopping(_)) => refusal(StatusCode::SERVICE_UNAVAILABLE, &error),
         Err(error @ ExecError::Driver(_)) => refusal(StatusCode::UNPROCESSABLE_ENTITY, &error),
     }
+}
+
+/// Passes `body` on, and discards the rest of it once the stream is dropped. Otherwise the connection would close while
+/// the client still writes, and the client would report that instead of the answer.
+fn read_to_end(body: Body) -> impl Stream<Item = Result<Bytes, axum::Error>> {
+    let (sender, mut receiver) = mpsc::channel(1);
+    tokio::spawn(async move {
+        let mut pieces = body.into_data_stream();
+        while let Some(piece) = pieces.next().await {
+            let is_broken = piece.is_err();
+            drop(sender.send(piece).await);
+            if is_broken {
+                return;
+            }
+        }
+    });
+    stream::poll_fn(move |context| receiver.poll_recv(context))
 }
 
 async fn reload(State(agent): State<Agent>, QueryParams(query): QueryParams<ReloadQuery>) -> Response {
