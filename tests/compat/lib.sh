@@ -30,7 +30,7 @@ need() {
 # Prints the path of the released program, which is built once unless GOSSAMER_RELEASED names it.
 released_program() {
     local source=$target/released-$commit
-    if [ -z "${GOSSAMER_RELEASED:-}" ]; then
+    if [ -z "${GOSSAMER_RELEASED:-}" ] && [ ! -x "$source/target/debug/gossamer" ]; then
         mkdir -p "$source"
         git -C "$repository" archive "$commit" | tar -xC "$source"
         cargo build --locked --manifest-path "$source/Cargo.toml" --target-dir "$source/target" >&2

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use gossamer_tests::mesh::TestMesh;
+use gossamer_tests::mesh::{Programs, TestMesh};
 use gossamer_tests::steady_load::{SteadyLoad, reads_and_writes};
 use reqwest::{Client, Method, RequestBuilder, StatusCode};
 use rustix::process::Signal;
@@ -95,7 +95,10 @@ impl Counts {
 }
 
 async fn guests(count: usize, settings: &str) -> TestMesh {
-    let mut mesh = TestMesh::start_with(PROGRAMS, settings).await;
+    with_guests(TestMesh::start_with(PROGRAMS, settings).await, count).await
+}
+
+async fn with_guests(mut mesh: TestMesh, count: usize) -> TestMesh {
     for number in 1..=count {
         mesh.start_guest(&format!("guest-{number}"), "guest", EVERYTHING).await;
     }
@@ -131,15 +134,24 @@ async fn replacing_every_instance_under_load_fails_no_request() {
     assert!(counts.good.load(Ordering::Relaxed) > 150);
 }
 
-/// Requests per second, unless `GOSSAMER_RATE` says otherwise. Other tests run at the same time.
+/// Requests per second, unless `GOSSAMER_RATE` says otherwise.
 const RATE: u32 = 200;
+
+/// An unoptimised core reaches no high rate, so `GOSSAMER_CURRENT` may name another program.
+fn programs_for_rate() -> Programs {
+    match std::env::var("GOSSAMER_CURRENT") {
+        Ok(path) => Programs { gossamer: path.leak(), ..PROGRAMS },
+        Err(_) => PROGRAMS,
+    }
+}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn replacing_every_instance_at_a_steady_rate_fails_no_request() {
     gossamer_tests::running::alone();
     let rate = std::env::var("GOSSAMER_RATE").map_or(RATE, |text| text.parse().unwrap());
     // The first request for each path is evaluated, and a busy machine may interrupt that for long.
-    let mut mesh = guests(3, "policies.tuning.evaluation_ms_max = 10000\n").await;
+    let settings = "policies.tuning.evaluation_ms_max = 10000\n";
+    let mut mesh = with_guests(TestMesh::start_with(programs_for_rate(), settings).await, 3).await;
     let load = SteadyLoad::start(mesh.registry(), rate, reads_and_writes("/artifacts/guest/measured"));
 
     for number in 1..=3 {
