@@ -20,7 +20,7 @@ use axum::body::{Body, Bytes};
 use axum::extract::{FromRequestParts, Path as Segments, Query, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
-use axum::{Json, Router};
+use axum::{Extension, Json, Router};
 use futures::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use gossamer_sdk::Chain;
 use http::request::Parts;
@@ -130,7 +130,7 @@ impl Control {
             let router = Router::new().route("/metrics", get(metrics)).with_state(agent.clone());
             tasks.spawn(serve(measured, router, stop.clone()));
         }
-        tasks.spawn(serve(listener, router(agent), stop.clone()));
+        tasks.spawn(serve(listener, router(agent).layer(Extension(tasks.clone())), stop.clone()));
         tasks.close();
         Serving { stop, tasks, path }
     }
@@ -197,9 +197,10 @@ async fn exec(
     State(agent): State<Agent>,
     Segments(target): Segments<String>,
     QueryParams(ExecQuery { command, tty }): QueryParams<ExecQuery>,
+    Extension(tasks): Extension<TaskTracker>,
     body: Body,
 ) -> Response {
-    let input = exec_stream::decode_input(read_to_end(body));
+    let input = exec_stream::decode_input(read_to_end(body, &tasks));
     let command = match serde_json::from_str::<Vec<String>>(&command) {
         Ok(command) => command,
         Err(error) => return refusal(StatusCode::BAD_REQUEST, &error),
@@ -214,9 +215,9 @@ async fn exec(
 
 /// Passes `body` on, and discards the rest of it once the stream is dropped. Otherwise the connection would close while
 /// the client still writes, and the client would report that instead of the answer.
-fn read_to_end(body: Body) -> impl Stream<Item = Result<Bytes, axum::Error>> {
+fn read_to_end(body: Body, tasks: &TaskTracker) -> impl Stream<Item = Result<Bytes, axum::Error>> + use<> {
     let (sender, mut receiver) = mpsc::channel(1);
-    tokio::spawn(async move {
+    tasks.spawn(async move {
         let mut pieces = body.into_data_stream();
         while let Some(piece) = pieces.next().await {
             let is_broken = piece.is_err();
