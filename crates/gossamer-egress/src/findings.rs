@@ -1,7 +1,7 @@
-//! What `gossamer doctor` says about the credentials of a process. It names hosts, never users or passwords.
+//! What `gossamer doctor` says about the proxies and credentials of a process. It names hosts, never users or passwords.
 
-use crate::Client;
 use crate::netrc::Netrc;
+use crate::{Client, Settings};
 
 const UNBOUND_ADVICE: &str = "Whoever may set up a mirror or an upstream can use these. Add `repositories PATTERN,PATTERN` \
     to each login, and a file `repositories` beside each certificate; docs/outgoing.md has examples.";
@@ -9,9 +9,12 @@ const UNBOUND_ADVICE: &str = "Whoever may set up a mirror or an upstream can use
 const INVALID_ADVICE: &str =
     "Correct the file, which needs no restart. Until then no repository gets these logins.";
 
+const PROXY_ADVICE: &str = "Requests that are meant for it go to their hosts directly, or fail. Write \
+    http://USER:PASSWORD@HOST:PORT with special characters percent-encoded, and restart the process.";
+
 impl Client {
-    /// The credentials that are bound to no repository, and the logins that cannot be used. `finding` makes one of a
-    /// cause, its evidence and advice. Blocks.
+    /// The credentials that are bound to no repository, and the logins and proxies that cannot be used. `finding`
+    /// makes one of a cause, its evidence and advice. Blocks.
     pub fn findings<F>(&self, finding: impl Fn(&str, Vec<String>, &str) -> F) -> Vec<F> {
         let settings = &self.routes.settings;
         let mut unbound = Vec::new();
@@ -28,7 +31,13 @@ impl Client {
         }
         unbound
             .extend(settings.unbound_certificates().map(|host| format!("the client certificate for {host}")));
-        let all = [("login-invalid", invalid, INVALID_ADVICE), ("login-unbound", unbound, UNBOUND_ADVICE)];
+        let proxy =
+            Settings::unusable_proxy().map(|name| format!("{name} is not the URL of an http or https proxy"));
+        let all = [
+            ("login-invalid", invalid, INVALID_ADVICE),
+            ("login-unbound", unbound, UNBOUND_ADVICE),
+            ("proxy-invalid", Vec::from_iter(proxy), PROXY_ADVICE),
+        ];
         let found = all.into_iter().filter(|(_, evidence, _)| !evidence.is_empty());
         found.map(|(cause, evidence, advice)| finding(cause, evidence, advice)).collect()
     }

@@ -120,7 +120,9 @@ impl Settings {
             variable(name).is_some_and(|value| {
                 let proxy =
                     Matcher::builder().all(value.to_string_lossy().as_ref()).build().intercept(&anywhere);
-                !proxy.is_some_and(|proxy| matches!(proxy.uri().scheme_str(), Some("http" | "https")))
+                // A `#` or `/` in a password leaves a port that is no number, which only `Url` notices.
+                let url = proxy.and_then(|proxy| Url::parse(&proxy.uri().to_string()).ok());
+                !url.is_some_and(|url| matches!(url.scheme(), "http" | "https"))
             })
         })
     }
