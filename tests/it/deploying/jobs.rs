@@ -116,6 +116,8 @@ fn jobs_catch_up_wait_for_upstream_and_are_replayed_by_those_who_may_deploy() {
         &format!("{BOB} gossamer job deploy demo"),
         &["user/bob lacks the right `deploy` on artifacts/jobs/demo"],
     );
+    // The commands below name no project, and must not be asked to choose.
+    mesh.refuses(&format!("{BOB} gossamer job deploy demo --project other"), &["lacks the right `deploy`"]);
     assert!(mesh.sh("gossamer job deploy demo/raw").contains("deployed demo as sha256:"));
     let runs = mesh.runs_when("length == 6 and all(.ended_at)");
     let states: Vec<_> = runs.iter().map(|run| run["state"].as_str().unwrap()).collect();

@@ -65,10 +65,7 @@ async fn base(api: &Api, InProject { project }: InProject) -> anyhow::Result<Str
     if let Some(name) = project.or(here.map(|here| here.project(here.root()).name)) {
         return Ok(format!("/artifacts/jobs/{}", name.parse::<ProjectName>()?));
     }
-    let catalog = api.get("/v2/_catalog?last=artifacts/jobs&n=1000").await?;
-    let names: Vec<_> = items(&catalog, "repositories")
-        .filter_map(|name| name.as_str()?.strip_prefix("artifacts/jobs/")?.strip_suffix("/project"))
-        .collect();
+    let names = deployed_projects(api).await?;
     match names.as_slice() {
         [name] => Ok(format!("/artifacts/jobs/{name}")),
         [] => Err(Failure::new(Class::NotFound, "no project is deployed")
@@ -78,6 +75,21 @@ async fn base(api: &Api, InProject { project }: InProject) -> anyhow::Result<Str
             .advise(format!("Give --project: {}.", names.join(", ")))
             .into()),
     }
+}
+
+/// A refused deployment leaves a repository without a tag, which does not count.
+async fn deployed_projects(api: &Api) -> anyhow::Result<Vec<String>> {
+    let catalog = api.get("/v2/_catalog?last=artifacts/jobs&n=1000").await?;
+    let names = items(&catalog, "repositories")
+        .filter_map(|name| name.as_str()?.strip_prefix("artifacts/jobs/")?.strip_suffix("/project"));
+    let mut deployed = Vec::new();
+    for name in names {
+        let tags = api.get(&format!("/v2/artifacts/jobs/{name}/project/tags/list?n=1")).await?;
+        if items(&tags, "tags").next().is_some() {
+            deployed.push(name.to_owned());
+        }
+    }
+    Ok(deployed)
 }
 
 fn path_of(base: &str, run: &str) -> String {
