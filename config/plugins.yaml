@@ -55,6 +55,7 @@ plugins:
       url: http://127.0.0.1:5000
 
   # What to install. `output` is the name of the plugin, `path` is below the provider's URL or bucket.
+  # For the type `url` it is part of a URL: `?` begins a query, and a `#` in a name is written `%23`.
   plugins:
     # A tar.gz, a zip, or a program as it is. In paths, {os}, {arch} and {version} are replaced: linux, amd64, 1.4.0.
     - provider: releases

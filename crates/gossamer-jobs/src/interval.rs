@@ -69,9 +69,9 @@ impl FromStr for Interval {
         let times = if let Some(every) = text.trim().strip_prefix("@every ") {
             let seconds =
                 parse_duration(every.trim()).map(Duration::whole_seconds).filter(|seconds| *seconds > 0);
-            Times::Every(
-                seconds.ok_or_else(|| invalid("@every takes a second or more, such as 1h30m".to_owned()))?,
-            )
+            Times::Every(seconds.ok_or_else(|| {
+                invalid("@every takes a second or more in the units h, m and s, such as 1h30m".to_owned())
+            })?)
         } else {
             let parser = CronParser::builder()
                 .seconds(Seconds::Disallowed)

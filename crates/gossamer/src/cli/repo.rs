@@ -10,7 +10,7 @@ pub(crate) enum Repo {
         from: String,
         /// The target: `yum/stable`.
         to: String,
-        /// Only the files with these names; `*` matches any characters but a slash.
+        /// Only the files with these names; `*`, `?` and `[a-c]` match as in a shell, `**` also a slash, and `[[]` a bracket.
         names: Vec<String>,
         /// Replace files of the target that have other content.
         #[arg(long)]
