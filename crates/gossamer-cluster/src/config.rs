@@ -100,7 +100,8 @@ impl Default for Tuning {
 }
 
 impl Tuning {
-    pub(crate) fn check(&self) -> Result<(), InvalidTuning> {
+    #[doc(hidden)]
+    pub fn check(&self) -> Result<(), InvalidTuning> {
         let Self { probe_ms, round_trip_ms, suspicion_ms, gossip_ms, transmissions, exchange_ms, greet_ms } =
             *self;
         let positive =

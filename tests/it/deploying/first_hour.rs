@@ -72,6 +72,27 @@ fn sighup_adopts_changed_rules_keeps_the_old_ones_over_a_mistake_and_names_what_
 }
 
 #[test]
+fn doctor_names_a_proxy_that_cannot_be_used_and_not_its_password() {
+    let Some(site) = site(&[HOST], &[]) else { return };
+    let cache = "caches = [{ prefix = 'hub', url = 'https://localhost:9' }]";
+    drop(core(&site, HOST, &format!("{LOOPBACK}{cache}")));
+    for (proxy, is_usable) in [
+        ("127.0.0.1:3128", true),
+        ("http://ada:sword%23fish@127.0.0.1:3128", true),
+        ("http://ada:sword#fish@127.0.0.1:3128", false),
+        ("htp://127.0.0.1:3128", false),
+        ("socks5://127.0.0.1:1080", false),
+    ] {
+        let command = format!("HTTPS_PROXY='{proxy}' exec gossamer core --config host.toml");
+        let _core = site.start(HOST, "host.log", &command);
+        site.until(HOST, "curl -sf 127.0.0.1:5000/readyz");
+        let warnings = site.run(HOST, "{ gossamer doctor --output json || true; } | jq -e .warnings");
+        assert_eq!(warnings.contains("HTTPS_PROXY is not the URL"), !is_usable, "{proxy}: {warnings}");
+        assert!(!warnings.contains("ada:") && !warnings.contains("fish"), "{warnings}");
+    }
+}
+
+#[test]
 fn config_check_names_each_mistake_and_a_relative_data_path_founds_no_second_mesh() {
     let Some(site) = site(&[HOST], &[]) else { return };
     let rule = "[[join.rules]]\nissuer = 'nomad'\nplugin = 'a'\nrequire = { a = 'b' }";
@@ -80,6 +101,7 @@ fn config_check_names_each_mistake_and_a_relative_data_path_founds_no_second_mes
         ("listen = 'depot'", "write HOST:PORT"),
         ("listen = 'depot.test:1'", "cannot resolve depot.test"),
         ("tls.certificate = 'ca.crt'", "must be set together"),
+        ("cluster.tuning.probe_ms = 100", "leaves no time for an indirect one"),
         ("access.accounts = 'ca.crt'", "accounts"),
         ("admission.policy = 'ca.crt'", "ca.crt"),
         ("access.admin_token_file = 'ca.crt'", "at least 16 characters"),
@@ -90,6 +112,9 @@ fn config_check_names_each_mistake_and_a_relative_data_path_founds_no_second_mes
         let said = site.fails(HOST, "gossamer config check bad.toml");
         assert!(said.contains(says) && !site.path("data").exists(), "{settings}: {said}");
     }
+    site.write("idle.toml", "mesh = 'test'\ndata = 'data'\ntls.clients = 'required'\n");
+    let said = site.run(HOST, "gossamer config check idle.toml");
+    assert!(said.contains("warning: no client is asked for a certificate"), "{said}");
     site.write("etc/core.toml", format!("mesh = 'test'\ndata = 'data'\n{LOOPBACK}"));
     let said = site.fails(HOST, "gossamer core --config etc/core.toml");
     assert!(said.contains("relative path") && !site.path("data").exists(), "{said}");

@@ -18,6 +18,7 @@ use crate::evaluator;
 use crate::issuer::entering;
 use crate::issuer::workloads::{InvalidJoin, Workloads};
 use crate::layout::Layout;
+use crate::listeners::tls::Clients;
 use crate::settings::{ConfigError, Settings};
 
 /// What a core is started from.
@@ -120,6 +121,7 @@ impl Setup {
         settings.access.check(self.listen.http)?;
         settings.tls.open()?;
         settings.lifetimes()?;
+        settings.cluster.tuning.check().map_err(gossamer_cluster::StartError::from)?;
         settings.sinks().await?;
         let layout = Layout::at(&settings.data)
             .map_err(|source| StartError::Data { path: settings.data.clone(), source })?;
@@ -144,6 +146,10 @@ impl Setup {
             (
                 self.root.is_some() && settings.join_file.is_some(),
                 "join_file is not used, because there is `ca`",
+            ),
+            (
+                settings.tls.clients == Clients::Required && settings.tls.certificate.is_none(),
+                "no client is asked for a certificate: tls.clients is not used without tls.certificate",
             ),
         ];
         warnings.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned()).collect()
