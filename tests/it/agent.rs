@@ -309,6 +309,31 @@ async fn exec_reports_the_answer_although_its_input_goes_on() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn exec_kills_the_command_of_a_client_that_dies_and_does_not_end_its_input() {
+    use std::io::{BufRead as _, BufReader};
+    use std::process::Stdio;
+    let mut agent = Agent::new().await;
+    agent.add("one", &["sleep", "1000"], "");
+    agent.start();
+    agent.until("one", "running").await;
+    let completed = agent.path("completed");
+    let script = format!("echo $$; read line; : >{completed:?}; sleep 1000");
+    let mut client =
+        beside(&agent, "one", &script).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+    let mut line = String::new();
+    BufReader::new(client.stdout.as_mut().unwrap()).read_line(&mut line).unwrap();
+    let command = Pid::from_raw(line.trim().parse().unwrap()).unwrap();
+    assert!(test_kill_process(command).is_ok());
+
+    // `wait` would close it first.
+    let _input = client.stdin.take();
+    client.kill().unwrap();
+    client.wait().unwrap();
+    agent.mesh.until("the command is killed", async || test_kill_process(command).is_err()).await;
+    assert!(!completed.exists());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn exec_gives_the_command_the_callers_terminal() {
     let Some(script) = tool::find("script") else { return };
     let mut agent = Agent::new().await;

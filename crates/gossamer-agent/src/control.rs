@@ -4,12 +4,13 @@
 //! |---|---|
 //! | `GET /v1/processes` | the [`Report`](crate::Report) |
 //! | `POST /v1/processes/{target}/{start,stop,restart}` | the affected seats; 404 if there are none |
-//! | `POST /v1/processes/{seat}/exec?command=["sh","-c","…"]&tty=true` | the output of an additional command [beside the process](crate::exec_stream), whose input is the request's body |
+//! | `POST /v1/processes/{seat}/exec?command=["sh","-c","…"]&tty=true` | the output of an additional command [beside the process](crate::exec_stream), whose input is the request's body; it is killed if the client goes away |
 //! | `GET /v1/processes/{seat}/log?from=OFFSET&tail=BYTES&follow=true` | the log from the offset in `Gossamer-Log-Offset`; with `lines=true`, one JSON object for each line: `{"offset": 7, "line": "…"}` |
 //! | `POST /v1/reload?dry_run=true` | what changes |
 //! | `POST /v1/detach` | the agent exits, its processes keep running |
 //! | `GET /metrics` | metrics for Prometheus; also at the configuration's `metrics_listen`, for anyone who can connect |
 
+use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt as _;
@@ -200,34 +201,42 @@ async fn exec(
     Extension(tasks): Extension<TaskTracker>,
     body: Body,
 ) -> Response {
-    let input = exec_stream::decode_input(read_to_end(body, &tasks));
+    let (sender, mut pieces) = mpsc::channel(1);
+    let client_left = CancellationToken::new();
+    tasks.spawn(read_to_end(body, sender, client_left.clone()));
+    let input = exec_stream::decode_input(stream::poll_fn(move |context| pieces.poll_recv(context)));
     let command = match serde_json::from_str::<Vec<String>>(&command) {
         Ok(command) => command,
         Err(error) => return refusal(StatusCode::BAD_REQUEST, &error),
     };
     match agent.exec(Target::of(&target), (&command, tty), input).await {
-        Ok(output) => Body::from_stream(exec_stream::encode_output(output)).into_response(),
+        Ok(output) => {
+            // Dropping the output kills the command. hyper does not drop it when a request's body breaks off.
+            let output = exec_stream::encode_output(output).take_until(client_left.cancelled_owned());
+            Body::from_stream(output).into_response()
+        }
         Err(error @ ExecError::Unknown(_)) => refusal(StatusCode::NOT_FOUND, &error),
         Err(error @ ExecError::Stopping(_)) => refusal(StatusCode::SERVICE_UNAVAILABLE, &error),
         Err(error @ ExecError::Driver(_)) => refusal(StatusCode::UNPROCESSABLE_ENTITY, &error),
     }
 }
 
-/// Passes `body` on, and discards the rest of it once the stream is dropped. Otherwise the connection would close while
-/// the client still writes, and the client would report that instead of the answer.
-fn read_to_end(body: Body, tasks: &TaskTracker) -> impl Stream<Item = Result<Bytes, axum::Error>> + use<> {
-    let (sender, mut receiver) = mpsc::channel(1);
-    tasks.spawn(async move {
-        let mut pieces = body.into_data_stream();
-        while let Some(piece) = pieces.next().await {
-            let is_broken = piece.is_err();
-            drop(sender.send(piece).await);
-            if is_broken {
-                return;
-            }
-        }
-    });
-    stream::poll_fn(move |context| receiver.poll_recv(context))
+/// Passes `body` on, and discards the rest of it once the receiver is dropped. Otherwise the connection would close
+/// while the client still writes, and the client would report that instead of the answer.
+async fn read_to_end(
+    body: Body,
+    to: mpsc::Sender<Result<Bytes, Infallible>>,
+    client_left: CancellationToken,
+) {
+    let mut pieces = body.into_data_stream();
+    while let Some(piece) = pieces.next().await {
+        let Ok(piece) = piece else {
+            client_left.cancel();
+            // The input stays open, so that the command does not take a part of it for the whole.
+            return to.closed().await;
+        };
+        drop(to.send(Ok(piece)).await);
+    }
 }
 
 async fn reload(State(agent): State<Agent>, QueryParams(query): QueryParams<ReloadQuery>) -> Response {
