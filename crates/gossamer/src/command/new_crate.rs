@@ -21,7 +21,10 @@ pub(super) fn find(name: &str) -> Option<PathBuf> {
 pub(super) fn depend_on(name: &str, path: Option<&Path>, directory: &Path) -> io::Result<String> {
     fs::create_dir_all(directory)?;
     if path.is_none() {
-        tar::Archive::new(flate2::read::GzDecoder::new(LIBRARIES)).unpack(directory.join(VENDOR))?;
+        let mut archive = tar::Archive::new(flate2::read::GzDecoder::new(LIBRARIES));
+        // With the archive's fixed times, cargo could take its build of another version for a fresh one.
+        archive.set_preserve_mtime(false);
+        archive.unpack(directory.join(VENDOR))?;
     }
     let path = path.map_or_else(|| Path::new(VENDOR).join("crates").join(name), Path::to_owned);
     let lock = directory.join(&path).join("../../Cargo.lock");
