@@ -86,9 +86,13 @@ fn doctor_names_a_proxy_that_cannot_be_used_and_not_its_password() {
         let command = format!("HTTPS_PROXY='{proxy}' exec gossamer core --config host.toml");
         let _core = site.start(HOST, "host.log", &command);
         site.until(HOST, "curl -sf 127.0.0.1:5000/readyz");
-        let warnings = site.run(HOST, "{ gossamer doctor --output json || true; } | jq -e .warnings");
-        assert_eq!(warnings.contains("HTTPS_PROXY is not the URL"), !is_usable, "{proxy}: {warnings}");
-        assert!(!warnings.contains("ada:") && !warnings.contains("fish"), "{warnings}");
+        let page = site.run(
+            HOST,
+            "{ gossamer doctor --output json || true; } | tee page; jq -ne 'input | .warnings' page >&2",
+        );
+        assert_eq!(page.contains("HTTPS_PROXY is not the URL"), !is_usable, "{proxy}: {page}");
+        let said = page + &site.read("host.log");
+        assert!(!said.contains("ada:") && !said.contains("fish"), "{said}");
     }
 }
 
