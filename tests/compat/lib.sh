@@ -33,6 +33,9 @@ released_program() {
     if [ -z "${GOSSAMER_RELEASED:-}" ] && [ ! -x "$source/target/debug/gossamer" ]; then
         mkdir -p "$source"
         git -C "$repository" archive "$commit" | tar -xC "$source"
+        # This tree's profiles, which end both manifests, optimise far less and so build faster.
+        sed -i '/^\[profile/,$d' "$source/Cargo.toml"
+        sed -n '/^\[profile/,$p' "$repository/Cargo.toml" >>"$source/Cargo.toml"
         cargo build --locked --manifest-path "$source/Cargo.toml" --target-dir "$source/target" >&2
     fi
     realpath -e "${GOSSAMER_RELEASED:-$source/target/debug/gossamer}"
