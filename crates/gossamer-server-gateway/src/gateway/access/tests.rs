@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use gossamer_oci::Digest;
-use gossamer_policy::{Answer, How, Input, Lookup};
+use gossamer_policy::{Answer, Body, How, Input, Lookup};
 use gossamer_server_access::access::{Config, Rule, RuleAction, User, UserKind};
 use http::Request;
 
@@ -116,6 +116,32 @@ fn calls_that_sync_or_set_up_a_mirror_are_known_in_every_spelling() {
         for method in ["POST", "PUT"] {
             assert_eq!(sets_up_mirror(&head(method, "api/v1/repository"), &body), expected, "{properties}");
             assert!(!sets_up_mirror(&head(method, "api/v1/other"), &body));
+        }
+    }
+}
+
+#[test]
+fn of_the_reads_below_api_only_those_of_beskar_that_change_something_need_more_than_pull() {
+    let rows: [(&str, &str, &[Action]); 12] = [
+        ("GET", "crates/api/v1/crates", &[Action::Pull]),
+        ("HEAD", "npm/api/-/api-1.0.0.tgz", &[Action::Pull]),
+        ("GET", "yum/api/v1/repository", &[Action::Pull]),
+        ("GET", "yum/api/v1/repository/package:list", &[Action::Pull]),
+        ("GET", "mirror/api/v1/repository/sync:plan", &[Action::Push, Action::Pull]),
+        ("GET", "ostree/api/v1/repository/sync", &[Action::Pull]),
+        ("POST", "ostree/api/v1/repository/sync", MIRROR),
+        ("HEAD", "yum/api/v1/repository/sync", MIRROR),
+        ("GET", "mirror/api/v1/%72epository/sync%3aconfig", MIRROR),
+        ("GET", "mirror/api/v1/repository/generate%3Aweb", &[Action::Push, Action::Pull]),
+        ("PUT", "yum/api/v1/repository", &[Action::Push, Action::Update]),
+        ("DELETE", "yum/api/v1/repository/sync", &[Action::Delete]),
+    ];
+    for (method, rest, expected) in rows {
+        let path = format!("/artifacts/{rest}");
+        let (head, ()) = Request::builder().method(method).uri(&path).body(()).unwrap().into_parts();
+        assert_eq!(actions(&head), expected, "{method} {rest}");
+        if head.method.is_safe() {
+            assert_eq!(changes_by_get(&path), expected != [Action::Pull], "the audit log has {rest}");
         }
     }
 }
