@@ -87,6 +87,7 @@ async fn opens_whole(mesh: &Recording, settings: &str) -> Vec<Process> {
     until("the event that waited is handled", async || inbox.prepare(late).unwrap().exists([]).unwrap())
         .await;
     mesh.assert_same_answers().await;
+    until("the recorded files are listed", async || core_has_listed_files(mesh, settings)).await;
     mesh.run("gc");
     mesh.assert_same_answers().await;
 
@@ -111,6 +112,13 @@ async fn opens_whole(mesh: &Recording, settings: &str) -> Vec<Process> {
     })
     .await;
     processes
+}
+
+fn core_has_listed_files(mesh: &Recording, settings: &str) -> bool {
+    mesh.write("verified.toml", &format!("{settings}{}", mesh.read("core-1.toml")));
+    let verified = mesh.json("verify --config verified.toml");
+    assert_eq!(verified["wrong_file_lists"], serde_json::json!([]), "{verified}");
+    verified["files"].as_u64() > Some(0)
 }
 
 /// They have expired, so a running core would not show them.

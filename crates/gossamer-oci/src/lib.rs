@@ -4,6 +4,7 @@ mod descriptor;
 mod digest;
 mod error_code;
 pub mod escape;
+pub mod files;
 mod manifest;
 pub mod media_type;
 mod name;

@@ -39,6 +39,13 @@ pub enum InvalidReference {
 
 // === impl Tag ===
 
+impl Tag {
+    /// `hex` has at most 128 digits, which makes it a tag.
+    pub(crate) fn of_hash(hex: String) -> Self {
+        Self(hex.into())
+    }
+}
+
 impl FromStr for Tag {
     type Err = InvalidTag;
 

@@ -10,7 +10,8 @@ use gossamer_oci::{Algorithm, Descriptor, Digest, MediaType, Reference, Reposito
 use time::OffsetDateTime;
 use tokio::sync::watch;
 
-use crate::collection::{CollectionPolicy, Inventory, Removal};
+use crate::collection::{CollectionPolicy, Removal};
+use crate::files::Move;
 use crate::manifests::{Author, StoredManifest, TaggedManifest};
 use crate::quota::Usage;
 use crate::uploads::{Upload, UploadId};
@@ -19,6 +20,8 @@ use crate::{Condition, Error, Listing, Page};
 mod binding;
 mod collection;
 mod events;
+pub(crate) mod file_rows;
+mod files;
 mod postgres;
 mod relocation_state;
 pub(crate) mod rows;
@@ -28,9 +31,10 @@ pub(crate) mod sql_catalog;
 mod sqlite;
 
 pub(crate) use binding::Binding;
-pub(crate) use collection::{CollectionCatalog, CollectionChange, OrphanRow, Undo};
+pub(crate) use collection::{CollectionCatalog, CollectionChange, OrphanRow, Slice, Undo};
 pub use events::{Damage, EventsFilter, Extent, Gap, LetterCount, LettersFilter, ListedEvent, Retention};
 pub(crate) use events::{EventCatalog, EventChange, EventsQuery, Heads};
+pub(crate) use files::{DELETED, FileCatalog, NewFiles};
 pub(crate) use postgres::Settings as PostgresSettings;
 pub(crate) use relocation_state::RelocationState;
 pub(crate) use sql_catalog::open_to_move;
@@ -40,7 +44,7 @@ pub(crate) use sql_catalog::open_to_move;
 ///
 /// All writes are [`Change`]s: each is atomic, and durable once it is answered. Reads see only committed data, and
 /// block the thread for as long as the database takes.
-pub(crate) trait Catalog: EventCatalog + CollectionCatalog {
+pub(crate) trait Catalog: EventCatalog + CollectionCatalog + FileCatalog {
     /// Makes the change. Dropping the future does not undo it.
     fn apply(&self, change: Change) -> BoxFuture<'static, Result<Applied, Error>>;
 
@@ -62,9 +66,6 @@ pub(crate) trait Catalog: EventCatalog + CollectionCatalog {
 
     /// Whether `repository` has the blob, damaged or not. If so, its size is already counted.
     fn is_linked(&self, repository: &RepositoryName, digest: &Digest) -> Result<bool, Error>;
-
-    /// What garbage collection needs to know about a repository, to which a rule applies if it is `ruled`.
-    fn inventory(&self, repository: &RepositoryName, ruled: bool) -> Result<Option<Inventory>, Error>;
 
     /// At most `limit` blobs after `after` that no repository has, the last of which dropped them before `before`.
     fn unlinked_blobs(
@@ -186,7 +187,7 @@ pub(crate) enum Change {
         digest: Digest,
         at: OffsetDateTime,
     },
-    /// Removes what can be removed from a repository in its current state; returns `Applied::removals`.
+    /// Removes the tags and manifests that the rule does not keep in the current state; returns `Applied::removals`.
     Collect {
         repository: RepositoryName,
         policy: Arc<CollectionPolicy>,
@@ -240,9 +241,18 @@ pub(crate) enum Change {
         tag: Tag,
         stamp: Stamp,
     },
+    /// Counts the repository if its rows are left to `RemoveDeleted`. Postponed until those of an earlier one are gone.
     DeleteRepository {
         repository: RepositoryName,
         stamp: Stamp,
+    },
+    /// Removes one slice of a deleted repository. Counts the repository if rows of it remain.
+    RemoveDeleted,
+    /// Returns `Applied::moves`. Postponed if it has to compare a revision and the list is incomplete.
+    CommitFiles(Box<NewFiles>),
+    /// Writes the rows of files for the next few tags that may lack them, and counts these tags.
+    ListFiles {
+        repository: RepositoryName,
     },
     Events(EventChange),
 }
@@ -286,6 +296,10 @@ pub(crate) struct Applied {
     pub(crate) removals: Vec<Removal>,
     /// The blobs that were forgotten, and where they were stored.
     pub(crate) forgotten: Vec<(Digest, StoredBlob)>,
+    /// For each write of a commit of files, what its tag pointed at before and after.
+    pub(crate) moves: Vec<Move>,
+    /// Nothing was changed, because deferred work has to be done first.
+    pub(crate) is_postponed: bool,
 }
 
 /// A stored upload session.
@@ -364,6 +378,7 @@ impl Change {
             Self::LinkBlob(link) => Some(&link.repository),
             Self::MountBlob(mount) => Some(&mount.repository),
             Self::PutManifest(new) => Some(&new.repository),
+            Self::CommitFiles(new) => Some(&new.repository),
             Self::StartUpload(_)
             | Self::AdvanceUpload { .. }
             | Self::AddPart { .. }
@@ -381,12 +396,22 @@ impl Change {
             | Self::DeleteManifest { .. }
             | Self::DeleteTag { .. }
             | Self::DeleteRepository { .. }
+            | Self::RemoveDeleted
+            | Self::ListFiles { .. }
             | Self::Events(_) => None,
         }
     }
 
+    /// Whether it may take the space that is reserved for a full disk. New content would use up what deleting needs.
+    pub(crate) fn may_use_reserve(&self) -> bool {
+        let puts_files =
+            matches!(self, Self::CommitFiles(new) if new.writes.iter().any(|write| write.put.is_some()));
+        !puts_files && !matches!(self, Self::PutManifest(_) | Self::ListFiles { .. })
+    }
+
     /// Whether the change must survive a power cut once it is answered, and not only the end of the process. An empty
-    /// upload is not worth a sync, because its client starts another. Neither is a turn, which expires soon.
+    /// upload is not worth a sync, because its client starts another. Neither is a turn, which expires soon, nor a slice
+    /// of deferred work, which is done again.
     pub(crate) fn survives_power_cut(&self) -> bool {
         !matches!(
             self,
@@ -394,6 +419,8 @@ impl Change {
                 | Self::EndUpload { .. }
                 | Self::TouchBlob { .. }
                 | Self::Scrubbed { .. }
+                | Self::RemoveDeleted
+                | Self::ListFiles { .. }
                 | Self::Events(EventChange::TakeTurns { .. } | EventChange::KeepReceipt { .. })
         )
     }

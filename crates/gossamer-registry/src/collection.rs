@@ -1,7 +1,7 @@
 //! Garbage collection, while pushes continue.
 //!
-//! One transaction of the single writer decides what can be removed from a repository, and removes it. A push therefore
-//! happens either before it, and what the push references is kept, or after it, and the client is told what is missing.
+//! Whatever is removed from a repository, the transaction that removes it has decided so. A push therefore happens
+//! either before it, and what the push references is kept, or after it, and the client is told what is missing.
 //! A blob that no repository has any longer loses its row after the grace period, and its bytes after that.
 
 use std::collections::HashMap;

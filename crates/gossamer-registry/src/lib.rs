@@ -6,9 +6,12 @@ mod catalog;
 mod collection;
 mod condition;
 mod config;
+mod deferred;
 mod error;
 mod events;
 mod failpoint;
+#[doc(hidden)]
+pub mod files;
 mod index;
 mod listings;
 mod manifests;

@@ -206,9 +206,19 @@ impl Registry {
         repository: &RepositoryName,
         author: Author,
     ) -> Result<Option<Sequence>, Error> {
-        let (repository, stamp) = (repository.clone(), Stamp::now(author));
-        let applied = self.inner.catalog.apply(Change::DeleteRepository { repository, stamp }).await?;
-        Ok(applied.sequence)
+        loop {
+            let stamp = Stamp::now(author.clone());
+            let change = Change::DeleteRepository { repository: repository.clone(), stamp };
+            let applied = self.inner.catalog.apply(change).await?;
+            if applied.is_postponed {
+                self.remove_deleted().await?;
+                continue;
+            }
+            if applied.count > 0 {
+                self.inner.deferred.notify_one();
+            }
+            return Ok(applied.sequence);
+        }
     }
 }
 
@@ -287,7 +297,7 @@ impl Inner {
 // === impl Stamp ===
 
 impl Stamp {
-    fn now(author: Author) -> Self {
+    pub(crate) fn now(author: Author) -> Self {
         Self { author, at: OffsetDateTime::now_utc() }
     }
 }

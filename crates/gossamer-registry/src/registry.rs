@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 
 use gossamer_events::{LogId, Sequence};
 use time::OffsetDateTime;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tracing::info;
 
 use crate::blobs::files::{Files, sync_folder};
@@ -55,6 +55,8 @@ pub(crate) struct Inner {
     pub(crate) blob_requests: BlobRequests,
     /// Uploads into objects.
     pub(crate) hashers: Hashers,
+    /// Tells that there is work for [`Registry::finish_deferred`].
+    pub(crate) deferred: Notify,
     store: Store,
     /// What the marker of the store must name.
     catalog_id: String,
@@ -148,6 +150,7 @@ impl Inner {
             guards: Arc::default(),
             blob_requests: BlobRequests::default(),
             hashers: Hashers::default(),
+            deferred: Notify::new(),
             store,
             catalog_id,
             _lock: lock,

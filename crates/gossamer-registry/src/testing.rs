@@ -93,8 +93,7 @@ impl Fixture {
 
     /// The catalog's database, for statements that the registry itself does not need.
     pub(crate) fn database(&self) -> Box<dyn Database> {
-        let path = self.directory.path().join("catalog.db");
-        open_to_move(&path, self.config.postgres.as_ref(), false).unwrap().0
+        open_to_move(&self.config.catalog_file(), self.config.postgres.as_ref(), false).unwrap().0
     }
 
     pub(crate) fn postgres_url(&self) -> Option<&str> {

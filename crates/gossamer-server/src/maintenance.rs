@@ -1,10 +1,11 @@
-//! Periodic maintenance: ends uploads that were idle for too long, collects garbage, and hashes blobs again.
+//! Periodic maintenance: ends uploads that were idle for too long, finishes deferred work, collects garbage, and
+//! hashes blobs again.
 
 use std::time::Duration;
 
 use gossamer_registry::{CollectionOptions, Error, Registry};
 use gossamer_server_http::http::admin::gc::{COLLECTION, COLLECTION_MAX};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
@@ -27,6 +28,22 @@ pub(crate) async fn end_idle_uploads(registry: Registry, closing: CancellationTo
             Err(error) => warn!(error = %Chain(&error), "Cannot end idle uploads, will try again"),
         }
     }
+}
+
+/// How often a core looks for work that another one has left, or that has failed.
+const DEFERRED_PAUSE: Duration = Duration::from_secs(60);
+
+/// Removes the rows of deleted repositories and fills the table of files, until `closing` is cancelled.
+pub(crate) async fn finish_deferred(registry: Registry, closing: CancellationToken) {
+    let work = async {
+        loop {
+            if let Err(error) = registry.finish_deferred().await {
+                warn!(error = %Chain(&error), "Cannot list files or remove a deleted repository, will try again");
+            }
+            let _is_due = timeout(DEFERRED_PAUSE, registry.until_deferred()).await;
+        }
+    };
+    closing.run_until_cancelled(work).await;
 }
 
 /// Logs the retention rules that are not applied as they are written.

@@ -6,8 +6,8 @@ use gossamer_oci::{Digest, Hasher};
 use serde::Serialize;
 
 use super::{BackupError, CatalogCopy, Snapshot, failing};
-use crate::catalog::rows;
 use crate::catalog::sql::{self, Connection, params};
+use crate::catalog::{file_rows, rows};
 use crate::relocation::content::ByteProgress;
 use crate::store::Store;
 use crate::{Config, Error, ProgressCallback};
@@ -25,6 +25,10 @@ pub struct VerifyReport {
     pub blobs: u64,
     pub bytes: u64,
     pub damaged: Vec<DamagedContent>,
+    /// The rows in the table of files.
+    pub files: u64,
+    /// The repositories in which these rows are not what the manifests say.
+    pub wrong_file_lists: Vec<String>,
 }
 
 /// A blob or a manifest that is missing or has another digest.
@@ -72,7 +76,7 @@ fn damaged_blobs(
     })
 }
 
-/// Adds the damaged manifests.
+/// Adds the damaged manifests, and compares the table of files with the others.
 fn report(catalog: &Connection, mut damaged: BTreeSet<Digest>) -> sql::Result<VerifyReport> {
     let mut manifests = 0;
     let sql = "SELECT digest, bytes FROM contents WHERE digest IN (SELECT digest FROM manifests)";
@@ -85,7 +89,7 @@ fn report(catalog: &Connection, mut damaged: BTreeSet<Digest>) -> sql::Result<Ve
         Ok(true)
     })?;
     let holders = catalog.prepare_cached(
-        "SELECT name FROM repositories WHERE id IN (SELECT repository FROM blob_links WHERE digest = ?1
+        "SELECT name FROM repositories WHERE name <> '' AND id IN (SELECT repository FROM blob_links WHERE digest = ?1
             UNION SELECT repository FROM manifests WHERE digest = ?1) ORDER BY name LIMIT ?2",
     )?;
     let damaged = damaged.into_iter().map(|digest| {
@@ -99,5 +103,7 @@ fn report(catalog: &Connection, mut damaged: BTreeSet<Digest>) -> sql::Result<Ve
         blobs,
         bytes,
         damaged: damaged.collect::<sql::Result<_>>()?,
+        files: catalog.integer("SELECT count(*) FROM files")?.unsigned_abs(),
+        wrong_file_lists: file_rows::mismatches(catalog)?,
     })
 }

@@ -8,10 +8,19 @@ use time::OffsetDateTime;
 
 use super::{Stamp, StoredBlob};
 use crate::Error;
-use crate::collection::Amounts;
+use crate::collection::{Amounts, CollectionPolicy, Inventory};
 
 /// The reads. They block, like those of [`super::Catalog`].
 pub(crate) trait CollectionCatalog {
+    /// What garbage collection needs to know about a repository, to which a rule applies if it is `ruled`. With
+    /// `replaced_before`, as it will be once the manifests that commits replaced before then are removed.
+    fn inventory(
+        &self,
+        repository: &RepositoryName,
+        ruled: bool,
+        replaced_before: Option<OffsetDateTime>,
+    ) -> Result<Option<Inventory>, Error>;
+
     /// How much the registry has.
     fn amounts(&self) -> Result<Amounts, Error>;
 
@@ -34,6 +43,10 @@ pub(crate) trait CollectionCatalog {
 /// The writes.
 #[derive(Clone, Debug)]
 pub(crate) enum CollectionChange {
+    /// Removes those of the manifests that commits replaced and nothing refers to; returns `Applied::removals`.
+    Replaced(Slice),
+    /// Drops those of the blobs that no manifest references and no push needs; returns `Applied::removals`.
+    Unreferenced(Slice),
     /// Records orphans by location, and forgets those without a row.
     Orphans(Vec<(String, Option<OrphanRow>)>),
     Confirm {
@@ -52,6 +65,16 @@ pub(crate) enum CollectionChange {
         location: Option<Arc<str>>,
         at: OffsetDateTime,
     },
+}
+
+/// Some of what a collection means to remove from a repository. The transaction checks each again.
+#[derive(Clone, Debug)]
+pub(crate) struct Slice {
+    pub(crate) repository: RepositoryName,
+    pub(crate) digests: Vec<Digest>,
+    pub(crate) policy: Arc<CollectionPolicy>,
+    /// Has the time of the collection.
+    pub(crate) stamp: Stamp,
 }
 
 /// Restores what one collection removed from one repository.

@@ -4,8 +4,8 @@ use std::collections::HashSet;
 
 use gossamer_oci::{Algorithm, Digest, Hasher};
 
-use super::StoredBlob;
 use super::sql::{Connection, Error, FromValue, Result, Value, ValueRef, params};
+use super::{StoredBlob, file_rows};
 
 /// Rows copied at once, and their approximate size in bytes.
 const ROWS_MAX: usize = 4_096;
@@ -21,8 +21,8 @@ struct Table {
 
 /// Each table follows those that it refers to. Omitted on purpose: `blobs`, which records where this store has its
 /// content; `uploads` with their parts, which have to start again; `removals` and `leases`, which belong to the store
-/// and its cores, as do `orphans`, `collected` and `confirmations`.
-const TABLES: [Table; 17] = [
+/// and its cores, as do `orphans`, `collected` and `confirmations`; and `totals`, which are summed again.
+const TABLES: [Table; 20] = [
     Table {
         name: "repositories",
         columns: &["id", "name", "active", "bytes", "manifests", "tags"],
@@ -49,6 +49,9 @@ const TABLES: [Table; 17] = [
         columns: &["repository", "name", "digest", "moved", "sequence"],
         key: "repository, name",
     },
+    Table { name: "files", columns: &file_rows::COLUMNS, key: "repository, tag, layer" },
+    Table { name: "file_lists", columns: &["repository", "unlisted"], key: "repository" },
+    Table { name: "replaced", columns: &["repository", "digest", "pushed", "at"], key: "repository, digest" },
     Table {
         name: "referrers",
         columns: &["repository", "subject", "digest", "artifact_type", "descriptor"],
@@ -129,6 +132,7 @@ pub(crate) fn is_blank(connection: &Connection) -> Result<bool> {
 
 /// Deletes everything except `blobs`.
 pub(crate) fn clear(connection: &Connection) -> Result<()> {
+    connection.execute("DELETE FROM totals")?;
     for table in TABLES.iter().rev() {
         connection.prepare_cached(&format!("DELETE FROM {}", table.name))?.execute(params![])?;
     }

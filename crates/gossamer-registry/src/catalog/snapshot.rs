@@ -26,26 +26,18 @@ pub(crate) fn create(
     } else if found > known {
         return Err(Error::CatalogVersion { found, known });
     }
-    let (version, begin) = match config.postgres {
-        Some(_) => (found + SQLITE_AHEAD, "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY"),
-        None => (found, "BEGIN DEFERRED"),
-    };
+    let version = if config.postgres.is_some() { found + SQLITE_AHEAD } else { found };
     let mut snapshot = connect(path)?;
     migrate::migrate_to(&mut snapshot.connection, version)?;
-    copy(&*source, begin, &snapshot, progress)?;
+    copy(&*source, &snapshot, progress)?;
     migrate::migrate(&mut snapshot.connection)?;
     Ok(Box::new(snapshot))
 }
 
-fn copy(
-    from: &Connection,
-    begin: &str,
-    to: &Connection,
-    mut progress: impl FnMut(u64, u64),
-) -> sql::Result<()> {
+fn copy(from: &Connection, to: &Connection, mut progress: impl FnMut(u64, u64)) -> sql::Result<()> {
     let tables =
         names(to, "SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT LIKE 'sqlite_%'")?;
-    from.execute(begin)?;
+    from.begin_reading()?;
     from.execute("SAVEPOINT snapshot")?;
     let counts = tables.iter().map(|table| from.integer(&format!("SELECT count(*) FROM {table}")));
     let (mut done, total) = (0, counts.sum::<sql::Result<i64>>()?.unsigned_abs());
@@ -65,7 +57,7 @@ fn copy(
     })?;
     // Fails if the connection was replaced meanwhile, after which the rows would be of different instants.
     from.execute("RELEASE SAVEPOINT snapshot")?;
-    from.execute("ROLLBACK").map(drop)
+    from.roll_back()
 }
 
 fn names(connection: &Connection, sql: &str) -> sql::Result<Vec<String>> {

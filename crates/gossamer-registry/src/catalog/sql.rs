@@ -29,7 +29,10 @@ pub(crate) trait Database: Send {
     /// whether its commit must survive a power cut.
     fn begin(&self, durable: bool) -> Result<()>;
 
-    /// Commits it, and notifies listeners that the log has reached `newest`.
+    /// Begins a transaction that only reads, all of one state. It ends with `roll_back`.
+    fn begin_reading(&self) -> Result<()>;
+
+    /// Commits a writer's transaction, and notifies listeners that the log has reached `newest`.
     fn commit(&self, newest: Option<Sequence>) -> Result<()>;
 
     fn roll_back(&self) -> Result<()>;
@@ -153,6 +156,15 @@ impl Connection {
                 Err(error)
             }
         }
+    }
+
+    /// Runs `work`, whose statements all read the same state.
+    pub(crate) fn reading<T>(&self, work: impl FnOnce() -> Result<T>) -> Result<T> {
+        self.begin_reading()?;
+        let done = work();
+        let ended = self.roll_back();
+        // The first failure is the one to report.
+        done.and_then(|done| ended.map(|()| done))
     }
 
     /// The single integer that a statement without parameters returns.

@@ -19,7 +19,6 @@ use super::sqlite::{checkpoint, connect, migrate};
 use super::{
     Applied, Catalog, Change, ManifestRow, Part, ReferrersQuery, RelocationState, StoredBlob, UploadRow,
 };
-use crate::collection::Inventory;
 use crate::config::SharedCatalog;
 use crate::index::Index;
 use crate::manifests::TaggedManifest;
@@ -33,6 +32,7 @@ pub(super) mod column;
 mod continuity;
 mod events;
 pub(super) mod fault;
+mod files;
 mod read;
 mod readers;
 mod writer;
@@ -154,10 +154,6 @@ impl Catalog for SqlCatalog {
 
     fn is_linked(&self, repository: &RepositoryName, digest: &Digest) -> Result<bool, Error> {
         self.readers.with(|connection| read::is_linked(connection, repository, digest))
-    }
-
-    fn inventory(&self, repository: &RepositoryName, ruled: bool) -> Result<Option<Inventory>, Error> {
-        self.readers.with(|connection| read::inventory(connection, repository, ruled))
     }
 
     fn unlinked_blobs(

@@ -117,6 +117,12 @@ impl CollectionPolicy {
         self.rule(repository).is_some()
     }
 
+    /// The time before which a file must have been replaced to be removed. A rule may keep untagged manifests longer.
+    pub(crate) fn replaced_before(&self, repository: &RepositoryName, now: OffsetDateTime) -> OffsetDateTime {
+        let days = self.rule(repository).and_then(|rule| rule.untagged_days).unwrap_or_default();
+        days_before(now, days).min(now.saturating_sub(self.grace()))
+    }
+
     /// Patterns that may be meant as globs: what follows from each, and what to write instead.
     pub fn warnings(&self) -> Vec<String> {
         self.rules.iter().flat_map(Rule::patterns).filter_map(|pattern| pattern.objection()).collect()
@@ -176,6 +182,15 @@ impl CollectionPolicy {
         });
         let blobs = blobs.map(|(digest, ..)| removal(Item::Blob(*digest), "no manifest references it"));
         tags.chain(manifests).chain(blobs).collect()
+    }
+}
+
+// === impl Removal ===
+
+impl Removal {
+    pub(crate) fn of_replaced(repository: &RepositoryName, manifest: Digest) -> Self {
+        let reason = "its file was replaced or deleted";
+        Self { repository: repository.clone(), item: Item::Manifest(manifest), reason }
     }
 }
 

@@ -11,11 +11,11 @@ use tracing::{info, warn};
 use super::orphans::Orphans;
 use super::report::LISTED_MAX;
 use super::{
-    Amounts, BATCH, Collection, CollectionOptions, CollectionPolicy, CollectionReport, UndoReport,
-    plausibility,
+    Amounts, BATCH, Collection, CollectionOptions, CollectionPolicy, CollectionReport, Item, Removal,
+    UndoReport, plausibility,
 };
 use crate::blobs::files;
-use crate::catalog::{Change, CollectionChange, Stamp, StoredBlob, Undo};
+use crate::catalog::{Change, CollectionChange, Slice, Stamp, StoredBlob, Undo};
 use crate::registry::blocking;
 use crate::{Author, Error, Registry};
 
@@ -56,6 +56,10 @@ impl Registry {
     /// Like [`Registry::collect`], with options and details. Nothing was removed if [`Collection::needs_force`] is set.
     pub async fn collect_with(&self, options: CollectionOptions) -> Result<Collection, Error> {
         self.check_store().await?;
+        if !options.dry_run {
+            // Until then, the deleted repository still has its blobs.
+            self.remove_deleted().await?;
+        }
         let mut policy = Arc::clone(&self.inner.collection);
         if let Some(seconds) = options.grace_seconds {
             Arc::make_mut(&mut policy).grace_seconds = seconds.into();
@@ -161,10 +165,16 @@ impl Run<'_> {
             after = last.to_string();
             for name in names {
                 planned.report.repositories += 1;
-                let (policy, now) = (Arc::clone(&self.policy), self.now);
+                let policy = Arc::clone(&self.policy);
+                let now = self.now;
+                let before = policy.replaced_before(&name, now);
                 let removals = self.registry.query(move |catalog| {
-                    let inventory = catalog.inventory(&name, policy.has_rule(&name))?;
-                    Ok(inventory.map(|inventory| policy.plan(&inventory, now)).unwrap_or_default())
+                    let replaced = catalog.replaced(&name, before)?;
+                    let replaced_before = (!replaced.is_empty()).then_some(before);
+                    let inventory = catalog.inventory(&name, policy.has_rule(&name), replaced_before)?;
+                    let replaced = replaced.into_iter().map(|digest| Removal::of_replaced(&name, digest));
+                    let planned = inventory.into_iter().flat_map(|inventory| policy.plan(&inventory, now));
+                    Ok(replaced.chain(planned).collect::<Vec<_>>())
                 });
                 let removals = removals.await?;
                 found.extend(removals.first().map(|removal| removal.repository.clone()));
@@ -188,10 +198,48 @@ impl Run<'_> {
             .apply(Change::Collection(CollectionChange::ForgetCollected { before: self.now - UNDO_MAX }))
             .await?;
         for repository in repositories {
-            let change =
-                Change::Collect { repository, policy: Arc::clone(&self.policy), stamp: stamp(self.now) };
-            catalog.apply(change).await?.removals.into_iter().for_each(|removal| done.add_removal(removal));
+            self.remove_from(repository, done).await?;
         }
+        Ok(())
+    }
+
+    /// Removes replaced files, then what the rule does not keep, then the blobs that all these have left.
+    async fn remove_from(&self, repository: RepositoryName, done: &mut Collection) -> Result<(), Error> {
+        let slice = |digests: &[Digest]| Slice {
+            repository: repository.clone(),
+            digests: digests.to_vec(),
+            policy: Arc::clone(&self.policy),
+            stamp: stamp(self.now),
+        };
+        let name = repository.clone();
+        let before = self.policy.replaced_before(&repository, self.now);
+        for digests in
+            self.registry.query(move |catalog| catalog.replaced(&name, before)).await?.chunks(BATCH)
+        {
+            self.apply(Change::Collection(CollectionChange::Replaced(slice(digests))), done).await?;
+        }
+        if self.policy.has_rule(&repository) {
+            let policy = Arc::clone(&self.policy);
+            self.apply(
+                Change::Collect { repository: repository.clone(), policy, stamp: stamp(self.now) },
+                done,
+            )
+            .await?;
+        }
+        let name = repository.clone();
+        let inventory = self.registry.query(move |catalog| catalog.inventory(&name, false, None)).await?;
+        let planned = inventory.into_iter().flat_map(|inventory| self.policy.plan(&inventory, self.now));
+        let blob = |removal: Removal| if let Item::Blob(digest) = removal.item { Some(digest) } else { None };
+        let blobs: Vec<_> = planned.filter_map(blob).collect();
+        for digests in blobs.chunks(BATCH) {
+            self.apply(Change::Collection(CollectionChange::Unreferenced(slice(digests))), done).await?;
+        }
+        Ok(())
+    }
+
+    async fn apply(&self, change: Change, done: &mut Collection) -> Result<(), Error> {
+        let applied = self.registry.inner.catalog.apply(change).await?;
+        applied.removals.into_iter().for_each(|removal| done.add_removal(removal));
         Ok(())
     }
 

@@ -93,7 +93,7 @@ async fn a_damaged_blob_can_be_pushed_again_although_the_quota_is_used_up() {
 pub(crate) async fn check_usage(fixture: &Fixture, repository: &str) {
     let (registry, repository) = (fixture.registry.clone(), name(repository));
     let counted = registry.query(move |catalog| {
-        let inventory = catalog.inventory(&repository, true)?.unwrap();
+        let inventory = catalog.inventory(&repository, true, None)?.unwrap();
         let mut bytes = 0;
         for (digest, ..) in &inventory.blobs {
             bytes += catalog.blob(&repository, digest)?.unwrap().size;

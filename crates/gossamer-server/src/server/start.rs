@@ -132,6 +132,7 @@ fn start_maintenance(local: &LocalState, background: &Background) {
     let tasks = background.tasks();
     tasks.spawn(http::metrics::count(background.closing()));
     tasks.spawn(maintenance::end_idle_uploads(registry.clone(), background.closing()));
+    tasks.spawn(maintenance::finish_deferred(registry.clone(), background.closing()));
     maintenance::warn_of_rules(registry);
     if settings.collect_seconds > 0 {
         let pause = Duration::from_secs(settings.collect_seconds);

@@ -116,8 +116,16 @@ pub(super) async fn verify(options: Verify, output: Output) -> anyhow::Result<()
         for item in &report.damaged {
             println!("damaged: {} in {}", item.digest, item.repositories.join(", "));
         }
+        println!("Compared {} files with their manifests.", report.files);
+        report.wrong_file_lists.iter().for_each(|repository| println!("wrong list of files: {repository}"));
     }
-    unless_damaged(report.damaged.len(), &format!("{what} has damaged blobs or manifests"), advice)
+    unless_damaged(report.damaged.len(), &format!("{what} has damaged blobs or manifests"), advice)?;
+    unless_damaged(
+        report.wrong_file_lists.len(),
+        &format!("{what} has lists of files that differ from the manifests"),
+        "Nothing is lost. Run `DELETE FROM file_lists` in the catalog of the running or restored registry, and its cores \
+         list all files again.",
+    )
 }
 
 fn list(directory: &Path, output: Output) -> anyhow::Result<()> {

@@ -196,13 +196,6 @@ impl PostgresConnection {
 
 impl Database for PostgresConnection {
     fn run(&self, sql: &str, parameters: &[ValueRef<'_>]) -> Result<usize> {
-        // A transaction must be known as one, or it would continue on a new connection, outside its snapshot.
-        if let Some(modes) = sql.strip_prefix("BEGIN") {
-            return self.begin_with(modes, "").map(|()| 0);
-        }
-        if sql == "ROLLBACK" {
-            return self.roll_back().map(|()| 0);
-        }
         if parameters.is_empty() {
             return self.batch(sql).map(|()| 0);
         }
@@ -236,6 +229,10 @@ impl Database for PostgresConnection {
         let lock = format!("SET LOCAL synchronous_commit = {mode}; SELECT pg_advisory_xact_lock({WRITERS})");
         // A stricter level would take its snapshot before the lock is granted, and miss the previous writer's commit.
         self.begin_with("ISOLATION LEVEL READ COMMITTED", &lock)
+    }
+
+    fn begin_reading(&self) -> Result<()> {
+        self.begin_with("ISOLATION LEVEL REPEATABLE READ READ ONLY", "")
     }
 
     fn commit(&self, newest: Option<Sequence>) -> Result<()> {

@@ -6,7 +6,7 @@ use crate::catalog::binding;
 use crate::catalog::sql_catalog::fault::Fault;
 
 /// The migration from each version to the next. Append only; never edit a released one.
-const STEPS: [&str; 7] = [
+const STEPS: [&str; 8] = [
     include_str!("schema.sql"),
     include_str!("../residence.sql"),
     include_str!("usage.sql"),
@@ -14,6 +14,7 @@ const STEPS: [&str; 7] = [
     include_str!("../binding.sql"),
     include_str!("deletion.sql"),
     include_str!("timelines.sql"),
+    include_str!("files.sql"),
 ];
 
 /// The version that this program requires.

@@ -10,7 +10,7 @@ use crate::catalog::sql_catalog::SqlCatalog;
 use crate::index::Index;
 
 /// Tables that are not copied, and the log, which is a single row.
-const LEFT_BEHIND: [&str; 13] = [
+const LEFT_BEHIND: [&str; 14] = [
     "binding",
     "blobs",
     "collected",
@@ -22,6 +22,7 @@ const LEFT_BEHIND: [&str; 13] = [
     "sqlite_sequence",
     "sqlite_stat1",
     "sqlite_stat4",
+    "totals",
     "upload_parts",
     "uploads",
 ];

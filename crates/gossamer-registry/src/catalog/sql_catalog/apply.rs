@@ -14,14 +14,18 @@ use crate::index::{Key, Value};
 mod blobs;
 mod collect;
 mod events;
+mod file_list;
+mod files;
 mod letters;
 mod manifests;
 mod owners;
+mod repositories;
 mod undo;
 mod uploads;
 mod usage;
 
 pub(super) use blobs::find as blob;
+pub(super) use usage::total;
 
 /// The effects of a transaction on entries of the index: their new value, or `None` if it is unknown.
 pub(super) type Effects = HashMap<Key, Option<Value>>;
@@ -65,8 +69,11 @@ pub(super) fn apply(
             manifests::delete_tag(connection, effects, repository, tag, stamp)
         }
         Change::DeleteRepository { repository, stamp } => {
-            manifests::delete_repository(connection, effects, repository, stamp)
+            repositories::delete(connection, effects, repository, stamp)
         }
+        Change::RemoveDeleted => Ok(repositories::remove_slice(connection)?),
+        Change::CommitFiles(new) => files::commit(connection, effects, new),
+        Change::ListFiles { repository } => Ok(file_list::catch_up(connection, repository)?),
         Change::Events(change) => events::apply(connection, change),
     }
 }

@@ -10,11 +10,28 @@ use super::{SqlCatalog, read};
 use crate::Error;
 use crate::catalog::sql::{self, Parameters, Row, params};
 use crate::catalog::{CollectionCatalog, OrphanRow, StoredBlob};
-use crate::collection::Amounts;
+use crate::collection::{Amounts, Inventory};
 
 // === impl SqlCatalog ===
 
 impl CollectionCatalog for SqlCatalog {
+    fn inventory(
+        &self,
+        repository: &RepositoryName,
+        ruled: bool,
+        replaced_before: Option<OffsetDateTime>,
+    ) -> Result<Option<Inventory>, Error> {
+        self.readers.with(|connection| -> sql::Result<_> {
+            let Some(mut inventory) = read::inventory(connection, repository, ruled)? else {
+                return Ok(None);
+            };
+            if let Some(before) = replaced_before {
+                read::leave_out_replaced(connection, &mut inventory, before)?;
+            }
+            Ok(Some(inventory))
+        })
+    }
+
     fn amounts(&self) -> Result<Amounts, Error> {
         let sql = "SELECT count(*) AS blobs, CAST(coalesce(sum(size), 0) AS BIGINT) AS bytes,
                 (SELECT CAST(coalesce(sum(tags), 0) AS BIGINT) FROM repositories) AS tags,
@@ -41,7 +58,7 @@ impl CollectionCatalog for SqlCatalog {
 
     fn last_collected(&self) -> Result<Vec<(RepositoryName, OffsetDateTime)>, Error> {
         let sql = "SELECT DISTINCT r.name, c.at FROM collected c JOIN repositories r ON r.id = c.repository
-            WHERE c.at = (SELECT max(at) FROM collected) ORDER BY r.name";
+            WHERE r.name <> '' AND c.at = (SELECT max(at) FROM collected) ORDER BY r.name";
         self.select(sql, params![], |row| Ok((parsed(row, "name")?, time(row, "at")?)))
     }
 

@@ -9,21 +9,26 @@ use time::OffsetDateTime;
 use super::column::{invalid, limit, microseconds, parsed, time, unsigned};
 use crate::Listing;
 use crate::catalog::sql::{self, Connection, Optional, Row, Statement, ValueRef, params};
-use crate::catalog::{ManifestRow, Part, ReferrersQuery, StoredBlob, UploadRow};
+use crate::catalog::{DELETED, ManifestRow, Part, ReferrersQuery, StoredBlob, UploadRow};
 use crate::manifests::TaggedManifest;
 use crate::quota::Usage;
 use crate::uploads::{Upload, UploadId};
 
 mod collect;
 mod events;
+pub(super) mod files;
 mod letters;
+mod replaced;
 mod timelines;
 
-pub(super) use collect::{UNREFERENCED, inventory, is_needed, unlinked_blobs, unreferenced_contents};
+pub(super) use collect::{
+    UNREFERENCED, inventory, inventory_of_blobs, is_needed, unlinked_blobs, unreferenced_contents,
+};
 pub(super) use events::{NO_LETTERS, damages, extent, gaps, heads, list, one, trimmable};
 pub(super) use letters::{
     backfill, backfill_heads, cursors, due, due_lanes, letter_counts, letters, low_water_marks, owner, owners,
 };
+pub(super) use replaced::{is_replaced, leave_out_replaced, replaced};
 pub(super) use timelines::{history, receipt, timeline};
 
 /// The maximum size of the descriptors on one page of referrers, unless the first one alone is larger. A page is an
@@ -133,7 +138,7 @@ pub(super) fn holders(
     entries: usize,
 ) -> sql::Result<Vec<RepositoryName>> {
     let sql = "SELECT r.name FROM blob_links l JOIN repositories r ON r.id = l.repository
-        WHERE l.digest = ?1 ORDER BY l.repository LIMIT ?2";
+        WHERE l.digest = ?1 AND r.name <> '' ORDER BY l.repository LIMIT ?2";
     connection
         .prepare_cached(sql)?
         .query_map(params![digest.to_string(), limit(entries)], |row| parsed(row, "name"))?
@@ -160,6 +165,12 @@ fn repository_id(connection: &Connection, repository: &RepositoryName) -> sql::R
         .prepare_cached("SELECT id FROM repositories WHERE name = ?1")?
         .query_row([repository.as_str()], |row| row.get("id"))
         .optional()
+}
+
+/// The row ID of the deleted repository that still has rows, and when it was deleted, in microseconds.
+pub(super) fn deleted(connection: &Connection) -> sql::Result<Option<(i64, i64)>> {
+    let sql = "SELECT id, active FROM repositories WHERE name = ?1";
+    connection.query_row(sql, [DELETED], |row| Ok((row.get("id")?, row.get("active")?))).optional()
 }
 
 pub(super) fn tag_digests(
@@ -339,18 +350,40 @@ pub(super) fn upload_counts(connection: &Connection, principal: &str) -> sql::Re
 
 /// The total usage of the repository with this name and those below it; without a name, of all repositories.
 pub(super) fn usage(connection: &Connection, below: Option<&RepositoryName>) -> sql::Result<Usage> {
+    counted_usage(connection, below)?.map_or_else(|| summed_usage(connection, below), Ok)
+}
+
+/// `None` until a quota has needed it.
+pub(super) fn counted_usage(
+    connection: &Connection,
+    below: Option<&RepositoryName>,
+) -> sql::Result<Option<Usage>> {
+    let sql = "SELECT bytes, manifests, tags FROM totals WHERE prefix = ?1";
+    connection.query_row(sql, [prefix(below)], usage_row).optional()
+}
+
+/// The key of a quota's usage in `totals`.
+pub(super) fn prefix(below: Option<&RepositoryName>) -> String {
+    below.map(|below| format!("{below}/")).unwrap_or_default()
+}
+
+pub(super) fn summed_usage(connection: &Connection, below: Option<&RepositoryName>) -> sql::Result<Usage> {
     let sums = "SELECT CAST(coalesce(sum(bytes), 0) AS BIGINT) AS bytes,
             CAST(coalesce(sum(manifests), 0) AS BIGINT) AS manifests,
             CAST(coalesce(sum(tags), 0) AS BIGINT) AS tags FROM repositories";
-    let read = |row: &Row<'_>| {
-        let (bytes, manifests) = (unsigned(row, "bytes")?, unsigned(row, "manifests")?);
-        Ok(Usage { bytes, manifests, tags: unsigned(row, "tags")? })
-    };
-    let Some(below) = below else { return connection.query_row(sums, params![], read) };
+    let Some(below) = below else { return connection.query_row(sums, params![], usage_row) };
     // '0' comes after '/'.
     let sql = format!("{sums} WHERE name = ?1 OR (name > ?2 AND name < ?3)");
     let bounds = [below.to_string(), format!("{below}/"), format!("{below}0")];
-    connection.query_row(&sql, bounds.each_ref().map(String::as_str), read)
+    connection.query_row(&sql, bounds.each_ref().map(String::as_str), usage_row)
+}
+
+fn usage_row(row: &Row<'_>) -> sql::Result<Usage> {
+    Ok(Usage {
+        bytes: unsigned(row, "bytes")?,
+        manifests: unsigned(row, "manifests")?,
+        tags: unsigned(row, "tags")?,
+    })
 }
 
 /// The ID of the log.

@@ -9,10 +9,9 @@ use rusqlite::ffi;
 use tokio::sync::{mpsc, oneshot, watch};
 use tracing::error;
 
-use super::apply::{Effects, apply};
+use super::apply::{Effects, apply, total};
 use super::continuity::{Continuity, begin_timeline};
 use super::fault::Fault;
-use super::read;
 use crate::Error;
 use crate::catalog::sql::{self, Database};
 use crate::catalog::{Applied, Change, RelocationState};
@@ -125,14 +124,14 @@ impl Writer {
         }
     }
 
-    /// Repeats the changes for which the disk had no room. Manifests would use up the reserve that deleting needs.
+    /// Repeats the changes for which the disk had no room.
     fn retry_with_reserve(&mut self, changes: &[Change], results: &mut [Result<Applied, Error>]) {
         for attempt in 0.. {
             let (again, places): (Vec<_>, Vec<_>) = changes
                 .iter()
                 .zip(results.iter_mut())
                 .filter(|(change, result)| {
-                    matches!(result, Err(Error::StorageFull)) && !matches!(change, Change::PutManifest(_))
+                    matches!(result, Err(Error::StorageFull)) && change.may_use_reserve()
                 })
                 .map(|(change, result)| (change.clone(), result))
                 .unzip();
@@ -218,12 +217,12 @@ impl Writer {
         let mut used = Vec::new();
         if let Some(repository) = change.grows() {
             for quota in self.quotas.iter().filter(|quota| quota.is_for(repository)) {
-                used.push((quota, read::usage(connection, quota.below.as_ref())?));
+                used.push((quota, total(connection, quota.below.as_ref())?));
             }
         }
         let applied = apply(connection, change, effects)?;
         for (quota, before) in used {
-            let after = read::usage(connection, quota.below.as_ref())?;
+            let after = total(connection, quota.below.as_ref())?;
             quota.check(&before, &after)?;
             quota.measure(&after);
         }

@@ -16,7 +16,7 @@ use crate::catalog::sql_catalog::column::microseconds;
 use crate::reserve::Reserve;
 
 /// The number of prepared statements cached per connection; more than exist.
-const STATEMENTS_MAX: usize = 192;
+const STATEMENTS_MAX: usize = 256;
 
 /// Page cache per connection, in KiB: the inner pages of all trees of a few hundred thousand artifacts.
 const CACHE_KIB: i64 = 8 * 1024;
@@ -105,6 +105,10 @@ impl Database for SqliteConnection {
             self.synced.set(durable);
         }
         Ok(self.connection.execute_batch("BEGIN IMMEDIATE")?)
+    }
+
+    fn begin_reading(&self) -> Result<()> {
+        Ok(self.connection.execute_batch("BEGIN DEFERRED")?)
     }
 
     fn commit(&self, _newest: Option<Sequence>) -> Result<()> {

@@ -9,7 +9,7 @@ use crate::catalog::sql_catalog::fault::Fault;
 use crate::catalog::{binding, sql};
 
 /// The migration from each version to the next. Append only; never edit a released one.
-const STEPS: [&str; 10] = [
+const STEPS: [&str; 11] = [
     include_str!("schema.sql"),
     include_str!("log_id.sql"),
     include_str!("events.sql"),
@@ -20,6 +20,7 @@ const STEPS: [&str; 10] = [
     include_str!("../binding.sql"),
     include_str!("deletion.sql"),
     include_str!("timelines.sql"),
+    include_str!("files.sql"),
 ];
 
 /// The version that this program requires.

@@ -9,6 +9,9 @@ use rusqlite::Connection;
 
 /// For each index: its rows, and the rows that share a value of its first column, of its first two, and so on.
 const ROWS: &str = "VALUES
+    ('files', 'files', '1000000 10000 1 1'),
+    ('files', 'files_by_name', '1000000 10000 1 1 1'),
+    ('files', 'files_by_package', '1000000 10000 10 1 1 1 1'),
     ('manifests', 'manifests', '1000000 10000 1'),
     ('manifests', 'manifests_by_digest', '1000000 2'),
     ('manifests', 'manifests_by_sequence', '1000000 10000 1'),

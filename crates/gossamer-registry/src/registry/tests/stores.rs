@@ -14,11 +14,13 @@ use crate::{Config, Error};
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Modules whose tests must pass with all stores.
-const SUITE: [&str; 10] = [
+const SUITE: [&str; 12] = [
     "blobs::tests::",
     "collection::tests::",
     "condition::tests::",
+    "deferred::tests::",
     "events::tests::",
+    "files::tests::",
     "listings::tests::",
     "manifests::tests::",
     "quota::tests::",

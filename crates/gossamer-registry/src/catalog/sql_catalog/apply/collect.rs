@@ -8,8 +8,8 @@ use crate::catalog::sql::{self, Connection, Optional, params};
 use crate::catalog::sql_catalog::column::{microseconds, signed};
 use crate::catalog::sql_catalog::fault::Fault;
 use crate::catalog::sql_catalog::read;
-use crate::catalog::{Applied, CollectionChange, OrphanRow, Stamp};
-use crate::collection::{CollectionPolicy, Item};
+use crate::catalog::{Applied, CollectionChange, OrphanRow, Slice, Stamp};
+use crate::collection::{CollectionPolicy, Item, Removal};
 use gossamer_oci::RepositoryName;
 
 /// How long a removed object must not be linked: longer than any push takes between writing its object and its row.
@@ -32,6 +32,8 @@ pub(super) fn apply(
 ) -> Result<Applied, Fault> {
     let count = match change {
         CollectionChange::Undo(undo) => return undo::restore(connection, effects, undo),
+        CollectionChange::Replaced(slice) => return replaced(connection, effects, slice),
+        CollectionChange::Unreferenced(slice) => return unreferenced(connection, effects, slice),
         CollectionChange::Orphans(rows) => rows
             .iter()
             .map(|(location, row)| put_orphan(connection, location, *row))
@@ -67,7 +69,7 @@ fn put_orphan(connection: &Connection, location: &str, row: Option<OrphanRow>) -
     connection.prepare_cached(sql)?.execute(params![location, modified, microseconds(found)])
 }
 
-/// Removes what can be removed from the repository in its current state.
+/// Removes the tags and manifests that the repository's rule does not keep in its current state.
 pub(super) fn repository(
     connection: &Connection,
     effects: &mut Effects,
@@ -76,11 +78,44 @@ pub(super) fn repository(
 ) -> Result<Applied, Fault> {
     let inventory = read::inventory(connection, repository, policy.has_rule(repository))?;
     let Some(inventory) = inventory else { return Ok(Applied::default()) };
-    let removals = policy.plan(&inventory, stamp.at);
-    let mut sequence = None;
+    let mut removals = policy.plan(&inventory, stamp.at);
+    // Each blob can be decided on its own, so they follow in slices.
+    removals.retain(|removal| !matches!(removal.item, Item::Blob(_)));
     for removal in &removals {
         undo::record(connection, removal, stamp.at)?;
-        let applied = match &removal.item {
+    }
+    remove(connection, effects, removals, stamp)
+}
+
+/// What a client has replaced or deleted is not recorded for undoing.
+fn replaced(connection: &Connection, effects: &mut Effects, slice: &Slice) -> Result<Applied, Fault> {
+    let Slice { repository, digests, policy, stamp } = slice;
+    let before = policy.replaced_before(repository, stamp.at);
+    let mut removals = Vec::new();
+    for digest in digests {
+        if read::is_replaced(connection, repository, digest, before)? {
+            removals.push(Removal::of_replaced(repository, *digest));
+        }
+    }
+    remove(connection, effects, removals, stamp)
+}
+
+fn unreferenced(connection: &Connection, effects: &mut Effects, slice: &Slice) -> Result<Applied, Fault> {
+    let Slice { repository, digests, policy, stamp } = slice;
+    let inventory = read::inventory_of_blobs(connection, repository, digests)?;
+    let removals = inventory.map(|inventory| policy.plan(&inventory, stamp.at)).unwrap_or_default();
+    remove(connection, effects, removals, stamp)
+}
+
+fn remove(
+    connection: &Connection,
+    effects: &mut Effects,
+    removals: Vec<Removal>,
+    stamp: &Stamp,
+) -> Result<Applied, Fault> {
+    let mut sequence = None;
+    for Removal { repository, item, reason: _ } in &removals {
+        let applied = match item {
             Item::Tag(tag) => manifests::delete_tag(connection, effects, repository, tag, stamp)?,
             Item::Manifest(digest) => manifests::delete(connection, effects, repository, digest, stamp)?,
             Item::Blob(digest) => blobs::unlink(connection, effects, (repository, digest), stamp.at)?,

@@ -5,7 +5,7 @@ use gossamer_oci::{Descriptor, Digest, MediaType, Reference, RepositoryName, Tag
 
 use super::events::{self, NewEvent, append};
 use super::usage::{Growth, grow};
-use super::{Effects, blobs, make_repository, owners, repository_id};
+use super::{Effects, blobs, file_list, make_repository, owners, repository_id};
 use crate::catalog::sql::{self, Connection, Optional, params};
 use crate::catalog::sql_catalog::column::{invalid, maybe_parsed, microseconds, parsed, signed, unsigned};
 use crate::catalog::sql_catalog::fault::Fault;
@@ -25,6 +25,14 @@ struct Push<'a> {
     sequence: Sequence,
     /// What the rows written so far add to the repository's usage.
     growth: Growth,
+}
+
+/// A tag that a push has pointed at its manifest.
+pub(super) struct SetTag<'a> {
+    pub(super) tag: &'a Tag,
+    pub(super) sequence: Sequence,
+    /// Whether it was created rather than moved.
+    pub(super) is_new: bool,
 }
 
 pub(super) fn put(
@@ -55,18 +63,19 @@ pub(super) fn put(
     }
     let mut moved = Vec::new();
     for tag in tags {
-        if move_tag(connection, &mut push, tag)? {
+        if let Some(set) = move_tag(connection, &mut push, tag)? {
             push.sequence = push.sequence.next();
             effects.insert(Key::tag(repository, tag), Some(value.clone()));
-            moved.push(tag);
+            moved.push(set);
         }
     }
+    file_list::put(connection, id, manifest, &moved, stamp.at)?;
     grow(connection, id, push.growth)?;
     // The first tag is part of the manifest's event; further tags have their own events.
     let events = if action == Action::ManifestPut && moved.is_empty() {
         vec![None]
     } else {
-        moved.into_iter().map(Some).collect()
+        moved.iter().map(|set| Some(set.tag)).collect()
     };
     let mut applied = Applied::default();
     for tag in events {
@@ -81,7 +90,7 @@ pub(super) fn put(
 }
 
 /// The manifest that a tag points at.
-fn named_by(connection: &Connection, repository: i64, tag: &Tag) -> Result<Option<Digest>, Fault> {
+pub(super) fn named_by(connection: &Connection, repository: i64, tag: &Tag) -> Result<Option<Digest>, Fault> {
     let sql = "SELECT digest FROM tags WHERE repository = ?1 AND name = ?2";
     let statement = connection.prepare_cached(sql)?;
     Ok(statement.query_row(params![repository, tag.as_str()], |row| parsed(row, "digest")).optional()?)
@@ -226,9 +235,12 @@ fn store_referrer(connection: &Connection, repository: i64, manifest: &StoredMan
     Ok(())
 }
 
-/// Points the tag at the manifest, and returns whether it pointed elsewhere. For an unchanged tag, only the time is
-/// updated.
-fn move_tag(connection: &Connection, push: &mut Push<'_>, tag: &Tag) -> Result<bool, Fault> {
+/// Points the tag at the manifest. `None` if it did so before: then only its time is updated.
+fn move_tag<'t>(
+    connection: &Connection,
+    push: &mut Push<'_>,
+    tag: &'t Tag,
+) -> Result<Option<SetTag<'t>>, Fault> {
     let Push { repository, manifest, at: moved, sequence, .. } = *push;
     let digest = manifest.digest.to_string();
     let parameters = params![repository, tag.as_str(), digest, moved, signed(sequence.get())];
@@ -236,16 +248,16 @@ fn move_tag(connection: &Connection, push: &mut Push<'_>, tag: &Tag) -> Result<b
         ON CONFLICT DO NOTHING";
     if connection.prepare_cached(sql)?.execute(parameters)? > 0 {
         push.growth.tags += 1;
-        return Ok(true);
+        return Ok(Some(SetTag { tag, sequence, is_new: true }));
     }
     let sql = "UPDATE tags SET digest = ?3, moved = ?4, sequence = ?5
         WHERE repository = ?1 AND name = ?2 AND digest <> ?3";
     if connection.prepare_cached(sql)?.execute(parameters)? > 0 {
-        return Ok(true);
+        return Ok(Some(SetTag { tag, sequence, is_new: false }));
     }
     let sql = "UPDATE tags SET moved = ?3 WHERE repository = ?1 AND name = ?2";
     connection.prepare_cached(sql)?.execute(params![repository, tag.as_str(), moved])?;
-    Ok(false)
+    Ok(None)
 }
 
 pub(super) fn delete(
@@ -311,54 +323,4 @@ pub(super) fn delete_tag(
     let media_type = media_type.as_ref();
     let event = NewEvent { repository, action, digest, tag: Some(tag), media_type, bytes, stamp };
     Ok(Applied { sequence: Some(append(connection, &event)?), ..Applied::default() })
-}
-
-pub(super) fn delete_repository(
-    connection: &Connection,
-    effects: &mut Effects,
-    repository: &RepositoryName,
-    stamp: &Stamp,
-) -> Result<Applied, Fault> {
-    let unknown = || Error::NameUnknown(repository.clone());
-    owners::check(connection, repository, stamp)?;
-    let id = repository_id(connection, repository)?.ok_or_else(unknown)?;
-    let media_types = claimed_types(connection, id, repository)?;
-    effects.insert(Key::all(repository), None);
-    let sql = "UPDATE blobs SET touched = ?2
-        WHERE digest IN (SELECT digest FROM blob_links WHERE repository = ?1)";
-    connection.prepare_cached(sql)?.execute(params![id, microseconds(stamp.at)])?;
-    // Foreign keys would delete these, too, but manifest by manifest, which takes twice as long.
-    for table in ["tags", "manifest_references"] {
-        connection.prepare_cached(&format!("DELETE FROM {table} WHERE repository = ?1"))?.execute([id])?;
-    }
-    connection.prepare_cached("DELETE FROM repositories WHERE id = ?1")?.execute([id])?;
-    let action = Action::RepositoryDelete;
-    let digest = &Digest::sha256(&[]);
-    let bytes = 0;
-    let mut applied = Applied::default();
-    for media_type in media_types.iter().map(Option::as_ref) {
-        let event = NewEvent { repository, action, digest, tag: None, media_type, bytes, stamp };
-        applied.sequence = Some(append(connection, &event)?);
-    }
-    Ok(applied)
-}
-
-/// The media types by which the deletion of a repository is routed. A repository below a plugin's path belongs to that
-/// plugin; for any other, every plugin that claimed something in it is notified. There is one event for each type; if
-/// there is none, a single event that is for no plugin.
-fn claimed_types(
-    connection: &Connection,
-    id: i64,
-    repository: &RepositoryName,
-) -> Result<Vec<Option<MediaType>>, Fault> {
-    if repository.plugin().is_some() {
-        return Ok(vec![None]);
-    }
-    let sql =
-        "SELECT DISTINCT artifact_type FROM manifests WHERE repository = ?1 AND artifact_type IS NOT NULL
-        ORDER BY artifact_type";
-    let found = connection.prepare_cached(sql)?;
-    let found: Vec<_> =
-        found.query_map([id], |row| parsed(row, "artifact_type").map(Some))?.collect::<Result<_, _>>()?;
-    Ok(if found.is_empty() { vec![None] } else { found })
 }

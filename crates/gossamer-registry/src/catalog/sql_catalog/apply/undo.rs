@@ -127,8 +127,12 @@ impl Target<'_> {
         };
         // A restored tag gets its old time back, or `keep_newest` would prefer it to tags that were pushed later.
         if let (Some(tag), Some(_)) = (&row.tag, put.sequence) {
-            let sql = "UPDATE tags SET moved = ?3 WHERE repository = ?1 AND name = ?2";
-            connection.prepare_cached(sql)?.execute(params![id, tag.as_str(), row.pushed])?;
+            for sql in [
+                "UPDATE tags SET moved = ?3 WHERE repository = ?1 AND name = ?2",
+                "UPDATE files SET time = ?3 WHERE repository = ?1 AND tag = ?2",
+            ] {
+                connection.prepare_cached(sql)?.execute(params![id, tag.as_str(), row.pushed])?;
+            }
         }
         Ok(Some(put))
     }

@@ -3,6 +3,9 @@
 use gossamer_oci::RepositoryName;
 
 use crate::catalog::sql::{self, Connection, params};
+use crate::catalog::sql_catalog::column::signed;
+use crate::catalog::sql_catalog::read;
+use crate::quota::Usage;
 
 /// How much a repository's usage increases or decreases.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -32,4 +35,19 @@ pub(super) fn subtract_blob(
     let sql =
         "UPDATE repositories SET bytes = bytes - (SELECT size FROM blobs WHERE digest = ?2) WHERE name = ?1";
     connection.prepare_cached(sql)?.execute([repository.as_str(), digest]).map(drop)
+}
+
+/// The usage that a quota limits. It is summed the first time, and triggers count it from then on.
+pub(in crate::catalog::sql_catalog) fn total(
+    connection: &Connection,
+    below: Option<&RepositoryName>,
+) -> sql::Result<Usage> {
+    if let Some(counted) = read::counted_usage(connection, below)? {
+        return Ok(counted);
+    }
+    let usage = read::summed_usage(connection, below)?;
+    let [bytes, manifests, tags] = [usage.bytes, usage.manifests, usage.tags].map(signed);
+    let sql = "INSERT INTO totals (prefix, bytes, manifests, tags) VALUES (?1, ?2, ?3, ?4)";
+    connection.prepare_cached(sql)?.execute(params![read::prefix(below), bytes, manifests, tags])?;
+    Ok(usage)
 }

@@ -17,12 +17,45 @@ pub(in crate::catalog::sql_catalog) const UNREFERENCED: &str =
     "NOT EXISTS (SELECT 1 FROM manifests m WHERE m.digest = contents.digest)
         AND NOT EXISTS (SELECT 1 FROM events e WHERE e.digest = contents.digest)";
 
+/// The blobs of a repository that no manifest references.
+const UNREFERENCED_LINKS: &str =
+    "SELECT digest, linked, touched FROM blob_links l WHERE repository = ?1 AND NOT EXISTS
+    (SELECT 1 FROM manifest_references r WHERE r.repository = l.repository AND r.target = l.digest)";
+
 /// The current state of the repository. No rule applies to a snapshot. Each query is a single statement.
 pub(in crate::catalog::sql_catalog) fn inventory(
     connection: &Connection,
     repository: &RepositoryName,
     ruled: bool,
 ) -> sql::Result<Option<Inventory>> {
+    let Some((id, mut inventory)) = empty_inventory(connection, repository)? else { return Ok(None) };
+    let ruled = ruled && !is_snapshot(connection, repository)?;
+    inventory.blobs = blobs(connection, id, ruled)?;
+    if ruled {
+        fill(connection, id, &mut inventory)?;
+    }
+    Ok(Some(inventory))
+}
+
+/// Like [`inventory`] without a rule, for only these blobs.
+pub(in crate::catalog::sql_catalog) fn inventory_of_blobs(
+    connection: &Connection,
+    repository: &RepositoryName,
+    digests: &[Digest],
+) -> sql::Result<Option<Inventory>> {
+    let Some((id, mut inventory)) = empty_inventory(connection, repository)? else { return Ok(None) };
+    let sql = format!("{UNREFERENCED_LINKS} AND digest = ?2");
+    for digest in digests {
+        inventory.blobs.extend(connection.query_row(&sql, params![id, digest.to_string()], link).optional()?);
+    }
+    Ok(Some(inventory))
+}
+
+/// The row ID of the repository, and an inventory without content.
+fn empty_inventory(
+    connection: &Connection,
+    repository: &RepositoryName,
+) -> sql::Result<Option<(i64, Inventory)>> {
     let found: Option<(i64, OffsetDateTime)> = connection
         .prepare_cached("SELECT id, active FROM repositories WHERE name = ?1")?
         .query_row([repository.as_str()], |row| Ok((row.get("id")?, time(row, "active")?)))
@@ -31,22 +64,17 @@ pub(in crate::catalog::sql_catalog) fn inventory(
     let has_uploads = connection
         .prepare_cached("SELECT 1 FROM uploads WHERE repository = ?1 LIMIT 1")?
         .exists([repository.as_str()])?;
-    let ruled = ruled && !is_snapshot(connection, repository)?;
-    let (repository, blobs) = (repository.clone(), blobs(connection, id, ruled)?);
-    let mut inventory = Inventory {
-        repository,
+    let inventory = Inventory {
+        repository: repository.clone(),
         active,
         has_uploads,
         tags: Vec::new(),
         manifests: BTreeMap::new(),
         references: BTreeMap::new(),
         subjects: BTreeMap::new(),
-        blobs,
+        blobs: Vec::new(),
     };
-    if ruled {
-        fill(connection, id, &mut inventory)?;
-    }
-    Ok(Some(inventory))
+    Ok(Some((id, inventory)))
 }
 
 fn is_snapshot(connection: &Connection, repository: &RepositoryName) -> sql::Result<bool> {
@@ -67,11 +95,13 @@ fn blobs(
     let sql = if ruled {
         "SELECT digest, linked, touched FROM blob_links WHERE repository = ?1"
     } else {
-        "SELECT digest, linked, touched FROM blob_links l WHERE repository = ?1 AND NOT EXISTS
-            (SELECT 1 FROM manifest_references r WHERE r.repository = l.repository AND r.target = l.digest)"
+        UNREFERENCED_LINKS
     };
-    let blob = |row: &Row<'_>| Ok((parsed(row, "digest")?, time(row, "linked")?, time(row, "touched")?));
-    connection.prepare_cached(sql)?.query_map([id], blob)?.collect()
+    connection.prepare_cached(sql)?.query_map([id], link)?.collect()
+}
+
+pub(super) fn link(row: &Row<'_>) -> sql::Result<(Digest, OffsetDateTime, OffsetDateTime)> {
+    Ok((parsed(row, "digest")?, time(row, "linked")?, time(row, "touched")?))
 }
 
 /// Adds what rules are about: tags and manifests.

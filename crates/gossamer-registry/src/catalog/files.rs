@@ -1,0 +1,45 @@
+//! What the registry requires of the catalog for files, and for the work that it does in slices.
+
+use gossamer_oci::files::{File, List, Query};
+use gossamer_oci::{Digest, RepositoryName, Tag};
+use time::OffsetDateTime;
+
+use super::Stamp;
+use crate::Error;
+use crate::files::{Precondition, Write};
+
+/// The name of the repository whose rows are being removed. Every release lists the names after the empty one, so no
+/// core sees it, and a push to its former name creates another repository.
+pub(crate) const DELETED: &str = "";
+
+/// The reads. They block, like those of [`super::Catalog`].
+pub(crate) trait FileCatalog {
+    /// A file of the tag, whether or not it has its row yet. Without a name, the one that the tag names.
+    fn file(&self, repository: &RepositoryName, tag: &Tag, name: Option<&str>)
+    -> Result<Option<File>, Error>;
+
+    /// One page; `None` while some tags lack their rows.
+    fn files(&self, repository: &RepositoryName, query: &Query) -> Result<Option<List>, Error>;
+
+    /// At most `limit` repositories after `after` in which some tags lack their rows.
+    fn unlisted(&self, after: &str, limit: usize) -> Result<Vec<RepositoryName>, Error>;
+
+    /// Whether a deleted repository still has rows.
+    fn has_deleted(&self) -> Result<bool, Error>;
+
+    /// The manifests that commits replaced or deleted before `before`, and that nothing refers to.
+    fn replaced(&self, repository: &RepositoryName, before: OffsetDateTime) -> Result<Vec<Digest>, Error>;
+}
+
+/// Writes to several tags of one repository.
+#[derive(Clone, Debug)]
+pub(crate) struct NewFiles {
+    pub(crate) repository: RepositoryName,
+    pub(crate) writes: Vec<Write>,
+    pub(crate) revisions: Vec<Precondition>,
+    /// Whether a collection may remove the manifests that lose a tag.
+    pub(crate) collects_replaced: bool,
+    /// Whether the preconditions are waived if every write is in effect already.
+    pub(crate) is_repeated: bool,
+    pub(crate) stamp: Stamp,
+}

@@ -1,0 +1,39 @@
+//! The reads of files.
+
+use gossamer_oci::files::{File, List, Query};
+use gossamer_oci::{Digest, RepositoryName, Tag};
+use time::OffsetDateTime;
+
+use super::{SqlCatalog, read};
+use crate::Error;
+use crate::catalog::FileCatalog;
+
+// === impl SqlCatalog ===
+
+impl FileCatalog for SqlCatalog {
+    fn file(
+        &self,
+        repository: &RepositoryName,
+        tag: &Tag,
+        name: Option<&str>,
+    ) -> Result<Option<File>, Error> {
+        self.readers.with(|connection| read::files::by_tag(connection, repository, tag, name))
+    }
+
+    fn files(&self, repository: &RepositoryName, query: &Query) -> Result<Option<List>, Error> {
+        self.readers
+            .with(|connection| connection.reading(|| read::files::list(connection, repository, query)))
+    }
+
+    fn unlisted(&self, after: &str, limit: usize) -> Result<Vec<RepositoryName>, Error> {
+        self.readers.with(|connection| read::files::unlisted(connection, after, limit))
+    }
+
+    fn has_deleted(&self) -> Result<bool, Error> {
+        Ok(self.readers.with(read::deleted)?.is_some())
+    }
+
+    fn replaced(&self, repository: &RepositoryName, before: OffsetDateTime) -> Result<Vec<Digest>, Error> {
+        self.readers.with(|connection| read::replaced(connection, repository, before))
+    }
+}

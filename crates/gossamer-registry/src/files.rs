@@ -1,0 +1,210 @@
+//! Files: by their tag, in lists, and in commits. Manifests and tags stay the truth; the table is derived from them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use gossamer_events::Sequence;
+use gossamer_oci::files::{Expected, File, List, Package, Query, Unmet};
+use gossamer_oci::{Digest, RepositoryName, Tag};
+use tokio::time::Instant;
+
+use crate::catalog::{Change, NewFiles, Stamp};
+use crate::{Author, Error, Registry, StoredManifest};
+
+/// How long a call itself fills an incomplete list before it gives up.
+const CATCH_UP_MAX: Duration = Duration::from_secs(2);
+
+/// Writes to several tags of one repository, all or none.
+#[derive(Clone, Debug)]
+pub struct Transaction {
+    pub repository: RepositoryName,
+    /// At most one for each tag.
+    pub writes: Vec<Write>,
+    pub revisions: Vec<Precondition>,
+    /// Whether a collection may remove the manifests that lose a tag.
+    pub collects_replaced: bool,
+    /// Whether the preconditions are waived if every write is in effect already.
+    pub is_repeated: bool,
+    pub author: Author,
+}
+
+/// What becomes of one tag.
+#[derive(Clone, Debug)]
+pub struct Write {
+    pub tag: Tag,
+    pub expected: Option<Expected>,
+    /// None deletes the tag.
+    pub put: Option<Put>,
+}
+
+/// The manifest that a tag gets.
+#[derive(Clone, Debug)]
+pub struct Put {
+    pub manifest: Arc<StoredManifest>,
+    /// The repository from which its blobs are mounted.
+    pub from: Option<RepositoryName>,
+    /// Whether the author may move the tag from another manifest.
+    pub may_replace: bool,
+}
+
+/// The revision that a package, or else the repository, must still have.
+#[derive(Clone, Debug)]
+pub struct Precondition {
+    pub package: Option<Package>,
+    pub revision: Digest,
+}
+
+/// The result of a [`Transaction`], which is now durable, visible and in the log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Written {
+    /// For each write.
+    pub moves: Vec<Move>,
+    /// The last event.
+    pub sequence: Option<Sequence>,
+}
+
+/// What a tag pointed at before and after a write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Move {
+    pub before: Option<Digest>,
+    pub after: Option<Digest>,
+}
+
+/// Why a call for files failed.
+#[derive(Debug, thiserror::Error)]
+pub enum FileError {
+    /// After an upgrade, or while an older core writes. Nothing was changed.
+    #[error("the files of {0} are still being listed; try again in a moment")]
+    Incomplete(RepositoryName),
+    #[error("a precondition does not hold")]
+    Unmet(Unmet),
+    /// It was rolled back.
+    #[error("the commit would keep other writes waiting for too long; split it into smaller ones")]
+    TooSlow,
+    #[error(transparent)]
+    Registry(#[from] Error),
+}
+
+// === impl Write ===
+
+impl Write {
+    /// What the tag is to point at.
+    pub(crate) fn manifest(&self) -> Option<Digest> {
+        self.put.as_ref().map(|put| put.manifest.digest)
+    }
+}
+
+// === impl Move ===
+
+impl Move {
+    pub fn is_change(&self) -> bool {
+        self.before != self.after
+    }
+}
+
+// === impl Registry ===
+
+#[doc(hidden)]
+impl Registry {
+    /// A file of the tag; without a name, the one that the tag names. It is derived from the manifest, so the list need
+    /// not be complete.
+    pub async fn file(
+        &self,
+        repository: &RepositoryName,
+        tag: &Tag,
+        name: Option<&str>,
+    ) -> Result<Option<File>, Error> {
+        let repository = repository.clone();
+        let tag = tag.clone();
+        let name = name.map(str::to_owned);
+        self.query(move |catalog| catalog.file(&repository, &tag, name.as_deref())).await
+    }
+
+    /// One page of a complete list. An unknown repository has no files.
+    pub async fn files(&self, repository: &RepositoryName, query: &Query) -> Result<List, FileError> {
+        let deadline = Instant::now() + CATCH_UP_MAX;
+        loop {
+            let name = repository.clone();
+            let query = query.clone();
+            match self.query(move |catalog| catalog.files(&name, &query)).await? {
+                Some(list) => return Ok(list),
+                None => self.catch_up_until(repository, deadline).await?,
+            }
+        }
+    }
+
+    /// Carries out the writes in one transaction, with one event for each tag that changes.
+    ///
+    /// # Errors
+    /// [`Error::BlobUnknown`] for what cannot be mounted, and those of [`Registry::put_manifest`].
+    pub async fn commit_files(&self, transaction: Transaction) -> Result<Written, FileError> {
+        let Transaction { repository, writes, revisions, collects_replaced, is_repeated, author } =
+            transaction;
+        let manifests = || writes.iter().filter_map(|write| Some(&write.put.as_ref()?.manifest));
+        let limit = self.inner.limits.manifest_bytes_max;
+        if manifests().any(|manifest| manifest.content.len() > limit) {
+            return Err(Error::TooLarge { what: "a manifest", limit: limit as u64 }.into());
+        }
+        if manifests().next().is_some() {
+            // The catalog has the bytes in the manifest and in the row, and each once more in its journal.
+            self.admit(4 * manifests().map(|manifest| manifest.content.len() as u64).sum::<u64>())?;
+        }
+        let empty = Digest::sha256(b"");
+        if manifests().any(|manifest| manifest.manifest.blobs().any(|blob| blob.digest == empty)) {
+            self.provide_empty_blob(&repository).await?;
+        }
+        let deadline = Instant::now() + CATCH_UP_MAX;
+        loop {
+            let new = NewFiles {
+                repository: repository.clone(),
+                writes: writes.clone(),
+                revisions: revisions.clone(),
+                collects_replaced,
+                is_repeated,
+                stamp: Stamp::now(author.clone()),
+            };
+            let applied = match self.inner.catalog.apply(Change::CommitFiles(Box::new(new))).await {
+                Err(Error::Catalog(cause)) => {
+                    return Err(cause
+                        .downcast()
+                        .map_or_else(|other| Error::Catalog(other).into(), |refusal| *refusal));
+                }
+                applied => applied?,
+            };
+            if !applied.is_postponed {
+                return Ok(Written { moves: applied.moves, sequence: applied.sequence });
+            }
+            self.catch_up_until(&repository, deadline).await?;
+        }
+    }
+}
+
+impl Registry {
+    /// The config of a file's manifest is empty, and no caller has to store it.
+    async fn provide_empty_blob(&self, repository: &RepositoryName) -> Result<(), Error> {
+        let empty = Digest::sha256(b"");
+        self.touch_blob(repository, &empty).await;
+        match self.blob(repository, &empty).await {
+            Err(Error::BlobUnknown(_)) => {
+                let content = futures::stream::empty::<Result<Bytes, Error>>();
+                self.put_blob(repository, "", &empty, content).await.map(drop)
+            }
+            found => found.map(drop),
+        }
+    }
+
+    /// Writes missing rows until there are none. At the deadline, leaves them to [`Registry::finish_deferred`].
+    async fn catch_up_until(&self, repository: &RepositoryName, deadline: Instant) -> Result<(), FileError> {
+        while Instant::now() < deadline {
+            if self.list_slice(repository).await? == 0 {
+                return Ok(());
+            }
+        }
+        self.inner.deferred.notify_one();
+        Err(FileError::Incomplete(repository.clone()))
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests;
