@@ -3,6 +3,7 @@
 mod addresses;
 mod console;
 mod cores;
+mod file_calls;
 mod first_hour;
 mod installed;
 mod jobs;

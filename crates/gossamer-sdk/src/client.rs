@@ -10,6 +10,7 @@ use futures::future::BoxFuture;
 use gossamer_cluster::Cluster;
 use gossamer_events::{LogId, Position, Sequence};
 use gossamer_identity::Identity;
+use gossamer_oci::files::REPEATED_HEADER;
 use gossamer_oci::push::Step;
 use gossamer_oci::{Digest, InvalidManifest, Manifest, MediaType, Reference, RepositoryName, Tag};
 use gossamer_wire::NodeId;
@@ -25,6 +26,7 @@ use crate::Delegation;
 mod contents;
 mod copy;
 mod feed;
+mod files;
 mod image;
 mod mesh;
 mod push;
@@ -155,7 +157,7 @@ impl ClientError {
     /// What the registry has said, without the JSON around it.
     pub fn reason(&self) -> String {
         let said = || {
-            let Self::Refused { message, .. } = self else { return None };
+            let (Self::Refused { message, .. } | Self::Conflict { message }) = self else { return None };
             let body: serde_json::Value = serde_json::from_str(message).ok()?;
             body.pointer("/errors/0/message")?.as_str().map(str::to_owned)
         };
@@ -171,7 +173,9 @@ impl ClientError {
             Self::Fenced { .. } | Self::Conflict { .. } | Self::Unreachable(_) | Self::Lost(_) => {
                 StatusCode::SERVICE_UNAVAILABLE
             }
-            Self::Refused { status: StatusCode::SERVICE_UNAVAILABLE, .. } => StatusCode::SERVICE_UNAVAILABLE,
+            Self::Refused {
+                status: StatusCode::SERVICE_UNAVAILABLE | StatusCode::NOT_IMPLEMENTED, ..
+            } => StatusCode::SERVICE_UNAVAILABLE,
             // The last of these means that the registry does not delete anything.
             Self::Refused {
                 status: StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN | StatusCode::METHOD_NOT_ALLOWED,
@@ -423,21 +427,43 @@ impl RegistryClient {
         &'a self,
         request: &'a (dyn Fn() -> http::Result<Request<Body>> + Sync),
     ) -> BoxFuture<'a, Result<Response<Body>, ClientError>> {
+        self.ask_newer(request, |_| false)
+    }
+
+    /// Like [`ask`](Self::ask), for a request that older cores do not know. Their answer counts only if no other core
+    /// has one.
+    fn ask_newer<'a>(
+        &'a self,
+        request: &'a (dyn Fn() -> http::Result<Request<Body>> + Sync),
+        is_of_older_core: fn(&Response<Body>) -> bool,
+    ) -> BoxFuture<'a, Result<Response<Body>, ClientError>> {
         Box::pin(async move {
             let mut last = None;
             let mut outage = None;
+            let mut older = None;
+            let mut may_have_arrived = false;
             for pause in ROUNDS {
                 if !pause.is_zero() {
                     tokio::time::sleep(pause).await;
                 }
                 for core in self.transport.cores().await {
-                    match self.send_in_time(core, built(request())?).await {
-                        Ok(answer) if !is_elsewhere(answer.status()) => return Ok(answer),
-                        Ok(answer) => {
+                    let mut request = built(request())?;
+                    if may_have_arrived {
+                        request.headers_mut().insert(REPEATED_HEADER, HeaderValue::from_static("1"));
+                    }
+                    match self.send_in_time(core, request).await {
+                        Ok(answer) if is_elsewhere(answer.status()) => {
+                            may_have_arrived |= !is_of_older_core(&answer);
                             last = Some(TransportError::Unavailable(answer.status()));
                             outage = outage_of(answer).await.or(outage);
                         }
-                        Err(error) => last = Some(error),
+                        Ok(answer) if is_of_older_core(&answer) => older = Some(answer),
+                        Ok(answer) => return Ok(answer),
+                        Err(error) => {
+                            may_have_arrived |=
+                                matches!(error, TransportError::Http(_) | TransportError::Silent);
+                            last = Some(error);
+                        }
                     }
                     debug!(%core, error = ?last, "A core did not answer, trying the next one");
                 }
@@ -445,8 +471,12 @@ impl RegistryClient {
                 if let Some(outage) = outage {
                     return Err(outage);
                 }
+                // A core that has failed may be a newer one, and may have carried out the request.
+                if older.is_some() && !may_have_arrived {
+                    break;
+                }
             }
-            Err(ClientError::Unreachable(last))
+            older.ok_or(ClientError::Unreachable(last))
         })
     }
 

@@ -21,6 +21,16 @@ use crate::layout::{Layout, Repository, name_tag};
 use crate::reconcile::Reconciler;
 use crate::{Context, DatabaseError, Digest, Effect, Event, Image, Precondition, Tag, lifecycle};
 
+/// The types of the calls with which a plugin leaves its files to the cores:
+/// [`file`](crate::RegistryClient::file), [`list_files`](crate::RegistryClient::list_files) and
+/// [`commit_files`](crate::RegistryClient::commit_files).
+pub mod calls {
+    pub use gossamer_oci::files::{
+        Change, Commit, Committed, CopyFile, Cursor, DeleteFile, Expected, Facts, File, InvalidCommit,
+        InvalidText, List, Name, Naming, Outcome, Package, PutFile, Query, Unmet, Version,
+    };
+}
+
 /// The annotation of a manifest in which a format keeps more about a file, such as its mode. With it, the layer may have
 /// any type: an entry that is listed but not served, such as a link.
 pub const DETAILS: &str = "dev.gossamer.file.details";

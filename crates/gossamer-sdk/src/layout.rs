@@ -4,20 +4,13 @@ use std::fmt::{self, Debug};
 use std::marker::PhantomData;
 use std::str::FromStr;
 
-use md5::{Digest as _, Md5};
+use gossamer_oci::files::{InvalidText, Name, Naming};
 
 use crate::beskar::ApiError;
 use crate::{RepositoryName, Tag};
 
 /// The annotation of a layer that carries its file's name (image-spec, "Pre-Defined Annotation Keys").
 pub const TITLE: &str = "org.opencontainers.image.title";
-
-/// Longest component of a name, in bytes. Most file systems, where the files will be stored in the end, have the same
-/// limit.
-const COMPONENT_BYTES_MAX: usize = 255;
-
-/// Longest name, in bytes: enough for deep trees, in a URL that every client and proxy accepts.
-const FILE_NAME_BYTES_MAX: usize = 1024;
 
 /// How a plugin names its repositories. The repository `artifacts/{PLUGIN}/docs` consists of *parts*: the repositories
 /// of the registry one level below it, which have one owner.
@@ -74,15 +67,12 @@ pub struct Directory(String);
 
 /// The text is not a relative path in its shortest form.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "a file name has at most {FILE_NAME_BYTES_MAX} bytes and no control characters, and each of its components has 1 \
-        to {COMPONENT_BYTES_MAX} bytes and is neither . nor .."
-)]
+#[error("{}", InvalidText::Name)]
 pub struct InvalidFileName;
 
 /// The tag of a file: the MD5 of its name, which may have characters that a tag may not.
 pub fn name_tag(name: &str) -> Option<Tag> {
-    hex::encode(Md5::digest(name.as_bytes())).parse().ok()
+    Some(Naming::Md5.tag(name))
 }
 
 // === impl Repository ===
@@ -276,13 +266,7 @@ impl FromStr for FileName {
     type Err = InvalidFileName;
 
     fn from_str(text: &str) -> Result<Self, InvalidFileName> {
-        let is_component = |component: &str| {
-            (1..=COMPONENT_BYTES_MAX).contains(&component.len()) && !matches!(component, "." | "..")
-        };
-        let is_name = text.len() <= FILE_NAME_BYTES_MAX
-            && !text.contains(char::is_control)
-            && text.split('/').all(is_component);
-        if is_name { Ok(Self(text.to_owned())) } else { Err(InvalidFileName) }
+        text.parse::<Name>().map(|name| Self(name.into())).map_err(|_| InvalidFileName)
     }
 }
 

@@ -82,7 +82,8 @@ pub fn mesh(state: AppState) -> Router {
     let feed = feed::router(&v2);
     let seen = from_fn_with_state(v2.registry.clone(), seen::name);
     let delegated = from_fn_with_state(Arc::clone(&v2.access), delegated::read);
-    v2::router(v2)
+    v2::router(v2.clone())
+        .merge(v2::files::router(v2))
         .merge(contents)
         .layer(delegated)
         .layer(seen)

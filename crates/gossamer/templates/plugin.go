@@ -2,9 +2,7 @@
 package main
 
 import (
-	"crypto/sha256"
 	"encoding/json"
-	"fmt"
 	"io"
 	"log"
 	"net/http"
@@ -31,9 +29,6 @@ func registry(caller *http.Request, method, target string, body io.Reader, to fu
 func file(w http.ResponseWriter, r *http.Request) {
 	repository, name := path.Dir(r.URL.Path)+"/files", path.Base(r.URL.Path)
 	target := "/files" + repository + "?name=" + url.QueryEscape(name)
-	if r.Method == http.MethodDelete {
-		target = fmt.Sprintf("/v2%s/manifests/%x", repository, sha256.Sum256([]byte(name)))
-	}
 	if _, err := registry(r, r.Method, target, r.Body, func(status int) io.Writer { w.WriteHeader(status); return w }); err != nil {
 		http.Error(w, "the registry did not answer", http.StatusBadGateway)
 	}

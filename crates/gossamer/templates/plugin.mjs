@@ -1,5 +1,4 @@
 // A plugin that stores files. Its sidecar joins the mesh, and gives it the registry.
-import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { createServer, request } from "node:http";
 import { json } from "node:stream/consumers";
@@ -40,10 +39,7 @@ createServer({ requestTimeout: 0 }, async (caller, answer) => {
     if (caller.method === "POST") return answer.writeHead(await handle(caller)).end();
     const parts = decodeURIComponent(String(caller.url).split("?")[0]).split("/");
     const [repository, name] = [`${parts.slice(1, -1).join("/")}/files`, parts[parts.length - 1]];
-    const tag = createHash("sha256").update(name).digest("hex");
-    const done = await (caller.method === "PUT"
-      ? registry(caller, "PUT", `/files/${repository}?name=${encodeURIComponent(name)}`)
-      : registry(caller, "DELETE", `/v2/${repository}/manifests/${tag}`));
+    const done = await registry(caller, String(caller.method), `/files/${repository}?name=${encodeURIComponent(name)}`);
     await pipeline(done, answer.writeHead(done.statusCode ?? 502));
   } catch (error) {
     console.error(error);

@@ -3,7 +3,6 @@
 import json
 import os
 from functools import partial
-from hashlib import sha256
 from http.client import HTTPConnection, HTTPResponse
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import quote, unquote, urlsplit
@@ -19,7 +18,7 @@ class Plugin(BaseHTTPRequestHandler):
 
     def do_DELETE(self) -> None:
         repository, name = self.file()
-        deleted = self.registry("DELETE", f"/v2/{repository}/manifests/{sha256(name.encode()).hexdigest()}")
+        deleted = self.registry("DELETE", f"/files/{repository}?name={quote(name)}")
         self.answer(deleted.status, deleted.read())
 
     def do_POST(self) -> None:

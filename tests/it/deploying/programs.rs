@@ -41,7 +41,7 @@ fn private(site: &Site) -> Process {
     core
 }
 
-fn sidecar(site: &Site, manifest: &str, environment: &str) -> Process {
+pub(super) fn sidecar(site: &Site, manifest: &str, environment: &str) -> Process {
     let sidecar = format!("gossamer sidecar --manifest {manifest} --join-file token --data node");
     let sidecar = site.start(
         HOST,
@@ -85,6 +85,8 @@ fn new_plugin_works(language: &str, program: &str) {
     }
     site.run(HOST, &format!("{CURL} -X DELETE {file}"));
     assert!(site.fails(HOST, &format!("{ann} {file}")).contains("404"));
+    let collected = site.json(HOST, "sleep 0.1; gossamer gc --grace-seconds 0 --output json");
+    assert_eq!(collected["manifests"], 1, "{collected}");
 }
 
 #[test]

@@ -156,11 +156,8 @@ async fn answer(State(shared): State<Arc<Shared>>, mut request: Request) -> Resp
         return unavailable("the plugin is not in the mesh; it joins when the program is healthy");
     };
     *request.uri_mut() = uri;
-    if rest.starts_with("/files/") {
-        return scope
-            .run(files::put(&registry, shared.artifact_type.as_ref(), request))
-            .await
-            .into_response();
+    if files::is_call(rest) {
+        return scope.run(Box::pin(files::answer(&registry, shared.artifact_type.as_ref(), request))).await;
     }
     match scope.run(registry.relay(request)).await {
         Ok(mut response) => {
@@ -174,7 +171,7 @@ async fn answer(State(shared): State<Arc<Shared>>, mut request: Request) -> Resp
 
 /// `/<key>`, which may be missing, and what follows it.
 fn split(target: &str) -> (&str, &str) {
-    let has_key = !target.starts_with("/v2/") && !target.starts_with("/files/");
+    let has_key = !target.starts_with("/v2/") && !files::is_call(target);
     let end = target.match_indices('/').nth(1).filter(|_| has_key).map_or(0, |(at, _)| at);
     target.split_at_checked(end).unwrap_or(("", target))
 }

@@ -1,5 +1,7 @@
 //! A registry in memory, for tests: it stores what is pushed and sends a plugin every event, as a core would.
 
+mod files;
+
 use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -55,6 +57,7 @@ impl Registry {
         Router::new()
             .route("/v2/{*path}", any(answer))
             .route(&format!("{CONTENTS_PATH}{{*repository}}"), any(whole))
+            .route(&format!("{}{{*repository}}", gossamer_oci::files::PATH), any(files::answer))
             .with_state(self.clone())
     }
 
@@ -90,7 +93,11 @@ impl Registry {
     }
 
     fn refuses(&self, request: &Request) -> bool {
-        request.method() == Method::DELETE && self.keeps_all.load(Ordering::Relaxed)
+        request.method() == Method::DELETE && self.keeps_all()
+    }
+
+    fn keeps_all(&self) -> bool {
+        self.keeps_all.load(Ordering::Relaxed)
     }
 
     fn contents(&self) -> MutexGuard<'_, Contents> {
@@ -288,6 +295,10 @@ impl Contents {
         let rest = self.manifests.range((from, Bound::Unbounded));
         let rest = rest.take_while(move |((name, _), _)| name == repository);
         rest.map(|((_, tag), manifest)| (tag.as_str(), manifest))
+    }
+
+    fn manifest(&self, repository: &str, tag: &str) -> Option<Bytes> {
+        self.manifests.get(&(repository.to_owned(), tag.to_owned())).cloned()
     }
 
     /// The manifest with this digest.

@@ -29,6 +29,7 @@ mod chunk;
 mod conditions;
 mod dry_run;
 mod error;
+pub(super) mod files;
 mod listings;
 mod manifests;
 mod query;
@@ -58,8 +59,7 @@ pub struct V2 {
 
 /// Serves `/v2` and everything below it. Every request must have a [`Principal`] in its extensions.
 pub fn router(state: V2) -> Router {
-    let V2 { registry, access, settings } = state;
-    routes(Shared { registry, guard: access, settings })
+    routes(state.into())
 }
 
 /// Decides what principals may do, in one repository or everywhere.
@@ -159,6 +159,14 @@ async fn base(call: &Call<'_>) -> Result<Response, Failure> {
     Ok(StatusCode::OK.into_response())
 }
 
+// === impl Shared ===
+
+impl From<V2> for Shared {
+    fn from(V2 { registry, access, settings }: V2) -> Self {
+        Self { registry, guard: access, settings }
+    }
+}
+
 // === impl Guard ===
 
 impl Guard for Access {
@@ -192,6 +200,11 @@ impl Call<'_> {
 
     fn registry(&self) -> &Registry {
         &self.state.registry
+    }
+
+    /// The same request with the rights of the plugin alone, which it could have sent as well.
+    fn as_plugin(&self) -> Self {
+        Self { delegated: None, query: self.query.clone(), ..*self }
     }
 
     fn is_dry_run(&self) -> bool {

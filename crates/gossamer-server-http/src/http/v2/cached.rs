@@ -32,9 +32,7 @@ pub(super) async fn answer(
     let Some(cache) = caches.of(repository) else { return Ok(None) };
     if [Method::PUT, Method::POST].contains(call.method()) {
         call.require(Action::Push, repository).await?;
-        return Err(Failure::ReadOnly(format!(
-            "{repository} belongs to a cache of another registry: push under another name"
-        )));
+        require_hosted(call, repository)?;
     }
     let is_read = [Method::GET, Method::HEAD].contains(call.method()) && !call.is_dry_run();
     let Some(proxied) = cache.proxied(repository).filter(|_| is_read) else { return Ok(None) };
@@ -58,6 +56,16 @@ pub(super) async fn answer(
         },
         Route::Base | Route::Catalog | Route::Upload(..) | Route::Uploads(_) => Ok(None),
     }
+}
+
+/// Refuses to write to a repository of a cache.
+pub(super) fn require_hosted(call: &Call<'_>, repository: &RepositoryName) -> Result<(), Failure> {
+    if call.parts.extensions.get::<Caches>().is_some_and(|caches| caches.of(repository).is_some()) {
+        return Err(Failure::ReadOnly(format!(
+            "{repository} belongs to a cache of another registry: push under another name"
+        )));
+    }
+    Ok(())
 }
 
 async fn blob(call: &Call<'_>, proxied: &Proxied, digest: &Digest) -> Result<Option<Response>, Miss> {

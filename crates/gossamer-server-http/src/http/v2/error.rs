@@ -7,10 +7,11 @@ use std::sync::Arc;
 use axum::Json;
 use axum::response::{IntoResponse, Response};
 use gossamer_node::Chain;
+use gossamer_oci::files::Unmet;
 use gossamer_oci::{
     ErrorBody, ErrorCode, InvalidDigest, InvalidManifest, InvalidReference, InvalidRepositoryName, InvalidTag,
 };
-use gossamer_registry::{Error, Outage};
+use gossamer_registry::Error;
 use gossamer_server_access::access::Missing;
 use gossamer_server_access::access::deferred::InvalidRequirement;
 use gossamer_server_base::headers::{REFUSAL, escape};
@@ -70,6 +71,15 @@ pub(super) enum Failure {
     /// A snapshot or a cache.
     #[error("{0}")]
     ReadOnly(String),
+    /// A call for files that can never succeed.
+    #[error("{0}")]
+    Invalid(String),
+    /// A precondition of a commit.
+    #[error("{1}")]
+    Unmet(Unmet, String),
+    /// A list of files that is still being filled.
+    #[error("{0}")]
+    NotYet(String),
     #[error("{reason}")]
     Upstream { status: StatusCode, code: ErrorCode, reason: String },
     #[error(transparent)]
@@ -124,6 +134,9 @@ impl Failure {
                 response(StatusCode::PAYLOAD_TOO_LARGE, ErrorCode::ManifestInvalid)
             }
             Self::ReadOnly(_) => response(StatusCode::CONFLICT, ErrorCode::Denied),
+            Self::Invalid(_) => response(StatusCode::BAD_REQUEST, ErrorCode::Unsupported),
+            Self::Unmet(..) => response(StatusCode::PRECONDITION_FAILED, ErrorCode::Denied),
+            Self::NotYet(_) => our_fault(StatusCode::SERVICE_UNAVAILABLE),
             Self::Upstream { status, code, .. } => response(*status, *code),
             Self::Registry(error) => of_registry(error),
         }
@@ -153,6 +166,9 @@ impl Failure {
             | Self::TooManyTags
             | Self::ManifestTooLarge { .. }
             | Self::ReadOnly(_)
+            | Self::Invalid(_)
+            | Self::Unmet(..)
+            | Self::NotYet(_)
             | Self::Upstream { .. }
             | Self::ContentType => self.to_string(),
         }
@@ -179,11 +195,21 @@ impl IntoResponse for Failure {
         if let Self::Registry(error) = &self
             && let Some(outage) = error.outage()
         {
-            return unavailable(outage);
+            let status = StatusCode::SERVICE_UNAVAILABLE;
+            gossamer_server_base::error!(error = %Chain(outage), %status, "Registry request failed");
+            return unavailable(&outage.to_string());
+        }
+        if let Self::NotYet(reason) = &self {
+            return unavailable(reason);
         }
         let ErrorResponse { status, code, header } = self.response();
         if status.is_server_error() {
             gossamer_server_base::error!(error = %Chain(&self), %status, "Registry request failed");
+        }
+        if let Self::Unmet(unmet, message) = &self {
+            let body =
+                serde_json::json!({ "errors": [{ "code": code, "message": message, "detail": unmet }] });
+            return (status, Json(body)).into_response();
         }
         let mut response = match code {
             Some(code) => (status, Json(ErrorBody::new(code, self.message()))).into_response(),
@@ -213,11 +239,9 @@ fn response(status: StatusCode, code: ErrorCode) -> ErrorResponse {
 }
 
 /// The specification has no code for an outage. Docker's registry uses this one, so clients know it and retry.
-fn unavailable(outage: &Outage) -> Response {
-    let status = StatusCode::SERVICE_UNAVAILABLE;
-    gossamer_server_base::error!(error = %Chain(outage), %status, "Registry request failed");
-    let body = serde_json::json!({ "errors": [{ "code": "UNAVAILABLE", "message": outage.to_string() }] });
-    (status, [(RETRY_AFTER, SOON_SECONDS)], Json(body)).into_response()
+fn unavailable(reason: &str) -> Response {
+    let body = serde_json::json!({ "errors": [{ "code": "UNAVAILABLE", "message": reason }] });
+    (StatusCode::SERVICE_UNAVAILABLE, [(RETRY_AFTER, SOON_SECONDS)], Json(body)).into_response()
 }
 
 fn our_fault(status: StatusCode) -> ErrorResponse {

@@ -80,9 +80,7 @@ pub(super) async fn checked(
     reference: Reference,
     body: RequestBody,
 ) -> Result<PutManifest, Failure> {
-    call.require(Action::Push, &repository).await?;
-    call.require_name(&repository)?;
-    snapshots::require_mutable(call, &repository).await?;
+    require_push(call, &repository).await?;
     let content_type = content_type(call.headers())?;
     let tags = tags(call, &reference)?;
     let all: Vec<Tag> = reference.tag().into_iter().chain(&tags).cloned().collect();
@@ -92,7 +90,6 @@ pub(super) async fn checked(
         return Err(Failure::ManifestTooLarge { limit });
     }
     let content = body.collect(limit).await?;
-    require_deferred(call, (&repository, &all), (&content, content_type.as_ref())).await?;
     let put = PutManifest {
         repository,
         reference,
@@ -103,8 +100,21 @@ pub(super) async fn checked(
         content,
         author: author(call),
     };
-    admitted::push(call, &put).await?;
+    require_content(call, &put).await?;
     Ok(put)
+}
+
+/// Checks that manifests may be pushed to the repository at all.
+pub(super) async fn require_push(call: &Call<'_>, repository: &RepositoryName) -> Result<(), Failure> {
+    call.require(Action::Push, repository).await?;
+    call.require_name(repository)?;
+    snapshots::require_mutable(call, repository).await
+}
+
+/// Checks what depends on the manifest itself.
+pub(super) async fn require_content(call: &Call<'_>, put: &PutManifest) -> Result<(), Failure> {
+    require_deferred(call, put).await?;
+    admitted::push(call, put).await
 }
 
 /// The policy can protect single tags. Deleting a manifest also deletes every tag that points at it, so all are
@@ -121,7 +131,15 @@ pub(super) async fn require_delete(
             call.registry().tags_of(repository, digest).await?
         }
     };
-    for tag in &tags {
+    require_delete_tags(call, repository, &tags).await
+}
+
+pub(super) async fn require_delete_tags(
+    call: &Call<'_>,
+    repository: &RepositoryName,
+    tags: &[Tag],
+) -> Result<(), Failure> {
+    for tag in tags {
         call.refuse(call.check(Action::Delete, repository, Some(tag)).await).await?;
     }
     snapshots::require_mutable(call, repository).await
@@ -129,7 +147,11 @@ pub(super) async fn require_delete(
 
 /// Returns the tags that the client may create but not move; the registry enforces this in the transaction. If the
 /// client may only move tags, those that do not exist are refused.
-async fn kept(call: &Call<'_>, repository: &RepositoryName, tags: &[Tag]) -> Result<Vec<Tag>, Failure> {
+pub(super) async fn kept(
+    call: &Call<'_>,
+    repository: &RepositoryName,
+    tags: &[Tag],
+) -> Result<Vec<Tag>, Failure> {
     let mut kept = Vec::new();
     for tag in tags {
         let check = |action| call.check(action, repository, Some(tag));
@@ -157,16 +179,14 @@ pub(super) async fn not_stored(call: &Call<'_>, repository: &RepositoryName, err
 
 /// Checks the rights for what a plugin will do later because of this manifest. No challenge can name them, since they
 /// depend on the body, so they count whatever the scopes of the client's token are.
-async fn require_deferred(
-    call: &Call<'_>,
-    (repository, tags): (&RepositoryName, &[Tag]),
-    (content, content_type): (&[u8], Option<&MediaType>),
-) -> Result<(), Failure> {
+async fn require_deferred(call: &Call<'_>, put: &PutManifest) -> Result<(), Failure> {
+    let PutManifest { repository, content, content_type, .. } = put;
     // The registry refuses what cannot be parsed.
-    let manifest = repository.plugin().and_then(|_| Manifest::parse(content, content_type).ok());
+    let manifest = repository.plugin().and_then(|_| Manifest::parse(content, content_type.as_ref()).ok());
     let Some(manifest) = manifest else { return Ok(()) };
     let user = user(call);
-    for (affected, actions) in deferred::required(repository, tags, &manifest)? {
+    let tags: Vec<Tag> = put.reference.tag().into_iter().chain(&put.tags).cloned().collect();
+    for (affected, actions) in deferred::required(repository, &tags, &manifest)? {
         let mut lacking = Vec::new();
         for action in actions {
             if !call.holder_may(action, &affected).await {
@@ -201,7 +221,7 @@ fn user(call: &Call<'_>) -> Principal {
 }
 
 /// Adds the event's sequence to the response, if the request changed anything.
-fn name_event(headers: &mut HeaderMap, call: &Call<'_>, sequence: Option<Sequence>) {
+pub(super) fn name_event(headers: &mut HeaderMap, call: &Call<'_>, sequence: Option<Sequence>) {
     author::name_event(headers, call.registry().log(), sequence);
 }
 
@@ -240,6 +260,6 @@ pub(super) fn content_length(headers: &HeaderMap) -> Option<u64> {
 }
 
 /// The author of the change, for the event.
-fn author(call: &Call<'_>) -> Author {
+pub(super) fn author(call: &Call<'_>) -> Author {
     author::of(call.principal, call.headers(), call.registry().log())
 }

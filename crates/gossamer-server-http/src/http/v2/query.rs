@@ -9,7 +9,7 @@ use super::error::Failure;
 
 /// The decoded parameters, in order. `+` is not decoded to a space: no value of this API contains one, and clients
 /// often forget to encode the `+` of `application/vnd.example+json`.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Query<'a>(Vec<(Cow<'a, str>, Cow<'a, str>)>);
 
 // === impl Query ===

@@ -1,0 +1,92 @@
+//! The calls for files: get, list and commit.
+
+use axum::body::Body;
+use bytes::Bytes;
+use gossamer_oci::files::{CALLS_HEADER, Commit, Committed, File, List, Naming, PATH, Query, Unmet};
+use gossamer_oci::{RepositoryName, Tag, escape};
+use http::header::CONTENT_LENGTH;
+use http::{Request, Response, StatusCode};
+use serde::de::DeserializeOwned;
+
+use super::{ClientError, RegistryClient, expect, read, with_fence};
+
+/// The longest page: its facts, and for each file its name and the like, which JSON may double, and fixed parts.
+const ANSWER_BYTES_MAX: usize = List::FACTS_BYTES_MAX + List::FILES_MAX * 8 * 1024;
+
+impl RegistryClient {
+    /// The file with this name, or none. [`blob`](Self::blob) has its content.
+    pub async fn file(
+        &self,
+        repository: &RepositoryName,
+        naming: Naming,
+        name: &str,
+    ) -> Result<Option<File>, ClientError> {
+        self.file_by_tag(repository, &naming.tag(name), None).await
+    }
+
+    /// The file with this name among those of a tag. Without a name, the one that the tag names, or else its first.
+    pub async fn file_by_tag(
+        &self,
+        repository: &RepositoryName,
+        tag: &Tag,
+        name: Option<&str>,
+    ) -> Result<Option<File>, ClientError> {
+        let name = name.map(|name| format!("&name={}", escape::component(name))).unwrap_or_default();
+        let path = format!("{PATH}{repository}?tag={tag}{name}");
+        self.call(&|| Request::get(&path).body(Body::empty())).await
+    }
+
+    /// One page of files. It leaves none out: while a core cannot tell, it refuses with 503.
+    pub async fn list_files(&self, repository: &RepositoryName, query: &Query) -> Result<List, ClientError> {
+        let path = format!("{PATH}{repository}?{}", query.encode());
+        self.call(&|| Request::get(&path).body(Body::empty())).await
+    }
+
+    /// Makes all changes or none. `Ok` means that they are durable and listed.
+    ///
+    /// [`ClientError::unmet`] tells which precondition does not hold.
+    pub async fn commit_files(
+        &self,
+        repository: &RepositoryName,
+        commit: &Commit,
+    ) -> Result<Committed, ClientError> {
+        let path = format!("{PATH}{repository}");
+        let content =
+            serde_json::to_vec(commit).map_err(|_| ClientError::Nonsense("the commit is not JSON"))?;
+        let content = Bytes::from(content);
+        self.call(&|| {
+            with_fence(Request::post(&path))
+                .header(CONTENT_LENGTH, content.len())
+                .body(Body::from(content.clone()))
+        })
+        .await
+    }
+
+    async fn call<T: DeserializeOwned>(
+        &self,
+        request: &(dyn Fn() -> http::Result<Request<Body>> + Sync),
+    ) -> Result<T, ClientError> {
+        let answer = self.ask_newer(request, is_of_older_core).await?;
+        if is_of_older_core(&answer) {
+            let message = "the cores are too old for the calls for files: upgrade one of them".to_owned();
+            return Err(ClientError::Refused { status: StatusCode::NOT_IMPLEMENTED, message });
+        }
+        let content = read(expect(answer, StatusCode::OK).await?, ANSWER_BYTES_MAX).await?;
+        serde_json::from_slice(&content)
+            .map_err(|_| ClientError::Nonsense("not the answer to a call for files"))
+    }
+}
+
+impl ClientError {
+    /// The precondition for which a commit of files was refused, if that is the error.
+    pub fn unmet(&self) -> Option<Unmet> {
+        let Self::Conflict { message } = self else { return None };
+        let mut body: serde_json::Value = serde_json::from_str(message).ok()?;
+        serde_json::from_value(body.pointer_mut("/errors/0/detail")?.take()).ok()
+    }
+}
+
+/// Not by the status, which depends on what such a core takes the path for.
+fn is_of_older_core(answer: &Response<Body>) -> bool {
+    !answer.headers().contains_key(CALLS_HEADER)
+}

@@ -1,0 +1,73 @@
+//! `/v2/_gossamer/files/<repository>`, for plugins: gets, lists and commits files.
+//!
+//! It is a part of the registry API, so that a commit passes the same checks as the pushes and deletes it stands for.
+
+mod commit;
+mod refusal;
+
+use axum::extract::{Query as Parameters, Request, State};
+use axum::response::{IntoResponse, Response};
+use axum::routing::any;
+use axum::{Json, Router};
+use gossamer_oci::files::{CALLS_HEADER, PATH, Query};
+use gossamer_oci::{RepositoryName, Tag};
+use gossamer_registry::files::FileError;
+use gossamer_server_access::access::Action;
+use http::request::Parts;
+use http::{HeaderValue, Method};
+
+use super::body::{self, RequestBody};
+use super::error::Failure;
+use super::{Call, Shared, V2, query};
+
+/// For the listener of the mesh. Every request must have a principal in its extensions.
+pub(in crate::http) fn router(state: V2) -> Router {
+    Router::new().route(&format!("{PATH}{{*repository}}"), any(serve)).with_state(Shared::from(state))
+}
+
+async fn serve(State(state): State<Shared>, request: Request) -> Response {
+    let (parts, body) = request.into_parts();
+    let (body, loan) = body::lend(body, &parts.headers);
+    let answer = Box::pin(answer(&state, &parts, body)).await;
+    loan.settle(&state.settings).await;
+    let mut response = answer.unwrap_or_else(Failure::into_response);
+    response.headers_mut().insert(CALLS_HEADER, HeaderValue::from_static("1"));
+    response
+}
+
+async fn answer(state: &Shared, parts: &Parts, body: RequestBody) -> Result<Response, Failure> {
+    let repository: RepositoryName = parts.uri.path().strip_prefix(PATH).unwrap_or_default().parse()?;
+    let query = query::Query::parse(parts.uri.query().unwrap_or_default())?;
+    let principal = parts.extensions.get().ok_or(Failure::Unauthorized(None))?;
+    let call = Call { state, parts, principal, delegated: parts.extensions.get(), query };
+    match (call.method(), call.query.get("tag")) {
+        (&Method::GET, Some(tag)) => get(&call, &repository, tag.parse()?).await,
+        (&Method::GET, None) => list(&call, &repository).await,
+        (&Method::POST, _) => commit::answer(&call, repository, body).await,
+        _ => Err(Failure::MethodNotAllowed { allow: "GET, POST" }),
+    }
+}
+
+/// Answers `null` if there is no such file.
+async fn get(call: &Call<'_>, repository: &RepositoryName, tag: Tag) -> Result<Response, Failure> {
+    call.require(Action::Pull, repository).await?;
+    Ok(Json(call.registry().file(repository, &tag, call.query.get("name")).await?).into_response())
+}
+
+async fn list(call: &Call<'_>, repository: &RepositoryName) -> Result<Response, Failure> {
+    call.require(Action::Pull, repository).await?;
+    let Parameters(query) = Parameters::<Query>::try_from_uri(&call.parts.uri)
+        .map_err(|error| Failure::Invalid(error.body_text()))?;
+    Ok(Json(call.registry().files(repository, &query).await?).into_response())
+}
+
+impl From<FileError> for Failure {
+    fn from(error: FileError) -> Self {
+        match error {
+            FileError::Incomplete(_) => Self::NotYet(error.to_string()),
+            FileError::TooSlow => Self::Invalid(error.to_string()),
+            FileError::Unmet(ref unmet) => Self::Unmet(unmet.clone(), error.to_string()),
+            FileError::Registry(error) => error.into(),
+        }
+    }
+}
