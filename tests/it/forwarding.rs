@@ -137,11 +137,12 @@ async fn replacing_every_instance_under_load_fails_no_request() {
 /// Requests per second, unless `GOSSAMER_RATE` says otherwise.
 const RATE: u32 = 200;
 
-/// An unoptimised core reaches no high rate, so `GOSSAMER_CURRENT` may name another program.
+/// Unoptimised programs reach no high rate, so `GOSSAMER_CURRENT` and `GOSSAMER_GUEST` may name others.
 fn programs_for_rate() -> Programs {
-    match std::env::var("GOSSAMER_CURRENT") {
-        Ok(path) => Programs { gossamer: path.leak(), ..PROGRAMS },
-        Err(_) => PROGRAMS,
+    let named = |variable| std::env::var(variable).ok().map(|path| &*path.leak());
+    Programs {
+        gossamer: named("GOSSAMER_CURRENT").unwrap_or(PROGRAMS.gossamer),
+        guest: named("GOSSAMER_GUEST").unwrap_or(PROGRAMS.guest),
     }
 }
 
