@@ -3,7 +3,10 @@
 //! `GUEST_TWIN` it is another plugin, `twin`, that claims the same media type; with `GUEST_VERSION=2.0.0` it is a later
 //! version of itself. With `?do=` it passes the request on to the registry, and checks nothing.
 
-#![expect(clippy::unwrap_used, reason = "test code, which is also built as an example of the program's crate")]
+#![expect(
+    clippy::unwrap_used,
+    reason = "test code, which is also built as an example of the program's crate"
+)]
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
