@@ -25,8 +25,6 @@ pub const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 
 /// From the gateway to a plugin, and from there back to the registry: the user for whom the plugin acts.
 pub const DELEGATION: HeaderName = HeaderName::from_static("gossamer-delegation");
-/// From the gateway to a plugin, in place of a body that a route has stored: its digest, its size and its repository.
-pub const STORED: HeaderName = HeaderName::from_static("gossamer-stored");
 /// From the registry to a plugin, and from there back to the gateway: the right that the user lacks.
 pub const REFUSAL: HeaderName = HeaderName::from_static("gossamer-refusal");
 

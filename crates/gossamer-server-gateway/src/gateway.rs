@@ -15,8 +15,6 @@ mod offer;
 mod record_builder;
 mod replicas;
 mod rewrite;
-#[doc(hidden)]
-pub mod store;
 
 use std::sync::Arc;
 
@@ -24,7 +22,6 @@ use axum::body::Body;
 use axum::response::IntoResponse as _;
 use futures::future::BoxFuture;
 use gossamer_oci::PluginName;
-use gossamer_policy::routes::Upload;
 use gossamer_policy::{Decision, Lookups, Policies, Selected};
 use gossamer_registry::Registry;
 use gossamer_server_access::access::{Access, Principal};
@@ -81,8 +78,6 @@ struct Considered {
     /// For a forwarded request: the instances to try, in order.
     instances: Vec<Instance>,
     body: RequestBody,
-    /// If a route has the core store the body.
-    upload: Option<Box<Upload>>,
     modified: Option<Modified>,
 }
 
@@ -153,7 +148,7 @@ impl Gateway {
         request: Request<Body>,
     ) -> BoxFuture<'a, Result<Response<Body>, Problem>> {
         Box::pin(async move {
-            let (head, Considered { plugin, decision, instances, body, upload, modified }) =
+            let (head, Considered { plugin, decision, instances, body, modified }) =
                 self.consider(record, request).await?;
             match decision {
                 Decision::Blob { repository, digest, media_type, cache_control } => {
@@ -164,18 +159,15 @@ impl Gateway {
                     blob::answer(&self.registry, answers, record, &head, blob).await
                 }
                 Decision::Redirect { location } => redirect(&location),
-                Decision::Forward { key: _ } if record.is_dry_run() => match upload {
-                    Some(upload) if upload.commit.is_some() => Ok(StatusCode::CREATED.into_response()),
-                    Some(_) | None => self.foresee(record, instances),
-                },
+                Decision::Forward { key: _ } if record.is_dry_run() => self.foresee(record, instances),
                 Decision::Forward { key } => {
                     let request = Request::from_parts(head, body.into_inner());
-                    let destination = Destination { plugin: &plugin, key: key.as_deref(), instances };
-                    match upload {
-                        // Boxed, because the future of every download would otherwise have room for it.
-                        Some(upload) => Box::pin(self.store(record, destination, &upload, request)).await,
-                        None => self.forward(record, destination, request).await,
-                    }
+                    self.forward(
+                        record,
+                        Destination { plugin: &plugin, key: key.as_deref(), instances },
+                        request,
+                    )
+                    .await
                 }
                 Decision::Deny { status, reason } => {
                     Err(Problem::new(StatusCode::from_u16(status).unwrap_or(StatusCode::FORBIDDEN), reason))
@@ -231,12 +223,12 @@ impl Gateway {
             access::check_plugin(&self.access, &head, &plugin).await?;
         }
         let settled = settled?;
-        access::check_ruling(&self.access, &head, &plugin, &settled.trail, settled.forwarding.as_ref())
+        access::check_decision(&self.access, &head, &plugin, &settled.trail)
             .await
             .inspect_err(|_| record.refused())?;
         let checked = self.check_overwrite(&settled, &mut head, &mut body, record.is_dry_run());
         checked.await.inspect_err(|_| record.refused())?;
-        let Ruling { route, decision, trail, forwarding } = settled;
+        let Ruling { route, decision, trail } = settled;
         admitted::check_blob(&self.registry, record, &head, &trail).await?;
         let instances = match &decision {
             Decision::Forward { key } => replicas::ranked(&snapshot, &route, key.as_deref(), record.id()),
@@ -245,12 +237,8 @@ impl Gateway {
             | Decision::Deny { .. }
             | Decision::NotFound { .. } => Vec::new(),
         };
-        let upload = forwarding.and_then(|forwarding| forwarding.upload).filter(|upload| {
-            upload.commit.is_some() || store::all_expect_digest(&snapshot, &instances, &trail.input, upload)
-        });
-        let upload = upload.map(Box::new);
         let modified = Modified::of(&self.registry, &head, &trail).await;
-        Ok((head, Considered { plugin: route.plugin, decision, instances, body, upload, modified }))
+        Ok((head, Considered { plugin: route.plugin, decision, instances, body, modified }))
     }
 }
 

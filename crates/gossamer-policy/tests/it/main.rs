@@ -21,6 +21,4 @@ mod replayed;
 #[cfg(test)]
 mod routers;
 #[cfg(test)]
-mod routes;
-#[cfg(test)]
 mod support;

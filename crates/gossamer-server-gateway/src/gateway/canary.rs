@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use gossamer_policy::routes::Forwarding;
+use gossamer_oci::PluginName;
 use gossamer_policy::{Decision, Input, Trail};
 use gossamer_server_access::access::{Action, Principal};
 use gossamer_server_routing::decisions::Chosen;
@@ -27,14 +27,6 @@ pub(super) struct Ruling {
     pub(super) route: Route,
     pub(super) decision: Decision,
     pub(super) trail: Arc<Trail>,
-    /// If a route of the policy has forwarded the request.
-    pub(super) forwarding: Option<Forwarding>,
-}
-
-impl Ruling {
-    fn new(route: Route, decision: Decision, trail: Arc<Trail>) -> Self {
-        Self { forwarding: access::forwarding(&route, &trail), route, decision, trail }
-    }
 }
 
 impl Gateway {
@@ -54,7 +46,8 @@ impl Gateway {
         let (decision, trail) = match self.consult(&route.policy, &mut input, body).await {
             Ok(decided) => decided,
             Err(undecided) => {
-                if undecided.is_due_to_policy() && self.is_counted(snapshot, head, &route, None).await {
+                if undecided.is_due_to_policy() && self.is_counted(snapshot, head, &route.plugin, None).await
+                {
                     record.counted();
                 }
                 record.undecided(input);
@@ -62,7 +55,7 @@ impl Gateway {
             }
         };
         let is_real = !record.is_dry_run();
-        let is_counted = is_real && self.is_counted(snapshot, head, &route, Some(&trail)).await;
+        let is_counted = is_real && self.is_counted(snapshot, head, &route.plugin, Some(&trail)).await;
         if is_counted {
             record.counted();
         }
@@ -72,19 +65,19 @@ impl Gateway {
         record.decided(Arc::clone(&trail));
         let Some(Candidate { route: candidate, because }) = self.trials.candidate(snapshot, &route, &trail)
         else {
-            return Ok(Ruling::new(route, decision, trail));
+            return Ok(Ruling { route, decision, trail });
         };
         match self.consult(&candidate.policy, &mut input, body).await {
             Ok((decision, trail)) => {
                 record.selected(Chosen { because: because.into(), ..candidate.chosen() });
                 record.decided(Arc::clone(&trail));
-                Ok(Ruling::new(candidate, decision, trail))
+                Ok(Ruling { route: candidate, decision, trail })
             }
             Err(undecided) => {
                 if is_counted && undecided.is_due_to_policy() {
                     self.trials.failed(&candidate);
                 }
-                Ok(Ruling::new(route, decision, trail))
+                Ok(Ruling { route, decision, trail })
             }
         }
     }
@@ -98,20 +91,16 @@ impl Gateway {
         &self,
         snapshot: &Snapshot,
         head: &Parts,
-        route: &Route,
+        plugin: &PluginName,
         trail: Option<&Trail>,
     ) -> bool {
-        let plugin = &route.plugin;
         let Some((canary, _)) = snapshot.canary(plugin) else { return false };
         let Some(principal) = head.extensions.get::<Principal>() else { return false };
         let has_say = !principal.is_anonymous()
             || canary.guard.counts_anonymous
             || self.access.may_everywhere(principal, Action::Administer).await;
         let checked = match trail {
-            Some(trail) => {
-                let forwarding = access::forwarding(route, trail);
-                access::check_ruling(&self.access, head, plugin, trail, forwarding.as_ref()).await
-            }
+            Some(trail) => access::check_decision(&self.access, head, plugin, trail).await,
             None => access::check_plugin(&self.access, head, plugin).await,
         };
         has_say && checked.is_ok()

@@ -91,16 +91,6 @@ impl RecordBuilder {
         refusal.problem
     }
 
-    /// Notes that the core has not stored a body, which says nothing about the plugin's version.
-    pub(super) fn not_stored(&mut self, problem: &Problem) {
-        self.is_counted = false;
-        if problem.status().is_server_error() {
-            self.failed(problem.detail());
-        } else {
-            self.refused();
-        }
-    }
-
     /// Notes that a media type selected the plugin, so that the answer depends on the request's headers.
     pub(super) fn by_media_type(&mut self) {
         self.is_by_media_type = true;

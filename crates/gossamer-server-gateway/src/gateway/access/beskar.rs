@@ -1,5 +1,5 @@
 //! What the gateway knows of Beskar's management API, below `/artifacts/<plugin>/api/<version>/`: its calls need other
-//! rights than their methods suggest. A route names its rights itself, so this applies only to what `output` decides.
+//! rights than their methods suggest.
 
 use gossamer_policy::Body;
 use gossamer_server_access::access::Action;

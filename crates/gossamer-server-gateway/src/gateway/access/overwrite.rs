@@ -11,7 +11,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use axum::body::{Body, BodyDataStream};
 use futures::{StreamExt as _, stream};
 use gossamer_oci::{Digest, Hasher, RepositoryName, Tag};
-use gossamer_policy::routes::Right;
 use gossamer_policy::{Decision, EvalError, Input, Lookup, Trail};
 use gossamer_server_access::access::{Action, Delegation, Missing, Principal};
 use gossamer_server_routing::directory::Route;
@@ -67,19 +66,16 @@ impl Gateway {
         body: &mut RequestBody,
         is_dry_run: bool,
     ) -> Result<(), Problem> {
-        let Ruling { route, trail, forwarding, decision: _ } = ruling;
+        let Ruling { route, trail, decision: _ } = ruling;
         let (Decision::Forward { key }, &Method::PUT) = (&trail.decision, &head.method) else {
             return Ok(());
         };
-        if forwarding.as_ref().is_some_and(|forwarding| !forwarding.rights.contains(&Right::Push)) {
-            return Ok(());
-        }
         let Some(principal) = head.extensions.get::<Principal>().cloned() else { return Ok(()) };
         let key = authorised(&route.plugin, key.as_deref())?;
         let on_key = |action| self.access.may(&principal, action, &key);
         let may_all =
             !self.access.has_own_policy() && on_key(Action::Create).await && on_key(Action::Update).await;
-        if may_all || (forwarding.is_none() && is_management(head.uri.path())) {
+        if may_all || is_management(head.uri.path()) {
             return Ok(());
         }
         let read = self.read_instead(route, &trail.input).await?;

@@ -231,7 +231,6 @@ fn source(active: &Active) -> api::Source {
         policy: active.policy_digest.to_string(),
         module,
         data,
-        routes: active.policy.written_routes(),
     }
     .build()
 }
