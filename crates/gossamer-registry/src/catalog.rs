@@ -10,7 +10,7 @@ use gossamer_oci::{Algorithm, Descriptor, Digest, MediaType, Reference, Reposito
 use time::OffsetDateTime;
 use tokio::sync::watch;
 
-use crate::collection::{CollectionPolicy, Removal};
+use crate::collection::Removal;
 use crate::files::Move;
 use crate::manifests::{Author, StoredManifest, TaggedManifest};
 use crate::quota::Usage;
@@ -31,7 +31,9 @@ pub(crate) mod sql_catalog;
 mod sqlite;
 
 pub(crate) use binding::Binding;
-pub(crate) use collection::{CollectionCatalog, CollectionChange, OrphanRow, Slice, Undo};
+pub(crate) use collection::{
+    CollectionCatalog, CollectionChange, Expire, Expiry, Fingerprint, OrphanRow, Slice, Undo,
+};
 pub use events::{Damage, EventsFilter, Extent, Gap, LetterCount, LettersFilter, ListedEvent, Retention};
 pub(crate) use events::{EventCatalog, EventChange, EventsQuery, Heads};
 pub(crate) use files::{DELETED, FileCatalog, NewFiles};
@@ -187,12 +189,6 @@ pub(crate) enum Change {
         digest: Digest,
         at: OffsetDateTime,
     },
-    /// Removes the tags and manifests that the rule does not keep in the current state; returns `Applied::removals`.
-    Collect {
-        repository: RepositoryName,
-        policy: Arc<CollectionPolicy>,
-        stamp: Stamp,
-    },
     Collection(CollectionChange),
     /// Forgets those that no repository has and that were dropped before `before`; returns `Applied::forgotten`.
     ForgetBlobs {
@@ -294,6 +290,8 @@ pub(crate) struct Applied {
     pub(crate) is_known: bool,
     /// What was collected.
     pub(crate) removals: Vec<Removal>,
+    /// What a rule has still to remove.
+    pub(crate) expiry: Option<Expiry>,
     /// The blobs that were forgotten, and where they were stored.
     pub(crate) forgotten: Vec<(Digest, StoredBlob)>,
     /// For each write of a commit of files, what its tag pointed at before and after.
@@ -384,7 +382,6 @@ impl Change {
             | Self::AddPart { .. }
             | Self::EndUpload { .. }
             | Self::TouchBlob { .. }
-            | Self::Collect { .. }
             | Self::Collection(_)
             | Self::ForgetBlobs { .. }
             | Self::ForgetContents { .. }

@@ -1,6 +1,6 @@
 //! Garbage collection, while pushes continue.
 //!
-//! Whatever is removed from a repository, the transaction that removes it has decided so. A push therefore happens
+//! Whatever is removed from a repository, the transaction that removes it has checked that decision. So a push happens
 //! either before it, and what the push references is kept, or after it, and the client is told what is missing.
 //! A blob that no repository has any longer loses its row after the grace period, and its bytes after that.
 
@@ -22,6 +22,7 @@ mod plan;
 mod plausibility;
 mod report;
 mod run;
+pub(crate) mod slices;
 
 pub(crate) use plan::Inventory;
 pub use plan::{CollectionPolicy, Item, Removal, Rule};

@@ -150,10 +150,7 @@ impl Registry {
             // The catalog has the bytes in the manifest and in the row, and each once more in its journal.
             self.admit(4 * manifests().map(|manifest| manifest.content.len() as u64).sum::<u64>())?;
         }
-        let empty = Digest::sha256(b"");
-        if manifests().any(|manifest| manifest.manifest.blobs().any(|blob| blob.digest == empty)) {
-            self.provide_empty_blob(&repository).await?;
-        }
+        let mut has_stored_empty = false;
         let deadline = Instant::now() + CATCH_UP_MAX;
         loop {
             let new = NewFiles {
@@ -170,6 +167,13 @@ impl Registry {
                         .downcast()
                         .map_or_else(|other| Error::Catalog(other).into(), |refusal| *refusal));
                 }
+                Err(Error::BlobUnknown(digest)) if !has_stored_empty && digest == Digest::sha256(b"") => {
+                    let content = futures::stream::empty::<Result<Bytes, Error>>();
+                    // Boxed, so that this rare case does not enlarge the future of every commit.
+                    Box::pin(self.put_blob(&repository, "", &digest, content)).await?;
+                    has_stored_empty = true;
+                    continue;
+                }
                 applied => applied?,
             };
             if !applied.is_postponed {
@@ -181,19 +185,6 @@ impl Registry {
 }
 
 impl Registry {
-    /// The config of a file's manifest is empty, and no caller has to store it.
-    async fn provide_empty_blob(&self, repository: &RepositoryName) -> Result<(), Error> {
-        let empty = Digest::sha256(b"");
-        self.touch_blob(repository, &empty).await;
-        match self.blob(repository, &empty).await {
-            Err(Error::BlobUnknown(_)) => {
-                let content = futures::stream::empty::<Result<Bytes, Error>>();
-                self.put_blob(repository, "", &empty, content).await.map(drop)
-            }
-            found => found.map(drop),
-        }
-    }
-
     /// Writes missing rows until there are none. At the deadline, leaves them to [`Registry::finish_deferred`].
     async fn catch_up_until(&self, repository: &RepositoryName, deadline: Instant) -> Result<(), FileError> {
         while Instant::now() < deadline {

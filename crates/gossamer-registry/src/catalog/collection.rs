@@ -8,7 +8,7 @@ use time::OffsetDateTime;
 
 use super::{Stamp, StoredBlob};
 use crate::Error;
-use crate::collection::{Amounts, CollectionPolicy, Inventory};
+use crate::collection::{Amounts, CollectionPolicy, Inventory, Removal};
 
 /// The reads. They block, like those of [`super::Catalog`].
 pub(crate) trait CollectionCatalog {
@@ -20,6 +20,14 @@ pub(crate) trait CollectionCatalog {
         ruled: bool,
         replaced_before: Option<OffsetDateTime>,
     ) -> Result<Option<Inventory>, Error>;
+
+    /// What the repository's rule removes, if anything.
+    fn expiry(
+        &self,
+        repository: &RepositoryName,
+        policy: &CollectionPolicy,
+        now: OffsetDateTime,
+    ) -> Result<Option<Expiry>, Error>;
 
     /// How much the registry has.
     fn amounts(&self) -> Result<Amounts, Error>;
@@ -45,6 +53,8 @@ pub(crate) trait CollectionCatalog {
 pub(crate) enum CollectionChange {
     /// Removes those of the manifests that commits replaced and nothing refers to; returns `Applied::removals`.
     Replaced(Slice),
+    /// Removes one slice of what a rule does not keep; returns `Applied::removals` and `Applied::expiry`.
+    Expire(Box<Expire>),
     /// Drops those of the blobs that no manifest references and no push needs; returns `Applied::removals`.
     Unreferenced(Slice),
     /// Records orphans by location, and forgets those without a row.
@@ -75,6 +85,37 @@ pub(crate) struct Slice {
     pub(crate) policy: Arc<CollectionPolicy>,
     /// Has the time of the collection.
     pub(crate) stamp: Stamp,
+}
+
+/// Carries out the next slice of an [`Expiry`], or of a new one if the repository has changed.
+#[derive(Clone, Debug)]
+pub(crate) struct Expire {
+    pub(crate) repository: RepositoryName,
+    pub(crate) expiry: Expiry,
+    pub(crate) policy: Arc<CollectionPolicy>,
+    /// Has the time of the collection.
+    pub(crate) stamp: Stamp,
+}
+
+/// The tags and manifests that a rule removes from a repository, as long as it has this fingerprint.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Expiry {
+    pub(crate) fingerprint: Fingerprint,
+    pub(crate) slices: Arc<[Vec<Removal>]>,
+    /// How many of the slices are removed.
+    pub(crate) done: usize,
+}
+
+/// Changes with anything that a rule depends on. In every release, a push sets `active`, even if it only renews an
+/// age, and a delete lowers a count.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Fingerprint {
+    pub(crate) active: i64,
+    pub(crate) tags: i64,
+    pub(crate) manifests: i64,
+    /// The sequence of the tag that was set last, because two pushes can have the same time.
+    pub(crate) newest: Option<i64>,
+    pub(crate) is_snapshot: bool,
 }
 
 /// Restores what one collection removed from one repository.

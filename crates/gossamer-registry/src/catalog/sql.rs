@@ -8,8 +8,10 @@ use gossamer_events::Sequence;
 
 use crate::{Cause, Outage};
 
+mod batch;
 mod value;
 
+pub(crate) use batch::{Batch, Queued};
 pub(crate) use value::{FromValue, ToValue, Value, ValueRef};
 
 /// One connection. Blocks the thread for as long as the database takes.
@@ -24,6 +26,16 @@ pub(crate) trait Database: Send {
         parameters: &[ValueRef<'_>],
         row: &mut dyn FnMut(&dyn Columns) -> Result<bool>,
     ) -> Result<()>;
+
+    /// Runs statements in order within a transaction, and passes each row to `row` with the position of its statement.
+    /// After an error, the caller has to roll back.
+    fn pipeline(&self, statements: &[Queued], row: &mut OnRow<'_>) -> Result<()> {
+        statements.iter().enumerate().try_for_each(|(position, statement)| {
+            self.each(statement.sql, &statement.parameters(), &mut |found| {
+                row(position, found).map(|()| true)
+            })
+        })
+    }
 
     /// Begins a writer's transaction: until it ends, there is no other one, in any process. `durable` determines
     /// whether its commit must survive a power cut.
@@ -76,6 +88,9 @@ pub(crate) trait Columns {
 
 /// One row.
 pub(crate) type Row<'r> = dyn Columns + 'r;
+
+/// Receives the rows of [`Database::pipeline`].
+pub(crate) type OnRow<'f> = dyn FnMut(usize, &Row<'_>) -> Result<()> + 'f;
 
 /// A statement and the connection that it runs on.
 pub(crate) struct Statement<'c> {

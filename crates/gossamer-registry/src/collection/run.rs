@@ -15,7 +15,7 @@ use super::{
     UndoReport, plausibility,
 };
 use crate::blobs::files;
-use crate::catalog::{Change, CollectionChange, Slice, Stamp, StoredBlob, Undo};
+use crate::catalog::{Change, CollectionChange, Expire, Slice, Stamp, StoredBlob, Undo};
 use crate::registry::blocking;
 use crate::{Author, Error, Registry};
 
@@ -219,12 +219,7 @@ impl Run<'_> {
             self.apply(Change::Collection(CollectionChange::Replaced(slice(digests))), done).await?;
         }
         if self.policy.has_rule(&repository) {
-            let policy = Arc::clone(&self.policy);
-            self.apply(
-                Change::Collect { repository: repository.clone(), policy, stamp: stamp(self.now) },
-                done,
-            )
-            .await?;
+            self.expire(&repository, done).await?;
         }
         let name = repository.clone();
         let inventory = self.registry.query(move |catalog| catalog.inventory(&name, false, None)).await?;
@@ -233,6 +228,21 @@ impl Run<'_> {
         let blobs: Vec<_> = planned.filter_map(blob).collect();
         for digests in blobs.chunks(BATCH) {
             self.apply(Change::Collection(CollectionChange::Unreferenced(slice(digests))), done).await?;
+        }
+        Ok(())
+    }
+
+    /// Removes what the repository's rule does not keep, slice by slice.
+    async fn expire(&self, repository: &RepositoryName, done: &mut Collection) -> Result<(), Error> {
+        let (name, policy, now) = (repository.clone(), Arc::clone(&self.policy), self.now);
+        let mut left = self.registry.query(move |catalog| catalog.expiry(&name, &policy, now)).await?;
+        while let Some(expiry) = left {
+            let policy = Arc::clone(&self.policy);
+            let expire = Expire { repository: repository.clone(), expiry, policy, stamp: stamp(now) };
+            let change = Change::Collection(CollectionChange::Expire(Box::new(expire)));
+            let applied = self.registry.inner.catalog.apply(change).await?;
+            applied.removals.into_iter().for_each(|removal| done.add_removal(removal));
+            left = applied.expiry;
         }
         Ok(())
     }

@@ -15,6 +15,7 @@ use crate::testing::{Fixture, IMAGE, INDEX, author, body_of, descriptor, image, 
 use crate::{Config, Error};
 
 mod safeguards;
+mod slices;
 
 fn at_once(config: &mut Config) {
     config.collection = CollectionPolicy { grace_seconds: 0, rules: Vec::new() };

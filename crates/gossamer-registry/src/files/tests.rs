@@ -28,6 +28,12 @@ pub(crate) fn put(file: &str, content: &str) -> Write {
     write_of(&put)
 }
 
+pub(crate) fn copy(file: &str, content: &str, from: &str) -> Write {
+    let mut write = put(file, content);
+    write.put.as_mut().unwrap().from = Some(name(from));
+    write
+}
+
 fn write_of(put: &PutFile) -> Write {
     let content = Bytes::from(Commit::new(CONFIG.parse().unwrap()).manifest(put).unwrap());
     let manifest = Manifest::parse(&content, Some(&IMAGE.parse().unwrap())).unwrap();
@@ -203,11 +209,9 @@ async fn a_commit_changes_all_or_nothing_and_has_one_event_for_each_tag() {
     let before = fixture.listed("r", Query::default()).await;
     let mut kept = put("b", "new");
     kept.put.as_mut().unwrap().may_replace = false;
-    let mut elsewhere = put("c", "missing");
-    elsewhere.put.as_mut().unwrap().from = Some(name("other"));
     let refusals = [
         (vec![put("c", "missing")], "Registry(ManifestBlobUnknown("),
-        (vec![elsewhere], "Registry(BlobUnknown("),
+        (vec![copy("c", "missing", "other")], "Registry(BlobUnknown("),
         (vec![kept], "Registry(TagKept("),
         (vec![expecting(put("b", "old"), Expected::Absent)], "Unmet(Change(1))"),
         (vec![expecting(put("b", "new"), Expected::AbsentOrSame)], "Unmet(Change(1))"),
@@ -250,6 +254,34 @@ async fn a_commit_changes_all_or_nothing_and_has_one_event_for_each_tag() {
         repeated
             .is_ok_and(|written| written.sequence.is_none() && !written.moves.iter().any(Move::is_change))
     );
+}
+
+#[tokio::test]
+async fn a_refused_commit_creates_no_repository() {
+    let quota = Quota { below: Some(name("new")), bytes: None, manifests: None, tags: Some(1) };
+    let fixture = Fixture::with(|config| config.quotas = vec![quota]).await;
+    let repositories = || fixture.database().integer("SELECT count(*) FROM repositories").unwrap();
+    fixture.commit("new", vec![put("a", "missing")]).await.unwrap_err();
+    fixture.commit("new", vec![delete("a")]).await.unwrap();
+    assert_eq!(repositories(), 0);
+    fixture.store_files("r", &["a", "b"], "x").await;
+    for second in [copy("b", "missing", "r"), expecting(delete("b"), Expected::Present), copy("b", "x", "r")]
+    {
+        fixture.commit("new", vec![copy("a", "x", "r"), second]).await.unwrap_err();
+        assert_eq!(repositories(), 1);
+    }
+    fixture.commit("new", vec![copy("a", "x", "r")]).await.unwrap();
+    crate::quota::tests::check_usage(&fixture, "new").await;
+}
+
+#[tokio::test]
+async fn writes_of_one_commit_may_share_a_manifest() {
+    let fixture = Fixture::new().await;
+    fixture.commit("r", vec![put("a", ""), Write { tag: tag("b"), ..put("a", "") }]).await.unwrap();
+    fixture.commit("r", vec![delete("a"), Write { tag: tag("c"), ..put("a", "") }]).await.unwrap();
+    let actions: Vec<_> = fixture.events().await.iter().map(|event| event.action).collect();
+    assert_eq!(actions, [Action::ManifestPut, Action::TagPut, Action::TagDelete, Action::TagPut]);
+    crate::quota::tests::check_usage(&fixture, "r").await;
 }
 
 #[tokio::test]

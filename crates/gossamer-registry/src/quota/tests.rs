@@ -89,6 +89,19 @@ async fn a_damaged_blob_can_be_pushed_again_although_the_quota_is_used_up() {
     fixture.registry.blob(&name("team/a"), &digest).await.unwrap();
 }
 
+#[tokio::test]
+async fn a_quota_reads_its_counter_and_sums_the_repositories_only_without_one() {
+    let fixture = Fixture::with(|config| config.quotas = vec![quota(json!({ "tags": 5 }))]).await;
+    let database = fixture.database();
+    fixture.image("a", "v1", b"1").await;
+    database.execute("UPDATE totals SET tags = 5").unwrap();
+    let refused = fixture.try_image("b", "v1", b"1").await;
+    assert!(matches!(refused, Err(Error::QuotaExceeded { what: "tags", .. })), "{refused:?}");
+    database.execute("DELETE FROM totals").unwrap();
+    fixture.image("b", "v1", b"1").await;
+    assert_eq!(database.integer("SELECT tags FROM totals").unwrap(), 2);
+}
+
 /// Recounts what the catalog has counted incrementally.
 pub(crate) async fn check_usage(fixture: &Fixture, repository: &str) {
     let (registry, repository) = (fixture.registry.clone(), name(repository));

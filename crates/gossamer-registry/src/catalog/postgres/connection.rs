@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::BytesMut;
-use futures::TryStreamExt;
+use futures::{FutureExt, TryStreamExt, future};
 use gossamer_events::Sequence;
 use tokio_postgres::binary_copy::BinaryCopyInWriter;
 use tokio_postgres::error::SqlState;
@@ -17,7 +17,9 @@ use tokio_postgres::{Row, RowStream, Statement};
 use super::session::Session;
 use super::{Postgres, Role};
 use crate::Cause;
-use crate::catalog::sql::{Columns, Connection, Database, Error, Result, ToValue, Value, ValueRef};
+use crate::catalog::sql::{
+    Columns, Connection, Database, Error, OnRow, Queued, Result, ToValue, Value, ValueRef,
+};
 use crate::outage::{Outage, Reason};
 
 /// The ID of the lock that a writing transaction holds: any number that nothing else in the database uses.
@@ -36,6 +38,9 @@ const WRITER_IDLE_MAX: Duration = Duration::from_secs(15);
 
 /// How much longer than the server's own limit a core waits, so that it gets the server's error if there is one.
 const LIMIT_MARGIN: Duration = Duration::from_secs(2);
+
+/// Statements that are on their way at once. The driver keeps each in memory until it is answered.
+const PIPELINE_MAX: usize = 4_096;
 
 /// A connection, used by one thread at a time.
 pub(super) struct PostgresConnection {
@@ -152,26 +157,38 @@ impl PostgresConnection {
 
     fn query(&self, sql: &str, parameters: &[ValueRef<'_>]) -> Result<(Arc<OpenConnection>, RowStream)> {
         let live = self.live()?;
-        let text = translate(sql, parameters);
-        let client = &live.session.client;
-        let values = parameters.iter().copied().map(Parameter);
-        let rows = if live.session.backend.is_some() {
-            self.wait(&live, client.query_raw(&self.prepare(&live, text, parameters)?, values))?
-        } else {
-            self.wait(&live, client.query_typed_raw(&text, values.zip(parameters.iter().map(kind))))?
-        };
+        let rows = self.wait(&live, self.request(&live, sql, parameters)?)?;
         Ok((live, rows))
     }
 
-    fn prepare(&self, live: &OpenConnection, text: String, parameters: &[ValueRef<'_>]) -> Result<Statement> {
-        let known = |live: &OpenConnection| live.statements.lock().ok()?.get(&text).cloned();
+    /// Prepares a statement, which is sent when the future is first polled.
+    fn request<'r>(
+        &self,
+        live: &'r OpenConnection,
+        sql: &str,
+        parameters: &'r [ValueRef<'r>],
+    ) -> Result<impl Future<Output = std::result::Result<RowStream, tokio_postgres::Error>> + use<'r>> {
+        let text = translate(sql, parameters);
+        let prepared = live.session.backend.map(|_| self.prepare(live, &text, parameters)).transpose()?;
+        let client = &live.session.client;
+        let values = parameters.iter().copied().map(Parameter);
+        Ok(async move {
+            match prepared {
+                Some(statement) => client.query_raw(&statement, values).await,
+                None => client.query_typed_raw(&text, values.zip(parameters.iter().map(kind))).await,
+            }
+        })
+    }
+
+    fn prepare(&self, live: &OpenConnection, text: &str, parameters: &[ValueRef<'_>]) -> Result<Statement> {
+        let known = |live: &OpenConnection| live.statements.lock().ok()?.get(text).cloned();
         if let Some(statement) = known(live) {
             return Ok(statement);
         }
         let types: Vec<_> = parameters.iter().map(kind).collect();
-        let statement = self.wait(live, live.session.client.prepare_typed(&text, &types))?;
+        let statement = self.wait(live, live.session.client.prepare_typed(text, &types))?;
         if let Ok(mut statements) = live.statements.lock() {
-            statements.insert(text, statement.clone());
+            statements.insert(text.to_owned(), statement.clone());
         }
         Ok(statement)
     }
@@ -219,6 +236,29 @@ impl Database for PostgresConnection {
                 // A pooler may pass the backend on at the end of this answer, even if the next statement is on its way.
                 while live.session.backend.is_none() && self.wait(&live, rows.try_next())?.is_some() {}
                 break;
+            }
+        }
+        Ok(())
+    }
+
+    fn pipeline(&self, statements: &[Queued], row: &mut OnRow<'_>) -> Result<()> {
+        let live = self.live()?;
+        for (number, part) in statements.chunks(PIPELINE_MAX).enumerate() {
+            let parameters: Vec<_> = part.iter().map(Queued::parameters).collect();
+            // All are prepared first, because that answer would be stuck behind those that nobody reads yet.
+            let requests = part.iter().zip(&parameters);
+            let requests =
+                requests.map(|(queued, values)| self.request(&live, queued.sql, values).map(Box::pin));
+            let mut sent = Vec::with_capacity(part.len());
+            for mut request in requests.collect::<Result<Vec<_>>>()? {
+                sent.push(match request.as_mut().now_or_never() {
+                    Some(answer) => future::ready(answer).left_future(),
+                    None => request.right_future(),
+                });
+            }
+            for (position, answer) in (number * PIPELINE_MAX..).zip(sent) {
+                let rows = self.wait(&live, async { answer.await?.try_collect::<Vec<_>>().await })?;
+                rows.iter().try_for_each(|found| row(position, found))?;
             }
         }
         Ok(())

@@ -13,9 +13,11 @@ use crate::index::{Key, Value};
 
 mod blobs;
 mod collect;
+mod edit;
 mod events;
 mod file_list;
 mod files;
+mod known;
 mod letters;
 mod manifests;
 mod owners;
@@ -46,9 +48,6 @@ pub(super) fn apply(
         Change::LinkBlob(link) => blobs::link(connection, effects, link),
         Change::MountBlob(mount) => blobs::mount(connection, effects, mount),
         Change::TouchBlob { repository, digest, at } => blobs::touch(connection, repository, digest, *at),
-        Change::Collect { repository, policy, stamp } => {
-            collect::repository(connection, effects, (repository, policy), stamp)
-        }
         Change::Collection(change) => collect::apply(connection, effects, change),
         Change::ForgetBlobs { digests, before } => collect::forget(connection, digests, *before),
         Change::ForgetContents { digests } => collect::forget_contents(connection, digests),
@@ -98,3 +97,6 @@ fn make_repository(
         .prepare_cached(sql)?
         .query_row(params![repository.as_str(), microseconds(at)], |row| row.get("id"))
 }
+
+#[cfg(test)]
+mod tests;

@@ -9,8 +9,8 @@ use super::column::{limit, parsed, time, unsigned};
 use super::{SqlCatalog, read};
 use crate::Error;
 use crate::catalog::sql::{self, Parameters, Row, params};
-use crate::catalog::{CollectionCatalog, OrphanRow, StoredBlob};
-use crate::collection::{Amounts, Inventory};
+use crate::catalog::{CollectionCatalog, Expiry, OrphanRow, StoredBlob};
+use crate::collection::{Amounts, CollectionPolicy, Inventory};
 
 // === impl SqlCatalog ===
 
@@ -30,6 +30,15 @@ impl CollectionCatalog for SqlCatalog {
             }
             Ok(Some(inventory))
         })
+    }
+
+    fn expiry(
+        &self,
+        repository: &RepositoryName,
+        policy: &CollectionPolicy,
+        now: OffsetDateTime,
+    ) -> Result<Option<Expiry>, Error> {
+        self.readers.with(|connection| read::expiry(connection, repository, policy, now, usize::MAX))
     }
 
     fn amounts(&self) -> Result<Amounts, Error> {

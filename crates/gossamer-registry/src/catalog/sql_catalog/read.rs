@@ -22,7 +22,8 @@ mod replaced;
 mod timelines;
 
 pub(super) use collect::{
-    UNREFERENCED, inventory, inventory_of_blobs, is_needed, unlinked_blobs, unreferenced_contents,
+    UNREFERENCED, expiry, fingerprint, inventory, inventory_of_blobs, is_needed, unlinked_blobs,
+    unreferenced_contents,
 };
 pub(super) use events::{NO_LETTERS, damages, extent, gaps, heads, list, one, trimmable};
 pub(super) use letters::{
@@ -88,7 +89,7 @@ pub(super) fn manifest_digest(
         .optional()
 }
 
-fn manifest_row(row: &Row<'_>) -> sql::Result<ManifestRow> {
+pub(super) fn manifest_row(row: &Row<'_>) -> sql::Result<ManifestRow> {
     let content: Vec<u8> = row.get("bytes")?;
     Ok(ManifestRow {
         digest: parsed(row, "digest")?,

@@ -16,7 +16,7 @@ use crate::testing::{is_shared, share};
 use crate::{Page, ProgressCallback};
 
 /// Tells the process that is killed where to write.
-const DIRECTORY: &str = "GOSSAMER_TEST_FILES_DIRECTORY";
+const STORES: &str = "GOSSAMER_TEST_FILES_STORES";
 
 const REPOSITORIES: [&str; 2] = ["team/a", "b"];
 
@@ -207,12 +207,21 @@ async fn after_any_history_the_table_equals_the_manifests() {
 }
 
 #[test]
-fn after_a_crash_the_table_equals_the_manifests() {
+fn after_a_kill_the_table_equals_the_manifests() {
     let directory = tempfile::tempdir().unwrap();
+    let mut config = Config::new(directory.path());
+    if is_shared() {
+        share(&mut config);
+    }
+    let stores = json!({
+        "directory": config.directory,
+        "postgres": config.postgres.as_ref().map(|postgres| json!({ "url": postgres.url })),
+        "objects": config.objects.as_ref().map(|objects| json!({ "url": objects.url, "options": objects.options })),
+    });
     for steps in [3, 11, 17, 29] {
         let mut child = Command::new(std::env::current_exe().unwrap())
             .args(["files::tests::model::change_until_killed", "--exact", "--ignored", "--nocapture"])
-            .env(DIRECTORY, directory.path())
+            .env(STORES, stores.to_string())
             .stdout(Stdio::piped())
             .spawn()
             .unwrap();
@@ -222,12 +231,12 @@ fn after_a_crash_the_table_equals_the_manifests() {
         child.kill().unwrap();
         child.wait().unwrap();
     }
-    check_against_tags(directory);
+    check_against_tags(config, directory);
 }
 
 #[tokio::main(flavor = "current_thread")]
-async fn check_against_tags(directory: tempfile::TempDir) {
-    let fixture = Fixture::at(directory).await;
+async fn check_against_tags(config: Config, directory: tempfile::TempDir) {
+    let fixture = Fixture::over(config, directory).await;
     assert!(file_rows::mismatches(&*fixture.database()).unwrap().is_empty());
     let mut files = 0;
     for repository in REPOSITORIES {
@@ -241,12 +250,13 @@ async fn check_against_tags(directory: tempfile::TempDir) {
     check_totals(&fixture);
 }
 
-/// Writes for ever to the directory given in the environment; not a test of its own.
+/// Writes for ever to the stores given in the environment; not a test of its own.
 #[tokio::test]
 #[ignore = "started and killed by another test"]
 async fn change_until_killed() {
-    let Some(directory) = std::env::var_os(DIRECTORY) else { return };
-    let mut config = Config::new(&directory);
+    let Ok(stores) = std::env::var(STORES) else { return };
+    let mut config: Config = serde_json::from_str(&stores).unwrap();
+    let directory = config.directory.clone();
     configure(&mut config);
     let fixture = Fixture::over(config, tempfile::tempdir_in(&directory).unwrap()).await;
     for (repository, step) in steps(0, 200).into_iter().cycle() {

@@ -14,8 +14,9 @@ use crate::{Config, Error};
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Modules whose tests must pass with all stores.
-const SUITE: [&str; 12] = [
+const SUITE: [&str; 13] = [
     "blobs::tests::",
+    "catalog::sql_catalog::apply::tests::",
     "collection::tests::",
     "condition::tests::",
     "deferred::tests::",

@@ -13,6 +13,12 @@ use crate::catalog::sql_catalog::read::{self, stored_blob};
 use crate::catalog::{Applied, Link, Mount, StoredBlob};
 use crate::index::{Key, Value};
 
+/// The statement of [`find`].
+pub(super) const FIND: &str = "SELECT b.size, b.location FROM repositories r
+    JOIN blob_links l ON l.repository = r.id AND l.digest = ?2
+    JOIN blobs b ON b.digest = l.digest AND b.damaged IS NULL
+    WHERE r.name = ?1";
+
 /// A blob that the catalog already has, and the repository that gets it.
 pub(super) struct NewLink<'a> {
     pub(super) repository: &'a RepositoryName,
@@ -140,14 +146,16 @@ pub(in crate::catalog::sql_catalog) fn find(
     repository: &RepositoryName,
     digest: &Digest,
 ) -> sql::Result<Option<StoredBlob>> {
-    let sql = "SELECT b.size, b.location FROM repositories r
-        JOIN blob_links l ON l.repository = r.id AND l.digest = ?2
-        JOIN blobs b ON b.digest = l.digest AND b.damaged IS NULL
-        WHERE r.name = ?1";
     connection
-        .prepare_cached(sql)?
+        .prepare_cached(FIND)?
         .query_row([repository.as_str(), &digest.to_string()], stored_blob)
         .optional()
+}
+
+/// A blob of any repository or of none, unless it is damaged.
+pub(super) fn in_store(connection: &Connection, digest: &Digest) -> sql::Result<Option<StoredBlob>> {
+    let sql = "SELECT size, location FROM blobs WHERE digest = ?1 AND damaged IS NULL";
+    connection.query_row(sql, [digest.to_string()], stored_blob).optional()
 }
 
 /// Marks the blob as damaged in every repository if it is still stored at `location`, which stays on record.

@@ -8,12 +8,15 @@ use crate::catalog::sql::{self, Connection, Optional, params};
 use crate::catalog::sql_catalog::column::{microseconds, signed};
 use crate::catalog::sql_catalog::fault::Fault;
 use crate::catalog::sql_catalog::read;
-use crate::catalog::{Applied, CollectionChange, OrphanRow, Slice, Stamp};
-use crate::collection::{CollectionPolicy, Item, Removal};
-use gossamer_oci::RepositoryName;
+use crate::catalog::{Applied, CollectionChange, Expire, Expiry, OrphanRow, Slice, Stamp};
+use crate::collection::{Item, Removal};
 
 /// How long a removed object must not be linked: longer than any push takes between writing its object and its row.
 const REMOVED_FOR: Duration = Duration::DAY;
+
+/// Planning again reads the whole repository. Removing this fraction of it takes about as long, so a busy repository
+/// does not spend the writer's time on plans alone.
+const REPLANNED_SLICES_MAX: usize = 64;
 
 /// Who asks for a named lease, and for how long.
 pub(super) struct LeaseTerms<'a> {
@@ -33,6 +36,7 @@ pub(super) fn apply(
     let count = match change {
         CollectionChange::Undo(undo) => return undo::restore(connection, effects, undo),
         CollectionChange::Replaced(slice) => return replaced(connection, effects, slice),
+        CollectionChange::Expire(change) => return expire(connection, effects, change),
         CollectionChange::Unreferenced(slice) => return unreferenced(connection, effects, slice),
         CollectionChange::Orphans(rows) => rows
             .iter()
@@ -69,22 +73,24 @@ fn put_orphan(connection: &Connection, location: &str, row: Option<OrphanRow>) -
     connection.prepare_cached(sql)?.execute(params![location, modified, microseconds(found)])
 }
 
-/// Removes the tags and manifests that the repository's rule does not keep in its current state.
-pub(super) fn repository(
-    connection: &Connection,
-    effects: &mut Effects,
-    (repository, policy): (&RepositoryName, &CollectionPolicy),
-    stamp: &Stamp,
-) -> Result<Applied, Fault> {
-    let inventory = read::inventory(connection, repository, policy.has_rule(repository))?;
-    let Some(inventory) = inventory else { return Ok(Applied::default()) };
-    let mut removals = policy.plan(&inventory, stamp.at);
-    // Each blob can be decided on its own, so they follow in slices.
-    removals.retain(|removal| !matches!(removal.item, Item::Blob(_)));
+/// Removes some tags and manifests that the repository's rule does not keep in its current state.
+fn expire(connection: &Connection, effects: &mut Effects, change: &Expire) -> Result<Applied, Fault> {
+    let Expire { repository, expiry, policy, stamp } = change;
+    let current = if read::fingerprint(connection, repository)? == Some(expiry.fingerprint) {
+        Some(expiry.clone())
+    } else {
+        // Within the transaction, or steady pushes would outdate every plan.
+        read::expiry(connection, repository, policy, stamp.at, REPLANNED_SLICES_MAX)?
+    };
+    let Some(Expiry { slices, done, .. }) = current else { return Ok(Applied::default()) };
+    let removals = slices.get(done).cloned().unwrap_or_default();
     for removal in &removals {
         undo::record(connection, removal, stamp.at)?;
     }
-    remove(connection, effects, removals, stamp)
+    let applied = remove(connection, effects, removals, stamp)?;
+    let done = done + 1;
+    let fingerprint = read::fingerprint(connection, repository)?.filter(|_| done < slices.len());
+    Ok(Applied { expiry: fingerprint.map(|fingerprint| Expiry { fingerprint, slices, done }), ..applied })
 }
 
 /// What a client has replaced or deleted is not recorded for undoing.

@@ -9,7 +9,7 @@ use time::Duration;
 
 use super::collect::LeaseTerms;
 use super::{collect, letters, owners};
-use crate::catalog::sql::{self, Connection, params};
+use crate::catalog::sql::{self, Batch, Connection, params};
 use crate::catalog::sql_catalog::column::{limit, microseconds, parsed, signed, unsigned};
 use crate::catalog::sql_catalog::fault::Fault;
 use crate::catalog::sql_catalog::read;
@@ -25,6 +25,41 @@ pub(super) struct NewEvent<'a> {
     /// Size of the payload.
     pub(super) bytes: u64,
     pub(super) stamp: &'a Stamp,
+}
+
+/// Assigns sequences to the events of one change. Rolling back the transaction also releases them.
+pub(super) struct Appender {
+    head: Sequence,
+    events: u64,
+    bytes: u64,
+}
+
+impl Appender {
+    pub(super) fn after(head: Sequence) -> Self {
+        Self { head, events: 0, bytes: 0 }
+    }
+
+    /// The sequence of the next event.
+    pub(super) fn upcoming(&self) -> Sequence {
+        self.head.next()
+    }
+
+    pub(super) fn append(&mut self, writes: &mut Batch<'_>, new: &NewEvent<'_>) {
+        self.head = self.upcoming();
+        self.events += 1;
+        self.bytes += new.bytes;
+        insert(writes, self.head, new);
+    }
+
+    /// Moves the head of the log, and returns the last sequence that was assigned.
+    pub(super) fn finish(self, writes: &mut Batch<'_>) -> Option<Sequence> {
+        if self.events == 0 {
+            return None;
+        }
+        let sql = "UPDATE log SET head = head + ?1, events = events + ?1, bytes = bytes + ?2";
+        writes.execute(sql, [self.events, self.bytes].map(signed));
+        Some(self.head)
+    }
 }
 
 /// Applies one change concerning events.
@@ -93,20 +128,18 @@ fn take_turns(
     Ok(turns)
 }
 
-/// The sequence of the next event.
-pub(super) fn next(connection: &Connection) -> sql::Result<Sequence> {
-    connection
-        .prepare_cached("SELECT head FROM log")?
-        .query_row(params![], |row| unsigned(row, "head").map(|head| Sequence::new(head).next()))
+/// Appends a single event.
+pub(super) fn append(connection: &Connection, new: &NewEvent<'_>) -> sql::Result<Sequence> {
+    let mut log = Appender::after(read::newest(connection)?);
+    let sequence = log.upcoming();
+    let mut writes = Batch::default();
+    log.append(&mut writes, new);
+    log.finish(&mut writes);
+    writes.run(connection).map(|()| sequence)
 }
 
-/// Appends an event with the next sequence. Rolling back the transaction also releases the sequence.
-pub(super) fn append(connection: &Connection, new: &NewEvent<'_>) -> sql::Result<Sequence> {
+fn insert(writes: &mut Batch<'_>, sequence: Sequence, new: &NewEvent<'_>) {
     let NewEvent { repository, action, digest, tag, media_type, bytes, stamp } = new;
-    let sql = "UPDATE log SET head = head + 1, events = events + 1, bytes = bytes + ?1 RETURNING head";
-    let sequence = connection
-        .prepare_cached(sql)?
-        .query_row([signed(*bytes)], |row| unsigned(row, "head").map(Sequence::new))?;
     let event = Event {
         sequence,
         repository: (*repository).clone(),
@@ -127,21 +160,23 @@ pub(super) fn append(connection: &Connection, new: &NewEvent<'_>) -> sql::Result
     let sql = "INSERT INTO events (sequence, repository, action, digest, tag, media_type, plugin, principal,
             time, traceparent, checksum, bytes)
         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12)";
-    connection.prepare_cached(sql)?.execute(params![
-        signed(sequence.get()),
-        repository.as_str(),
-        action.as_str(),
-        digest.to_string(),
-        tag.map(Tag::as_str),
-        media_type.map(MediaType::as_str),
-        plugin,
-        principal,
-        microseconds(stamp.at),
-        stamp.author.traceparent,
-        event.checksum().cast_signed(),
-        signed(*bytes),
-    ])?;
-    Ok(sequence)
+    writes.execute(
+        sql,
+        params![
+            signed(sequence.get()),
+            repository.as_str(),
+            action.as_str(),
+            digest.to_string(),
+            tag.map(Tag::as_str),
+            media_type.map(MediaType::as_str),
+            plugin,
+            principal,
+            microseconds(stamp.at),
+            stamp.author.traceparent,
+            event.checksum().cast_signed(),
+            signed(*bytes),
+        ],
+    );
 }
 
 pub(super) fn commit_cursor(connection: &Connection, lane: &Lane, cursor: Sequence) -> sql::Result<()> {

@@ -1,16 +1,16 @@
 //! Keeps the table of files equal to the tags: in the transaction of a push, and in slices for what that has missed.
 
-use gossamer_oci::RepositoryName;
-use gossamer_oci::files::Source;
-use time::OffsetDateTime;
+use std::ops::Range;
 
-use super::manifests::SetTag;
+use gossamer_events::Sequence;
+use gossamer_oci::files::Source;
+use gossamer_oci::{RepositoryName, Tag};
+
 use crate::catalog::Applied;
 use crate::catalog::file_rows::{self, COLUMNS, Derived};
-use crate::catalog::sql::{self, Connection, ToValue, Value, params};
+use crate::catalog::sql::{self, Batch, Connection, ToValue, Value, params};
 use crate::catalog::sql_catalog::column::signed;
 use crate::catalog::sql_catalog::read;
-use crate::manifests::StoredManifest;
 
 /// The rows that a push writes itself. Many tags of a manifest with many layers are left to the slices.
 const PUSH_ROWS_MAX: usize = 1_000;
@@ -19,36 +19,55 @@ const PUSH_ROWS_MAX: usize = 1_000;
 const INSERT: &str =
     "INSERT INTO files VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15)";
 
-/// Writes the rows of the tags that a push has set.
-pub(super) fn put(
-    connection: &Connection,
+/// Writes the rows of the tags that one change sets.
+pub(super) struct Listed {
     repository: i64,
-    manifest: &StoredManifest,
-    tags: &[SetTag<'_>],
-    time: OffsetDateTime,
-) -> sql::Result<()> {
-    let (Some(first), Some(last)) = (tags.first(), tags.last()) else { return Ok(()) };
-    if tags.len() * manifest.manifest.layers().len() > PUSH_ROWS_MAX {
-        return Ok(());
+    /// The sequences of the tags that have got their rows.
+    written: Option<Range<Sequence>>,
+    /// Whether all further tags are left to the slices.
+    is_stopped: bool,
+}
+
+impl Listed {
+    pub(super) fn new(repository: i64) -> Self {
+        Self { repository, written: None, is_stopped: false }
     }
-    for SetTag { tag, sequence, is_new } in tags {
-        if !is_new {
+
+    /// The next push has at most this many rows.
+    pub(super) fn begin_push(&mut self, rows: usize) {
+        self.is_stopped |= rows > PUSH_ROWS_MAX;
+    }
+
+    /// Removes the rows of a tag that moves.
+    pub(super) fn remove(&self, writes: &mut Batch<'_>, tag: &Tag) {
+        if !self.is_stopped {
             let sql = "DELETE FROM files WHERE repository = ?1 AND tag = ?2";
-            connection.prepare_cached(sql)?.execute(params![repository, tag.as_str()])?;
-        }
-        for file in (Source { tag, digest: manifest.digest, manifest: &manifest.manifest, time }).files() {
-            let values = file_rows::values(repository, sequence.get(), &file);
-            let values: Vec<_> = values.iter().map(Value::to_value).collect();
-            connection.prepare_cached(INSERT)?.execute(&values[..])?;
+            writes.execute(sql, params![self.repository, tag.as_str()]);
         }
     }
-    // Only if all earlier tags are listed. With EXISTS in place of max, PostgreSQL may choose to read every tag.
-    let sql = "INSERT INTO file_lists (repository, unlisted) SELECT ?1, ?3
-        WHERE coalesce((SELECT max(sequence) FROM tags WHERE repository = ?1 AND sequence < ?2), -1)
-            < coalesce((SELECT unlisted FROM file_lists WHERE repository = ?1), 0)
-        ON CONFLICT (repository) DO UPDATE SET unlisted = excluded.unlisted";
-    let parameters = [repository, signed(first.sequence.get()), signed(last.sequence.next().get())];
-    connection.prepare_cached(sql)?.execute(parameters).map(drop)
+
+    pub(super) fn add(&mut self, writes: &mut Batch<'_>, source: Source<'_>, sequence: Sequence) {
+        if self.is_stopped {
+            return;
+        }
+        for file in source.files() {
+            let values = file_rows::values(self.repository, sequence.get(), &file);
+            let values: Vec<_> = values.iter().map(Value::to_value).collect();
+            writes.execute(INSERT, &values[..]);
+        }
+        self.written.get_or_insert(sequence..sequence).end = sequence.next();
+    }
+
+    /// Records how far the repository is listed, if all earlier tags are.
+    pub(super) fn finish(self, writes: &mut Batch<'_>) {
+        let Some(Range { start, end }) = self.written else { return };
+        // With EXISTS in place of max, PostgreSQL may choose to read every tag.
+        let sql = "INSERT INTO file_lists (repository, unlisted) SELECT ?1, ?3
+            WHERE coalesce((SELECT max(sequence) FROM tags WHERE repository = ?1 AND sequence < ?2), -1)
+                < coalesce((SELECT unlisted FROM file_lists WHERE repository = ?1), 0)
+            ON CONFLICT (repository) DO UPDATE SET unlisted = excluded.unlisted";
+        writes.execute(sql, [self.repository, signed(start.get()), signed(end.get())]);
+    }
 }
 
 /// Writes the rows of the next few tags that may lack them, and counts these tags.

@@ -1,32 +1,36 @@
 //! A commit of files: its preconditions, then each write as a push or a delete of a tag.
 
-use gossamer_oci::Digest;
-use gossamer_oci::files::{Expected, Unmet};
+use std::collections::HashSet;
 
-use super::{Effects, blobs, manifests, owners, repository_id};
-use crate::catalog::sql::{Connection, params};
-use crate::catalog::sql_catalog::column::microseconds;
+use gossamer_oci::files::{Expected, Unmet};
+use gossamer_oci::{Digest, Tag};
+
+use super::edit::Edit;
+use super::known::{Known, Questions};
+use super::{Effects, blobs, make_repository, owners, repository_id};
+use crate::catalog::sql::{self, Batch, Connection, params};
 use crate::catalog::sql_catalog::fault::Fault;
 use crate::catalog::sql_catalog::read;
-use crate::catalog::{Applied, Mount, NewFiles, NewManifest};
-use crate::files::{FileError, Move, Precondition, Put, Write};
+use crate::catalog::{Applied, NewFiles, StoredBlob};
+use crate::files::{FileError, Move, Precondition, Write};
 use crate::{Error, StoredManifest};
 
-/// How long a commit may keep other writers waiting, in microseconds. Only a distant database is this slow.
+/// How long a commit may keep other writers waiting, in microseconds. Only an overloaded database is this slow.
 const COMMIT_MICROS_MAX: i64 = 20_000_000;
 
-/// The clock of PostgreSQL costs a round trip, so it is read once in this many writes.
-const WRITES_PER_CLOCK: usize = 32;
+/// Writes that are sent together. The clock is read in between, which costs a round trip to PostgreSQL.
+const WRITES_PER_BATCH: usize = 256;
 
+/// Is refused with `BlobUnknown` for the empty blob if the store lacks it and no other check fails.
 pub(super) fn commit(
     connection: &Connection,
     effects: &mut Effects,
     new: &NewFiles,
 ) -> Result<Applied, Fault> {
     owners::check(connection, &new.repository, &new.stamp)?;
-    let id = repository_id(connection, &new.repository)?;
-    let moves = new.writes.iter().map(|write| move_of(connection, new, id, write));
-    let moves: Vec<Move> = moves.collect::<Result<_, _>>()?;
+    let began = (new.writes.len() > WRITES_PER_BATCH).then(|| connection.clock()).transpose()?;
+    let known = look_up(connection, new)?;
+    let moves = moves(connection, new, &known)?;
     let writes = || new.writes.iter().zip(&moves);
     if !new.is_repeated || moves.iter().any(Move::is_change) {
         if let Some(position) = writes().position(|(write, planned)| !holds(write, planned)) {
@@ -36,48 +40,77 @@ pub(super) fn commit(
             return Ok(Applied { is_postponed: true, ..Applied::default() });
         }
     }
-    let mut sequence = None;
-    let began = (new.writes.len() > WRITES_PER_CLOCK).then(|| connection.clock()).transpose()?;
-    for (number, (write, planned)) in writes().enumerate() {
-        if let Some(began) = began.filter(|_| number % WRITES_PER_CLOCK == 0)
-            && connection.clock()? - began > COMMIT_MICROS_MAX
-        {
-            return Err(refusal(FileError::TooSlow));
-        }
-        let applied = match (&write.put, planned.before) {
-            _ if planned.after != write.manifest() => continue, // it has the same content
-            (Some(put), _) => store(connection, effects, new, write, put)?,
-            (None, Some(_)) => {
-                manifests::delete_tag(connection, effects, &new.repository, &write.tag, &new.stamp)?
-            }
-            (None, None) => continue,
+    // The config of a file's manifest is empty, and no caller has to store it.
+    let empty = Digest::sha256(b"");
+    let puts = new.writes.iter().filter_map(|write| write.put.as_ref());
+    let needs_empty = !known.blobs.contains_key(&(&new.repository, empty))
+        && puts.flat_map(|put| put.manifest.manifest.blobs()).any(|blob| blob.digest == empty);
+    let mut edit = Edit::new(&new.repository, &new.stamp, effects, known);
+    if needs_empty {
+        let Some(stored) = blobs::in_store(connection, &empty)? else {
+            // Storing it creates the repository, so all writes are tried first, and none is sent.
+            edit.link(empty, StoredBlob { size: 0, location: None });
+            writes().try_for_each(|(write, planned)| carry_out(&mut edit, new, write, planned))?;
+            return Err(Error::BlobUnknown(empty).into());
         };
-        sequence = applied.sequence.or(sequence);
-        let replaced = planned.before.filter(|_| new.collects_replaced && planned.is_change());
-        if let (Some(id), Some(replaced)) = (id, replaced) {
-            let sql = "INSERT INTO replaced (repository, digest, pushed, at)
-                SELECT repository, digest, pushed, ?3 FROM manifests WHERE repository = ?1 AND digest = ?2
-                ON CONFLICT (repository, digest) DO UPDATE SET pushed = excluded.pushed, at = excluded.at";
-            connection.prepare_cached(sql)?.execute(params![
-                id,
-                replaced.to_string(),
-                microseconds(new.stamp.at)
-            ])?;
+        edit.link(empty, stored);
+    }
+    for (number, (write, planned)) in (1..).zip(writes()) {
+        carry_out(&mut edit, new, write, planned)?;
+        if let Some(began) = began.filter(|_| number % WRITES_PER_BATCH == 0) {
+            edit.flush(connection)?;
+            if connection.clock()? - began > COMMIT_MICROS_MAX {
+                return Err(refusal(FileError::TooSlow));
+            }
         }
     }
-    Ok(Applied { sequence, moves, ..Applied::default() })
+    Ok(Applied { moves, ..edit.finish(connection)? })
 }
 
-/// What the write will make of its tag. `id` is that of the repository, if it exists.
-fn move_of(connection: &Connection, new: &NewFiles, id: Option<i64>, write: &Write) -> Result<Move, Fault> {
-    let before = id.map_or(Ok(None), |id| manifests::named_by(connection, id, &write.tag))?;
-    if let (Some(Expected::AbsentOrSame), Some(put), Some(digest)) = (write.expected, &write.put, before)
-        && let Some(present) = read::manifest(connection, &new.repository, &digest.into())?
-        && contents(&StoredManifest::from_row(present)?).eq(contents(&put.manifest))
-    {
-        return Ok(Move { before, after: before });
+/// Also creates the repository if there is a put. A refusal rolls that back.
+fn look_up<'a>(connection: &Connection, new: &'a NewFiles) -> sql::Result<Known<'a>> {
+    let id = if new.writes.iter().any(|write| write.put.is_some()) {
+        Some(make_repository(connection, &new.repository, new.stamp.at)?)
+    } else {
+        repository_id(connection, &new.repository)?
+    };
+    // Deletes that find no tag write nothing.
+    let Some(id) = id else { return Ok(Known::default()) };
+    let mut questions = Questions::new(&new.repository, id);
+    for Write { tag, put, expected: _ } in &new.writes {
+        if let Some(put) = put {
+            questions.tag(tag);
+            questions.push(&put.manifest, put.from.as_ref());
+        } else {
+            questions.tag_with_manifest(tag);
+        }
     }
-    Ok(Move { before, after: write.manifest() })
+    questions.ask(connection)
+}
+
+/// What each write will make of its tag.
+fn moves(connection: &Connection, new: &NewFiles, known: &Known<'_>) -> sql::Result<Vec<Move>> {
+    let sql = "SELECT digest, media_type, (SELECT bytes FROM contents WHERE digest = ?2) AS bytes
+        FROM manifests WHERE repository = ?1 AND digest = ?2";
+    let mut comparisons = Batch::<HashSet<&Tag>>::default();
+    for Write { tag, expected, put } in &new.writes {
+        if let (Some(Expected::AbsentOrSame), Some(put), Some(before)) = (expected, put, known.tags.get(tag))
+            && *before != put.manifest.digest
+        {
+            comparisons.query(sql, params![known.id, before.to_string()], move |same, row| {
+                let present =
+                    StoredManifest::from_row(read::manifest_row(row)?).map_err(sql::Error::invalid)?;
+                same.extend(contents(&present).eq(contents(&put.manifest)).then_some(tag));
+                Ok(())
+            });
+        }
+    }
+    let same = comparisons.run(connection)?;
+    let planned = |write: &Write| {
+        let before = known.tags.get(&write.tag).copied();
+        Move { before, after: if same.contains(&write.tag) { before } else { write.manifest() } }
+    };
+    Ok(new.writes.iter().map(planned).collect())
 }
 
 /// The title and the digest of each layer.
@@ -116,34 +149,22 @@ fn check_revisions(connection: &Connection, new: &NewFiles) -> Result<bool, Faul
     Ok(true)
 }
 
-fn store(
-    connection: &Connection,
-    effects: &mut Effects,
-    new: &NewFiles,
-    write: &Write,
-    put: &Put,
-) -> Result<Applied, Fault> {
-    let NewFiles { repository, stamp, .. } = new;
-    if let Some(from) = &put.from {
-        for blob in put.manifest.manifest.blobs() {
-            let mount = Mount {
-                repository: repository.clone(),
-                digest: blob.digest,
-                from: from.clone(),
-                at: stamp.at,
-            };
-            blobs::mount(connection, effects, &mount)?;
+fn carry_out<'a>(edit: &mut Edit<'a>, new: &NewFiles, write: &'a Write, planned: &Move) -> Result<(), Fault> {
+    match (&write.put, planned.before) {
+        _ if planned.after != write.manifest() => {} // it has the same content
+        (Some(put), _) => {
+            if let Some(from) = &put.from {
+                put.manifest.manifest.blobs().try_for_each(|blob| edit.mount(from, blob.digest))?;
+            }
+            let tags = std::slice::from_ref(&write.tag);
+            edit.check(&put.manifest, if put.may_replace { &[] } else { tags }, false)?;
+            edit.put(&put.manifest, tags)?;
         }
+        (None, Some(_)) => edit.delete_tag(&write.tag)?,
+        (None, None) => {}
     }
-    let tags = vec![write.tag.clone()];
-    let manifest = NewManifest {
-        repository: repository.clone(),
-        manifest: put.manifest.clone(),
-        kept: if put.may_replace { Vec::new() } else { tags.clone() },
-        tags,
-        condition: None,
-        sparse: false,
-        stamp: stamp.clone(),
-    };
-    manifests::put(connection, effects, &manifest)
+    if let Some(replaced) = planned.before.filter(|_| new.collects_replaced && planned.is_change()) {
+        edit.mark_replaced(replaced);
+    }
+    Ok(())
 }

@@ -10,7 +10,6 @@ use super::{Effects, blobs, manifests, repository_id};
 use crate::catalog::sql::{self, Connection, Optional, Row, params};
 use crate::catalog::sql_catalog::column::{maybe_parsed, microseconds, parsed};
 use crate::catalog::sql_catalog::fault::Fault;
-use crate::catalog::sql_catalog::read::stored_blob;
 use crate::catalog::{Applied, NewManifest, Stamp, Undo};
 use crate::{Error, Item, Removal, StoredManifest};
 
@@ -102,10 +101,8 @@ impl Target<'_> {
         let content = find.query_row([row.digest.to_string()], |row| row.get::<Vec<u8>>("bytes"));
         let Some(content) = content.optional()? else { return Ok(None) };
         let manifest = Manifest::parse(&content, Some(&row.media_type)).map_err(Error::from)?;
-        let sql = "SELECT size, location FROM blobs WHERE digest = ?1 AND damaged IS NULL";
         for blob in manifest.config().into_iter().chain(manifest.layers()).chain(manifest.children()) {
-            let stored = connection.prepare_cached(sql)?.query_row([blob.digest.to_string()], stored_blob);
-            if let Some(stored) = stored.optional()? {
+            if let Some(stored) = blobs::in_store(connection, &blob.digest)? {
                 let link = NewLink { repository, digest: &blob.digest, stored, at: stamp.at };
                 blobs::put_link(connection, effects, link)?;
             }

@@ -2,7 +2,7 @@
 
 use gossamer_oci::RepositoryName;
 
-use crate::catalog::sql::{self, Connection, params};
+use crate::catalog::sql::{self, Batch, Connection, params};
 use crate::catalog::sql_catalog::column::signed;
 use crate::catalog::sql_catalog::read;
 use crate::quota::Usage;
@@ -15,15 +15,23 @@ pub(super) struct Growth {
     pub(super) tags: i64,
 }
 
-/// Records that the usage of the repository with this row has changed.
-pub(super) fn grow(connection: &Connection, repository: i64, growth: Growth) -> sql::Result<()> {
-    if growth == Growth::default() {
-        return Ok(());
+impl Growth {
+    /// Records that the usage of the repository with this row has changed.
+    pub(super) fn record(self, writes: &mut Batch<'_>, repository: i64) {
+        if self != Self::default() {
+            let sql =
+                "UPDATE repositories SET bytes = bytes + ?2, manifests = manifests + ?3, tags = tags + ?4
+                WHERE id = ?1";
+            writes.execute(sql, [repository, self.bytes, self.manifests, self.tags]);
+        }
     }
-    let Growth { bytes, manifests, tags } = growth;
-    let sql = "UPDATE repositories SET bytes = bytes + ?2, manifests = manifests + ?3, tags = tags + ?4
-        WHERE id = ?1";
-    connection.prepare_cached(sql)?.execute(params![repository, bytes, manifests, tags]).map(drop)
+}
+
+/// Like [`Growth::record`], at once.
+pub(super) fn grow(connection: &Connection, repository: i64, growth: Growth) -> sql::Result<()> {
+    let mut writes = Batch::default();
+    growth.record(&mut writes, repository);
+    writes.run(connection)
 }
 
 /// Records that the repository has dropped a blob with this digest.

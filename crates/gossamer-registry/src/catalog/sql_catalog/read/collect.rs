@@ -7,10 +7,13 @@ use gossamer_oci::{Digest, RepositoryName};
 use time::OffsetDateTime;
 
 use super::stored_blob;
-use crate::catalog::StoredBlob;
 use crate::catalog::sql::{self, Connection, Optional, Row, params};
 use crate::catalog::sql_catalog::column::{limit, microseconds, parsed, time};
-use crate::collection::Inventory;
+use crate::catalog::{Expiry, Fingerprint, StoredBlob};
+use crate::collection::{CollectionPolicy, Inventory, slices};
+
+/// The tags and manifests that a rule removes in one transaction, for which other writes wait.
+const EXPIRY_SLICE: usize = 128;
 
 /// A condition on `contents`: no repository and no event refers to it.
 pub(in crate::catalog::sql_catalog) const UNREFERENCED: &str =
@@ -35,6 +38,44 @@ pub(in crate::catalog::sql_catalog) fn inventory(
         fill(connection, id, &mut inventory)?;
     }
     Ok(Some(inventory))
+}
+
+/// What the rule removes, if anything. Slices are enlarged so that `slices_max` of them could take all manifests.
+pub(in crate::catalog::sql_catalog) fn expiry(
+    connection: &Connection,
+    repository: &RepositoryName,
+    policy: &CollectionPolicy,
+    now: OffsetDateTime,
+    slices_max: usize,
+) -> sql::Result<Option<Expiry>> {
+    // It is read first, so a change between the statements of the inventory outdates it.
+    let Some(fingerprint) = fingerprint(connection, repository)? else { return Ok(None) };
+    let Some(inventory) = inventory(connection, repository, true)? else { return Ok(None) };
+    let size = EXPIRY_SLICE.max(inventory.manifests.len() / slices_max);
+    let slices = slices::split(&inventory, policy.plan(&inventory, now), size);
+    Ok((!slices.is_empty()).then(|| Expiry { fingerprint, slices: slices.into(), done: 0 }))
+}
+
+/// `None` if there is no such repository.
+pub(in crate::catalog::sql_catalog) fn fingerprint(
+    connection: &Connection,
+    repository: &RepositoryName,
+) -> sql::Result<Option<Fingerprint>> {
+    let is_snapshot = is_snapshot(connection, repository)?;
+    let sql = "SELECT r.active, r.tags, r.manifests,
+            (SELECT max(t.sequence) FROM tags t WHERE t.repository = r.id) AS newest
+        FROM repositories r WHERE r.name = ?1";
+    let found = connection.query_row(sql, [repository.as_str()], |row| {
+        let (tags, manifests) = (row.get("tags")?, row.get("manifests")?);
+        Ok(Fingerprint {
+            active: row.get("active")?,
+            tags,
+            manifests,
+            newest: row.get("newest")?,
+            is_snapshot,
+        })
+    });
+    found.optional()
 }
 
 /// Like [`inventory`] without a rule, for only these blobs.
