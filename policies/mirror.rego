@@ -10,6 +10,16 @@ package router
 
 import rego.v1
 
+# Cores that know routes serve files by this one. `output` decides the same for older cores, and all the rest.
+gossamer_routes := [{
+	"path": "/web/v1/{repository}/{name+}",
+	"action": "file",
+	"naming": "md5",
+	"media_type": "application/vnd.ciq.mirror.v1.file",
+	"cache_control": "no-cache",
+	"else": "forward",
+}]
+
 default output := {
 	"action": "not_found",
 	"reason": "no such path: files are at /artifacts/mirror/web/v1/REPOSITORY/PATH, and repositories have lower-case names",

@@ -11,6 +11,23 @@ package router
 
 import rego.v1
 
+# Cores that know routes serve and store files by them. `output` decides the same for older cores, and all the rest.
+gossamer_routes := [
+	{"path": "/api/{rest*}", "action": "output"},
+	{"path": "/{repository+}/repo/config", "action": "output"},
+	{"path": "/{repository+}/repo/summary", "action": "output"},
+	{"path": "/{repository+}/repo/summary.sig", "action": "output"},
+	object.union(by_path, {"action": "file", "cache_control": "no-cache"}),
+	object.union(by_path, {"action": "store", "methods": ["PUT"], "then": "forward"}),
+]
+
+by_path := {
+	"path": "/{repository+}/repo/{name+}",
+	"part": "file",
+	"naming": "md5",
+	"media_type": "application/vnd.ciq.ostree.v1.file",
+}
+
 default output := {
 	"action": "not_found",
 	"reason": "no such path: the URL of a remote is /artifacts/ostree/REPOSITORY/repo, and repositories have lower-case names",

@@ -23,6 +23,24 @@ package router
 
 import rego.v1
 
+# Cores that know routes serve a repository's own files by them. `output` decides the same for older cores, and all the rest.
+gossamer_routes := [
+	{"path": "/api/{rest*}", "action": "output"},
+	download("{name}.metadata", data.mediatype.metadata),
+	download("{name}", data.mediatype.file),
+]
+
+download(last, media_type) := {
+	"path": concat("", ["/{repository+}/simple/{project}/", last]),
+	"action": "file",
+	"part": "{project}",
+	"naming": "md5",
+	"media_type": media_type,
+	"content_type": data.mediatype.sent,
+	"cache_control": data.cache_control.file,
+	"else": "output",
+}
+
 default output := {
 	"action": "not_found",
 	"reason": "no such path: indexes are at /artifacts/pypi/REPOSITORY/simple/, and repositories have lower-case names",

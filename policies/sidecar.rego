@@ -5,6 +5,17 @@ package router
 
 import rego.v1
 
+# Cores that know routes need not evaluate `output` for these.
+gossamer_routes := [
+	{"path": "/api/{rest*}", "action": "output"},
+	route(["GET", "HEAD", "OPTIONS"], ["pull"]),
+	route(["PUT", "POST"], ["push"]),
+	route(["PATCH"], ["push", "update"]),
+	route(["DELETE"], ["delete"]),
+]
+
+route(methods, rights) := {"path": "/{repository}/{rest*}", "methods": methods, "right": rights, "action": "forward"}
+
 default output := {"repository": "", "redirect_url": "", "found": true}
 
 output := {"repository": repository, "redirect_url": "", "found": true} if {

@@ -15,6 +15,15 @@ package router
 
 import rego.v1
 
+# Cores that know routes serve and store files by them. `output` decides the same for older cores, and all the rest.
+gossamer_routes := [
+	{"path": "/api/{rest*}", "action": "output"},
+	object.union(files, {"action": "file", "cache_control": data.cache_control}),
+	object.union(files, {"action": "store", "methods": ["PUT"], "then": "forward"}),
+]
+
+files := {"path": "/{repository+}/file/{name+}", "naming": "md5", "media_type": data.mediatype.file}
+
 default output := {
 	"repository": "",
 	"redirect_url": "",

@@ -15,6 +15,24 @@ package router
 
 import rego.v1
 
+# Cores that know routes serve and store packages by them, at the paths of our metadata and of most uploads. `output` decides
+# the same for older cores, and all the rest.
+gossamer_routes := [
+	{"path": "/api/{rest*}", "action": "output"},
+	download("/{repository+}/repo/Packages/{initial}/{stem}.rpm"),
+	download("/{repository+}/repo/{stem}.rpm"),
+	object.union(packages, {"path": "/{repository+}/repo/{stem}.rpm", "action": "store", "methods": ["PUT"], "then": "forward"}),
+]
+
+packages := {"part": "packages", "name": "{stem}.rpm", "naming": "md5", "media_type": data.mediatype.rpm}
+
+download(path) := object.union(packages, {
+	"path": path,
+	"action": "file",
+	"cache_control": data.cache_control.changing,
+	"else": "output",
+})
+
 default output := {
 	"repository": "",
 	"redirect_url": "",

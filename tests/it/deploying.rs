@@ -12,6 +12,7 @@ mod kubernetes;
 mod nomad;
 mod programs;
 mod providers;
+mod routes;
 
 use gossamer_tests::process::Process;
 use gossamer_tests::site::Site;

@@ -12,7 +12,7 @@ use axum::routing::put;
 use futures::StreamExt as _;
 use gossamer_sdk::beskar::{Answer, ApiError};
 use gossamer_sdk::layout::InvalidRepository;
-use gossamer_sdk::{Conditions, Digest, Image, InvalidMediaType, Manifest, Precondition, Tag};
+use gossamer_sdk::{Conditions, Digest, Image, InvalidMediaType, Manifest, Precondition, StoredBody, Tag};
 use serde_json::json;
 use time::OffsetDateTime;
 
@@ -70,15 +70,13 @@ async fn put_package(
     let keys = plugin.may_change(&repository).await?;
     let (registry, packages) = (&plugin.context.registry, repository.content());
     let present = plugin.present(&repository, &tag, &headers).await?;
-    let inspector = UploadInspector::default();
-    let (id, size) = match registry.push_blob(packages, inspector.inspect(body)).await {
-        Ok(pushed) => pushed,
-        Err(error) => return Err(inspector.refusal().unwrap_or_else(|| error.into())),
+    let ((id, size), about) = match StoredBody::of(&headers, packages)? {
+        Some(StoredBody { digest, size, .. }) => {
+            let about = intake::about(&plugin.context, (packages, (digest, size)), keys).await?;
+            ((digest, size), about)
+        }
+        None => plugin.receive(packages, body, keys).await?,
     };
-    let mut about = inspector.about(size).await?; // before it becomes visible
-    if let Some(keys) = keys {
-        about = intake::verify(&plugin.context, (packages, (id, size)), keys).await?;
-    }
     let image = image(file.as_str(), (id, size)).map_err(ApiError::internal)?;
     let tagged =
         registry.put_image_if(packages, &tag, &image, present).await?.ok_or(ApiError::PreconditionFailed)?;
@@ -123,6 +121,25 @@ async fn delete_package(
 }
 
 impl Yum {
+    /// Stores a body that the core has not, and describes the package before it becomes visible.
+    async fn receive(
+        &self,
+        packages: &gossamer_sdk::RepositoryName,
+        body: Body,
+        keys: Option<Arc<Keyring>>,
+    ) -> Result<(Blob, About), ApiError> {
+        let inspector = UploadInspector::default();
+        let (id, size) = match self.context.registry.push_blob(packages, inspector.inspect(body)).await {
+            Ok(pushed) => pushed,
+            Err(error) => return Err(inspector.refusal().unwrap_or_else(|| error.into())),
+        };
+        let mut about = inspector.about(size).await?;
+        if let Some(keys) = keys {
+            about = intake::verify(&self.context, (packages, (id, size)), keys).await?;
+        }
+        Ok(((id, size), about))
+    }
+
     /// What the tag must point at, by the conditions in the headers.
     async fn present(
         &self,

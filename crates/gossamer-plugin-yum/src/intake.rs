@@ -77,7 +77,16 @@ pub(crate) async fn verify(
     blob: (&RepositoryName, Blob),
     keys: Arc<Keyring>,
 ) -> Result<About, IntakeError> {
-    inspect(context, blob, Some(keys), |_, about| Ok(about)).await
+    about(context, blob, Some(keys)).await
+}
+
+/// Reads the headers of a stored blob. If there are keys, it must be signed with one of them.
+pub(crate) async fn about(
+    context: &Context,
+    blob: (&RepositoryName, Blob),
+    keys: Option<Arc<Keyring>>,
+) -> Result<About, IntakeError> {
+    inspect(context, blob, keys, |_, about| Ok(about)).await
 }
 
 async fn inspect<T: Send + 'static>(

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use gossamer_oci::Digest;
 use serde::Serialize;
 
+use crate::recorder::Recorder;
 use crate::{Answer, EvalError, How, Input, Lookup, LookupError, Lookups, Policies, Policy};
 
 /// Everything that one failure depended on.
@@ -68,7 +69,7 @@ impl Policies {
         let lookups = Arc::clone(&attempt.lookups);
         let recorded = RecordedFailure { lookups, unanswered: attempt.unanswered.clone() };
         // If the policy had no body, its replay has none either.
-        let output = self.evaluate_again(policy, &attempt.input, Arc::new(recorded)).await?;
-        output.decide(&attempt.lookups)
+        let host = Recorder::new(Arc::new(recorded), attempt.input.body.clone());
+        self.repeat(policy, &attempt.input, &host, false).await?.decision
     }
 }

@@ -4,8 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::Serialize;
+use serde_json::{Value, json};
 
 use crate::recorder::Recorded;
+use crate::routes::{Forwarding, Right};
 use crate::{
     Answer, Decision, EvalError, Explanation, Lookup, LookupError, Lookups, Policies, Policy, RuleOutcome,
     Trail,
@@ -48,7 +50,7 @@ impl Lookups for RecordedOrLive {
 
 impl Policies {
     /// Decides the request of `trail` by another policy, with the answers that the first one got. Returns `None` if
-    /// they agree.
+    /// they agree, also on the rights for a forwarded request and on whether the core commits its body.
     ///
     /// Fails with [`EvalError::BodyWanted`] if `other` reads a body that was not kept.
     pub async fn compare(
@@ -60,7 +62,9 @@ impl Policies {
     ) -> Result<Option<Difference>, EvalError> {
         let lookups = Arc::new(RecordedOrLive { recorded: Recorded(Arc::clone(&trail.lookups)), live });
         let (theirs, explained) = match self.decide(other, trail.input.clone(), lookups).await {
-            Ok((theirs, _)) if theirs == trail.decision => return Ok(None),
+            Ok((theirs, _)) if theirs == trail.decision && terms(policy, trail) == terms(other, trail) => {
+                return Ok(None);
+            }
             Ok((theirs, trail)) => (Ok(theirs), self.explain(other, &trail).await.ok()),
             Err(EvalError::BodyWanted) => return Err(EvalError::BodyWanted),
             Err(error) => (Err(error.to_string()), None),
@@ -74,6 +78,15 @@ impl Policies {
             rules: rules(ours.as_ref(), explained.as_ref()),
         }))
     }
+}
+
+/// What the decision to forward does not show. Whether the core stores the body first makes no difference to the client.
+fn terms(policy: &Policy, trail: &Trail) -> Option<Value> {
+    let Decision::Forward { .. } = trail.decision else { return None };
+    let by_method = || Forwarding { rights: Right::of_method(&trail.input.method).to_vec(), upload: None };
+    let Forwarding { rights, upload } = policy.forwarding(&trail.input).unwrap_or_else(by_method);
+    let (commit, bytes_max) = upload.map(|upload| (upload.commit, upload.bytes_max)).unwrap_or_default();
+    Some(json!([rights, commit, bytes_max]))
 }
 
 /// The rules with different values. Their position in the module does not matter.

@@ -19,6 +19,7 @@ pub(crate) mod builtins;
 mod explain;
 pub(crate) mod functions;
 mod host;
+mod routes;
 mod runtime;
 pub(crate) mod suite;
 
@@ -72,14 +73,14 @@ struct Machine {
 // === impl Prepared ===
 
 impl Prepared {
-    /// Compiles and checks the source, and plans the evaluation. Runs nothing of the policy.
+    /// Compiles and checks the source, and plans the evaluation. Of the policy it runs only the rule of its routes.
     ///
     /// An evaluation that takes longer than `limit` fails with `EvalError::Exceeded`.
     pub(crate) fn new(source: &PolicySource, limit: Duration) -> Result<Self, Refused> {
         let text = source.module().to_owned();
         let loaded =
             Arc::new(Loaded::new(&text, Value::from(source.data().clone()), Purpose::Decide, limit)?);
-        let facts = checks::facts(&loaded.program, source.data());
+        let facts = checks::facts(&loaded.program, source.data(), routes::evaluate(&loaded, &text)?);
         Ok(Self { loaded, traced: OnceLock::new(), facts, text, limit })
     }
 

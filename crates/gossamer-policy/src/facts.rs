@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::ser::SerializeMap;
 use serde::{Deserialize, Serialize, Serializer};
 
+use crate::routes::Routes;
 use crate::{Headers, Input};
 
-/// Everything that is known about a policy without running it.
+/// Everything that is known about a policy without a request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Facts {
     pub(crate) package: String,
@@ -18,6 +19,7 @@ pub(crate) struct Facts {
     pub(crate) depth: usize,
     /// Texts in the module and in its data, from which requests can be made that the policy distinguishes.
     pub(crate) literals: Vec<String>,
+    pub(crate) routes: Routes,
 }
 
 /// The input fields that a policy reads. It sees no others, so its decision depends on these alone.

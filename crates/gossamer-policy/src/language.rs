@@ -10,6 +10,7 @@ use regorus::Value;
 
 use crate::Refused;
 use crate::facts::Reads;
+use crate::routes;
 
 mod ast;
 mod emitter;
@@ -30,6 +31,9 @@ pub(crate) const RULES_MAX: usize = 2000;
 
 /// Longest chain of rules that depend on each other. The interpreter recurses along it, and stacks are finite.
 const DEPTH_MAX: usize = 100;
+
+/// The rules that routes may be made of. They are evaluated on the stack of whoever loads the policy.
+const ROUTE_RULES_MAX: usize = 16;
 
 /// The rule that decides.
 const OUTPUT: &str = "output";
@@ -54,6 +58,10 @@ pub(crate) struct Program {
     pub(crate) package: String,
     /// What the interpreter evaluates for the output.
     pub(crate) entry: String,
+    /// The same for the routes, if there are any, and their line.
+    pub(crate) routes: Option<(String, u32)>,
+    /// The indexes of the rules that read the input themselves.
+    pub(crate) readers: BTreeSet<usize>,
     pub(crate) tests: Vec<Test>,
     pub(crate) reads: Reads,
     /// The builtins that are called.
@@ -124,7 +132,39 @@ fn passes(text: &str, data: &Value, purpose: Purpose) -> Result<Program, Refused
     if depth > DEPTH_MAX {
         return Err(Refused::TooDeep { depth, max: DEPTH_MAX });
     }
+    if let Some((_, line)) = program.routes {
+        check_routes(&units.reached(&routes_beside(&output)), &uses, &program.readers, line)?;
+    }
     Ok(Program { package: package.join("."), depth, output_keys, ..program })
+}
+
+/// The path of the routes that belong to this output rule.
+fn routes_beside(output: &Path) -> Vec<Option<Value>> {
+    let package = output.split_last().map(|(_, package)| package).unwrap_or_default();
+    package.iter().cloned().chain([routes::RULE.into()]).map(Some).collect()
+}
+
+/// Routes are evaluated once, so they must not depend on a request. `own` are their definitions.
+fn check_routes(
+    own: &[(usize, &units::Unit)],
+    uses: &[BTreeSet<usize>],
+    readers: &BTreeSet<usize>,
+    line: u32,
+) -> Result<(), Refused> {
+    let mut waiting: Vec<usize> = own.iter().map(|(index, _)| *index).collect();
+    let mut reached = BTreeSet::new();
+    while let Some(index) = waiting.pop() {
+        if reached.insert(index) {
+            waiting.extend(uses.get(index).into_iter().flatten());
+        }
+    }
+    if !reached.is_disjoint(readers) {
+        return Err(refuse(line, format!("{} cannot depend on the input", routes::RULE)));
+    }
+    if reached.len() > ROUTE_RULES_MAX {
+        return Err(refuse(line, format!("{} can be made of at most {ROUTE_RULES_MAX} rules", routes::RULE)));
+    }
+    Ok(())
 }
 
 /// Of the packages with an output rule: `router`, else the first of those with the shortest path.

@@ -24,6 +24,8 @@ mod policies;
 mod policy;
 mod recorder;
 pub mod rollout;
+#[doc(hidden)]
+pub mod routes;
 mod source;
 mod strikes;
 pub mod suite;

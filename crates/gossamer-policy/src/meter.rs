@@ -10,6 +10,7 @@ use crate::How;
 
 /// Decisions, by how they were made.
 pub(crate) struct DecisionMeter {
+    route: DecisionSeries,
     memo: DecisionSeries,
     trusted: DecisionSeries,
     isolated: DecisionSeries,
@@ -33,18 +34,20 @@ pub(crate) struct MemoMeter {
 impl DecisionMeter {
     pub(crate) fn new() -> Self {
         Self {
-            memo: DecisionSeries::new(How::Memo),
-            trusted: DecisionSeries::new(How::Trusted),
-            isolated: DecisionSeries::new(How::Isolated),
+            route: DecisionSeries::new("route"),
+            memo: DecisionSeries::new(How::Memo.as_str()),
+            trusted: DecisionSeries::new(How::Trusted.as_str()),
+            isolated: DecisionSeries::new(How::Isolated.as_str()),
         }
     }
 
-    /// Counts a decision that took this long.
-    pub(crate) fn count(&self, how: How, took: Duration) {
+    /// Counts a decision that took this long. `how` is None if a route has made it.
+    pub(crate) fn count(&self, how: Option<How>, took: Duration) {
         let DecisionSeries { decisions, seconds } = match how {
-            How::Memo => &self.memo,
-            How::Trusted => &self.trusted,
-            How::Isolated => &self.isolated,
+            None => &self.route,
+            Some(How::Memo) => &self.memo,
+            Some(How::Trusted) => &self.trusted,
+            Some(How::Isolated) => &self.isolated,
         };
         decisions.increment(1);
         seconds.record(took);
@@ -52,10 +55,10 @@ impl DecisionMeter {
 }
 
 impl DecisionSeries {
-    fn new(how: How) -> Self {
+    fn new(how: &'static str) -> Self {
         Self {
-            decisions: counter!("gossamer_policy_decisions_total", "how" => how.as_str()),
-            seconds: histogram!("gossamer_policy_decision_seconds", "how" => how.as_str()),
+            decisions: counter!("gossamer_policy_decisions_total", "how" => how),
+            seconds: histogram!("gossamer_policy_decision_seconds", "how" => how),
         }
     }
 }

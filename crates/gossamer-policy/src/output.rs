@@ -167,7 +167,7 @@ fn blob_url(url: &str) -> Option<(String, String)> {
     Some((repository.to_owned(), digest.to_owned()))
 }
 
-fn is_header_value(text: &str) -> bool {
+pub(crate) fn is_header_value(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte == b' ' || byte.is_ascii_graphic())
 }
 

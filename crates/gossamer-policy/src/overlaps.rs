@@ -190,7 +190,7 @@ impl Policies {
     async fn trespasses(&self, party: &Party, parties: &[Party]) -> Vec<Overlap> {
         let mut found = Vec::new();
         let mut owners = BTreeSet::new();
-        let own = probes::own(&party.policy.facts().literals, &party.plugin);
+        let own = probes::of(party);
         for input in own.into_iter().chain(party.recorded.iter().cloned()).take(PROBES_MAX) {
             let Some((decision, trail)) = self.probe(party, input).await else { continue };
             let Some((repository, owner)) = owned(&decision) else { continue };
@@ -219,8 +219,7 @@ impl Policies {
         if let Some(rest) = witness.path.strip_prefix(&format!("/artifacts/{trespasser}/")) {
             respelt.path = format!("/artifacts/{}/{rest}", owner.plugin);
         }
-        let literals = &owner.policy.facts().literals;
-        let own = std::iter::once(respelt).chain(probes::own(literals, &owner.plugin));
+        let own = std::iter::once(respelt).chain(probes::of(owner));
         let mut beside = None;
         let mut first = None;
         for input in own.chain(owner.recorded.iter().cloned()).take(PROBES_MAX) {

@@ -1,4 +1,4 @@
-//! The facade: admits policies, decides by them, explains and replays.
+//! The facade: admits policies, and decides by them.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -9,19 +9,19 @@ use metrics::counter;
 use serde::Deserialize;
 use tokio::sync::Semaphore;
 
-use crate::evaluation::{Evaluated, Evaluation};
+use crate::evaluation::Evaluation;
 use crate::evaluator::Pool;
 use crate::memo::{Key, Memo, Remembered};
 use crate::meter::DecisionMeter;
-use crate::output::Output;
 use crate::policy::{Permits, Place};
-use crate::recorder::{Recorded, Recorder};
+use crate::recorder::Recorder;
 use crate::trusted::{TrustedPolicy, TrustedThreads};
 use crate::{
-    Answer, Attempt, Body, Decision, EvalError, Explanation, How, Input, Lookup, Lookups, Policy,
-    PolicySource, Refused, StartError, Trail, clock,
+    Answer, Attempt, Decision, EvalError, How, Input, Lookup, Lookups, Policy, PolicySource, Refused,
+    StartError, Trail, Unanswered, clock,
 };
 
+mod again;
 mod dispatch;
 mod opt_in;
 mod trial;
@@ -160,74 +160,53 @@ impl Policies {
     ) -> Result<(Decision, Arc<Trail>), Arc<Attempt>> {
         let started = clock::now();
         let input = input.into();
+        let recorder = || Recorder::new(Arc::clone(&lookups), input.body.clone());
+        let mut host = None;
+        if let Some(matched) = policy.routes().find(&input) {
+            let mut asked = recorder();
+            if let Some(decided) = matched.decide(&mut asked).transpose() {
+                return self.conclude(policy, input, decided, Provenance::of(asked, started, None));
+            }
+            host = Some(asked);
+        }
         let shown = policy.facts().reads.project(&input);
         let key = Key::new(policy.digest(), &shown);
         if let Some(remembered) = key.as_ref().and_then(|key| self.shared.memo.recall(key, &*lookups)) {
             let Remembered { decision, lookups } = remembered;
-            let provenance = Provenance { started, how: How::Memo, lookups, body_read: false };
+            let how = Some(How::Memo);
+            let provenance = Provenance { started, how, lookups, body_read: false, unanswered: None };
             return Ok(self.trail(policy, input, decision, provenance));
         }
-        let host = Recorder::new(lookups, input.body.clone());
+        let host = host.unwrap_or_else(recorder);
         let evaluation = Evaluation { input: shown, host: host.clone(), explain: false };
         let outcome = self.evaluate(policy, evaluation, &input).await;
-        let unanswered = host.unanswered();
-        let (lookups, body_read) = host.finish();
-        let how = if policy.is_trusted() { How::Trusted } else { How::Isolated };
-        let decided = outcome.and_then(|(output, _)| output.decide(&lookups));
-        let decision = match decided {
-            Ok(decision) => decision,
-            Err(error) => {
-                refused(policy, &error);
-                let micros = u64::try_from(started.elapsed().as_micros()).unwrap_or(u64::MAX);
-                let policy = policy.digest();
-                let attempt = Attempt { policy, input, lookups, unanswered, body_read, error, micros, how };
-                return Err(Arc::new(attempt));
-            }
-        };
-        if let Some(key) = key.filter(|_| !body_read) {
-            let remembered = Remembered { decision: decision.clone(), lookups: Arc::clone(&lookups) };
-            self.shared.memo.remember(key, remembered);
+        let provenance = Provenance::of(host, started, Some(policy.how()));
+        let decided = outcome.and_then(|(output, _)| output.decide(&provenance.lookups));
+        if let (Ok(decision), Some(key), false) = (&decided, key, provenance.body_read) {
+            let lookups = Arc::clone(&provenance.lookups);
+            self.shared.memo.remember(key, Remembered { decision: decision.clone(), lookups });
         }
-        Ok(self.trail(policy, input, decision, Provenance { started, how, lookups, body_read }))
+        self.conclude(policy, input, decided, provenance)
     }
 
-    /// Explains how the policy reached the decision of `trail`, by replaying it.
-    pub async fn explain(&self, policy: &Arc<Policy>, trail: &Trail) -> Result<Explanation, EvalError> {
-        let (_, explanation) = self.again(policy, trail, true).await?;
-        explanation.ok_or_else(|| EvalError::Evaluator("it gave no explanation".to_owned()))
-    }
-
-    /// Repeats the decision from the record alone. If the result differs from the decision in `trail`, something is
-    /// broken.
-    pub async fn replay(&self, policy: &Arc<Policy>, trail: &Trail) -> Result<Decision, EvalError> {
-        let (output, _) = self.again(policy, trail, false).await?;
-        output.decide(&trail.lookups)
-    }
-
-    async fn again(
+    /// Counts a decision or a failure, and returns it with its record.
+    fn conclude(
         &self,
-        policy: &Arc<Policy>,
-        trail: &Trail,
-        explain: bool,
-    ) -> Result<Evaluated, EvalError> {
-        // If the decision did not read the body, its replay does not see it either.
-        let body = if trail.body_read { trail.input.body.clone() } else { Body::Absent };
-        let host = Recorder::new(Arc::new(Recorded(Arc::clone(&trail.lookups))), body);
-        let input = policy.facts().reads.project(&trail.input);
-        self.run(policy, Evaluation { input, host, explain }).await
-    }
-
-    /// Runs one evaluation that counts neither for nor against the policy.
-    pub(crate) async fn evaluate_again(
-        &self,
-        policy: &Arc<Policy>,
-        input: &Input,
-        lookups: Arc<dyn Lookups>,
-    ) -> Result<Output, EvalError> {
-        let host = Recorder::new(lookups, input.body.clone());
-        let shown = policy.facts().reads.project(input);
-        let (output, _) = self.run(policy, Evaluation { input: shown, host, explain: false }).await?;
-        Ok(output)
+        policy: &Policy,
+        input: Arc<Input>,
+        decided: Result<Decision, EvalError>,
+        provenance: Provenance,
+    ) -> Result<(Decision, Arc<Trail>), Arc<Attempt>> {
+        let error = match decided {
+            Ok(decision) => return Ok(self.trail(policy, input, decision, provenance)),
+            Err(error) => error,
+        };
+        refused(policy, &error);
+        let Provenance { started, how, lookups, body_read, unanswered } = provenance;
+        let micros = u64::try_from(started.elapsed().as_micros()).unwrap_or(u64::MAX);
+        let how = how.unwrap_or(How::Memo);
+        let policy = policy.digest();
+        Err(Arc::new(Attempt { policy, input, lookups, unanswered, body_read, error, micros, how }))
     }
 
     /// Decides a made-up request. If this breaks an evaluator, the policy is not scanned for a while; nothing else
@@ -241,19 +220,15 @@ impl Policies {
         if policy.rests_from_scans() {
             return Err(EvalError::Busy);
         }
-        let (started, input) = (clock::now(), Arc::new(input));
+        let started = clock::now();
         let host = Recorder::new(lookups, input.body.clone());
-        let shown = policy.facts().reads.project(&input);
-        let evaluation = Evaluation { input: shown, host: host.clone(), explain: false };
-        let outcome = self.run(policy, evaluation).await;
+        let outcome = self.repeat(policy, &input, &host, false).await;
         if outcome.as_ref().is_err_and(EvalError::is_strike) {
             policy.strike_in_scan();
         }
-        let (lookups, body_read) = host.finish();
-        let (output, _) = outcome?;
-        let decision = output.decide(&lookups)?;
-        let how = if policy.is_trusted() { How::Trusted } else { How::Isolated };
-        Ok(self.trail(policy, input, decision, Provenance { started, how, lookups, body_read }))
+        let repeated = outcome?;
+        let provenance = Provenance::of(host, started, (!repeated.is_by_route).then(|| policy.how()));
+        Ok(self.trail(policy, Arc::new(input), repeated.decision?, provenance))
     }
 
     /// Counts a decision and returns it with its record.
@@ -262,11 +237,12 @@ impl Policies {
         policy: &Policy,
         input: Arc<Input>,
         decision: Decision,
-        Provenance { started, how, lookups, body_read }: Provenance,
+        Provenance { started, how, lookups, body_read, unanswered: _ }: Provenance,
     ) -> (Decision, Arc<Trail>) {
         let took = started.elapsed();
         self.shared.meter.count(how, took);
         let micros = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
+        let how = how.unwrap_or(How::Memo);
         let policy = policy.digest();
         let trail = Trail { policy, input, lookups, body_read, decision: decision.clone(), micros, how };
         (decision, Arc::new(trail))
@@ -284,8 +260,18 @@ fn refused(policy: &Policy, error: &EvalError) {
 /// How a decision came about.
 struct Provenance {
     started: Instant,
-    how: How,
+    /// None if a route has decided. Programs match on [`How`], so it cannot get a further variant.
+    how: Option<How>,
     /// What the policy asked the registry, with the answers.
     lookups: Arc<[(Lookup, Answer)]>,
     body_read: bool,
+    unanswered: Option<Unanswered>,
+}
+
+impl Provenance {
+    fn of(host: Recorder, started: Instant, how: Option<How>) -> Self {
+        let unanswered = host.unanswered();
+        let (lookups, body_read) = host.finish();
+        Self { started, how, lookups, body_read, unanswered }
+    }
 }

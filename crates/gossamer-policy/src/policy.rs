@@ -7,9 +7,10 @@ use gossamer_oci::Digest;
 use tokio::sync::Semaphore;
 
 use crate::facts::Facts;
+use crate::routes::{Forwarding, Routes};
 use crate::strikes::{Account, Quarantines, Strikes};
 use crate::trusted::TrustedPolicy;
-use crate::{PolicySource, clock};
+use crate::{How, Input, PolicySource, clock};
 
 /// An admitted or trusted policy. Shared; created by [`crate::Policies`].
 pub struct Policy {
@@ -64,9 +65,30 @@ impl Policy {
         matches!(self.place, Place::Trusted(_))
     }
 
+    /// Where it is evaluated.
+    pub(crate) fn how(&self) -> How {
+        if self.is_trusted() { How::Trusted } else { How::Isolated }
+    }
+
     /// Whether the policy may read the request's body. If not, the body need not be fetched before the policy decides.
     pub fn reads_body(&self) -> bool {
         self.facts.reads_body
+    }
+
+    /// What a route says about the request, if a route is the reason why it is forwarded.
+    #[doc(hidden)]
+    pub fn forwarding(&self, input: &Input) -> Option<Forwarding> {
+        self.routes().forwarding(input)
+    }
+
+    /// The routes as the policy has written them.
+    #[doc(hidden)]
+    pub fn written_routes(&self) -> Vec<serde_json::Value> {
+        self.routes().written()
+    }
+
+    pub(crate) fn routes(&self) -> &Routes {
+        &self.facts.routes
     }
 
     pub(crate) fn source(&self) -> &Arc<PolicySource> {

@@ -43,6 +43,11 @@ impl Recorder {
         (record.lookups.into(), record.body_read)
     }
 
+    /// The lookups so far, with their answers.
+    pub(crate) fn lookups(&self) -> Vec<(Lookup, Answer)> {
+        self.record().lookups.clone()
+    }
+
     /// The lookup that was not answered, if there was one.
     pub(crate) fn unanswered(&self) -> Option<Unanswered> {
         self.record().unanswered.take()

@@ -12,7 +12,7 @@ use serde::Serialize;
 
 use crate::engine::suite::{TestRun, Tests};
 use crate::engine::{Engine, Host, Prepared};
-use crate::facts::Reads;
+use crate::facts::{Facts, Reads};
 use crate::language::files;
 use crate::recorder::Recorder;
 use crate::{Answer, Decision, EvalError, Explanation, Input, Lookup, PolicySource, Refused};
@@ -110,15 +110,28 @@ impl Suite {
         }
         with_stack(|| {
             let prepared = self.prepare()?;
-            let shown = prepared.facts().reads.project(&input);
-            let host = Recorder::new(Arc::new(self.fixtures.clone()), input.body);
+            let Facts { reads, routes, .. } = prepared.facts().clone();
+            let mut host = Recorder::new(Arc::new(self.fixtures.clone()), input.body.clone());
+            let matched = routes.find(&input);
+            if let Some(matched) = &matched
+                && let Some(decision) = matched.decide(&mut host).map_err(SuiteError::Undecided)?
+            {
+                return Ok(DryRun {
+                    decision,
+                    lookups: host.lookups(),
+                    explanation: routes.explain(matched, None),
+                });
+            }
             let mut engine = Engine::new(Arc::new(prepared));
-            let evaluated = engine.evaluate(&shown, Box::new(host.clone()), true);
+            let evaluated = engine.evaluate(&reads.project(&input), Box::new(host.clone()), true);
             let (output, explanation) = evaluated.map_err(SuiteError::Undecided)?;
-            let (lookups, _) = host.finish();
+            let lookups = host.lookups();
             let decision = output.decide(&lookups).map_err(SuiteError::Undecided)?;
-            let explanation = explanation.ok_or(SuiteError::Panicked)?;
-            Ok(DryRun { decision, lookups: lookups.to_vec(), explanation })
+            let explanation = match &matched {
+                Some(matched) => routes.explain(matched, explanation),
+                None => explanation.ok_or(SuiteError::Panicked)?,
+            };
+            Ok(DryRun { decision, lookups, explanation })
         })
     }
 

@@ -25,7 +25,8 @@ pub struct Trail {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum How {
-    /// An equal request was decided before, and every answer that the decision depends on is still the same.
+    /// Nothing was evaluated. An equal request was decided before, and every answer that the decision depends on is
+    /// still the same; or a route has decided.
     Memo,
     /// A trusted policy, in this process.
     Trusted,

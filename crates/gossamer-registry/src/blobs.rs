@@ -1,12 +1,11 @@
 //! Blobs, as seen by one repository.
 
 use std::ops::Range;
-use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use futures::Stream;
-use gossamer_oci::{Digest, Hasher, RepositoryName};
+use gossamer_oci::{Algorithm, Digest, Hasher, RepositoryName};
 use time::OffsetDateTime;
 use tokio::sync::Mutex;
 use tracing::warn;
@@ -16,10 +15,12 @@ use crate::failpoint::failpoint;
 use crate::index::{Found, Key, Value};
 use crate::registry::{Inner, blocking};
 use crate::uploads::UploadId;
+use crate::uploads::sessions::SingleRequestUpload;
 use crate::{Cause, Error, Registry};
 
 pub(crate) mod files;
 pub(crate) mod objects;
+mod receive;
 pub(crate) mod sink;
 mod stream;
 
@@ -43,7 +44,7 @@ pub struct Blob {
 
 #[derive(Clone, Debug)]
 enum Source {
-    File(PathBuf),
+    File(Files),
     Object(Objects, Arc<str>),
 }
 
@@ -59,7 +60,7 @@ impl Blob {
         let source = match (objects, location) {
             (Some(objects), Some(location)) => Source::Object(objects.clone(), location),
             (Some(_), None) => return Err(Error::Damaged(*digest)), // it was moved to quarantine
-            (None, _) => Source::File(files.blob(digest)),
+            (None, _) => Source::File(files.clone()),
         };
         Ok(Self { digest: *digest, size, source, registry: Weak::new() })
     }
@@ -82,7 +83,9 @@ impl Blob {
         let end = range.end.min(self.size);
         let part = range.start.min(end)..end;
         let opened = match &self.source {
-            Source::File(path) => BlobStream::open(path, self.digest, self.size, part).await,
+            Source::File(files) => {
+                BlobStream::open(&files.blob(&self.digest), self.digest, self.size, part).await
+            }
             Source::Object(objects, location) => {
                 BlobStream::open_object(objects, location, self.digest, part).await
             }
@@ -187,38 +190,61 @@ impl Registry {
         S: Stream<Item = Result<Bytes, E>> + Send,
         E: Into<Cause>,
     {
-        if self.inner.sessions.is_full(principal, &self.inner.limits) {
-            self.expire_uploads().await?;
-        }
-        let _counted = self.inner.sessions.count(principal, &self.inner.limits)?;
-        if let Some(objects) = &self.inner.objects {
-            return self.put_object(objects, repository, digest, body).await;
-        }
+        let Some(objects) = &self.inner.objects else {
+            return self.put_file(repository, principal, Some(digest), body).await.map(|(_, size)| size);
+        };
+        let _counted = self.count_upload(principal).await?;
+        self.put_object(objects, repository, digest, body).await
+    }
+
+    /// Stores a whole blob on the disk, and returns its digest and size. Without `expected`, any content is right.
+    async fn put_file<S, E>(
+        &self,
+        repository: &RepositoryName,
+        principal: &str,
+        expected: Option<&Digest>,
+        body: S,
+    ) -> Result<(Digest, u64), Error>
+    where
+        S: Stream<Item = Result<Bytes, E>> + Send,
+        E: Into<Cause>,
+    {
+        let _counted = self.count_upload(principal).await?;
         let id = UploadId::random()?;
-        let hasher = Some(Hasher::new(digest.algorithm()));
+        let hasher = Some(Hasher::new(expected.map_or(Algorithm::Sha256, Digest::algorithm)));
         let progress = Arc::new(Mutex::new(Progress { length: 0, hasher }));
         let sink = Sink::new(self.inner.files.upload(&id), progress.lock_owned().await);
-        let room = self.room((repository, Some(digest)), 0, None).await?;
-        let taken = sink.take(body, room).await;
-        let _published = self.inner.guards.publish(*digest).await;
-        let published = match taken {
-            Ok((sink, tail))
-                if sink.length() == 0
-                    && tail.iter().all(Bytes::is_empty)
-                    && self.has_empty(repository, digest) =>
-            {
-                Ok(sink)
+        let room = self.room((repository, expected), 0, None).await?;
+        let mut unfinished = Unfinished { files: &self.inner.files, id: Some(id) };
+        let published = async {
+            let (sink, tail) = sink.take(body, room).await?;
+            let (sink, tail, digest) = match expected {
+                Some(digest) => (sink, tail, *digest),
+                None => blocking::run(move || hashed(sink, &tail)).await?,
+            };
+            let guard = self.inner.guards.publish(digest).await;
+            let is_empty = sink.length() == 0 && tail.iter().all(Bytes::is_empty);
+            if is_empty && expected.is_some() && self.has_empty(repository, &digest) {
+                return Ok((guard, digest, 0));
             }
-            Ok((sink, tail)) => self.publish(sink, tail, *digest, None).await,
-            Err(error) => Err(error),
+            Ok((guard, digest, self.publish(sink, tail, digest, None).await?.length()))
         };
+        let published: Result<_, Error> = published.await;
+        unfinished.id = None;
         match published {
-            Ok(sink) => self.link(repository, digest, sink.length(), None).await,
+            Ok((_guard, digest, size)) => Ok((digest, self.link(repository, &digest, size, None).await?)),
             Err(error) => {
                 self.discard(id).await;
                 Err(error)
             }
         }
+    }
+
+    async fn count_upload(&self, principal: &str) -> Result<SingleRequestUpload<'_>, Error> {
+        if self.inner.sessions.is_full(principal, &self.inner.limits) {
+            self.expire_uploads().await?;
+        }
+        self.inner.sessions.count(principal, &self.inner.limits)
     }
 
     /// Whether this is the empty blob, and on disk already. Plugins push it with every file, as its config.
@@ -301,6 +327,28 @@ impl Registry {
         self.inner.catalog.apply(Change::LinkBlob(link)).await?;
         metrics::counter!("gossamer_registry_blobs_pushed_bytes_total").increment(size);
         Ok(size)
+    }
+}
+
+/// Absorbs the last bytes, and returns the sink, no further bytes, and the SHA-256. Blocks.
+fn hashed(mut sink: Sink, tail: &[Bytes]) -> Result<(Sink, Vec<Bytes>, Digest), Error> {
+    sink.absorb(tail)?;
+    let digest = sink.digest(Algorithm::Sha256)?;
+    Ok((sink, Vec::new(), digest))
+}
+
+/// Removes the file of a blob whose request is dropped. It belongs to no upload, so it would stay until the next start.
+struct Unfinished<'a> {
+    files: &'a Files,
+    id: Option<UploadId>,
+}
+
+impl Drop for Unfinished<'_> {
+    fn drop(&mut self) {
+        if let (Some(id), Ok(runtime)) = (self.id, tokio::runtime::Handle::try_current()) {
+            let files = self.files.clone();
+            drop(runtime.spawn_blocking(move || files.discard(&id)));
+        }
     }
 }
 

@@ -218,7 +218,7 @@ impl Default for Limits {
             manifest_bytes_max: Manifest::SIZE_MAX,
             name_bytes_max: RepositoryName::BYTES_MAX,
             page_max: 1_000, // the most that clients request without following `Link`
-            index_bytes_max: 32 << 20,
+            index_bytes_max: 64 << 20,
         }
     }
 }

@@ -21,8 +21,10 @@ use gossamer_oci::{Digest, Reference, RepositoryName, Tag};
 use crate::catalog::StoredBlob;
 use crate::manifests::StoredManifest;
 
+mod layer;
 mod shard;
 
+pub(crate) use layer::OnlyLayer;
 use shard::{Shard, Slot};
 
 /// Shards with separate locks, so that readers on different CPU cores rarely contend.
@@ -48,6 +50,8 @@ enum Item {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Value {
     Manifest(Arc<StoredManifest>),
+    /// In place of a manifest of which nobody has needed more.
+    Layer(Arc<OnlyLayer>),
     /// A blob that the repository has.
     Blob(StoredBlob),
 }
@@ -112,14 +116,14 @@ impl Value {
     pub(crate) fn into_manifest(self) -> Option<Arc<StoredManifest>> {
         match self {
             Self::Manifest(manifest) => Some(manifest),
-            Self::Blob(_) => None,
+            Self::Layer(_) | Self::Blob(_) => None,
         }
     }
 
     pub(crate) fn into_blob(self) -> Option<StoredBlob> {
         match self {
             Self::Blob(stored) => Some(stored),
-            Self::Manifest(_) => None,
+            Self::Manifest(_) | Self::Layer(_) => None,
         }
     }
 
@@ -130,6 +134,7 @@ impl Value {
         match self {
             // The content and its parsed form, which rarely takes twice as much.
             Self::Manifest(manifest) => ENTRY + 3 * manifest.content.len(),
+            Self::Layer(layer) => ENTRY + layer.bytes(),
             Self::Blob(_) => ENTRY,
         }
     }
@@ -211,7 +216,6 @@ impl Index {
     }
 
     /// Removes a value as if there were no room for it.
-    #[cfg(test)]
     pub(crate) fn evict(&self, key: &Key) {
         self.with(key, |shard| {
             if matches!(shard.slots.get(key), Some(Slot::Ready(_))) {

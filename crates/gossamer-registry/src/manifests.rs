@@ -14,6 +14,8 @@ use crate::index::{Found, Key, Value};
 use crate::registry::{Inner, blocking};
 use crate::{Condition, Error, Registry};
 
+mod layers;
+
 /// A manifest to store.
 #[derive(Clone, Debug)]
 pub struct PutManifest {
@@ -257,15 +259,18 @@ impl Inner {
         if self.is_shared {
             return self.shared_manifest(repository, reference);
         }
-        match self.index.find(Key::reference(repository, reference)) {
-            Found::Hit(value) => Ok(value.into_manifest()),
-            Found::Miss(lease) => {
-                let Some(row) = self.catalog.manifest(repository, reference)? else { return Ok(None) };
-                let manifest = Arc::new(StoredManifest::from_row(row)?);
-                lease.fill(Value::Manifest(manifest.clone()));
-                Ok(Some(manifest))
+        let lease = loop {
+            match self.index.find(Key::reference(repository, reference)) {
+                Found::Hit(Value::Manifest(manifest)) => return Ok(Some(manifest)),
+                // A download has kept only the layer.
+                Found::Hit(_) => self.index.evict(&Key::reference(repository, reference)),
+                Found::Miss(lease) => break lease,
             }
-        }
+        };
+        let Some(row) = self.catalog.manifest(repository, reference)? else { return Ok(None) };
+        let manifest = Arc::new(StoredManifest::from_row(row)?);
+        lease.fill(Value::Manifest(manifest.clone()));
+        Ok(Some(manifest))
     }
 }
 

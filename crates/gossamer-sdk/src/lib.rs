@@ -31,6 +31,7 @@ mod scope;
 mod seen;
 mod service;
 mod standing;
+mod stored;
 pub mod sync;
 pub mod testing;
 
@@ -66,6 +67,7 @@ pub use plugin::{Effect, Handlers, Plugin, PluginError, Retry};
 pub use runner::{Ending, RunError, main, main_with, run, run_declared, run_until};
 pub use schema::{Migration, Schema};
 pub use scope::TaskScope;
+pub use stored::StoredBody;
 
 pub use gossamer_failure::backoff;
 pub use gossamer_node::{

@@ -3,6 +3,7 @@
 mod admin_token;
 mod administrators;
 mod authz;
+pub mod beskar;
 mod blocking;
 mod compat;
 mod config;
@@ -10,6 +11,7 @@ mod credentials;
 pub mod deferred;
 mod delegation;
 mod index;
+mod last_login;
 mod lint;
 mod memo;
 mod missing;
@@ -45,6 +47,7 @@ pub use compat::{Config, Rule, RuleAction};
 pub use config::{Mode, TokensConfig};
 pub use credentials::Credentials;
 pub use delegation::Delegation;
+pub use last_login::LastLogin;
 pub use missing::Missing;
 pub use principal::{Holder, InvalidPrincipal, Principal, Scoped, User, UserKind};
 pub use rules::Rules;
@@ -542,7 +545,7 @@ impl Access {
 
 /// The name that stands for a plugin as a whole. A plugin's name is always a valid component of a repository's.
 pub fn namespace(plugin: &PluginName) -> Option<RepositoryName> {
-    format!("artifacts/{plugin}").parse().ok()
+    ["artifacts/", plugin.as_str()].concat().parse().ok()
 }
 
 fn user(known: &KnownUser) -> Arc<User> {

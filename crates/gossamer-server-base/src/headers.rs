@@ -1,6 +1,7 @@
 //! Registry-specific headers, and functions that format their values.
 
 use std::fmt::Display;
+use std::io::Write as _;
 
 use gossamer_oci::escape::component;
 use http::{HeaderName, HeaderValue};
@@ -25,13 +26,21 @@ pub const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 
 /// From the gateway to a plugin, and from there back to the registry: the user for whom the plugin acts.
 pub const DELEGATION: HeaderName = HeaderName::from_static("gossamer-delegation");
+/// From the gateway to a plugin, in place of a body that a route has stored: its digest, its size and its repository.
+pub const STORED: HeaderName = HeaderName::from_static("gossamer-stored");
 /// From the registry to a plugin, and from there back to the gateway: the right that the user lacks.
 pub const REFUSAL: HeaderName = HeaderName::from_static("gossamer-refusal");
 
 /// Formats `text` as a header value. It must be a digest, name, tag, media type or path of this registry, all of which
 /// are printable ASCII.
 pub fn value(text: impl Display) -> HeaderValue {
-    HeaderValue::try_from(text.to_string()).unwrap_or(HeaderValue::from_static(""))
+    // Most values fit here, and then take one allocation instead of one for each piece.
+    let mut short = std::io::Cursor::new([0; 160]);
+    let written =
+        write!(short, "{text}").ok().and_then(|()| short.get_ref().get(..short.position() as usize));
+    written
+        .map_or_else(|| text.to_string().try_into(), HeaderValue::from_bytes)
+        .unwrap_or(HeaderValue::from_static(""))
 }
 
 /// The `Link` to the page of `path` after `last`, with the other `parameters` unchanged.

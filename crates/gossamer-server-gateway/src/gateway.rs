@@ -10,11 +10,14 @@ mod canary;
 mod decide;
 mod forward;
 pub mod input;
+mod meter;
 mod modified;
 mod offer;
 mod record_builder;
 mod replicas;
 mod rewrite;
+mod small_files;
+pub mod store;
 
 use std::sync::Arc;
 
@@ -32,7 +35,7 @@ use gossamer_server_routing::proxy::Pool;
 use gossamer_server_routing::trials::Trials;
 use http::header::{self, HeaderMap, HeaderValue};
 use http::request::Parts;
-use http::{Request, Response, StatusCode, Uri};
+use http::{Method, Request, Response, StatusCode, Uri};
 
 use crate::responses::problem::{DECISION, Problem};
 use crate::responses::sandbox;
@@ -42,6 +45,7 @@ use canary::{PolicyRequest, Ruling};
 use forward::Destination;
 use modified::Modified;
 use record_builder::RecordBuilder;
+use store::Storing;
 
 pub use access::{changes_by_get, is_management};
 pub use offer::Offer;
@@ -78,6 +82,8 @@ struct Considered {
     /// For a forwarded request: the instances to try, in order.
     instances: Vec<Instance>,
     body: RequestBody,
+    /// If a route has the core store the body.
+    upload: Option<Box<Storing>>,
     modified: Option<Modified>,
 }
 
@@ -148,26 +154,32 @@ impl Gateway {
         request: Request<Body>,
     ) -> BoxFuture<'a, Result<Response<Body>, Problem>> {
         Box::pin(async move {
-            let (head, Considered { plugin, decision, instances, body, modified }) =
+            let (head, Considered { plugin, decision, instances, body, upload, modified }) =
                 self.consider(record, request).await?;
             match decision {
                 Decision::Blob { repository, digest, media_type, cache_control } => {
                     let blob = blob::Chosen { repository, digest, media_type, cache_control, modified };
                     // A host that belongs to a plugin does not serve the registry, so there is nothing to redirect to.
-                    let has_no_registry = self.is_mounted((&head.uri, &head.headers), "/v2/");
-                    let answers = if has_no_registry { BlobAnswers::Inline } else { self.blobs };
+                    let is_inline = self.blobs == BlobAnswers::Inline
+                        || self.is_mounted((&head.uri, &head.headers), "/v2/");
+                    let answers = if is_inline { BlobAnswers::Inline } else { self.blobs };
                     blob::answer(&self.registry, answers, record, &head, blob).await
                 }
                 Decision::Redirect { location } => redirect(&location),
-                Decision::Forward { key: _ } if record.is_dry_run() => self.foresee(record, instances),
+                Decision::Forward { key: _ } if record.is_dry_run() => match upload {
+                    Some(storing) if storing.upload.commit.is_some() => {
+                        Ok(StatusCode::CREATED.into_response())
+                    }
+                    Some(_) | None => self.foresee(record, instances),
+                },
                 Decision::Forward { key } => {
                     let request = Request::from_parts(head, body.into_inner());
-                    self.forward(
-                        record,
-                        Destination { plugin: &plugin, key: key.as_deref(), instances },
-                        request,
-                    )
-                    .await
+                    let destination = Destination { plugin: &plugin, key: key.as_deref(), instances };
+                    // Boxed, because the future of every download would otherwise have room for them.
+                    match upload {
+                        Some(upload) => Box::pin(self.store(record, destination, &upload, request)).await,
+                        None => Box::pin(self.forward(record, destination, request)).await,
+                    }
                 }
                 Decision::Deny { status, reason } => {
                     Err(Problem::new(StatusCode::from_u16(status).unwrap_or(StatusCode::FORBIDDEN), reason))
@@ -223,12 +235,14 @@ impl Gateway {
             access::check_plugin(&self.access, &head, &plugin).await?;
         }
         let settled = settled?;
-        access::check_decision(&self.access, &head, &plugin, &settled.trail)
+        access::check_ruling(&self.access, &head, &plugin, &settled.trail, settled.forwarding.as_ref())
             .await
             .inspect_err(|_| record.refused())?;
-        let checked = self.check_overwrite(&settled, &mut head, &mut body, record.is_dry_run());
-        checked.await.inspect_err(|_| record.refused())?;
-        let Ruling { route, decision, trail } = settled;
+        if head.method == Method::PUT {
+            let checked = self.check_overwrite(&settled, &mut head, &mut body, record.is_dry_run());
+            Box::pin(checked).await.inspect_err(|_| record.refused())?;
+        }
+        let Ruling { route, decision, trail, forwarding } = settled;
         admitted::check_blob(&self.registry, record, &head, &trail).await?;
         let instances = match &decision {
             Decision::Forward { key } => replicas::ranked(&snapshot, &route, key.as_deref(), record.id()),
@@ -237,8 +251,12 @@ impl Gateway {
             | Decision::Deny { .. }
             | Decision::NotFound { .. } => Vec::new(),
         };
+        let upload = forwarding
+            .and_then(|forwarding| forwarding.upload)
+            .map(|upload| Box::new(Storing { upload, route: route.clone(), input: Arc::clone(&trail.input) }))
+            .filter(|storing| storing.suits(&snapshot, &instances));
         let modified = Modified::of(&self.registry, &head, &trail).await;
-        Ok((head, Considered { plugin: route.plugin, decision, instances, body, modified }))
+        Ok((head, Considered { plugin: route.plugin, decision, instances, body, upload, modified }))
     }
 }
 

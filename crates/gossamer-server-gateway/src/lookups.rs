@@ -3,7 +3,10 @@
 use std::sync::Arc;
 
 use gossamer_oci::{RepositoryName, Tag};
-use gossamer_policy::{Answer, ArtifactReference, FoundManifest, Lookup, LookupError, Lookups};
+use gossamer_policy::routes::TITLE;
+use gossamer_policy::{
+    Answer, ArtifactReference, FoundBlob, FoundManifest, Lookup, LookupError, Lookups, Selector,
+};
 use gossamer_registry::{Error, Page, Registry, StoredManifest};
 
 /// How many tags one answer may list. A policy that needs more needs its own index.
@@ -33,6 +36,28 @@ impl RegistryLookups {
         }
     }
 
+    fn blob(
+        &self,
+        artifact: &ArtifactReference,
+        selector: &Selector,
+    ) -> Result<Option<FoundBlob>, LookupError> {
+        let ArtifactReference { repository, reference } = artifact;
+        let found = match selector {
+            Selector::MediaType(wanted) => {
+                self.registry
+                    .resolve_layer(repository, reference, &|media_type, _| media_type.as_str() == wanted)
+            }
+            Selector::Annotation { key, value } if key == TITLE => {
+                self.registry.resolve_layer(repository, reference, &|_, title| title == Some(value))
+            }
+            Selector::Annotation { .. } => {
+                return Ok(self.manifest(artifact)?.and_then(|stored| selector.pick(&stored.manifest)));
+            }
+        };
+        let found = found.map_err(|error| unavailable(&error))?;
+        Ok(found.map(|(digest, media_type)| FoundBlob { digest, media_type }))
+    }
+
     fn tags(&self, repository: &RepositoryName) -> Result<Arc<[String]>, LookupError> {
         let mut page = Page::default();
         let mut tags = Vec::new();
@@ -59,8 +84,7 @@ impl Lookups for RegistryLookups {
     fn answer(&self, lookup: &Lookup) -> Result<Answer, LookupError> {
         match lookup {
             Lookup::BlobDigest { reference, selector } => {
-                let found = self.manifest(reference)?.and_then(|stored| selector.pick(&stored.manifest));
-                Ok(Answer::BlobDigest(found))
+                self.blob(reference, selector).map(Answer::BlobDigest)
             }
             Lookup::Manifest { reference } => {
                 let found = self.manifest(reference)?.as_deref().map(found).transpose()?;

@@ -2,6 +2,7 @@
 
 import { get } from "./api.js";
 import { badge, card, code, empty, failure, field, form, h, link, live, path, short, table, when } from "./dom.js";
+import { routeTable } from "./routes.js";
 
 /** @import { Content, Json, View } from "./dom.js" */
 
@@ -47,6 +48,7 @@ async function explained(record) {
   return [
     way(record),
     section(`Why not ${record.why_not?.plugin}`, ["Condition", "Holds", "Because"], (record.why_not?.conditions ?? []).map((/** @type {Json} */ one) => [one.condition, one.held ? "yes" : "no", one.because])),
+    routeTable("The route that matched", (record.rules ?? []).filter((/** @type {Json} */ one) => one.rule.startsWith("gossamer_routes[")).map((/** @type {Json} */ one) => one.value)),
     source({ ...record, lines: await allLines(record) }),
     section("Instances, in the order in which they are tried", ["Node", "Address", "Verdict", "Because"], record.replicas.map(replica)),
     section("What the policy asked the registry", ["Question", "Answer"], lookups),

@@ -2,6 +2,7 @@
 
 import { get, post } from "./api.js";
 import { action, badge, card, code, empty, h, link, live, short, table } from "./dom.js";
+import { routeTable } from "./routes.js";
 
 /** @import { Json, View } from "./dom.js" */
 
@@ -60,5 +61,6 @@ async function rollout(plugin) {
     policy.not_routed.map((/** @type {Json} */ one) => card("warn", `${one.version} is not routed to: ${one.reason}`)),
     guard && table(["", "Requests", "Failed evaluations", "Server errors"], Object.entries(guard).map(([who, tally]) => [who, tally.requests, tally.evaluation_failures, tally.server_errors])),
     policy.shadows.map(shadow),
+    policy.sources.map((/** @type {Json} */ one) => routeTable(`Routes of ${one.version}`, one.routes ?? [])),
   ];
 }

@@ -64,13 +64,14 @@ pub fn public(state: AppState) -> Router {
     let measures =
         Router::new().route("/metrics", get(handler::boxed(&admin.agents, metrics::show))).with_state(());
     let open = measures.merge(health::router(health));
+    let entrance = entrance(&v2, &gateway);
     v2::router(v2)
         .layer(from_fn_with_state(Arc::clone(&gateway), artifacts::offers))
         .merge(admin::router(admin))
-        .layer(from_fn_with_state(Arc::clone(&gateway), artifacts::mounted_hosts))
+        .layer(from_fn_with_state(Arc::clone(&entrance), artifacts::mounted))
         .merge(token::router(Arc::clone(&gateway.access)))
         .layer(from_fn_with_state(Arc::clone(&gateway), authenticate::authenticate))
-        .merge(artifacts::public_router(gateway))
+        .merge(artifacts::public_router(entrance))
         .merge(open)
 }
 
@@ -82,13 +83,18 @@ pub fn mesh(state: AppState) -> Router {
     let feed = feed::router(&v2);
     let seen = from_fn_with_state(v2.registry.clone(), seen::name);
     let delegated = from_fn_with_state(Arc::clone(&v2.access), delegated::read);
+    let entrance = entrance(&v2, &gateway);
     v2::router(v2.clone())
         .merge(v2::files::router(v2))
         .merge(contents)
         .layer(delegated)
         .layer(seen)
-        .merge(artifacts::router(gateway))
+        .merge(artifacts::mesh_router(entrance))
         .merge(given_up)
         .merge(feed)
         .merge(health::router(health))
+}
+
+fn entrance(v2: &v2::V2, gateway: &Arc<Gateway>) -> Arc<artifacts::Entrance> {
+    Arc::new(artifacts::Entrance { gateway: Arc::clone(gateway), uploader: v2::files::uploader(v2.clone()) })
 }

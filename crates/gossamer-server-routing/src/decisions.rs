@@ -2,6 +2,7 @@
 
 mod config;
 mod id;
+mod kept;
 pub mod log;
 mod policies;
 mod record;
@@ -76,9 +77,9 @@ impl Decisions {
             log.offer(&record);
         }
         match record.outcome() {
-            Outcome::Answered | Outcome::NotFound => self.recent.keep(record),
-            Outcome::Denied => self.denied.keep(record),
-            Outcome::Failed => self.failed.keep(record),
+            Outcome::Answered | Outcome::NotFound => self.recent.keep(&record),
+            Outcome::Denied => self.denied.keep(&record),
+            Outcome::Failed => self.failed.keep(&record),
         }
     }
 

@@ -17,7 +17,7 @@ use regorus::Value;
 use super::ast::{self, Branch, Function, Origin, Path, Rule, Term};
 use super::names::Replaced;
 use super::units::{Shape, Unit, Units};
-use super::{BodyName, Program, Purpose, RuleName, Test, refuse};
+use super::{BodyName, Program, Purpose, RuleName, Test, refuse, routes_beside};
 use crate::Refused;
 
 /// Maximum size of the module, in bytes. A reference with a computed step repeats for every rule that it may reach.
@@ -36,6 +36,8 @@ struct Emitter<'a> {
     documents: BTreeMap<(Value, Vec<usize>), String>,
     /// The units that the current one may evaluate.
     uses: BTreeSet<usize>,
+    /// Whether the current unit reads the input.
+    reads_input: bool,
     /// The index of the current unit, if its bodies are explained.
     explained: Option<usize>,
     line: u32,
@@ -70,6 +72,7 @@ pub(super) fn emit(
         constants: BTreeMap::new(),
         documents: BTreeMap::new(),
         uses: BTreeSet::new(),
+        reads_input: false,
         explained: None,
         line: 0,
         names: 0,
@@ -86,9 +89,11 @@ pub(super) fn emit(
         emitter.program.rules.push(RuleName { name, line: unit.line, partial });
         emitter.unit(index, unit)?;
         uses.push(std::mem::take(&mut emitter.uses));
+        emitter.program.readers.extend(std::mem::take(&mut emitter.reads_input).then_some(index));
     }
     emitter.mocks();
     emitter.program.entry = emitter.entry(output)?;
+    emitter.program.routes = emitter.routes(output)?;
     for (path, line, has_variables) in tests {
         let entry = if *has_variables { None } else { Some(emitter.entry(path)?) };
         emitter.program.tests.push(Test { name: ast::shown(path), line: *line, entry });
@@ -97,6 +102,16 @@ pub(super) fn emit(
 }
 
 impl Emitter<'_> {
+    /// The entry and the line of the routes, if the policy has that rule.
+    fn routes(&mut self, output: &Path) -> Emitted<Option<(String, u32)>> {
+        let path: Path = routes_beside(output).into_iter().flatten().collect();
+        let Some(unit) = self.units.all.iter().find(|unit| unit.path.starts_with(&path)) else {
+            return Ok(None);
+        };
+        self.line = unit.line;
+        Ok(Some((self.entry(&path)?, unit.line)))
+    }
+
     fn entry(&mut self, path: &Path) -> Emitted<String> {
         let mut block = Block::default();
         let steps: Vec<Term> = path.iter().cloned().map(Term::Constant).collect();

@@ -32,7 +32,7 @@ pub(crate) fn place(text: &str, line: u32) -> String {
 }
 
 /// Makes a refusal name the file, and the line in that file.
-pub(super) fn relocate(text: &str, refused: Refused) -> Refused {
+pub(crate) fn relocate(text: &str, refused: Refused) -> Refused {
     let (what, line) = if let Refused::Construct { what, line } = &refused {
         (what.clone(), *line)
     } else if let Refused::Function { name, line } = &refused {

@@ -14,14 +14,24 @@ const SHARED: &str = "/artifacts/-/";
 /// The methods that routers distinguish: a read, a write and a removal.
 const METHODS: [&str; 3] = ["GET", "PUT", "DELETE"];
 
+/// The requests made from routes must leave room for the others.
+const ROUTED_MAX: usize = 64;
+
 /// A pattern that is nested more deeply has no sample.
 const DEPTH_MAX: u32 = 64;
 
 /// Maximum length of a sample, in bytes.
 const SAMPLE_BYTES_MAX: usize = 512;
 
-/// Requests below `/artifacts/<plugin>/`.
-pub(super) fn own(literals: &[String], plugin: &PluginName) -> Vec<Input> {
+/// Requests below `/artifacts/<plugin>/`: those of the routes, then those of the policy's texts.
+pub(super) fn of(party: &Party) -> Vec<Input> {
+    let mut requests = party.policy.routes().samples(&party.plugin);
+    requests.truncate(ROUTED_MAX);
+    requests.extend(own(&party.policy.facts().literals, &party.plugin));
+    requests
+}
+
+fn own(literals: &[String], plugin: &PluginName) -> Vec<Input> {
     let home = format!("/artifacts/{plugin}/");
     requests(paths(literals).into_iter().filter(|path| path.starts_with(&home)).chain([home.clone()]))
 }
@@ -30,7 +40,7 @@ pub(super) fn own(literals: &[String], plugin: &PluginName) -> Vec<Input> {
 /// ones.
 pub(super) fn shared(party: &Party) -> Vec<Input> {
     let home = format!("/artifacts/{}/", party.plugin);
-    let own = own(&party.policy.facts().literals, &party.plugin).into_iter();
+    let own = of(party).into_iter();
     let moved = own.chain(party.recorded.iter().cloned()).filter_map(|mut input| {
         input.path = format!("{SHARED}{}", input.path.strip_prefix(&home)?);
         Some(input)

@@ -21,4 +21,6 @@ mod replayed;
 #[cfg(test)]
 mod routers;
 #[cfg(test)]
+mod routes;
+#[cfg(test)]
 mod support;

@@ -7,6 +7,7 @@ use std::collections::HashSet;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use gossamer_oci::{Algorithm, Digest};
 use rustix::fs::{Mode, OFlags};
@@ -23,7 +24,7 @@ const FOLDER_DIGITS: usize = 2;
 /// The folders `blobs`, `uploads` and `quarantine` of the registry, in a single filesystem.
 #[derive(Clone, Debug)]
 pub(crate) struct Files {
-    root: PathBuf,
+    root: Arc<Path>,
 }
 
 /// A folder with some of the blobs.
@@ -47,7 +48,7 @@ impl Files {
 
     /// Creates nothing.
     pub(crate) fn at(root: &Path) -> Self {
-        Self { root: root.to_owned() }
+        Self { root: root.into() }
     }
 
     pub(crate) fn blob(&self, digest: &Digest) -> PathBuf {

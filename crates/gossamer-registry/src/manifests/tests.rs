@@ -24,6 +24,26 @@ async fn found(fixture: &Fixture, reference: &str) -> Option<Digest> {
 }
 
 #[tokio::test]
+async fn the_layer_that_a_download_has_kept_follows_its_tag_and_hides_no_manifest() {
+    let fixture = Fixture::new().await;
+    let whole = fixture.image("a", "v1", b"one").await.digest;
+    fixture.image("a", "moved", b"one").await;
+    fixture.image("a", "deleted", b"one").await;
+    let fixture = fixture.reopen().await;
+    let layer = |tag: &str, is_wanted| {
+        let found = fixture.registry.resolve_layer(&name("a"), &tag.parse().unwrap(), &|_, _| is_wanted);
+        found.unwrap().map(|(digest, _)| digest)
+    };
+    for tag in ["v1", "moved", "deleted"] {
+        assert_eq!([layer(tag, false), layer(tag, true)], [None, Some(Digest::sha256(b"one"))]);
+    }
+    assert_eq!(found(&fixture, "v1").await, Some(whole));
+    fixture.image("a", "moved", b"two").await;
+    fixture.registry.delete_tag(&name("a"), &"deleted".parse().unwrap(), author()).await.unwrap();
+    assert_eq!([layer("moved", true), layer("deleted", true)], [Some(Digest::sha256(b"two")), None]);
+}
+
+#[tokio::test]
 async fn a_push_is_found_by_tag_and_digest_and_has_one_event() {
     let fixture = Fixture::new().await;
     let stored = fixture.image("a", "v1", b"layer").await;

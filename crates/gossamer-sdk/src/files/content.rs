@@ -14,7 +14,7 @@ use tracing::warn;
 use super::{File, FileFormat, Files, event, listing};
 use crate::beskar::{Answer, ApiError};
 use crate::layout::{FileName, Repository};
-use crate::{Conditions, Digest, Precondition, Tag};
+use crate::{Conditions, Digest, Precondition, StoredBody, Tag};
 
 /// What a request may declare about its content.
 #[derive(Debug, Deserialize)]
@@ -26,6 +26,8 @@ struct UploadQuery {
 /// The content of a file, and the digest that its sender has declared for it.
 struct Upload {
     content: Body,
+    /// In place of `content`, if the core has stored that.
+    stored: Option<StoredBody>,
     expected: Option<Digest>,
 }
 
@@ -51,7 +53,7 @@ impl<F: FileFormat> Files<F> {
         precondition: Precondition,
         expected: Option<Digest>,
     ) -> Result<File, ApiError> {
-        self.store(repository, name, Upload { content, expected }, precondition).await
+        self.store(repository, name, Upload { content, stored: None, expected }, precondition).await
     }
 
     async fn store(
@@ -61,10 +63,15 @@ impl<F: FileFormat> Files<F> {
         upload: Upload,
         precondition: Precondition,
     ) -> Result<File, ApiError> {
-        let Upload { content, expected } = upload;
+        let Upload { content, stored, expected } = upload;
         let (registry, part) = (&self.context.registry, repository.content());
-        let (_, (id, size)) =
-            futures::try_join!(registry.put_blob(part, Bytes::new()), registry.push_blob(part, content))?;
+        let blob = async {
+            match stored {
+                Some(StoredBody { digest, size }) => Ok((digest, size)),
+                None => registry.push_blob(part, content).await,
+            }
+        };
+        let (_, (id, size)) = futures::try_join!(registry.put_blob(part, Bytes::new()), blob)?;
         if let Some(expected) = expected.filter(|expected| *expected != id) {
             return Err(ApiError::InvalidArgument(format!("the content hashes to {id}, not to {expected}")));
         }
@@ -116,7 +123,8 @@ async fn put_file<F: FileFormat>(
     let expected = expected.map_err(|error| ApiError::InvalidArgument(error.to_string()))?;
     // Checked before the content is read, so that a client with `Expect: 100-continue` need not send it in vain.
     let (repository, name, _, precondition) = files.target(&path, &headers).await?;
-    let file = files.store(&repository, &name, Upload { content: body, expected }, precondition).await?;
+    let upload = Upload { content: body, stored: StoredBody::of(&headers, repository.content())?, expected };
+    let file = files.store(&repository, &name, upload, precondition).await?;
     let etag = [(header::ETAG, format!("\"{}\"", file.id))];
     Ok((StatusCode::CREATED, etag, Answer(json!({ "repository_file": file.record() }))).into_response())
 }

@@ -4,18 +4,14 @@
 //! it. That holds for a push to `/v2` as for a plugin that stores it for a user.
 
 use gossamer_oci::{Manifest, RepositoryName, Tag};
-use serde_json::Value;
 
-use super::{Action, DEPLOY};
+use super::{Action, DEPLOY, beskar};
 
 /// The annotation in which a manifest says what it causes: `<repository>:<right>,<right>`, separated by spaces.
 pub const ANNOTATION: &str = "dev.gossamer.access.requires";
 
 /// Repositories in one annotation. Each costs up to four decisions of the policy.
 const REPOSITORIES_MAX: usize = 16;
-
-/// What a sync does to a mirror.
-pub(crate) const SYNC: [Action; 3] = [Action::Create, Action::Update, Action::Delete];
 
 /// The annotation cannot be parsed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -39,7 +35,7 @@ pub fn required(
     if all.len() > REPOSITORIES_MAX {
         return Err(InvalidRequirement);
     }
-    all.extend(of_yum(repository, tags, manifest).into_iter().flatten());
+    all.extend(beskar::required_by_yum(repository, tags, manifest).into_iter().flatten());
     Ok(all)
 }
 
@@ -60,27 +56,6 @@ fn requirement(text: &str) -> Result<Requirement, InvalidRequirement> {
     let actions: Vec<_> = known.into_iter().filter(|action| words.contains(&action.word())).collect();
     let repository = repository.parse().ok().filter(|_| actions.len() == words.len());
     Ok((repository.ok_or(InvalidRequirement)?, actions))
-}
-
-/// The yum plugin obeys settings without the annotation, because its first release stored them so. Its schedule follows
-/// from two tags: the properties, and the record of the last sync.
-fn of_yum(repository: &RepositoryName, tags: &[Tag], manifest: &Manifest) -> Option<[Requirement; 2]> {
-    let whole =
-        repository.as_str().strip_suffix("/repodata").filter(|name| name.starts_with("artifacts/yum/"))?;
-    let is_tagged = |name: &str| tags.iter().any(|tag| tag.as_str() == name);
-    let may_mirror = || {
-        let properties = manifest.annotations().get("dev.gossamer.yum.properties");
-        properties.is_some_and(|text| !is_hosted(text))
-    };
-    let packages = format!("{whole}/packages").parse().ok()?;
-    let syncs = is_tagged("sync") || (is_tagged("properties") && may_mirror());
-    syncs.then(|| [(packages, SYNC.to_vec()), (repository.clone(), SYNC.to_vec())])
-}
-
-/// Whether the properties are certainly not those of a mirror.
-fn is_hosted(properties: &str) -> bool {
-    let Ok(Value::Object(properties)) = serde_json::from_str(properties) else { return false };
-    properties.get("mirror").is_none_or(|mirror| *mirror == Value::Bool(false))
 }
 
 #[cfg(test)]

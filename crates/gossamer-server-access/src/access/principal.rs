@@ -81,7 +81,7 @@ impl Principal {
             Self::Admin => Cow::Borrowed("admin"),
             Self::Plugin(name) => Cow::Owned(format!("plugin/{name}")),
             Self::Core => Cow::Borrowed("core"),
-            Self::User(user) => Cow::Owned(format!("{}/{}", user.kind.prefix(), user.name)),
+            Self::User(user) => Cow::Owned([user.kind.prefix(), "/", &user.name].concat()),
             Self::Scoped(scoped) => scoped.holder.principal().name(),
         }
     }

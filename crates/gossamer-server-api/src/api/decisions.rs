@@ -96,7 +96,7 @@ answers! {
         /// Each question to the registry, with its answer.
         lookups: Vec<(Value, Value)>,
         micros: u64,
-        /// `memo`, `trusted` or `isolated`.
+        /// `route`, `memo`, `trusted` or `isolated`.
         how: String,
         #[serde(flatten)]
         more: Map<String, Value>,

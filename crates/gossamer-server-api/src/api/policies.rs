@@ -54,6 +54,9 @@ answers! {
         policy: String,
         module: String,
         data: String,
+        /// The value of the policy's rule `gossamer_routes`.
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        routes: Vec<serde_json::Value>,
     }
 
     /// What the operator has asked for.

@@ -1,11 +1,12 @@
 //! Authorises a routed request, once the plugin's policy has decided which repository it is about.
 
-mod beskar;
 mod overwrite;
 
 use gossamer_oci::{PluginName, RepositoryName};
+use gossamer_policy::routes::{Forwarding, Right};
 use gossamer_policy::{Decision, Trail};
-use gossamer_server_access::access::{self, Access, Action, Missing, Principal};
+use gossamer_server_access::access::{self, Access, Action, Missing, Principal, beskar};
+use gossamer_server_routing::directory::Route;
 use http::request::Parts;
 use http::{Method, StatusCode};
 use url::Url;
@@ -16,7 +17,26 @@ use beskar::{MIRROR, sets_up_mirror};
 pub use beskar::{changes_by_get, is_management};
 pub(super) use overwrite::DeferredRefusal;
 
-/// Checks that the client has the rights that the policy's decision requires.
+/// What a route of the policy says about the decision, if a route has forwarded the request.
+pub(super) fn forwarding(route: &Route, trail: &Trail) -> Option<Forwarding> {
+    matches!(trail.decision, Decision::Forward { .. }).then(|| route.policy.forwarding(&trail.input))?
+}
+
+/// Checks that the client has the rights that a route names, or else those that the decision requires.
+pub(super) async fn check_ruling(
+    access: &Access,
+    head: &Parts,
+    plugin: &PluginName,
+    trail: &Trail,
+    forwarding: Option<&Forwarding>,
+) -> Result<(), Problem> {
+    let (Some(forwarding), Decision::Forward { key }) = (forwarding, &trail.decision) else {
+        return check_decision(access, head, plugin, trail).await;
+    };
+    check(access, head, &as_actions(&forwarding.rights), &authorised(plugin, key.as_deref())?).await
+}
+
+/// Checks that the client has the rights that a decision of `output` requires.
 ///
 /// For one of the plugin's repositories, rights on that repository are enough. If the decision names no repository, or
 /// one outside the plugin's namespace, the client needs rights on the plugin as a whole: a management call whose body
@@ -89,6 +109,17 @@ fn actions(head: &Parts) -> &'static [Action] {
         Method::PATCH => &[Action::Push, Action::Update],
         _ => &[Action::Push],
     })
+}
+
+fn as_actions(rights: &[Right]) -> Vec<Action> {
+    let action = |right: &Right| match right {
+        Right::Pull => Action::Pull,
+        Right::Push => Action::Push,
+        Right::Create => Action::Create,
+        Right::Update => Action::Update,
+        Right::Delete => Action::Delete,
+    };
+    rights.iter().map(action).collect()
 }
 
 fn internal() -> Problem {

@@ -23,7 +23,7 @@ impl Gateway {
         let address = head.extensions.get::<ClientAddress>().filter(|_| principal.is_anonymous());
         // Behind a proxy all clients have one address, and one of them must not end the public's downloads.
         let target = (principal.is_anonymous() && head.method.is_safe()).then_some(&head.uri);
-        input.attribute_to((principal.name(), address.map(|address| network(address.0.ip())), target));
+        input.attribute_to((input.principal.clone(), address.map(|address| network(address.0.ip())), target));
     }
 
     /// Whether the principal could stop the plugin or change all its repositories anyway.

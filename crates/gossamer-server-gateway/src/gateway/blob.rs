@@ -3,7 +3,7 @@
 use axum::body::Body;
 use gossamer_node::Chain;
 use gossamer_oci::{Digest, MediaType, RepositoryName, media_type};
-use gossamer_registry::{Error, Registry};
+use gossamer_registry::{Blob, Error, Registry};
 use gossamer_server_base::headers::value;
 use http::header;
 use http::request::Parts;
@@ -13,6 +13,7 @@ use super::BlobAnswers;
 use super::modified::Modified;
 use super::record_builder::RecordBuilder;
 use super::redirect;
+use super::small_files::{self, Found, Key};
 use crate::responses::content;
 use crate::responses::problem::Problem;
 
@@ -41,24 +42,47 @@ pub(super) async fn answer(
         BlobAnswers::Redirect => redirect(&format!("/v2/{repository}/blobs/{digest}")),
         BlobAnswers::Inline => {
             let blob = registry.blob(repository, digest).await.map_err(|error| gone(record, &error))?;
-            let content_type =
-                value(chosen.media_type.as_ref().map_or(media_type::OCTET_STREAM, MediaType::as_str));
+            let key = Key {
+                digest,
+                content_type: chosen.media_type.as_ref().map_or(media_type::OCTET_STREAM, MediaType::as_str),
+                cache_control: chosen.cache_control.as_deref(),
+            };
             let mut response = if chosen.modified.is_some_and(|modified| modified.is_known_to(&head.headers))
             {
-                content::not_modified(&content::etag(digest), digest)
+                with_cache_control(content::not_modified(&content::etag(digest), digest), key)
             } else {
-                let answered = content::blob(&head.method, &head.headers, &blob, content_type).await;
-                answered.map_err(|error| gone(record, &error))?
+                inline(head, &blob, key).await.map_err(|error| gone(record, &error))?
             };
-            response
-                .headers_mut()
-                .extend(chosen.modified.map(|modified| (header::LAST_MODIFIED, modified.header())));
-            if let Some(cache_control) = &chosen.cache_control {
-                response.headers_mut().insert(header::CACHE_CONTROL, value(cache_control));
+            if let Some(modified) = chosen.modified {
+                response.headers_mut().insert(header::LAST_MODIFIED, modified.header());
             }
             Ok(response)
         }
     }
+}
+
+async fn inline(head: &Parts, blob: &Blob, key: Key<'_>) -> Result<Response<Body>, Error> {
+    let is_repeated = match small_files::find(head, key, blob.size()) {
+        Found::Answer(response) => return Ok(response),
+        Found::MissedAgain => true,
+        Found::Missed => false,
+    };
+    let response = content::blob(&head.method, &head.headers, blob, value(key.content_type)).await?;
+    let response = with_cache_control(response, key);
+    if !is_repeated {
+        return Ok(response);
+    }
+    let (parts, body) = response.into_parts();
+    let content = axum::body::to_bytes(body, usize::MAX).await.map_err(std::io::Error::other)?;
+    small_files::keep(key, &parts.headers, &content);
+    Ok(Response::from_parts(parts, content.into()))
+}
+
+fn with_cache_control(mut response: Response<Body>, key: Key<'_>) -> Response<Body> {
+    if let Some(cache_control) = key.cache_control {
+        response.headers_mut().insert(header::CACHE_CONTROL, value(cache_control));
+    }
+    response
 }
 
 /// The blob existed when the policy decided, but may have been deleted since.

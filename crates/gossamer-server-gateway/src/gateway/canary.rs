@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use gossamer_oci::PluginName;
+use gossamer_policy::routes::Forwarding;
 use gossamer_policy::{Decision, Input, Trail};
 use gossamer_server_access::access::{Action, Principal};
 use gossamer_server_routing::decisions::Chosen;
@@ -27,6 +27,14 @@ pub(super) struct Ruling {
     pub(super) route: Route,
     pub(super) decision: Decision,
     pub(super) trail: Arc<Trail>,
+    /// If a route of the policy has forwarded the request.
+    pub(super) forwarding: Option<Forwarding>,
+}
+
+impl Ruling {
+    fn new(route: Route, decision: Decision, trail: Arc<Trail>) -> Self {
+        Self { forwarding: access::forwarding(&route, &trail), route, decision, trail }
+    }
 }
 
 impl Gateway {
@@ -46,8 +54,7 @@ impl Gateway {
         let (decision, trail) = match self.consult(&route.policy, &mut input, body).await {
             Ok(decided) => decided,
             Err(undecided) => {
-                if undecided.is_due_to_policy() && self.is_counted(snapshot, head, &route.plugin, None).await
-                {
+                if undecided.is_due_to_policy() && self.is_counted(snapshot, head, &route, None).await {
                     record.counted();
                 }
                 record.undecided(input);
@@ -55,7 +62,7 @@ impl Gateway {
             }
         };
         let is_real = !record.is_dry_run();
-        let is_counted = is_real && self.is_counted(snapshot, head, &route.plugin, Some(&trail)).await;
+        let is_counted = is_real && self.is_counted(snapshot, head, &route, Some(&trail)).await;
         if is_counted {
             record.counted();
         }
@@ -65,19 +72,19 @@ impl Gateway {
         record.decided(Arc::clone(&trail));
         let Some(Candidate { route: candidate, because }) = self.trials.candidate(snapshot, &route, &trail)
         else {
-            return Ok(Ruling { route, decision, trail });
+            return Ok(Ruling::new(route, decision, trail));
         };
         match self.consult(&candidate.policy, &mut input, body).await {
             Ok((decision, trail)) => {
                 record.selected(Chosen { because: because.into(), ..candidate.chosen() });
                 record.decided(Arc::clone(&trail));
-                Ok(Ruling { route: candidate, decision, trail })
+                Ok(Ruling::new(candidate, decision, trail))
             }
             Err(undecided) => {
                 if is_counted && undecided.is_due_to_policy() {
                     self.trials.failed(&candidate);
                 }
-                Ok(Ruling { route, decision, trail })
+                Ok(Ruling::new(route, decision, trail))
             }
         }
     }
@@ -91,16 +98,20 @@ impl Gateway {
         &self,
         snapshot: &Snapshot,
         head: &Parts,
-        plugin: &PluginName,
+        route: &Route,
         trail: Option<&Trail>,
     ) -> bool {
+        let plugin = &route.plugin;
         let Some((canary, _)) = snapshot.canary(plugin) else { return false };
         let Some(principal) = head.extensions.get::<Principal>() else { return false };
         let has_say = !principal.is_anonymous()
             || canary.guard.counts_anonymous
             || self.access.may_everywhere(principal, Action::Administer).await;
         let checked = match trail {
-            Some(trail) => access::check_decision(&self.access, head, plugin, trail).await,
+            Some(trail) => {
+                let forwarding = access::forwarding(route, trail);
+                access::check_ruling(&self.access, head, plugin, trail, forwarding.as_ref()).await
+            }
             None => access::check_plugin(&self.access, head, plugin).await,
         };
         has_say && checked.is_ok()

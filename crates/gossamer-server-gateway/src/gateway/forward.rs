@@ -4,7 +4,7 @@ use axum::body::Body;
 use gossamer_node::Chain;
 use gossamer_oci::PluginName;
 use gossamer_server_access::access::Delegation;
-use gossamer_server_base::headers::{DELEGATION, REFUSAL, escape, unescape};
+use gossamer_server_base::headers::{DELEGATION, REFUSAL, STORED, escape, unescape, value};
 use gossamer_server_routing::decisions::{Replica, Verdict};
 use gossamer_server_routing::directory::Instance;
 use gossamer_server_routing::proxy::headers::{
@@ -19,6 +19,7 @@ use super::access::{self, DeferredRefusal, is_management};
 use super::input::host;
 use super::record_builder::RecordBuilder;
 use super::replicas::{self, Candidate};
+use super::store::Stored;
 use crate::listeners::Secured;
 use crate::responses::problem::Problem;
 
@@ -48,6 +49,7 @@ impl Gateway {
         let (mut head, body) = request.into_parts();
         let principal = access::principal(&head)?.clone();
         let deferred = head.extensions.remove::<DeferredRefusal>();
+        let stored = head.extensions.remove::<Stored>();
         let delegation = Delegation::new(&principal, access::authorised(plugin, key)?).encode(&self.access);
         let delegation = HeaderValue::try_from(delegation).map_err(|_| {
             Problem::new(StatusCode::INTERNAL_SERVER_ERROR, "cannot name the user to the plugin")
@@ -55,6 +57,7 @@ impl Gateway {
         let mut request = for_plugin(Request::from_parts(head, body), record)?;
         request.headers_mut().insert(DELEGATION, delegation);
         request.headers_mut().insert(USER, escape(&principal.name()));
+        request.headers_mut().extend(stored.map(|stored| (STORED, value(stored))));
         let mut answered = send(&self.proxy, record, plugin, instances, request).await;
         let status = answered.as_ref().ok().map(Response::status);
         let reported = answered.as_mut().ok().and_then(|response| response.headers_mut().remove(REFUSAL));

@@ -23,10 +23,7 @@ pub fn input(method: &str, uri: &Uri, headers: &HeaderMap, principal: &Principal
     input.accept =
         accept::preferred(headers.get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok()));
     input.principal = principal.name();
-    let readable = |(name, value): (&header::HeaderName, &header::HeaderValue)| {
-        Some((name.as_str().to_owned(), value.to_str().ok()?.to_owned()))
-    };
-    input.set_headers(headers.iter().filter_map(readable));
+    input.set_headers(headers.iter().filter_map(|(name, value)| Some((name.as_str(), value.to_str().ok()?))));
     Ok(input)
 }
 

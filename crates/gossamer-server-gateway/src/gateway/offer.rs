@@ -126,7 +126,7 @@ impl Gateway {
         let mut body = RequestBody::new(Body::empty());
         let settled =
             self.settle(&mut record, &snapshot, route, PolicyRequest { head, input, body: &mut body }).await;
-        let Ruling { route, decision, trail } =
+        let Ruling { route, decision, trail, forwarding: _ } =
             settled.map_err(|_| "the policy of the plugin for its media type failed")?;
         let is_asked_for = self.policies.asks_for_registry_path(&route.policy, &trail, &self.lookups).await;
         let (Decision::Forward { key }, true) = (&decision, is_asked_for) else {

@@ -91,6 +91,16 @@ impl RecordBuilder {
         refusal.problem
     }
 
+    /// Notes that the core has not stored a body, which says nothing about the plugin's version.
+    pub(super) fn not_stored(&mut self, problem: &Problem) {
+        self.is_counted = false;
+        if problem.status().is_server_error() {
+            self.failed(problem.detail());
+        } else {
+            self.refused();
+        }
+    }
+
     /// Notes that a media type selected the plugin, so that the answer depends on the request's headers.
     pub(super) fn by_media_type(&mut self) {
         self.is_by_media_type = true;
@@ -150,11 +160,8 @@ impl RecordBuilder {
             (Some(decision), false) if !is_refused => outcome(decision),
             (Some(_) | None, false) => "refused",
         };
-        let plugin = record.selected.as_ref().map_or("none", |chosen| chosen.plugin.as_str()).to_owned();
-        let labels = [("plugin", plugin), ("outcome", outcome.to_owned())];
-        metrics::counter!("gossamer_gateway_requests_total", &labels).increment(1);
-        metrics::histogram!("gossamer_gateway_head_seconds", &labels)
-            .record(Duration::from_micros(record.micros));
+        let plugin = record.selected.as_ref().map(|chosen| &chosen.plugin);
+        super::meter::count(plugin, outcome, Duration::from_micros(record.micros));
         record
     }
 

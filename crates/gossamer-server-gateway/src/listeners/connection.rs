@@ -9,7 +9,7 @@ use axum::Router;
 use axum::body::Body;
 use axum::response::IntoResponse;
 use gossamer_node::serve::Stream;
-use gossamer_server_access::access::Principal;
+use gossamer_server_access::access::{LastLogin, Principal};
 use gossamer_server_base::extensions::ClientAddress;
 use http::header::{CONNECTION, HeaderMap, HeaderValue};
 use http::{Request, Response, StatusCode, Version};
@@ -71,6 +71,7 @@ impl Connection {
         let state = ConnectionState {
             origin,
             verdict,
+            login: LastLogin::default(),
             requests: Arc::default(),
             header_bytes_max: config.header_bytes_max,
             patience: config.patience(),
@@ -98,6 +99,7 @@ async fn converse(
         let measure = super::measure::Measure::begin(&mut request);
         let extensions = request.extensions_mut();
         extensions.insert(ClientAddress(state.origin.client));
+        extensions.insert(state.login.clone());
         if let Some(principal) = state.origin.principal.clone() {
             extensions.insert(principal);
         }
@@ -145,6 +147,7 @@ fn paced(body: Incoming, patience: Patience) -> Body {
 struct ConnectionState {
     origin: Origin,
     verdict: Verdict,
+    login: LastLogin,
     requests: Arc<AtomicU64>,
     header_bytes_max: u32,
     patience: Patience,

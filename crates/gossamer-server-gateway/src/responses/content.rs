@@ -1,5 +1,6 @@
 //! Serves stored content, with conditional requests, ranges and streamed bodies.
 
+use std::fmt::Write as _;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -12,6 +13,12 @@ use http::header::{ACCEPT_RANGES, CONTENT_LENGTH, CONTENT_RANGE, CONTENT_TYPE, E
 use http::{HeaderMap, HeaderValue, Method, StatusCode};
 
 use super::ranges::{Wanted, wanted};
+
+/// The length of an entity tag with SHA-256.
+const ETAG_BYTES: usize = 73;
+
+/// As many as an answer of the gateway has in the end, so that their table need not grow.
+const HEADERS: usize = 12;
 
 /// Answers a `GET` or `HEAD` with a blob, or with the part that the request's headers ask for: 200, 206, 304, 412 or
 /// 416.
@@ -76,10 +83,13 @@ async fn stream(blob: &Blob, range: Range<u64>) -> Result<Body, Error> {
 
 /// The entity tag of content: its digest in quotes.
 pub(crate) fn etag(digest: &Digest) -> String {
-    format!("\"{digest}\"")
+    let mut etag = String::with_capacity(ETAG_BYTES);
+    let _infallible = write!(etag, "\"{digest}\"");
+    etag
 }
 
 fn describe(headers: &mut HeaderMap, etag: &str, digest: &Digest, length: u64) {
+    headers.reserve(HEADERS);
     headers.insert(CONTENT_LENGTH, length.into());
     headers.insert(ETAG, value(etag));
     headers.insert(DOCKER_CONTENT_DIGEST, value(digest));

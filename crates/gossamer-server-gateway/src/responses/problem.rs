@@ -27,6 +27,15 @@ pub struct Problem {
     detail: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     decision: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    error: Option<Box<PluginError>>,
+}
+
+/// An error as the SDK and Beskar's plugins answer it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+struct PluginError {
+    code: &'static str,
+    message: String,
 }
 
 // === impl Problem ===
@@ -35,7 +44,7 @@ impl Problem {
     /// A problem whose title is the standard reason phrase of the status.
     pub fn new(status: StatusCode, detail: impl Into<String>) -> Self {
         let title = status.canonical_reason().unwrap_or("Error");
-        Self { status, title, detail: detail.into(), decision: None }
+        Self { status, title, detail: detail.into(), decision: None, error: None }
     }
 
     /// 503 with the reason if the registry's storage is unavailable; otherwise 500 with `detail`.
@@ -67,6 +76,20 @@ impl Problem {
     pub fn decided(mut self, id: impl Into<String>) -> Self {
         self.decision = Some(id.into());
         self
+    }
+
+    /// Adds the member `error`, for the clients of a plugin in whose place the core refuses.
+    pub(crate) fn for_plugin(self) -> Self {
+        let code = match self.status {
+            StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => "PermissionDenied",
+            StatusCode::CONFLICT => "Aborted",
+            StatusCode::PRECONDITION_FAILED => "FailedPrecondition",
+            StatusCode::TOO_MANY_REQUESTS | StatusCode::INSUFFICIENT_STORAGE => "ResourceExhausted",
+            StatusCode::SERVICE_UNAVAILABLE => "Unavailable",
+            status if status.is_client_error() => "InvalidArgument",
+            _ => "Internal",
+        };
+        Self { error: Some(Box::new(PluginError { code, message: self.detail.clone() })), ..self }
     }
 
     /// 401 for anonymous clients, which can still send credentials; 403 for everyone else.

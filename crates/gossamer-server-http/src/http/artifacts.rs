@@ -7,10 +7,26 @@ use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use futures::future::{Either, ready};
+use gossamer_server_gateway::gateway::store::Uploader;
 use gossamer_server_gateway::gateway::{Gateway, Offer};
 use http::{Method, StatusCode};
 
 use super::authenticate::authenticated;
+
+/// The gateway, and what stores the bodies that its routes receive.
+pub(super) struct Entrance {
+    pub(super) gateway: Arc<Gateway>,
+    pub(super) uploader: Uploader,
+}
+
+impl Entrance {
+    fn equip(&self, mut request: Request) -> Request {
+        if !request.method().is_safe() {
+            request.extensions_mut().insert(Arc::clone(&self.uploader));
+        }
+        request
+    }
+}
 
 /// Passes every request to the gateway.
 pub fn router(gateway: Arc<Gateway>) -> Router {
@@ -19,22 +35,36 @@ pub fn router(gateway: Arc<Gateway>) -> Router {
 
 /// Like [`router`] behind [`authenticate`](super::authenticate::authenticate) and [`mounted_hosts`]. As middleware, each
 /// would clone and box all that is behind it for every download.
-pub(super) fn public_router(gateway: Arc<Gateway>) -> Router {
-    let handler = async |State(gateway): State<Arc<Gateway>>, request: Request| {
-        authenticated(&gateway, request, |request| {
-            if let Some(page) = console(&gateway, &request) {
+pub(super) fn public_router(entrance: Arc<Entrance>) -> Router {
+    let handler = async |State(entrance): State<Arc<Entrance>>, request: Request| {
+        let gateway = &entrance.gateway;
+        authenticated(gateway, request, |request| {
+            if let Some(page) = console(gateway, &request) {
                 return Either::Left(ready(page));
             }
-            let is_root = is_root(&gateway, &request) && !gateway.is_on_mounted_host(&request);
+            let is_root = is_root(gateway, &request) && !gateway.is_on_mounted_host(&request);
             if is_root {
                 Either::Left(ready(root(request.method())))
             } else {
-                Either::Right(gateway.serve(request))
+                Either::Right(gateway.serve(entrance.equip(request)))
             }
         })
         .await
     };
-    Router::new().fallback(handler).with_state(gateway)
+    Router::new().fallback(handler).with_state(entrance)
+}
+
+/// Like [`router`], and routes can store bodies.
+pub(super) fn mesh_router(entrance: Arc<Entrance>) -> Router {
+    let handler = async |State(entrance): State<Arc<Entrance>>, request: Request| {
+        serve(State(Arc::clone(&entrance.gateway)), entrance.equip(request)).await
+    };
+    Router::new().fallback(handler).with_state(entrance)
+}
+
+/// Like [`mounted_hosts`], and routes can store bodies.
+pub(super) async fn mounted(State(entrance): State<Arc<Entrance>>, request: Request, next: Next) -> Response {
+    mounted_hosts(State(Arc::clone(&entrance.gateway)), entrance.equip(request), next).await
 }
 
 async fn serve(State(gateway): State<Arc<Gateway>>, request: Request) -> Response {

@@ -7,11 +7,13 @@ use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use gossamer_oci::{ErrorBody, ErrorCode};
-use gossamer_server_access::access::{Access, Action, Authenticated, AuthenticationError, Principal};
+use gossamer_server_access::access::{
+    Access, Action, Authenticated, AuthenticationError, LastLogin, Principal,
+};
 use gossamer_server_gateway::gateway::Gateway;
 use gossamer_server_routing::decisions::{self, Decisions, Refusal};
 use http::header::{self, HeaderValue};
-use http::{HeaderMap, StatusCode};
+use http::{Extensions, HeaderMap, StatusCode};
 
 use super::challenge::{Challenge, Needed};
 use super::denied::Denials;
@@ -67,8 +69,7 @@ async fn identified<F: Future<Output = Response>>(
 ) -> Response {
     let needed = Needed::of(request.method(), request.uri());
     let challenge = needed.as_ref().and_then(|needed| needed.challenge(&gateway.access, &request));
-    let certified = request.extensions().get::<Principal>().cloned();
-    let was_scoped = match who(&gateway.access, request.headers(), certified).await {
+    let was_scoped = match who(&gateway.access, request.headers(), request.extensions()).await {
         Ok(Authenticated { principal, until }) => {
             let was_scoped = matches!(principal, Principal::Scoped(_));
             request.extensions_mut().insert(principal);
@@ -83,12 +84,13 @@ async fn identified<F: Future<Output = Response>>(
             return response;
         }
     };
-    let denials = Denials::default();
-    request.extensions_mut().insert(denials.clone());
-    let asked = needed.as_ref().map(|_| decisions::asked(&request));
+    let asked = needed.as_ref().map(|_| (Denials::default(), decisions::asked(&request)));
+    if let Some((denials, _)) = &asked {
+        request.extensions_mut().insert(denials.clone());
+    }
     let mut response = next(request).await;
-    if let Some(asked) = asked {
-        denials.settle(gateway, asked, &mut response).await;
+    if let Some((denials, asked)) = asked {
+        Box::pin(denials.settle(gateway, asked, &mut response)).await;
     }
     demand(challenge, was_scoped, &mut response);
     response
@@ -97,11 +99,13 @@ async fn identified<F: Future<Output = Response>>(
 async fn who(
     access: &Access,
     headers: &HeaderMap,
-    certified: Option<Principal>,
+    extensions: &Extensions,
 ) -> Result<Authenticated, AuthenticationError> {
     if let Some(authorization) = only_authorization(headers)? {
-        return access.authenticate(authorization).await;
+        let login = extensions.get::<LastLogin>().cloned().unwrap_or_default();
+        return login.authenticate(access, authorization).await;
     }
+    let certified = extensions.get::<Principal>().cloned();
     Ok(Authenticated { principal: certified.unwrap_or(Principal::Anonymous), until: None })
 }
 

@@ -25,6 +25,7 @@ const FILES: &[(&str, &str)] = &files![
     "mesh.js",
     "decisions.js",
     "rollouts.js",
+    "routes.js",
     "events.js",
     "jobs.js",
     "health.js",

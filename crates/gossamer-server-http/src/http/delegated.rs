@@ -26,7 +26,7 @@ pub(super) async fn read(State(access): State<Arc<Access>>, mut request: Request
             let detail = "this core does not know the user for whom the plugin acts";
             return Problem::new(StatusCode::SERVICE_UNAVAILABLE, detail).into_response();
         };
-        request.extensions_mut().insert(Delegated { access, delegation: Arc::new(delegation) });
+        request.extensions_mut().insert(Delegated::new(access, delegation));
     }
     next.run(request).await
 }
@@ -34,6 +34,10 @@ pub(super) async fn read(State(access): State<Arc<Access>>, mut request: Request
 // === impl Delegated ===
 
 impl Delegated {
+    pub(super) fn new(access: Arc<Access>, delegation: Delegation) -> Self {
+        Self { access, delegation: Arc::new(delegation) }
+    }
+
     pub(super) fn user(&self) -> &Principal {
         self.delegation.user()
     }

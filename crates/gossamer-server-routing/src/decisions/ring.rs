@@ -1,9 +1,14 @@
 //! Records in order of arrival, the oldest dropped first. Split into parts, so that threads seldom wait for each other.
 
 use std::collections::VecDeque;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use super::kept::Kept;
 use super::{DecisionId, Record};
+
+/// How many of a part's newest records are searched for an equal request.
+const SEARCHED: usize = 8;
 
 /// Records of one kind. Ids cycle through the parts, so these fill evenly.
 #[derive(Debug)]
@@ -17,8 +22,17 @@ pub(super) struct Ring {
 
 #[derive(Debug, Default)]
 struct Part {
-    records: VecDeque<(usize, Arc<Record>)>,
+    records: VecDeque<Entry>,
     bytes: usize,
+}
+
+#[derive(Debug)]
+struct Entry {
+    /// Those of the whole record, which it may be the last to share.
+    bytes: usize,
+    /// Of the target and the principal, so that the search need not read the records.
+    hash: u64,
+    kept: Kept,
 }
 
 // === impl Ring ===
@@ -33,15 +47,20 @@ impl Ring {
         }
     }
 
-    pub(super) fn keep(&self, record: Arc<Record>) {
+    pub(super) fn keep(&self, record: &Arc<Record>) {
+        let mut hasher = DefaultHasher::new();
+        (&record.target, &record.principal).hash(&mut hasher);
+        let hash = hasher.finish();
         let bytes = record.bytes();
         let Some(mut part) = self.part(record.id) else { return };
         part.bytes += bytes;
-        part.records.push_back((bytes, record));
+        let earlier = part.records.iter().rev().take(SEARCHED).find(|entry| entry.hash == hash);
+        let kept = Kept::new(record, earlier.map(|entry| &entry.kept));
+        part.records.push_back(Entry { bytes, hash, kept });
         let mut forgotten = None;
         while part.records.len() > self.places || (part.bytes > self.bytes && part.records.len() > 1) {
             forgotten = part.records.pop_front();
-            part.bytes -= forgotten.as_ref().map_or(0, |(bytes, _)| *bytes);
+            part.bytes -= forgotten.as_ref().map_or(0, |entry| entry.bytes);
         }
         drop(part); // first, because freeing the forgotten records takes longer
         drop(forgotten);
@@ -49,7 +68,7 @@ impl Ring {
 
     pub(super) fn get(&self, id: DecisionId) -> Option<Arc<Record>> {
         let part = self.part(id)?;
-        part.records.iter().rev().find(|(_, record)| record.id == id).map(|(_, record)| Arc::clone(record))
+        part.records.iter().rev().find(|entry| entry.kept.id == id).map(|entry| entry.kept.record())
     }
 
     /// Returns what `pick` selects from the newest records: about `max` of them, equally many from each part.
@@ -58,7 +77,8 @@ impl Ring {
         let mut picked = Vec::new();
         for part in &self.parts {
             let part = part.lock().unwrap_or_else(PoisonError::into_inner);
-            picked.extend(part.records.iter().rev().filter_map(|(_, record)| pick(record)).take(each));
+            picked
+                .extend(part.records.iter().rev().filter_map(|entry| pick(&entry.kept.record())).take(each));
         }
         picked
     }

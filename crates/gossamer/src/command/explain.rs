@@ -86,6 +86,8 @@ fn describe(record: &Explanation) -> String {
         "evaluated",
         &cell(&record.trail.as_ref().map(|trail| format!("{} {} µs", trail.how, trail.micros))),
     );
+    let route = record.rules.iter().flatten().find(|rule| rule.rule.starts_with("gossamer_routes["));
+    page.field("route", &cell(&route.map(|route| serde_json::json!(route.value))));
     page.list("rules that held", record.rules.iter().flatten().map(|rule| rule.rule.clone()));
     page.list("bodies", record.bodies.iter().flatten().map(body_line));
     page.list("lookups", record.trail.iter().flat_map(|trail| &trail.lookups).map(lookup_line));

@@ -46,6 +46,7 @@ impl Emitter<'_> {
             Term::Ref(head, steps) => match head.name() {
                 Some(DATA) => self.data(block, steps),
                 Some(INPUT) => {
+                    self.reads_input = true;
                     let known = ast::constant_prefix(steps);
                     self.program
                         .reads

@@ -11,13 +11,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use axum::body::{Body, BodyDataStream};
 use futures::{StreamExt as _, stream};
 use gossamer_oci::{Digest, Hasher, RepositoryName, Tag};
+use gossamer_policy::routes::Right;
 use gossamer_policy::{Decision, EvalError, Input, Lookup, Trail};
 use gossamer_server_access::access::{Action, Delegation, Missing, Principal};
 use gossamer_server_routing::directory::Route;
 use gossamer_server_routing::proxy::headers::strip_hop_by_hop;
 use http::header::{CONTENT_LENGTH, IF_MATCH, IF_NONE_MATCH, IF_UNMODIFIED_SINCE};
 use http::request::Parts;
-use http::{HeaderValue, Method, StatusCode};
+use http::{HeaderValue, StatusCode};
 
 use super::{authorised, is_management, refusal};
 use crate::gateway::body::RequestBody;
@@ -66,16 +67,19 @@ impl Gateway {
         body: &mut RequestBody,
         is_dry_run: bool,
     ) -> Result<(), Problem> {
-        let Ruling { route, trail, decision: _ } = ruling;
-        let (Decision::Forward { key }, &Method::PUT) = (&trail.decision, &head.method) else {
+        let Ruling { route, trail, forwarding, decision: _ } = ruling;
+        let Decision::Forward { key } = &trail.decision else {
             return Ok(());
         };
+        if forwarding.as_ref().is_some_and(|forwarding| !forwarding.rights.contains(&Right::Push)) {
+            return Ok(());
+        }
         let Some(principal) = head.extensions.get::<Principal>().cloned() else { return Ok(()) };
         let key = authorised(&route.plugin, key.as_deref())?;
         let on_key = |action| self.access.may(&principal, action, &key);
         let may_all =
             !self.access.has_own_policy() && on_key(Action::Create).await && on_key(Action::Update).await;
-        if may_all || is_management(head.uri.path()) {
+        if may_all || (forwarding.is_none() && is_management(head.uri.path())) {
             return Ok(());
         }
         let read = self.read_instead(route, &trail.input).await?;

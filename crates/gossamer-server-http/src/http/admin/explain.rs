@@ -141,6 +141,9 @@ async fn shown(
     let admission = admission.as_ref();
     let mut shown = record::explanation(record);
     shown.passed_over = passed_over(record);
+    if let Some(trail) = shown.trail.as_mut().filter(|_| is_by_route(gateway, record)) {
+        "route".clone_into(&mut trail.how);
+    }
     let explained = match &record.trail {
         Some(trail) => Some(replayed(gateway, admission, trail).await),
         None => None,
@@ -169,6 +172,15 @@ async fn shown(
         }
     }
     shown
+}
+
+fn is_by_route(gateway: &Gateway, record: &Record) -> bool {
+    record.trail.as_ref().is_some_and(|trail| {
+        let policy = gateway.directory.snapshot().policy(trail.policy);
+        policy
+            .or_else(|| gateway.decisions.policy(trail.policy))
+            .is_some_and(|policy| policy.is_by_route(trail))
+    })
 }
 
 /// Repeats the decision from its record alone. Returns the result and what the policy did.

@@ -231,6 +231,7 @@ fn source(active: &Active) -> api::Source {
         policy: active.policy_digest.to_string(),
         module,
         data,
+        routes: active.policy.written_routes(),
     }
     .build()
 }

@@ -12,8 +12,8 @@ use gossamer_oci::{
     ErrorBody, ErrorCode, InvalidDigest, InvalidManifest, InvalidReference, InvalidRepositoryName, InvalidTag,
 };
 use gossamer_registry::Error;
-use gossamer_server_access::access::Missing;
 use gossamer_server_access::access::deferred::InvalidRequirement;
+use gossamer_server_access::access::{Missing, Principal};
 use gossamer_server_base::headers::{REFUSAL, escape};
 use gossamer_server_gateway::admission::Refusal;
 use gossamer_server_routing::decisions::DecisionId;
@@ -23,7 +23,7 @@ use http::{HeaderName, HeaderValue, StatusCode};
 use super::headers;
 use super::manifests::TAGS_MAX;
 use super::uploads::received;
-use crate::http::problem::{CHALLENGE, DECISION};
+use crate::http::problem::{CHALLENGE, DECISION, Problem};
 
 /// `Retry-After` of a 429, in seconds: uploads take minutes, not moments.
 const RETRY_AFTER_SECONDS: HeaderValue = HeaderValue::from_static("30");
@@ -100,6 +100,22 @@ impl Failure {
     #[cfg(test)]
     pub(super) fn status(&self) -> StatusCode {
         self.response().status
+    }
+
+    /// The same error for a user of the gateway, for whom the core has made the request.
+    pub(super) fn into_problem(self, user: &Principal) -> Problem {
+        if let Self::Denied { missing, is_for_user: true } = &self {
+            return Problem::lacking(user, missing);
+        }
+        let ErrorResponse { status, code, .. } = self.response();
+        if status.is_server_error() {
+            gossamer_server_base::error!(error = %Chain(&self), %status, "Cannot store an upload");
+        }
+        let unavailable = if let Self::Registry(error) = &self { Problem::unavailable(error) } else { None };
+        unavailable.unwrap_or_else(|| match code {
+            Some(_) => Problem::new(status, self.message()),
+            None => Problem::new(status, "cannot store the upload; the core's log has the cause"),
+        })
     }
 
     fn response(&self) -> ErrorResponse {

@@ -4,6 +4,7 @@
 
 mod commit;
 mod refusal;
+mod upload;
 
 use axum::extract::{Query as Parameters, Request, State};
 use axum::response::{IntoResponse, Response};
@@ -19,6 +20,7 @@ use http::{HeaderValue, Method};
 use super::body::{self, RequestBody};
 use super::error::Failure;
 use super::{Call, Shared, V2, query};
+pub(in crate::http) use upload::uploader;
 
 /// For the listener of the mesh. Every request must have a principal in its extensions.
 pub(in crate::http) fn router(state: V2) -> Router {

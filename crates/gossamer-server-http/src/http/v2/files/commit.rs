@@ -5,6 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
+use gossamer_events::Sequence;
 use gossamer_oci::files::{
     Change, Commit, Committed, CopyFile, DeleteFile, Expected, Name, REPEATED_HEADER, Source, Unmet,
 };
@@ -33,16 +34,27 @@ pub(super) async fn answer(
     repository: RepositoryName,
     body: RequestBody,
 ) -> Result<Response, Failure> {
-    let too_large = Error::TooLarge { what: "a commit", limit: Commit::BYTES_MAX as u64 };
     let content = match body.collect(Commit::BYTES_MAX).await {
-        Err(Failure::ManifestTooLarge { .. }) => return Err(too_large.into()),
+        Err(Failure::ManifestTooLarge { .. }) => return Err(too_large()),
         content => content?,
     };
     let commit = Commit::from_json(&content).map_err(invalid)?;
+    let (committed, sequence) = carry_out(call, repository, &commit).await?;
+    let mut response = Json(committed).into_response();
+    manifests::name_event(response.headers_mut(), call, sequence);
+    Ok(response)
+}
+
+/// Checks the commit and has the registry make it. Returns its last event, too.
+pub(super) async fn carry_out(
+    call: &Call<'_>,
+    repository: RepositoryName,
+    commit: &Commit,
+) -> Result<(Committed, Option<Sequence>), Failure> {
     let tags = commit.tags().map_err(invalid)?;
     let as_plugin = call.as_plugin();
-    require_rights(call, &repository, &commit, &tags, false).await?;
-    require_rights(&as_plugin, &repository, &commit, &tags, true).await?;
+    require_rights(call, &repository, commit, &tags, false).await?;
+    require_rights(&as_plugin, &repository, commit, &tags, true).await?;
     // No request of a user changes a snapshot, whoever has the right.
     snapshots::require_mutable(call, &repository).await?;
     let mut writes = Vec::with_capacity(tags.len());
@@ -50,10 +62,10 @@ pub(super) async fn answer(
     let mut layers = 0;
     for (position, (change, tag)) in commit.changes.iter().zip(&tags).enumerate() {
         let call = if change.is_as_plugin() { &as_plugin } else { call };
-        let put = put(call, &repository, &commit, Step { position, change, tag }).await?;
+        let put = put(call, &repository, commit, Step { position, change, tag }).await?;
         bytes += put.as_ref().map_or(0, |put| put.manifest.content.len());
         if bytes > Commit::BYTES_MAX {
-            return Err(too_large.into());
+            return Err(too_large());
         }
         layers += put.as_ref().map_or(0, |put| put.manifest.manifest.layers().len());
         if layers > Commit::LAYERS_MAX {
@@ -73,22 +85,20 @@ pub(super) async fn answer(
     let transaction = Transaction {
         repository: repository.clone(),
         writes,
-        revisions: revisions(&commit),
+        revisions: revisions(commit),
         collects_replaced: call.state.settings.deletes,
         is_repeated: call.headers().contains_key(REPEATED_HEADER),
         author: manifests::author(call),
     };
     let written = match call.registry().commit_files(transaction).await {
         Ok(written) => written,
-        Err(error) => return Err(refusal::of(call, &repository, &commit, error).await),
+        Err(error) => return Err(refusal::of(call, &repository, commit, error).await),
     };
     let mut committed = Committed::default();
     for (tag, moved) in tags.into_iter().zip(written.moves) {
         committed.push(tag, moved.after, moved.is_change());
     }
-    let mut response = Json(committed).into_response();
-    manifests::name_event(response.headers_mut(), call, written.sequence);
-    Ok(response)
+    Ok((committed, written.sequence))
 }
 
 /// The rights that do not depend on a manifest, for the changes that are made `as_plugin` or for those that are not.
@@ -230,6 +240,10 @@ fn revisions(commit: &Commit) -> Vec<Precondition> {
     let of_packages = of_packages
         .map(|(package, revision)| Precondition { package: Some(package.clone()), revision: *revision });
     of_repository.into_iter().chain(of_packages).collect()
+}
+
+fn too_large() -> Failure {
+    Error::TooLarge { what: "a commit", limit: Commit::BYTES_MAX as u64 }.into()
 }
 
 fn invalid(reason: impl ToString) -> Failure {

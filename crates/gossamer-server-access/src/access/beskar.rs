@@ -1,14 +1,21 @@
-//! What the gateway knows of Beskar's management API, below `/artifacts/<plugin>/api/<version>/`: its calls need other
-//! rights than their methods suggest.
+//! All that authorisation knows of particular plugins, which have Beskar's layout and cannot name their rights in routes.
+//!
+//! The calls of Beskar's management API, below `/artifacts/<plugin>/api/<version>/`, need other rights than their methods
+//! suggest; that applies only to what a policy's `output` forwards. Two tags of yum start syncs, however they are pushed.
 
+use gossamer_oci::{Manifest, RepositoryName, Tag};
 use gossamer_policy::Body;
-use gossamer_server_access::access::Action;
 use http::Method;
 use http::request::Parts;
 use serde_json::Value;
 
+use super::Action;
+
+/// What a sync does to a mirror.
+const SYNC: [Action; 3] = [Action::Create, Action::Update, Action::Delete];
+
 /// The rights for a mirror, whose syncs replace a repository's content with that of an upstream.
-pub(super) const MIRROR: &[Action] = &[Action::Push, Action::Create, Action::Update, Action::Delete];
+pub const MIRROR: &[Action] = &[Action::Push, Action::Create, Action::Update, Action::Delete];
 
 /// The calls that start a sync, whatever their method.
 const SYNCS: [&str; 3] = ["repository/sync", "repository/sync:url", "repository/sync:config"];
@@ -18,7 +25,7 @@ const SYNCS: [&str; 3] = ["repository/sync", "repository/sync:url", "repository/
 const WORKING_GETS: [&str; 2] = ["repository/generate:web", "repository/sync:plan"];
 
 /// The rights for a call of the API, if its method does not tell them.
-pub(super) fn actions(head: &Parts) -> Option<&'static [Action]> {
+pub fn actions(head: &Parts) -> Option<&'static [Action]> {
     let call = Call::of(head.uri.path())?;
     let is_read = [Method::GET, Method::HEAD, Method::OPTIONS].contains(&head.method);
     match head.method {
@@ -43,7 +50,7 @@ pub fn changes_by_get(path: &str) -> bool {
 
 /// Whether a call may make a repository a mirror, or change what or when it syncs. The registry checks that too, but
 /// only for plugins that send the delegation back.
-pub(super) fn sets_up_mirror(head: &Parts, body: &Body) -> bool {
+pub fn sets_up_mirror(head: &Parts, body: &Body) -> bool {
     let (&Method::POST | &Method::PUT, Body::Whole(body)) = (&head.method, body) else { return false };
     if Call::of(head.uri.path()).is_none_or(|call| call.name != "repository") {
         return false;
@@ -90,4 +97,29 @@ impl Call {
     fn is_status_of_ostree(&self) -> bool {
         self.plugin == "ostree" && self.name == "repository/sync"
     }
+}
+
+/// The yum plugin obeys settings without the annotation, because its first release stored them so. Its schedule follows
+/// from two tags: the properties, and the record of the last sync.
+pub(super) fn required_by_yum(
+    repository: &RepositoryName,
+    tags: &[Tag],
+    manifest: &Manifest,
+) -> Option<[(RepositoryName, Vec<Action>); 2]> {
+    let whole =
+        repository.as_str().strip_suffix("/repodata").filter(|name| name.starts_with("artifacts/yum/"))?;
+    let is_tagged = |name: &str| tags.iter().any(|tag| tag.as_str() == name);
+    let may_mirror = || {
+        let properties = manifest.annotations().get("dev.gossamer.yum.properties");
+        properties.is_some_and(|text| !is_hosted(text))
+    };
+    let packages = format!("{whole}/packages").parse().ok()?;
+    let syncs = is_tagged("sync") || (is_tagged("properties") && may_mirror());
+    syncs.then(|| [(packages, SYNC.to_vec()), (repository.clone(), SYNC.to_vec())])
+}
+
+/// Whether the properties are certainly not those of a mirror.
+fn is_hosted(properties: &str) -> bool {
+    let Ok(Value::Object(properties)) = serde_json::from_str(properties) else { return false };
+    properties.get("mirror").is_none_or(|mirror| *mirror == Value::Bool(false))
 }

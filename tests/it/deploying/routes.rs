@@ -1,0 +1,226 @@
+//! Routes of a sidecar's policy on a private core: their rights, the uploads that the core stores, and repeated downloads.
+
+use gossamer_tests::oci::digest;
+use gossamer_tests::process::Process;
+use gossamer_tests::site::Site;
+use serde_json::{Value, json};
+
+use super::programs::sidecar;
+use super::{LOOPBACK, core, site};
+
+const HOST: &str = "host";
+const URL: &str = "127.0.0.1:5000/artifacts/notes";
+const ADMIN: &str = "admin:$(cat admin.token)";
+/// She may read and add files in `docs`.
+const ANN: &str = "ann:long-password";
+/// He may read them.
+const BOB: &str = "bob:long-password";
+
+/// Commits what the core has stored unless it begins with `bad`. Answers other requests with their body's length.
+const PROGRAM: &str = r#"
+import json, os
+from http.client import HTTPConnection
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from urllib.parse import urlsplit
+class Notes(BaseHTTPRequestHandler):
+    def call(self, method, target, body=None):
+        url = urlsplit(self.headers["Gossamer-Registry"])
+        connection = HTTPConnection(url.netloc)
+        connection.request(method, url.path + target, body)
+        answer = connection.getresponse()
+        return answer.status, answer.read()
+    def decide(self):
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        if self.path.endswith("?write"):
+            return self.call("PUT", "/files/artifacts/notes/docs/files?name=written", body)
+        if body or "Gossamer-Stored" not in self.headers:
+            return 200, f"{len(body)} bytes, {self.headers['Gossamer-Stored']}".encode()
+        digest, size, repository = self.headers["Gossamer-Stored"].split()
+        if self.call("GET", f"/v2/{repository}/blobs/{digest}")[1].startswith(b"bad"):
+            return 422, b"no note"
+        put = {"name": self.path.split("/")[-1], "digest": digest, "size": int(size)}
+        return self.call("POST", f"/files/{repository}", json.dumps({"changes": [{"put": put}]}))
+    def do_PUT(self):
+        status, body = self.decide()
+        self.send_response(status)
+        self.end_headers()
+        self.wfile.write(body)
+    do_POST = do_PUT
+ThreadingHTTPServer(("127.0.0.1", int(os.environ["PORT"])), Notes).serve_forever()
+"#;
+
+const MANIFEST: &str = "name: notes\ncommand: [python3, notes.py]\n\
+    mesh: { version: 1.0.0, media_types: [application/vnd.notes.v1], policy: notes.rego }\n";
+
+const CHECKED: &str =
+    r#"{"path": "/{repository}/checked/{name}", "action": "store", "then": "forward", "bytes_max": 200000},"#;
+
+const ADMISSION: &str = r#"package admission
+import rego.v1
+default output := {"action": "forward"}
+output := {"action": "deny", "reason": "no programs"} if {
+    endswith(input.access.artifact.layers[_].annotations["org.opencontainers.image.title"], ".exe")
+}
+"#;
+
+struct Notes {
+    plugin: Process,
+    _core: Process,
+    site: Site,
+}
+
+impl Notes {
+    /// The policy is the manual's, after a route whose uploads the program checks.
+    fn start(settings: &str) -> Option<Self> {
+        let site = site(&[HOST], &["python3"])?;
+        let example = include_str!("../../../docs/routes.md").split("```").nth(1).unwrap();
+        site.write(
+            "notes.rego",
+            example.strip_prefix("rego").unwrap().replace(":= [", &format!(":= [{CHECKED}")),
+        );
+        site.write("notes.py", PROGRAM);
+        site.write("notes.yaml", MANIFEST);
+        site.write("admission.rego", ADMISSION);
+        let rule = |user: &str, actions: &str| {
+            site.run(
+                HOST,
+                &format!("echo long-password | gossamer user --accounts accounts add {user} --scheme bcrypt"),
+            );
+            format!(
+                "{{ principals = ['user/{user}'], repositories = ['artifacts/notes/docs/**'], actions = [{actions}] }}"
+            )
+        };
+        let rules = [rule("ann", "'pull', 'create'"), rule("bob", "'pull'")].join(", ");
+        let settings =
+            format!("{LOOPBACK}access.accounts = 'accounts'\naccess.rules = [{rules}]\n{settings}");
+        let core = core(&site, HOST, &settings);
+        site.run(HOST, "gossamer token create --plugin notes --media-types 'application/vnd.notes.*' >token");
+        Some(Self { plugin: sidecar(&site, "notes.yaml", ""), _core: core, site })
+    }
+
+    /// The status and the body of the answer.
+    fn curl(&self, user: &str, path: &str, options: &str) -> (u16, String) {
+        let curl = format!(
+            "curl -sS -m 60 -u {user} {options} -D head -o answer -w '%{{http_code}}' '{URL}/{path}'"
+        );
+        let status = self.site.run(HOST, &format!(": >answer; {curl}"));
+        (status.parse().unwrap(), self.site.read("answer"))
+    }
+
+    fn put(&self, user: &str, path: &str, content: &str, options: &str) -> (u16, String) {
+        self.site.write("body", content);
+        self.curl(user, path, &format!("-T body {options}"))
+    }
+
+    /// Of the last request.
+    fn explanation(&self) -> Value {
+        let head = self.site.read("head");
+        let id = head.lines().find_map(|line| line.strip_prefix("gossamer-decision: ")).unwrap();
+        self.site.json(HOST, &format!("gossamer explain {id} --output json"))
+    }
+}
+
+const CHUNKED: &str = "-H 'Transfer-Encoding: chunked'";
+
+#[test]
+fn the_core_commits_and_serves_files_while_no_instance_runs() {
+    let Some(mut notes) = Notes::start("") else { return };
+    assert!(notes.plugin.stop().success());
+    for (size, options) in [(0, ""), (5, CHUNKED), (65_536, ""), (65_537, CHUNKED), (700_000, "")] {
+        let content = "x".repeat(size);
+        let path = format!("docs/a%20b/{size}");
+        let (status, answer) = notes.put(ANN, &path, &content, options);
+        let expected =
+            json!({ "name": format!("a b/{size}"), "digest": digest(content.as_bytes()), "size": size });
+        assert_eq!((status, serde_json::from_str(&answer).unwrap()), (201, expected));
+        assert_eq!(notes.curl(BOB, &path, ""), (200, content));
+    }
+    let explained = notes.explanation();
+    assert_eq!([&explained["trail"]["how"], &explained["rules"][0]["rule"]], ["route", "gossamer_routes[2]"]);
+    assert_eq!(notes.site.json(HOST, "gossamer verify --config host.toml --output json")["files"], 5);
+    assert_eq!(notes.put(ANN, "docs/checked/a", "note", "").0, 503);
+}
+
+#[test]
+fn a_refused_upload_names_its_cause_and_changes_nothing() {
+    let settings = "admission.policy = 'admission.rego'\nregistry.quotas = [{ below = 'artifacts/notes/small', bytes = 100000 }]";
+    let Some(notes) = Notes::start(settings) else { return };
+    assert_eq!(notes.put(ANN, "docs/there", "old", "").0, 201);
+    let large = "x".repeat(150_000);
+    for way in ["/", "/checked/"] {
+        for (user, path, content, options, status, cause) in [
+            (BOB, "docs/new", "new", "", 403, "`create`"),
+            (ANN, "other/new", "new", "", 403, "`create`"),
+            (ANN, "docs/there", "new", "", 403, "`update`"),
+            (ANN, "docs/there", "new", "-X POST", 403, "`update`"),
+            (ADMIN, "docs/there", "new", "-H 'If-None-Match: *'", 412, r#""code":"FailedPrecondition""#),
+            (ADMIN, "docs/new", "new", "-H 'If-Match: *'", 412, "If-Match"),
+            (ADMIN, "docs/there", "new", "-H 'Content-Range: bytes 3-5/6'", 400, "Content-Range"),
+            (ADMIN, "docs/new.exe", "new", "", 403, "no programs"),
+            (ADMIN, "small/new", &large, "", 403, "quota"),
+            (ADMIN, "small/new", &large, CHUNKED, 403, "quota"),
+        ] {
+            let answer = notes.put(user, &path.replace('/', way), content, options);
+            assert!(answer.0 == status && answer.1.contains(cause), "{way} {path} {options}: {answer:?}");
+        }
+    }
+    for options in [CHUNKED, "-H 'Expect: 100-continue'"] {
+        assert_eq!(notes.put(ADMIN, "docs/checked/new", &"x".repeat(200_001), options).0, 413);
+    }
+    assert!(!notes.site.read("head").contains("100 Continue"), "the body was not asked for");
+    assert_eq!(notes.put(ADMIN, "docs/checked/there", "bad", ""), (422, "no note".into()));
+    // The client goes away before the end of its body.
+    notes.site.write("body", "x".repeat(600_000));
+    notes.site.fails(
+        HOST,
+        &format!("curl -sS -m 1 -u {ADMIN} -H 'Content-Length: 700000' --data-binary @body {URL}/docs/there"),
+    );
+    notes.site.until(HOST, "test -z \"$(ls host-data/registry/uploads)\"");
+    assert_eq!(notes.curl(BOB, "docs/there", ""), (200, "old".into()));
+    assert_eq!(notes.site.json(HOST, "gossamer verify --config host.toml --output json")["files"], 1);
+    assert_eq!(notes.put(ANN, "docs/there", "old", "").0, 201, "an upload can be repeated");
+}
+
+#[test]
+fn a_program_gets_a_digest_only_from_the_core_and_no_more_rights_than_its_user() {
+    let Some(notes) = Notes::start("") else { return };
+    let forged = format!("-H 'Gossamer-Stored: {} 0 artifacts/notes/docs/files'", digest(b""));
+    assert_eq!(notes.put(ANN, "docs/checked/a", "note", &format!("{forged} {CHUNKED}")).0, 200);
+    assert_eq!(notes.curl(BOB, "docs/a", ""), (200, "note".into()));
+    assert_eq!(notes.curl(BOB, "docs/-/search", &format!("-d note {forged}")), (200, "4 bytes, None".into()));
+    assert_eq!(notes.curl(BOB, "docs/-/search?write", "-d note").0, 403);
+    assert_eq!(notes.curl(BOB, "other/-/search", "-d note").0, 403);
+    assert_eq!(notes.curl(ANN, "docs/a", "-X DELETE").0, 403);
+    assert_eq!([notes.curl(BOB, "docs/written", "").0, notes.curl(BOB, "other/missing", "").0], [404, 403]);
+    assert!(notes.curl(ADMIN, "Docs/a", "").1.contains("notes are at"), "`output` decides the rest");
+}
+
+/// Prints the answers on one connection, between which the file and the accounts change.
+const ONE_CONNECTION: &str = r#"
+import base64, subprocess, time
+from http.client import HTTPConnection
+connection = HTTPConnection("127.0.0.1:5000")
+connection.connect()
+connection.auto_open = 0
+def ask(user, method="GET", body=None, path="docs/a", **headers):
+    headers["Authorization"] = "Basic " + base64.b64encode(user.encode()).decode()
+    connection.request(method, "/artifacts/notes/" + path, body, headers)
+    answer = connection.getresponse()
+    content = answer.read().decode()
+    return content if answer.status in (200, 206) else answer.status
+admin, bob = "admin:" + open("admin.token").read().strip(), "bob:long-password"
+print(ask(admin, "PUT", "old"), ask(admin, "PUT", "old", "other/a"), *{ask(bob) for _ in range(40)})
+print(ask(bob, Range="bytes=1-"), ask(bob, path="other/a"), ask("bob:wrong"), ask(admin, "PUT", "new"), ask(bob))
+print(ask("ann:long-password", "PUT", "b", "docs/b"), ask(bob, "PUT", "c", "docs/c"))
+subprocess.run("gossamer user --accounts accounts remove bob >&2", shell=True, check=True)
+time.sleep(1.1)  # the file is looked at once a second
+print(ask(bob))
+"#;
+
+#[test]
+fn a_repeated_download_follows_each_change_of_the_file_and_the_user() {
+    let Some(notes) = Notes::start("") else { return };
+    notes.site.write("client.py", ONE_CONNECTION);
+    let said = notes.site.run(HOST, "python3 client.py");
+    assert_eq!(said.lines().collect::<Vec<_>>(), ["201 201 old", "ld 403 401 201 new", "201 403", "401"]);
+}
