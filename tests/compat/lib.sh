@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Shared by `record`, `rolling` and benchmarks: the released program, a scratch directory, and servers on a loopback address.
+# Shared by the scripts here and benchmarks: the released program, a scratch directory, and servers on a loopback address.
 
 set -euo pipefail
 shopt -s inherit_errexit
@@ -39,6 +39,12 @@ released_program() {
         cargo build --locked --manifest-path "$source/Cargo.toml" --target-dir "$source/target" >&2
     fi
     realpath -e "${GOSSAMER_RELEASED:-$source/target/debug/gossamer}"
+}
+
+# Prints the path of this tree's program, which is built unless GOSSAMER_CURRENT names it.
+current_program() {
+    [ -n "${GOSSAMER_CURRENT:-}" ] || cargo build --locked --manifest-path "$repository/Cargo.toml" >&2
+    realpath -e "${GOSSAMER_CURRENT:-$target/debug/gossamer}"
 }
 
 enter_scratch() {
