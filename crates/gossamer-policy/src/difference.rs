@@ -83,10 +83,13 @@ impl Policies {
 /// What the decision to forward does not show. Whether the core stores the body first makes no difference to the client.
 fn terms(policy: &Policy, trail: &Trail) -> Option<Value> {
     let Decision::Forward { .. } = trail.decision else { return None };
-    let by_method = || Forwarding { rights: Right::of_method(&trail.input.method).to_vec(), upload: None };
-    let Forwarding { rights, upload } = policy.forwarding(&trail.input).unwrap_or_else(by_method);
-    let (commit, bytes_max) = upload.map(|upload| (upload.commit, upload.bytes_max)).unwrap_or_default();
-    Some(json!([rights, commit, bytes_max]))
+    let Some(Forwarding { rights, upload }) = policy.forwarding(&trail.input) else {
+        // Calls of Beskar's API have rights that this crate does not know, so no route is taken to need the same.
+        let is_call = trail.input.path.split('/').nth(3) == Some("api");
+        return (!is_call).then(|| json!([Right::of_method(&trail.input.method), null, null]));
+    };
+    let bytes_max = upload.as_ref().and_then(|upload| upload.bytes_max);
+    Some(json!([rights, bytes_max, upload.and_then(|upload| Some((upload.commit?, upload.location)))]))
 }
 
 /// The rules with different values. Their position in the module does not matter.

@@ -12,7 +12,7 @@ use crate::engine::Host;
 use crate::{
     Answer, ArtifactReference, Decision, EvalError, Explanation, Input, Lookup, RuleOutcome, Selector,
 };
-use template::{PathTemplate, TextTemplate, Values};
+use template::{PathTemplate, RequestPath, TextTemplate, Values};
 
 /// The rule that has the routes. No policy of a release has a reason to use this name for something else.
 pub(crate) const RULE: &str = "gossamer_routes";
@@ -100,7 +100,7 @@ pub struct Upload {
 }
 
 /// Where the registry has, or would have, the file of a request.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Location {
     pub repository: RepositoryName,
     pub name: Option<Name>,
@@ -129,10 +129,11 @@ impl Routes {
         let below = input.path.strip_prefix("/artifacts/").filter(|_| !self.is_empty())?;
         let (plugin, path) =
             below.split_once('/').map_or((below, None), |(plugin, path)| (plugin, Some(path)));
+        let path = RequestPath::new(path);
         let routes = self.routes.iter().enumerate();
         let mut routes =
             routes.filter(|(_, route)| route.methods.iter().any(|method| *method == input.method));
-        routes.find_map(|(position, route)| route.fill(position, plugin, &route.path.values(path)?))
+        routes.find_map(|(position, route)| route.fill(position, plugin, &route.path.values(&path)?))
     }
 
     /// What the route says about the request, if a route is the reason why it is forwarded.

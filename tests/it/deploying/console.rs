@@ -256,6 +256,7 @@ fn changing_things(browser: &Browser<'_>) {
     browser.click("a", "Rollouts");
     browser.shows("rollouts", "div", "pinned to 1.0.0");
     browser.click("a", "notes");
+    browser.find("code", "/{repository}/{rest*}");
     browser.confirm("Canary");
     browser.shows("rollout", "div", "canary 2.0.0 for 10 %");
     for (button, active) in [("Promote", "2.0.0"), ("Roll back", "1.0.0")] {

@@ -31,6 +31,8 @@ class Notes(BaseHTTPRequestHandler):
         return answer.status, answer.read()
     def decide(self):
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        if self.path.endswith("/own"):
+            return 412 if self.headers["If-None-Match"] == "*" else 200, b""
         if self.path.endswith("?write"):
             return self.call("PUT", "/files/artifacts/notes/docs/files?name=written", body)
         if body or "Gossamer-Stored" not in self.headers:
@@ -52,8 +54,8 @@ ThreadingHTTPServer(("127.0.0.1", int(os.environ["PORT"])), Notes).serve_forever
 const MANIFEST: &str = "name: notes\ncommand: [python3, notes.py]\n\
     mesh: { version: 1.0.0, media_types: [application/vnd.notes.v1], policy: notes.rego }\n";
 
-const CHECKED: &str =
-    r#"{"path": "/{repository}/checked/{name}", "action": "store", "then": "forward", "bytes_max": 200000},"#;
+const MORE: &str = r#"{"path": "/{repository}/checked/{name}", "action": "store", "then": "forward", "bytes_max": 200000},
+    {"path": "/{repository}/own", "action": "forward", "methods": ["PUT"], "right": "create"},"#;
 
 const ADMISSION: &str = r#"package admission
 import rego.v1
@@ -70,13 +72,13 @@ struct Notes {
 }
 
 impl Notes {
-    /// The policy is the manual's, after a route whose uploads the program checks.
+    /// The policy is the manual's, after routes whose uploads the program checks or keeps.
     fn start(settings: &str) -> Option<Self> {
         let site = site(&[HOST], &["python3"])?;
         let example = include_str!("../../../docs/routes.md").split("```").nth(1).unwrap();
         site.write(
             "notes.rego",
-            example.strip_prefix("rego").unwrap().replace(":= [", &format!(":= [{CHECKED}")),
+            example.strip_prefix("rego").unwrap().replace(":= [", &format!(":= [{MORE}")),
         );
         site.write("notes.py", PROGRAM);
         site.write("notes.yaml", MANIFEST);
@@ -126,7 +128,7 @@ const CHUNKED: &str = "-H 'Transfer-Encoding: chunked'";
 fn the_core_commits_and_serves_files_while_no_instance_runs() {
     let Some(mut notes) = Notes::start("") else { return };
     assert!(notes.plugin.stop().success());
-    for (size, options) in [(0, ""), (5, CHUNKED), (65_536, ""), (65_537, CHUNKED), (700_000, "")] {
+    for (size, options) in [(0, ""), (5, CHUNKED), (65_536, "-C -"), (65_537, CHUNKED), (700_000, "")] {
         let content = "x".repeat(size);
         let path = format!("docs/a%20b/{size}");
         let (status, answer) = notes.put(ANN, &path, &content, options);
@@ -136,7 +138,7 @@ fn the_core_commits_and_serves_files_while_no_instance_runs() {
         assert_eq!(notes.curl(BOB, &path, ""), (200, content));
     }
     let explained = notes.explanation();
-    assert_eq!([&explained["trail"]["how"], &explained["rules"][0]["rule"]], ["route", "gossamer_routes[2]"]);
+    assert_eq!([&explained["trail"]["how"], &explained["rules"][0]["rule"]], ["route", "gossamer_routes[3]"]);
     assert_eq!(notes.site.json(HOST, "gossamer verify --config host.toml --output json")["files"], 5);
     assert_eq!(notes.put(ANN, "docs/checked/a", "note", "").0, 503);
 }
@@ -149,8 +151,8 @@ fn a_refused_upload_names_its_cause_and_changes_nothing() {
     let large = "x".repeat(150_000);
     for way in ["/", "/checked/"] {
         for (user, path, content, options, status, cause) in [
-            (BOB, "docs/new", "new", "", 403, "`create`"),
-            (ANN, "other/new", "new", "", 403, "`create`"),
+            (BOB, "docs/new", "new", "", 403, "`push`"),
+            (ANN, "other/new", "new", "", 403, "`push`"),
             (ANN, "docs/there", "new", "", 403, "`update`"),
             (ANN, "docs/there", "new", "-X POST", 403, "`update`"),
             (ADMIN, "docs/there", "new", "-H 'If-None-Match: *'", 412, r#""code":"FailedPrecondition""#),
@@ -190,9 +192,31 @@ fn a_program_gets_a_digest_only_from_the_core_and_no_more_rights_than_its_user()
     assert_eq!(notes.curl(BOB, "docs/-/search", &format!("-d note {forged}")), (200, "4 bytes, None".into()));
     assert_eq!(notes.curl(BOB, "docs/-/search?write", "-d note").0, 403);
     assert_eq!(notes.curl(BOB, "other/-/search", "-d note").0, 403);
+    assert_eq!([ADMIN, ANN].map(|user| notes.put(user, "docs/own", "exists", "").0), [200, 403]);
     assert_eq!(notes.curl(ANN, "docs/a", "-X DELETE").0, 403);
     assert_eq!([notes.curl(BOB, "docs/written", "").0, notes.curl(BOB, "other/missing", "").0], [404, 403]);
     assert!(notes.curl(ADMIN, "Docs/a", "").1.contains("notes are at"), "`output` decides the rest");
+}
+
+#[test]
+fn an_upload_outlives_its_instance_and_one_without_the_route_gets_the_body() {
+    let Some(mut notes) = Notes::start("") else { return };
+    let content = "{ printf no; until test -e go; do sleep 0.1; done; printf te; }";
+    let curl = format!("{content} | curl -fv -m 120 -u {ADMIN} -T - {URL}/docs/checked/a 2>said");
+    let mut upload = notes.site.start(HOST, "upload.log", &curl);
+    notes.site.until(HOST, "grep '100 Continue' said");
+    assert!(notes.plugin.stop().success());
+    notes.plugin = sidecar(&notes.site, "notes.yaml", "");
+    notes.site.write("go", "");
+    assert!(upload.wait().success(), "{}", notes.site.read("said"));
+    assert_eq!(notes.curl(BOB, "docs/a", ""), (200, "note".into()));
+
+    notes.site.run(HOST, "gossamer policy pin notes 1.0.0");
+    assert!(notes.plugin.stop().success());
+    notes.site.write("notes.yaml", MANIFEST.replace("1.0.0", "0.9.0").replace(", policy: notes.rego", ""));
+    notes.plugin = sidecar(&notes.site, "notes.yaml", "");
+    assert_eq!(notes.put(ADMIN, "docs/checked/b", "note", ""), (200, "4 bytes, None".into()));
+    assert_eq!(notes.explanation()["rules"][0]["value"]["action"], "store");
 }
 
 /// Prints the answers on one connection, between which the file and the accounts change.

@@ -50,7 +50,9 @@ fn route(written: Value) -> Result<Route, String> {
     if word == "file" && rights != [Right::Pull] {
         return Err("right: a file needs pull and nothing else, as it does through /v2".to_owned());
     }
-    let methods = keys.optional::<Vec<String>>("methods")?;
+    // One right for all methods would let readers delete, or a link do so.
+    let methods: Option<Vec<String>> =
+        if action == Action::Forward { Some(keys.required("methods")?) } else { keys.optional("methods")? };
     let methods = methods.unwrap_or_else(|| allowed.iter().copied().map(str::to_owned).collect());
     if methods.is_empty() || methods.iter().any(|method| !allowed.contains(&method.as_str())) {
         return Err(format!("methods: the action {word} takes one or more of {}", allowed.join(", ")));

@@ -1,10 +1,20 @@
 //! The templates of a route: its path, which binds variables, and texts that use them. Pure.
 
+use std::ops::Range;
+
 /// More than any format's URL has.
 const VARIABLES_MAX: usize = 8;
 
+/// Of a template. With the two limits below, matching a route takes a bounded time however long the path is.
+const SEGMENTS_MAX: usize = 32;
+
 /// The segments that `{name+}` tries before another variable of several segments. The longest repository has as many.
-const SEGMENTS_MAX: usize = 128;
+const TRIES_MAX: usize = 128;
+
+const REPOSITORY_BYTES_MAX: usize = 255;
+
+/// A longer text is neither a name nor a part, so it is not completed.
+const TEXT_BYTES_MAX: usize = 1024;
 
 /// The variable that names the repository.
 const REPOSITORY: &str = "repository";
@@ -41,6 +51,14 @@ enum Piece {
     Variable(usize),
 }
 
+/// What follows `/artifacts/PLUGIN/` in a request, split once for all routes.
+pub(super) struct RequestPath<'p> {
+    text: &'p str,
+    segments: Vec<Range<usize>>,
+    /// How many segments come before the first empty one.
+    filled: usize,
+}
+
 /// The value of each variable of a path.
 pub(super) type Values<'p> = [&'p str; VARIABLES_MAX];
 
@@ -53,6 +71,9 @@ impl PathTemplate {
         }
         let texts: Vec<&str> =
             text.strip_prefix('/').ok_or("it must start with a slash")?.split('/').collect();
+        if texts.len() > SEGMENTS_MAX {
+            return Err(format!("it can have at most {SEGMENTS_MAX} segments"));
+        }
         let mut template = Self { segments: Vec::new(), variables: Vec::new() };
         for (position, text) in texts.iter().enumerate() {
             let segment = template.segment(text)?;
@@ -61,8 +82,7 @@ impl PathTemplate {
             }
             template.segments.push(segment);
         }
-        let is_long = |segment: &&Segment| matches!(segment, Segment::Several | Segment::Rest);
-        if template.variables.len() > VARIABLES_MAX || template.segments.iter().filter(is_long).count() > 2 {
+        if template.variables.len() > VARIABLES_MAX || template.long_variables() > 2 {
             return Err(format!("it can have {VARIABLES_MAX} variables, two of them with + or *"));
         }
         Ok(template)
@@ -110,70 +130,45 @@ impl PathTemplate {
         self.variables.iter().position(|known| known == variable)
     }
 
-    /// The values, if the path matches. `path` is what follows `/artifacts/PLUGIN/`; None if not even the slash does.
-    pub(super) fn values<'p>(&self, path: Option<&'p str>) -> Option<Values<'p>> {
+    fn long_variables(&self) -> usize {
+        self.segments.iter().filter(|segment| matches!(segment, Segment::Several | Segment::Rest)).count()
+    }
+
+    /// The values, if the path matches. Of two long variables, the first gets as few segments as let the rest match.
+    pub(super) fn values<'p>(&self, path: &RequestPath<'p>) -> Option<Values<'p>> {
+        let long = self.long_variables();
+        let spare = path.segments.len().checked_sub(self.segments.len() - long)?;
+        match long {
+            0 if spare > 0 => None,
+            0 | 1 => self.bind(path, [spare, 0]),
+            _ => (1..=spare.min(TRIES_MAX)).find_map(|first| self.bind(path, [first, spare - first])),
+        }
+    }
+
+    /// The values if the long variables have these numbers of segments.
+    fn bind<'p>(&self, path: &RequestPath<'p>, lengths: [usize; 2]) -> Option<Values<'p>> {
         let mut values = Values::default();
-        self.bind(&self.segments, path, 0, &mut values).then_some(values)
-    }
-
-    /// Whether `rest` matches `segments`, whose first variable has the position `next`.
-    fn bind<'p>(
-        &self,
-        mut segments: &[Segment],
-        mut rest: Option<&'p str>,
-        mut next: usize,
-        values: &mut Values<'p>,
-    ) -> bool {
-        while let Some((segment, later)) = segments.split_first() {
-            let (first, after_first) = rest.map(first_segment).unzip();
-            let value = match (segment, first) {
-                (Segment::Rest, _) => return set(values, next, rest.unwrap_or_default()),
-                (Segment::Several, _) => {
-                    return rest.is_some_and(|rest| self.bind_several(later, rest, next, values));
+        let mut slots = values.iter_mut();
+        let mut lengths = lengths.into_iter();
+        let mut end = 0;
+        for segment in &self.segments {
+            let start = end;
+            end += if matches!(segment, Segment::Several | Segment::Rest) { lengths.next()? } else { 1 };
+            let text = path.text(start..end);
+            let value = match segment {
+                Segment::Literal(literal) if literal == text => continue,
+                Segment::One { before, after } => {
+                    text.strip_prefix(before)?.strip_suffix(after).filter(|value| !value.is_empty())?
                 }
-                (Segment::Literal(literal), Some(first)) if literal == first => None,
-                (Segment::One { before, after }, Some(first)) => {
-                    let value = first.strip_prefix(before).and_then(|value| value.strip_suffix(after));
-                    let Some(value) = value.filter(|value| self.accepts(next, value)) else { return false };
-                    Some(value)
-                }
-                (Segment::Literal(_) | Segment::One { .. }, _) => return false,
+                Segment::Several if start < end && end <= path.filled => text,
+                Segment::Rest => text,
+                Segment::Literal(_) | Segment::Several => return None,
             };
-            next += usize::from(value.is_some_and(|value| set(values, next, value)));
-            segments = later;
-            rest = after_first.flatten();
+            *slots.next()? = value;
         }
-        rest.is_none()
-    }
-
-    /// Gives the variable as few segments of `text` as let the rest match.
-    fn bind_several<'p>(
-        &self,
-        later: &[Segment],
-        text: &'p str,
-        next: usize,
-        values: &mut Values<'p>,
-    ) -> bool {
-        let is_ambiguous = later.iter().any(|segment| matches!(segment, Segment::Several | Segment::Rest));
-        let mut rest = Some(text);
-        for _ in 0..if is_ambiguous { SEGMENTS_MAX } else { usize::MAX } {
-            let Some((first, after)) = rest.map(first_segment) else { break };
-            if !self.accepts(next, first) {
-                break;
-            }
-            rest = after;
-            if self.bind(later, rest, next + 1, values) {
-                let end = text.len() - rest.map_or(0, |rest| rest.len() + 1);
-                return set(values, next, text.get(..end).unwrap_or_default());
-            }
-        }
-        false
-    }
-
-    /// Whether one segment can belong to the variable.
-    fn accepts(&self, variable: usize, segment: &str) -> bool {
-        let is_repository = self.variables.get(variable).is_some_and(|name| name == REPOSITORY);
-        if is_repository { is_words(segment, &['.', '_', '-']) } else { !segment.is_empty() }
+        let is_valid =
+            |name: &str| name.len() <= REPOSITORY_BYTES_MAX && is_words(name, &['/', '.', '_', '-']);
+        self.repository(&values).is_none_or(is_valid).then_some(values)
     }
 
     /// A path that matches.
@@ -187,12 +182,24 @@ impl PathTemplate {
     }
 }
 
-fn first_segment(path: &str) -> (&str, Option<&str>) {
-    path.split_once('/').map_or((path, None), |(first, rest)| (first, Some(rest)))
-}
+impl<'p> RequestPath<'p> {
+    /// `text` is None if not even a slash follows the plugin's name.
+    pub(super) fn new(text: Option<&'p str>) -> Self {
+        let mut segments = Vec::with_capacity(8);
+        let mut start = 0;
+        for segment in text.into_iter().flat_map(|text| text.split('/')) {
+            segments.push(start..start + segment.len());
+            start += segment.len() + 1;
+        }
+        let filled = segments.iter().position(Range::is_empty).unwrap_or(segments.len());
+        Self { text: text.unwrap_or_default(), segments, filled }
+    }
 
-fn set<'p>(values: &mut Values<'p>, position: usize, value: &'p str) -> bool {
-    values.get_mut(position).map(|slot| *slot = value).is_some()
+    fn text(&self, positions: Range<usize>) -> &'p str {
+        let segments = self.segments.get(positions).unwrap_or_default();
+        let ends = segments.first().zip(segments.last());
+        ends.and_then(|(first, last)| self.text.get(first.start..last.end)).unwrap_or_default()
+    }
 }
 
 /// The text before the first variable, what is in its braces, and the text after it.
@@ -229,6 +236,9 @@ impl TextTemplate {
     pub(super) fn fill(&self, values: &Values<'_>) -> String {
         let mut text = String::new();
         for piece in &self.0 {
+            if text.len() > TEXT_BYTES_MAX {
+                break;
+            }
             text.push_str(match piece {
                 Piece::Text(text) => text,
                 Piece::Variable(position) => values.get(*position).copied().unwrap_or_default(),

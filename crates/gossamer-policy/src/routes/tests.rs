@@ -10,7 +10,7 @@ fn routes(routes: &Value) -> Result<Routes, String> {
 }
 
 fn values(template: &str, path: &str) -> Option<String> {
-    let values = PathTemplate::parse(template).unwrap().values(path.strip_prefix('/'))?;
+    let values = PathTemplate::parse(template).unwrap().values(&RequestPath::new(path.strip_prefix('/')))?;
     Some(values[..template.matches('{').count()].join(" "))
 }
 
@@ -66,6 +66,8 @@ fn a_mistake_in_a_route_is_named_with_its_position() {
         (json!({"bytes_max": 1}), "\"bytes_max\" has no effect"),
         (json!({"action": "serve"}), "none of file"),
         (json!({"action": "forward"}), "name the right"),
+        (json!({"action": "forward", "right": "pull"}), "\"methods\" is missing"),
+        (json!({"path": "/a".repeat(33)}), "at most 32 segments"),
         (json!({"action": "output", "right": "pull"}), "\"right\" has no effect"),
         (json!({"action": "store"}), "\"then\" is missing"),
         (json!({"action": "store", "then": "commit"}), "\"artifact_type\" is missing"),
@@ -124,7 +126,7 @@ proptest! {
     #[test]
     fn any_template_is_refused_or_matches_its_sample(text in "(/(a|\\{[abc][+*]?\\}|x\\{d\\}|[{}]|)){1,5}") {
         if let Ok(template) = PathTemplate::parse(&text) {
-            prop_assert!(template.values(template.sample().strip_prefix('/')).is_some());
+            prop_assert!(template.values(&RequestPath::new(template.sample().strip_prefix('/'))).is_some());
         }
     }
 }

@@ -57,7 +57,7 @@ async fn a_route_decides_first_and_is_replayed_and_explained_from_the_record() {
 }
 
 #[tokio::test]
-async fn versions_that_forward_alike_differ_if_they_need_other_rights() {
+async fn versions_that_forward_alike_differ_if_they_need_other_rights_or_commit_elsewhere() {
     let policies = policies().await;
     let registry = Arc::new(Registry::default());
     let needing = |right| policies.trust(&source(NOTES, &format!(r#"{{"right": "{right}"}}"#))).unwrap();
@@ -67,6 +67,15 @@ async fn versions_that_forward_alike_differ_if_they_need_other_rights() {
     assert!(policies.compare(&old, &trail, &needing("push"), registry.clone()).await.unwrap().is_none());
     let difference = policies.compare(&old, &trail, &needing("pull"), registry.clone()).await.unwrap();
     assert_eq!(difference.unwrap().rules[0].rule, "gossamer_routes[0]");
+
+    let committing = |part: &str| {
+        let store = format!(r#""store", "then": "commit", "artifact_type": "a/b", "part": "{part}""#);
+        let module = NOTES.replace(r#""file", "else": "output""#, &store);
+        policies.trust(&source(&module, r#"{"right": "pull"}"#)).unwrap()
+    };
+    let put = Input::new("PUT", "/artifacts/notes/docs/a");
+    let (_, trail) = decide(&policies, &committing("a"), put, &registry).await.unwrap();
+    assert!(policies.compare(&committing("a"), &trail, &committing("b"), registry).await.unwrap().is_some());
 }
 
 #[tokio::test]

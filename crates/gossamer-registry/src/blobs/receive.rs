@@ -4,7 +4,7 @@ use bytes::{Bytes, BytesMut};
 use futures::stream::{self, BoxStream, StreamExt as _};
 use gossamer_oci::{Algorithm, Digest, Hasher, RepositoryName};
 
-use crate::{Cause, Error, Registry};
+use crate::{Cause, Error, Registry, Upload};
 
 /// Content up to this size is hashed first. Then a quota does not count it if the repository has it already.
 const BUFFERED_BYTES_MAX: usize = 64 << 10;
@@ -50,18 +50,27 @@ impl Registry {
         }
         // An object is named after its digest, so the content goes to an upload first.
         let upload = self.start_upload(repository, principal, Algorithm::Sha256).await?;
-        let stored = async {
-            let mut hasher = Hasher::new(Algorithm::Sha256);
-            let hashed = body.inspect(|piece| piece.iter().for_each(|piece| hasher.update(piece))).boxed();
-            self.append(&upload, None, hashed).await?;
-            let digest = hasher.finish();
-            let nothing: Content<'_> = stream::empty().boxed();
-            Ok((digest, self.finish(&upload, &digest, None, nothing).await?))
-        };
-        let stored = stored.await;
-        if stored.is_err() {
-            self.cancel(&upload).await.ok(); // otherwise it expires
+        let mut open = OpenUpload(Some((self.clone(), upload.clone())));
+        let mut hasher = Hasher::new(Algorithm::Sha256);
+        let hashed = body.inspect(|piece| piece.iter().for_each(|piece| hasher.update(piece))).boxed();
+        self.append(&upload, None, hashed).await?;
+        let digest = hasher.finish();
+        let nothing: Content<'_> = stream::empty().boxed();
+        let size = self.finish(&upload, &digest, None, nothing).await?;
+        open.0 = None;
+        Ok((digest, size))
+    }
+}
+
+/// Cancels an upload whose request fails or is dropped. The client does not know of it, so it would stay until it expires.
+struct OpenUpload(Option<(Registry, Upload)>);
+
+impl Drop for OpenUpload {
+    fn drop(&mut self) {
+        if let (Some((registry, upload)), Ok(runtime)) =
+            (self.0.take(), tokio::runtime::Handle::try_current())
+        {
+            drop(runtime.spawn(async move { registry.cancel(&upload).await.ok() }));
         }
-        stored
     }
 }

@@ -3,8 +3,8 @@
 use std::fs;
 use std::os::unix::fs::symlink;
 
-use futures::TryStreamExt;
-use gossamer_oci::Digest;
+use futures::{StreamExt, TryStreamExt};
+use gossamer_oci::{Algorithm, Digest};
 
 use crate::Error;
 use crate::testing::{Fixture, IMAGE, author, body_of, image, name};
@@ -145,4 +145,35 @@ async fn the_same_blob_may_be_pushed_by_many_at_once() {
         assert_eq!(pushed.unwrap(), 200_000);
     }
     assert_eq!((fixture.files("blobs"), fixture.files("uploads")), (1, 0));
+}
+
+#[tokio::test]
+async fn a_blob_without_a_stated_digest_is_stored_whole_and_a_dropped_one_keeps_no_upload_open() {
+    let fixture = Fixture::with(|config| config.limits.uploads_per_principal_max = 1).await;
+    let repository = name("a");
+    let body = |content: &[u8]| body_of(content).map_err(crate::Cause::from);
+    for words in [0, 16 << 10, (16 << 10) + 1, 1 << 20] {
+        let content = counted(words);
+        let (digest, size) = (Digest::sha256(&content), content.len() as u64);
+        for length in [None, Some(size)] {
+            let received = fixture.registry.receive_blob(&repository, "ann", length, body(&content).boxed());
+            assert_eq!(received.await.unwrap(), (digest, size));
+            assert!(read(&fixture, &digest, 0..size).await == content, "{words} words");
+        }
+    }
+    let stalled = tokio::sync::Notify::new();
+    let endless = body(&counted(1 << 20)).chain(futures::stream::once(async {
+        stalled.notify_one();
+        std::future::pending().await
+    }));
+    tokio::select! {
+        ended = fixture.registry.receive_blob(&repository, "ann", None, endless.boxed()) => panic!("{ended:?}"),
+        () = stalled.notified() => {}
+    }
+    let has_room = async {
+        while fixture.registry.start_upload(&repository, "ann", Algorithm::Sha256).await.is_err() {
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::time::timeout(std::time::Duration::from_secs(60), has_room).await.unwrap();
 }

@@ -91,6 +91,11 @@ impl RecordBuilder {
         refusal.problem
     }
 
+    /// Notes that no instance has had a part in the request.
+    pub(super) fn uncounted(&mut self) {
+        self.is_counted = false;
+    }
+
     /// Notes that the core has not stored a body, which says nothing about the plugin's version.
     pub(super) fn not_stored(&mut self, problem: &Problem) {
         self.is_counted = false;

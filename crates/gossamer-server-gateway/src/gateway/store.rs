@@ -12,7 +12,7 @@ use gossamer_server_access::access::Delegation;
 use gossamer_server_routing::directory::{Instance, Route, Snapshot};
 use http::header::{CONTENT_LENGTH, CONTENT_RANGE, TRAILER};
 use http::request::Parts;
-use http::{Request, Response, StatusCode};
+use http::{HeaderMap, Request, Response, StatusCode};
 
 use super::access::{self, DeferredRefusal};
 use super::forward::Destination;
@@ -78,7 +78,7 @@ impl Gateway {
     ) -> Result<Response<Body>, Problem> {
         let upload = &storing.upload;
         let (mut head, body) = request.into_parts();
-        if head.headers.contains_key(CONTENT_RANGE) {
+        if !is_whole(&head.headers) {
             let detail = "a file is uploaded whole: send it without Content-Range";
             return Err(Problem::new(StatusCode::BAD_REQUEST, detail).for_plugin());
         }
@@ -93,13 +93,20 @@ impl Gateway {
         let delegation = Delegation::new(access::principal(&head)?, access::authorised(plugin, key)?);
         let received = uploader.store(UploadRequest { head: &head, plugin, delegation, upload }, body).await;
         let stored = match received {
-            Ok(Received::Committed(response)) => return Ok(response),
+            Ok(Received::Committed(response)) => {
+                record.uncounted();
+                return Ok(response);
+            }
             Ok(Received::Stored(stored)) => stored,
             Err(problem) => {
                 let deferred = head.extensions.remove::<DeferredRefusal>();
                 let refusal = deferred.and_then(|deferred| deferred.refusal(Some(problem.status())));
                 let problem = refusal.unwrap_or_else(|| problem.for_plugin());
                 record.not_stored(&problem);
+                if problem.status() == StatusCode::INSUFFICIENT_STORAGE && upload.commit.is_none() {
+                    // What the SDK answers for a full disk, and what its plugins' clients expect.
+                    return Err(Problem::new(StatusCode::TOO_MANY_REQUESTS, problem.detail()).for_plugin());
+                }
                 return Err(problem);
             }
         };
@@ -112,6 +119,13 @@ impl Gateway {
         destination.instances.retain(|instance| storing.is_expected_by(&snapshot, instance));
         self.forward(record, destination, Request::from_parts(head, Body::empty())).await
     }
+}
+
+/// `curl -C -` states a range also for the whole file.
+fn is_whole(headers: &HeaderMap) -> bool {
+    let Some(range) = headers.get(CONTENT_RANGE) else { return true };
+    let length = headers.get(CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse::<i128>().ok());
+    length.is_some_and(|length| *range == format!("bytes 0-{}/{length}", length.saturating_sub(1)))
 }
 
 impl Storing {

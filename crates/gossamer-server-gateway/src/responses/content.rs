@@ -82,7 +82,7 @@ async fn stream(blob: &Blob, range: Range<u64>) -> Result<Body, Error> {
 }
 
 /// The entity tag of content: its digest in quotes.
-pub(crate) fn etag(digest: &Digest) -> String {
+pub fn etag(digest: &Digest) -> String {
     let mut etag = String::with_capacity(ETAG_BYTES);
     let _infallible = write!(etag, "\"{digest}\"");
     etag

@@ -16,7 +16,7 @@ pub(super) struct Kept {
     client: Option<SocketAddr>,
     micros: u64,
     decision_micros: u64,
-    shared: Arc<Record>,
+    pub(super) shared: Arc<Record>,
 }
 
 impl Kept {

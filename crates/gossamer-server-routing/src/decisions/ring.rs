@@ -77,8 +77,9 @@ impl Ring {
         let mut picked = Vec::new();
         for part in &self.parts {
             let part = part.lock().unwrap_or_else(PoisonError::into_inner);
-            picked
-                .extend(part.records.iter().rev().filter_map(|entry| pick(&entry.kept.record())).take(each));
+            // Only the records that are wanted are put together.
+            let wanted = part.records.iter().rev().filter(|entry| pick(&entry.kept.shared).is_some());
+            picked.extend(wanted.filter_map(|entry| pick(&entry.kept.record())).take(each));
         }
         picked
     }

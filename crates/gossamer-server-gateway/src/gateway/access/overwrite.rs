@@ -71,7 +71,8 @@ impl Gateway {
         let Decision::Forward { key } = &trail.decision else {
             return Ok(());
         };
-        if forwarding.as_ref().is_some_and(|forwarding| !forwarding.rights.contains(&Right::Push)) {
+        let writes = |right: &Right| matches!(right, Right::Push | Right::Create | Right::Update);
+        if forwarding.as_ref().is_some_and(|forwarding| !forwarding.rights.iter().any(writes)) {
             return Ok(());
         }
         let Some(principal) = head.extensions.get::<Principal>().cloned() else { return Ok(()) };

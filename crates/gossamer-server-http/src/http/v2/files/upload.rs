@@ -7,13 +7,14 @@ use axum::body::Body;
 use axum::response::{IntoResponse as _, Response};
 use futures::future::BoxFuture;
 use futures::{StreamExt as _, TryStreamExt as _};
+use gossamer_oci::MediaType;
 use gossamer_oci::files::{Commit, Expected, PutFile};
-use gossamer_oci::{Digest, MediaType};
 use gossamer_policy::routes::{Location, Upload};
 use gossamer_registry::{Condition, Error};
 use gossamer_server_access::access::{Access, Principal};
 use gossamer_server_base::headers::{DOCKER_CONTENT_DIGEST, TRACEPARENT, value};
 use gossamer_server_gateway::gateway::store::{Received, Stored, UploadRequest, Uploader, Uploads};
+use gossamer_server_gateway::responses::content::etag;
 use http::header::ETAG;
 use http::request::Parts;
 use http::{HeaderMap, StatusCode};
@@ -146,12 +147,8 @@ async fn commit_file(
     let mut commit = Commit::new(artifact_type.clone()).with(put);
     commit.naming = location.naming;
     let (_, sequence) = commit::carry_out(call, repository, &commit).await?;
-    let headers = [(ETAG, etag(&digest)), (DOCKER_CONTENT_DIGEST, value(digest))];
+    let headers = [(ETAG, value(etag(&digest))), (DOCKER_CONTENT_DIGEST, value(digest))];
     let mut response = (StatusCode::CREATED, headers, Json(answer)).into_response();
     manifests::name_event(response.headers_mut(), call, sequence);
     Ok(response)
-}
-
-fn etag(digest: &Digest) -> http::HeaderValue {
-    value(format_args!("\"{digest}\""))
 }
