@@ -13,10 +13,10 @@ use tracing::warn;
 use crate::catalog::{Change, Link, Mount, StoredBlob};
 use crate::failpoint::failpoint;
 use crate::index::{Found, Key, Value};
-use crate::registry::{Inner, blocking};
-use crate::uploads::UploadId;
-use crate::uploads::sessions::SingleRequestUpload;
-use crate::{Cause, Error, Registry};
+use crate::model::UploadId;
+use crate::registry::Inner;
+use crate::registry::sessions::SingleRequestUpload;
+use crate::{Cause, Error, Registry, blocking};
 
 pub(crate) mod files;
 pub(crate) mod objects;

@@ -3,23 +3,23 @@
 pub(crate) use postgres::check as check_postgres;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use futures::future::BoxFuture;
 use gossamer_events::{LogId, Ownership, Sequence, SubscriberName};
 use gossamer_oci::{Algorithm, Descriptor, Digest, MediaType, Reference, RepositoryName, Tag};
 use time::OffsetDateTime;
 use tokio::sync::watch;
 
-use crate::collection::Removal;
-use crate::files::Move;
-use crate::manifests::{Author, StoredManifest, TaggedManifest};
+use crate::model::{Author, Move, StoredManifest, TaggedManifest, Upload, UploadId};
+pub(crate) use crate::model::{ManifestRow, StoredBlob};
 use crate::quota::Usage;
-use crate::uploads::{Upload, UploadId};
+use crate::retention::Removal;
 use crate::{Condition, Error, Listing, Page};
 
 mod binding;
 mod collection;
+mod column;
 mod events;
+mod fault;
 pub(crate) mod file_rows;
 mod files;
 mod postgres;
@@ -32,12 +32,11 @@ mod sqlite;
 
 pub(crate) use binding::Binding;
 pub(crate) use collection::{
-    CollectionCatalog, CollectionChange, Expire, Expiry, Fingerprint, OrphanRow, Slice, Undo,
+    Amounts, CollectionCatalog, CollectionChange, Expire, Expiry, Fingerprint, OrphanRow, Slice, Undo,
 };
 pub use events::{Damage, EventsFilter, Extent, Gap, LetterCount, LettersFilter, ListedEvent, Retention};
 pub(crate) use events::{EventCatalog, EventChange, EventsQuery, Heads};
 pub(crate) use files::{DELETED, FileCatalog, NewFiles};
-pub(crate) use postgres::Settings as PostgresSettings;
 pub(crate) use relocation_state::RelocationState;
 pub(crate) use sql_catalog::open_to_move;
 
@@ -340,23 +339,6 @@ pub(crate) struct Mount {
     pub(crate) at: OffsetDateTime,
 }
 
-/// A stored blob.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct StoredBlob {
-    /// Bytes.
-    pub(crate) size: u64,
-    /// The object that holds it, if blobs are stored as objects.
-    pub(crate) location: Option<Arc<str>>,
-}
-
-/// A stored manifest.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct ManifestRow {
-    pub(crate) digest: Digest,
-    pub(crate) media_type: MediaType,
-    pub(crate) content: Bytes,
-}
-
 /// Selects referrers by digest.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ReferrersQuery<'a> {
@@ -420,5 +402,13 @@ impl Change {
                 | Self::ListFiles { .. }
                 | Self::Events(EventChange::TakeTurns { .. } | EventChange::KeepReceipt { .. })
         )
+    }
+}
+
+// === impl Stamp ===
+
+impl Stamp {
+    pub(crate) fn now(author: Author) -> Self {
+        Self { author, at: OffsetDateTime::now_utc() }
     }
 }

@@ -10,9 +10,8 @@ use serde::Deserialize;
 use serde::de::{Deserializer, Error as _};
 use url::Url;
 
-use crate::catalog::PostgresSettings;
-use crate::collection::CollectionPolicy;
-use crate::{Cause, Error, Quota, Registry};
+use crate::retention::CollectionPolicy;
+use crate::{Cause, Quota};
 
 /// Everything a registry needs to open.
 #[derive(Clone, Debug, Deserialize)]
@@ -115,23 +114,6 @@ impl Config {
         }
     }
 
-    /// Opens the registry, or creates it if there is none: takes the lock, migrates the catalog, and removes expired
-    /// uploads and orphaned files.
-    ///
-    /// # Errors
-    /// [`Error::Locked`] if another process has the registry open, [`Error::CatalogVersion`] if a newer program wrote
-    /// it, and any error of the storage, which includes a store that is not this catalog's.
-    pub async fn open(self) -> Result<Registry, Error> {
-        Registry::open(self).await
-    }
-
-    /// Checks the settings of PostgreSQL and of the bucket, and reads their files. Contacts neither.
-    pub fn check(&self) -> Result<(), Error> {
-        self.postgres.iter().try_for_each(crate::catalog::check_postgres).map_err(Error::Catalog)?;
-        let objects = self.objects.as_ref().map(crate::blobs::objects::Objects::open).transpose();
-        objects.map(drop).map_err(|cause| std::io::Error::other(cause).into())
-    }
-
     /// The catalog, unless it is in PostgreSQL.
     pub(crate) fn catalog_file(&self) -> PathBuf {
         self.directory.join("catalog.db")
@@ -174,12 +156,6 @@ impl fmt::Debug for ObjectsConfig {
 // === impl SharedCatalog ===
 
 impl SharedCatalog {
-    /// Identifies the database, without secrets.
-    pub(crate) fn place(&self) -> String {
-        PostgresSettings::parse(&self.url)
-            .map_or_else(|_| "postgresql".to_owned(), |settings| settings.place())
-    }
-
     /// The password, if it is not in the URL.
     pub(crate) fn password(&self) -> Result<Option<String>, Cause> {
         match &self.password_file {

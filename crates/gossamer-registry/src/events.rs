@@ -16,8 +16,7 @@ use crate::catalog::{
     Applied, Catalog, Change, Damage, EventChange, EventsFilter, EventsQuery, Extent, Gap, Heads,
     LetterCount, LettersFilter, ListedEvent, Retention,
 };
-use crate::registry::blocking;
-use crate::{Error, Listing, Registry};
+use crate::{Error, Listing, Registry, blocking};
 
 /// Events dropped per transaction: some milliseconds, during which all other writes wait. Each may need another
 /// statement that deletes the content of its manifest.

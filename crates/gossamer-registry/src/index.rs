@@ -18,8 +18,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 
 use gossamer_oci::{Digest, Reference, RepositoryName, Tag};
 
-use crate::catalog::StoredBlob;
-use crate::manifests::StoredManifest;
+use crate::model::{StoredBlob, StoredManifest};
 
 mod layer;
 mod shard;

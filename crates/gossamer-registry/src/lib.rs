@@ -2,6 +2,7 @@
 
 pub mod backup;
 mod blobs;
+mod blocking;
 mod catalog;
 mod collection;
 mod condition;
@@ -15,6 +16,7 @@ pub mod files;
 mod index;
 mod listings;
 mod manifests;
+mod model;
 mod outage;
 mod page;
 mod probe;
@@ -22,6 +24,7 @@ mod quota;
 mod registry;
 mod relocation;
 mod reserve;
+mod retention;
 mod scrub;
 mod store;
 #[cfg(test)]
@@ -30,20 +33,18 @@ mod uploads;
 
 pub use blobs::{Blob, BlobStream};
 pub use catalog::{Damage, EventsFilter, Extent, Gap, LetterCount, LettersFilter, ListedEvent, Retention};
-pub use collection::{
-    Collection, CollectionOptions, CollectionPolicy, CollectionReport, Item, Removal, Rule, StoreEntry,
-    UndoReport,
-};
+pub use collection::{Collection, CollectionOptions, CollectionReport, StoreEntry, UndoReport};
 pub use condition::{Condition, DigestMatch};
 pub use config::{Config, Limits, ObjectsConfig, SharedCatalog};
 pub use error::{Cause, Error};
-pub use manifests::{Author, PutManifest, Stored, StoredManifest, TaggedManifest};
+pub use manifests::{PutManifest, Stored};
+pub use model::{Author, StoredManifest, TaggedManifest, Upload, UploadId};
 pub use outage::Outage;
 pub use page::{Listing, Page};
 pub use quota::Quota;
 pub use registry::Registry;
 pub use relocation::{Progress, ProgressCallback, RelocationError, RelocationReport};
 pub use reserve::prepare_disk;
+pub use retention::{CollectionPolicy, Item, Removal, Rule};
 pub use scrub::ScrubReport;
 pub use store::{Adoption, CatalogMesh};
-pub use uploads::{Upload, UploadId};

@@ -3,16 +3,14 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use gossamer_events::{Origin, Sequence};
-use gossamer_oci::{
-    Algorithm, Descriptor, Digest, Manifest, ManifestKind, MediaType, Reference, RepositoryName, Tag,
-};
-use time::OffsetDateTime;
+use gossamer_events::Sequence;
+use gossamer_oci::{Algorithm, Digest, Manifest, MediaType, Reference, RepositoryName, Tag};
 
-use crate::catalog::{Change, ManifestRow, NewManifest, Stamp};
+use crate::catalog::{Change, NewManifest, Stamp};
 use crate::index::{Found, Key, Value};
-use crate::registry::{Inner, blocking};
-use crate::{Condition, Error, Registry};
+use crate::model::{Author, StoredManifest};
+use crate::registry::Inner;
+use crate::{Condition, Error, Registry, blocking};
 
 mod layers;
 
@@ -43,58 +41,6 @@ pub struct Stored {
     pub subject: Option<Digest>,
     /// The last event of the push; `None` if it changed nothing.
     pub sequence: Option<Sequence>,
-}
-
-/// A manifest, both as it was pushed and parsed.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct StoredManifest {
-    pub digest: Digest,
-    pub content: Bytes,
-    pub manifest: Manifest,
-}
-
-/// A tag and the manifest that it points at, as it was pushed.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TaggedManifest {
-    pub tag: Tag,
-    pub digest: Digest,
-    pub media_type: MediaType,
-    pub content: Bytes,
-}
-
-/// Who made a change, and its trace context, for the event.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Author {
-    pub origin: Origin,
-    pub traceparent: Option<String>,
-    /// The fence that a plugin received when it became the owner of the repository. The write is refused once the
-    /// repository has a new owner.
-    pub fence: Option<u64>,
-}
-
-// === impl StoredManifest ===
-
-impl StoredManifest {
-    /// Its descriptor in a list of referrers.
-    pub fn descriptor(&self) -> Descriptor {
-        self.manifest.descriptor(self.digest, self.content.len() as u64)
-    }
-
-    /// The media type by which events of the manifest are routed: the artifact's type; for an index without one, the
-    /// media type of indexes.
-    pub(crate) fn routed_by(&self) -> Option<&MediaType> {
-        let is_index = matches!(self.manifest.kind(), ManifestKind::Index { .. });
-        self.manifest.event_media_type().or_else(|| is_index.then(|| self.manifest.media_type()))
-    }
-
-    /// # Errors
-    /// [`Error::Catalog`] if the stored manifest is no longer valid.
-    pub(crate) fn from_row(row: ManifestRow) -> Result<Self, Error> {
-        let ManifestRow { digest, media_type, content } = row;
-        let manifest = Manifest::parse(&content, Some(&media_type));
-        let manifest = manifest.map_err(|error| Error::Catalog(Box::new(error)))?;
-        Ok(Self { digest, content, manifest })
-    }
 }
 
 // === impl Registry ===
@@ -296,14 +242,6 @@ impl Inner {
         let manifest = Arc::new(StoredManifest::from_row(row)?);
         self.index.remember(key, Value::Manifest(manifest.clone()));
         Ok(Some(manifest))
-    }
-}
-
-// === impl Stamp ===
-
-impl Stamp {
-    pub(crate) fn now(author: Author) -> Self {
-        Self { author, at: OffsetDateTime::now_utc() }
     }
 }
 

@@ -1,8 +1,7 @@
 //! The registry handle: its parts, and how it opens and closes.
 
 use std::collections::HashSet;
-use std::fs::{self, File, TryLockError};
-use std::path::Path;
+use std::fs::{self, File};
 use std::sync::{Arc, Mutex};
 
 use gossamer_events::{LogId, Sequence};
@@ -13,19 +12,23 @@ use tracing::info;
 use crate::blobs::files::{Files, sync_folder};
 use crate::blobs::objects::Objects;
 use crate::catalog::sql_catalog::SqlCatalog;
-use crate::catalog::{Catalog, Change, UploadRow};
-use crate::collection::{BlobRequests, CollectionPolicy, Guards};
+use crate::catalog::{Catalog, Change, UploadRow, check_postgres};
 use crate::config::Limits;
 use crate::index::Index;
+use crate::model::UploadId;
 use crate::outage::Outage;
 use crate::quota::Quota;
-use crate::store::Store;
-use crate::uploads::sessions::Sessions;
-use crate::uploads::shared::Hashers;
-use crate::uploads::{UploadId, is_intact};
-use crate::{Config, Error};
+use crate::retention::CollectionPolicy;
+use crate::store::{Store, lock};
+use crate::{Config, Error, blocking};
 
-pub(crate) mod blocking;
+pub(crate) mod guards;
+pub(crate) mod hashers;
+pub(crate) mod sessions;
+
+use guards::{BlobRequests, Guards};
+use hashers::Hashers;
+use sessions::Sessions;
 
 /// The artifacts of one directory. Cheap to clone; all clones refer to the same registry.
 #[derive(Clone)]
@@ -64,10 +67,31 @@ pub(crate) struct Inner {
     _lock: File,
 }
 
+// === impl Config ===
+
+impl Config {
+    /// Opens the registry, or creates it if there is none: takes the lock, migrates the catalog, and removes expired
+    /// uploads and orphaned files.
+    ///
+    /// # Errors
+    /// [`Error::Locked`] if another process has the registry open, [`Error::CatalogVersion`] if a newer program wrote
+    /// it, and any error of the storage, which includes a store that is not this catalog's.
+    pub async fn open(self) -> Result<Registry, Error> {
+        Registry::open(self).await
+    }
+
+    /// Checks the settings of PostgreSQL and of the bucket, and reads their files. Contacts neither.
+    pub fn check(&self) -> Result<(), Error> {
+        self.postgres.iter().try_for_each(check_postgres).map_err(Error::Catalog)?;
+        let objects = self.objects.as_ref().map(Objects::open).transpose();
+        objects.map(drop).map_err(|cause| std::io::Error::other(cause).into())
+    }
+}
+
 // === impl Registry ===
 
 impl Registry {
-    pub(crate) async fn open(config: Config) -> Result<Self, Error> {
+    async fn open(config: Config) -> Result<Self, Error> {
         let (inner, orphans) = blocking::run(move || Inner::open(config)).await?;
         for row in orphans {
             inner.catalog.apply(Change::EndUpload { id: row.upload.id }).await?;
@@ -88,6 +112,16 @@ impl Registry {
     /// The sequence of the newest event. Changes once the event is durable.
     pub fn events_head(&self) -> watch::Receiver<Sequence> {
         self.inner.catalog.head()
+    }
+
+    /// Whether the local disk has room for pushes.
+    pub fn has_room(&self) -> bool {
+        self.admit(0).is_ok()
+    }
+
+    /// Refuses a push of `bytes` unless the local disk has room for it. With shared stores, it needs none.
+    pub(crate) fn admit(&self, bytes: u64) -> Result<(), Error> {
+        if self.inner.is_shared { Ok(()) } else { self.inner.files.reserve().admit(bytes) }
     }
 
     /// Fails if the store is no longer this catalog's: another has taken it over, or its disk is gone.
@@ -172,14 +206,9 @@ fn resume(catalog: &SqlCatalog, files: &Files, limits: &Limits) -> Result<(Sessi
     Ok((Sessions::resume(&open), over))
 }
 
-/// Keeps other processes out while the file is open.
-pub(crate) fn lock(path: &Path) -> Result<File, Error> {
-    let file = File::options().create(true).truncate(false).write(true).open(path)?;
-    match file.try_lock() {
-        Ok(()) => Ok(file),
-        Err(TryLockError::WouldBlock) => Err(Error::Locked),
-        Err(TryLockError::Error(error)) => Err(error.into()),
-    }
+/// Whether the row and the file of an upload that is resumed after a restart match.
+fn is_intact(row: &UploadRow, file_bytes: Option<u64>) -> bool {
+    row.size == 0 || file_bytes.is_some_and(|bytes| bytes >= row.size)
 }
 
 #[cfg(test)]

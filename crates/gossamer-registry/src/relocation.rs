@@ -20,9 +20,8 @@ use tracing::info;
 use crate::catalog::sql::{self, Database, FromValue, params};
 use crate::catalog::{Binding, RelocationState, open_to_move, rows};
 use crate::failpoint::failpoint;
-use crate::registry::{blocking, lock};
-use crate::store::{Mismatch, Store};
-use crate::{Config, Error};
+use crate::store::{Mismatch, Store, lock};
+use crate::{Config, Error, blocking};
 
 pub(crate) mod content;
 

@@ -7,12 +7,11 @@ use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{FallocateFlags, StatVfs, fallocate, fstatvfs, statvfs};
+use rustix::fs::{FallocateFlags, Mode, OFlags, StatVfs, fallocate, fstatvfs, statvfs};
 use rustix::io::Errno;
 use tracing::warn;
 
-use crate::blobs::files::open_write;
-use crate::{Error, Registry};
+use crate::Error;
 
 /// What pushes leave free.
 const FREE_BYTES_MIN: u64 = 1 << 20;
@@ -52,20 +51,6 @@ pub(crate) fn check_write(file: &File, bytes: u64) -> Result<(), Error> {
     if is_full { Err(Error::StorageFull) } else { Ok(()) }
 }
 
-// === impl Registry ===
-
-impl Registry {
-    /// Whether the local disk has room for pushes.
-    pub fn has_room(&self) -> bool {
-        self.admit(0).is_ok()
-    }
-
-    /// Refuses a push of `bytes` unless the local disk has room for it. With shared stores, it needs none.
-    pub(crate) fn admit(&self, bytes: u64) -> Result<(), Error> {
-        if self.inner.is_shared { Ok(()) } else { self.inner.files.reserve().admit(bytes) }
-    }
-}
-
 // === impl Reserve ===
 
 impl Reserve {
@@ -96,7 +81,7 @@ impl Reserve {
     }
 
     /// Completes the reserve, if there is room for that and for `bytes`. Any other fault is left to the push to report.
-    fn admit(&self, bytes: u64) -> Result<(), Error> {
+    pub(crate) fn admit(&self, bytes: u64) -> Result<(), Error> {
         let Ok(disk) = statvfs(&self.directory) else { return Ok(()) };
         let catalog = self.length("catalog.db") + self.length("catalog.db-wal");
         let wanted =
@@ -123,7 +108,8 @@ impl Reserve {
     }
 
     fn open(&self) -> io::Result<File> {
-        open_write(&self.directory.join("reserve"), true)
+        let flags = OFlags::RDWR | OFlags::CREATE | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+        Ok(rustix::fs::open(self.directory.join("reserve"), flags, Mode::RUSR | Mode::WUSR)?.into())
     }
 
     fn length(&self, file: &str) -> u64 {

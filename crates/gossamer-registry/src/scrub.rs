@@ -1,25 +1,19 @@
 //! Detects damage: content that no longer matches its digest.
 
-use std::io::{self, Read};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::StreamExt;
-use gossamer_oci::{Digest, Hasher};
+use gossamer_oci::Digest;
 use rustix::io::Errno;
 use time::OffsetDateTime;
 use tracing::{error, warn};
 
-use crate::blobs::files::{Files, open_read};
-use crate::blobs::objects::{Objects, failed};
+use crate::blobs::objects::Objects;
 use crate::catalog::Change;
-use crate::registry::blocking;
-use crate::{Error, Registry};
+use crate::store::{hash, hash_object};
+use crate::{Error, Registry, blocking};
 
 mod missing;
-
-/// Bytes read at once.
-const READ_BYTES: usize = 256 << 10;
 
 /// Blobs looked up at once.
 const BATCH: usize = 64;
@@ -176,22 +170,6 @@ impl Registry {
     }
 }
 
-/// The digest of the file's content; `None` if there is no file.
-pub(crate) fn hash(files: &Files, digest: &Digest) -> Result<Option<Digest>, Error> {
-    let mut file = match open_read(&files.blob(digest)) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        opened => opened?,
-    };
-    let mut hasher = Hasher::new(digest.algorithm());
-    let mut buffer = vec![0; READ_BYTES];
-    loop {
-        let read = file.read(&mut buffer)?;
-        let Some(content) = buffer.get(..read).filter(|content| !content.is_empty()) else { break };
-        hasher.update(content);
-    }
-    Ok(Some(hasher.finish()))
-}
-
 /// Determines a blob's state from the digest of its content. An unreadable sector (EIO) counts as damage, too.
 fn judge(digest: &Digest, hashed: Result<Option<Digest>, Error>) -> Result<State, Error> {
     match hashed {
@@ -205,24 +183,6 @@ fn judge(digest: &Digest, hashed: Result<Option<Digest>, Error>) -> Result<State
 
 fn quarantine(digest: Digest, location: Option<Arc<str>>) -> Change {
     Change::Quarantine { digest, location, at: OffsetDateTime::now_utc() }
-}
-
-/// Like [`hash`], for an object.
-pub(crate) async fn hash_object(
-    objects: &Objects,
-    location: &str,
-    digest: &Digest,
-) -> Result<Option<Digest>, Error> {
-    let mut content = match objects.read(location, None).await {
-        Err(object_store::Error::NotFound { .. }) => return Ok(None),
-        read => read.map_err(failed)?,
-    };
-    let mut hasher = Hasher::new(digest.algorithm());
-    while let Some(piece) = content.next().await {
-        hasher.update(&piece?);
-        tokio::task::yield_now().await;
-    }
-    Ok(Some(hasher.finish()))
 }
 
 #[cfg(test)]

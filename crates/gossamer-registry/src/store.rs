@@ -1,7 +1,8 @@
 //! The store as a whole, files or a bucket: its marker, and whether it has what a catalog expects.
 
+use std::fs::{self, File, TryLockError};
+use std::io;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
 use futures::{StreamExt, TryStreamExt, future};
 use gossamer_disk::{Format, NewerFormat, Readers};
@@ -11,14 +12,14 @@ use serde::Deserialize;
 use crate::blobs::files::{Files, digest_of, present};
 use crate::blobs::objects::Objects;
 use crate::catalog::{Binding, StoredBlob};
-use crate::registry::blocking;
-use crate::scrub::{hash, hash_object};
-use crate::{Config, Error};
+use crate::{Config, Error, blocking};
 
 mod claim;
+mod hashing;
 mod ownership;
 
 pub use claim::{Adoption, CatalogMesh};
+pub(crate) use hashing::{hash, hash_object};
 pub(crate) use ownership::Mismatch;
 
 /// At the top of the directory or the prefix, where collection does not look.
@@ -152,5 +153,15 @@ impl Store {
             Ok(found)
         })
         .await
+    }
+}
+
+/// Keeps other processes out while the file is open.
+pub(crate) fn lock(path: &Path) -> Result<File, Error> {
+    let file = File::options().create(true).truncate(false).write(true).open(path)?;
+    match file.try_lock() {
+        Ok(()) => Ok(file),
+        Err(TryLockError::WouldBlock) => Err(Error::Locked),
+        Err(TryLockError::Error(error)) => Err(error.into()),
     }
 }

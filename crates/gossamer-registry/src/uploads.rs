@@ -1,9 +1,6 @@
 //! Upload sessions: start them, continue at the exact offset even after a restart, and finish or cancel them.
 
-use std::fmt;
-use std::io;
 use std::ops::Range;
-use std::str::FromStr;
 
 use bytes::Bytes;
 use futures::Stream;
@@ -14,53 +11,13 @@ use tracing::warn;
 use crate::blobs::sink::{Refusal, Room, Sink};
 use crate::catalog::{Change, UploadRow};
 use crate::failpoint::failpoint;
-use crate::registry::blocking;
-use crate::{Cause, Error, Registry};
+use crate::model::{Upload, UploadId};
+use crate::registry::sessions::Session;
+use crate::{Cause, Error, Registry, blocking};
 
-pub(crate) mod sessions;
 pub(crate) mod shared;
 
-use sessions::Session;
 use shared::Chunk;
-
-/// The ID of an upload: 128 random bits, in hex.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct UploadId([u8; 16]);
-
-/// Identifies the upload of a request. All three fields must match those that it was started with.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Upload {
-    pub id: UploadId,
-    pub repository: RepositoryName,
-    pub principal: String,
-}
-
-// === impl UploadId ===
-
-impl UploadId {
-    pub(crate) fn random() -> Result<Self, Error> {
-        let mut bytes = [0; 16];
-        getrandom::fill(&mut bytes).map_err(io::Error::other)?;
-        Ok(Self(bytes))
-    }
-}
-
-impl fmt::Display for UploadId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&hex::encode(self.0))
-    }
-}
-
-impl FromStr for UploadId {
-    type Err = Error;
-
-    /// Text that is not a valid ID belongs to no upload.
-    fn from_str(text: &str) -> Result<Self, Error> {
-        let mut bytes = [0; 16];
-        hex::decode_to_slice(text, &mut bytes).map_err(|_| Error::UploadUnknown)?;
-        Ok(Self(bytes))
-    }
-}
 
 // === impl Registry ===
 
@@ -288,11 +245,6 @@ impl Registry {
             warn!(upload = %id, %error, "Cannot remove the file of an upload");
         }
     }
-}
-
-/// Whether the row and the file of an upload that is resumed after a restart match.
-pub(crate) fn is_intact(row: &UploadRow, file_bytes: Option<u64>) -> bool {
-    row.size == 0 || file_bytes.is_some_and(|bytes| bytes >= row.size)
 }
 
 #[cfg(test)]

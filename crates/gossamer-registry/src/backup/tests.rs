@@ -32,7 +32,7 @@ async fn a_blob_that_is_collected_after_the_snapshot_is_no_damage() {
     fixture.image("a", "v1", b"kept").await;
     let (first, second) = (fixture.blob("a", b"first").await, fixture.blob("a", b"second").await);
     let config = fixture.config();
-    crate::registry::blocking::in_place(|| {
+    crate::blocking::in_place(|| {
         let verified = config.verify(&collecting(config, first)).unwrap();
         assert_eq!((verified.blobs, verified.damaged.len()), (4, 0));
 

@@ -15,8 +15,8 @@ use tracing::warn;
 
 use super::objects::ListedObject;
 use crate::failpoint::failpoint;
+use crate::model::UploadId;
 use crate::reserve::Reserve;
-use crate::uploads::UploadId;
 
 /// The number of digits that name a blob's folder: 256 folders keep each one small up to millions of blobs.
 const FOLDER_DIGITS: usize = 2;

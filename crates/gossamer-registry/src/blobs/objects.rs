@@ -19,7 +19,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
 use crate::Error;
-use crate::uploads::UploadId;
+use crate::model::UploadId;
 
 mod copy;
 mod failure;

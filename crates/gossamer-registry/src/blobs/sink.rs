@@ -14,9 +14,8 @@ use tokio::task::JoinHandle;
 
 use super::files::{Files, open_write, sync_folder};
 use crate::failpoint::failpoint;
-use crate::registry::blocking;
 use crate::reserve::check_write;
-use crate::{Cause, Error, Quota};
+use crate::{Cause, Error, Quota, blocking};
 
 /// Bytes collected before they are passed to a blocking thread: enough to be worth the switch, and few enough that a
 /// thousand slow uploads fit in memory.

@@ -19,8 +19,7 @@ use tokio::task::{JoinHandle, spawn_blocking};
 
 use super::files::open_read;
 use super::objects::{Objects, failed, is_truncated};
-use crate::Error;
-use crate::registry::blocking;
+use crate::{Error, blocking};
 
 /// The largest part that is read at once, and the size of the first piece of a larger one.
 const WHOLE_BYTES_MAX: u64 = 256 << 10;

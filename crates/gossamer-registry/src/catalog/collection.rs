@@ -8,7 +8,7 @@ use time::OffsetDateTime;
 
 use super::{Stamp, StoredBlob};
 use crate::Error;
-use crate::collection::{Amounts, CollectionPolicy, Inventory, Removal};
+use crate::retention::{CollectionPolicy, Inventory, Removal};
 
 /// The reads. They block, like those of [`super::Catalog`].
 pub(crate) trait CollectionCatalog {
@@ -46,6 +46,15 @@ pub(crate) trait CollectionCatalog {
 
     /// At most `limit` damaged or missing blobs after `after`.
     fn damaged_blobs(&self, after: &str, limit: usize) -> Result<Vec<Digest>, Error>;
+}
+
+/// How much a registry has, or a collection may remove.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Amounts {
+    pub(crate) tags: u64,
+    pub(crate) manifests: u64,
+    pub(crate) blobs: u64,
+    pub(crate) bytes: u64,
 }
 
 /// The writes.

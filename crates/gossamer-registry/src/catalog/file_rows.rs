@@ -6,8 +6,8 @@ use std::str::FromStr;
 use gossamer_oci::files::{Cursor, File, Naming, Source};
 use gossamer_oci::{Descriptor, Digest, Manifest, Tag};
 
+use super::column::{limit, microseconds, parsed, signed, time, unsigned};
 use super::sql::{self, Connection, Row, ToValue, Value, params};
-use super::sql_catalog::column::{limit, microseconds, parsed, signed, time, unsigned};
 
 pub(super) const COLUMNS: [&str; 15] = [
     "repository",

@@ -6,7 +6,7 @@ use time::OffsetDateTime;
 
 use super::Stamp;
 use crate::Error;
-use crate::files::{Precondition, Write};
+use crate::model::{Precondition, Write};
 
 /// The name of the repository whose rows are being removed. Every release lists the names after the empty one, so no
 /// core sees it, and a push to its former name creates another repository.

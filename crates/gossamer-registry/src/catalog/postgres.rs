@@ -35,7 +35,7 @@ use connection::PostgresConnection;
 use servers::Servers;
 
 pub(super) use migrate::{KNOWN, migrate, version};
-pub(crate) use settings::Settings;
+use settings::Settings;
 
 /// The address of the database, and the threads that communicate with it. These are separate, so that any thread may
 /// block while it waits for an answer.
@@ -110,11 +110,20 @@ impl Postgres {
 
     /// Blocks the thread until the future is ready. Its sockets and timers belong to the database's own threads.
     fn wait<T>(&self, future: impl Future<Output = T>) -> T {
-        crate::registry::blocking::in_place(|| {
+        crate::blocking::in_place(|| {
             let _entered = self.shared.runtime.as_ref().map(Runtime::enter);
             // A task that is blocked here never gets a new budget.
             park(unconstrained(future))
         })
+    }
+}
+
+// === impl SharedCatalog ===
+
+impl SharedCatalog {
+    /// Identifies the database, without secrets.
+    pub(crate) fn place(&self) -> String {
+        Settings::parse(&self.url).map_or_else(|_| "postgresql".to_owned(), |settings| settings.place())
     }
 }
 

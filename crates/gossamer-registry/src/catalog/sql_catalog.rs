@@ -13,6 +13,7 @@ use time::OffsetDateTime;
 use tokio::sync::{mpsc, oneshot, watch};
 use tracing::info;
 
+use super::fault::Fault;
 use super::postgres::{self, Postgres, Role};
 use super::sql::Database;
 use super::sqlite::{checkpoint, connect, migrate};
@@ -21,24 +22,20 @@ use super::{
 };
 use crate::config::SharedCatalog;
 use crate::index::Index;
-use crate::manifests::TaggedManifest;
+use crate::model::{TaggedManifest, UploadId};
 use crate::quota::{Quota, Usage};
-use crate::uploads::UploadId;
 use crate::{Error, Listing};
 
 mod apply;
 mod collection;
-pub(super) mod column;
 mod continuity;
 mod events;
-pub(super) mod fault;
 mod files;
 mod read;
 mod readers;
 mod writer;
 
 use continuity::Continuity;
-use fault::Fault;
 use readers::Readers;
 use writer::{Job, Message, Totals, Writer};
 

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::sql_catalog::fault::Fault;
+use super::fault::Fault;
 use crate::Error;
 
 pub(super) mod checkpoint;

@@ -13,8 +13,7 @@ use super::{BATCH, Collection};
 use crate::blobs::files::digest_of;
 use crate::blobs::objects::ListedObject;
 use crate::catalog::{Catalog, Change, CollectionChange, OrphanRow};
-use crate::registry::blocking;
-use crate::{Error, Registry, UploadId};
+use crate::{Error, Registry, UploadId, blocking};
 
 /// Orphans that are tracked at once, in about 100 MB. Further ones begin to wait when these are gone.
 const TRACKED_MAX: usize = 250_000;

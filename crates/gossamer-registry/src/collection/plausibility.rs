@@ -1,6 +1,7 @@
 //! Decides whether a collection would remove so much that an operator has to confirm it.
 
 use super::Collection;
+use crate::catalog::Amounts;
 
 /// Fewer tags, manifests or blobs are removed without asking: in a small registry, any removal is a large share.
 const ITEMS_MIN: u64 = 100;
@@ -8,15 +9,6 @@ const ITEMS_MIN: u64 = 100;
 /// Crashes leave fewer orphans, and fewer bytes in them.
 const ORPHANS_MIN: u64 = 10;
 const ORPHAN_BYTES_MIN: u64 = 1 << 30;
-
-/// How much a registry has, or a collection may remove.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Amounts {
-    pub(crate) tags: u64,
-    pub(crate) manifests: u64,
-    pub(crate) blobs: u64,
-    pub(crate) bytes: u64,
-}
 
 /// Why the `planned` collection needs confirmation, if it does. A registry of short-lived builds loses most of its
 /// content every day, so twice what was `confirmed` is plausible. Many orphans never are.

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use tracing::info;
 
-use super::{Item, Removal};
+use crate::retention::{Item, Removal};
 
 /// The maximum number of entries in each list of a report; further ones are only counted.
 pub(super) const LISTED_MAX: usize = 10_000;

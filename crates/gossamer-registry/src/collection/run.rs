@@ -10,14 +10,11 @@ use tracing::{info, warn};
 
 use super::orphans::Orphans;
 use super::report::LISTED_MAX;
-use super::{
-    Amounts, BATCH, Collection, CollectionOptions, CollectionPolicy, CollectionReport, Item, Removal,
-    UndoReport, plausibility,
-};
+use super::{BATCH, Collection, CollectionOptions, CollectionReport, UndoReport, plausibility};
 use crate::blobs::files;
-use crate::catalog::{Change, CollectionChange, Expire, Slice, Stamp, StoredBlob, Undo};
-use crate::registry::blocking;
-use crate::{Author, Error, Registry};
+use crate::catalog::{Amounts, Change, CollectionChange, Expire, Slice, Stamp, StoredBlob, Undo};
+use crate::retention::{CollectionPolicy, Item, Removal};
+use crate::{Author, Error, Registry, blocking};
 
 /// The principal of removals, as events record it.
 const COLLECTOR: &str = "collector";

@@ -8,11 +8,11 @@ use futures::FutureExt;
 use gossamer_oci::{Digest, Reference};
 use serde_json::json;
 
-use super::{CollectionPolicy, Guards, Item, Rule};
 use crate::quota::tests::check_usage;
-use crate::registry::blocking;
+use crate::registry::guards::Guards;
+use crate::retention::{CollectionPolicy, Item, Rule};
 use crate::testing::{Fixture, IMAGE, INDEX, author, body_of, descriptor, image, name};
-use crate::{Config, Error};
+use crate::{Config, Error, blocking};
 
 mod safeguards;
 mod slices;

@@ -1,10 +1,11 @@
 //! Tests of the calls for files, with real stores.
 
 use std::num::NonZeroUsize;
+use std::sync::Arc;
 use std::time::Duration;
 
 use gossamer_events::Action;
-use gossamer_oci::files::{Commit, Facts, Naming, PutFile};
+use gossamer_oci::files::{Commit, Expected, Facts, Naming, PutFile, Unmet};
 use gossamer_oci::{Manifest, Reference};
 use serde_json::json;
 
@@ -12,7 +13,7 @@ use super::*;
 use crate::catalog::file_rows;
 use crate::catalog::sql::params;
 use crate::testing::{CONFIG, Fixture, IMAGE, INDEX, author, descriptor, name};
-use crate::{CollectionPolicy, Config, Quota};
+use crate::{CollectionPolicy, Config, Quota, StoredManifest};
 
 mod model;
 

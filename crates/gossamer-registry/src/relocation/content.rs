@@ -8,15 +8,13 @@ use gossamer_oci::{Digest, Hasher};
 use tokio::sync::Mutex;
 
 use super::{BOTH, Outcome, Progress, ProgressCallback, Purpose, Relocation, at, source, step, target};
-use crate::Error;
 use crate::blobs::Blob;
 use crate::blobs::sink::{self, Refusal, Room, Sink};
 use crate::catalog::{StoredBlob, rows};
-use crate::registry::blocking;
-use crate::scrub::{hash, hash_object};
-use crate::store::Store;
-use crate::uploads::UploadId;
+use crate::model::UploadId;
+use crate::store::{Store, hash, hash_object};
 use crate::uploads::shared::{Chunk, make_object};
+use crate::{Error, blocking};
 
 /// Blobs copied concurrently: enough to hide the latency of a bucket. Each takes about 32 MiB.
 pub(crate) const AT_ONCE: usize = 4;

@@ -11,8 +11,7 @@ use tracing::{error, info, warn};
 use super::{BATCH, State, hash, hash_object, judge, quarantine};
 use crate::blobs::objects::Objects;
 use crate::catalog::{Change, CollectionChange, StoredBlob};
-use crate::registry::blocking;
-use crate::{Error, Registry};
+use crate::{Error, Registry, blocking};
 
 // === impl Registry ===
 

@@ -6,12 +6,11 @@ use serde::Serialize;
 use tokio::runtime::Handle;
 use tracing::info;
 
-use super::Store;
 use super::ownership::{Comparison, Mismatch, decide};
+use super::{Store, lock};
 use crate::catalog::sql::{Connection, Database, params};
 use crate::catalog::{Binding, RelocationState, StoredBlob, open_to_move, rows};
-use crate::registry::{blocking, lock};
-use crate::{Config, Error};
+use crate::{Config, Error, blocking};
 
 /// Blobs compared in each direction. They are the first by digest, which is a random choice.
 const SAMPLE: usize = 64;

@@ -1,8 +1,6 @@
 //! Uploads into objects. Their whole state is in the catalog, so that each request may reach another core.
 
-use std::collections::HashMap;
 use std::ops::Range;
-use std::sync::{Mutex, PoisonError};
 
 use bytes::Bytes;
 use futures::{Stream, StreamExt, TryStreamExt};
@@ -10,63 +8,18 @@ use gossamer_oci::{Algorithm, Digest, Hasher, RepositoryName};
 use time::OffsetDateTime;
 use tracing::warn;
 
-use super::{Upload, UploadId};
 use crate::blobs::objects::{ObjectSink, Objects, failed};
 use crate::blobs::sink::{Refusal, Room};
 use crate::catalog::{Change, Link, Part, UploadRow};
+use crate::model::{Upload, UploadId};
+use crate::registry::hashers::ResumedUpload;
 use crate::{Cause, Error, Registry};
-
-/// The number of hash states of unfinished uploads that are kept, of about 200 bytes each. A missing one is computed
-/// again.
-const HASHERS_MAX: usize = 4_096;
-
-/// The hash states of unfinished uploads that this core has received completely, each with its length so far.
-#[derive(Default)]
-pub(crate) struct Hashers {
-    open: Mutex<HashMap<UploadId, (u64, Hasher)>>,
-}
 
 /// The bytes that one request adds to a blob.
 pub(crate) struct Chunk<S> {
     /// The position that the client states for them, end exclusive.
     pub(crate) span: Option<Range<u64>>,
     pub(crate) body: S,
-}
-
-/// An upload that a request continues.
-struct ResumedUpload {
-    row: UploadRow,
-    /// The hash state of the bytes so far, if this core has received them all.
-    hasher: Option<Hasher>,
-}
-
-// === impl Hashers ===
-
-impl Hashers {
-    fn resume(&self, row: UploadRow) -> ResumedUpload {
-        ResumedUpload { hasher: self.take(&row), row }
-    }
-
-    fn take(&self, row: &UploadRow) -> Option<Hasher> {
-        if row.size == 0 {
-            return Some(Hasher::new(row.algorithm));
-        }
-        let found = self.open.lock().unwrap_or_else(PoisonError::into_inner).remove(&row.upload.id);
-        found.filter(|(length, _)| *length == row.size).map(|(_, hasher)| hasher)
-    }
-
-    fn keep(&self, id: UploadId, length: u64, hasher: Option<Hasher>) {
-        let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(hasher) = hasher
-            && open.len() < HASHERS_MAX
-        {
-            open.insert(id, (length, hasher));
-        }
-    }
-
-    pub(crate) fn forget(&self, id: &UploadId) {
-        self.open.lock().unwrap_or_else(PoisonError::into_inner).remove(id);
-    }
 }
 
 // === impl Registry ===

@@ -6,7 +6,7 @@ use std::fs;
 use gossamer_oci::{Algorithm, Digest};
 
 use super::Files;
-use crate::uploads::UploadId;
+use crate::model::UploadId;
 
 #[test]
 fn a_blob_is_where_its_digest_says() {

@@ -3,7 +3,7 @@
 use super::super::sql::{Connection, Result};
 use crate::Error;
 use crate::catalog::binding;
-use crate::catalog::sql_catalog::fault::Fault;
+use crate::catalog::fault::Fault;
 
 /// The migration from each version to the next. Append only; never edit a released one.
 const STEPS: [&str; 8] = [

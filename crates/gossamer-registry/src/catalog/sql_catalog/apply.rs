@@ -5,20 +5,22 @@ use std::collections::HashMap;
 use gossamer_oci::RepositoryName;
 use time::OffsetDateTime;
 
-use super::column::microseconds;
-use super::fault::Fault;
+use crate::catalog::column::microseconds;
+use crate::catalog::fault::Fault;
 use crate::catalog::sql::{self, Connection, Optional, params};
 use crate::catalog::{Applied, Change};
 use crate::index::{Key, Value};
 
 mod blobs;
 mod collect;
+mod cursors;
 mod edit;
 mod events;
 mod file_list;
 mod files;
 mod known;
 mod letters;
+mod log;
 mod manifests;
 mod owners;
 mod repositories;

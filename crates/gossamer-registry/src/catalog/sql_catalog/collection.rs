@@ -5,12 +5,12 @@ use std::collections::HashMap;
 use gossamer_oci::{Digest, RepositoryName};
 use time::OffsetDateTime;
 
-use super::column::{limit, parsed, time, unsigned};
 use super::{SqlCatalog, read};
 use crate::Error;
+use crate::catalog::column::{limit, parsed, time, unsigned};
 use crate::catalog::sql::{self, Parameters, Row, params};
-use crate::catalog::{CollectionCatalog, Expiry, OrphanRow, StoredBlob};
-use crate::collection::{Amounts, CollectionPolicy, Inventory};
+use crate::catalog::{Amounts, CollectionCatalog, Expiry, OrphanRow, StoredBlob};
+use crate::retention::{CollectionPolicy, Inventory};
 
 // === impl SqlCatalog ===
 

@@ -7,8 +7,8 @@ use gossamer_events::{Sequence, TimelineId};
 use tokio::sync::watch;
 use tracing::{info, warn};
 
-use super::column::{signed, unsigned};
 use super::read;
+use crate::catalog::column::{signed, unsigned};
 use crate::catalog::sql::{self, Connection, params};
 use crate::catalog::{Change, EventChange};
 use crate::outage::{Outage, Reason};

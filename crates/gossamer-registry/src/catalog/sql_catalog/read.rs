@@ -6,13 +6,12 @@ use gossamer_oci::{Descriptor, Digest, Manifest, MediaType, Reference, Repositor
 
 use time::OffsetDateTime;
 
-use super::column::{invalid, limit, microseconds, parsed, time, unsigned};
 use crate::Listing;
+use crate::catalog::column::{invalid, limit, microseconds, parsed, time, unsigned};
 use crate::catalog::sql::{self, Connection, Optional, Row, Statement, ValueRef, params};
 use crate::catalog::{DELETED, ManifestRow, Part, ReferrersQuery, StoredBlob, UploadRow};
-use crate::manifests::TaggedManifest;
+use crate::model::{TaggedManifest, Upload, UploadId};
 use crate::quota::Usage;
-use crate::uploads::{Upload, UploadId};
 
 mod collect;
 mod events;

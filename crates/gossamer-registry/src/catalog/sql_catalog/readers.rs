@@ -3,11 +3,10 @@
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use super::fault::Fault;
+use crate::catalog::fault::Fault;
 use crate::catalog::sql::{Connection, Database};
 use crate::outage::Reason;
-use crate::registry::blocking;
-use crate::{Error, Outage};
+use crate::{Error, Outage, blocking};
 
 /// The number of connections. Reads are short and mostly from memory, so more connections would only compete for the
 /// same CPU cores.

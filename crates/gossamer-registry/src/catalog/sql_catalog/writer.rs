@@ -11,8 +11,8 @@ use tracing::error;
 
 use super::apply::{Effects, apply, total};
 use super::continuity::{Continuity, begin_timeline};
-use super::fault::Fault;
 use crate::Error;
+use crate::catalog::fault::Fault;
 use crate::catalog::sql::{self, Database};
 use crate::catalog::{Applied, Change, RelocationState};
 use crate::failpoint::failpoint;

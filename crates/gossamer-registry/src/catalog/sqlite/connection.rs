@@ -11,8 +11,8 @@ use rusqlite::types::{ToSqlOutput, ValueRef as Stored};
 use rusqlite::{OpenFlags, Row, Rows, ToSql, params_from_iter};
 use time::OffsetDateTime;
 
+use crate::catalog::column::microseconds;
 use crate::catalog::sql::{Columns, Database, Error, Result, ToValue, Value, ValueRef};
-use crate::catalog::sql_catalog::column::microseconds;
 use crate::reserve::Reserve;
 
 /// The number of prepared statements cached per connection; more than exist.

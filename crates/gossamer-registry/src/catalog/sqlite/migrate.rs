@@ -5,7 +5,7 @@ use tracing::warn;
 
 use super::statistics;
 use crate::Error;
-use crate::catalog::sql_catalog::fault::Fault;
+use crate::catalog::fault::Fault;
 use crate::catalog::{binding, sql};
 
 /// The migration from each version to the next. Append only; never edit a released one.

@@ -11,9 +11,8 @@ use proptest::test_runner::{RngAlgorithm, TestRng, TestRunner};
 
 use super::*;
 use crate::backup::{Attachments, Snapshot};
-use crate::registry::blocking;
 use crate::testing::{is_shared, share};
-use crate::{Page, ProgressCallback};
+use crate::{Page, ProgressCallback, blocking};
 
 /// Tells the process that is killed where to write.
 const STORES: &str = "GOSSAMER_TEST_FILES_STORES";

@@ -4,12 +4,12 @@ use gossamer_oci::Digest;
 use time::{Duration, OffsetDateTime};
 
 use super::{Effects, blobs, manifests, undo};
+use crate::catalog::column::{microseconds, signed};
+use crate::catalog::fault::Fault;
 use crate::catalog::sql::{self, Connection, Optional, params};
-use crate::catalog::sql_catalog::column::{microseconds, signed};
-use crate::catalog::sql_catalog::fault::Fault;
 use crate::catalog::sql_catalog::read;
 use crate::catalog::{Applied, CollectionChange, Expire, Expiry, OrphanRow, Slice, Stamp};
-use crate::collection::{Item, Removal};
+use crate::retention::{Item, Removal};
 
 /// How long a removed object must not be linked: longer than any push takes between writing its object and its row.
 const REMOVED_FOR: Duration = Duration::DAY;

@@ -8,16 +8,16 @@ use gossamer_oci::files::Source;
 use gossamer_oci::{Descriptor, Digest, MediaType, Reference, RepositoryName, Tag};
 
 use super::Effects;
-use super::events::{Appender, NewEvent};
 use super::file_list::Listed;
 use super::known::{Known, KnownManifest};
+use super::log::{Appender, NewEvent};
 use super::usage::Growth;
 use crate::Error;
+use crate::catalog::column::{microseconds, signed};
 use crate::catalog::sql::{self, Batch, Connection, params};
-use crate::catalog::sql_catalog::column::{microseconds, signed};
 use crate::catalog::{Applied, Stamp, StoredBlob};
 use crate::index::{Key, Value};
-use crate::manifests::StoredManifest;
+use crate::model::StoredManifest;
 
 /// Changes of one repository. Each sees those before it.
 pub(super) struct Edit<'a> {

@@ -1,66 +1,19 @@
-//! The log: the only place where sequences are assigned, and also cursors, trimming and damage.
+//! Changes that concern the delivery of events, and the trimming and damage of the log.
 
 use std::collections::BTreeSet;
 
-use bytes::Bytes;
-use gossamer_events::{Action, Event, Lane, LeaseRequest, Occasion, Origin, Sequence, SubscriberName};
-use gossamer_oci::{Digest, MediaType, RepositoryName, Tag};
+use gossamer_events::{LeaseRequest, Sequence, SubscriberName};
+use gossamer_oci::Digest;
 use time::Duration;
 
 use super::collect::LeaseTerms;
+use super::cursors::{commit_cursor, commit_low};
 use super::{collect, letters, owners};
-use crate::catalog::sql::{self, Batch, Connection, params};
-use crate::catalog::sql_catalog::column::{limit, microseconds, parsed, signed, unsigned};
-use crate::catalog::sql_catalog::fault::Fault;
+use crate::catalog::column::{limit, microseconds, parsed, signed, unsigned};
+use crate::catalog::fault::Fault;
+use crate::catalog::sql::{self, Connection, params};
 use crate::catalog::sql_catalog::read;
-use crate::catalog::{Applied, Damage, EventChange, Gap, Stamp};
-
-/// An event without a sequence.
-pub(super) struct NewEvent<'a> {
-    pub(super) repository: &'a RepositoryName,
-    pub(super) action: Action,
-    pub(super) digest: &'a Digest,
-    pub(super) tag: Option<&'a Tag>,
-    pub(super) media_type: Option<&'a MediaType>,
-    /// Size of the payload.
-    pub(super) bytes: u64,
-    pub(super) stamp: &'a Stamp,
-}
-
-/// Assigns sequences to the events of one change. Rolling back the transaction also releases them.
-pub(super) struct Appender {
-    head: Sequence,
-    events: u64,
-    bytes: u64,
-}
-
-impl Appender {
-    pub(super) fn after(head: Sequence) -> Self {
-        Self { head, events: 0, bytes: 0 }
-    }
-
-    /// The sequence of the next event.
-    pub(super) fn upcoming(&self) -> Sequence {
-        self.head.next()
-    }
-
-    pub(super) fn append(&mut self, writes: &mut Batch<'_>, new: &NewEvent<'_>) {
-        self.head = self.upcoming();
-        self.events += 1;
-        self.bytes += new.bytes;
-        insert(writes, self.head, new);
-    }
-
-    /// Moves the head of the log, and returns the last sequence that was assigned.
-    pub(super) fn finish(self, writes: &mut Batch<'_>) -> Option<Sequence> {
-        if self.events == 0 {
-            return None;
-        }
-        let sql = "UPDATE log SET head = head + ?1, events = events + ?1, bytes = bytes + ?2";
-        writes.execute(sql, [self.events, self.bytes].map(signed));
-        Some(self.head)
-    }
-}
+use crate::catalog::{Applied, Damage, EventChange, Gap};
 
 /// Applies one change concerning events.
 pub(super) fn apply(connection: &Connection, change: &EventChange) -> Result<Applied, Fault> {
@@ -126,80 +79,6 @@ fn take_turns(
         }
     }
     Ok(turns)
-}
-
-/// Appends a single event.
-pub(super) fn append(connection: &Connection, new: &NewEvent<'_>) -> sql::Result<Sequence> {
-    let mut log = Appender::after(read::newest(connection)?);
-    let sequence = log.upcoming();
-    let mut writes = Batch::default();
-    log.append(&mut writes, new);
-    log.finish(&mut writes);
-    writes.run(connection).map(|()| sequence)
-}
-
-fn insert(writes: &mut Batch<'_>, sequence: Sequence, new: &NewEvent<'_>) {
-    let NewEvent { repository, action, digest, tag, media_type, bytes, stamp } = new;
-    let event = Event {
-        sequence,
-        repository: (*repository).clone(),
-        digest: **digest,
-        tag: tag.cloned(),
-        media_type: media_type.cloned(),
-        payload: Bytes::new(),
-        action: *action,
-        origin: stamp.author.origin.clone(),
-        time: stamp.at,
-        traceparent: stamp.author.traceparent.clone(),
-        occasion: Occasion::Live,
-    };
-    let (plugin, principal) = match &event.origin {
-        Origin::Plugin { name } => (Some(name.as_str()), None),
-        Origin::External { principal } => (None, Some(principal.as_str())),
-    };
-    let sql = "INSERT INTO events (sequence, repository, action, digest, tag, media_type, plugin, principal,
-            time, traceparent, checksum, bytes)
-        VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12)";
-    writes.execute(
-        sql,
-        params![
-            signed(sequence.get()),
-            repository.as_str(),
-            action.as_str(),
-            digest.to_string(),
-            tag.map(Tag::as_str),
-            media_type.map(MediaType::as_str),
-            plugin,
-            principal,
-            microseconds(stamp.at),
-            stamp.author.traceparent,
-            event.checksum().cast_signed(),
-            signed(*bytes),
-        ],
-    );
-}
-
-pub(super) fn commit_cursor(connection: &Connection, lane: &Lane, cursor: Sequence) -> sql::Result<()> {
-    let sql = "INSERT INTO lane_cursors (plugin, repository, sequence) VALUES (?1, ?2, ?3)
-        ON CONFLICT (plugin, repository) DO UPDATE SET sequence = excluded.sequence
-        WHERE excluded.sequence > lane_cursors.sequence";
-    let subscriber = lane.subscriber.as_str();
-    let repository = lane.repository.as_str();
-    connection.prepare_cached(sql)?.execute(params![subscriber, repository, signed(cursor.get())]).map(drop)
-}
-
-pub(super) fn commit_low(
-    connection: &Connection,
-    subscriber: &SubscriberName,
-    low: Sequence,
-) -> sql::Result<()> {
-    let sql = "INSERT INTO low_water_marks (plugin, sequence) VALUES (?1, ?2)
-        ON CONFLICT (plugin) DO UPDATE SET sequence = excluded.sequence
-        WHERE excluded.sequence > low_water_marks.sequence";
-    connection.prepare_cached(sql)?.execute(params![subscriber.as_str(), signed(low.get())])?;
-    let sql = "DELETE FROM lane_cursors WHERE plugin = ?1
-        AND sequence <= (SELECT sequence FROM low_water_marks WHERE plugin = ?1)";
-    connection.prepare_cached(sql)?.execute([subscriber.as_str()]).map(drop)
 }
 
 /// Drops events, and the content that only they referred to.

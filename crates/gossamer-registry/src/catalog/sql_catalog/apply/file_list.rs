@@ -7,9 +7,9 @@ use gossamer_oci::files::Source;
 use gossamer_oci::{RepositoryName, Tag};
 
 use crate::catalog::Applied;
+use crate::catalog::column::signed;
 use crate::catalog::file_rows::{self, COLUMNS, Derived};
 use crate::catalog::sql::{self, Batch, Connection, ToValue, Value, params};
-use crate::catalog::sql_catalog::column::signed;
 use crate::catalog::sql_catalog::read;
 
 /// The rows that a push writes itself. Many tags of a manifest with many layers are left to the slices.

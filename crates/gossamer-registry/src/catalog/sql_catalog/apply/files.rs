@@ -8,11 +8,11 @@ use gossamer_oci::{Digest, Tag};
 use super::edit::Edit;
 use super::known::{Known, Questions};
 use super::{Effects, blobs, make_repository, owners, repository_id};
+use crate::catalog::fault::Fault;
 use crate::catalog::sql::{self, Batch, Connection, params};
-use crate::catalog::sql_catalog::fault::Fault;
 use crate::catalog::sql_catalog::read;
 use crate::catalog::{Applied, NewFiles, StoredBlob};
-use crate::files::{FileError, Move, Precondition, Write};
+use crate::model::{FileError, Move, Precondition, Write};
 use crate::{Error, StoredManifest};
 
 /// How long a commit may keep other writers waiting, in microseconds. Only an overloaded database is this slow.

@@ -6,10 +6,10 @@ use gossamer_oci::{Digest, MediaType, RepositoryName, Tag};
 
 use super::blobs;
 use crate::catalog::StoredBlob;
+use crate::catalog::column::{maybe_parsed, parsed, unsigned};
 use crate::catalog::sql::{self, Batch, Connection, Row, params};
-use crate::catalog::sql_catalog::column::{maybe_parsed, parsed, unsigned};
 use crate::catalog::sql_catalog::read::stored_blob;
-use crate::manifests::StoredManifest;
+use crate::model::StoredManifest;
 
 /// What was asked for and exists.
 #[derive(Default)]

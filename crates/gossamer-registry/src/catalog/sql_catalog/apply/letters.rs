@@ -3,10 +3,10 @@
 use gossamer_events::{Backfill, DeadLetter, Lane, LetterCause, Sequence, SubscriberName};
 use time::OffsetDateTime;
 
-use super::events::commit_cursor;
+use super::cursors::commit_cursor;
 use crate::catalog::LettersFilter;
+use crate::catalog::column::{microseconds, signed};
 use crate::catalog::sql::{self, Connection, Optional, ValueRef, params};
-use crate::catalog::sql_catalog::column::{microseconds, signed};
 
 /// The conditions of a filter on `letters`; see [`parameters`].
 const MATCHING: &str = "(?1 IS NULL OR subscriber = ?1) AND (?2 IS NULL OR repository = ?2)

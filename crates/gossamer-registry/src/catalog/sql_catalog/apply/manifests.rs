@@ -4,13 +4,13 @@ use gossamer_events::Action;
 use gossamer_oci::{Digest, MediaType, Reference, RepositoryName, Tag};
 
 use super::edit::Edit;
-use super::events::{NewEvent, append};
 use super::known::Questions;
+use super::log::{NewEvent, append};
 use super::usage::{Growth, grow};
 use super::{Effects, make_repository, owners, repository_id};
+use crate::catalog::column::{maybe_parsed, parsed, signed, unsigned};
+use crate::catalog::fault::Fault;
 use crate::catalog::sql::{self, Connection, Optional, params};
-use crate::catalog::sql_catalog::column::{maybe_parsed, parsed, signed, unsigned};
-use crate::catalog::sql_catalog::fault::Fault;
 use crate::catalog::{Applied, NewManifest, Stamp};
 use crate::index::Key;
 use crate::{Condition, Error};

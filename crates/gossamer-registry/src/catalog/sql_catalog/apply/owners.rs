@@ -6,9 +6,9 @@ use time::{Duration, OffsetDateTime};
 
 use crate::Error;
 use crate::catalog::Stamp;
+use crate::catalog::column::{microseconds, signed, unsigned};
+use crate::catalog::fault::Fault;
 use crate::catalog::sql::{self, Connection, Optional, params};
-use crate::catalog::sql_catalog::column::{microseconds, signed, unsigned};
-use crate::catalog::sql_catalog::fault::Fault;
 use crate::catalog::sql_catalog::read;
 
 /// How long the receipt of an instance that owns nothing is kept. Whatever it comes to own, it compares anyway.

@@ -3,12 +3,12 @@
 use gossamer_events::Action;
 use gossamer_oci::{Digest, MediaType, RepositoryName};
 
-use super::events::{NewEvent, append};
+use super::log::{NewEvent, append};
 use super::{Effects, owners, repository_id};
 use crate::Error;
+use crate::catalog::column::{microseconds, parsed};
+use crate::catalog::fault::Fault;
 use crate::catalog::sql::{self, Connection, params};
-use crate::catalog::sql_catalog::column::{microseconds, parsed};
-use crate::catalog::sql_catalog::fault::Fault;
 use crate::catalog::sql_catalog::read;
 use crate::catalog::{Applied, DELETED, Stamp};
 use crate::index::Key;

@@ -7,9 +7,9 @@ use time::OffsetDateTime;
 
 use super::blobs::NewLink;
 use super::{Effects, blobs, manifests, repository_id};
+use crate::catalog::column::{maybe_parsed, microseconds, parsed};
+use crate::catalog::fault::Fault;
 use crate::catalog::sql::{self, Connection, Optional, Row, params};
-use crate::catalog::sql_catalog::column::{maybe_parsed, microseconds, parsed};
-use crate::catalog::sql_catalog::fault::Fault;
 use crate::catalog::{Applied, NewManifest, Stamp, Undo};
 use crate::{Error, Item, Removal, StoredManifest};
 

@@ -3,11 +3,11 @@
 use time::OffsetDateTime;
 
 use crate::Error;
+use crate::catalog::column::{microseconds, signed, unsigned};
+use crate::catalog::fault::Fault;
 use crate::catalog::sql::{Connection, Optional, params};
-use crate::catalog::sql_catalog::column::{microseconds, signed, unsigned};
-use crate::catalog::sql_catalog::fault::Fault;
 use crate::catalog::{Applied, Part, UploadRow};
-use crate::uploads::UploadId;
+use crate::model::UploadId;
 
 pub(super) fn start(connection: &Connection, row: &UploadRow) -> Result<Applied, Fault> {
     let UploadRow { upload, algorithm, size, touched } = row;

@@ -2,8 +2,8 @@
 
 use gossamer_oci::RepositoryName;
 
+use crate::catalog::column::signed;
 use crate::catalog::sql::{self, Batch, Connection, params};
-use crate::catalog::sql_catalog::column::signed;
 use crate::catalog::sql_catalog::read;
 use crate::quota::Usage;
 

@@ -7,10 +7,10 @@ use gossamer_oci::{Digest, RepositoryName};
 use time::OffsetDateTime;
 
 use super::stored_blob;
+use crate::catalog::column::{limit, microseconds, parsed, time};
 use crate::catalog::sql::{self, Connection, Optional, Row, params};
-use crate::catalog::sql_catalog::column::{limit, microseconds, parsed, time};
 use crate::catalog::{Expiry, Fingerprint, StoredBlob};
-use crate::collection::{CollectionPolicy, Inventory, slices};
+use crate::retention::{CollectionPolicy, Inventory, slices};
 
 /// The tags and manifests that a rule removes in one transaction, for which other writes wait.
 const EXPIRY_SLICE: usize = 128;

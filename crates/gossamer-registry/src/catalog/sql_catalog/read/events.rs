@@ -6,10 +6,8 @@ use bytes::Bytes;
 use gossamer_events::{Action, Event, Found, Head, Occasion, Origin, Sequence};
 use gossamer_oci::{Digest, RepositoryName};
 
+use crate::catalog::column::{invalid, limit, maybe_parsed, microseconds, parsed, signed, time, unsigned};
 use crate::catalog::sql::{self, Connection, Optional, Row, ValueRef, params};
-use crate::catalog::sql_catalog::column::{
-    invalid, limit, maybe_parsed, microseconds, parsed, signed, time, unsigned,
-};
 use crate::catalog::{Damage, EventsFilter, EventsQuery, Extent, Gap, Heads, ListedEvent, Retention};
 
 /// A condition on events `e`: no letter depends on the row. Events that put something can be reconstructed from what

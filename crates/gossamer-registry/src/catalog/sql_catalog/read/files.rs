@@ -6,9 +6,9 @@
 use gossamer_oci::files::{Cursor, File, List, Package, Query};
 use gossamer_oci::{Digest, RepositoryName, Tag};
 
+use crate::catalog::column::{limit, parsed, unsigned};
 use crate::catalog::file_rows::{self, COLUMNS};
 use crate::catalog::sql::{self, Connection, Optional, ValueRef, params};
-use crate::catalog::sql_catalog::column::{limit, parsed, unsigned};
 
 /// The sequence of the newest tag of the repository `r`, or -1.
 const NEWEST: &str = "coalesce((SELECT max(t.sequence) FROM tags t WHERE t.repository = r.id), -1)";

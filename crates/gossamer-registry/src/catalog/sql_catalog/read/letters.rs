@@ -5,8 +5,8 @@ use gossamer_events::{
 };
 use gossamer_oci::RepositoryName;
 
+use crate::catalog::column::{invalid, limit, maybe_parsed, parsed, signed, time, unsigned};
 use crate::catalog::sql::{self, Connection, Optional, Row, params};
-use crate::catalog::sql_catalog::column::{invalid, limit, maybe_parsed, parsed, signed, time, unsigned};
 use crate::catalog::{LetterCount, LettersFilter};
 
 pub(in crate::catalog::sql_catalog) fn cursors(

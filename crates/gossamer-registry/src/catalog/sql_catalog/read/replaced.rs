@@ -5,9 +5,9 @@ use time::OffsetDateTime;
 
 use super::collect::link;
 use super::repository_id;
+use crate::catalog::column::{microseconds, parsed};
 use crate::catalog::sql::{self, Connection, params};
-use crate::catalog::sql_catalog::column::{microseconds, parsed};
-use crate::collection::Inventory;
+use crate::retention::Inventory;
 
 /// How a tag names the manifest `p`: `sha256-` and 64 digits, as in `sha256-<digits>.sig`.
 const TAG_FORM: &str = "substr(replace(p.digest, ':', '-'), 1, 7 + 64)";

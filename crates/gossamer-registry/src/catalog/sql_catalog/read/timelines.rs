@@ -2,8 +2,8 @@
 
 use gossamer_events::{EventId, History, LogId, Owner, Sequence, SubscriberName, TimelineId};
 
+use crate::catalog::column::{parsed, signed, unsigned};
 use crate::catalog::sql::{self, Connection, Optional, params};
-use crate::catalog::sql_catalog::column::{parsed, signed, unsigned};
 
 pub(in crate::catalog::sql_catalog) fn timeline(
     connection: &Connection,

@@ -7,7 +7,7 @@ use crate::catalog::sql;
 
 /// Why a statement or a change failed.
 #[derive(Debug)]
-pub(in crate::catalog) enum Fault {
+pub(super) enum Fault {
     /// The change is not allowed.
     Refused(Error),
     Database(sql::Error),

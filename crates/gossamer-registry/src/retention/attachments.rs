@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use gossamer_oci::{Digest, Tag};
 
-use super::Inventory;
+use super::inventory::Inventory;
 
 /// The digits of a digest that fit into a tag (OCI distribution, "Referrers Tag Schema").
 const DIGITS: usize = 64;

@@ -11,9 +11,9 @@ use time::OffsetDateTime;
 use tokio::sync::OwnedMutexGuard;
 use tokio::time::timeout;
 
-use super::{Upload, UploadId};
 use crate::blobs::sink::Progress;
 use crate::catalog::UploadRow;
+use crate::model::{Upload, UploadId};
 use crate::{Error, Limits};
 
 /// How long a request waits for another one that is using the upload: long enough for the last write of a client that

@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use time::{Duration, OffsetDateTime};
 
 use super::attachments::{self, Attachments, named_after};
+use super::inventory::Inventory;
 use super::pattern::{Pattern, each_whole, whole};
 
 /// How long pushes can keep an unreferenced blob, however busy its repository is.
@@ -52,27 +53,6 @@ pub struct Rule {
     /// Remove untagged manifests that no other manifest needs after this many days.
     #[serde(default)]
     pub untagged_days: Option<u32>,
-}
-
-/// The state of a repository at one moment. If no rule applies to it, only that of blobs that no manifest references:
-/// nothing else can be removed.
-#[derive(Clone, Debug)]
-pub(crate) struct Inventory {
-    pub(crate) repository: RepositoryName,
-    /// The time of the last push.
-    pub(crate) active: OffsetDateTime,
-    /// Whether it has open uploads.
-    pub(crate) has_uploads: bool,
-    /// Each with the manifest that it points at and the time of its last push.
-    pub(crate) tags: Vec<(Tag, Digest, OffsetDateTime)>,
-    /// Each with the time of its last push.
-    pub(crate) manifests: BTreeMap<Digest, OffsetDateTime>,
-    /// For each manifest, the digests that it references.
-    pub(crate) references: BTreeMap<Digest, Vec<Digest>>,
-    /// For each manifest with a subject, that subject.
-    pub(crate) subjects: BTreeMap<Digest, Digest>,
-    /// Each with the times when a push first and last needed it.
-    pub(crate) blobs: Vec<(Digest, OffsetDateTime, OffsetDateTime)>,
 }
 
 /// Something that can be removed.
@@ -129,7 +109,7 @@ impl CollectionPolicy {
     }
 
     /// Changes with the rules.
-    pub(super) fn digest(&self) -> Digest {
+    pub(crate) fn digest(&self) -> Digest {
         let rules =
             self.rules.iter().map(|Rule { repositories, keep, keep_newest, keep_days, untagged_days }| {
                 let keep: Vec<_> = keep.iter().map(Regex::as_str).collect();

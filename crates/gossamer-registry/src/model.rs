@@ -1,0 +1,11 @@
+//! The values that the registry's calls, its catalog and its stores share.
+
+mod blob;
+mod commit;
+mod manifest;
+
+pub(crate) use blob::StoredBlob;
+pub use blob::{Upload, UploadId};
+pub use commit::{FileError, Move, Precondition, Put, Transaction, Write, Written};
+pub(crate) use manifest::ManifestRow;
+pub use manifest::{Author, StoredManifest, TaggedManifest};

@@ -1,0 +1,10 @@
+//! Decides what a collection removes from a repository, without a clock or a database.
+
+mod attachments;
+mod inventory;
+mod pattern;
+mod plan;
+pub(crate) mod slices;
+
+pub(crate) use inventory::Inventory;
+pub use plan::{CollectionPolicy, Item, Removal, Rule};

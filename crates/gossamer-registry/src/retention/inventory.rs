@@ -1,0 +1,27 @@
+//! What is known of a repository when its removals are decided.
+
+use std::collections::BTreeMap;
+
+use gossamer_oci::{Digest, RepositoryName, Tag};
+use time::OffsetDateTime;
+
+/// The state of a repository at one moment. If no rule applies to it, only that of blobs that no manifest references:
+/// nothing else can be removed.
+#[derive(Clone, Debug)]
+pub(crate) struct Inventory {
+    pub(crate) repository: RepositoryName,
+    /// The time of the last push.
+    pub(crate) active: OffsetDateTime,
+    /// Whether it has open uploads.
+    pub(crate) has_uploads: bool,
+    /// Each with the manifest that it points at and the time of its last push.
+    pub(crate) tags: Vec<(Tag, Digest, OffsetDateTime)>,
+    /// Each with the time of its last push.
+    pub(crate) manifests: BTreeMap<Digest, OffsetDateTime>,
+    /// For each manifest, the digests that it references.
+    pub(crate) references: BTreeMap<Digest, Vec<Digest>>,
+    /// For each manifest with a subject, that subject.
+    pub(crate) subjects: BTreeMap<Digest, Digest>,
+    /// Each with the times when a push first and last needed it.
+    pub(crate) blobs: Vec<(Digest, OffsetDateTime, OffsetDateTime)>,
+}
