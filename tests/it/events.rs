@@ -21,6 +21,12 @@ pub async fn listed(mesh: &TestMesh) -> Vec<String> {
     names
 }
 
+/// The names that events have brought into that plugin's own table, sorted. Its lists do not depend on events.
+pub fn handled(mesh: &TestMesh) -> Vec<String> {
+    let sql = "SELECT name FROM files WHERE repository = 'artifacts/static/docs' ORDER BY name";
+    crate::events_crash::read(&mesh.path("static-1"), sql, |row| row.get(0))
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn pushes_while_the_plugin_is_down_are_events_when_it_returns() {
     let mut mesh = core().await.plugin("static").await;
@@ -35,7 +41,7 @@ async fn pushes_while_the_plugin_is_down_are_events_when_it_returns() {
     }
     mesh.restart_plugin("static", "static-1").await;
 
-    mesh.until("every event arrived", async || listed(&mesh).await == expected).await;
+    mesh.until("every event arrived", async || handled(&mesh) == expected).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -45,7 +51,7 @@ async fn a_put_that_changes_nothing_causes_no_event() {
     for _ in 0..3 {
         mesh.push("artifacts/static/docs/files", "same", &file).await;
     }
-    mesh.until("the event arrived", async || listed(&mesh).await == ["same"]).await;
+    mesh.until("the event arrived", async || handled(&mesh) == ["same"]).await;
 
     let metrics = mesh.get("/metrics").await.text().await.unwrap();
 
@@ -60,14 +66,14 @@ async fn deleting_a_repository_causes_one_event_for_each_plugin_with_a_claim_in_
         mesh.push("artifacts/static/docs/files", name, &Artifact::file(name, name)).await;
         mesh.push("team/a", name, &Artifact::file(name, name)).await;
     }
-    mesh.until("both files are listed", async || listed(&mesh).await == ["one", "two"]).await;
+    mesh.until("both events arrived", async || handled(&mesh) == ["one", "two"]).await;
 
     let path = "/api/v1/repositories/artifacts/static/docs/files";
     let deleted = mesh.request(Method::DELETE, path).send().await.unwrap();
     assert_eq!(deleted.status(), StatusCode::ACCEPTED);
     assert_eq!(deleted.json::<Value>().await.unwrap()["sequence"], 5);
 
-    mesh.until("the list is empty", async || listed(&mesh).await.is_empty()).await;
+    mesh.until("the table is empty", async || handled(&mesh).is_empty()).await;
     let events = mesh.api("/api/v1/events?after=4").await;
     let event = &events["events"][0];
     assert_eq!((&event["sequence"], &event["action"]), (&json!(5), &json!("repository-delete")), "{events}");

@@ -7,7 +7,7 @@ use gossamer_tests::oci::{self, Artifact};
 use reqwest::StatusCode;
 
 use crate::core;
-use crate::events::listed;
+use crate::events::handled;
 
 /// Requests `url` repeatedly and counts the successful and the failed GETs.
 struct Load {
@@ -104,8 +104,8 @@ async fn acknowledged_pushes_survive_a_killed_core() {
             assert_eq!(mesh.get(&path).await.text().await.unwrap(), format!("content of {name}"));
         }
         mesh.until("the events arrived too", async || {
-            let listed = listed(&mesh).await;
-            names.iter().all(|name| listed.contains(name))
+            let handled = handled(&mesh);
+            names.iter().all(|name| handled.contains(name))
         })
         .await;
     }

@@ -19,7 +19,7 @@ use reqwest::Method;
 use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::events::listed;
+use crate::events::{handled, listed};
 use crate::events_owners::{artifact, join};
 use crate::sidecar;
 use crate::sinks::{secret, webhook};
@@ -72,6 +72,10 @@ async fn push(mesh: &TestMesh, names: &[&str]) {
 
 async fn until_listed(mesh: &TestMesh, names: &[&str]) {
     mesh.until(&format!("{names:?} are listed"), async || listed(mesh).await == names).await;
+    mesh.until("their events arrived", async || {
+        names.iter().all(|name| handled(mesh).iter().any(|known| known == name))
+    })
+    .await;
 }
 
 /// Waits for events with this many manifests, and returns their ids, of which each has exactly one.

@@ -9,7 +9,7 @@ use rcgen::{CertifiedKey, generate_simple_self_signed};
 use reqwest::{Client, Method, StatusCode};
 
 use crate::PROGRAMS;
-use crate::events::listed;
+use crate::events::handled;
 
 /// The setting of a core that uses a database and a bucket.
 pub(crate) fn shared(database: &str, s3: &S3) -> String {
@@ -155,7 +155,7 @@ async fn events_pushed_at_any_core_reach_the_plugin_even_if_cores_die() {
         oci::push(&client, base, "artifacts/static/docs/files", &format!("t{number}"), &artifact).await;
         expected.push(name);
     }
-    mesh.until("every event arrived", async || listed(&mesh).await == expected).await;
+    mesh.until("every event arrived", async || handled(&mesh) == expected).await;
 }
 
 /// The number of deliveries of events that the core at `base` has counted.
@@ -198,14 +198,14 @@ async fn one_core_delivers_and_another_follows_when_it_stops_or_dies() {
     };
     let all: Vec<_> = bases.iter().collect();
     let pushed = push(&all).await;
-    mesh.until("every event arrived", async || listed(&mesh).await == pushed).await;
+    mesh.until("every event arrived", async || handled(&mesh) == pushed).await;
     assert_eq!(deliveries(&mesh, &bases, 12).await, [12, 0, 0], "one core, each event once");
 
     // When stopped in order, it hands over to another core.
     assert!(mesh.core().stop().success());
     let pushed = push(&all[1..]).await;
     mesh.start_core();
-    mesh.until("every event arrived", async || listed(&mesh).await == pushed).await;
+    mesh.until("every event arrived", async || handled(&mesh) == pushed).await;
     let counts = deliveries(&mesh, &bases[1..], 12).await;
     assert!(counts == [12, 0] || counts == [0, 12], "one core, each event once: {counts:?}");
     let (busy, other) = if counts[0] > 0 { ("second", 2) } else { ("third", 1) };
@@ -218,5 +218,5 @@ async fn one_core_delivers_and_another_follows_when_it_stops_or_dies() {
 
     mesh.further_core(busy).process.kill();
     let pushed = push(&[&bases[0], &bases[other]]).await;
-    mesh.until("every event arrived", async || listed(&mesh).await == pushed).await;
+    mesh.until("every event arrived", async || handled(&mesh) == pushed).await;
 }

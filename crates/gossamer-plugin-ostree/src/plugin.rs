@@ -46,6 +46,7 @@ impl FileFormat for Format {
     const CONFIG_TYPE: &'static str = "application/vnd.ciq.ostree.file.v1.config+json";
     const FILE_TYPE: &'static str = "application/vnd.ciq.ostree.v1.file";
     const SEPARATOR: &'static str = "repo";
+    const NEEDS_TABLE: bool = false;
 
     fn tag(name: &str) -> Option<Tag> {
         if NAMED.contains(&name) { name.parse().ok() } else { name_tag(name) }

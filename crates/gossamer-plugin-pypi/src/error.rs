@@ -28,8 +28,8 @@ pub(crate) enum ApiError {
     Conflict(String),
     #[error("{0}")]
     TooLarge(String),
-    #[error("the registry does not permit this plugin to do that")]
-    Denied,
+    #[error("{0}")]
+    Denied(String),
     #[error("the registry is out of space: {0}")]
     Full(ClientError),
     #[error("{}", .0.outage().as_deref().unwrap_or("the registry cannot be reached"))]
@@ -60,7 +60,7 @@ impl ApiError {
             Self::NotFound(_) => StatusCode::NOT_FOUND,
             Self::Conflict(_) => StatusCode::CONFLICT,
             Self::TooLarge(_) => StatusCode::PAYLOAD_TOO_LARGE,
-            Self::Denied => StatusCode::FORBIDDEN,
+            Self::Denied(_) => StatusCode::FORBIDDEN,
             Self::Full(_) => StatusCode::INSUFFICIENT_STORAGE,
             Self::Unavailable(_) => StatusCode::SERVICE_UNAVAILABLE,
             Self::Busy => StatusCode::SERVICE_UNAVAILABLE,
@@ -99,7 +99,7 @@ impl From<ClientError> for ApiError {
         match error.status() {
             StatusCode::BAD_REQUEST => Self::Invalid(error.to_string()),
             StatusCode::CONFLICT => Self::Conflict(error.reason()),
-            StatusCode::FORBIDDEN => Self::Denied,
+            StatusCode::FORBIDDEN => Self::Denied(error.reason()),
             StatusCode::INSUFFICIENT_STORAGE => Self::Full(error),
             StatusCode::SERVICE_UNAVAILABLE => Self::Unavailable(error),
             _ => Self::internal(error),

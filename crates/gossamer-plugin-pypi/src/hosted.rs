@@ -8,7 +8,7 @@ use gossamer_sdk::{Context, RepositoryName, TagEntry};
 use pep440_rs::Version;
 
 use crate::file::File;
-use crate::index::{Changed, Index};
+use crate::index::{Changed, Index, IndexError};
 use crate::names::{Format, Place, Repository};
 
 #[derive(Debug)]
@@ -30,7 +30,11 @@ impl Hosted for Projects {
 
     async fn settle(&self, _: &Repository, parts: &[RepositoryName]) -> Result<(), ApiError> {
         for place in parts.iter().filter_map(Place::of).collect::<Vec<_>>() {
-            self.index.refresh(&place, &Changed::Everything).await.map_err(ApiError::internal)?;
+            let refreshed = self.index.refresh(&place, &Changed::Everything).await;
+            if let Err(IndexError::Client(error)) = refreshed {
+                return Err(error.into());
+            }
+            refreshed.map_err(ApiError::internal)?;
         }
         Ok(())
     }

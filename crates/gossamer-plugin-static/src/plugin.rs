@@ -39,6 +39,7 @@ impl FileFormat for Format {
     const FILE_TYPE: &'static str = "application/vnd.ciq.static.v1.file";
     /// The name under which earlier releases look for a newer table.
     const SCHEMA: &'static str = "static";
+    const NEEDS_TABLE: bool = false;
 }
 
 impl Plugin for Static {

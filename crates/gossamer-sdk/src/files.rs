@@ -1,7 +1,9 @@
 //! Repositories of files by name: uploads, conditions, deletes and listings. A format says only how its files are named
 //! and typed.
 
+mod catalog;
 mod content;
+mod directory;
 pub(crate) mod event;
 mod known;
 mod listing;
@@ -10,16 +12,20 @@ pub(crate) mod table;
 use std::marker::PhantomData;
 
 use axum::response::Response;
+use gossamer_node::SyncBoxFuture;
 use serde_json::Value;
 
+use self::catalog::Catalog;
 use self::event::Change;
 pub use self::event::File;
 use self::known::KnownFiles;
 use self::table::Cursor;
 use crate::beskar::{self, ApiError, Page};
 use crate::layout::{Layout, Repository, name_tag};
-use crate::reconcile::Reconciler;
-use crate::{Context, DatabaseError, Digest, Effect, Event, Image, Precondition, Tag, lifecycle};
+use crate::reconcile::{Reconciler, delete_at};
+use crate::{
+    ClientError, Context, DatabaseError, Digest, Effect, Event, Image, Precondition, Tag, lifecycle,
+};
 
 /// The types of the calls with which a plugin leaves its files to the cores:
 /// [`file`](crate::RegistryClient::file), [`list_files`](crate::RegistryClient::list_files) and
@@ -48,6 +54,10 @@ pub trait FileFormat: Layout {
     const SEPARATOR: &'static str = "file";
     /// The name of the [`Schema`](crate::Schema) of the table `files`.
     const SCHEMA: &'static str = "sdk.files";
+    /// Whether [`Files`] answers from the plugin's own table, which a new owner has to rebuild and an upload waits for.
+    /// Only that has [`DETAILS`]. Otherwise it asks the cores, unless they are too old, and [`Files::read`] may lag
+    /// behind a change.
+    const NEEDS_TABLE: bool = true;
 
     /// The tag under which the plugin's policy looks for a file.
     fn tag(name: &str) -> Option<Tag> {
@@ -71,7 +81,7 @@ pub trait FileFormat: Layout {
     }
 }
 
-/// The files of all repositories of a plugin, in its table `files`. Cheap to clone.
+/// The files of all repositories of a plugin, in the cores' catalog or in its table `files`. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Files<F> {
     context: Context,
@@ -100,19 +110,24 @@ impl<F: FileFormat> Files<F> {
     }
 
     pub async fn by_tag(&self, repository: &Repository<F>, tag: &str) -> Result<Option<File>, ApiError> {
+        if let Some(found) = Self::ask(self.catalog(repository).by_tag(tag)).await? {
+            return Ok(found);
+        }
         let tag = tag.to_owned();
         self.read(repository, move |c, repository| table::by_tag(c, repository, &tag)).await
     }
 
     pub async fn by_name(&self, repository: &Repository<F>, name: &str) -> Result<Option<File>, ApiError> {
+        if let Some(found) = Self::ask(self.catalog(repository).by_name(name, F::tag(name))).await? {
+            return Ok(found);
+        }
         let name = name.to_owned();
         self.read(repository, move |c, repository| table::by_name(c, repository, &name)).await
     }
 
     /// Whether there are files below this path.
     pub async fn has_directory(&self, repository: &Repository<F>, name: &str) -> Result<bool, ApiError> {
-        let name = name.to_owned();
-        self.read(repository, move |c, repository| table::directory::has_files(c, repository, &name)).await
+        Ok(!self.batch(repository, &format!("{name}/"), &Cursor::default(), 1).await?.is_empty())
     }
 
     /// Runs a query on the table once it is complete. The query gets the name of the repository.
@@ -133,14 +148,19 @@ impl<F: FileFormat> Files<F> {
         prefix: &str,
         mut visit: impl FnMut(File) + Send,
     ) -> Result<(), ApiError> {
-        if !self.reconciler.reach(&[repository.content()]).await? {
-            return Err(ApiError::Busy(format!("{repository} cannot be compared with the registry")));
-        }
-        let mut after = Cursor { name: prefix.to_owned(), tag: String::new() };
+        let catalog = self.catalog(repository);
+        let mut after = Cursor::default();
         loop {
-            let mut files =
-                self.read(repository, move |c, name| table::list(c, name, Some(&after), BATCH)).await?;
-            files.retain(|file| file.name.starts_with(prefix));
+            let listed = Self::ask(catalog.batch(prefix, &after, BATCH)).await?;
+            let files = match listed {
+                Some(files) => files,
+                None if self.reconciler.reach(&[repository.content()]).await? => {
+                    self.batch_of_table(repository, prefix, &after, BATCH).await?
+                }
+                None => {
+                    return Err(ApiError::Busy(format!("{repository} cannot be compared with the registry")));
+                }
+            };
             let Some(last) = files.last() else { return Ok(()) };
             after = Cursor::file(last);
             files.into_iter().for_each(&mut visit);
@@ -158,11 +178,9 @@ impl<F: FileFormat> Files<F> {
         let (files, repository) = (self.clone(), repository.clone());
         let read = move |after: Option<String>, limit| {
             let (files, repository, after) =
-                (files.clone(), repository.clone(), after.and_then(|token| token.parse().ok()));
+                (files.clone(), repository.clone(), after.and_then(|token| token.parse::<Cursor>().ok()));
             async move {
-                let found = files
-                    .read(&repository, move |c, name| table::list(c, name, after.as_ref(), limit))
-                    .await?;
+                let found = files.batch(&repository, "", &after.unwrap_or_default(), limit).await?;
                 Ok(found
                     .iter()
                     .map(|file| (Cursor::file(file).to_string(), record(&repository, file)))
@@ -183,6 +201,9 @@ impl<F: FileFormat> Files<F> {
 
     /// Makes the list show all that the registry has now.
     pub async fn recheck(&self, repository: &Repository<F>) -> Result<(), ApiError> {
+        if self.is_in_catalog(repository).await? {
+            return Ok(());
+        }
         self.reconciler.recheck(repository.content()).await
     }
 
@@ -193,6 +214,10 @@ impl<F: FileFormat> Files<F> {
         tag: Tag,
         precondition: Precondition,
     ) -> Result<bool, ApiError> {
+        if self.is_in_catalog(repository).await? {
+            let deleted = delete_at(&self.context.registry, repository.content(), &tag, precondition).await?;
+            return Ok(deleted.is_some());
+        }
         if self.reconciler.delete(repository.content(), tag.clone(), precondition).await? {
             return Ok(true);
         }
@@ -206,9 +231,9 @@ impl<F: FileFormat> Files<F> {
     /// Whether there is any file, listed already or not.
     pub async fn has_files(&self, repository: &Repository<F>) -> Result<bool, ApiError> {
         let name = repository.to_string();
-        let listed = self.context.database.read(move |c| table::list(c, &name, None, 1)).await?;
-        Ok(!listed.is_empty()
-            || !self.context.registry.contents(repository.content(), None).await?.is_empty())
+        let is_listed = F::NEEDS_TABLE
+            && !self.context.database.read(move |c| table::list(c, &name, None, 1)).await?.is_empty();
+        Ok(is_listed || !self.context.registry.contents(repository.content(), None).await?.is_empty())
     }
 
     /// Removes a repository with all its parts and its log. Unless `with_files`, it must have none.
@@ -228,8 +253,68 @@ impl<F: FileFormat> Files<F> {
         lifecycle::delete_parts(&self.context, repository).await
     }
 
+    /// The next `limit` files whose names begin with `prefix`. Fewer only at the end.
+    async fn batch(
+        &self,
+        repository: &Repository<F>,
+        prefix: &str,
+        after: &Cursor,
+        limit: u32,
+    ) -> Result<Vec<File>, ApiError> {
+        if let Some(files) = Self::ask(self.catalog(repository).batch(prefix, after, limit)).await? {
+            return Ok(files);
+        }
+        self.batch_of_table(repository, prefix, after, limit).await
+    }
+
+    async fn batch_of_table(
+        &self,
+        repository: &Repository<F>,
+        prefix: &str,
+        after: &Cursor,
+        limit: u32,
+    ) -> Result<Vec<File>, ApiError> {
+        let after = Cursor::before(prefix).max(after.clone());
+        let mut files =
+            self.read(repository, move |c, name| table::list(c, name, Some(&after), limit)).await?;
+        files.retain(|file| file.name.starts_with(prefix));
+        Ok(files)
+    }
+
+    /// With the plugin's rights, like the table: the core has authorised the request, and a user who may only push
+    /// causes lookups, too.
+    fn catalog<'a>(&self, repository: &'a Repository<F>) -> Catalog<'a> {
+        Catalog {
+            registry: self.context.registry.as_plugin(),
+            part: repository.content(),
+            file_type: F::FILE_TYPE,
+        }
+    }
+
+    async fn is_in_catalog(&self, repository: &Repository<F>) -> Result<bool, ClientError> {
+        Ok(Self::ask(self.catalog(repository).probe()).await?.is_some())
+    }
+
+    /// The catalog's answer. None if the table has to answer.
+    fn ask<'a, T: 'a>(
+        call: impl Future<Output = Result<T, ClientError>> + Send + 'a,
+    ) -> SyncBoxFuture<'a, Result<Option<T>, ClientError>> {
+        SyncBoxFuture::new(async move {
+            if F::NEEDS_TABLE {
+                return Ok(None);
+            }
+            match call.await {
+                Err(error) if error.is_of_older_cores() => Ok(None),
+                answer => answer.map(Some),
+            }
+        })
+    }
+
     async fn apply(&self, repository: &Repository<F>, change: Change) -> Result<(), ApiError> {
         let name = repository.to_string();
         Ok(self.context.database.write(move |c| table::apply(c, &name, &change)).await?)
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -18,8 +18,8 @@ use tracing::{info, warn};
 
 use crate::beskar::ApiError;
 use crate::{
-    Chain, Context, DatabaseError, Delegation, Epoch, Migration, PluginError, Position, Precondition, Schema,
-    TagEntry, Tenure,
+    Chain, Context, DatabaseError, Delegation, Deleted, Epoch, Migration, PluginError, Position,
+    Precondition, RegistryClient, Schema, TagEntry, Tenure,
 };
 
 /// How long a request waits for the comparison of its repository, which continues without it. Most take milliseconds.
@@ -239,14 +239,8 @@ impl AnyReconciler {
         precondition: Precondition,
     ) -> BoxFuture<'a, Result<bool, ApiError>> {
         Box::pin(async move {
-            let registry = &self.context.registry;
-            let Some((manifest, _)) = registry.manifest(repository, &tag.clone().into()).await? else {
-                return Ok(false);
-            };
-            if !precondition.is(Some(manifest)) {
-                return Err(ApiError::PreconditionFailed);
-            }
-            let deleted = registry.delete_manifest(repository, &manifest).await?;
+            let deleted = delete_at(&self.context.registry, repository, &tag, precondition).await?;
+            let Some((manifest, deleted)) = deleted else { return Ok(false) };
             if !self.is_handled(repository, deleted.event()).await? {
                 let gone = vec![Difference { tag, known: Some(manifest), present: None }];
                 self.knowledge.correct(repository, gone).await.map_err(ApiError::Internal)?;
@@ -461,6 +455,23 @@ impl<K: Knowledge> AnyKnowledge for K {
     ) -> BoxFuture<'a, Result<usize, PluginError>> {
         Box::pin(Knowledge::correct(self, repository, differences))
     }
+}
+
+/// Deletes the manifest that a tag points at, if there is one. After a commit's delete it could still be pulled by its
+/// digest, until it is collected.
+pub(crate) async fn delete_at(
+    registry: &RegistryClient,
+    repository: &RepositoryName,
+    tag: &Tag,
+    precondition: Precondition,
+) -> Result<Option<(Digest, Deleted)>, ApiError> {
+    let Some((manifest, _)) = registry.manifest(repository, &tag.clone().into()).await? else {
+        return Ok(None);
+    };
+    if !precondition.is(Some(manifest)) {
+        return Err(ApiError::PreconditionFailed);
+    }
+    Ok(Some((manifest, registry.delete_manifest(repository, &manifest).await?)))
 }
 
 /// The tenure in which the repository was last compared.

@@ -12,7 +12,7 @@ use gossamer_tests::standalone::StandaloneCore;
 use super::*;
 use crate::PROGRAMS;
 use crate::authority::Authority;
-use crate::events::listed;
+use crate::events::handled;
 use crate::stores::shared;
 
 /// The database that every server has.
@@ -49,7 +49,7 @@ async fn push_side_by_side(server: &Postgres, port: u16, isolation: &str) -> Tes
     join_all(names[1..].iter().zip(bases.iter().cycle()).map(&push)).await;
     // The core that delivers has to learn of this one without writing an event itself.
     push((&names[0], &bases[1])).await;
-    mesh.until("every event arrived", async || listed(&mesh).await == names).await;
+    mesh.until("every event arrived", async || handled(&mesh) == names).await;
     mesh
 }
 

@@ -25,7 +25,8 @@ pub enum ApiError {
     Aborted(String),
     #[error("the registry does not permit this plugin to do that")]
     PermissionDenied,
-    #[error("the registry is out of space: {0}")]
+    /// The disk is full, or a limit of the registry forbids it, such as a quota.
+    #[error("{}", exhausted(.0))]
     ResourceExhausted(ClientError),
     #[error("{}", .0.outage().as_deref().unwrap_or("the registry cannot be reached"))]
     Unavailable(#[source] ClientError),
@@ -56,11 +57,21 @@ impl ApiError {
             Self::AlreadyExists(_) => (StatusCode::CONFLICT, "AlreadyExists"),
             Self::Aborted(_) => (StatusCode::CONFLICT, "Aborted"),
             Self::PermissionDenied => (StatusCode::FORBIDDEN, "PermissionDenied"),
+            Self::ResourceExhausted(ClientError::Refused { status: StatusCode::FORBIDDEN, .. }) => {
+                (StatusCode::FORBIDDEN, "PermissionDenied")
+            }
             Self::ResourceExhausted(_) => (StatusCode::TOO_MANY_REQUESTS, "ResourceExhausted"),
             Self::Unavailable(_) | Self::Busy(_) => (StatusCode::SERVICE_UNAVAILABLE, "Unavailable"),
             Self::DeadlineExceeded => (StatusCode::GATEWAY_TIMEOUT, "DeadlineExceeded"),
             Self::Internal(_) => (StatusCode::INTERNAL_SERVER_ERROR, "Internal"),
         }
+    }
+}
+
+fn exhausted(error: &ClientError) -> String {
+    match error.status() {
+        StatusCode::FORBIDDEN => error.reason(),
+        _ => format!("the registry is out of space: {error}"),
     }
 }
 
@@ -84,8 +95,13 @@ impl From<ClientError> for ApiError {
         match error.status() {
             StatusCode::BAD_REQUEST => Self::InvalidArgument(error.to_string()),
             StatusCode::CONFLICT => Self::Aborted(error.reason()),
+            // It has no code of its own. The core itself tells the user of a missing right or a refused admission.
+            StatusCode::FORBIDDEN if error.reason().starts_with("the quota of ") => {
+                Self::ResourceExhausted(error)
+            }
             StatusCode::FORBIDDEN => Self::PermissionDenied,
             StatusCode::INSUFFICIENT_STORAGE => Self::ResourceExhausted(error),
+            StatusCode::SERVICE_UNAVAILABLE if error.unmet().is_some() => Self::Busy(error.reason()),
             StatusCode::SERVICE_UNAVAILABLE => Self::Unavailable(error),
             _ => Self::internal(error),
         }

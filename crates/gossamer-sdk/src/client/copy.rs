@@ -3,10 +3,12 @@
 use axum::body::Body;
 use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
+use gossamer_oci::files::{Commit, CopyFile, Source, Unmet};
 use gossamer_oci::push::Step;
 use gossamer_oci::{Digest, RepositoryName};
 use http::StatusCode;
 use http::header::CONTENT_LENGTH;
+use time::OffsetDateTime;
 
 use super::image::EncodedManifest;
 use super::{ClientError, Precondition, RegistryClient, TagEntry, expect, request_for};
@@ -14,12 +16,49 @@ use super::{ClientError, Precondition, RegistryClient, TagEntry, expect, request
 /// Enough for the core to commit them in groups.
 const COPIES_AT_ONCE: usize = 64;
 
+/// All other writes wait for a commit, and larger ones save little.
+const COPIES_PER_COMMIT: usize = 250;
+
+/// A tag of the source, its manifest as it was pushed, and what the target must have there.
+type Original = (TagEntry, Bytes, Precondition);
+
 impl RegistryClient {
     /// Gives `to` these tags of `from`, with their manifests byte for byte.
     pub(crate) async fn copy(
         &self,
         (from, to): (&RepositoryName, &RepositoryName),
-        entries: Vec<(TagEntry, Bytes, Precondition)>,
+        entries: Vec<Original>,
+    ) -> Result<(), ClientError> {
+        let mut entries = entries.into_iter();
+        let mut others = Vec::new();
+        while entries.len() > 0 {
+            let mut commit = Commit::default();
+            let mut files = Vec::new();
+            for original in entries.by_ref().take(COPIES_PER_COMMIT) {
+                if let Some(copy) = copy_of(from, &original) {
+                    commit.changes.push(copy.into());
+                    files.push(original);
+                } else {
+                    others.push(original);
+                }
+            }
+            if files.is_empty() {
+                continue;
+            }
+            match self.commit_files(to, &commit).await {
+                Ok(_) => {}
+                Err(error) if may_succeed_singly(&error) => self.copy_singly((from, to), files).await?,
+                Err(error) => return Err(error),
+            }
+        }
+        // After the files, since signatures and the like refer to those.
+        self.copy_singly((from, to), others).await
+    }
+
+    async fn copy_singly(
+        &self,
+        (from, to): (&RepositoryName, &RepositoryName),
+        entries: Vec<Original>,
     ) -> Result<(), ClientError> {
         if entries.is_empty() {
             return Ok(());
@@ -51,4 +90,25 @@ impl RegistryClient {
         }
         expect(answer, step.success).await.map(drop)
     }
+}
+
+/// None if the manifest has no file.
+fn copy_of(from: &RepositoryName, (entry, _, precondition): &Original) -> Option<CopyFile> {
+    let TagEntry { tag, digest, manifest } = entry;
+    let file = Source { tag, digest: *digest, manifest, time: OffsetDateTime::UNIX_EPOCH }.find(None)?;
+    let mut copy = CopyFile::new(file.name, from.clone());
+    copy.tag = Some(tag.clone());
+    copy.manifest = Some(*digest);
+    copy.expected = precondition.expected();
+    Some(copy)
+}
+
+/// The cores are too old, the commit is too large or slow for them, or a tag of the source has moved since it was read.
+fn may_succeed_singly(error: &ClientError) -> bool {
+    error.is_of_older_cores()
+        || matches!(
+            error,
+            ClientError::Refused { status: StatusCode::BAD_REQUEST | StatusCode::PAYLOAD_TOO_LARGE, .. }
+        )
+        || matches!(error.unmet(), Some(Unmet::Source(_)))
 }

@@ -2,13 +2,15 @@
 
 use axum::body::Body;
 use bytes::Bytes;
-use gossamer_oci::files::{CALLS_HEADER, Commit, Committed, File, List, Naming, PATH, Query, Unmet};
-use gossamer_oci::{RepositoryName, Tag, escape};
+use gossamer_events::Position;
+use gossamer_oci::files::{CALLS_HEADER, Commit, Committed, File, List, Naming, PATH, PutFile, Query, Unmet};
+use gossamer_oci::{Digest, RepositoryName, Tag, escape};
 use http::header::CONTENT_LENGTH;
 use http::{Request, Response, StatusCode};
 use serde::de::DeserializeOwned;
 
-use super::{ClientError, RegistryClient, expect, read, with_fence};
+use super::{ClientError, Image, Precondition, RegistryClient, Tagged, event, expect, read, with_fence};
+use crate::layout::TITLE;
 
 /// The longest page: its facts, and for each file its name and the like, which JSON may double, and fixed parts.
 const ANSWER_BYTES_MAX: usize = List::FACTS_BYTES_MAX + List::FILES_MAX * 8 * 1024;
@@ -33,13 +35,13 @@ impl RegistryClient {
     ) -> Result<Option<File>, ClientError> {
         let name = name.map(|name| format!("&name={}", escape::component(name))).unwrap_or_default();
         let path = format!("{PATH}{repository}?tag={tag}{name}");
-        self.call(&|| Request::get(&path).body(Body::empty())).await
+        Ok(self.call(&|| Request::get(&path).body(Body::empty())).await?.0)
     }
 
     /// One page of files. It leaves none out: while a core cannot tell, it refuses with 503.
     pub async fn list_files(&self, repository: &RepositoryName, query: &Query) -> Result<List, ClientError> {
         let path = format!("{PATH}{repository}?{}", query.encode());
-        self.call(&|| Request::get(&path).body(Body::empty())).await
+        Ok(self.call(&|| Request::get(&path).body(Body::empty())).await?.0)
     }
 
     /// Makes all changes or none. `Ok` means that they are durable and listed.
@@ -50,6 +52,46 @@ impl RegistryClient {
         repository: &RepositoryName,
         commit: &Commit,
     ) -> Result<Committed, ClientError> {
+        Ok(self.commit(repository, commit).await?.0)
+    }
+
+    /// Like [`put_image_if`](Self::put_image_if), but as one commit if the image is a plain file and a core knows the
+    /// call. The manifest is the same either way. What a commit replaces is collected.
+    pub async fn commit_image(
+        &self,
+        repository: &RepositoryName,
+        tag: &Tag,
+        image: &Image,
+        present: Precondition,
+    ) -> Result<Option<Tagged>, ClientError> {
+        Ok(self.commit_or_push(repository, tag, image, present).await?.0)
+    }
+
+    /// Also returns whether it was a commit, and so is in the cores' list.
+    pub(crate) async fn commit_or_push(
+        &self,
+        repository: &RepositoryName,
+        tag: &Tag,
+        image: &Image,
+        present: Precondition,
+    ) -> Result<(Option<Tagged>, bool), ClientError> {
+        if let Some((commit, manifest)) = commit_of(tag, image, present) {
+            match self.commit(repository, &commit).await {
+                Ok((_, event)) => return Ok((Some(Tagged { manifest, event }), true)),
+                Err(error) if error.unmet().is_some() => return Ok((None, true)),
+                Err(error) if error.is_of_older_cores() => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok((self.put_image_if(repository, tag, image, present).await?, false))
+    }
+
+    /// Also returns the last event.
+    async fn commit(
+        &self,
+        repository: &RepositoryName,
+        commit: &Commit,
+    ) -> Result<(Committed, Option<Position>), ClientError> {
         let path = format!("{PATH}{repository}");
         let content =
             serde_json::to_vec(commit).map_err(|_| ClientError::Nonsense("the commit is not JSON"))?;
@@ -65,19 +107,38 @@ impl RegistryClient {
     async fn call<T: DeserializeOwned>(
         &self,
         request: &(dyn Fn() -> http::Result<Request<Body>> + Sync),
-    ) -> Result<T, ClientError> {
+    ) -> Result<(T, Option<Position>), ClientError> {
         let answer = self.ask_newer(request, is_of_older_core).await?;
         if is_of_older_core(&answer) {
             let message = "the cores are too old for the calls for files: upgrade one of them".to_owned();
             return Err(ClientError::Refused { status: StatusCode::NOT_IMPLEMENTED, message });
         }
+        let event = event(&answer);
         let content = read(expect(answer, StatusCode::OK).await?, ANSWER_BYTES_MAX).await?;
         serde_json::from_slice(&content)
+            .map(|answer| (answer, event))
             .map_err(|_| ClientError::Nonsense("not the answer to a call for files"))
     }
 }
 
+/// The commit that creates exactly the image's manifest, if there is one, and the digest of that.
+fn commit_of(tag: &Tag, image: &Image, present: Precondition) -> Option<(Commit, Digest)> {
+    let layer = image.layers.first()?;
+    let mut put = PutFile::new(layer.annotations.get(TITLE)?.parse().ok()?, layer.digest, layer.size);
+    put.media_type = Some(layer.media_type.clone());
+    put.tag = Some(tag.clone());
+    put.expected = present.expected();
+    let commit = Commit::new(image.config_media_type.clone());
+    let manifest = image.manifest();
+    (manifest == commit.manifest(&put).ok()?).then(|| (commit.with(put), Digest::sha256(&manifest)))
+}
+
 impl ClientError {
+    /// Whether no core knows the calls for files.
+    pub(crate) fn is_of_older_cores(&self) -> bool {
+        matches!(self, Self::Refused { status: StatusCode::NOT_IMPLEMENTED, .. })
+    }
+
     /// The precondition for which a commit of files was refused, if that is the error.
     pub fn unmet(&self) -> Option<Unmet> {
         let Self::Conflict { message } = self else { return None };

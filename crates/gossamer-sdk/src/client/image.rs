@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use axum::body::Body;
 use bytes::Bytes;
 use gossamer_events::Position;
+use gossamer_oci::files::Expected;
 use gossamer_oci::push::Step;
 use gossamer_oci::{Descriptor, Digest, MediaType, RepositoryName, Tag, media_type};
 use http::header::{CONTENT_LENGTH, HeaderName, IF_MATCH, IF_NONE_MATCH};
@@ -98,6 +99,14 @@ impl Precondition {
         }
     }
 
+    pub(super) fn expected(self) -> Option<Expected> {
+        match self {
+            Self::Anything => None,
+            Self::Nothing => Some(Expected::Absent),
+            Self::Only(manifest) => Some(Expected::Manifest(manifest)),
+        }
+    }
+
     fn header(&self) -> Option<(HeaderName, String)> {
         match self {
             Self::Anything => None,
@@ -156,7 +165,7 @@ impl RegistryClient {
     }
 
     /// Like [`put_image`](Self::put_image), for a config that exists already.
-    pub(crate) async fn set_tag(
+    pub(super) async fn set_tag(
         &self,
         repository: &RepositoryName,
         tag: &Tag,

@@ -1,7 +1,7 @@
 //! Uploading and deleting files by path. The core serves downloads; `listing` lists files.
 
 use axum::Router;
-use axum::body::{Body, Bytes};
+use axum::body::Body;
 use axum::extract::{Path, Query, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse as _, Redirect, Response};
@@ -45,7 +45,7 @@ impl<F: FileFormat> Files<F> {
             .with_state(self.clone())
     }
 
-    /// Stores a file. It is durable when this returns, and listed if this instance owns the repository.
+    /// Stores a file. It is durable when this returns, and listed, unless that is up to another instance's table.
     pub async fn put(
         &self,
         (repository, name): (&Repository<F>, &FileName),
@@ -65,26 +65,20 @@ impl<F: FileFormat> Files<F> {
     ) -> Result<File, ApiError> {
         let Upload { content, stored, expected } = upload;
         let (registry, part) = (&self.context.registry, repository.content());
-        let blob = async {
-            match stored {
-                Some(StoredBody { digest, size }) => Ok((digest, size)),
-                None => registry.push_blob(part, content).await,
-            }
+        let (id, size) = match stored {
+            Some(StoredBody { digest, size }) => (digest, size),
+            None => registry.push_blob(part, content).await?,
         };
-        let (_, (id, size)) = futures::try_join!(registry.put_blob(part, Bytes::new()), blob)?;
         if let Some(expected) = expected.filter(|expected| *expected != id) {
             return Err(ApiError::InvalidArgument(format!("the content hashes to {id}, not to {expected}")));
         }
         let (tag, image) = F::image(name.as_str(), (id, size))?;
-        let tagged = match precondition {
-            Precondition::Anything => Some(registry.set_tag(part, &tag, &image, precondition).await?),
-            Precondition::Nothing | Precondition::Only(_) => {
-                registry.put_image_if(part, &tag, &image, precondition).await?
-            }
-        };
+        let (tagged, is_commit) = registry.commit_or_push(part, &tag, &image, precondition).await?;
         let tagged = tagged.ok_or(ApiError::PreconditionFailed)?;
         // It can be downloaded in any case.
-        if let Err(error) = self.reconciler.is_handled(part, tagged.event).await {
+        if (F::NEEDS_TABLE || !is_commit)
+            && let Err(error) = self.reconciler.is_handled(part, tagged.event).await
+        {
             warn!(%repository, %error, "A push is not in the listing yet");
         }
         let (name, uploaded) = (name.as_str().to_owned(), OffsetDateTime::now_utc());

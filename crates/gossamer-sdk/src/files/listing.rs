@@ -7,12 +7,11 @@ use axum::response::{IntoResponse as _, Redirect, Response};
 use futures::stream;
 use serde_json::json;
 
-use super::table::directory::{self, Entry};
-use super::table::{self, Cursor};
+use super::directory::{self, Entry};
+use super::table::Cursor;
 use super::{BATCH, File, FileFormat, Files, content};
 use crate::beskar::{Answer, ApiError, Page, Parameters};
 use crate::layout::{Directory, Repository};
-use crate::{Database, DatabaseError};
 
 mod html;
 
@@ -44,18 +43,14 @@ pub(super) async fn answer<F: FileFormat>(
 ) -> Result<Response, ApiError> {
     let missing = || ApiError::NotFound(path.clone());
     let Some(place) = Place::<F>::parse(&path) else { return with_slash::<F>(&path).ok_or_else(missing) };
-    let (format, directory) = (Format::wanted(&headers), place.directory.as_str().to_owned());
-    let first = Cursor { name: directory.clone(), tag: String::new() };
-    let first = files.read(&place.repository, move |c, name| table::list(c, name, Some(&first), 1)).await?;
+    let format = Format::wanted(&headers);
+    let first = files.batch(&place.repository, place.directory.as_str(), &Cursor::default(), 1).await?;
     // Repositories and directories exist only through their files.
-    if format != Format::Sums
-        && page.is_first()
-        && !first.iter().any(|file| file.name.starts_with(&directory))
-    {
+    if format != Format::Sums && page.is_first() && first.is_empty() {
         return Err(missing());
     }
     let mut response = match format {
-        Format::Sums => sums(files.context.database.clone(), place),
+        Format::Sums => sums(files, place),
         Format::Json if place.is_whole => {
             files.list(&place.repository, &page, |_, file| file.record()).await?
         }
@@ -125,17 +120,15 @@ fn json((entries, next): (Vec<Entry>, Option<String>)) -> Response {
 }
 
 /// Streams the checksums of every file below a directory, in the format of `sha256sum --check`.
-fn sums<F: FileFormat>(database: Database, place: Place<F>) -> Response {
+fn sums<F: FileFormat>(files: Files<F>, place: Place<F>) -> Response {
     let Place { repository, directory, .. } = place;
-    let first = Cursor { name: directory.as_str().to_owned(), tag: String::new() };
-    let lines = stream::try_unfold(Some(first), move |after| {
-        let (database, name, directory) = (database.clone(), repository.to_string(), directory.clone());
+    let lines = stream::try_unfold(Some(Cursor::default()), move |after| {
+        let (files, repository, directory) = (files.clone(), repository.clone(), directory.clone());
         async move {
-            let Some(after) = after else { return Ok::<_, DatabaseError>(None) };
-            let files = database.read(move |c| table::list(c, &name, Some(&after), BATCH)).await?;
-            let is_below = |file: &&File| file.name.starts_with(directory.as_str());
-            let next = files.last().filter(|_| files.len() == BATCH as usize).filter(is_below);
-            let lines = files.iter().take_while(is_below).filter(|file| file.is_known_by_name::<F>());
+            let Some(after) = after else { return Ok::<_, ApiError>(None) };
+            let batch = files.batch(&repository, directory.as_str(), &after, BATCH).await?;
+            let next = batch.last().filter(|_| batch.len() == BATCH as usize);
+            let lines = batch.iter().filter(|file| file.is_known_by_name::<F>());
             let lines: String = lines.map(|file| sum(file, directory.as_str())).collect();
             Ok(Some((lines, next.map(Cursor::file))))
         }
@@ -171,9 +164,9 @@ impl<F: FileFormat> Files<F> {
         after: Option<Cursor>,
         page: &Page,
     ) -> Result<(Vec<Entry>, Option<String>), ApiError> {
-        let (directory, limit) = (place.directory.as_str().to_owned(), page.limit() as usize);
-        let read = move |c: &_, name: &str| directory::entries::<F>(c, name, &directory, after, limit + 1);
-        let mut entries = self.read(&place.repository, read).await?;
+        let (after, limit) = (after.unwrap_or_default(), page.limit() as usize + 1);
+        let mut entries =
+            directory::entries(self, &place.repository, place.directory.as_str(), after, limit).await?;
         let next = page.cut(&mut entries, |entry| entry.cursor(place.directory.as_str()).to_string());
         Ok((entries, next))
     }

@@ -1,7 +1,5 @@
 //! The files of each repository that the plugin knows, and every statement on them.
 
-pub(crate) mod directory;
-
 use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
@@ -37,8 +35,8 @@ const TABLES: &str = "
 
 const FILE_COLUMNS: &str = "tag, manifest, id, name, uploaded, size, details";
 
-/// Where a page begins: after the file with this name and tag.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// Where a page begins: after the file with this name and tag. By default, before all files.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Cursor {
     pub(crate) name: String,
     pub(crate) tag: String,
@@ -168,6 +166,14 @@ pub(crate) fn correct(
 // === impl Cursor ===
 
 impl Cursor {
+    pub(crate) fn before(name: &str) -> Self {
+        Self { name: name.to_owned(), tag: String::new() }
+    }
+
+    pub(crate) fn precedes(&self, file: &File) -> bool {
+        (self.name.as_str(), self.tag.as_str()) < (file.name.as_str(), file.tag.as_str())
+    }
+
     pub(crate) fn file(file: &File) -> Self {
         Self { name: file.name.clone(), tag: file.tag.to_string() }
     }

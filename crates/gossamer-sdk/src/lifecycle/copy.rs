@@ -29,6 +29,15 @@ struct Mark {
     from: String,
 }
 
+/// What a promotion copies of one role from one part.
+struct Step<'a> {
+    from: &'a RepositoryName,
+    to: &'a RepositoryName,
+    role: Role,
+    /// How many the check has found.
+    files: usize,
+}
+
 /// The tags of a part, which are asked for in rising order.
 struct Tags<'a> {
     context: &'a Context,
@@ -54,7 +63,8 @@ pub(super) async fn is_marked_as_snapshot(
 }
 
 impl AnyLifecycle {
-    /// Returns how many files were copied, and how many the target had already. A refusal changes nothing.
+    /// Returns how many files were copied, and how many the target had already. Names, conflicts and the
+    /// format's rules are checked before anything is copied.
     pub(super) async fn promote(
         &self,
         source: &AnyRepository,
@@ -68,11 +78,13 @@ impl AnyLifecycle {
         let pairs = self.pairs(source, target).await?;
         let mut counts = (0, 0);
         let mut unmatched = fields.names.iter().collect::<BTreeSet<_>>();
-        let mut changed = Vec::new();
+        let mut steps = Vec::new();
+        let mut promoted = Vec::new();
         for (from, to) in &pairs {
             let mut pages = Pages::of(&self.context, from);
             let mut present = Tags::of(&self.context, to);
-            let before = counts.0;
+            let before = counts;
+            let mut roles = [(Role::Content, 0), (Role::Pointer, 0)];
             while let Some(mut page) = pages.next().await? {
                 page.retain(|(entry, _)| {
                     matches!(self.role(from, entry), Role::Content | Role::Pointer)
@@ -81,12 +93,19 @@ impl AnyLifecycle {
                 unmatched.retain(|pattern| {
                     !page.iter().any(|(entry, _)| matches_pattern(pattern, title(&entry.manifest)))
                 });
+                for (role, files) in &mut roles {
+                    *files += page.iter().filter(|(entry, _)| self.role(from, entry) == *role).count();
+                }
                 let named = page.len() as u64;
                 let due = self.due(page, &mut present, fields.force).await?;
                 counts = (counts.0 + due.len() as u64, counts.1 + named - due.len() as u64);
                 self.format.admit(target, from, due.into_iter().map(|(entry, ..)| entry).collect()).await?;
             }
-            changed.extend((counts.0 > before).then(|| to.clone()));
+            if counts.0 > before.0 {
+                steps.extend(roles.map(|(role, files)| Step { from, to, role, files }));
+            }
+            // Also if it has everything: an earlier attempt may have ended before clients saw that.
+            promoted.extend((counts != before).then(|| to.clone()));
         }
         if let Some(pattern) = unmatched.first() {
             return Err(ApiError::NotFound(format!("{pattern:?} in {source}")));
@@ -97,20 +116,29 @@ impl AnyLifecycle {
         if fields.dry_run {
             return Ok(counts);
         }
-        for wanted in [Role::Content, Role::Pointer] {
-            for (from, to) in pairs.iter().filter(|(_, to)| changed.contains(to)).collect::<Vec<_>>() {
-                let mut pages = Pages::of(&self.context, from);
-                let mut present = Tags::of(&self.context, to);
-                while let Some(mut page) = pages.next().await? {
-                    page.retain(|(entry, _)| {
-                        self.role(from, entry) == wanted && is_named(entry, &fields.names)
-                    });
-                    let due = self.due(page, &mut present, fields.force).await?;
-                    self.context.registry.copy((from, to), due).await?;
-                }
-            }
+        steps.retain(|step| step.files > 0);
+        steps.sort_by_key(|step| step.role == Role::Pointer);
+        for step in steps {
+            self.carry_out(step, fields).await?;
         }
-        self.format.settle(target, &changed).await.map(|()| counts)
+        self.format.settle(target, &promoted).await.map(|()| counts)
+    }
+
+    async fn carry_out(&self, step: Step<'_>, fields: &Fields) -> Result<(), ApiError> {
+        let Step { from, to, role, files } = step;
+        let mut pages = Pages::of(&self.context, from);
+        let mut present = Tags::of(&self.context, to);
+        let mut found = 0;
+        while let Some(mut page) = pages.next().await? {
+            page.retain(|(entry, _)| self.role(from, entry) == role && is_named(entry, &fields.names));
+            found += page.len();
+            let due = self.due(page, &mut present, fields.force).await?;
+            self.context.registry.copy((from, to), due).await?;
+        }
+        if found < files {
+            return Err(ApiError::Aborted(format!("files were deleted from {from} during the promotion")));
+        }
+        Ok(())
     }
 
     /// Those of the entries that the target lacks.
@@ -176,13 +204,9 @@ impl AnyLifecycle {
         }
         let mut copied = 0;
         for _ in 0..PASSES_MAX {
-            let pairs = self.pairs(source, target).await?;
-            let mut changes = 0;
-            for (from, to) in &pairs {
-                let (added, removed) = self.make_equal(from, to).await?;
-                (copied, changes) = (copied + added, changes + added + removed);
-            }
-            if changes == 0 {
+            let (added, was_equal) = self.make_equal(&self.pairs(source, target).await?).await?;
+            copied += added;
+            if was_equal {
                 FROZEN.write(registry, &marks, &mark, Precondition::Nothing).await?;
                 return self
                     .format
@@ -194,34 +218,67 @@ impl AnyLifecycle {
         Err(ApiError::Busy(format!("{source} keeps changing")))
     }
 
-    /// Returns how many tags were copied, and how many removed.
-    async fn make_equal(&self, from: &RepositoryName, to: &RepositoryName) -> Result<(u64, u64), ApiError> {
+    /// Returns how many tags were copied, and whether the parts were equal already.
+    async fn make_equal(&self, pairs: &[(RepositoryName, RepositoryName)]) -> Result<(u64, bool), ApiError> {
+        let (mut copied, mut removed) = (0, 0);
+        let mut unfinished: Vec<_> = pairs.iter().collect();
+        // In this order, an interrupted snapshot names nothing that it lacks.
+        for role in [Role::Content, Role::Pointer, Role::Index] {
+            for pair in std::mem::take(&mut unfinished) {
+                let (added, lacks_others) = self.copy_missing(&pair.0, &pair.1, role).await?;
+                copied += added;
+                unfinished.extend(lacks_others.then_some(pair));
+            }
+        }
+        for (from, to) in pairs {
+            removed += self.remove_surplus(from, to).await?;
+        }
+        // What came after the turn of its role is left for the next pass.
+        Ok((copied, copied + removed == 0 && unfinished.is_empty()))
+    }
+
+    /// Returns how many tags of this role were copied, and whether any of another role are missing.
+    async fn copy_missing(
+        &self,
+        from: &RepositoryName,
+        to: &RepositoryName,
+        wanted: Role,
+    ) -> Result<(u64, bool), ApiError> {
         let mut pages = Pages::of(&self.context, from);
         let mut present = Tags::of(&self.context, to);
-        let mut counts = (0, 0);
+        let (mut copied, mut lacks_others) = (0, false);
         while let Some(page) = pages.next().await? {
             let mut due = Vec::new();
             for (entry, content) in page {
-                if self.role(from, &entry) != Role::Private
-                    && present.at(&entry.tag).await? != Some(entry.digest)
-                {
+                let role = self.role(from, &entry);
+                if role == Role::Private || present.at(&entry.tag).await? == Some(entry.digest) {
+                    continue;
+                }
+                if role == wanted {
                     due.push((entry, content, Precondition::Anything));
+                } else {
+                    lacks_others = true;
                 }
             }
-            counts.0 += due.len() as u64;
+            copied += due.len() as u64;
             self.context.registry.copy((from, to), due).await?;
         }
+        Ok((copied, lacks_others))
+    }
+
+    async fn remove_surplus(&self, from: &RepositoryName, to: &RepositoryName) -> Result<u64, ApiError> {
+        let mut removed = 0;
         let mut pages = Pages::of(&self.context, to);
         let mut original = Tags::of(&self.context, from);
         while let Some(page) = pages.next().await? {
             for (entry, _) in page {
                 if self.role(to, &entry) != Role::Private && original.at(&entry.tag).await?.is_none() {
                     self.context.registry.delete(to, &entry.tag.into()).await?;
-                    counts.1 += 1;
+                    removed += 1;
                 }
             }
         }
-        Ok(counts)
+        Ok(removed)
     }
 
     /// Each part that either repository has, in the source and in the target.

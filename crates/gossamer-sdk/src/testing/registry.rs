@@ -47,6 +47,7 @@ struct Contents {
     /// By repository and tag.
     manifests: BTreeMap<(String, String), Bytes>,
     sequence: u64,
+    listed: files::Listed,
 }
 
 // === impl Registry ===

@@ -27,6 +27,7 @@ impl Layout for Sample {
 impl FileFormat for Sample {
     const CONFIG_TYPE: &'static str = CONFIG_TYPE;
     const FILE_TYPE: &'static str = FILE_TYPE;
+    const NEEDS_TABLE: bool = false;
 }
 
 pub(crate) type Repository = crate::layout::Repository<Sample>;

@@ -8,7 +8,7 @@ use gossamer_oci::escape;
 
 use super::Place;
 use crate::beskar::{ApiError, Page, written};
-use crate::files::table::directory::Entry;
+use crate::files::directory::Entry;
 use crate::files::{File, FileFormat, Files};
 use crate::layout::Repository;
 

@@ -6,10 +6,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use crate::{Action, Event};
 use rusqlite::Connection;
 
-use super::directory::{Entry, entries};
 use super::{Correction, Cursor, apply, by_name, by_tag, correct, create, list};
-use crate::files::event::tests::{Sample, change, event, manifest};
-use crate::layout::FileName;
+use crate::files::event::tests::{change, event, manifest};
 
 const FILES: &str = "artifacts/static/docs/files";
 const DOCS: &str = "artifacts/static/docs";
@@ -117,35 +115,6 @@ fn a_deleted_repository_leaves_nothing() {
     table.see(&event(FILES, Action::RepositoryDelete, None, ""));
     assert!(table.names().is_empty());
     assert_eq!(logged(), 0);
-}
-
-#[test]
-fn a_directory_is_paged_and_what_is_below_it_is_skipped() {
-    let table = Table::new();
-    let names = ["a", "b/1", "b/2/x", "b/2/y", "b/3", "b-side", "b0", "c/1/2/3"];
-    for name in names {
-        let tag = name.parse::<FileName>().unwrap().tag().unwrap();
-        table.see(&put(tag.as_str(), name, name));
-    }
-    table.see(&put("other-tag", "unreachable", ""));
-    let all = |directory: &str, limit: usize| {
-        let (mut found, mut after) = (Vec::new(), None);
-        loop {
-            let page = entries::<Sample>(&table.0, DOCS, directory, after, limit).unwrap();
-            let Some(last) = page.last() else { return found };
-            after = Some(last.cursor(directory));
-            found.extend(page.into_iter().map(|entry| match entry {
-                Entry::Directory(name) => format!("{name}/"),
-                Entry::File(file) => file.name,
-            }));
-        }
-    };
-    for limit in [1, 2, 100] {
-        assert_eq!(all("", limit), ["a", "b-side", "b/", "b0", "c/"]);
-        assert_eq!(all("b/", limit), ["b/1", "2/", "b/3"]);
-        assert_eq!(all("c/1/", limit), ["2/"]);
-        assert!(all("d/", limit).is_empty());
-    }
 }
 
 #[test]

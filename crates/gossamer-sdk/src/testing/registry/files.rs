@@ -14,6 +14,7 @@ use gossamer_oci::{Digest, Tag};
 use time::OffsetDateTime;
 
 use super::{Contents, Registry, parsed};
+use crate::client::SEQUENCE_HEADER;
 
 type Refusal = (StatusCode, String);
 
@@ -31,6 +32,14 @@ struct Write {
     after: Option<Bytes>,
 }
 
+/// The last list, so that its next page does not parse every manifest again.
+#[derive(Debug, Default)]
+pub(super) struct Listed {
+    /// The tags and manifests that it was made from.
+    manifests: Vec<(String, Bytes)>,
+    files: Vec<File>,
+}
+
 pub(super) async fn answer(
     State(registry): State<Registry>,
     Path(repository): Path<String>,
@@ -39,12 +48,12 @@ pub(super) async fn answer(
     let answer = if request.method() == Method::POST {
         commit(&registry, &repository, request).await
     } else {
-        read(&registry.contents(), &repository, &request)
+        read(&mut registry.contents(), &repository, &request)
     };
     ([(CALLS_HEADER, "1")], answer).into_response()
 }
 
-fn read(contents: &Contents, repository: &str, request: &Request) -> Result<Response, Refusal> {
+fn read(contents: &mut Contents, repository: &str, request: &Request) -> Result<Response, Refusal> {
     let Parameters(Selection { tag, name }) = Parameters::try_from_uri(request.uri()).map_err(invalid)?;
     if let Some(tag) = tag {
         let file = contents
@@ -60,7 +69,7 @@ fn read(contents: &Contents, repository: &str, request: &Request) -> Result<Resp
     files.retain(|file| file.name.as_str().starts_with(&query.prefix) && is_after(file));
     let limit = query.limit.map_or(List::FILES_MAX, |limit| limit.get().min(List::FILES_MAX));
     let has_more = files.len() > limit;
-    files.truncate(limit);
+    let files = files.into_iter().take(limit).cloned().collect();
     Ok(Json(List::new(files, revision, has_more)).into_response())
 }
 
@@ -71,16 +80,17 @@ async fn commit(registry: &Registry, repository: &str, request: Request) -> Resu
         return Err((StatusCode::METHOD_NOT_ALLOWED, "deletes are turned off".to_owned()));
     }
     let writes = write(&mut registry.contents(), repository, &commit)?;
+    let mut sequence = None;
     let mut committed = Committed::default();
     for Write { tag, before, after } in writes {
         let changed = before != after;
         committed.push(tag.clone(), after.as_deref().map(Digest::sha256), changed);
         let action = if after.is_some() { Action::ManifestPut } else { Action::TagDelete };
         if let Some(manifest) = after.or(before).filter(|_| changed) {
-            registry.commit(repository, action, Some(tag.as_str()), manifest).await;
+            sequence = Some(registry.commit(repository, action, Some(tag.as_str()), manifest).await);
         }
     }
-    Ok(Json(committed).into_response())
+    Ok((sequence.map(|sequence| [(SEQUENCE_HEADER, sequence.to_string())]), Json(committed)).into_response())
 }
 
 fn write(contents: &mut Contents, repository: &str, commit: &Commit) -> Result<Vec<Write>, Refusal> {
@@ -131,14 +141,22 @@ fn write(contents: &mut Contents, repository: &str, commit: &Commit) -> Result<V
     Ok(writes)
 }
 
-fn files(contents: &Contents, repository: &str, package: Option<&Package>) -> Vec<File> {
-    let all = contents
-        .of(repository, "")
-        .filter_map(|(tag, manifest)| derived(tag, manifest, |source| source.files()));
-    let mut files: Vec<_> =
-        all.flatten().filter(|file| package.is_none() || file.package.as_ref() == package).collect();
-    files.sort_by(|one, other| one.name.cmp(&other.name));
-    files
+fn files<'a>(contents: &'a mut Contents, repository: &str, package: Option<&Package>) -> Vec<&'a File> {
+    let manifests: Vec<_> =
+        contents.of(repository, "").map(|(tag, manifest)| (tag.to_owned(), manifest.clone())).collect();
+    if manifests != contents.listed.manifests {
+        let all =
+            manifests.iter().filter_map(|(tag, manifest)| derived(tag, manifest, |source| source.files()));
+        let mut files: Vec<_> = all.flatten().collect();
+        files.sort_by(|one, other| one.name.cmp(&other.name));
+        contents.listed = Listed { manifests, files };
+    }
+    contents
+        .listed
+        .files
+        .iter()
+        .filter(|file| package.is_none() || file.package.as_ref() == package)
+        .collect()
 }
 
 fn find(tag: &Tag, manifest: &Bytes, name: Option<&str>) -> Option<File> {
@@ -155,7 +173,7 @@ fn derived<T>(tag: &str, content: &Bytes, derive: impl FnOnce(Source<'_>) -> T) 
     }))
 }
 
-fn revision(files: &[File]) -> Digest {
+fn revision(files: &[&File]) -> Digest {
     let state: Vec<_> = files.iter().map(|file| format!("{} {}", file.tag, file.manifest)).collect();
     Digest::sha256(state.concat().as_bytes())
 }
