@@ -1,6 +1,9 @@
 //! Packages in the form that the API returns, and its errors.
 
-use gossamer_sdk::beskar::{ApiError, written};
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse as _, Response};
+use gossamer_sdk::Digest;
+use gossamer_sdk::beskar::{Answer, ApiError, written};
 use serde::Serialize;
 use time::OffsetDateTime;
 
@@ -100,4 +103,10 @@ impl From<InvalidFileName> for ApiError {
     fn from(error: InvalidFileName) -> Self {
         Self::InvalidArgument(error.to_string())
     }
+}
+
+/// 201 only for what clients can find.
+pub(crate) fn stored(is_listed: bool, id: Digest, answer: serde_json::Value) -> Response {
+    let status = if is_listed { StatusCode::CREATED } else { StatusCode::ACCEPTED };
+    (status, [(header::ETAG, format!("\"{id}\""))], Answer(answer)).into_response()
 }

@@ -14,7 +14,7 @@ use serde_json::json;
 
 use crate::answer::RepositoryPackage;
 use crate::parameters::Fields;
-use crate::plugin::Yum;
+use crate::state::Yum;
 use crate::table::packages;
 
 pub(crate) fn router(plugin: Arc<Yum>) -> Router {

@@ -9,9 +9,8 @@ use gossamer_sdk::{Context, Digest, PluginError, RepositoryName, Tag};
 use rusqlite::Connection;
 use time::OffsetDateTime;
 
-use crate::event::{self, Extra, Gone, REPOMD_TAG};
+use crate::event::{self, Extra, Gone, REPOMD_TAG, SYNC_TAG};
 use crate::intake::{self, Described};
-use crate::mirror::SYNC_TAG;
 use crate::properties::{self, PROPERTIES_TAG};
 use crate::repository::{Part, Repository};
 use crate::table::{self, extras, packages};

@@ -6,26 +6,26 @@ use std::sync::{Arc, Mutex, PoisonError};
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{Path, Query, State};
-use axum::http::{HeaderMap, StatusCode, header};
-use axum::response::{IntoResponse as _, Response};
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::Response;
 use axum::routing::put;
 use futures::StreamExt as _;
-use gossamer_sdk::beskar::{Answer, ApiError};
+use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::layout::InvalidRepository;
-use gossamer_sdk::{Conditions, Digest, Image, InvalidMediaType, Manifest, Precondition, StoredBody, Tag};
+use gossamer_sdk::{Conditions, Manifest, Precondition, StoredBody, Tag};
 use serde_json::json;
 use time::OffsetDateTime;
 
-use crate::answer::RepositoryPackage;
+use crate::answer::{RepositoryPackage, stored};
 use crate::event::Pushed;
 use crate::extra::ExtraUpload;
 use crate::intake;
-use crate::package::{About, Package};
-use crate::plugin::{PACKAGE_CONFIG_TYPE, RPM_TYPE, Yum};
-use crate::properties;
+use crate::media_types::RPM_TYPE;
+use crate::package::{About, Package, image};
 use crate::repomd::Blob;
 use crate::repository::{FileName, Part, Repository};
 use crate::rpm_file::{Inspection, NotAnRpm};
+use crate::state::Yum;
 use gossamer_openpgp::Keyring;
 
 /// What separates the repository from the directories of a package in a path.
@@ -79,7 +79,7 @@ async fn put_package(
     };
     let image = image(file.as_str(), (id, size)).map_err(ApiError::internal)?;
     let tagged =
-        registry.put_image_if(packages, &tag, &image, present).await?.ok_or(ApiError::PreconditionFailed)?;
+        registry.commit_image(packages, &tag, &image, present).await?.ok_or(ApiError::PreconditionFailed)?;
     let is_listed = plugin.until_listed(&repository, Part::Packages, &tag, tagged).await?;
     let pushed = Pushed { tag, manifest: tagged.manifest, id, size, file, time: OffsetDateTime::now_utc() };
     Ok(stored(
@@ -87,17 +87,6 @@ async fn put_package(
         id,
         json!({ "repository_packages": RepositoryPackage::from(Package { pushed, about }) }),
     ))
-}
-
-/// 201 only for what clients can find.
-pub(crate) fn stored(is_listed: bool, id: Digest, answer: serde_json::Value) -> Response {
-    let status = if is_listed { StatusCode::CREATED } else { StatusCode::ACCEPTED };
-    (status, [(header::ETAG, format!("\"{id}\""))], Answer(answer)).into_response()
-}
-
-/// A package in the form in which Beskar's clients push it.
-pub(crate) fn image(title: &str, content: Blob) -> Result<Image, InvalidMediaType> {
-    Image::of_file((PACKAGE_CONFIG_TYPE, RPM_TYPE), title, content)
 }
 
 async fn delete_package(
@@ -151,11 +140,6 @@ impl Yum {
             manifest.layers().iter().find(|layer| layer.media_type == RPM_TYPE).map(|layer| layer.digest)
         };
         Conditions::of(headers).present(&self.context.registry, (repository.content(), tag), content).await
-    }
-
-    /// Rejects changes to a mirror. Returns the keys with which packages must be signed, if there are any.
-    pub(crate) async fn may_change(&self, repository: &Repository) -> Result<Option<Arc<Keyring>>, ApiError> {
-        properties::for_uploads(&self.context, repository).await
     }
 }
 

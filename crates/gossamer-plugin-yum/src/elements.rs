@@ -9,6 +9,7 @@ use std::io::{self, Write};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use serde::{Deserialize, Serialize};
+use time::OffsetDateTime;
 
 use crate::metadata::{Elements, List};
 
@@ -59,6 +60,16 @@ impl Packed {
         Ok(Self { bytes, primary: pack(primary)?, filelists: pack(filelists)?, other: pack(other)? })
     }
 
+    /// The elements of the same file with another time of upload.
+    pub(crate) fn redated(self, old: OffsetDateTime, new: OffsetDateTime) -> io::Result<Self> {
+        // Texts from the package cannot have this: their `<` is escaped.
+        let [old, new] = [old, new].map(|time| format!("<time file=\"{}\"", time.unix_timestamp()));
+        let before = String::from_utf8(zstd::decode_all(&*self.primary)?).map_err(io::Error::other)?;
+        let after = before.replacen(&old, &new, 1);
+        let bytes = self.bytes + after.len() as i64 - before.len() as i64;
+        Ok(Self { bytes, primary: zstd::bulk::compress(after.as_bytes(), PACKING_LEVEL)?, ..self })
+    }
+
     fn of(&self, list: List) -> &[u8] {
         match list {
             List::Primary => &self.primary,
@@ -74,9 +85,11 @@ impl Member {
     /// Compresses the elements of a chunk. Takes about ten milliseconds.
     pub(crate) fn of(chunk: &[Packed], codec: Codec) -> io::Result<Self> {
         let member = |list| {
-            codec.compress(|to| {
-                chunk.iter().try_for_each(|packed| zstd::stream::copy_decode(packed.of(list), &mut *to))
-            })
+            // One decoder for all: setting it up costs more than unpacking an element.
+            let frames = chunk.iter().map(|packed| packed.of(list)).collect::<Vec<_>>().concat();
+            codec.compress(
+                |to| if frames.is_empty() { Ok(()) } else { zstd::stream::copy_decode(&*frames, to) },
+            )
         };
         Ok(Self {
             codec,

@@ -4,12 +4,15 @@ pub(crate) use gossamer_sdk::layout::TITLE;
 use gossamer_sdk::{Action, Descriptor, Digest, Event, Manifest, Tag, manifest_of};
 use time::OffsetDateTime;
 
-use crate::plugin::{EXTRA_TYPE_PREFIX, RPM_TYPE};
+use crate::media_types::{EXTRA_TYPE_PREFIX, RPM_TYPE};
 use crate::properties::{PROPERTIES_TAG, Properties};
 use crate::repository::{FileName, Part, Repository};
 
 /// The tag of the published metadata. It is our own, so its events are ignored.
 pub(crate) const REPOMD_TAG: &str = "repomdxml";
+
+/// The tag of the record of the last sync, next to the metadata. It is not a type of metadata.
+pub(crate) const SYNC_TAG: &str = "sync";
 
 /// The longest type of metadata, in bytes: it becomes part of a media type, and real ones have about ten.
 const EXTRA_TAG_BYTES_MAX: usize = 64;

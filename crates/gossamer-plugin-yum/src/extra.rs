@@ -9,11 +9,12 @@ use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::{BodyReader, ClientError, Conditions, Image, Manifest, Precondition, Tag};
 use serde_json::json;
 
+use crate::answer::stored;
 use crate::compressed;
-use crate::content::stored;
+use crate::media_types::{EXTRA_CONFIG_TYPE, EXTRA_TYPE_PREFIX};
 use crate::mirror::walk::{Unreadable, Visit, walk};
-use crate::plugin::{EXTRA_CONFIG_TYPE, EXTRA_TYPE_PREFIX, Yum};
 use crate::repository::{Part, Repository};
+use crate::state::Yum;
 
 /// The tags and types that the plugin makes itself.
 const GENERATED: [&str; 6] = ["repomdxml", "properties", "sync", "primary", "filelists", "other"];
@@ -60,7 +61,7 @@ impl Yum {
             Image::of_file((EXTRA_CONFIG_TYPE, &format!("{EXTRA_TYPE_PREFIX}{tag}")), &title, (id, size));
         let precondition = self.extra_precondition(repository, &tag, headers).await?;
         let tagged =
-            registry.put_image_if(part, &tag, &image.map_err(ApiError::internal)?, precondition).await?;
+            registry.commit_image(part, &tag, &image.map_err(ApiError::internal)?, precondition).await?;
         let tagged = tagged.ok_or(ApiError::PreconditionFailed)?;
         let is_listed = self.until_listed(repository, Part::Repodata, &tag, tagged).await?;
         Ok(stored(is_listed, id, json!({ "type": tag, "id": id.hex(), "size": size })))

@@ -12,9 +12,8 @@ use rpm_version::Evr;
 use time::OffsetDateTime;
 
 use crate::catchup::KnownContent;
-use crate::event::{self, Gone};
+use crate::event::{self, Gone, SYNC_TAG};
 use crate::intake;
-use crate::mirror::SYNC_TAG;
 use crate::package::Package;
 use crate::properties::{self, PROPERTIES_TAG};
 use crate::publisher::Publisher;

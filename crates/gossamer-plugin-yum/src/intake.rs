@@ -12,6 +12,7 @@ use crate::package::{About, Package};
 use crate::repomd::Blob;
 use crate::repository::Repository;
 use crate::rpm_file::{Inspection, NotAnRpm, RpmFile};
+use crate::table::packages;
 use gossamer_openpgp::{Keyring, NotTrusted};
 use gossamer_sdk::BodyReader;
 
@@ -54,13 +55,18 @@ impl IntakeError {
     }
 }
 
-/// Reads the headers of a package and describes it. If there are keys, it must be signed with one of them.
+/// Describes a package, by its headers unless it is known. If there are keys, it must be signed with one of them.
 pub(crate) async fn describe(
     context: &Context,
     repository: &Repository,
     pushed: Pushed,
     keys: Option<Arc<Keyring>>,
 ) -> Result<Described, IntakeError> {
+    if keys.is_none()
+        && let Some(described) = recall(context, pushed.clone()).await?
+    {
+        return Ok(described);
+    }
     let (part, blob) = (repository.content(), (pushed.id, pushed.size));
     inspect(context, (part, blob), keys, move |file, about| {
         let Pushed { file: name, id, size, time, .. } = &pushed;
@@ -69,6 +75,19 @@ pub(crate) async fn describe(
         Ok(Described { package: Package { about, pushed }, elements: Packed::new(&elements)? })
     })
     .await
+}
+
+/// The description that another repository has, as after a promotion. The same manifest means the same name and content.
+async fn recall(context: &Context, pushed: Pushed) -> io::Result<Option<Described>> {
+    let manifest = pushed.manifest;
+    let adopt = move |(known, elements): (Package, Packed)| {
+        let elements = elements.redated(known.pushed.time, pushed.time)?;
+        // That was checked against the other repository's keys.
+        let about = About { verified: false, signature: String::new(), ..known.about };
+        Ok(Described { package: Package { pushed, about }, elements })
+    };
+    let found = context.database.read(move |c| Ok(packages::anywhere(c, &manifest)?.map(adopt))).await;
+    found.map_err(io::Error::other)?.transpose()
 }
 
 /// Checks that a blob in any repository of the registry is a package that is signed with one of the keys.

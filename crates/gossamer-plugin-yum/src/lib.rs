@@ -10,6 +10,7 @@ mod event;
 mod extra;
 mod hosted;
 mod intake;
+mod media_types;
 mod metadata;
 mod mirror;
 mod package;
@@ -24,9 +25,11 @@ mod repository;
 mod rpm_file;
 mod schedule;
 mod signing;
+mod state;
 mod table;
+mod variables;
 
-pub use plugin::Yum;
+pub use state::Yum;
 
 /// The whole `main` of the plugin's binary. Not generic, so that the plugin is compiled here and not in each caller.
 pub fn main() -> std::process::ExitCode {

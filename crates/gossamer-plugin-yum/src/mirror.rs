@@ -21,16 +21,14 @@ use gossamer_sdk::{Context, Digest, Document, PluginError, Reference};
 use tracing::warn;
 use url::Url;
 
-pub(crate) use self::sources::expand;
 use self::sync::SyncRun;
 use self::upstream::Upstream;
 use crate::catchup::KnownContent;
+use crate::event::SYNC_TAG;
 use crate::properties::{self, Properties};
 use crate::repository::{Format, Repository};
 use crate::signing::SigningKeys;
-
-/// The tag of the record of the last sync, next to the metadata. It is not a type of metadata.
-pub(crate) const SYNC_TAG: &str = "sync";
+use crate::variables::expand;
 
 #[derive(Debug)]
 pub(crate) struct Mirrors {

@@ -1,9 +1,12 @@
 //! A package of a repository: its manifest, and the content of its headers.
 
+use gossamer_sdk::{Image, InvalidMediaType};
 use rpm::IndexTag;
 use serde::{Deserialize, Serialize};
 
 use crate::event::Pushed;
+use crate::media_types::{PACKAGE_CONFIG_TYPE, RPM_TYPE};
+use crate::repomd::Blob;
 use crate::rpm_file::RpmFile;
 
 /// A package of a repository.
@@ -36,6 +39,11 @@ pub(crate) struct About {
     /// Who signed it and when, for people; empty if that was not checked.
     #[serde(default)]
     pub(crate) signature: String,
+}
+
+/// A package in the form in which Beskar's clients push it.
+pub(crate) fn image(title: &str, content: Blob) -> Result<Image, InvalidMediaType> {
+    Image::of_file((PACKAGE_CONFIG_TYPE, RPM_TYPE), title, content)
 }
 
 // === impl About ===

@@ -13,39 +13,16 @@ use tracing::warn;
 use crate::catchup::KnownContent;
 use crate::event::{Change, Pushed};
 use crate::hosted::Packages;
+use crate::media_types::{EXTRA_CONFIG_TYPE, PACKAGE_CONFIG_TYPE};
 use crate::mirror::Mirrors;
 use crate::properties::{PROPERTIES_CONFIG_TYPE, Properties};
 use crate::publish::publish;
 use crate::publisher::Publisher;
 use crate::repository::{Part, Repository};
 use crate::signing::SigningKeys;
+use crate::state::Yum;
 use crate::table::{extras, packages, repositories};
 use crate::{api, content, event, intake, table};
-
-/// The config media types of packages and of pushed metadata: what the plugin claims.
-pub(crate) const PACKAGE_CONFIG_TYPE: &str = "application/vnd.ciq.rpm.package.v1.config+json";
-pub(crate) const EXTRA_CONFIG_TYPE: &str = "application/vnd.ciq.rpm.repomd.extra.v1.config+xml";
-
-/// The config media type of the published metadata. No plugin claims it, so publishing creates no event.
-pub(crate) const REPOMD_CONFIG_TYPE: &str = "application/vnd.ciq.rpm.repomd.v1.config+json";
-
-/// The media types of a package's file, of `repomd.xml`, of its signature, and of the files that it lists. The policy
-/// looks for the first three.
-pub(crate) const RPM_TYPE: &str = "application/vnd.ciq.rpm.package.v1.rpm";
-pub(crate) const REPOMD_TYPE: &str = "application/vnd.ciq.rpm.repomd.v1.xml";
-pub(crate) const REPOMD_SIGNATURE_TYPE: &str = "application/vnd.ciq.rpm.repomd.v1.xml.asc";
-pub(crate) const EXTRA_TYPE_PREFIX: &str = "application/vnd.ciq.rpm.repomd.extra.v1.";
-
-/// The yum plugin.
-#[derive(Debug)]
-pub struct Yum {
-    pub(crate) context: Context,
-    pub(crate) reconciler: Reconciler<KnownContent>,
-    pub(crate) publisher: Publisher,
-    pub(crate) mirrors: Arc<Scheduler<Mirrors>>,
-    lifecycle: Arc<Lifecycle<Packages>>,
-    signing_keys: Option<SigningKeys>,
-}
 
 impl Plugin for Yum {
     const NAME: &'static str = "yum";
@@ -62,7 +39,10 @@ impl Plugin for Yum {
     }
 
     async fn start(context: Context) -> Result<Self, PluginError> {
-        context.database.write(table::create).await?;
+        context
+            .database
+            .write(|c| table::create(c).and_then(|()| Reconciler::<KnownContent>::create(c)))
+            .await?;
         let reconciler = Reconciler::new(context.clone(), KnownContent(context.clone()));
         let signing_keys = SigningKeys::from_env();
         let (publisher, publishing) =

@@ -16,6 +16,7 @@ use url::Url;
 
 use crate::elements::Codec;
 use crate::repository::Repository;
+use crate::variables::expand;
 use gossamer_openpgp::Keyring;
 
 /// The config media type of the artifact. The plugin claims it, so that owners are notified of changes.
@@ -164,8 +165,7 @@ impl Properties {
             return Err(invalid(format!("a mirror has at most {URLS_MAX} URLs")));
         }
         for url in &self.mirror_urls {
-            let url =
-                upstream(&crate::mirror::expand(url, &self.variables).map_err(invalid)?).map_err(invalid)?;
+            let url = upstream(&expand(url, &self.variables).map_err(invalid)?).map_err(invalid)?;
             if !url.username().is_empty() || url.password().is_some() {
                 let advice = "everyone who may pull can read it; put credentials into the file that GOSSAMER_NETRC \
                     names, or pass them to sync:url";

@@ -18,8 +18,8 @@ use tracing::debug;
 
 use crate::elements::{Codec, Member};
 use crate::event::REPOMD_TAG;
+use crate::media_types::REPOMD_CONFIG_TYPE;
 use crate::metadata::List;
-use crate::plugin::REPOMD_CONFIG_TYPE;
 use crate::properties::{Properties, PropertiesError};
 use crate::repomd::{self, Documents, Record};
 use crate::repository::Repository;

@@ -5,6 +5,7 @@ use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use axum::http::StatusCode;
 use futures::FutureExt as _;
 use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::reconcile::Reconciler;
@@ -31,7 +32,7 @@ const VISIBLE_MAX: Duration = Duration::from_secs(25);
 #[derive(Clone, Debug)]
 pub(crate) struct Publisher {
     changes: Arc<Changes>,
-    published: watch::Receiver<()>,
+    published: watch::Receiver<Refusals>,
     context: Context,
 }
 
@@ -39,9 +40,34 @@ pub(crate) struct Publisher {
 /// repositories.
 #[derive(Debug, Default)]
 struct Changes {
-    repositories: Mutex<BTreeMap<Repository, u32>>,
+    repositories: Mutex<BTreeMap<Repository, Pending>>,
     notify: Notify,
 }
+
+#[derive(Debug, Default)]
+struct Pending {
+    changes: u32,
+    /// Whether a request waits for the publication.
+    is_awaited: bool,
+}
+
+/// How a publication has ended. Unless it is done, it is tried again.
+enum Outcome {
+    Done,
+    Failed,
+    Refused(Refusal),
+}
+
+/// The registry does not take the metadata, for a reason that will not pass in a moment, such as a quota.
+#[derive(Clone, Debug)]
+struct Refusal {
+    began: Instant,
+    status: StatusCode,
+    reason: String,
+}
+
+/// The repositories whose last publication was refused.
+type Refusals = BTreeMap<Repository, Refusal>;
 
 /// The only task, which owns the schedule.
 struct Work {
@@ -49,9 +75,9 @@ struct Work {
     reconciler: Reconciler<KnownContent>,
     signing_keys: Option<SigningKeys>,
     changes: Arc<Changes>,
-    published: watch::Sender<()>,
+    published: watch::Sender<Refusals>,
     schedule: Schedule,
-    running: JoinSet<(Repository, bool)>,
+    running: JoinSet<(Repository, Outcome)>,
 }
 
 // === impl Publisher ===
@@ -64,7 +90,7 @@ impl Publisher {
         signing_keys: Option<SigningKeys>,
     ) -> (Self, impl Future<Output = ()>) {
         let changes = Arc::new(Changes::default());
-        let (sender, published) = watch::channel(());
+        let (sender, published) = watch::channel(Refusals::new());
         let work = Work {
             context: context.clone(),
             reconciler,
@@ -80,13 +106,13 @@ impl Publisher {
     /// Reports that a change of a repository is on disk, so that its metadata is published.
     pub(crate) fn changed(&self, repository: Repository) {
         let mut repositories = self.changes.repositories.lock().unwrap_or_else(PoisonError::into_inner);
-        let count = repositories.entry(repository).or_default();
-        *count = count.saturating_add(1);
+        let pending = repositories.entry(repository).or_default();
+        pending.changes = pending.changes.saturating_add(1);
         drop(repositories);
         self.changes.notify.notify_one();
     }
 
-    /// Waits until clients see everything that is known about a repository now.
+    /// Waits until clients see everything that is known about a repository now, or the registry refuses that.
     pub(crate) async fn until_visible(&self, repository: &Repository) -> Result<(), ApiError> {
         let mut published = self.published.clone();
         let progress = || {
@@ -94,8 +120,16 @@ impl Publisher {
             self.context.database.read(move |c| repositories::progress(c, &name))
         };
         let change = progress().await?.changes;
+        let since = now();
         let waiting = async {
             while progress().await?.published < change {
+                let refusal = published.borrow().get(repository).cloned();
+                if let Some(Refusal { status, reason, .. }) = refusal.filter(|refusal| refusal.began >= since)
+                {
+                    let message =
+                        format!("{reason}; the change is stored, but the metadata does not show it yet");
+                    return Err(ApiError::ResourceExhausted(ClientError::Refused { status, message }));
+                }
                 // What was corrected without an event has not been reported. It counts as no change, or one client
                 // would look like a burst.
                 self.changes
@@ -103,7 +137,8 @@ impl Publisher {
                     .lock()
                     .unwrap_or_else(PoisonError::into_inner)
                     .entry(repository.clone())
-                    .or_default();
+                    .or_default()
+                    .is_awaited = true;
                 self.changes.notify.notify_one();
                 published.changed().await.map_err(|_| ApiError::DeadlineExceeded)?;
             }
@@ -132,8 +167,12 @@ impl Work {
             let changes = std::mem::take(
                 &mut *self.changes.repositories.lock().unwrap_or_else(PoisonError::into_inner),
             );
-            for (repository, count) in changes {
-                self.schedule.changed(repository, count, now());
+            for (repository, Pending { changes, is_awaited }) in changes {
+                // The pause after refusals grows beyond what a request waits.
+                if is_awaited && self.published.borrow().contains_key(&repository) {
+                    self.schedule.hurry(&repository, now());
+                }
+                self.schedule.changed(repository, changes, now());
             }
         }
     }
@@ -148,58 +187,66 @@ impl Work {
             let work = async move {
                 let bringing = bring_up_to_date(&context, &reconciler, keys.as_ref(), &repository);
                 let publishing = AssertUnwindSafe(bringing);
-                let succeeded = publishing.catch_unwind().await.unwrap_or(false);
-                (repository, succeeded)
+                let outcome = publishing.catch_unwind().await.unwrap_or(Outcome::Failed);
+                (repository, outcome)
             };
             self.running.spawn(work.instrument(span));
         }
     }
 
-    fn finished(&mut self, ended: Result<(Repository, bool), tokio::task::JoinError>) {
+    fn finished(&mut self, ended: Result<(Repository, Outcome), tokio::task::JoinError>) {
         match ended {
-            Ok((repository, succeeded)) => {
-                self.schedule.finished(&repository, succeeded, now());
-                self.published.send_replace(());
+            Ok((repository, outcome)) => {
+                self.schedule.finished(&repository, matches!(outcome, Outcome::Done), now());
+                self.published.send_modify(|refusals| match outcome {
+                    Outcome::Refused(refusal) => drop(refusals.insert(repository, refusal)),
+                    Outcome::Done | Outcome::Failed => drop(refusals.remove(&repository)),
+                });
             }
             Err(error) => warn!(%error, "Publishing ended unexpectedly"),
         }
     }
 }
 
-/// Publishes as the owner of the repository. Returns false if it has to be tried again.
+/// Publishes as the owner of the repository.
 async fn bring_up_to_date(
     context: &Context,
     reconciler: &Reconciler<KnownContent>,
     signing_keys: Option<&SigningKeys>,
     repository: &Repository,
-) -> bool {
+) -> Outcome {
+    let began = now();
     let work = async {
         let name = repository.clone();
         if context.database.read(move |c| repositories::is_elsewhere(c, &name)).await? {
-            return Ok(true);
+            return Ok(Outcome::Done);
         }
         if !reconciler.reach(&repository.parts()).await? {
-            return Ok(false); // metadata must not omit existing packages
+            return Ok(Outcome::Failed); // metadata must not omit existing packages
         }
-        let began = now();
         compare(context, repository).await?;
         publish(context, signing_keys, repository).await?;
         debug!(took_ms = began.elapsed().as_millis(), "Published");
-        Ok(true)
+        Ok(Outcome::Done)
     };
     match context.inbox.as_owner(repository.content(), work).await {
-        Ok(Ok(published)) => published,
+        Ok(Ok(outcome)) => outcome,
         Ok(Err(PublishError::Registry(ClientError::Fenced { message }))) => {
             debug!(message, "Another instance publishes this repository");
-            true
+            Outcome::Done
         }
         Ok(Err(error)) => {
             warn!(error = &error as &dyn std::error::Error, "Publishing metadata failed, will retry");
-            false
+            if let PublishError::Registry(error @ ClientError::Refused { status, .. }) = &error
+                && matches!(*status, StatusCode::FORBIDDEN | StatusCode::INSUFFICIENT_STORAGE)
+            {
+                return Outcome::Refused(Refusal { began, status: *status, reason: error.reason() });
+            }
+            Outcome::Failed
         }
         Err(error) => {
             warn!(%error, "Cannot read who owns a repository, will retry");
-            false
+            Outcome::Failed
         }
     }
 }

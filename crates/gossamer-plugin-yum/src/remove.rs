@@ -4,8 +4,8 @@ use gossamer_sdk::beskar::{ApiError, logs};
 use gossamer_sdk::{Precondition, Tag, Tagged, lifecycle};
 
 use crate::event::Gone;
-use crate::plugin::Yum;
 use crate::repository::{Part, Repository};
+use crate::state::Yum;
 use crate::table;
 
 impl Yum {

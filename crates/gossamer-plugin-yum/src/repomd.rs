@@ -8,8 +8,8 @@ use time::format_description::well_known::Rfc3339;
 
 use crate::elements::Codec;
 use crate::event::{Extra, TITLE};
+use crate::media_types::{EXTRA_TYPE_PREFIX, REPOMD_SIGNATURE_TYPE, REPOMD_TYPE};
 use crate::metadata::{List, Xml};
-use crate::plugin::{EXTRA_TYPE_PREFIX, REPOMD_SIGNATURE_TYPE, REPOMD_TYPE};
 
 /// The annotation of a layer with the time at which `repomd.xml` stopped listing its file.
 const SUPERSEDED: &str = "dev.gossamer.yum.superseded";

@@ -52,6 +52,13 @@ impl Schedule {
         state.changes = state.changes.saturating_add(changes);
     }
 
+    /// Ends the pause of a repository.
+    pub(crate) fn hurry(&mut self, repository: &Repository, now: Instant) {
+        if let Some(State { step: Step::Due(at), .. }) = self.repositories.get_mut(repository) {
+            *at = now;
+        }
+    }
+
     /// A repository to publish now. It counts as being published until its end is reported.
     pub(crate) fn next(&mut self, now: Instant) -> Option<Repository> {
         let is_due = |state: &State| matches!(state.step, Step::Due(at) if at <= now);

@@ -12,14 +12,13 @@ use std::collections::BTreeMap;
 use std::str::FromStr;
 
 use gossamer_sdk::beskar::logs;
-use gossamer_sdk::reconcile::{Reconciler, TAGS_MAX};
+use gossamer_sdk::reconcile::TAGS_MAX;
 use gossamer_sdk::{Digest, Migration, Schema, Tag};
 use rusqlite::types::Type;
 use rusqlite::{Connection, OptionalExtension as _, Row, params};
 use sha2::{Digest as _, Sha256};
 use time::OffsetDateTime;
 
-use crate::catchup::KnownContent;
 use crate::event::Gone;
 use crate::repository::{Part, Repository};
 
@@ -96,8 +95,9 @@ fn first_version(connection: &Connection) -> rusqlite::Result<()> {
 
 pub(crate) fn create(connection: &Connection) -> rusqlite::Result<()> {
     SCHEMA.migrate(connection)?;
-    logs::create(connection)?;
-    Reconciler::<KnownContent>::create(connection)
+    // No migration, so that an earlier release still accepts the database.
+    connection.execute_batch("CREATE INDEX IF NOT EXISTS packages_anywhere ON packages (manifest)")?;
+    logs::create(connection)
 }
 
 /// The first tags after `after`, up to and including `last` if given, with the manifest that each was last seen with.

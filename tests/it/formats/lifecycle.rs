@@ -43,6 +43,25 @@ fn nobody_changes_a_snapshot_and_a_refused_promotion_changes_nothing() {
 }
 
 #[test]
+fn a_full_quota_is_named_to_who_uploads_or_promotes() {
+    let Some(world) = World::new(&[]) else { return };
+    let quotas = "registry.quotas = [{ below = 'artifacts/static/full', tags = 1 }, { below = 'artifacts/yum/full', tags = 1 }]";
+    let world = world.with_core(quotas, &["static", "yum"]);
+    world.sh("echo 1 >a; echo 2 >b; gossamer push static --repo new a b");
+    world.refuses("gossamer repo promote static/new static/full", "the quota of 1 tags");
+    assert_eq!(world.status("", "/artifacts/static/full/"), "404");
+    assert_eq!(world.status("-T a", "/artifacts/static/full/file/a"), "201");
+    let said = world.sh(&format!("curl -s -w '%{{http_code}}' -T b {CORE}/artifacts/static/full/file/b"));
+    assert!(said.contains("the quota of 1 tags") && said.ends_with("403"), "{said}");
+
+    // The package fits, but its metadata does not.
+    world.rpm("rpms", "demo", "1.0");
+    world.sh("gossamer push yum --repo new rpms");
+    world.refuses("gossamer repo promote yum/new yum/full", "is used up; the change is stored");
+    world.refuses("gossamer push yum --repo full rpms", "is used up; the change is stored");
+}
+
+#[test]
 fn a_retention_rule_of_the_registry_spares_a_snapshot() {
     let Some(world) = World::new(&[]) else { return };
     let rules = "registry.collection.rules = [{ repositories = '.*', keep_newest = 1 }]";

@@ -6,9 +6,9 @@ use gossamer_sdk::beskar::{Answer, ApiError, Parameters};
 use serde_json::json;
 
 use super::{Plugin, Request};
-use crate::plugin::Yum;
 use crate::properties::{Properties, PropertiesError};
 use crate::repository::Repository;
+use crate::state::Yum;
 
 pub(super) async fn create(
     State(plugin): Plugin,

@@ -6,7 +6,7 @@ use serde_json::json;
 use time::OffsetDateTime;
 
 use super::{Change, Gone, change};
-use crate::plugin::{PACKAGE_CONFIG_TYPE, RPM_TYPE};
+use crate::media_types::{PACKAGE_CONFIG_TYPE, RPM_TYPE};
 use crate::repository::{FileName, Part};
 
 const PACKAGES: &str = "artifacts/yum/epel/9/packages";

@@ -6,6 +6,7 @@ use gossamer_sdk::Checksum;
 use url::Url;
 
 use super::walk::{Unreadable, Visit, attribute, walk};
+use crate::variables::expand;
 
 /// What the URLs in a metalink end with, since it describes this file.
 const REPOMD: &str = "repodata/repomd.xml";
@@ -27,29 +28,6 @@ pub(super) struct Sources {
 pub(super) fn is_list(url: &Url) -> bool {
     let name = url.path_segments().and_then(|mut path| path.next_back()).unwrap_or_default();
     url.query().is_some() || name.starts_with("metalink") || name.starts_with("mirrorlist")
-}
-
-/// Replaces `$name` and `${name}`, as dnf does.
-pub(crate) fn expand(text: &str, variables: &BTreeMap<String, String>) -> Result<String, String> {
-    let mut parts = text.split('$');
-    let mut expanded = parts.next().unwrap_or_default().to_owned();
-    for part in parts {
-        let plain = part.split_at(
-            part.find(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_').unwrap_or(part.len()),
-        );
-        let (name, rest) = part.strip_prefix('{').and_then(|part| part.split_once('}')).unwrap_or(plain);
-        match variables.get(name) {
-            Some(value) => expanded.extend([value, rest]),
-            None if ["releasever", "basearch", "arch", "ARCH", "stream", "contentdir"].contains(&name) => {
-                return Err(format!(
-                    "a URL has ${name}; give it a value with --var {name}=… (in the API: variables)"
-                ));
-            }
-            // It may be part of a token.
-            None => expanded.extend(["$", part]),
-        }
-    }
-    Ok(expanded)
 }
 
 /// The URL of a repository, also from that of its metadata.

@@ -27,7 +27,7 @@ use super::tree::{EXTRA_FILES, TREEINFO, Tree};
 use super::upstream::Upstream;
 use super::{Mirrors, Plan, relocate};
 use crate::repository::{FILES, FileName, Repository};
-use crate::{content, intake};
+use crate::{intake, package};
 
 /// Concurrent downloads; upstreams refuse clients that open many more.
 const DOWNLOADS_MAX: usize = 8;
@@ -196,7 +196,7 @@ impl SyncRun<'_> {
         let foreign = wanted.checksum.filter(|checksum| checksum.digest().is_none()).map(ToString::to_string);
         let image = |blob| {
             let image = if kind == Kind::Package {
-                content::image(name, blob)
+                package::image(name, blob)
             } else {
                 Image::of_file(FILE_TYPES, name, blob)
             };

@@ -1,10 +1,13 @@
 //! The plugin from its clients' point of view, with its real inbox and a registry in memory.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use axum::body::{Body, to_bytes};
 use axum::http::{Method, Request, StatusCode};
+use axum::middleware::{Next, from_fn};
+use axum::response::IntoResponse as _;
 use gossamer_sdk::testing::{InProcess, Registry};
 use gossamer_sdk::{Digest, Image, Manifest, Precondition};
 use serde_json::{Value, json};
@@ -16,6 +19,7 @@ use crate::repository::{FileName, Repository};
 use crate::rpm_file::tests::rpm;
 
 const EPEL: &str = "artifacts/yum/epel";
+const STABLE: &str = "artifacts/yum/stable";
 
 /// Less than an answer waits for metadata that never comes, and far more than publishing takes.
 const PROMPT: Duration = Duration::from_secs(25);
@@ -32,8 +36,20 @@ impl Plugin {
     }
 
     async fn start_at(registry: Registry) -> Self {
+        Self::start_behind(registry, |_| false).await
+    }
+
+    /// The registry answers some requests as if a quota was used up.
+    async fn start_behind(registry: Registry, refuses: fn(&str) -> bool) -> Self {
+        let router = registry.router().layer(from_fn(move |request: Request<Body>, next: Next| async move {
+            if refuses(&format!("{} {}", request.method(), request.uri())) {
+                let body = json!({ "errors": [{ "message": "the quota of 1 tags is used up" }] });
+                return (StatusCode::FORBIDDEN, body.to_string()).into_response();
+            }
+            next.run(request).await
+        }));
         let directory = tempfile::tempdir().unwrap();
-        let process = InProcess::start::<Yum>(directory.path(), registry.router()).await.unwrap();
+        let process = InProcess::start::<Yum>(directory.path(), router).await.unwrap();
         registry.tell(process.service());
         Self { process, registry, _directory: directory }
     }
@@ -60,6 +76,11 @@ impl Plugin {
         let put = self.ask(Method::PUT, &path, rpm(name, "1"));
         let (status, answer) = tokio::time::timeout(PROMPT, put).await.expect("clients find it at once");
         assert_eq!(status, StatusCode::CREATED, "{answer}");
+    }
+
+    async fn promote(&self) -> (StatusCode, Value) {
+        let body = json!({ "from": EPEL, "repository": STABLE });
+        self.ask(Method::POST, "/artifacts/yum/api/v1/repository/promote", body.to_string()).await
     }
 
     /// The metadata of a repository that clients see.
@@ -187,6 +208,7 @@ async fn a_new_owner_knows_how_the_last_sync_ended() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_repository_with_packages_becomes_a_mirror_only_by_force() {
     let plugin = Plugin::start().await;
+    plugin.process.own(EPEL, 1).await; // a repeated upload has no event by which to tell the owner
     let mirror = |is_mirror| json!({ "mirror": is_mirror });
     // First without stored properties, then as a former mirror.
     for name in ["a", "b"] {
@@ -227,4 +249,40 @@ async fn unreadable_properties_accept_no_package_until_they_are_replaced() {
     assert_eq!(plugin.set(Method::PUT, json!({}), true).await, StatusCode::BAD_REQUEST);
     assert_eq!(plugin.set(Method::PUT, json!({ "gpg_key": "" }), true).await, StatusCode::OK);
     plugin.put("a").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_promoted_package_is_not_read_again() {
+    let is_read = |call: &str| call.starts_with("GET /v2/artifacts/yum/stable/packages/blobs/");
+    let plugin = Plugin::start_behind(Registry::default(), is_read).await;
+    plugin.put("a").await;
+    assert_eq!(plugin.promote().await, (StatusCode::OK, json!({ "copied": 1, "present": 0 })));
+    let filelists = async |repository| {
+        let (_, shown) = plugin.shown(repository).await.unwrap();
+        shown.layers().iter().find(|layer| layer.media_type.as_str().contains("filelists")).unwrap().digest
+    };
+    assert_eq!(filelists(STABLE).await, filelists(EPEL).await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_promotion_fails_with_the_cause_until_its_metadata_is_accepted() {
+    static IS_FULL: AtomicBool = AtomicBool::new(true);
+    let refuses = |call: &str| {
+        IS_FULL.load(Ordering::Relaxed)
+            && call.starts_with("PUT /v2/artifacts/yum/stable/repodata/manifests/")
+    };
+    let plugin = Plugin::start_behind(Registry::default(), refuses).await;
+    plugin.put("a").await;
+    // So often that the pause between attempts would outlast a request.
+    for _ in 0..12 {
+        let (status, answer) = plugin.promote().await;
+        assert_eq!(status, StatusCode::FORBIDDEN, "{answer}");
+        assert!(
+            answer.to_string().contains("the quota of 1 tags is used up; the change is stored"),
+            "{answer}"
+        );
+    }
+    IS_FULL.store(false, Ordering::Relaxed);
+    assert_eq!(plugin.promote().await, (StatusCode::OK, json!({ "copied": 0, "present": 1 })));
+    assert!(plugin.shown(STABLE).await.is_some());
 }

@@ -82,3 +82,16 @@ fn a_failure_is_tried_again_ever_later_and_forgotten_by_success() {
     schedule.finished(&epel(), true, now);
     assert_eq!(schedule.deadline(), None);
 }
+
+#[test]
+fn hurrying_ends_a_pause_but_starts_no_second_publication() {
+    let (mut schedule, now) = (Schedule::default(), start());
+    schedule.changed(epel(), 1, now);
+    assert_eq!(schedule.next(now), Some(epel()));
+    schedule.hurry(&epel(), now);
+    assert_eq!(schedule.next(now), None);
+    schedule.finished(&epel(), false, now);
+    assert_eq!(schedule.next(now), None);
+    schedule.hurry(&epel(), now);
+    assert_eq!(schedule.next(now), Some(epel()));
+}

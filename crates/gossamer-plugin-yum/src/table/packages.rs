@@ -127,6 +127,23 @@ pub(crate) fn by_id(
     connection.prepare_cached(&select)?.query_row([repository.as_str(), &id.to_string()], read).optional()
 }
 
+/// The package with this manifest in any repository.
+pub(crate) fn anywhere(
+    connection: &Connection,
+    manifest: &Digest,
+) -> rusqlite::Result<Option<(Package, Packed)>> {
+    let select = format!(
+        "SELECT {COLUMNS}, bytes, primaries, filelists, others FROM packages JOIN elements USING (package)
+        WHERE manifest = ?1 LIMIT 1"
+    );
+    let with_elements = |row: &Row<'_>| {
+        let elements =
+            Packed { bytes: row.get(7)?, primary: row.get(8)?, filelists: row.get(9)?, other: row.get(10)? };
+        Ok((read(row)?, elements))
+    };
+    connection.prepare_cached(&select)?.query_row([manifest.to_string()], with_elements).optional()
+}
+
 /// At most `limit` packages after the file name `after`, ordered by file name.
 pub(crate) fn list(
     connection: &Connection,

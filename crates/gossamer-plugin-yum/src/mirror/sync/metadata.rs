@@ -13,10 +13,10 @@ use tokio_util::io::ReaderStream;
 
 use super::{DOWNLOADS_MAX, SyncRun};
 use crate::event::REPOMD_TAG;
+use crate::media_types::REPOMD_SIGNATURE_TYPE;
 use crate::mirror::download::{Wanted, fetch};
 use crate::mirror::index::{self, Listed};
 use crate::mirror::relocate;
-use crate::plugin::REPOMD_SIGNATURE_TYPE;
 use crate::publish::{self, PUBLIC_KEY_FILE, PUBLIC_KEY_TYPE};
 use crate::repomd::{self, Blob, Documents, Record};
 
