@@ -111,18 +111,28 @@ impl<F: FileFormat> Files<F> {
 
     pub async fn by_tag(&self, repository: &Repository<F>, tag: &str) -> Result<Option<File>, ApiError> {
         if let Some(found) = Self::ask(self.catalog(repository).by_tag(tag)).await? {
-            return Ok(found);
+            return Ok(found.map(File::shown::<F>));
         }
         let tag = tag.to_owned();
         self.read(repository, move |c, repository| table::by_tag(c, repository, &tag)).await
     }
 
     pub async fn by_name(&self, repository: &Repository<F>, name: &str) -> Result<Option<File>, ApiError> {
-        if let Some(found) = Self::ask(self.catalog(repository).by_name(name, F::tag(name))).await? {
-            return Ok(found);
+        let asked = Self::ask(self.catalog(repository).by_name(name, F::tag(name))).await?;
+        let wanted = name.to_owned();
+        let query = move |c: &rusqlite::Connection, repository: &str| table::by_name(c, repository, &wanted);
+        match asked {
+            None => self.read(repository, query).await,
+            Some(Some(file)) => Ok(Some(file)),
+            // The catalog cannot search for a last component, but events may have told the tag.
+            Some(None) => {
+                let key = repository.to_string();
+                let Some(told) = self.context.database.read(move |c| query(c, &key)).await? else {
+                    return Ok(None);
+                };
+                Ok(self.by_tag(repository, told.tag.as_str()).await?.filter(|file| file.name == name))
+            }
         }
-        let name = name.to_owned();
-        self.read(repository, move |c, repository| table::by_name(c, repository, &name)).await
     }
 
     /// Whether there are files below this path.
@@ -163,7 +173,11 @@ impl<F: FileFormat> Files<F> {
             };
             let Some(last) = files.last() else { return Ok(()) };
             after = Cursor::file(last);
-            files.into_iter().for_each(&mut visit);
+            files
+                .into_iter()
+                .map(File::shown::<F>)
+                .filter(|file| file.name.starts_with(prefix))
+                .for_each(&mut visit);
         }
     }
 
@@ -182,8 +196,8 @@ impl<F: FileFormat> Files<F> {
             async move {
                 let found = files.batch(&repository, "", &after.unwrap_or_default(), limit).await?;
                 Ok(found
-                    .iter()
-                    .map(|file| (Cursor::file(file).to_string(), record(&repository, file)))
+                    .into_iter()
+                    .map(|file| (Cursor::file(&file).to_string(), record(&repository, &file.shown::<F>())))
                     .collect())
             }
         };

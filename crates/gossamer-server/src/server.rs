@@ -101,7 +101,7 @@ impl Server {
         connections.close();
         if timeout(grace, connections.wait()).await.is_err() {
             // 3. the deadline
-            warn!(unfinished = connections.len(), "Grace period over, dropping connections");
+            warn!("Grace period over, dropping connections");
         }
         background.stop().await; // 4. deliveries, pulls and renewals end
         cluster.leave().await; // 5. tell the cluster

@@ -244,7 +244,15 @@ fn as_an_operator(browser: &Browser<'_>) {
     browser.click("a", "Try a request");
     browser.find("p", "The request is decided");
     browser.press("/artifacts/static/docs/file/hello.txt\n");
-    let page = browser.shows("try", "strong", "blob");
+    let page = browser.shows("route", "strong", "blob");
+    assert!(
+        page.contains("The route that matched") && page.contains("/{repository+}/file/{name+}"),
+        "{page}"
+    );
+    browser.click("a", "Try a request");
+    browser.find("p", "The request is decided");
+    browser.press("/artifacts/static/docs/\n");
+    let page = browser.shows("try", "strong", "forward");
     assert!(page.contains("\"found\": false,\n") && page.contains("✓\n"), "{page}");
     browser.click("a", "Decisions");
     browser.shows("decisions", "h1", "Decisions");

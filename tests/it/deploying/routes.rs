@@ -40,7 +40,7 @@ class Notes(BaseHTTPRequestHandler):
         digest, size, repository = self.headers["Gossamer-Stored"].split()
         if self.call("GET", f"/v2/{repository}/blobs/{digest}")[1].startswith(b"bad"):
             return 422, b"no note"
-        put = {"name": self.path.split("/")[-1], "digest": digest, "size": int(size)}
+        put = {"name": self.path.split("/")[-1], "digest": digest, "size": int(size), "package": "kept"}
         return self.call("POST", f"/files/{repository}", json.dumps({"changes": [{"put": put}]}))
     def do_PUT(self):
         status, body = self.decide()
@@ -54,7 +54,7 @@ ThreadingHTTPServer(("127.0.0.1", int(os.environ["PORT"])), Notes).serve_forever
 const MANIFEST: &str = "name: notes\ncommand: [python3, notes.py]\n\
     mesh: { version: 1.0.0, media_types: [application/vnd.notes.v1], policy: notes.rego }\n";
 
-const MORE: &str = r#"{"path": "/{repository}/checked/{name}", "action": "store", "then": "forward", "bytes_max": 200000},
+const MORE: &str = r#"{"path": "/{repository}/checked/{name}", "action": "store", "then": "forward", "bytes_max": 200000, "methods": ["PUT", "POST"]},
     {"path": "/{repository}/own", "action": "forward", "methods": ["PUT"], "right": "create"},"#;
 
 const ADMISSION: &str = r#"package admission
@@ -67,7 +67,7 @@ output := {"action": "deny", "reason": "no programs"} if {
 
 struct Notes {
     plugin: Process,
-    _core: Process,
+    core: Process,
     site: Site,
 }
 
@@ -97,7 +97,7 @@ impl Notes {
             format!("{LOOPBACK}access.accounts = 'accounts'\naccess.rules = [{rules}]\n{settings}");
         let core = core(&site, HOST, &settings);
         site.run(HOST, "gossamer token create --plugin notes --media-types 'application/vnd.notes.*' >token");
-        Some(Self { plugin: sidecar(&site, "notes.yaml", ""), _core: core, site })
+        Some(Self { plugin: sidecar(&site, "notes.yaml", ""), core, site })
     }
 
     /// The status and the body of the answer.
@@ -112,6 +112,16 @@ impl Notes {
     fn put(&self, user: &str, path: &str, content: &str, options: &str) -> (u16, String) {
         self.site.write("body", content);
         self.curl(user, path, &format!("-T body {options}"))
+    }
+
+    /// Sends half of the content, and the rest once the file `go` exists.
+    fn begin_upload(&self, path: &str) -> Process {
+        let content = "{ printf no; until test -e go; do sleep 0.1; done; printf te; }";
+        let curl =
+            format!("{content} | curl -fv -m 120 -u {ADMIN} -T - 127.0.0.1:5000/artifacts/{path} 2>said");
+        let upload = self.site.start(HOST, "upload.log", &curl);
+        self.site.until(HOST, "grep '100 Continue' said");
+        upload
     }
 
     /// Of the last request.
@@ -154,7 +164,6 @@ fn a_refused_upload_names_its_cause_and_changes_nothing() {
             (BOB, "docs/new", "new", "", 403, "`push`"),
             (ANN, "other/new", "new", "", 403, "`push`"),
             (ANN, "docs/there", "new", "", 403, "`update`"),
-            (ANN, "docs/there", "new", "-X POST", 403, "`update`"),
             (ADMIN, "docs/there", "new", "-H 'If-None-Match: *'", 412, r#""code":"FailedPrecondition""#),
             (ADMIN, "docs/new", "new", "-H 'If-Match: *'", 412, "If-Match"),
             (ADMIN, "docs/there", "new", "-H 'Content-Range: bytes 3-5/6'", 400, "Content-Range"),
@@ -171,11 +180,15 @@ fn a_refused_upload_names_its_cause_and_changes_nothing() {
     }
     assert!(!notes.site.read("head").contains("100 Continue"), "the body was not asked for");
     assert_eq!(notes.put(ADMIN, "docs/checked/there", "bad", ""), (422, "no note".into()));
+    assert_eq!(notes.put(ANN, "docs/checked/there", "new", "-X POST").0, 403);
+    assert_eq!(notes.curl(ADMIN, "docs/there", "-X POST").0, 404);
     // The client goes away before the end of its body.
     notes.site.write("body", "x".repeat(600_000));
     notes.site.fails(
         HOST,
-        &format!("curl -sS -m 1 -u {ADMIN} -H 'Content-Length: 700000' --data-binary @body {URL}/docs/there"),
+        &format!(
+            "curl -sS -m 1 -u {ADMIN} -H 'Content-Length: 700000' -X PUT --data-binary @body {URL}/docs/there"
+        ),
     );
     notes.site.until(HOST, "test -z \"$(ls host-data/registry/uploads)\"");
     assert_eq!(notes.curl(BOB, "docs/there", ""), (200, "old".into()));
@@ -189,6 +202,8 @@ fn a_program_gets_a_digest_only_from_the_core_and_no_more_rights_than_its_user()
     let forged = format!("-H 'Gossamer-Stored: {} 0 artifacts/notes/docs/files'", digest(b""));
     assert_eq!(notes.put(ANN, "docs/checked/a", "note", &format!("{forged} {CHUNKED}")).0, 200);
     assert_eq!(notes.curl(BOB, "docs/a", ""), (200, "note".into()));
+    // Without `update`, these succeed only if they find the file and leave its package.
+    assert_eq!(["docs/a", "docs/checked/a"].map(|path| notes.put(ANN, path, "note", "").0), [201, 200]);
     assert_eq!(notes.curl(BOB, "docs/-/search", &format!("-d note {forged}")), (200, "4 bytes, None".into()));
     assert_eq!(notes.curl(BOB, "docs/-/search?write", "-d note").0, 403);
     assert_eq!(notes.curl(BOB, "other/-/search", "-d note").0, 403);
@@ -201,10 +216,7 @@ fn a_program_gets_a_digest_only_from_the_core_and_no_more_rights_than_its_user()
 #[test]
 fn an_upload_outlives_its_instance_and_one_without_the_route_gets_the_body() {
     let Some(mut notes) = Notes::start("") else { return };
-    let content = "{ printf no; until test -e go; do sleep 0.1; done; printf te; }";
-    let curl = format!("{content} | curl -fv -m 120 -u {ADMIN} -T - {URL}/docs/checked/a 2>said");
-    let mut upload = notes.site.start(HOST, "upload.log", &curl);
-    notes.site.until(HOST, "grep '100 Continue' said");
+    let mut upload = notes.begin_upload("notes/docs/checked/a");
     assert!(notes.plugin.stop().success());
     notes.plugin = sidecar(&notes.site, "notes.yaml", "");
     notes.site.write("go", "");
@@ -217,6 +229,18 @@ fn an_upload_outlives_its_instance_and_one_without_the_route_gets_the_body() {
     notes.plugin = sidecar(&notes.site, "notes.yaml", "");
     assert_eq!(notes.put(ADMIN, "docs/checked/b", "note", ""), (200, "4 bytes, None".into()));
     assert_eq!(notes.explanation()["rules"][0]["value"]["action"], "store");
+}
+
+#[test]
+fn a_core_that_stops_lets_plugins_commit_the_uploads_that_are_running() {
+    let Some(mut notes) = Notes::start("") else { return };
+    let mut upload = notes.begin_upload("notes/docs/checked/a");
+    notes.core.signal(rustix::process::Signal::TERM);
+    notes.site.until(HOST, "! curl -sf 127.0.0.1:9100/readyz");
+    notes.site.write("go", "");
+    assert!(upload.wait().success(), "{}", notes.site.read("said"));
+    assert!(notes.core.wait().success());
+    assert_eq!(notes.site.json(HOST, "gossamer verify --config host.toml --output json")["files"], 1);
 }
 
 /// Prints the answers on one connection, between which the file and the accounts change.

@@ -29,6 +29,9 @@ pub(super) fn evaluate(loaded: &Arc<Loaded>, text: &str) -> Result<Routes, Refus
     let value = value.map_err(|error| {
         if error.is_strike() { Refused::Trial(error) } else { refuse(format!("{RULE}: {error}")) }
     })?;
+    if value == Value::Undefined {
+        return Err(refuse(format!("{RULE} is undefined: check the rules and the data that it uses")));
+    }
     let json = value.as_array().ok().and_then(|_| value.to_json_str().ok());
     let routes = json.and_then(|json| serde_json::from_str(&json).ok());
     let routes = routes

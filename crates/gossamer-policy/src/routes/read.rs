@@ -53,7 +53,9 @@ fn route(written: Value) -> Result<Route, String> {
     // One right for all methods would let readers delete, or a link do so.
     let methods: Option<Vec<String>> =
         if action == Action::Forward { Some(keys.required("methods")?) } else { keys.optional("methods")? };
-    let methods = methods.unwrap_or_else(|| allowed.iter().copied().map(str::to_owned).collect());
+    // A POST often has a form or nothing as its body, which must not become the file unasked.
+    let usual: &[&str] = if word == "store" { &["PUT"] } else { allowed };
+    let methods = methods.unwrap_or_else(|| usual.iter().copied().map(str::to_owned).collect());
     if methods.is_empty() || methods.iter().any(|method| !allowed.contains(&method.as_str())) {
         return Err(format!("methods: the action {word} takes one or more of {}", allowed.join(", ")));
     }

@@ -90,10 +90,11 @@ impl PathTemplate {
 
     /// Reads one segment, and notes its variable.
     fn segment(&mut self, text: &str) -> Result<Segment, String> {
+        if matches!(text, "." | "..") || text.contains('?') {
+            return Err(format!("no path has the segment {text}"));
+        }
         let Some((before, variable, after)) = split(text)? else {
-            let is_sent = !matches!(text, "." | "..") && !text.contains('?');
-            let segment = is_sent.then(|| Segment::Literal(text.to_owned()));
-            return segment.ok_or_else(|| format!("no path has the segment {text}"));
+            return Ok(Segment::Literal(text.to_owned()));
         };
         let (name, segment) = match (variable.strip_suffix('+'), variable.strip_suffix('*')) {
             (Some(name), _) => (name, Segment::Several),

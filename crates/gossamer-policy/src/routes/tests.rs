@@ -50,6 +50,7 @@ fn a_mistake_in_a_route_is_named_with_its_position() {
         (json!({"path": "/{repository+}/{a+}/{name+}"}), "two of them"),
         (json!({"path": "/{repository}/{name}/{name}"}), "name of its own"),
         (json!({"path": "/{repository}/get?a=b/{name}"}), "no path has"),
+        (json!({"path": "/{repository}/{name}?a=b"}), "no path has"),
         (json!({"path": "/{name}"}), "{repository}"),
         (json!({"path": "/{repository}/{file}"}), "no {name}"),
         (json!({"name": "{other}"}), "no {other}"),
@@ -117,7 +118,7 @@ proptest! {
             let regex = regex_automata::meta::Regex::new(&pattern).unwrap();
             let mut found = regex.create_captures();
             regex.captures(&path, &mut found);
-            let group = |number| &path[found.get_group(number).unwrap()];
+            let group = |number| &path[found.get_group(number).unwrap().range()];
             let expected = found.is_match().then(|| format!("{} {}", group(1), group(2)));
             prop_assert_eq!(values(template, &path), expected, "{} {}", template, &path);
         }

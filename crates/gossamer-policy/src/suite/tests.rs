@@ -56,7 +56,7 @@ fn tests_pass_fail_or_break() {
 
 #[test]
 fn a_request_is_decided_without_a_core() {
-    let suite = suite(STATIC, TESTS);
+    let suite = suite(&STATIC.replace("gossamer_routes", "unused"), TESTS);
     let run = suite.dry_run(Input::new("GET", "/artifacts/static/docs/file/a")).unwrap();
     assert!(matches!(run.decision, Decision::Blob { .. }), "{run:?}");
     assert_eq!(run.lookups.len(), 1);

@@ -86,7 +86,7 @@ async fn routes_that_are_not_the_same_for_all_requests_are_refused() {
         ("gossamer_routes := f(1)\nf(_) := g\ng := [] if not input.host", "cannot depend on the input"),
         ("gossamer_routes := oci.tags(\"a\")", "cannot depend on the registry"),
         ("gossamer_routes := request.body()", "cannot depend on a request's body"),
-        ("gossamer_routes := data.missing", "must be an array"),
+        ("gossamer_routes := data.missing", "is undefined"),
         ("gossamer_routes contains {\"path\": \"/\", \"action\": \"output\"}", "must be an array"),
         (
             "gossamer_routes := [{\"path\": \"/\"}]",

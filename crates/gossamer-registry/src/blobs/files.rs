@@ -11,9 +11,9 @@ use std::sync::Arc;
 
 use gossamer_oci::{Algorithm, Digest};
 use rustix::fs::{Mode, OFlags};
+use time::OffsetDateTime;
 use tracing::warn;
 
-use super::objects::ListedObject;
 use crate::failpoint::failpoint;
 use crate::model::UploadId;
 use crate::reserve::Reserve;
@@ -32,6 +32,14 @@ pub(crate) struct Files {
 pub(crate) struct BlobFolder {
     location: String,
     path: PathBuf,
+}
+
+/// An existing file or object.
+#[derive(Clone, Debug)]
+pub(crate) struct ListedObject {
+    pub(crate) location: String,
+    pub(crate) size: u64,
+    pub(crate) modified: OffsetDateTime,
 }
 
 // === impl Files ===

@@ -18,6 +18,7 @@ use time::OffsetDateTime;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
+use super::files::ListedObject;
 use crate::Error;
 use crate::model::UploadId;
 
@@ -65,14 +66,6 @@ pub(crate) struct Objects {
     /// Free buffers.
     buffers: Arc<Semaphore>,
     last_write: Arc<probe::LastWrite>,
-}
-
-/// An existing object.
-#[derive(Clone, Debug)]
-pub(crate) struct ListedObject {
-    pub(crate) location: String,
-    pub(crate) size: u64,
-    pub(crate) modified: OffsetDateTime,
 }
 
 // === impl Objects ===

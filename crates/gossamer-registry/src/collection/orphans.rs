@@ -10,8 +10,7 @@ use futures::{StreamExt, TryStreamExt};
 use time::{Duration, OffsetDateTime};
 
 use super::{BATCH, Collection};
-use crate::blobs::files::digest_of;
-use crate::blobs::objects::ListedObject;
+use crate::blobs::files::{ListedObject, digest_of};
 use crate::catalog::{Catalog, Change, CollectionChange, OrphanRow};
 use crate::{Error, Registry, UploadId, blocking};
 

@@ -9,6 +9,7 @@ use gossamer_node::SyncBoxFuture;
 use serde_json::Value;
 
 use super::{Answer, ApiError, JSON_TYPE, Page};
+use crate::TaskScope;
 
 /// Entries that are read at a time for a whole list.
 const BATCH: u32 = 1_000;
@@ -44,9 +45,10 @@ async fn answer(field: &str, page: &Page, read: Read) -> Result<Response, ApiErr
     }
     let (first, after) = batch(read(None, BATCH).await?);
     let first = format!("{{{}:[{}", Value::from(field), first.trim_start_matches(','));
+    let scope = TaskScope::current(); // the body is read after the handler has returned
     // An error cuts the body off, so that no client takes a part for the whole.
     let rest = stream::try_unfold(after, move |after| {
-        let reading = after.map(|after| read(Some(after), BATCH));
+        let reading = after.map(|after| scope.clone().run(read(Some(after), BATCH)));
         async move {
             let Some(reading) = reading else { return Ok::<_, ApiError>(None) };
             Ok(Some(batch(reading.await?)))

@@ -149,8 +149,11 @@ impl Transport for Mesh {
     }
 }
 
+/// A core that is leaving still serves for the requests that it has forwarded.
 fn serving(view: &View) -> Vec<(NodeId, SocketAddr)> {
-    let cores = view.having(&Role::Core).filter(|member| !member.is_leaving());
+    let cores = view
+        .having(&Role::Core)
+        .filter(|member| !member.is_leaving() || Some(member.node) == forwarding_core());
     cores.filter_map(|member| Some((member.node, member.record.as_ref()?.service?))).collect()
 }
 

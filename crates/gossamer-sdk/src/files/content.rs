@@ -46,6 +46,7 @@ impl<F: FileFormat> Files<F> {
     }
 
     /// Stores a file. It is durable when this returns, and listed, unless that is up to another instance's table.
+    /// What it replaces is collected.
     pub async fn put(
         &self,
         (repository, name): (&Repository<F>, &FileName),

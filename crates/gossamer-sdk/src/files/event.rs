@@ -30,6 +30,16 @@ impl File {
         F::tag(&self.name).as_ref() == Some(&self.tag)
     }
 
+    /// Under a tag of its own, a format's file has only the last component of the name that the catalog knows.
+    pub(super) fn shown<F: FileFormat>(mut self) -> Self {
+        if let Some((_, last)) =
+            self.name.rsplit_once('/').filter(|_| !self.is_known_by_name::<F>() && !F::NEEDS_TABLE)
+        {
+            self.name = last.to_owned();
+        }
+        self
+    }
+
     /// As the API returns it.
     pub fn record(&self) -> serde_json::Value {
         let Self { tag, id, name, uploaded, size, .. } = self;

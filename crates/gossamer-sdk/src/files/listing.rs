@@ -10,6 +10,7 @@ use serde_json::json;
 use super::directory::{self, Entry};
 use super::table::Cursor;
 use super::{BATCH, File, FileFormat, Files, content};
+use crate::TaskScope;
 use crate::beskar::{Answer, ApiError, Page, Parameters};
 use crate::layout::{Directory, Repository};
 
@@ -122,16 +123,17 @@ fn json((entries, next): (Vec<Entry>, Option<String>)) -> Response {
 /// Streams the checksums of every file below a directory, in the format of `sha256sum --check`.
 fn sums<F: FileFormat>(files: Files<F>, place: Place<F>) -> Response {
     let Place { repository, directory, .. } = place;
+    let scope = TaskScope::current();
     let lines = stream::try_unfold(Some(Cursor::default()), move |after| {
         let (files, repository, directory) = (files.clone(), repository.clone(), directory.clone());
-        async move {
+        scope.clone().run(async move {
             let Some(after) = after else { return Ok::<_, ApiError>(None) };
             let batch = files.batch(&repository, directory.as_str(), &after, BATCH).await?;
             let next = batch.last().filter(|_| batch.len() == BATCH as usize);
             let lines = batch.iter().filter(|file| file.is_known_by_name::<F>());
             let lines: String = lines.map(|file| sum(file, directory.as_str())).collect();
             Ok(Some((lines, next.map(Cursor::file))))
-        }
+        })
     });
     ([(header::CONTENT_TYPE, "text/plain; charset=utf-8")], Body::from_stream(lines)).into_response()
 }

@@ -221,6 +221,16 @@ async fn only_the_first_layer_of_the_formats_type_is_a_file() {
 }
 
 #[tokio::test]
+async fn under_a_tag_of_its_own_a_file_is_shown_by_the_last_component_of_its_title() {
+    for core in [NEW, OLD] {
+        let world = World::with(core, ["c/d"]).await;
+        world.registry.keep_untold(DOCS, "v1", image("build/app").manifest());
+        assert_eq!(world.list("docs/", 1).await, ["app", "c/d"]);
+        assert_eq!(world.ask("GET", "find/v1", "").await.1, json!([null, "app"]));
+    }
+}
+
+#[tokio::test]
 async fn an_upload_is_its_content_and_one_commit_with_the_manifest_of_a_push() {
     for (core, calls) in [(NEW, 2), (OLD, 4)] {
         let world = World::with(core, numbers(0)).await;

@@ -34,8 +34,8 @@ struct Step<'a> {
     from: &'a RepositoryName,
     to: &'a RepositoryName,
     role: Role,
-    /// How many the check has found.
-    files: usize,
+    /// Those that the check has found missing in the target.
+    tags: BTreeSet<Tag>,
 }
 
 /// The tags of a part, which are asked for in rising order.
@@ -80,11 +80,12 @@ impl AnyLifecycle {
         let mut unmatched = fields.names.iter().collect::<BTreeSet<_>>();
         let mut steps = Vec::new();
         let mut promoted = Vec::new();
+        let mut complete = Vec::new();
         for (from, to) in &pairs {
             let mut pages = Pages::of(&self.context, from);
             let mut present = Tags::of(&self.context, to);
             let before = counts;
-            let mut roles = [(Role::Content, 0), (Role::Pointer, 0)];
+            let mut roles = [Role::Content, Role::Pointer].map(|role| (role, BTreeSet::new()));
             while let Some(mut page) = pages.next().await? {
                 page.retain(|(entry, _)| {
                     matches!(self.role(from, entry), Role::Content | Role::Pointer)
@@ -93,19 +94,21 @@ impl AnyLifecycle {
                 unmatched.retain(|pattern| {
                     !page.iter().any(|(entry, _)| matches_pattern(pattern, title(&entry.manifest)))
                 });
-                for (role, files) in &mut roles {
-                    *files += page.iter().filter(|(entry, _)| self.role(from, entry) == *role).count();
-                }
                 let named = page.len() as u64;
                 let due = self.due(page, &mut present, fields.force).await?;
+                for (role, tags) in &mut roles {
+                    let its = due.iter().filter(|(entry, ..)| self.role(from, entry) == *role);
+                    tags.extend(its.map(|(entry, ..)| entry.tag.clone()));
+                }
                 counts = (counts.0 + due.len() as u64, counts.1 + named - due.len() as u64);
                 self.format.admit(target, from, due.into_iter().map(|(entry, ..)| entry).collect()).await?;
             }
             if counts.0 > before.0 {
-                steps.extend(roles.map(|(role, files)| Step { from, to, role, files }));
+                steps.extend(roles.map(|(role, tags)| Step { from, to, role, tags }));
+                promoted.push(to.clone());
+            } else if counts != before {
+                complete.push(to.clone());
             }
-            // Also if it has everything: an earlier attempt may have ended before clients saw that.
-            promoted.extend((counts != before).then(|| to.clone()));
         }
         if let Some(pattern) = unmatched.first() {
             return Err(ApiError::NotFound(format!("{pattern:?} in {source}")));
@@ -116,26 +119,26 @@ impl AnyLifecycle {
         if fields.dry_run {
             return Ok(counts);
         }
-        steps.retain(|step| step.files > 0);
+        steps.retain(|step| !step.tags.is_empty());
         steps.sort_by_key(|step| step.role == Role::Pointer);
         for step in steps {
             self.carry_out(step, fields).await?;
         }
-        self.format.settle(target, &promoted).await.map(|()| counts)
+        // With nothing to copy, an earlier attempt may have ended before clients saw its files.
+        let parts = if promoted.is_empty() { complete } else { promoted };
+        self.format.settle(target, &parts).await.map(|()| counts)
     }
 
     async fn carry_out(&self, step: Step<'_>, fields: &Fields) -> Result<(), ApiError> {
-        let Step { from, to, role, files } = step;
+        let Step { from, to, role: _, mut tags } = step;
         let mut pages = Pages::of(&self.context, from);
         let mut present = Tags::of(&self.context, to);
-        let mut found = 0;
         while let Some(mut page) = pages.next().await? {
-            page.retain(|(entry, _)| self.role(from, entry) == role && is_named(entry, &fields.names));
-            found += page.len();
+            page.retain(|(entry, _)| tags.remove(&entry.tag));
             let due = self.due(page, &mut present, fields.force).await?;
             self.context.registry.copy((from, to), due).await?;
         }
-        if found < files {
+        if !tags.is_empty() {
             return Err(ApiError::Aborted(format!("files were deleted from {from} during the promotion")));
         }
         Ok(())

@@ -97,8 +97,17 @@ async fn serve(
     let accepting = CancellationToken::new();
     let connections = TaskTracker::new();
     let mesh_kind = ListenerKind::Mesh(local.identity.clone());
-    connections.spawn(public.serve(public_kind, for_clients, connections.clone(), accepting.clone()));
-    connections.spawn(mesh.serve(mesh_kind, for_nodes, connections.clone(), accepting.clone()));
+    // Plugins need the registry to finish the requests of clients, so their listener closes after those.
+    let clients = TaskTracker::new();
+    let answered = CancellationToken::new();
+    clients.spawn(public.serve(public_kind, for_clients, clients.clone(), accepting.clone()));
+    clients.close();
+    connections.spawn(mesh.serve(mesh_kind, for_nodes, connections.clone(), answered.clone()));
+    let closing = background.closing();
+    connections.spawn(async move {
+        closing.run_until_cancelled(clients.wait()).await;
+        answered.cancel();
+    });
 
     let service = keep::Service { bound: addresses.mesh, advertise: local.settings.mesh_advertise.clone() };
     let told = service.address(&cluster).await;

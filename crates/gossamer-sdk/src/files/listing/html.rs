@@ -7,6 +7,7 @@ use futures::{StreamExt as _, stream};
 use gossamer_oci::escape;
 
 use super::Place;
+use crate::TaskScope;
 use crate::beskar::{ApiError, Page, written};
 use crate::files::directory::Entry;
 use crate::files::{File, FileFormat, Files};
@@ -35,13 +36,14 @@ pub(super) async fn directory<F: FileFormat>(
     if !page.is_whole() || next.is_none() {
         return Ok(answer((first + &end(next)).into()));
     }
+    let scope = TaskScope::current();
     let rest = stream::try_unfold(next, move |after| {
         let (files, place) = (files.clone(), place.clone());
-        async move {
+        scope.clone().run(async move {
             let Some(after) = after else { return Ok::<_, ApiError>(None) };
             let (entries, next) = files.entries(&place, after.parse().ok(), &Page::default()).await?;
             Ok(Some((rows(&place, entries), next)))
-        }
+        })
     });
     Ok(answer(Body::from_stream(stream::iter([Ok(first)]).chain(rest).chain(stream::iter([Ok(end(None))])))))
 }

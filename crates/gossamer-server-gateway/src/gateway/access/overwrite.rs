@@ -11,8 +11,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use axum::body::{Body, BodyDataStream};
 use futures::{StreamExt as _, stream};
 use gossamer_oci::{Digest, Hasher, RepositoryName, Tag};
-use gossamer_policy::routes::Right;
-use gossamer_policy::{Decision, EvalError, Input, Lookup, Trail};
+use gossamer_policy::routes::{Location, Right};
+use gossamer_policy::{Answer, ArtifactReference, Decision, EvalError, Input, Lookup, Trail};
 use gossamer_server_access::access::{Action, Delegation, Missing, Principal};
 use gossamer_server_routing::directory::Route;
 use gossamer_server_routing::proxy::headers::strip_hop_by_hop;
@@ -40,6 +40,13 @@ enum Trigger {
     ConditionFails,
     /// This is set, and the body cut off, because it is not the content that is there.
     ContentDiffers(Arc<AtomicBool>),
+}
+
+/// What a PUT would replace, as far as the gateway can tell.
+#[derive(Default)]
+struct Target {
+    tagged: Option<(RepositoryName, Tag)>,
+    content: Option<(RepositoryName, Digest)>,
 }
 
 // === impl DeferredRefusal ===
@@ -83,16 +90,20 @@ impl Gateway {
         if may_all || (forwarding.is_none() && is_management(head.uri.path())) {
             return Ok(());
         }
-        let read = self.read_instead(route, &trail.input).await?;
-        let tagged = read.as_deref().and_then(last_tag);
+        let Target { tagged, content } =
+            match forwarding.as_ref().and_then(|forwarding| forwarding.upload.as_ref()) {
+                Some(upload) if upload.location.name.is_some() => self.stored_at(&upload.location)?,
+                Some(_) | None => self.read_instead(route, &trail.input).await?,
+            };
         // A token's scope names the key, and has been checked.
         let delegation = Delegation::new(&principal.holder(), key.clone());
-        let (repository, tag) = tagged.map_or((&key, None), |(repository, tag)| (repository, Some(tag)));
+        let (repository, tag) =
+            tagged.as_ref().map_or((&key, None), |(repository, tag)| (repository, Some(tag)));
         let may_create = delegation.user_may(&self.access, Action::Create, repository, tag).await;
         let may_update = delegation.user_may(&self.access, Action::Update, repository, tag).await;
         let refuse = |action| refusal(&Missing::new(&principal, action, Some(repository)).for_tag(tag));
-        let deferred = match (may_create, may_update, read.as_ref().map(|read| &read.decision)) {
-            (true, false, Some(Decision::Blob { repository, digest, .. })) => {
+        let deferred = match (may_create, may_update, &content) {
+            (true, false, Some((repository, digest))) => {
                 let size = self.registry.blob(repository, digest).await.ok().map(|blob| blob.size());
                 let size =
                     size.filter(|size| !is_dry_run && length(head).is_none_or(|length| length == *size));
@@ -102,8 +113,8 @@ impl Gateway {
                     trigger: Trigger::ContentDiffers(differs),
                 })
             }
-            (false, true, Some(Decision::Blob { .. })) | (true, true, _) => None,
-            (false, false, Some(Decision::Blob { .. })) if tagged.is_some() => {
+            (false, true, Some(_)) | (true, true, _) => None,
+            (false, false, Some(_)) if tagged.is_some() => {
                 return Err(refuse(Action::Update));
             }
             (false, _, _) if tagged.is_some() => return Err(refuse(Action::Create)),
@@ -118,14 +129,30 @@ impl Gateway {
         Ok(())
     }
 
-    /// What the policy decides for a GET of the same path; `None` if it has no answer for one.
-    async fn read_instead(&self, route: &Route, input: &Input) -> Result<Option<Arc<Trail>>, Problem> {
+    /// The file that a route names.
+    fn stored_at(&self, location: &Location) -> Result<Target, Problem> {
+        let Some((tag, selector)) = location.file() else { return Ok(Target::default()) };
+        let repository = location.repository.clone();
+        let reference = ArtifactReference { repository: repository.clone(), reference: tag.clone().into() };
+        let content = match self.lookups.answer(&Lookup::BlobDigest { reference, selector }) {
+            Ok(Answer::BlobDigest(Some(found))) => Some((repository.clone(), found.digest)),
+            Ok(_) => None,
+            Err(error) => return Err(decide::undecided(&EvalError::Lookup(error.to_string()))),
+        };
+        Ok(Target { tagged: Some((repository, tag)), content })
+    }
+
+    /// What the policy finds for a GET of the same path.
+    async fn read_instead(&self, route: &Route, input: &Input) -> Result<Target, Problem> {
         let mut input = input.clone();
         input.method = "GET".into();
         input.body = gossamer_policy::Body::Absent;
         match self.policies.decide(&route.policy, input, Arc::clone(&self.lookups)).await {
-            Ok((_, trail)) => Ok(Some(trail)),
-            Err(EvalError::Policy(_) | EvalError::Output(_)) => Ok(None),
+            Ok((Decision::Blob { repository, digest, .. }, trail)) => {
+                Ok(Target { tagged: last_tag(&trail), content: Some((repository, digest)) })
+            }
+            Ok((_, trail)) => Ok(Target { tagged: last_tag(&trail), content: None }),
+            Err(EvalError::Policy(_) | EvalError::Output(_)) => Ok(Target::default()),
             // Going on without the tag would ask for fewer rights than another attempt may.
             Err(error) => Err(decide::undecided(&error)),
         }
@@ -133,13 +160,13 @@ impl Gateway {
 }
 
 /// The tag under which the policy has looked for the content.
-fn last_tag(trail: &Trail) -> Option<(&RepositoryName, &Tag)> {
+fn last_tag(trail: &Trail) -> Option<(RepositoryName, Tag)> {
     if !matches!(trail.decision, Decision::Blob { .. } | Decision::NotFound { .. }) {
         return None;
     }
     match trail.lookups.last()? {
         (Lookup::BlobDigest { reference, .. } | Lookup::Manifest { reference }, _) => {
-            Some((&reference.repository, reference.reference.tag()?))
+            Some((reference.repository.clone(), reference.reference.tag()?.clone()))
         }
         (Lookup::Tags { .. }, _) => None,
     }

@@ -7,8 +7,8 @@ use axum::body::Body;
 use axum::response::{IntoResponse as _, Response};
 use futures::future::BoxFuture;
 use futures::{StreamExt as _, TryStreamExt as _};
-use gossamer_oci::MediaType;
 use gossamer_oci::files::{Commit, Expected, PutFile};
+use gossamer_oci::{Digest, MediaType};
 use gossamer_policy::routes::{Location, Upload};
 use gossamer_registry::{Condition, Error};
 use gossamer_server_access::access::{Access, Principal};
@@ -91,19 +91,25 @@ async fn check(call: &Call<'_>, upload: &Upload, headers: &HeaderMap) -> Result<
         return Err(too_large(limit).into());
     }
     let condition = conditions::of(headers);
-    let Some((tag, selector)) = upload.location.file().filter(|_| condition != Condition::default()) else {
+    if condition == Condition::default() || upload.location.name.is_none() {
         return Ok(None);
-    };
-    let present = match call.registry().manifest(repository, &tag.into()).await {
-        Err(Error::ManifestUnknown(_) | Error::NameUnknown(_)) => None,
-        found => Some(found?),
-    };
-    let content = present.as_ref().and_then(|present| selector.pick(&present.manifest));
-    if !condition.holds(content.as_ref().map(|content| &content.digest)) {
+    }
+    let (manifest, content) = present(call, &upload.location).await?;
+    if !condition.holds(content.as_ref()) {
         let reason = "the current content does not match If-Match or If-None-Match".to_owned();
         return Err(Failure::Unmet(gossamer_oci::files::Unmet::Change(0), reason));
     }
-    Ok(Some(present.map_or(Expected::Absent, |present| Expected::Manifest(present.digest))))
+    Ok(Some(manifest.map_or(Expected::Absent, Expected::Manifest)))
+}
+
+/// The digests of the file's manifest and of its content.
+async fn present(call: &Call<'_>, location: &Location) -> Result<(Option<Digest>, Option<Digest>), Failure> {
+    let Some((tag, selector)) = location.file() else { return Ok((None, None)) };
+    match call.registry().manifest(&location.repository, &tag.into()).await {
+        Ok(stored) => Ok((Some(stored.digest), selector.pick(&stored.manifest).map(|layer| layer.digest))),
+        Err(Error::ManifestUnknown(_) | Error::NameUnknown(_)) => Ok((None, None)),
+        Err(error) => Err(error.into()),
+    }
 }
 
 async fn receive(
@@ -143,10 +149,19 @@ async fn commit_file(
     let answer = json!({ "name": name, "digest": digest, "size": size });
     let mut put = PutFile::new(name, digest, size);
     put.media_type.clone_from(&location.media_type);
-    put.expected = expected;
-    let mut commit = Commit::new(artifact_type.clone()).with(put);
+    // The same content again leaves the facts that the plugin has added since.
+    let is_same = expected.is_none() && present(call, location).await?.1 == Some(digest);
+    put.expected = if is_same { Some(Expected::AbsentOrSame) } else { expected };
+    let mut commit = Commit::new(artifact_type.clone()).with(put.clone());
     commit.naming = location.naming;
-    let (_, sequence) = commit::carry_out(call, repository, &commit).await?;
+    let mut outcome = commit::carry_out(call, repository.clone(), &commit).await;
+    if is_same && matches!(outcome, Err(Failure::Unmet(..))) {
+        // It has just been replaced, and the client has set no condition.
+        put.expected = None;
+        commit.changes = vec![put.into()];
+        outcome = commit::carry_out(call, repository, &commit).await;
+    }
+    let (_, sequence) = outcome?;
     let headers = [(ETAG, value(etag(&digest))), (DOCKER_CONTENT_DIGEST, value(digest))];
     let mut response = (StatusCode::CREATED, headers, Json(answer)).into_response();
     manifests::name_event(response.headers_mut(), call, sequence);
