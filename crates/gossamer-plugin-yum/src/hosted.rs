@@ -5,17 +5,18 @@ use std::sync::Arc;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::layout::Layout as _;
-use gossamer_sdk::lifecycle::{Hosted, Item, Newest, Role};
+use gossamer_sdk::lifecycle::{Hosted, Item, Newest, Role, is_snapshot};
 use gossamer_sdk::reconcile::Reconciler;
-use gossamer_sdk::{Context, RepositoryName, TagEntry};
+use gossamer_sdk::{Context, Reference, RepositoryName, TagEntry};
 use rpm_version::Evr;
 use time::OffsetDateTime;
 
 use crate::catchup::KnownContent;
-use crate::event::{self, Gone, SYNC_TAG};
+use crate::event::{self, Gone, REPOMD_TAG, SYNC_TAG};
 use crate::intake;
 use crate::package::Package;
 use crate::properties::{self, PROPERTIES_TAG};
+use crate::publish::CONTENTS;
 use crate::publisher::Publisher;
 use crate::repository::{Format, Part, Repository};
 use crate::table::{self, packages};
@@ -72,6 +73,30 @@ impl Hosted for Packages {
             }
         });
         stream::iter(checks).buffer_unordered(VERIFIED_AT_ONCE).try_collect().await
+    }
+
+    async fn is_indexed(&self, source: &Repository, copy: &Repository) -> Result<bool, ApiError> {
+        let reference = Reference::Tag(REPOMD_TAG.parse().map_err(ApiError::internal)?);
+        let metadata = self.context.registry.manifest(copy.metadata(), &reference).await?;
+        let shown = metadata.as_ref().map(|(_, manifest)| manifest.annotations().get(CONTENTS));
+        // A mirror's metadata does not say what it was made from, and a snapshot's will not change.
+        if shown == Some(None) || (shown.is_some() && is_snapshot(&self.context, source).await?) {
+            return Ok(true);
+        }
+        // Only the source has the keys by which it leaves packages out.
+        let has_keys = properties::keys(&self.context, source).await.map_err(ApiError::internal)?.is_some();
+        let mut compared = vec![copy.clone()];
+        compared.extend(has_keys.then(|| source.clone()));
+        for repository in compared {
+            for part in repository.parts() {
+                self.reconciler.recheck(part).await?;
+            }
+            let contents = self.context.database.read(move |c| table::contents(c, &repository)).await?;
+            if contents.as_ref() == shown.flatten() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     async fn settle(&self, repository: &Repository, _: &[RepositoryName]) -> Result<(), ApiError> {

@@ -58,7 +58,7 @@ pub(crate) const PUBLIC_KEY_TYPE: &str = "application/pgp-keys";
 
 /// The annotation of the manifest with a hash of the metadata's sources. It shows a new owner what the old one did not
 /// publish before it stopped.
-const CONTENTS: &str = "dev.gossamer.yum.contents";
+pub(crate) const CONTENTS: &str = "dev.gossamer.yum.contents";
 
 /// Publishes the metadata of a repository. Afterwards it reflects every change that was counted before.
 pub(crate) async fn publish(

@@ -72,6 +72,16 @@ pub trait Hosted: Send + Sync + 'static {
         async { Ok(()) }
     }
 
+    /// Whether the indexes that were copied from `source` describe the content of `copy`. Only then does that become a
+    /// snapshot, so a format that writes its indexes in the background must check it.
+    fn is_indexed(
+        &self,
+        _source: &Repository<Self::Layout>,
+        _copy: &Repository<Self::Layout>,
+    ) -> impl Future<Output = Result<bool, ApiError>> + Send {
+        async { Ok(true) }
+    }
+
     /// Returns once clients see what the registry has in these parts.
     fn settle(
         &self,

@@ -59,6 +59,7 @@ fn a_full_quota_is_named_to_who_uploads_or_promotes() {
     world.sh("gossamer push yum --repo new rpms");
     world.refuses("gossamer repo promote yum/new yum/full", "is used up; the change is stored");
     world.refuses("gossamer push yum --repo full rpms", "is used up; the change is stored");
+    world.refuses("gossamer repo snapshot yum/full yum/then", "does not show its files");
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Promotions and snapshots. Both copy tags, with the rights of the user who asks for it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -23,6 +24,10 @@ const FROZEN: Document = Document::new("frozen", MARK_TYPE, "dev.gossamer.snapsh
 
 /// How often a snapshot is compared with a source that keeps changing.
 const PASSES_MAX: usize = 5;
+
+/// How often, and how long each time, a snapshot waits for its source's index.
+const INDEX_WAITS_MAX: usize = 10;
+const INDEX_WAIT: Duration = Duration::from_secs(1);
 
 #[derive(PartialEq, Serialize, Deserialize)]
 struct Mark {
@@ -206,16 +211,32 @@ impl AnyLifecycle {
             BEGUN.write(registry, &marks, &mark, Precondition::Nothing).await?;
         }
         let mut copied = 0;
+        for _ in 0..INDEX_WAITS_MAX {
+            copied += self.copy_until_equal(source, target).await?;
+            if self.format.is_indexed(source, target).await? {
+                FROZEN.write(registry, &marks, &mark, Precondition::Nothing).await?;
+                let parts = parts_of(&self.context, target.as_str()).await?;
+                return self.format.settle(target, &parts).await.map(|()| copied);
+            }
+            tokio::time::sleep(INDEX_WAIT).await;
+        }
+        Err(ApiError::Aborted(format!(
+            "the index of {source} does not show its files, so the snapshot is unfinished; repeat it once it does"
+        )))
+    }
+
+    /// Returns how many tags were copied.
+    async fn copy_until_equal(
+        &self,
+        source: &AnyRepository,
+        target: &AnyRepository,
+    ) -> Result<u64, ApiError> {
+        let mut copied = 0;
         for _ in 0..PASSES_MAX {
             let (added, was_equal) = self.make_equal(&self.pairs(source, target).await?).await?;
             copied += added;
             if was_equal {
-                FROZEN.write(registry, &marks, &mark, Precondition::Nothing).await?;
-                return self
-                    .format
-                    .settle(target, &parts_of(&self.context, target.as_str()).await?)
-                    .await
-                    .map(|()| copied);
+                return Ok(copied);
             }
         }
         Err(ApiError::Busy(format!("{source} keeps changing")))

@@ -28,6 +28,12 @@ pub(super) trait AnyHosted: Send + Sync {
         parts: &'a [RepositoryName],
     ) -> BoxFuture<'a, Result<(), ApiError>>;
 
+    fn is_indexed(
+        &self,
+        source: &AnyRepository,
+        copy: &AnyRepository,
+    ) -> BoxFuture<'_, Result<bool, ApiError>>;
+
     /// The files of all versions but the newest `keep` of each group.
     fn surplus(&self, repository: &AnyRepository, keep: usize) -> BoxFuture<'_, Result<Vec<Item>, ApiError>>;
 }
@@ -71,6 +77,16 @@ impl<H: Hosted> AnyHosted for H {
     ) -> BoxFuture<'a, Result<(), ApiError>> {
         let repository = repository.typed();
         Box::pin(async move { Hosted::settle(self, &repository, parts).await })
+    }
+
+    fn is_indexed(
+        &self,
+        source: &AnyRepository,
+        copy: &AnyRepository,
+    ) -> BoxFuture<'_, Result<bool, ApiError>> {
+        let source = source.typed();
+        let copy = copy.typed();
+        Box::pin(async move { Hosted::is_indexed(self, &source, &copy).await })
     }
 
     fn surplus(&self, repository: &AnyRepository, keep: usize) -> BoxFuture<'_, Result<Vec<Item>, ApiError>> {
