@@ -527,6 +527,10 @@ async fn a_connection_that_was_replaced_does_not_stay_for_ever() {
     let [node] = mesh.nodes().await;
     let peer = mesh.identity("peer", Role::Agent);
     let first = dial(&node, peer.client_config(&[alpn::GOSSIP])).await;
+    // A handshake ends for the client first, so the node could adopt the two in the other order. Once it has adopted
+    // this one, it reads the stream, and stops it as too long.
+    let mut endless = first.open_uni().await.unwrap();
+    while endless.write_all(&[0; 4096]).await.is_ok() {}
     let newest = dial(&node, peer.client_config(&[alpn::GOSSIP])).await;
     // It closes once a silent connection without keep-alives has reached its longest life.
     let closed = tokio::time::timeout(PATIENCE * 2, first.closed()).await.unwrap();
