@@ -26,14 +26,17 @@ async fn further_cores_join_by_token_and_route_what_the_first_one_routes() {
         seen == [4, 4, 4]
     })
     .await;
-    mesh.put("/artifacts/static/docs/file/a", "whole").await;
     let client = Client::new();
-    for base in &bases {
+    // Each has a registry of its own, and lists the files that it can serve.
+    for (base, name) in bases.iter().zip(["a", "b", "c"]) {
+        let docs = format!("{base}/artifacts/static/docs/");
         mesh.until(&format!("{base} forwards to the plugin"), async || {
-            let answer = client.get(format!("{base}/artifacts/static/docs/")).send().await.unwrap();
-            answer.status() != 404 && answer.status() != 503
+            client.put(format!("{docs}file/{name}")).body(name).send().await.unwrap().status() == 201
         })
         .await;
+        let list: Value = client.get(docs).send().await.unwrap().json().await.unwrap();
+        let files = list["repository_files"].as_array().unwrap();
+        assert_eq!(files.iter().map(|file| &file["name"]).collect::<Vec<_>>(), [name]);
     }
 }
 

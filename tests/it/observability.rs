@@ -63,6 +63,7 @@ async fn one_trace_leads_from_an_upload_to_the_handler_of_its_event() {
         .request(Method::PUT, "/artifacts/static/docs/file/a")
         .header("traceparent", format!("00-{trace}-{caller}-01"));
     upload.body("a").send().await.unwrap().error_for_status().unwrap();
+    mesh.until("the event is handled", async || crate::events::handled(&mesh) == ["a"]).await;
     // What has not been sent yet is sent before a process ends.
     assert!(mesh.process("static-1").stop().success() && mesh.core().stop().success());
     let spans = spans.lock().unwrap();
@@ -82,7 +83,7 @@ async fn one_trace_leads_from_an_upload_to_the_handler_of_its_event() {
     let expected = [
         ("gossamer-core", "PUT /artifacts"),
         ("gossamer-static", "PUT /artifacts"),
-        ("gossamer-core", "PUT /v2"),
+        ("gossamer-core", "POST /v2"),
         ("gossamer-static", "process manifest-put"),
     ];
     assert_eq!(shown.collect::<Vec<_>>(), expected);
