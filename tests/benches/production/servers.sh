@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The servers of `run`: two private cores with TLS, a static plugin and a sidecar each, and nginx.
+# The servers of `run`: two private cores with TLS, their plugins and sidecars, and nginx.
 
 # shellcheck source=tests/compat/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../../compat/lib.sh"
@@ -11,6 +11,7 @@ export SSL_CERT_FILE=tls.pem CURL_CA_BUNDLE=tls.pem
 
 url() { echo "https://$host:${ports[$1]}"; }
 as_user() { http --config <(echo "user = $credentials") "$@"; }
+as_administrator() { GOSSAMER_ADDRESS=$(url "$1") GOSSAMER_TOKEN_FILE=$1/core/admin.token "${programs[$1]}" "${@:2}"; }
 
 # optimised_program REVISION [PROGRAM]: prints the path of the program, which is built unless it is named.
 optimised_program() {
@@ -52,8 +53,7 @@ END
 # join NAME PLUGIN COMMAND...: starts a node that has no data yet.
 join() {
     rm -rf "${scratch:?}/$1/$2"
-    GOSSAMER_ADDRESS=$(url "$1") GOSSAMER_TOKEN_FILE=$1/core/admin.token \
-        "${programs[$1]}" token create --plugin "$2" --media-types 'application/vnd.*' >"$1-$2.token" 2>/dev/null
+    as_administrator "$1" token create --plugin "$2" --media-types 'application/vnd.*' >"$1-$2.token" 2>/dev/null
     start "$1-$2" env GOSSAMER_LISTEN="$host:0" GOSSAMER_BIND="$host:0" \
         "${@:3}" --data "$1/$2" --join-file "$1-$2.token"
 }
@@ -64,9 +64,10 @@ start_static() {
     eventually as_user "$(url "$1")/artifacts/static/"
 }
 
+# start_sidecar NAME PLUGIN [RULE]
 start_sidecar() {
-    echo '{"name": "notes", "command": ["true"], "mesh": {"version": "1.0.0", "policy": "notes.rego"}}' >notes.json
-    cat >notes.rego <<'END'
+    jq -n --arg name "$2" '{$name, command: ["true"], mesh: {version: "1.0.0", policy: "\($name).rego"}}' >"$2.json"
+    cat >"$2.rego" <<'END'
 package router
 
 import rego.v1
@@ -74,11 +75,12 @@ import rego.v1
 default output := {"repository": "", "redirect_url": "", "found": false}
 
 output := {"repository": repository, "redirect_url": "", "found": true} if {
-	[_, repository] := regex.find_all_string_submatch_n(`^/(artifacts/notes/[a-z0-9]+)/.+$`, input.path, 1)[0]
+	[_, repository] := regex.find_all_string_submatch_n(`^/(artifacts/[a-z]+/[a-z0-9]+)/.+$`, input.path, 1)[0]
 }
 END
-    join "$1" notes "${programs[$1]}" sidecar --manifest notes.json --address "$backend"
-    eventually as_user "$(url "$1")/artifacts/notes/r/0"
+    echo "${3:-}" >>"$2.rego"
+    join "$1" "$2" "${programs[$1]}" sidecar --manifest "$2.json" --address "$backend"
+    eventually as_user "$(url "$1")/artifacts/$2/r/0"
 }
 
 # serve_with_nginx NAME WORKERS SERVER_DIRECTIVES
@@ -101,7 +103,7 @@ END
 start_nginx() {
     serve_with_nginx backend 1 "listen $backend; return 200 $(printf %01024d 0);"
     serve_with_nginx nginx auto "listen $host:${ports[nginx]} ssl; ssl_protocols TLSv1.3;
-        ssl_certificate tls.pem; ssl_certificate_key tls.key; root www;
-        location /artifacts/notes/ { proxy_pass http://backend; proxy_http_version 1.1; proxy_set_header Connection ''; }"
+        ssl_certificate tls.pem; ssl_certificate_key tls.key; root www; dav_methods PUT; client_max_body_size 0;
+        location ~ ^/artifacts/(notes|routed)/ { proxy_pass http://backend; proxy_http_version 1.1; proxy_set_header Connection ''; }"
     eventually http "$(url nginx)/artifacts/notes/r/0"
 }
