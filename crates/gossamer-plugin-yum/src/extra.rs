@@ -79,7 +79,7 @@ impl Yum {
         if !self.reconciler.delete(repository.metadata(), tag, precondition).await? {
             return Err(ApiError::NotFound(format!("metadata of the type {kind}")));
         }
-        self.publisher.until_visible(repository).await
+        self.publisher.until_visible(repository).await.map(drop)
     }
 
     async fn extra_precondition(

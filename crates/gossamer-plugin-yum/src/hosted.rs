@@ -113,7 +113,7 @@ impl Hosted for Packages {
         for part in repository.parts() {
             self.reconciler.recheck(part).await?;
         }
-        self.publisher.until_visible(repository).await
+        self.publisher.until_visible(repository).await.map(drop)
     }
 
     async fn versions(

@@ -30,6 +30,7 @@ impl Plugin for Yum {
     const MEDIA_TYPES: &'static [&'static str] =
         &[PACKAGE_CONFIG_TYPE, EXTRA_CONFIG_TYPE, PROPERTIES_CONFIG_TYPE];
     const BACKFILL: bool = true;
+    const GROUP_COMMIT: bool = true;
 
     fn policy() -> Policy {
         Policy {
@@ -126,10 +127,12 @@ impl Yum {
     /// Adds a pushed package, unless it is known already.
     async fn take(&self, repository: Repository, pushed: Pushed, origin: &Origin) -> Result<Effect, Retry> {
         let (name, tag) = (repository.clone(), pushed.tag.clone());
-        let known =
-            self.context.database.read(move |c| table::manifest_at(c, (&name, Part::Packages), &tag)).await;
-        if known.map_err(Retry::later)? == Some(pushed.manifest) {
-            return Ok(Effect::none());
+        let known = self.context.database.read(move |c| packages::described(c, &name, &tag)).await;
+        if let Some((package, elements)) = known.map_err(Retry::later)?
+            && package.pushed.manifest == pushed.manifest
+        {
+            // An earlier event of the same commit may remove it.
+            return Ok(Effect::new(move |c| packages::put(c, &repository, &package, &elements)));
         }
         let (name, tag, file, time) =
             (repository.clone(), pushed.tag.clone(), pushed.file.clone(), pushed.time);

@@ -32,7 +32,7 @@ const VISIBLE_MAX: Duration = Duration::from_secs(25);
 #[derive(Clone, Debug)]
 pub(crate) struct Publisher {
     changes: Arc<Changes>,
-    published: watch::Receiver<Refusals>,
+    published: watch::Receiver<Unpublished>,
     context: Context,
 }
 
@@ -51,9 +51,14 @@ struct Pending {
     is_awaited: bool,
 }
 
-/// How a publication has ended. Unless it is done, it is tried again.
+/// How a publication has ended. One that has failed or was refused is tried again.
+#[derive(Clone, Debug)]
 enum Outcome {
     Done,
+    /// Another instance owns the repository, and publishes it.
+    Elsewhere {
+        began: Instant,
+    },
     Failed,
     Refused(Refusal),
 }
@@ -66,8 +71,8 @@ struct Refusal {
     reason: String,
 }
 
-/// The repositories whose last publication was refused.
-type Refusals = BTreeMap<Repository, Refusal>;
+/// The repositories whose last publication was refused or left to another instance.
+type Unpublished = BTreeMap<Repository, Outcome>;
 
 /// The only task, which owns the schedule.
 struct Work {
@@ -75,7 +80,7 @@ struct Work {
     reconciler: Reconciler<KnownContent>,
     signing_keys: Option<SigningKeys>,
     changes: Arc<Changes>,
-    published: watch::Sender<Refusals>,
+    published: watch::Sender<Unpublished>,
     schedule: Schedule,
     running: JoinSet<(Repository, Outcome)>,
 }
@@ -90,7 +95,7 @@ impl Publisher {
         signing_keys: Option<SigningKeys>,
     ) -> (Self, impl Future<Output = ()>) {
         let changes = Arc::new(Changes::default());
-        let (sender, published) = watch::channel(Refusals::new());
+        let (sender, published) = watch::channel(Unpublished::new());
         let work = Work {
             context: context.clone(),
             reconciler,
@@ -112,8 +117,9 @@ impl Publisher {
         self.changes.notify.notify_one();
     }
 
-    /// Waits until clients see everything that is known about a repository now, or the registry refuses that.
-    pub(crate) async fn until_visible(&self, repository: &Repository) -> Result<(), ApiError> {
+    /// Waits until clients see everything that is known about a repository now, or the registry refuses that. False if
+    /// another instance owns it by now: that one compares it with the registry, and publishes it.
+    pub(crate) async fn until_visible(&self, repository: &Repository) -> Result<bool, ApiError> {
         let mut published = self.published.clone();
         let progress = || {
             let name = repository.clone();
@@ -123,8 +129,12 @@ impl Publisher {
         let since = now();
         let waiting = async {
             while progress().await?.published < change {
-                let refusal = published.borrow().get(repository).cloned();
-                if let Some(Refusal { status, reason, .. }) = refusal.filter(|refusal| refusal.began >= since)
+                let last = published.borrow().get(repository).cloned();
+                if matches!(last, Some(Outcome::Elsewhere { began }) if began >= since) {
+                    return Ok(false);
+                }
+                if let Some(Outcome::Refused(Refusal { began, status, reason })) = last
+                    && began >= since
                 {
                     let message =
                         format!("{reason}; the change is stored, but the metadata does not show it yet");
@@ -142,7 +152,7 @@ impl Publisher {
                 self.changes.notify.notify_one();
                 published.changed().await.map_err(|_| ApiError::DeadlineExceeded)?;
             }
-            Ok(())
+            Ok(true)
         };
         tokio::time::timeout(VISIBLE_MAX, waiting).await.unwrap_or(Err(ApiError::DeadlineExceeded))
     }
@@ -197,10 +207,13 @@ impl Work {
     fn finished(&mut self, ended: Result<(Repository, Outcome), tokio::task::JoinError>) {
         match ended {
             Ok((repository, outcome)) => {
-                self.schedule.finished(&repository, matches!(outcome, Outcome::Done), now());
-                self.published.send_modify(|refusals| match outcome {
-                    Outcome::Refused(refusal) => drop(refusals.insert(repository, refusal)),
-                    Outcome::Done | Outcome::Failed => drop(refusals.remove(&repository)),
+                let is_over = matches!(outcome, Outcome::Done | Outcome::Elsewhere { .. });
+                self.schedule.finished(&repository, is_over, now());
+                self.published.send_modify(|unpublished| match outcome {
+                    Outcome::Refused(_) | Outcome::Elsewhere { .. } => {
+                        drop(unpublished.insert(repository, outcome))
+                    }
+                    Outcome::Done | Outcome::Failed => drop(unpublished.remove(&repository)),
                 });
             }
             Err(error) => warn!(%error, "Publishing ended unexpectedly"),
@@ -219,7 +232,9 @@ async fn bring_up_to_date(
     let work = async {
         let name = repository.clone();
         if context.database.read(move |c| repositories::is_elsewhere(c, &name)).await? {
-            return Ok(Outcome::Done);
+            // If it has just come back, `on_start` is about to record that.
+            let is_back = context.inbox.owns(repository.content()).await?;
+            return Ok(if is_back { Outcome::Done } else { Outcome::Elsewhere { began } });
         }
         if !reconciler.reach(&repository.parts()).await? {
             return Ok(Outcome::Failed); // metadata must not omit existing packages
@@ -233,7 +248,7 @@ async fn bring_up_to_date(
         Ok(Ok(outcome)) => outcome,
         Ok(Err(PublishError::Registry(ClientError::Fenced { message }))) => {
             debug!(message, "Another instance publishes this repository");
-            Outcome::Done
+            Outcome::Elsewhere { began }
         }
         Ok(Err(error)) => {
             warn!(error = &error as &dyn std::error::Error, "Publishing metadata failed, will retry");

@@ -44,7 +44,7 @@ impl Yum {
         self.mirrors.refresh(repository).await?;
         let name = repository.to_string();
         self.context.database.write(move |c| logs::clear(c, &name)).await?;
-        self.publisher.until_visible(repository).await
+        self.publisher.until_visible(repository).await.map(drop)
     }
 
     /// Waits until the metadata lists a push, which is durable already. False if another instance publishes it.
@@ -78,6 +78,6 @@ impl Yum {
                 ));
             }
         }
-        self.publisher.until_visible(repository).await.map(|()| true)
+        self.publisher.until_visible(repository).await
     }
 }

@@ -48,6 +48,10 @@ impl Plugin {
             }
             next.run(request).await
         }));
+        Self::start_with(registry, router).await
+    }
+
+    async fn start_with(registry: Registry, router: axum::Router) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let process = InProcess::start::<Yum>(directory.path(), router).await.unwrap();
         registry.tell(process.service());
@@ -285,4 +289,21 @@ async fn a_promotion_fails_with_the_cause_until_its_metadata_is_accepted() {
     IS_FULL.store(false, Ordering::Relaxed);
     assert_eq!(plugin.promote().await, (StatusCode::OK, json!({ "copied": 0, "present": 1 })));
     assert!(plugin.shown(STABLE).await.is_some());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_change_does_not_wait_for_metadata_that_the_next_owner_publishes() {
+    let registry = Registry::default();
+    let router = registry.router().layer(from_fn(async |request: Request<Body>, next: Next| {
+        if request.method() == Method::PUT && request.uri().path().ends_with("/repomdxml") {
+            return (StatusCode::PRECONDITION_FAILED, [("gossamer-fence", "2")]).into_response();
+        }
+        next.run(request).await
+    }));
+    let plugin = Plugin::start_with(registry, router).await;
+    plugin.process.own(EPEL, 1).await;
+    let path = format!("/{EPEL}/repo/a-1-1.x86_64.rpm");
+    assert_eq!(plugin.ask(Method::PUT, &path, rpm("a", "1")).await.0, StatusCode::ACCEPTED);
+    assert_eq!(plugin.promote().await.0, StatusCode::OK);
+    assert_eq!(plugin.ask(Method::DELETE, &path, "").await.0, StatusCode::NO_CONTENT);
 }

@@ -28,6 +28,9 @@ const TURN_COMMITS: usize = 32;
 /// Events of one repository whose effects share a commit, if the plugin allows that.
 const GROUP_MAX: usize = 32;
 
+/// A group takes no further event after this time: a request may be waiting for its first one.
+const GROUP_TIME_MAX: Duration = Duration::from_millis(500);
+
 /// Reports an event that its handler gave up to a core.
 pub(crate) type Report =
     Arc<dyn Fn(GivenUpEvent) -> BoxFuture<'static, Result<(), ClientError>> + Send + Sync>;
@@ -173,7 +176,11 @@ impl Work {
             Err(error) => return (0, Err(Retry::later(error))),
         };
         let (mut handled, mut outcome) = (Vec::new(), Ok(!group.is_empty()));
+        let began = now();
         for pending in group {
+            if !handled.is_empty() && now() - began > GROUP_TIME_MAX {
+                break;
+            }
             let (position, is_rerun) = (pending.position, pending.is_rerun);
             let effect = match self.call_handler(repository, pending).await {
                 // The event, or what its handler read and wrote, may be lost.
