@@ -1,7 +1,7 @@
 //! Receives content into a file: written and hashed on blocking threads, one buffer behind the network.
 
 use std::fs::File;
-use std::io::{self, Read, Seek, SeekFrom, Write};
+use std::io::{self, IoSlice, Read, Seek, SeekFrom, Write};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::pin::pin;
@@ -89,10 +89,8 @@ impl Sink {
         let Self { path, file, progress, held: _ } = self;
         let file = opened(path, file, progress.length)?;
         check_write(file, chunks.iter().map(|chunk| chunk.len() as u64).sum())?;
+        write_all(file, chunks)?;
         for chunk in chunks {
-            failpoint("upload.write")?;
-            file.write_all(chunk)?;
-            failpoint("upload.written")?;
             if let Some(hasher) = &mut progress.hasher {
                 hasher.update(chunk);
             }
@@ -182,6 +180,24 @@ impl Sink {
         *self.held = self.progress;
         length
     }
+}
+
+/// Chunks are as small as the network's frames, and each system call costs the filesystem a transaction.
+fn write_all(file: &mut File, chunks: &[Bytes]) -> io::Result<()> {
+    let mut slices: Vec<_> =
+        chunks.iter().filter(|chunk| !chunk.is_empty()).map(|chunk| IoSlice::new(chunk)).collect();
+    let mut rest = slices.as_mut_slice();
+    while !rest.is_empty() {
+        failpoint("upload.write")?;
+        match file.write_vectored(rest) {
+            Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
+            Ok(written) => IoSlice::advance_slices(&mut rest, written),
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            Err(error) => return Err(error),
+        }
+        failpoint("upload.written")?;
+    }
+    Ok(())
 }
 
 /// Opens the file at the end of its `acknowledged` bytes, and truncates it there.

@@ -121,8 +121,7 @@ pub fn ensure_traceparent(headers: &mut HeaderMap) -> Option<String> {
     if let Some(given) = given.filter(|text| is_traceparent(text)) {
         return Some(given.to_owned());
     }
-    let made =
-        format!("00-{}-{}-01", gossamer_server_base::random::hex(16)?, gossamer_server_base::random::hex(8)?);
+    let made = format!("00-{:032x}-{:016x}-01", rand::random::<u128>(), rand::random::<u64>());
     insert(headers, TRACEPARENT, &made);
     Some(made)
 }
