@@ -10,6 +10,8 @@ use time::OffsetDateTime;
 
 use crate::{Descriptor, Digest, Manifest, MediaType, Tag};
 
+#[doc(hidden)]
+pub mod check;
 mod commit;
 mod list;
 mod text;

@@ -1,15 +1,18 @@
 //! Files: by their tag, in lists, and in commits. Manifests and tags stay the truth; the table is derived from them.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use gossamer_oci::files::check::{Growth, Usage};
 use gossamer_oci::files::{File, List, Query};
 use gossamer_oci::{Digest, RepositoryName, Tag};
 use tokio::time::Instant;
 
-use crate::catalog::{Change, NewFiles, Stamp};
+use crate::catalog::{Catalog, Change, NewFiles, Stamp};
 pub use crate::model::{FileError, Move, Precondition, Put, Transaction, Write, Written};
-use crate::{Error, Registry};
+use crate::{Error, Registry, StoredManifest};
 
 /// How long a call itself fills an incomplete list before it gives up.
 const CATCH_UP_MAX: Duration = Duration::from_secs(2);
@@ -43,6 +46,35 @@ impl Registry {
                 None => self.catch_up_until(repository, deadline).await?,
             }
         }
+    }
+
+    /// Checks that the quotas have room for these tags on top of `growth`, and adds them to it. What is `counted`
+    /// there already takes no further room. Nothing is reserved.
+    pub async fn check_quotas(
+        &self,
+        repository: &RepositoryName,
+        tags: Vec<(Tag, Arc<StoredManifest>)>,
+        counted: BTreeSet<Digest>,
+        growth: Growth,
+    ) -> Result<Growth, Error> {
+        let quotas: Vec<_> =
+            self.inner.quotas.iter().filter(|quota| quota.is_for(repository)).cloned().collect();
+        if quotas.is_empty() {
+            return Ok(growth);
+        }
+        let repository = repository.clone();
+        self.query(move |catalog| {
+            let added = added_usage(catalog, &repository, &tags, counted)?;
+            let mut grown = growth.clone();
+            for quota in quotas {
+                let total = added.plus(growth.get(&quota.label()).copied().unwrap_or_default());
+                let used = catalog.usage(quota.below.as_ref())?;
+                quota.check(&used, &used.plus(total))?;
+                grown.insert(quota.label(), total);
+            }
+            Ok(grown)
+        })
+        .await
     }
 
     /// Carries out the writes in one transaction, with one event for each tag that changes.
@@ -106,6 +138,28 @@ impl Registry {
         self.inner.deferred.notify_one();
         Err(FileError::Incomplete(repository.clone()))
     }
+}
+
+fn added_usage(
+    catalog: &dyn Catalog,
+    repository: &RepositoryName,
+    tags: &[(Tag, Arc<StoredManifest>)],
+    mut counted: BTreeSet<Digest>,
+) -> Result<Usage, Error> {
+    let lacks = |reference| Ok::<_, Error>(catalog.manifest_digest(repository, &reference)?.is_none());
+    let mut added = Usage::default();
+    for (tag, stored) in tags {
+        added.tags += u64::from(lacks(tag.clone().into())?);
+        if counted.insert(stored.digest) && lacks(stored.digest.into())? {
+            added = added.plus(Usage { bytes: stored.content.len() as u64, manifests: 1, tags: 0 });
+        }
+        for blob in stored.manifest.blobs() {
+            if counted.insert(blob.digest) && !catalog.is_linked(repository, &blob.digest)? {
+                added.bytes = added.bytes.saturating_add(blob.size);
+            }
+        }
+    }
+    Ok(added)
 }
 
 #[cfg(test)]

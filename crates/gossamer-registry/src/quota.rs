@@ -2,6 +2,7 @@
 //! change.
 
 use gossamer_oci::RepositoryName;
+pub(crate) use gossamer_oci::files::check::Usage;
 use serde::Deserialize;
 
 use crate::Error;
@@ -20,14 +21,6 @@ pub struct Quota {
     pub manifests: Option<u64>,
     #[serde(default)]
     pub tags: Option<u64>,
-}
-
-/// What a set of repositories stores.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Usage {
-    pub(crate) bytes: u64,
-    pub(crate) manifests: u64,
-    pub(crate) tags: u64,
 }
 
 // === impl Quota ===
@@ -74,7 +67,7 @@ impl Quota {
         }
     }
 
-    fn label(&self) -> String {
+    pub(crate) fn label(&self) -> String {
         self.below.as_ref().map(ToString::to_string).unwrap_or_default()
     }
 }

@@ -24,7 +24,7 @@ use tracing::debug;
 use crate::Delegation;
 
 mod contents;
-mod copy;
+pub(crate) mod copy;
 mod feed;
 mod files;
 mod image;

@@ -229,6 +229,11 @@ async fn refusal(response: Response) -> Failure {
     };
     let failure = Failure::new(class, format!("{status}: {reason}"));
     match class {
+        // Other credentials do not help.
+        Class::Refused if reason.contains("the quota of ") => failure,
+        Class::Refused if reason.contains("by the admission policy") => {
+            failure.advise("An administrator sees the rule with `gossamer explain` and the ID of the decision.")
+        }
         Class::Refused => failure.advise(
             "Run `gossamer login`, or set GOSSAMER_TOKEN to user:password, or GOSSAMER_TOKEN_FILE to the administrator's token, <data>/admin.token.",
         ),

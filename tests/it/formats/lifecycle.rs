@@ -1,5 +1,7 @@
 //! Promotion, snapshots and retention, for users of a private core.
 
+use gossamer_oci::files::Naming;
+
 use super::{CORE, World};
 
 #[test]
@@ -60,6 +62,43 @@ fn a_full_quota_is_named_to_who_uploads_or_promotes() {
     world.refuses("gossamer repo promote yum/new yum/full", "is used up; the change is stored");
     world.refuses("gossamer push yum --repo full rpms", "is used up; the change is stored");
     world.refuses("gossamer repo snapshot yum/full yum/then", "does not show its files");
+}
+
+#[test]
+fn a_copy_that_takes_several_commits_is_checked_as_a_whole() {
+    let Some(world) = World::new(&[]) else { return };
+    // The last tag belongs to the last commit.
+    let last = (1..=260).max_by_key(|number: &u32| Naming::Md5.tag(&number.to_string())).unwrap();
+    let policy = world.sh(&format!(
+        r#"echo 'package admission
+        output := {{"action": "deny", "reason": "not this one"}} if {{
+            contains(input.access.repository, "/guarded/")
+            input.access.artifact.layers[0].annotations["org.opencontainers.image.title"] == "{last}"
+        }} else := {{"action": "forward"}}' >admission.rego; realpath admission.rego"#
+    ));
+    // All files have the same megabyte, which counts once.
+    let settings = format!(
+        "admission.policy = '{policy}'
+        registry.quotas = [
+            {{ below = 'artifacts/static/few', tags = 259 }},
+            {{ below = 'artifacts/static/small', bytes = 1_100_000 }},
+            {{ below = 'artifacts/static/exact', tags = 260, manifests = 260, bytes = 1_200_000 }},
+        ]"
+    );
+    let world = world.with_core(&settings, &["static"]);
+    world.sh("mkdir new; head -c 1000000 /dev/zero >new/1; for n in $(seq 2 260); do ln new/1 new/$n; done; gossamer push static --repo new new");
+    let refused = format!("\"{last}\" is refused by the admission policy: not this one");
+    for (target, cause) in
+        [("guarded", &*refused), ("few", "quota of 259 tags"), ("small", "quota of 1100000 bytes")]
+    {
+        for command in ["promote --dry-run", "promote", "snapshot"] {
+            world.refuses(&format!("gossamer repo {command} static/new static/{target}"), cause);
+        }
+        assert!(!world.get("/v2/_catalog").contains(target), "{target}");
+    }
+    world
+        .sh("gossamer repo promote static/new static/exact 1; gossamer repo promote static/new static/exact");
+    assert_eq!(world.status("", &format!("/artifacts/static/exact/file/{last}")), "200");
 }
 
 #[test]

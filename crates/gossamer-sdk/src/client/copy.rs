@@ -1,9 +1,12 @@
 //! Copies artifacts between repositories. Their blobs are mounted, so no content moves.
 
+use std::collections::{BTreeSet, HashMap};
+
 use axum::body::Body;
 use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use gossamer_oci::files::{Commit, CopyFile, Source, Unmet};
+use gossamer_oci::files::check::{Check, Growth};
+use gossamer_oci::files::{Commit, CopyFile, PATH, Source, Unmet};
 use gossamer_oci::push::Step;
 use gossamer_oci::{Digest, RepositoryName};
 use http::StatusCode;
@@ -22,7 +25,43 @@ const COPIES_PER_COMMIT: usize = 250;
 /// A tag of the source, its manifest as it was pushed, and what the target must have there.
 type Original = (TagEntry, Bytes, Precondition);
 
+/// The copies that have passed [`RegistryClient::check_copies`] so far.
+#[derive(Default)]
+pub(crate) struct Checked {
+    growth: Growth,
+    /// The manifests and blobs in `growth`, by their target.
+    counted: HashMap<RepositoryName, BTreeSet<Digest>>,
+}
+
 impl RegistryClient {
+    /// Fails if rights, admission or a quota would refuse these copies after the `checked` ones. Older cores cannot tell.
+    pub(crate) async fn check_copies(
+        &self,
+        (from, to): (&RepositoryName, &RepositoryName),
+        entries: &[TagEntry],
+        checked: &mut Checked,
+    ) -> Result<(), ClientError> {
+        let counted = checked.counted.entry(to.clone()).or_default();
+        for entries in entries.chunks(COPIES_PER_COMMIT) {
+            let blobs = entries.iter().flat_map(|entry| entry.manifest.blobs()).map(|blob| blob.digest);
+            let contents: BTreeSet<_> = blobs.chain(entries.iter().map(|entry| entry.digest)).collect();
+            let check = Check {
+                from: from.clone(),
+                tags: entries.iter().map(|entry| (entry.tag.clone(), entry.digest)).collect(),
+                counted: contents.intersection(counted).copied().collect(),
+                growth: checked.growth.clone(),
+            };
+            (checked.growth, _) = match self.post(&format!("{PATH}{to}?check=true"), &check).await {
+                Err(error) if error.is_of_older_cores() => return Ok(()),
+                answer => answer?,
+            };
+            if !checked.growth.is_empty() {
+                counted.extend(contents);
+            }
+        }
+        Ok(())
+    }
+
     /// Gives `to` these tags of `from`, with their manifests byte for byte.
     pub(crate) async fn copy(
         &self,

@@ -7,6 +7,7 @@ use gossamer_oci::files::{CALLS_HEADER, Commit, Committed, File, List, Naming, P
 use gossamer_oci::{Digest, RepositoryName, Tag, escape};
 use http::header::CONTENT_LENGTH;
 use http::{Request, Response, StatusCode};
+use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::{ClientError, Image, Precondition, RegistryClient, Tagged, event, expect, read, with_fence};
@@ -92,12 +93,18 @@ impl RegistryClient {
         repository: &RepositoryName,
         commit: &Commit,
     ) -> Result<(Committed, Option<Position>), ClientError> {
-        let path = format!("{PATH}{repository}");
-        let content =
-            serde_json::to_vec(commit).map_err(|_| ClientError::Nonsense("the commit is not JSON"))?;
+        self.post(&format!("{PATH}{repository}"), commit).await
+    }
+
+    pub(super) async fn post<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        body: &(impl Serialize + Sync),
+    ) -> Result<(T, Option<Position>), ClientError> {
+        let content = serde_json::to_vec(body).map_err(|_| ClientError::Nonsense("the call is not JSON"))?;
         let content = Bytes::from(content);
         self.call(&|| {
-            with_fence(Request::post(&path))
+            with_fence(Request::post(path))
                 .header(CONTENT_LENGTH, content.len())
                 .body(Body::from(content.clone()))
         })

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{AnyLifecycle, Fields, Role, SNAPSHOT_PART, last, parts_of};
 use crate::beskar::ApiError;
+use crate::client::copy::Checked;
 use crate::layout::{AnyRepository, Layout, Repository, TITLE};
 use crate::{
     ClientError, Context, Digest, Document, Manifest, Precondition, RepositoryName, Tag, TagEntry,
@@ -68,8 +69,7 @@ pub(super) async fn is_marked_as_snapshot(
 }
 
 impl AnyLifecycle {
-    /// Returns how many files were copied, and how many the target had already. Names, conflicts and the
-    /// format's rules are checked before anything is copied.
+    /// Returns how many files were copied, and how many the target had already. All are checked before any is copied.
     pub(super) async fn promote(
         &self,
         source: &AnyRepository,
@@ -86,6 +86,7 @@ impl AnyLifecycle {
         let mut steps = Vec::new();
         let mut promoted = Vec::new();
         let mut complete = Vec::new();
+        let mut checked = Checked::default();
         for (from, to) in &pairs {
             let mut pages = Pages::of(&self.context, from);
             let mut present = Tags::of(&self.context, to);
@@ -106,7 +107,9 @@ impl AnyLifecycle {
                     tags.extend(its.map(|(entry, ..)| entry.tag.clone()));
                 }
                 counts = (counts.0 + due.len() as u64, counts.1 + named - due.len() as u64);
-                self.format.admit(target, from, due.into_iter().map(|(entry, ..)| entry).collect()).await?;
+                let due: Vec<_> = due.into_iter().map(|(entry, ..)| entry).collect();
+                self.context.registry.check_copies((from, to), &due, &mut checked).await?;
+                self.format.admit(target, from, due).await?;
             }
             if counts.0 > before.0 {
                 steps.extend(roles.map(|(role, tags)| Step { from, to, role, tags }));
@@ -208,6 +211,7 @@ impl AnyLifecycle {
             if self.has_tags(target).await? {
                 return Err(ApiError::AlreadyExists(target.to_string()));
             }
+            self.check_snapshot(source, target).await?;
             BEGUN.write(registry, &marks, &mark, Precondition::Nothing).await?;
         }
         let mut copied = 0;
@@ -223,6 +227,19 @@ impl AnyLifecycle {
         Err(ApiError::Aborted(format!(
             "the index of {source} does not show its files, so the snapshot is unfinished; repeat it once it does"
         )))
+    }
+
+    async fn check_snapshot(&self, source: &AnyRepository, target: &AnyRepository) -> Result<(), ApiError> {
+        let mut checked = Checked::default();
+        for (from, to) in &self.pairs(source, target).await? {
+            let mut pages = Pages::of(&self.context, from);
+            while let Some(page) = pages.next().await? {
+                let entries = page.into_iter().map(|(entry, _)| entry);
+                let due: Vec<_> = entries.filter(|entry| self.role(from, entry) != Role::Private).collect();
+                self.context.registry.check_copies((from, to), &due, &mut checked).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Returns how many tags were copied.

@@ -7,6 +7,7 @@ use axum::http::{Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use gossamer_events::Action;
+use gossamer_oci::files::check::Growth;
 use gossamer_oci::files::{
     CALLS_HEADER, Change, Commit, Committed, Expected, File, List, Package, Query, Source, Unmet,
 };
@@ -45,7 +46,9 @@ pub(super) async fn answer(
     Path(repository): Path<String>,
     request: Request,
 ) -> Response {
-    let answer = if request.method() == Method::POST {
+    let answer = if request.uri().query() == Some("check=true") {
+        Ok(Json(Growth::new()).into_response()) // there are neither rights nor quotas here
+    } else if request.method() == Method::POST {
         commit(&registry, &repository, request).await
     } else {
         read(&mut registry.contents(), &repository, &request)

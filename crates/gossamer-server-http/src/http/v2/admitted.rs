@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
-use gossamer_oci::{Algorithm, Digest, Manifest, Reference, RepositoryName};
+use gossamer_oci::files::{Name, Source};
+use gossamer_oci::{Algorithm, Digest, Manifest, Reference, RepositoryName, Tag};
 use gossamer_registry::{PutManifest, StoredManifest};
 use gossamer_server_access::access::Action;
 use gossamer_server_gateway::admission::{Admission, Question};
+use time::OffsetDateTime;
 
 use super::Call;
 use super::error::Failure;
@@ -45,9 +47,19 @@ pub(super) fn digest(put: &PutManifest) -> Digest {
 }
 
 async fn check(call: &Call<'_>, admission: &Admission, question: Question<'_>) -> Result<(), Failure> {
-    let principal = question.principal;
+    let Question { principal, tags, manifest, .. } = question;
     admission.check(call.parts, question).await.map_err(|refusal| {
         let id = (!call.is_dry_run()).then(|| admission.keep(call.parts, principal, &refusal));
-        Failure::NotAdmitted { refusal: Arc::new(refusal), id, is_for_user: call.delegated.is_some() }
+        let is_for_user = call.delegated.is_some();
+        // One request to a plugin can be about many files.
+        let tag = tags.first().filter(|_| is_for_user && refusal.problem.status().is_client_error());
+        let file = tag.and_then(|tag| file_name(tag, manifest));
+        Failure::NotAdmitted { refusal: Arc::new(refusal), id, is_for_user, file }
     })
+}
+
+fn file_name(tag: &Tag, stored: &StoredManifest) -> Option<Name> {
+    let source =
+        Source { tag, digest: stored.digest, manifest: &stored.manifest, time: OffsetDateTime::UNIX_EPOCH };
+    Some(source.find(None)?.name)
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::response::{IntoResponse, Response};
 use gossamer_node::Chain;
-use gossamer_oci::files::Unmet;
+use gossamer_oci::files::{Name, Unmet};
 use gossamer_oci::{
     ErrorBody, ErrorCode, InvalidDigest, InvalidManifest, InvalidReference, InvalidRepositoryName, InvalidTag,
 };
@@ -46,8 +46,8 @@ pub(super) enum Failure {
     #[error(transparent)]
     Requirement(#[from] InvalidRequirement),
     /// Clients show the message and no header, so the message has the id, too.
-    #[error("{}{}", refusal.problem.detail(), id.map(|id| format!(" (decision {id})")).unwrap_or_default())]
-    NotAdmitted { refusal: Arc<Refusal>, id: Option<DecisionId>, is_for_user: bool },
+    #[error("{}{}{}", file.as_ref().map(|name| format!("{name:?} is ")).unwrap_or_default(), refusal.problem.detail(), id.map(|id| format!(" (decision {id})")).unwrap_or_default())]
+    NotAdmitted { refusal: Arc<Refusal>, id: Option<DecisionId>, is_for_user: bool, file: Option<Name> },
     #[error(transparent)]
     Name(#[from] InvalidRepositoryName),
     #[error(transparent)]

@@ -2,6 +2,7 @@
 //!
 //! It is a part of the registry API, so that a commit passes the same checks as the pushes and deletes it stands for.
 
+mod check;
 mod commit;
 mod refusal;
 mod upload;
@@ -45,6 +46,9 @@ async fn answer(state: &Shared, parts: &Parts, body: RequestBody) -> Result<Resp
     match (call.method(), call.query.get("tag")) {
         (&Method::GET, Some(tag)) => get(&call, &repository, tag.parse()?).await,
         (&Method::GET, None) => list(&call, &repository).await,
+        (&Method::POST, _) if call.query.get("check").is_some() => {
+            check::answer(&call, &repository, body).await
+        }
         (&Method::POST, _) => commit::answer(&call, repository, body).await,
         _ => Err(Failure::MethodNotAllowed { allow: "GET, POST" }),
     }

@@ -55,8 +55,10 @@ pub(super) async fn carry_out(
     let as_plugin = call.as_plugin();
     require_rights(call, &repository, commit, &tags, false).await?;
     require_rights(&as_plugin, &repository, commit, &tags, true).await?;
-    // No request of a user changes a snapshot, whoever has the right.
-    snapshots::require_mutable(call, &repository).await?;
+    if commit.changes.iter().all(Change::is_as_plugin) {
+        // No request of a user changes a snapshot, whoever has the right.
+        snapshots::require_mutable(call, &repository).await?;
+    }
     let mut writes = Vec::with_capacity(tags.len());
     let mut bytes = 0;
     let mut layers = 0;
@@ -143,6 +145,17 @@ async fn put(
         Change::Delete(_) => return Ok(None),
         _ => return Err(invalid("this core does not know the kind of change")),
     };
+    allowed(call, repository, tag, manifest, from).await.map(Some)
+}
+
+/// Checks the manifest as a push to the tag.
+pub(super) async fn allowed(
+    call: &Call<'_>,
+    repository: &RepositoryName,
+    tag: &Tag,
+    manifest: Arc<StoredManifest>,
+    from: Option<RepositoryName>,
+) -> Result<Put, Failure> {
     let push = PutManifest {
         repository: repository.clone(),
         reference: tag.clone().into(),
@@ -157,7 +170,7 @@ async fn put(
     if Deployment::of_push(&push).is_some() {
         return Err(invalid("a project of jobs is no file: deploy it with `gossamer job deploy`"));
     }
-    Ok(Some(Put { manifest, from, may_replace: push.kept.is_empty() }))
+    Ok(Put { manifest, from, may_replace: push.kept.is_empty() })
 }
 
 /// A delete takes the whole tag. If the caller has chosen that, it may have other content than the file that is meant.
@@ -242,10 +255,10 @@ fn revisions(commit: &Commit) -> Vec<Precondition> {
     of_repository.into_iter().chain(of_packages).collect()
 }
 
-fn too_large() -> Failure {
+pub(super) fn too_large() -> Failure {
     Error::TooLarge { what: "a commit", limit: Commit::BYTES_MAX as u64 }.into()
 }
 
-fn invalid(reason: impl ToString) -> Failure {
+pub(super) fn invalid(reason: impl ToString) -> Failure {
     Failure::Invalid(reason.to_string())
 }

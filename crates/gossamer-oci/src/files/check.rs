@@ -1,0 +1,41 @@
+//! The call that checks copies without making them. A promotion takes many commits, and checks them all first.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Digest, RepositoryName, Tag};
+
+/// At most as many copies as a commit can have. The answer is the [`Growth`] with them.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Check {
+    pub from: RepositoryName,
+    /// With their manifests.
+    pub tags: BTreeMap<Tag, Digest>,
+    /// Those of their manifests and blobs that earlier checks have counted for the same repository.
+    pub counted: BTreeSet<Digest>,
+    /// The answer to the previous check.
+    pub growth: Growth,
+}
+
+/// What copies would add to each quota, by the name below which it applies.
+pub type Growth = BTreeMap<String, Usage>;
+
+/// What a set of repositories stores.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Usage {
+    pub bytes: u64,
+    pub manifests: u64,
+    pub tags: u64,
+}
+
+impl Usage {
+    #[must_use]
+    pub fn plus(self, other: Self) -> Self {
+        Self {
+            bytes: self.bytes.saturating_add(other.bytes),
+            manifests: self.manifests.saturating_add(other.manifests),
+            tags: self.tags.saturating_add(other.tags),
+        }
+    }
+}
