@@ -113,7 +113,7 @@ impl Hosted for Packages {
         for part in repository.parts() {
             self.reconciler.recheck(part).await?;
         }
-        self.publisher.until_visible(repository).await.map(drop)
+        self.publisher.until_visible(repository).await?.then_some(()).ok_or(ApiError::DeadlineExceeded)
     }
 
     async fn versions(

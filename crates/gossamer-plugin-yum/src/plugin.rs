@@ -127,12 +127,15 @@ impl Yum {
     /// Adds a pushed package, unless it is known already.
     async fn take(&self, repository: Repository, pushed: Pushed, origin: &Origin) -> Result<Effect, Retry> {
         let (name, tag) = (repository.clone(), pushed.tag.clone());
-        let known = self.context.database.read(move |c| packages::described(c, &name, &tag)).await;
-        if let Some((package, elements)) = known.map_err(Retry::later)?
-            && package.pushed.manifest == pushed.manifest
-        {
-            // An earlier event of the same commit may remove it.
-            return Ok(Effect::new(move |c| packages::put(c, &repository, &package, &elements)));
+        let manifest = pushed.manifest;
+        let is_known = move |c: &rusqlite::Connection| {
+            Ok(table::manifest_at(c, (&name, Part::Packages), &tag)? == Some(manifest))
+        };
+        if self.context.database.read(is_known.clone()).await.map_err(Retry::later)? {
+            // If an earlier event of the same commit removes it, the commit fails, and each event is handled alone.
+            return Ok(Effect::new(move |c| {
+                is_known(c)?.then_some(()).ok_or(rusqlite::Error::QueryReturnedNoRows)
+            }));
         }
         let (name, tag, file, time) =
             (repository.clone(), pushed.tag.clone(), pushed.file.clone(), pushed.time);

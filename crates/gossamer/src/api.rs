@@ -231,7 +231,7 @@ async fn refusal(response: Response) -> Failure {
     match class {
         // Other credentials do not help.
         Class::Refused if reason.contains("the quota of ") => failure,
-        Class::Refused if reason.contains("by the admission policy") => {
+        Class::Refused if reason.contains("the admission policy") => {
             failure.advise("An administrator sees the rule with `gossamer explain` and the ID of the decision.")
         }
         Class::Refused => failure.advise(

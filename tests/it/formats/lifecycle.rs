@@ -87,7 +87,7 @@ fn a_copy_that_takes_several_commits_is_checked_as_a_whole() {
     );
     let world = world.with_core(&settings, &["static"]);
     world.sh("mkdir new; head -c 1000000 /dev/zero >new/1; for n in $(seq 2 260); do ln new/1 new/$n; done; gossamer push static --repo new new");
-    let refused = format!("\"{last}\" is refused by the admission policy: not this one");
+    let refused = format!("\"{last}\": refused by the admission policy: not this one");
     for (target, cause) in
         [("guarded", &*refused), ("few", "quota of 259 tags"), ("small", "quota of 1100000 bytes")]
     {

@@ -136,29 +136,12 @@ pub(crate) fn anywhere(
         "SELECT {COLUMNS}, bytes, primaries, filelists, others FROM packages JOIN elements USING (package)
         WHERE manifest = ?1 LIMIT 1"
     );
+    let with_elements = |row: &Row<'_>| {
+        let elements =
+            Packed { bytes: row.get(7)?, primary: row.get(8)?, filelists: row.get(9)?, other: row.get(10)? };
+        Ok((read(row)?, elements))
+    };
     connection.prepare_cached(&select)?.query_row([manifest.to_string()], with_elements).optional()
-}
-
-/// The package at a tag, with its elements.
-pub(crate) fn described(
-    connection: &Connection,
-    repository: &Repository,
-    tag: &Tag,
-) -> rusqlite::Result<Option<(Package, Packed)>> {
-    let select = format!(
-        "SELECT {COLUMNS}, bytes, primaries, filelists, others FROM packages JOIN elements USING (package)
-        WHERE repository = ?1 AND tag = ?2"
-    );
-    connection
-        .prepare_cached(&select)?
-        .query_row([repository.as_str(), tag.as_str()], with_elements)
-        .optional()
-}
-
-fn with_elements(row: &Row<'_>) -> rusqlite::Result<(Package, Packed)> {
-    let elements =
-        Packed { bytes: row.get(7)?, primary: row.get(8)?, filelists: row.get(9)?, other: row.get(10)? };
-    Ok((read(row)?, elements))
 }
 
 /// At most `limit` packages after the file name `after`, ordered by file name.

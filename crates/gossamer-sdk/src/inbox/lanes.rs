@@ -1,17 +1,20 @@
 //! Handles the events in the inbox: one at a time per repository, many repositories concurrently.
 
+use std::mem::take;
 use std::panic::AssertUnwindSafe;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures::FutureExt as _;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, join};
 use gossamer_events::delivery::{FailurePolicy, GivenUp};
 use gossamer_events::{Event, LogId, Position};
 use gossamer_oci::RepositoryName;
 use gossamer_wire::batch::GivenUpEvent;
 use metrics::counter;
 use tokio::task::JoinSet;
+use tokio::time::timeout_at;
 use tokio_util::sync::CancellationToken;
 use tracing::{Instrument as _, info_span, warn};
 
@@ -28,7 +31,7 @@ const TURN_COMMITS: usize = 32;
 /// Events of one repository whose effects share a commit, if the plugin allows that.
 const GROUP_MAX: usize = 32;
 
-/// A group takes no further event after this time: a request may be waiting for its first one.
+/// How long effects wait for the handlers of later events: a request may be waiting for them.
 const GROUP_TIME_MAX: Duration = Duration::from_millis(500);
 
 /// Reports an event that its handler gave up to a core.
@@ -176,13 +179,25 @@ impl Work {
             Err(error) => return (0, Err(Retry::later(error))),
         };
         let (mut handled, mut outcome) = (Vec::new(), Ok(!group.is_empty()));
-        let began = now();
+        let (mut settled, deadline) = (0, now() + GROUP_TIME_MAX);
         for pending in group {
-            if !handled.is_empty() && now() - began > GROUP_TIME_MAX {
-                break;
-            }
             let (position, is_rerun) = (pending.position, pending.is_rerun);
-            let effect = match self.call_handler(repository, pending).await {
+            let mut handling = pin!(self.call_handler(repository, pending));
+            let answer = match timeout_at(deadline.into(), &mut handling).await {
+                Ok(answer) => answer,
+                Err(_) if handled.is_empty() => handling.await,
+                Err(_) => {
+                    let count = handled.len();
+                    let (stored, answer) =
+                        join(self.inbox.settle(take(&mut handled), recoveries), handling).await;
+                    if let Err(error) = stored {
+                        return (settled, Err(Retry::later(error)));
+                    }
+                    settled += count;
+                    answer
+                }
+            };
+            let effect = match answer {
                 // The event, or what its handler read and wrote, may be lost.
                 _ if self.inbox.recoveries() != recoveries => return (0, Ok(true)),
                 Ok(Ok(_)) if is_rerun => Ok((table::Outcome::Handled, Effect::none())),
@@ -203,8 +218,8 @@ impl Work {
         }
         let count = handled.len();
         match self.inbox.settle(handled, recoveries).await {
-            Ok(()) => (count, outcome),
-            Err(error) => (0, Err(Retry::later(error))),
+            Ok(()) => (settled + count, outcome),
+            Err(error) => (settled, Err(Retry::later(error))),
         }
     }
 

@@ -207,11 +207,14 @@ impl AnyLifecycle {
         let is_continued =
             BEGUN.read::<Mark>(registry, &marks).await?.is_some_and(|(_, begun)| begun == mark)
                 && FROZEN.read::<Mark>(registry, &marks).await?.is_none();
+        if is_continued || !self.has_tags(target).await? {
+            self.check_snapshot(source, target).await?;
+        }
         if !is_continued {
+            // Again, since what is uploaded during the check would be deleted.
             if self.has_tags(target).await? {
                 return Err(ApiError::AlreadyExists(target.to_string()));
             }
-            self.check_snapshot(source, target).await?;
             BEGUN.write(registry, &marks, &mark, Precondition::Nothing).await?;
         }
         let mut copied = 0;

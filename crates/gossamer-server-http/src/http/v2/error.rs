@@ -46,7 +46,7 @@ pub(super) enum Failure {
     #[error(transparent)]
     Requirement(#[from] InvalidRequirement),
     /// Clients show the message and no header, so the message has the id, too.
-    #[error("{}{}{}", file.as_ref().map(|name| format!("{name:?} is ")).unwrap_or_default(), refusal.problem.detail(), id.map(|id| format!(" (decision {id})")).unwrap_or_default())]
+    #[error("{}{}{}", file.as_ref().map(|name| format!("{name:?}: ")).unwrap_or_default(), refusal.problem.detail(), id.map(|id| format!(" (decision {id})")).unwrap_or_default())]
     NotAdmitted { refusal: Arc<Refusal>, id: Option<DecisionId>, is_for_user: bool, file: Option<Name> },
     #[error(transparent)]
     Name(#[from] InvalidRepositoryName),
