@@ -1,4 +1,5 @@
-# An example for [admission] in core.toml: below prod/, only signed artifacts with a source can be pulled.
+# An example for [admission] in core.toml: below prod/, only artifacts with a source can be pushed, and only those
+# can be pulled that the key `release` of [admission.keys] has signed.
 # docs/admission.md describes the input.
 package admission
 
@@ -17,16 +18,16 @@ deny contains sprintf("it has %d bytes, and the limit is 10 GiB", [artifact.size
 	artifact.size > 10737418240
 }
 
-deny contains "a tag below prod/ needs the annotation org.opencontainers.image.source" if {
+deny contains "a tag below prod/ needs the annotation or label org.opencontainers.image.source" if {
 	is_production
 	access.action == "push"
 	access.tag
 	not is_attachment
-	not artifact.annotations["org.opencontainers.image.source"]
+	not has_source
 }
 
 # A signer must be able to read what it is about to sign.
-deny contains "it is not signed" if {
+deny contains "it is not signed with the key release" if {
 	is_production
 	access.action == "pull"
 	not is_signed
@@ -34,7 +35,7 @@ deny contains "it is not signed" if {
 	not is_signer
 }
 
-# This policy sees that there is a signature, and does not verify it. So it matters who can add one.
+# Who replaces cosign's tag removes the signatures that it had.
 deny contains "only the group signers may add a signature" if {
 	is_production
 	access.action == "push"
@@ -49,8 +50,17 @@ is_signer if "signers" in access.principal.groups
 # An image for several platforms is signed by its index.
 is_signed if {
 	some signed in array.concat([artifact], artifact.indexes)
-	some referrer in signed.referrers
-	referrer.artifact_type in signature_types
+	some signature in signed.signatures
+	signature.key == "release"
+}
+
+source := "org.opencontainers.image.source"
+
+has_source if {
+	artifact.annotations[source]
+} else if {
+	config := json.unmarshal(oci.blob(sprintf("%s@%s", [access.repository, artifact.config.digest])))
+	config.config.Labels[source]
 }
 
 is_signature if artifact.artifact_type in signature_types
@@ -63,6 +73,12 @@ is_attachment if {
 	every layer in artifact.layers {
 		layer.media_type in attachment_layers
 	}
+}
+
+# The list of referrers that a cache has from an upstream without that API. Each entry is judged by itself.
+is_attachment if {
+	not artifact.config
+	regex.match(`^sha256-[0-9a-f]{64}$`, access.tag)
 }
 
 signature_types := {

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use crate::PROGRAMS;
 use crate::governed::{self, PASSWORD, explain, explain_in_words, request};
 
-const EXAMPLE: &str = include_str!("../../policies/admission.rego");
+const UNVERIFIED: &str = include_str!("admission/unverified.rego");
 const EVERYBODY: &str = r#"{ principals = ["authenticated"], repositories = ["**"], actions = ["*"] }"#;
 const NOTARY: &str = "application/vnd.cncf.notary.signature";
 
@@ -61,8 +61,8 @@ async fn refused(response: Response, reason: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_example_admits_only_what_has_a_source_and_a_signature() {
-    let mesh = governed::start(EVERYBODY, Some(EXAMPLE)).await;
+async fn a_released_policy_admits_only_what_has_a_source_and_a_signature() {
+    let mesh = governed::start(EVERYBODY, Some(UNVERIFIED)).await;
     let bare = manifest(&mesh, "prod/app", "application/vnd.example.layer", "one").await;
     let by_digest = format!("prod/app/manifests/{}?tag=other", digest(&bare));
     for place in ["prod/app/manifests/1", &by_digest] {
@@ -75,7 +75,7 @@ async fn the_example_admits_only_what_has_a_source_and_a_signature() {
     let id = refused(get(&mesh, "ann", path).await, "it is not signed").await;
     refused(get(&mesh, "ann", &format!("/v2/prod/app/manifests/{}", digest(&image))).await, "not signed")
         .await;
-    assert_eq!(request(&mesh, "ann", Method::HEAD, path).send().await.unwrap().status(), 403);
+    assert_eq!(request(&mesh, "ann", Method::HEAD, path).send().await.unwrap().status(), 200, "ann may push");
     assert_eq!(get(&mesh, "sam", path).await.status(), 200);
     for arguments in [&[id.as_str()][..], &["--user", "ann", "GET", path]] {
         let said = explain(&mesh, arguments);
@@ -87,8 +87,15 @@ async fn the_example_admits_only_what_has_a_source_and_a_signature() {
     }
     if let Some(skopeo) = tool::find("skopeo") {
         let mut command = Command::new(skopeo);
-        command.args(["inspect", "--raw", "--tls-verify=false", "--creds", &format!("ann:{PASSWORD}")]);
-        let said = tool::output(command.arg(format!("docker://{}/prod/app:1", mesh.registry()))).stderr;
+        command.args([
+            "--insecure-policy",
+            "copy",
+            "--src-tls-verify=false",
+            "--src-creds",
+            &format!("ann:{PASSWORD}"),
+        ]);
+        command.arg(format!("docker://{}/prod/app:1", mesh.registry()));
+        let said = tool::output(command.arg(format!("dir:{}", mesh.path("pulled").display()))).stderr;
         assert!(String::from_utf8_lossy(&said).contains("it is not signed"), "{said:?}");
     }
 
@@ -105,7 +112,7 @@ async fn the_example_admits_only_what_has_a_source_and_a_signature() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_signature_under_cosigns_tag_on_an_index_admits_its_platforms() {
-    let mesh = governed::start(EVERYBODY, Some(EXAMPLE)).await;
+    let mesh = governed::start(EVERYBODY, Some(UNVERIFIED)).await;
     let platform = manifest(&mesh, "prod/app", "application/vnd.example.layer", "amd64").await;
     let place = format!("prod/app/manifests/{}", digest(&platform));
     assert_eq!(push(&mesh, "ann", &place, &platform).await.status(), 201);

@@ -2,10 +2,12 @@
 
 mod bindings;
 mod cache;
+mod guards;
 mod import;
 mod lifecycle;
 mod manual;
 mod outgoing;
+mod signatures;
 mod trees;
 mod yum;
 
@@ -130,14 +132,18 @@ impl World {
         self.listen("registry", 443, "docker-registry serve registry.yaml")
     }
 
-    /// A private core with these settings and plugins. `ada` may do everything and is logged in; `bob` may pull.
+    /// A private core with these settings and plugins. `ada` may do everything and is logged in; `bob` may pull, and
+    /// `sam`, if a test adds that account, may also push.
     fn with_core(mut self, settings: &str, plugins: &[&str]) -> Self {
         let rule = |user: &str, actions: &str| {
             format!("{{ principals = ['user/{user}'], actions = [{actions}], repositories = ['**'] }}")
         };
-        let rules =
-            [rule("ada", "'pull', 'push', 'create', 'update', 'delete', 'list'"), rule("bob", "'pull'")]
-                .join(", ");
+        let rules = [
+            rule("ada", "'pull', 'push', 'create', 'update', 'delete', 'list'"),
+            rule("bob", "'pull'"),
+            rule("sam", "'pull', 'push'"),
+        ]
+        .join(", ");
         let access = format!(
             "access.admin_token_file = 'admin.token'\naccess.accounts = 'accounts'\naccess.rules = [{rules}]"
         );

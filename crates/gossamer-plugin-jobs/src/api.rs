@@ -144,7 +144,10 @@ async fn output(
     let run = project.view.borrow().run(&id)?.clone();
     let output = match run.log {
         Some(blob) => {
-            let body = jobs.host.context.registry.blob(&project.name.runs, &blob).await?;
+            // A log is no artifact for admission to judge, but reading it takes the user's `pull`.
+            let registry = &jobs.host.context.registry;
+            registry.manifest(&project.name.runs, &blob.into()).await?;
+            let body = registry.as_plugin().blob(&project.name.runs, &blob).await?;
             let whole =
                 to_bytes(body.ok_or_else(|| ApiError::NotFound(format!("the log of {id}")))?, usize::MAX)
                     .await

@@ -27,6 +27,9 @@ const LEGACY: &str = "/legacy";
 /// The suffix that refers to a repository's upstream.
 const UPSTREAM: &str = "/upstream";
 
+/// From a core with an admission policy.
+const ADMISSION: &str = "gossamer-admission";
+
 pub(crate) fn router(plugin: Arc<Pypi>) -> Router {
     let paths = get(read).post(upload).patch(change).put(configure).delete(remove);
     Router::new().route("/artifacts/pypi/{*path}", paths).with_state(plugin)
@@ -71,7 +74,9 @@ async fn read(
         Target::Project(place) => {
             plugin.upstreams.page(&place, PageFormat::wanted(&query.unwrap_or_default(), &headers)).await
         }
-        Target::File(place, name) => plugin.upstreams.file(&place, &name).await,
+        Target::File(place, name) => {
+            plugin.upstreams.file(&place, &name, headers.contains_key(ADMISSION)).await
+        }
         Target::Upstream(repository) => {
             Ok(Json(plugin.upstreams.setting(&repository).await?.document).into_response())
         }

@@ -36,6 +36,8 @@ pub(crate) enum ApiError {
     Unavailable(#[source] ClientError),
     #[error("too many files are being fetched from upstreams, try again later")]
     Busy,
+    #[error("the file is still being fetched, so the admission policy cannot judge it yet; try again")]
+    NotStoredYet,
     /// The log has the reason.
     #[error("the upstream index cannot be reached, or did not send what it announced")]
     Upstream,
@@ -63,7 +65,7 @@ impl ApiError {
             Self::Denied(_) => StatusCode::FORBIDDEN,
             Self::Full(_) => StatusCode::INSUFFICIENT_STORAGE,
             Self::Unavailable(_) => StatusCode::SERVICE_UNAVAILABLE,
-            Self::Busy => StatusCode::SERVICE_UNAVAILABLE,
+            Self::Busy | Self::NotStoredYet => StatusCode::SERVICE_UNAVAILABLE,
             Self::Upstream | Self::Withheld(_) => StatusCode::BAD_GATEWAY,
             Self::UnreadableSetting(_) | Self::Internal(_) => StatusCode::INTERNAL_SERVER_ERROR,
         }

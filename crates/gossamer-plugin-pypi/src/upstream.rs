@@ -39,7 +39,7 @@ const METADATA: &str = ".metadata";
 pub(crate) struct Upstreams {
     /// With the plugin's own rights: whoever may pull a page or a file causes it to be kept.
     registry: RegistryClient,
-    /// For the settings, which users read and change.
+    /// For the settings, which users read and change, and for files that a policy judges.
     for_user: RegistryClient,
     pub(crate) client: Client,
     /// For files being downloaded.
@@ -79,12 +79,20 @@ impl Upstreams {
     }
 
     /// A file of a project that does not exist locally, or the file's metadata: streamed while it is downloaded, and
-    /// from the registry afterwards.
-    pub(crate) async fn file(self: &Arc<Self>, place: &Place, name: &str) -> Result<Response, ApiError> {
+    /// from the registry afterwards. If a policy judges it, it is stored first.
+    pub(crate) async fn file(
+        self: &Arc<Self>,
+        place: &Place,
+        name: &str,
+        is_judged: bool,
+    ) -> Result<Response, ApiError> {
         let setting = self.setting(&place.repository).await?;
         let page = self.upstream_page(place, &setting).await?;
         let wanted = wanted(&page, name).ok_or_else(|| ApiError::NotFound(name.to_owned()))?;
         let pull = self.pull(place, &setting, wanted)?;
+        if is_judged {
+            return Ok(pull.answer_from(&self.for_user, place).await?.into_response());
+        }
         Ok(pull.answer().await?.into_response())
     }
 }

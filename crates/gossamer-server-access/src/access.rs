@@ -46,7 +46,7 @@ pub use authz::read_policy;
 pub use compat::{Config, Rule, RuleAction};
 pub use config::{Mode, TokensConfig};
 pub use credentials::Credentials;
-pub use delegation::Delegation;
+pub use delegation::{Delegation, Purpose};
 pub use last_login::LastLogin;
 pub use missing::Missing;
 pub use principal::{Holder, InvalidPrincipal, Principal, Scoped, User, UserKind};

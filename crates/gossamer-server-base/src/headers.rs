@@ -28,6 +28,8 @@ pub const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 pub const DELEGATION: HeaderName = HeaderName::from_static("gossamer-delegation");
 /// From the gateway to a plugin, in place of a body that a route has stored: its digest, its size and its repository.
 pub const STORED: HeaderName = HeaderName::from_static("gossamer-stored");
+/// From the gateway to a plugin: an admission policy judges this download, if the plugin reads it from the registry.
+pub const ADMISSION: HeaderName = HeaderName::from_static("gossamer-admission");
 /// From the registry to a plugin, and from there back to the gateway: the right that the user lacks.
 pub const REFUSAL: HeaderName = HeaderName::from_static("gossamer-refusal");
 

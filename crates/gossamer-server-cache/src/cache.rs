@@ -1,5 +1,6 @@
 //! Pull-through caches: the repositories below a prefix are those of another registry, stored as they are pulled.
 
+mod attachments;
 mod blobs;
 mod config;
 mod eviction;
@@ -47,6 +48,7 @@ pub struct Cache {
     registry: Registry,
     spools: PathBuf,
     flights: Flights,
+    fetches: attachments::Fetches,
     downloads: Mutex<HashMap<(RepositoryName, Digest), Download>>,
     failed: Mutex<Option<Instant>>,
     grown: Notify,
@@ -96,6 +98,7 @@ impl Caches {
                 registry: registry.clone(),
                 spools: spools.to_owned(),
                 flights: Flights::default(),
+                fetches: attachments::Fetches::default(),
                 downloads: Mutex::default(),
                 failed: Mutex::default(),
                 grown: Notify::new(),

@@ -2,7 +2,12 @@
 
 mod allowance;
 mod artifact;
+mod blobs;
+mod cosign;
+mod keys;
+mod verifier;
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -10,7 +15,7 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use futures::future::BoxFuture;
 use gossamer_node::Chain;
-use gossamer_oci::{RepositoryName, Tag};
+use gossamer_oci::{Descriptor, RepositoryName, Tag};
 use gossamer_policy::{Attempt, Decision, EvalError, Input, Lookups, Policies, Policy, PolicySource, Trail};
 use gossamer_registry::{Registry, StoredManifest};
 use gossamer_server_access::access::{Action, AuthzError, Principal, read_policy};
@@ -25,6 +30,10 @@ use serde_json::json;
 use crate::lookups::RegistryLookups;
 use crate::responses::problem::Problem;
 use allowance::Allowances;
+pub use blobs::BlobQuestion;
+use blobs::Expected;
+use keys::Keys;
+use verifier::Verifier;
 
 /// The `[admission]` table.
 #[derive(Clone, Debug, Deserialize)]
@@ -35,6 +44,15 @@ pub struct Config {
     pub policy: PathBuf,
     /// A JSON file that the policy reads as `data`.
     pub data: Option<PathBuf>,
+    /// Files with public keys for cosign's signatures, by the names that the policy sees.
+    #[serde(default)]
+    pub keys: BTreeMap<String, PathBuf>,
+}
+
+/// What a [`Config`] names, ready for use. A reload replaces it as a whole.
+pub struct Compiled {
+    policy: Arc<Policy>,
+    verifier: Verifier,
 }
 
 /// The admission policy. If a core has one, it is in the extensions of every request. Cheap to clone.
@@ -43,7 +61,8 @@ pub struct Admission(Arc<Shared>);
 
 struct Shared {
     policies: Policies,
-    policy: ArcSwap<Policy>,
+    compiled: ArcSwap<Compiled>,
+    expected: Expected,
     registry: Registry,
     lookups: Arc<dyn Lookups>,
     decisions: Arc<Decisions>,
@@ -73,9 +92,9 @@ pub struct Refusal {
 // === impl Config ===
 
 impl Config {
-    /// Reads and compiles the policy.
+    /// Reads the policy and the keys.
     #[doc(hidden)]
-    pub fn compile(&self, policies: &Policies) -> Result<Arc<Policy>, AuthzError> {
+    pub fn compile(&self, policies: &Policies) -> Result<Compiled, AuthzError> {
         let unusable = |path: &Path, source| AuthzError::Read { path: path.to_owned(), source };
         let module = read_policy(&self.policy)?;
         let data = self
@@ -86,7 +105,9 @@ impl Config {
         let digest = gossamer_wire::Policy { module: module.clone(), data: data.clone() }.digest();
         let source = PolicySource::parse(digest, module, &data)
             .map_err(|error| unusable(self.data.as_ref().unwrap_or(&self.policy), io::Error::other(error)))?;
-        policies.trust(&source).map_err(|error| unusable(&self.policy, io::Error::other(error)))
+        let policy =
+            policies.trust(&source).map_err(|error| unusable(&self.policy, io::Error::other(error)))?;
+        Ok(Compiled { policy, verifier: Verifier::new(Keys::read(&self.keys)?) })
     }
 }
 
@@ -94,14 +115,15 @@ impl Config {
 
 impl Admission {
     pub fn new(
-        policy: Arc<Policy>,
+        compiled: Compiled,
         policies: &Policies,
         registry: &Registry,
         decisions: &Arc<Decisions>,
     ) -> Self {
         Self(Arc::new(Shared {
             policies: policies.clone(),
-            policy: ArcSwap::new(policy),
+            compiled: ArcSwap::from_pointee(compiled),
+            expected: Expected::default(),
             registry: registry.clone(),
             lookups: Arc::new(RegistryLookups::new(registry.clone())),
             decisions: Arc::clone(decisions),
@@ -109,20 +131,23 @@ impl Admission {
         }))
     }
 
-    pub fn replace(&self, policy: Arc<Policy>) {
-        self.0.policy.store(policy);
+    pub fn replace(&self, compiled: Compiled) {
+        self.0.compiled.store(Arc::new(compiled));
     }
 
-    /// The policy that applies to a request. Nodes of the mesh may read everything: a plugin lists what it could not
-    /// serve, and its events would otherwise become dead letters.
-    pub fn of(head: &Parts, action: Action) -> Option<&Self> {
-        let admission = head.extensions.get()?;
-        let is_node = matches!(head.extensions.get(), Some(Principal::Plugin(_) | Principal::Core));
-        (action != Action::Pull || !is_node).then_some(admission)
+    /// The policy that applies to the pulls of a principal. Nodes of the mesh may read everything: a plugin lists what
+    /// it could not serve, and its events would otherwise become dead letters.
+    pub fn for_pulls<'a>(head: &'a Parts, principal: &Principal) -> Option<&'a Self> {
+        head.extensions.get().filter(|_| !matches!(principal, Principal::Plugin(_) | Principal::Core))
     }
 
     pub fn policy(&self) -> Arc<Policy> {
-        self.0.policy.load_full()
+        Arc::clone(&self.0.compiled.load().policy)
+    }
+
+    /// Whether this layer of a referrer is read as a signature or an attestation.
+    pub fn verifies(&self, layer: &Descriptor) -> bool {
+        self.0.compiled.load().verifier.reads(layer)
     }
 
     /// Fails unless the policy admits the artifact under every tag.
@@ -137,7 +162,9 @@ impl Admission {
         Box::pin(async move {
             let Question { principal, action, repository, tags, manifest } = question;
             let mut allowance = self.0.allowances.open().await?;
-            let artifact = artifact::describe(&self.0.registry, repository, manifest, &mut allowance).await?;
+            let Compiled { policy, verifier } = &*self.0.compiled.load_full();
+            let artifact =
+                artifact::describe(&self.0.registry, verifier, repository, manifest, &mut allowance).await?;
             let untagged = tags.is_empty().then_some(None);
             let tags: Vec<Option<&Tag>> = tags.iter().map(Some).chain(untagged).collect();
             for tag in tags {
@@ -156,15 +183,14 @@ impl Admission {
                 // Records of refusals outlive the allowance, so they do not keep a large input.
                 let forget =
                     |refusal: Refusal| if allowance.is_large() { refusal.problem.into() } else { refusal };
-                self.decide(input).await.map_err(forget)?;
+                self.decide(policy, input).await.map_err(forget)?;
             }
             Ok(())
         })
     }
 
-    async fn decide(&self, input: Input) -> Result<(), Refusal> {
-        let Shared { policies, policy, lookups, decisions, .. } = &*self.0;
-        let policy = &policy.load_full();
+    async fn decide(&self, policy: &Arc<Policy>, input: Input) -> Result<(), Refusal> {
+        let Shared { policies, lookups, decisions, .. } = &*self.0;
         let refusal = match policies.attempt(policy, input, Arc::clone(lookups)).await {
             Ok((Decision::Forward { .. }, _)) => return Ok(()),
             Ok((decision, trail)) => {
@@ -214,6 +240,16 @@ fn denial(decision: &Decision) -> Problem {
 // === impl Refusal ===
 
 impl Refusal {
+    /// The repositories that the policy has looked into.
+    pub fn looked_into(&self) -> impl Iterator<Item = &RepositoryName> {
+        self.trail.iter().flat_map(|trail| trail.lookups.iter()).map(|(lookup, _)| lookup.repository())
+    }
+
+    /// Whether the artifact was judged. Otherwise the policy or the registry has failed.
+    pub fn is_denial(&self) -> bool {
+        self.problem.status().is_client_error()
+    }
+
     /// Makes the refusal the decision that `record` explains.
     pub fn note(&self, record: &mut Record) {
         record.status = self.problem.status();

@@ -334,7 +334,8 @@ fn the_example_checks_each_package_and_the_policy_demands_its_report() {
     else {
         return;
     };
-    let (mut jobs, _pypi) = (mesh.plugin("jobs", "one", ""), mesh.plugin("pypi", "pypi", ""));
+    let (mut jobs, _pypi) =
+        (mesh.plugin("jobs", "one", ""), mesh.plugin("pypi", "pypi", "GOSSAMER_EGRESS_ALLOW=127.0.0.1"));
     mesh.sh(&format!("gossamer job deploy {CONFIG}/checks"));
     assert!(jobs.stop().success());
     for (name, data) in [("clean", ""), ("leaky", &mesh.site.read("ca.key"))] {
@@ -353,13 +354,25 @@ fn the_example_checks_each_package_and_the_policy_demands_its_report() {
         "{pip} download --isolated --disable-pip-version-check --no-cache-dir --index-url {index}/simple/"
     );
     mesh.refuses(&format!("{download} clean"), &["403"]);
-    let _jobs = mesh.plugin("jobs", "one", "");
+    let mut jobs = mesh.plugin("jobs", "one", "");
     let runs = mesh.runs_when("length == 2 and all(.state == \"success\")");
     let logs: BTreeSet<_> =
         runs.iter().map(|run| mesh.sh(&format!("gossamer job logs {}", run["id"]))).collect();
     assert!(logs.contains("passed") && logs.first().unwrap().starts_with("failed leaky"), "{logs:?}");
     mesh.sh(&format!("{download} clean"));
     mesh.refuses(&format!("{download} leaky"), &["403"]);
+    let said = mesh.sh(&format!("curl -s {index}/simple/leaky/leaky-1.0-py3-none-any.whl"));
+    assert!(said.contains("has a private key"), "{said}");
+
+    Distribution::wheel("outer", "1.0", &[]).write_to(&mesh.site.path("www/outer"));
+    let _web = mesh.site.start(HOST, "web.log", "exec python3 -m http.server -b 127.0.0.1 -d www 8000");
+    mesh.site.until(HOST, "curl -f 127.0.0.1:8000/outer/");
+    assert!(jobs.stop().success());
+    mesh.sh(&format!(r#"curl -fX PUT --json '{{"url": "http://127.0.0.1:8000/"}}' {index}/upstream"#));
+    mesh.refuses(&format!("{download} outer"), &["403"]);
+    let _jobs = mesh.plugin("jobs", "one", "");
+    mesh.site.until(HOST, &format!("{download} outer"));
+    mesh.runs_when("all(.state == \"success\")");
 }
 
 /// Copies the example, to be due every ten seconds and to ask a feed on this host.

@@ -15,6 +15,7 @@ from typing import IO, Any
 BASE = os.environ["GOSSAMER_REGISTRY"] + "/v2/" + os.environ["GOSSAMER_REPOSITORY"]
 MANIFEST = "application/vnd.oci.image.manifest.v1+json"
 REPORT = "application/vnd.gossamer.report.v1+json"
+PACKAGE = "application/vnd.gossamer.pypi.file.v1"
 KEY = re.compile(rb"-----BEGIN [A-Z ]{0,20}PRIVATE KEY")
 
 
@@ -59,8 +60,12 @@ def has_key(content: IO[bytes]) -> bool:
 
 def main() -> None:
     manifest = call("GET", "manifests/" + os.environ["GOSSAMER_DIGEST"]).read()
+    layer = json.loads(manifest)["layers"][0]
+    if layer["mediaType"] != PACKAGE or layer["annotations"]["org.opencontainers.image.title"].endswith(".metadata"):
+        print("skipped: an upstream's page, setting or metadata")
+        return
     with tempfile.TemporaryFile() as package:
-        shutil.copyfileobj(call("GET", "blobs/" + json.loads(manifest)["layers"][0]["digest"]), package)
+        shutil.copyfileobj(call("GET", "blobs/" + layer["digest"]), package)
         keys = [name for name, content in files(package) if has_key(content)]
     verdict = "failed" if keys else "passed"
     report = {

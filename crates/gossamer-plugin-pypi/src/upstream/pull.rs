@@ -3,12 +3,15 @@
 
 use std::collections::HashMap;
 use std::sync::{Arc, MutexGuard, OnceLock, PoisonError};
+use std::time::Duration;
 
 use axum::body::Body;
 use axum::http::header;
 use axum::response::IntoResponse;
 use gossamer_egress::{Follower, SendError, Spool, Status};
-use gossamer_sdk::{Chain, Checksum, Image, PluginError, Precondition, Verifier};
+use gossamer_sdk::{Chain, Checksum, Digest, Image, PluginError, Precondition, RegistryClient, Verifier};
+use tokio::sync::watch;
+use tokio::time::timeout;
 use tracing::{info, warn};
 use url::Url;
 
@@ -22,6 +25,9 @@ const PULLS_MAX: usize = 256;
 
 /// Largest file, in bytes. The largest existing wheels have about 3 GB.
 const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024 * 1024;
+
+/// How long a client waits for a file to be stored before it is told to try again. pip gives up after 15 s.
+const STORED_MAX: Duration = Duration::from_secs(12);
 
 /// The expected file, according to the upstream's page.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,6 +46,8 @@ pub(super) struct Pull {
     size: Option<u64>,
     /// The credentials that were withheld from the request, if that was refused.
     withheld: Arc<OnceLock<String>>,
+    /// Its digest and size, once the registry has it.
+    stored: watch::Receiver<Option<(Digest, u64)>>,
 }
 
 impl Upstreams {
@@ -59,7 +67,8 @@ impl Upstreams {
             return Err(ApiError::Busy);
         }
         let spool = Spool::new(&self.directory).map_err(ApiError::internal)?;
-        let pull = Pull { content: spool.follower(), size: wanted.size, withheld: Arc::default() };
+        let (sender, stored) = watch::channel(None);
+        let pull = Pull { content: spool.follower(), size: wanted.size, withheld: Arc::default(), stored };
         let withheld = Arc::clone(&pull.withheld);
         pulls.insert(key.clone(), pull.clone());
         drop(pulls);
@@ -72,7 +81,10 @@ impl Upstreams {
                 upstreams.keep((&place, &setting), &wanted.name, content).await
             };
             match pulled.await {
-                Ok(size) => info!(%place, file = wanted.name, size, "Downloaded a file from its upstream"),
+                Ok((digest, size)) => {
+                    info!(%place, file = wanted.name, size, "Downloaded a file from its upstream");
+                    sender.send_replace(Some((digest, size)));
+                }
                 Err(error) => warn!(%place, file = wanted.name, error = %Chain(error.as_ref()), "Cannot get a file from its upstream"),
             }
             upstreams.pulls().remove(&key);
@@ -116,13 +128,13 @@ impl Upstreams {
         Ok(())
     }
 
-    /// Stores a file in the registry, from where the core serves it. Returns its size.
+    /// Stores a file in the registry, from where the core serves it. Returns its digest and size.
     async fn keep(
         &self,
         (place, setting): (&Place, &Setting),
         name: &str,
         content: Follower,
-    ) -> Result<u64, PluginError> {
+    ) -> Result<(Digest, u64), PluginError> {
         let (digest, size) =
             self.registry.push_stream(place.upstream(), Body::from_stream(content.into_stream())).await?;
         let (tag, image) = (
@@ -130,15 +142,32 @@ impl Upstreams {
             Image::of_file((CONFIG_TYPE, FILE_TYPE), name, (digest, size))?,
         );
         self.registry.put_image(place.upstream(), &tag, &image, Precondition::Anything).await?;
-        Ok(size)
+        Ok((digest, size))
     }
 }
 
 impl Pull {
+    /// The answer once the file is stored. The core judges what `registry` reads for a user.
+    pub(super) async fn answer_from(
+        mut self,
+        registry: &RegistryClient,
+        place: &Place,
+    ) -> Result<impl IntoResponse, ApiError> {
+        let storing = async { *self.stored.wait_for(Option::is_some).await.ok()? };
+        let stored = timeout(STORED_MAX, storing).await.map_err(|_| ApiError::NotStoredYet)?;
+        let (digest, size) = stored.ok_or_else(|| self.failure())?;
+        let content = registry.blob(place.upstream(), &digest).await?.ok_or(ApiError::NotStoredYet)?;
+        Ok(([(header::CONTENT_TYPE, "application/octet-stream")], [(header::CONTENT_LENGTH, size)], content))
+    }
+
+    fn failure(&self) -> ApiError {
+        self.withheld.get().cloned().map_or(ApiError::Upstream, ApiError::Withheld)
+    }
+
     /// The answer, as soon as part of the file is available.
     pub(super) async fn answer(mut self) -> Result<impl IntoResponse, ApiError> {
         if !self.content.has_begun().await {
-            return Err(self.withheld.get().cloned().map_or(ApiError::Upstream, ApiError::Withheld));
+            return Err(self.failure());
         }
         let size = self.size.map(|size| [(header::CONTENT_LENGTH, size.to_string())]);
         Ok((

@@ -53,7 +53,7 @@ impl Upstreams {
         let missing = || ApiError::UnreadableSetting(format!("it has no layer of the type {SETTING_TYPE}"));
         let layer = manifest.layers().iter().find(|layer| layer.media_type == SETTING_TYPE);
         let digest = layer.ok_or_else(missing)?.digest;
-        let content = self.for_user.blob(repository.content(), &digest).await?.ok_or_else(missing)?;
+        let content = self.registry.blob(repository.content(), &digest).await?.ok_or_else(missing)?;
         let content = to_bytes(content, BYTES_MAX).await.map_err(ApiError::internal)?;
         let document = Document::parse(&content).map_err(ApiError::UnreadableSetting)?;
         Ok(Setting { document, digest })

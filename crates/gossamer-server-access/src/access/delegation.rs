@@ -7,8 +7,10 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use gossamer_oci::{Digest, RepositoryName, Tag};
+use http::Method;
 use url::form_urlencoded;
 
+use super::beskar::is_management;
 use super::{Access, Action, Missing, Principal, User};
 
 /// The longest header. Servers behind sidecars commonly accept 8 KiB for all headers together.
@@ -29,11 +31,51 @@ pub struct Delegation {
     repository: RepositoryName,
     /// If the user came with a core's token: the actions that it covers in that repository.
     scope: Option<Vec<Action>>,
+    /// None from an older core.
+    purpose: Option<Purpose>,
+}
+
+/// What the user has asked of the plugin, as far as guards depend on it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Purpose {
+    /// What the plugin reads may become its answer.
+    Download,
+    /// To make or delete a snapshot.
+    Snapshot,
+    Other,
 }
 
 /// The users that headers name by a digest. Only the core that wrote such a header can read it.
 #[derive(Debug, Default)]
 pub(super) struct LargeUsers(Mutex<HashMap<Digest, Principal>>);
+
+// === impl Purpose ===
+
+impl Purpose {
+    /// `path` is the plugin's own, below `/artifacts/`.
+    pub fn of(method: &Method, path: &str) -> Self {
+        match *method {
+            Method::GET | Method::HEAD if !is_management(path) => Self::Download,
+            _ if path.ends_with("/repository/snapshot") && is_management(path) => Self::Snapshot,
+            _ => Self::Other,
+        }
+    }
+
+    fn word(self) -> &'static str {
+        match self {
+            Self::Download => "download",
+            Self::Snapshot => "snapshot",
+            Self::Other => "other",
+        }
+    }
+
+    fn from_word(word: &str) -> Self {
+        [Self::Download, Self::Snapshot]
+            .into_iter()
+            .find(|purpose| purpose.word() == word)
+            .unwrap_or(Self::Other)
+    }
+}
 
 // === impl Delegation ===
 
@@ -42,7 +84,16 @@ impl Delegation {
         let covered =
             || SCOPED.into_iter().filter(|action| principal.is_in_scope(*action, Some(&repository)));
         let scope = matches!(principal, Principal::Scoped(_)).then(|| covered().collect());
-        Self { user: principal.holder(), repository, scope }
+        Self { user: principal.holder(), repository, scope, purpose: Some(Purpose::Other) }
+    }
+
+    #[must_use]
+    pub fn with_purpose(self, purpose: Purpose) -> Self {
+        Self { purpose: Some(purpose), ..self }
+    }
+
+    pub fn purpose(&self) -> Option<Purpose> {
+        self.purpose
     }
 
     pub fn user(&self) -> &Principal {
@@ -134,6 +185,7 @@ impl Delegation {
                     &scope.iter().map(|action| action.word()).collect::<Vec<_>>().join(" "),
                 );
             }
+            text.extend_pairs(self.purpose.map(|purpose| ("purpose", purpose.word())));
             text
         };
         let groups = self.user.groups().iter().map(|group| ("group", group));
@@ -151,11 +203,13 @@ impl Delegation {
         let mut user = None;
         let mut repository = None;
         let mut scope = None;
+        let mut purpose = None;
         let mut groups = Vec::new();
         for (key, value) in form_urlencoded::parse(text) {
             match &*key {
                 "repository" => repository = value.parse().ok(),
                 "user" => user = value.parse().ok(),
+                "purpose" => purpose = Some(Purpose::from_word(&value)),
                 "group" => groups.push(value.into_owned()),
                 "large" => user = access.large_users.find(&value.parse().ok()?),
                 "scope" => {
@@ -169,7 +223,7 @@ impl Delegation {
         if let (Principal::User(named), false) = (&user, groups.is_empty()) {
             user = Principal::User(Arc::new(User { groups, ..User::clone(named) }));
         }
-        Some(Self { user, repository: repository?, scope })
+        Some(Self { user, repository: repository?, scope, purpose })
     }
 }
 

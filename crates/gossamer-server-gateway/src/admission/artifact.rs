@@ -9,6 +9,8 @@ use http::StatusCode;
 use serde_json::{Value, json};
 
 use super::allowance::Allowance;
+use super::cosign::Verified;
+use super::verifier::Verifier;
 use crate::responses::problem::Problem;
 
 /// The most referrers of one manifest, indexes above it, and manifests below it. A policy cannot judge by a part of
@@ -40,19 +42,21 @@ struct Sum {
 struct Repository<'a> {
     registry: &'a Registry,
     name: &'a RepositoryName,
+    verifier: &'a Verifier,
     allowance: &'a mut Allowance,
 }
 
 /// The value of `input.access.artifact`. The manifest need not be stored yet.
 pub(super) async fn describe(
     registry: &Registry,
+    verifier: &Verifier,
     name: &RepositoryName,
     stored: &StoredManifest,
     allowance: &mut Allowance,
 ) -> Result<Value, Problem> {
-    let mut repository = Repository { registry, name, allowance };
+    let mut repository = Repository { registry, name, verifier, allowance };
     let manifest = &stored.manifest;
-    let mut artifact = repository.part(&stored.descriptor()).await?;
+    let mut artifact = repository.with_attachments(stored).await?;
     let config =
         repository.parts(manifest.config().map(std::slice::from_ref).unwrap_or_default()).await?.pop();
     let more = [
@@ -61,7 +65,6 @@ pub(super) async fn describe(
         ("layers", Some(repository.parts(manifest.layers()).await?.into())),
         ("manifests", Some(repository.parts(manifest.children()).await?.into())),
         ("subject", manifest.subject().map(|subject| json!(subject.digest))),
-        ("referrers", Some(repository.referrers(stored.digest).await?.into())),
         ("indexes", Some(repository.indexes(stored.digest).await?.into())),
     ];
     if let Some(fields) = artifact.as_object_mut() {
@@ -107,13 +110,63 @@ impl Repository<'_> {
         }
     }
 
-    async fn referrers(&mut self, subject: Digest) -> Result<Vec<Value>, Problem> {
+    /// The descriptor of a manifest, with its tags and what refers to it.
+    async fn with_attachments(&mut self, stored: &StoredManifest) -> Result<Value, Problem> {
+        let mut described = self.part(&stored.descriptor()).await?;
+        let tags = self.registry.tags_of(self.name, &stored.digest).await.map_err(unread)?;
+        self.allowance.take(tags.iter().map(|tag| tag.as_str().len()).sum()).await?;
+        let (referrers, digests) = self.referrers(stored.digest).await?;
+        let Verified { signatures, attestations } = self.verified(stored.digest, digests).await?;
+        let more = [
+            ("tags", json!(tags)),
+            ("referrers", referrers.into()),
+            ("signatures", signatures.into()),
+            ("attestations", attestations.into()),
+        ];
+        if let Some(fields) = described.as_object_mut() {
+            fields.extend(more.map(|(name, value)| (name.to_owned(), value)));
+        }
+        Ok(described)
+    }
+
+    /// A copy of a signature is no further one.
+    async fn verified(&mut self, subject: Digest, referrers: BTreeSet<Digest>) -> Result<Verified, Problem> {
+        let mut all = Verified::default();
+        if !self.verifier.has_keys() {
+            return Ok(all);
+        }
+        let mut layers = 0;
+        let mut proven = BTreeSet::new();
+        for referrer in referrers {
+            let Some(found) = self.find(Reference::Digest(referrer)).await? else { continue };
+            for layer in found.manifest.layers() {
+                if !self.verifier.reads(layer) {
+                    continue;
+                }
+                layers += 1;
+                within_limit(layers, "signatures and attestations")?;
+                let proof =
+                    self.verifier.verify(self.registry, self.name, subject, layer).await.map_err(unread)?;
+                self.allowance.take(proof.bytes).await?;
+                let Verified { signatures, attestations } = &proof.verified;
+                all.signatures
+                    .extend(signatures.iter().filter(|one| proven.insert(one.to_string())).cloned());
+                all.attestations.extend(attestations.iter().cloned());
+            }
+        }
+        Ok(all)
+    }
+
+    /// Their descriptions, and their digests.
+    async fn referrers(&mut self, subject: Digest) -> Result<(Vec<Value>, BTreeSet<Digest>), Problem> {
         let mut referrers = Vec::new();
+        let mut digests = BTreeSet::new();
         let mut page = Page::default();
         loop {
             let listing = self.registry.referrers(self.name, &subject, None, &page).await.map_err(unread)?;
             within_limit(referrers.len() + listing.items.len(), "referrers")?;
             referrers.extend(self.parts(&listing.items).await?);
+            digests.extend(listing.items.iter().map(|referrer| referrer.digest));
             page.after = listing.items.last().map(|last| last.digest.to_string());
             if !listing.more {
                 break;
@@ -124,11 +177,12 @@ impl Repository<'_> {
                 continue;
             };
             let Some(found) = self.find(Reference::Tag(tag)).await? else { continue };
+            digests.insert(found.digest);
             referrers.push(
                 self.part(&Descriptor { artifact_type: kind.parse().ok(), ..found.descriptor() }).await?,
             );
         }
-        Ok(referrers)
+        Ok((referrers, digests))
     }
 
     /// The indexes above a manifest, at any depth. An image for several platforms is signed by its index, and pulled
@@ -149,10 +203,7 @@ impl Repository<'_> {
                 if found.manifest.children().iter().all(|listed| listed.digest != child) {
                     continue;
                 }
-                let mut index = self.part(&found.descriptor()).await?;
-                let referrers = self.referrers(parent).await?.into();
-                index.as_object_mut().map(|fields| fields.insert("referrers".to_owned(), referrers));
-                indexes.push(index);
+                indexes.push(self.with_attachments(&found).await?);
                 open.push(parent);
             }
         }
@@ -160,11 +211,19 @@ impl Repository<'_> {
     }
 
     async fn find(&self, reference: Reference) -> Result<Option<Arc<StoredManifest>>, Problem> {
-        match self.registry.manifest(self.name, &reference).await {
-            Ok(found) => Ok(Some(found)),
-            Err(Error::NameUnknown(_) | Error::ManifestUnknown(_)) => Ok(None),
-            Err(error) => Err(unread(error)),
-        }
+        find(self.registry, self.name, reference).await
+    }
+}
+
+pub(super) async fn find(
+    registry: &Registry,
+    repository: &RepositoryName,
+    reference: Reference,
+) -> Result<Option<Arc<StoredManifest>>, Problem> {
+    match registry.manifest(repository, &reference).await {
+        Ok(found) => Ok(Some(found)),
+        Err(Error::NameUnknown(_) | Error::ManifestUnknown(_)) => Ok(None),
+        Err(error) => Err(unread(error)),
     }
 }
 
@@ -195,6 +254,6 @@ fn within_limit(count: usize, what: &str) -> Result<(), Problem> {
     if count <= RELATED_MAX { Ok(()) } else { Err(Problem::new(StatusCode::FORBIDDEN, detail())) }
 }
 
-fn unread(error: Error) -> Problem {
+pub(super) fn unread(error: Error) -> Problem {
     Problem::of_registry(&error, "cannot read what the admission policy needs")
 }

@@ -8,7 +8,7 @@ use http::StatusCode;
 use http::request::Parts;
 
 use super::record_builder::RecordBuilder;
-use crate::admission::{Admission, Question};
+use crate::admission::{Admission, BlobQuestion, Question};
 use crate::responses::problem::Problem;
 
 /// Downloading a file is a pull of the manifest in which the router found it.
@@ -18,9 +18,10 @@ pub(super) async fn check_blob(
     head: &Parts,
     trail: &Trail,
 ) -> Result<(), Problem> {
-    let Some(admission) = Admission::of(head, Action::Pull) else { return Ok(()) };
     let Decision::Blob { repository, digest, .. } = &trail.decision else { return Ok(()) };
     let principal = super::access::principal(head)?;
+    let Some(admission) = Admission::for_pulls(head, principal) else { return Ok(()) };
+    let mut is_judged = false;
     for (reference, tag) in sources(trail, repository, digest) {
         let manifest = registry.manifest(repository, &reference).await.map_err(|error| {
             let is_gone = matches!(error, Error::NameUnknown(_) | Error::ManifestUnknown(_));
@@ -41,8 +42,14 @@ pub(super) async fn check_blob(
             manifest: &manifest,
         };
         admission.check(head, question).await.map_err(|refusal| record.not_admitted(refusal))?;
+        is_judged = true;
     }
-    Ok(())
+    if is_judged {
+        return Ok(());
+    }
+    // The router has the digest from elsewhere, such as the path.
+    let question = BlobQuestion { principal, repository, digest, may_push: false };
+    admission.check_blob(head, question).await.map_err(|refusal| record.not_admitted(refusal))
 }
 
 /// The manifests of `repository` that the router looked into and that may have the blob, with their tags.

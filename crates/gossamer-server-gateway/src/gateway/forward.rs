@@ -3,8 +3,8 @@
 use axum::body::Body;
 use gossamer_node::Chain;
 use gossamer_oci::PluginName;
-use gossamer_server_access::access::Delegation;
-use gossamer_server_base::headers::{DELEGATION, REFUSAL, STORED, escape, unescape, value};
+use gossamer_server_access::access::{Delegation, Purpose};
+use gossamer_server_base::headers::{ADMISSION, DELEGATION, REFUSAL, STORED, escape, unescape, value};
 use gossamer_server_routing::decisions::{Replica, Verdict};
 use gossamer_server_routing::directory::Instance;
 use gossamer_server_routing::proxy::headers::{
@@ -20,6 +20,7 @@ use super::input::host;
 use super::record_builder::RecordBuilder;
 use super::replicas::{self, Candidate};
 use super::store::Stored;
+use crate::admission::Admission;
 use crate::listeners::Secured;
 use crate::responses::problem::Problem;
 
@@ -50,7 +51,11 @@ impl Gateway {
         let principal = access::principal(&head)?.clone();
         let deferred = head.extensions.remove::<DeferredRefusal>();
         let stored = head.extensions.remove::<Stored>();
-        let delegation = Delegation::new(&principal, access::authorised(plugin, key)?).encode(&self.access);
+        let purpose = Purpose::of(&head.method, head.uri.path());
+        let is_judged = purpose == Purpose::Download && Admission::for_pulls(&head, &principal).is_some();
+        let delegation = Delegation::new(&principal, access::authorised(plugin, key)?)
+            .with_purpose(purpose)
+            .encode(&self.access);
         let delegation = HeaderValue::try_from(delegation).map_err(|_| {
             Problem::new(StatusCode::INTERNAL_SERVER_ERROR, "cannot name the user to the plugin")
         })?;
@@ -58,6 +63,7 @@ impl Gateway {
         request.headers_mut().insert(DELEGATION, delegation);
         request.headers_mut().insert(USER, escape(&principal.name()));
         request.headers_mut().extend(stored.map(|stored| (STORED, value(stored))));
+        request.headers_mut().extend(is_judged.then_some((ADMISSION, HeaderValue::from_static("1"))));
         let mut answered = send(&self.proxy, record, plugin, instances, request).await;
         let status = answered.as_ref().ok().map(Response::status);
         let reported = answered.as_mut().ok().and_then(|response| response.headers_mut().remove(REFUSAL));

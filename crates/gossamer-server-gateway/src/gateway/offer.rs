@@ -7,12 +7,13 @@ use std::time::Duration;
 
 use axum::body::Body;
 use futures::future::BoxFuture;
-use gossamer_oci::{MediaType, PluginName, Reference, RepositoryName};
+use gossamer_oci::{Digest, Manifest, MediaType, PluginName, Reference, RepositoryName};
 use gossamer_policy::{Decision, Selected};
-use gossamer_registry::Error;
+use gossamer_registry::{Error, StoredManifest};
 use gossamer_server_access::access::{Action, Principal};
 use gossamer_server_routing::decisions::Record;
 use gossamer_server_routing::directory::Instance;
+use http::header::CONTENT_TYPE;
 use http::request::Parts;
 use http::{Method, Request, Response, StatusCode};
 use tokio::time::timeout;
@@ -100,7 +101,7 @@ impl Gateway {
             let outcome = if taken.is_some() { "taken" } else { "declined" };
             let labels = [("plugin", plugin.to_string()), ("outcome", outcome.to_owned())];
             metrics::counter!("gossamer_gateway_offers_total", &labels).increment(1);
-            Some(self.finish(record, taken?))
+            Some(self.finish(record, admitted(head, taken?).await?))
         })
     }
 
@@ -155,7 +156,7 @@ impl Gateway {
 
     /// A plugin does not answer for a manifest that the registry would refuse to serve.
     async fn admits(&self, head: &Parts, principal: &Principal) -> Result<(), Declined> {
-        let Some(admission) = Admission::of(head, Action::Pull) else { return Ok(()) };
+        let Some(admission) = Admission::for_pulls(head, principal) else { return Ok(()) };
         let refused = "the admission policy does not admit it";
         let (repository, reference) = manifest_read(head).ok_or(refused)?;
         let manifest = match self.registry.manifest(&repository, &reference).await {
@@ -168,6 +169,28 @@ impl Gateway {
             Question { principal, action: Action::Pull, repository: &repository, tags, manifest: &manifest };
         admission.check(head, question).await.map_err(|_| refused)
     }
+}
+
+/// A manifest that a plugin answers with is judged like one of the registry.
+async fn admitted(head: &Parts, response: Response<Body>) -> Option<Response<Body>> {
+    let principal = head.extensions.get()?;
+    let Some(admission) = Admission::for_pulls(head, principal).filter(|_| head.method == Method::GET) else {
+        return Some(response);
+    };
+    let (parts, body) = response.into_parts();
+    let content = axum::body::to_bytes(body, Manifest::SIZE_MAX).await.ok()?;
+    let media_type = parts.headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()?.parse().ok());
+    if let Ok(manifest) = Manifest::parse(&content, media_type.as_ref()) {
+        let (repository, reference) = &manifest_read(head)?;
+        let manifest =
+            &StoredManifest { digest: Digest::sha256(&content), content: content.clone(), manifest };
+        let tags = reference.tag().map(std::slice::from_ref).unwrap_or_default();
+        admission
+            .check(head, Question { principal, action: Action::Pull, repository, tags, manifest })
+            .await
+            .ok()?;
+    }
+    Some(Response::from_parts(parts, content.into()))
 }
 
 fn manifest_read(head: &Parts) -> Option<(RepositoryName, Reference)> {

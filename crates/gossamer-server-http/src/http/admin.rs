@@ -40,6 +40,7 @@ use percent_encoding::percent_decode_str;
 
 use super::handler::boxed;
 use super::problem::Problem;
+use super::v2::{Settings, V2};
 
 /// What the admin API reads and changes.
 pub struct Admin {
@@ -96,6 +97,14 @@ async fn administer(State(admin): State<Arc<Admin>>, request: Request, next: Nex
     let refusal = Refusal { principal: principal.name(), status: problem.status(), detail: problem.detail() };
     let id = admin.gateway.decisions.refuse(&request, refusal);
     problem.decided(id.as_str()).into_response()
+}
+
+impl Admin {
+    /// The registry API, for calls that must pass its guards.
+    fn v2(&self) -> V2 {
+        let settings = Settings { deletes: self.deletes, ..Settings::default() };
+        V2 { registry: self.gateway.registry.clone(), access: Arc::clone(&self.gateway.access), settings }
+    }
 }
 
 /// A call about one repository, which deletes it, is also open to those who administer that repository and may delete

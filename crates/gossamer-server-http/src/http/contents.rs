@@ -1,7 +1,5 @@
 //! `/gossamer/v1/contents/{repository}`, for plugins: lists a complete repository in pages, and deletes it.
 
-use std::sync::Arc;
-
 use axum::Router;
 use axum::extract::{Extension, Path, Query, State};
 use axum::response::{IntoResponse, Response};
@@ -14,22 +12,15 @@ use gossamer_server_base::error;
 use gossamer_server_base::headers::GOSSAMER_FENCE;
 use gossamer_server_base::headers::{REFUSAL, escape};
 use gossamer_wire::contents::{self, CONTENTS_PATH, MANIFESTS_BYTES_MAX, TAGGED_MAX, Tagged};
-use http::{HeaderMap, StatusCode};
+use http::StatusCode;
+use http::request::Parts;
 use serde::Deserialize;
 
 use super::author;
 use super::delegated::Delegated;
 use super::handler::boxed;
-use super::v2::V2;
+use super::v2::{Failure, V2, repositories};
 use crate::http::problem::Problem;
-
-#[derive(Clone)]
-struct Shared {
-    registry: Registry,
-    access: Arc<Access>,
-    /// `registry.deletes` of the configuration.
-    deletes: bool,
-}
 
 #[derive(Deserialize)]
 struct Place {
@@ -42,14 +33,12 @@ struct Place {
 
 pub(super) fn router(v2: &V2) -> Router {
     let path = format!("{CONTENTS_PATH}{{*repository}}");
-    let V2 { registry, access, settings } = v2;
-    let shared = Shared { registry: registry.clone(), access: Arc::clone(access), deletes: settings.deletes };
-    Router::new().route(&path, get(boxed(&shared, page)).delete(boxed(&shared, remove))).with_state(())
+    Router::new().route(&path, get(boxed(v2, page)).delete(boxed(v2, remove))).with_state(())
 }
 
 /// The tags after `after`, in byte order. An empty page is the end.
 async fn page(
-    State(Shared { registry, access, .. }): State<Shared>,
+    State(V2 { registry, access, .. }): State<V2>,
     principal: Option<Extension<Principal>>,
     delegated: Option<Extension<Delegated>>,
     Path(repository): Path<String>,
@@ -88,60 +77,23 @@ async fn read(registry: &Registry, repository: &RepositoryName, page: &Page) -> 
 }
 
 /// Deletes the repository with everything in it, as a single event.
-async fn remove(
-    State(Shared { registry, access, deletes }): State<Shared>,
-    principal: Option<Extension<Principal>>,
-    delegated: Option<Extension<Delegated>>,
-    Path(repository): Path<String>,
-    headers: HeaderMap,
-) -> Response {
-    if !deletes {
+async fn remove(State(v2): State<V2>, Path(repository): Path<String>, parts: Parts) -> Response {
+    if !v2.settings.deletes {
         return (StatusCode::METHOD_NOT_ALLOWED, "deletes are turned off\n").into_response();
     }
-    let repository = match allowed(&access, principal.as_deref(), &repository, Action::Delete).await {
+    let repository = match allowed(&v2.access, parts.extensions.get(), &repository, Action::Delete).await {
         Ok(repository) => repository,
         Err(refusal) => return refusal.into_response(),
     };
-    if let Some(delegated) = delegated {
-        match missing_to_delete((&registry, &access), &delegated, &repository).await {
-            Ok(None) => {}
-            Ok(Some(missing)) => return refused(&missing),
-            Err(error) => return failed(&repository, &error),
-        }
-    }
-    let log = registry.log();
-    let author = author::of(principal.as_deref().unwrap_or(&Principal::Anonymous), &headers, log);
-    match registry.delete_repository(&repository, author).await {
+    let log = v2.registry.log();
+    match repositories::delete(v2, &parts, &repository).await {
         Ok(sequence) => {
             let mut response = StatusCode::ACCEPTED.into_response();
             author::name_event(response.headers_mut(), log, sequence);
             response
         }
-        Err(error) => failed(&repository, &error),
-    }
-}
-
-/// Deleting a repository for a user takes the right to delete each of its tags, as it would through `/v2`.
-async fn missing_to_delete(
-    (registry, access): (&Registry, &Access),
-    delegated: &Delegated,
-    repository: &RepositoryName,
-) -> Result<Option<Box<Missing>>, Error> {
-    if let Err(missing) = delegated.check(Action::Delete, repository, None).await {
-        return Ok(Some(missing));
-    }
-    let mut page = Page { after: None, limit: (!access.has_own_policy()).then_some(1) };
-    loop {
-        let tags = registry.tags(repository, &page).await?;
-        for tag in &tags.items {
-            if let Err(missing) = delegated.check(Action::Delete, repository, Some(tag)).await {
-                return Ok(Some(missing));
-            }
-        }
-        if !tags.more || !access.has_own_policy() {
-            return Ok(None);
-        }
-        page.after = tags.items.last().map(ToString::to_string);
+        Err(Failure::Registry(error)) => failed(&repository, &error),
+        Err(refusal) => refusal.into_response(),
     }
 }
 

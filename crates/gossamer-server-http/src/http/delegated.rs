@@ -6,7 +6,7 @@ use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use gossamer_oci::{RepositoryName, Tag};
-use gossamer_server_access::access::{Access, Action, Delegation, Missing, Principal};
+use gossamer_server_access::access::{Access, Action, Delegation, Missing, Principal, Purpose};
 use gossamer_server_base::headers::DELEGATION;
 use http::StatusCode;
 
@@ -40,6 +40,10 @@ impl Delegated {
 
     pub(super) fn user(&self) -> &Principal {
         self.delegation.user()
+    }
+
+    pub(super) fn purpose(&self) -> Option<Purpose> {
+        self.delegation.purpose()
     }
 
     pub(super) async fn check(

@@ -21,7 +21,6 @@ use super::delegated::Delegated;
 use super::denied::Denials;
 use super::{DryRun, sandbox};
 
-mod admitted;
 mod blobs;
 mod body;
 mod cached;
@@ -30,17 +29,18 @@ mod conditions;
 mod dry_run;
 mod error;
 pub(super) mod files;
+mod guards;
 mod listings;
 mod manifests;
 mod query;
 mod referrers;
+pub(super) mod repositories;
 mod route;
 mod settings;
-mod snapshots;
 mod uploads;
 
 use body::RequestBody;
-use error::Failure;
+pub(super) use error::Failure;
 use query::Query;
 use route::Route;
 pub use settings::Settings;
@@ -70,6 +70,11 @@ trait Guard: Send + Sync {
         action: Action,
         target: Target<'a>,
     ) -> BoxFuture<'a, bool>;
+
+    /// Whether rights can differ between the tags of a repository.
+    fn can_protect_tags(&self) -> bool {
+        true
+    }
 }
 
 /// What a right is needed on.
@@ -170,6 +175,10 @@ impl From<V2> for Shared {
 // === impl Guard ===
 
 impl Guard for Access {
+    fn can_protect_tags(&self) -> bool {
+        self.has_own_policy()
+    }
+
     fn allows<'a>(
         &'a self,
         principal: &'a Principal,
@@ -200,6 +209,11 @@ impl Call<'_> {
 
     fn registry(&self) -> &Registry {
         &self.state.registry
+    }
+
+    /// For whom the request is made.
+    fn user(&self) -> &Principal {
+        self.delegated.map_or(self.principal, Delegated::user)
     }
 
     /// The same request with the rights of the plugin alone, which it could have sent as well.

@@ -16,13 +16,14 @@ const HOP_BY_HOP: [HeaderName; 7] = [
 ];
 
 /// Credentials, which plugins must not see, and headers that only the core may set.
-const NOT_FOR_PLUGINS: [HeaderName; 12] = [
+const NOT_FOR_PLUGINS: [HeaderName; 13] = [
     USER,
     HeaderName::from_static("gossamer-registry"), // from a sidecar to its program
     header::AUTHORIZATION,
     header::COOKIE,
     header::PROXY_AUTHORIZATION,
     header::EXPECT,
+    gossamer_server_base::headers::ADMISSION,
     gossamer_server_base::headers::DELEGATION,
     gossamer_server_base::headers::STORED,
     FORWARDED,

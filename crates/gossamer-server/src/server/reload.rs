@@ -5,13 +5,13 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use gossamer_policy::{Policies, Policy};
+use gossamer_policy::Policies;
 use toml::{Table, Value};
 
 use super::InvalidSetup;
 use super::local::LocalState;
 use crate::access::{Access, AccessError, Rules};
-use crate::admission::Admission;
+use crate::admission::{Admission, Compiled};
 use crate::decisions::Decisions;
 use crate::error::StartError;
 use crate::issuer::Issuer;
@@ -23,7 +23,7 @@ const FIXED_IN_ACCESS: [&str; 2] = ["tokens", "admin_token_file"];
 /// The policies of a configuration.
 pub(super) struct Reloadable {
     pub(super) rules: Rules,
-    pub(super) admission: Option<Arc<Policy>>,
+    pub(super) admission: Option<Compiled>,
 }
 
 pub(super) struct Reloader {

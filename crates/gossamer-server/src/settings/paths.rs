@@ -78,6 +78,7 @@ impl Settings {
         }
         if let Some(admission) = &mut self.admission {
             files.push(&mut admission.policy);
+            files.extend(admission.keys.values_mut());
             optional.push(&mut admission.data);
         }
         if let Some(postgres) = &mut self.registry.postgres {

@@ -16,7 +16,7 @@ use tower::ServiceExt as _;
 use super::Admin;
 use crate::http::DryRun;
 use crate::http::denied::Denials;
-use crate::http::v2::{self, V2};
+use crate::http::v2;
 
 /// More than any error has.
 const ERROR_BYTES_MAX: usize = 64 << 10;
@@ -97,9 +97,7 @@ async fn registry(admin: &Admin, request: Request<Body>) -> (Handler, Record) {
     }
     let denials = Denials::default();
     head.extensions.insert(denials.clone());
-    let settings = v2::Settings { deletes: admin.deletes, ..v2::Settings::default() };
-    let v2 = V2 { registry: gateway.registry.clone(), access: Arc::clone(&gateway.access), settings };
-    let response = send(v2::router(v2), Request::from_parts(head, body)).await;
+    let response = send(v2::router(admin.v2()), Request::from_parts(head, body)).await;
     if let Some(refusal) = response.extensions().get::<Arc<admission::Refusal>>() {
         refusal.note(&mut record);
     } else {

@@ -6,19 +6,20 @@ use axum::Router;
 use axum::extract::{Extension, Path, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::delete;
-use gossamer_events::Origin;
 use gossamer_node::Chain;
 use gossamer_oci::RepositoryName;
-use gossamer_registry::{Author, Error};
+use gossamer_registry::Error;
 use gossamer_server_access::access::Principal;
 use gossamer_server_api::{Fields, api};
 use gossamer_server_base::error;
+use http::StatusCode;
 use http::header::ALLOW;
-use http::{HeaderMap, StatusCode};
+use http::request::Parts;
 
 use super::Admin;
 use crate::http::handler::boxed;
 use crate::http::problem::Problem;
+use crate::http::v2::{Failure, repositories};
 
 pub(super) fn router(admin: &Arc<Admin>) -> Router {
     Router::new().route("/api/v1/repositories/{*name}", delete(boxed(admin, remove)))
@@ -30,7 +31,7 @@ async fn remove(
     State(admin): State<Arc<Admin>>,
     Extension(principal): Extension<Principal>,
     Path(name): Path<String>,
-    headers: HeaderMap,
+    parts: Parts,
 ) -> Response {
     if !admin.deletes {
         let problem =
@@ -40,10 +41,7 @@ async fn remove(
     let Ok(repository) = name.parse::<RepositoryName>() else {
         return Problem::new(StatusCode::BAD_REQUEST, "this is not a valid repository name").into_response();
     };
-    let origin = Origin::External { principal: principal.name().into_owned() };
-    let traceparent = headers.get("traceparent").and_then(|value| value.to_str().ok()).map(str::to_owned);
-    let author = Author { origin, traceparent, fence: None };
-    match admin.gateway.registry.delete_repository(&repository, author).await {
+    match repositories::delete(admin.v2(), &parts, &repository).await {
         Ok(sequence) => {
             let sequence = sequence.map(gossamer_events::Sequence::get);
             (
@@ -52,12 +50,13 @@ async fn remove(
             )
                 .into_response()
         }
-        Err(Error::NameUnknown(_)) => {
+        Err(Failure::Registry(error)) if matches!(*error, Error::NameUnknown(_)) => {
             Problem::new(StatusCode::NOT_FOUND, "there is no such repository").into_response()
         }
-        Err(error) => {
+        Err(Failure::Registry(error)) => {
             error!(%repository, error = %Chain(&error), "Cannot delete a repository");
             Problem::of_registry(&error, "cannot delete the repository").into_response()
         }
+        Err(refusal) => refusal.into_problem(&principal).into_response(),
     }
 }

@@ -8,6 +8,7 @@ use http::{HeaderValue, Method, StatusCode};
 
 use super::Call;
 use super::error::Failure;
+use super::guards::{deletes, pulls};
 use crate::http::content;
 
 /// A repository does not know the type of a blob; only manifests contain it.
@@ -22,6 +23,7 @@ pub(super) async fn answer(
         Method::GET | Method::HEAD => {
             call.require(Action::Pull, repository).await?;
             let blob = call.registry().blob(repository, digest).await?;
+            pulls::blob(call, repository, digest).await?;
             if call.method() == Method::HEAD {
                 blob.check_redirect().await?;
                 // A client that checks for a blob may be about to reference it.
@@ -34,9 +36,7 @@ pub(super) async fn answer(
             Ok(content::blob(call.method(), call.headers(), &blob, CONTENT_TYPE).await?)
         }
         Method::DELETE => {
-            call.require_deletes("GET, HEAD")?;
-            call.require(Action::Delete, repository).await?;
-            super::snapshots::require_mutable(call, repository).await?;
+            deletes::blob(call, repository, digest).await?;
             call.registry().delete_blob(repository, digest).await?;
             Ok(StatusCode::ACCEPTED.into_response())
         }

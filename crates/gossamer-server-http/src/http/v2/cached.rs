@@ -11,6 +11,7 @@ use http::header::{CONTENT_LENGTH, CONTENT_TYPE, RANGE};
 use http::{Method, StatusCode};
 
 use super::error::Failure;
+use super::guards::pulls;
 use super::headers::{DOCKER_CONTENT_DIGEST, value};
 use super::route::Route;
 use super::{Call, listings, referrers};
@@ -30,10 +31,6 @@ pub(super) async fn answer(
         | Route::Referrers(name, _) => name,
     };
     let Some(cache) = caches.of(repository) else { return Ok(None) };
-    if [Method::PUT, Method::POST].contains(call.method()) {
-        call.require(Action::Push, repository).await?;
-        require_hosted(call, repository)?;
-    }
     let is_read = [Method::GET, Method::HEAD].contains(call.method()) && !call.is_dry_run();
     let Some(proxied) = cache.proxied(repository).filter(|_| is_read) else { return Ok(None) };
     call.require(Action::Pull, repository).await?;
@@ -44,7 +41,9 @@ pub(super) async fn answer(
             .await
             .map(|()| None)
             .map_err(|miss| failure(miss, ErrorCode::ManifestUnknown)),
+        Route::Blob(_, digest) if proxied.has_blob(digest).await? => Ok(None),
         Route::Blob(_, digest) => {
+            pulls::blob(call, repository, digest).await?;
             blob(call, &proxied, digest).await.map_err(|miss| failure(miss, ErrorCode::BlobUnknown))
         }
         Route::Tags(_) => tags(call, &proxied, repository).await,
@@ -58,20 +57,7 @@ pub(super) async fn answer(
     }
 }
 
-/// Refuses to write to a repository of a cache.
-pub(super) fn require_hosted(call: &Call<'_>, repository: &RepositoryName) -> Result<(), Failure> {
-    if call.parts.extensions.get::<Caches>().is_some_and(|caches| caches.of(repository).is_some()) {
-        return Err(Failure::ReadOnly(format!(
-            "{repository} belongs to a cache of another registry: push under another name"
-        )));
-    }
-    Ok(())
-}
-
 async fn blob(call: &Call<'_>, proxied: &Proxied, digest: &Digest) -> Result<Option<Response>, Miss> {
-    if proxied.has_blob(digest).await? {
-        return Ok(None);
-    }
     let (body, size) = if call.method() == Method::HEAD {
         (Body::empty(), proxied.blob_size(digest).await?)
     } else {

@@ -1,23 +1,22 @@
 //! What a write would be answered, for `explain`: the same checks, and no change.
 
 use axum::response::{IntoResponse as _, Response};
-use gossamer_oci::{Manifest, Reference};
-use gossamer_registry::{Error, PutManifest};
-use gossamer_server_access::access::Action;
+use gossamer_oci::Manifest;
+use gossamer_registry::Error;
 use http::{Method, StatusCode};
 
 use super::body::RequestBody;
 use super::error::Failure;
+use super::guards::{deletes, pushes};
 use super::route::Route;
-use super::{Call, admitted, manifests, uploads};
+use super::{Call, manifests, uploads};
 
 /// What only the transaction finds out, such as a missing layer or a full quota, is not foreseen.
 pub(super) async fn write(call: &Call<'_>, route: Route, body: RequestBody) -> Result<Response, Failure> {
     let registry = call.registry();
     let status = match (route, call.method()) {
         (Route::Uploads(repository), &Method::POST) => {
-            call.require(Action::Push, &repository).await?;
-            call.require_name(&repository)?;
+            pushes::require_push(call, &repository).await?;
             if call.query.get("digest").is_some() { StatusCode::CREATED } else { StatusCode::ACCEPTED }
         }
         (Route::Upload(repository, id), method @ (&Method::PATCH | &Method::PUT | &Method::DELETE)) => {
@@ -29,15 +28,12 @@ pub(super) async fn write(call: &Call<'_>, route: Route, body: RequestBody) -> R
             }
         }
         (Route::Blob(repository, digest), &Method::DELETE) => {
-            call.require_deletes("GET, HEAD")?;
-            call.require(Action::Delete, &repository).await?;
-            super::snapshots::require_mutable(call, &repository).await?;
+            deletes::blob(call, &repository, &digest).await?;
             registry.blob(&repository, &digest).await?;
             StatusCode::ACCEPTED
         }
         (Route::Manifest(repository, reference), &Method::DELETE) => {
-            call.require_deletes("GET, HEAD, PUT")?;
-            manifests::require_delete(call, &repository, &reference).await?;
+            deletes::manifest(call, &repository, &reference).await?;
             registry.manifest(&repository, &reference).await?;
             StatusCode::ACCEPTED
         }
@@ -47,21 +43,12 @@ pub(super) async fn write(call: &Call<'_>, route: Route, body: RequestBody) -> R
             if !put.content.is_empty() {
                 Manifest::parse(&put.content, put.content_type.as_ref()).map_err(Error::from)?;
             }
-            moves_no_kept_tag(call, put).await?;
+            for tag in &put.kept {
+                pushes::require_unmoved(call, &put.repository, tag, pushes::digest(&put)).await?;
+            }
             StatusCode::CREATED
         }
         _ => return Err(Failure::MethodNotAllowed { allow: "other methods" }),
     };
     Ok(status.into_response())
-}
-
-async fn moves_no_kept_tag(call: &Call<'_>, put: PutManifest) -> Result<(), Failure> {
-    let digest = admitted::digest(&put);
-    for tag in put.kept {
-        let present = call.registry().manifest(&put.repository, &Reference::Tag(tag.clone())).await;
-        if present.is_ok_and(|present| present.digest != digest) {
-            return Err(manifests::not_stored(call, &put.repository, Error::TagKept(tag)).await);
-        }
-    }
-    Ok(())
 }

@@ -33,7 +33,7 @@ const SOON_SECONDS: HeaderValue = HeaderValue::from_static("5");
 
 /// Why a request failed.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Failure {
+pub(in crate::http) enum Failure {
     #[error("not found")]
     NotFound,
     #[error("method not allowed; allowed: {allow}")]
@@ -103,7 +103,7 @@ impl Failure {
     }
 
     /// The same error for a user of the gateway, for whom the core has made the request.
-    pub(super) fn into_problem(self, user: &Principal) -> Problem {
+    pub(in crate::http) fn into_problem(self, user: &Principal) -> Problem {
         if let Self::Denied { missing, is_for_user: true } = &self {
             return Problem::lacking(user, missing);
         }

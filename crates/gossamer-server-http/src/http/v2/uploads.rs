@@ -11,6 +11,7 @@ use http::{HeaderName, HeaderValue, Method, StatusCode};
 
 use super::body::RequestBody;
 use super::error::Failure;
+use super::guards::{copies, pushes};
 use super::headers::{DOCKER_CONTENT_DIGEST, DOCKER_UPLOAD_UUID, GOSSAMER_HASH, OCI_CHUNK_MIN_LENGTH, value};
 use super::manifests::content_length;
 use super::{Call, chunk};
@@ -24,8 +25,7 @@ pub(super) async fn start(
     if *call.method() != Method::POST {
         return Err(Failure::MethodNotAllowed { allow: "POST" });
     }
-    call.require(Action::Push, repository).await?;
-    call.require_name(repository)?;
+    pushes::require_push(call, repository).await?;
     if let Some(digest) = call.query.get("mount") {
         let digest = digest.parse()?;
         if mount(call, repository, &digest).await? {
@@ -107,7 +107,8 @@ pub(super) fn received(bytes: u64) -> String {
     format!("0-{}", bytes.saturating_sub(1))
 }
 
-/// Adds a blob of another repository. If the principal may not pull there, the blob counts as missing.
+/// Adds a blob of another repository. If the principal may not pull it there, the blob counts as missing, and the
+/// client uploads it.
 async fn mount(call: &Call<'_>, repository: &RepositoryName, digest: &Digest) -> Result<bool, Failure> {
     let candidates = match call.query.get("from") {
         Some(from) => vec![from.parse()?],
@@ -115,7 +116,12 @@ async fn mount(call: &Call<'_>, repository: &RepositoryName, digest: &Digest) ->
     };
     for from in &candidates {
         if call.check(Action::Pull, from, None).await.is_ok() {
-            return Ok(call.registry().mount(repository, digest, from).await?);
+            match copies::blob(call, (from, repository), digest).await {
+                Ok(()) => return Ok(call.registry().mount(repository, digest, from).await?),
+                // A plugin does not have the content, so its user needs the reason.
+                Err(failure) if call.delegated.is_some() => return Err(failure),
+                Err(_) => {}
+            }
         }
     }
     Ok(false)

@@ -4,16 +4,18 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::response::{IntoResponse as _, Response};
+use gossamer_events::owner_key;
+use gossamer_oci::RepositoryName;
 use gossamer_oci::files::check::Check;
 use gossamer_oci::files::{Commit, InvalidCommit};
-use gossamer_oci::{RepositoryName, Tag};
-use gossamer_registry::{Error, StoredManifest};
+use gossamer_registry::Error;
 use gossamer_server_access::access::Action;
 
 use super::commit::{allowed, invalid, too_large};
+use crate::http::v2::Call;
 use crate::http::v2::body::RequestBody;
 use crate::http::v2::error::Failure;
-use crate::http::v2::{Call, admitted, cached, manifests};
+use crate::http::v2::guards::{copies, pushes};
 
 pub(super) async fn answer(
     call: &Call<'_>,
@@ -25,8 +27,7 @@ pub(super) async fn answer(
     if tags.len() > Commit::CHANGES_MAX {
         return Err(invalid(InvalidCommit::Changes(tags.len())));
     }
-    manifests::require_push(call, repository).await?;
-    cached::require_hosted(call, repository)?;
+    pushes::require_push(call, repository).await?;
     call.require(Action::Pull, &from).await?;
     let mut copies = Vec::new();
     let mut bytes = 0;
@@ -39,28 +40,17 @@ pub(super) async fn answer(
         if bytes > Commit::BYTES_MAX {
             return Err(too_large());
         }
-        admitted::pull(call, &from, &tag.clone().into(), &manifest).await?;
-        check_push(call, repository, &tag, &manifest).await?;
+        copies::manifest(call, (&from, repository), &tag, &manifest).await?;
+        match allowed(call, repository, &tag, Arc::clone(&manifest), None).await {
+            Ok(put) if put.may_replace => {}
+            Ok(_) => pushes::require_unmoved(call, repository, &tag, digest).await?,
+            // Such a rule may ask for what earlier commits will bring, like the objects of a ref.
+            Err(Failure::NotAdmitted { refusal, .. })
+                if refusal.looked_into().any(|name| owner_key(name) == owner_key(repository)) => {}
+            Err(failure) => return Err(failure),
+        }
         copies.push((tag, manifest));
         tokio::task::consume_budget().await;
     }
     Ok(Json(call.registry().check_quotas(repository, copies, counted, growth).await?).into_response())
-}
-
-async fn check_push(
-    call: &Call<'_>,
-    repository: &RepositoryName,
-    tag: &Tag,
-    manifest: &Arc<StoredManifest>,
-) -> Result<(), Failure> {
-    if allowed(call, repository, tag, Arc::clone(manifest), None).await?.may_replace {
-        return Ok(());
-    }
-    match call.registry().manifest(repository, &tag.clone().into()).await {
-        Ok(present) if present.digest != manifest.digest => {
-            Err(manifests::not_stored(call, repository, Error::TagKept(tag.clone())).await)
-        }
-        Ok(_) | Err(Error::ManifestUnknown(_)) => Ok(()),
-        Err(error) => Err(error.into()),
-    }
 }

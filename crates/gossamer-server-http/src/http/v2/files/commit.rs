@@ -19,7 +19,8 @@ use super::refusal;
 use crate::deployers::Deployment;
 use crate::http::v2::body::RequestBody;
 use crate::http::v2::error::Failure;
-use crate::http::v2::{Call, admitted, cached, manifests, snapshots};
+use crate::http::v2::guards::{copies, deletes, pushes, snapshots};
+use crate::http::v2::{Call, manifests};
 
 /// One change of a commit.
 #[derive(Clone, Copy)]
@@ -116,12 +117,11 @@ async fn require_rights(
         changes.partition(|(change, _)| matches!(change, Change::Delete(_)));
     let deleted: Vec<_> = deletes.into_iter().map(|(_, tag)| tag.clone()).collect();
     if !puts.is_empty() {
-        manifests::require_push(call, repository).await?;
-        cached::require_hosted(call, repository)?;
+        pushes::require_push(call, repository).await?;
     }
     if !deleted.is_empty() {
         call.require_deletes("GET")?;
-        manifests::require_delete_tags(call, repository, &deleted).await?;
+        deletes::tags(call, repository, &deleted).await?;
     }
     Ok(())
 }
@@ -138,6 +138,7 @@ async fn put(
         Change::Put(put) => {
             if let Some(from) = &put.from {
                 call.require(Action::Pull, from).await?;
+                copies::blob(call, (from, repository), &put.digest).await?;
             }
             (new_manifest(commit.manifest(put).map_err(invalid)?.into())?, put.from.clone())
         }
@@ -162,11 +163,11 @@ pub(super) async fn allowed(
         tags: Vec::new(),
         content_type: Some(manifest.manifest.media_type().clone()),
         condition: Condition::default(),
-        kept: manifests::kept(call, repository, std::slice::from_ref(tag)).await?,
+        kept: pushes::kept(call, repository, std::slice::from_ref(tag)).await?,
         content: manifest.content.clone(),
         author: manifests::author(call),
     };
-    manifests::require_content(call, &push).await?;
+    pushes::require_content(call, &push).await?;
     if Deployment::of_push(&push).is_some() {
         return Err(invalid("a project of jobs is no file: deploy it with `gossamer job deploy`"));
     }
@@ -243,7 +244,7 @@ async fn source(
     if copy.manifest.is_some_and(|expected| expected != manifest.digest) {
         return Err(unmet(format!("the file {name:?} of {from} has changed")));
     }
-    admitted::pull(call, from, &reference, &manifest).await?;
+    copies::manifest(call, (from, repository), tag, &manifest).await?;
     Ok(manifest)
 }
 

@@ -5,8 +5,9 @@ use gossamer_oci::{Digest, RepositoryName};
 use gossamer_registry::Error;
 use gossamer_registry::files::FileError;
 
+use crate::http::v2::Call;
 use crate::http::v2::error::Failure;
-use crate::http::v2::{Call, manifests};
+use crate::http::v2::guards::pushes;
 
 pub(super) async fn of(
     call: &Call<'_>,
@@ -33,7 +34,7 @@ pub(super) async fn of(
     {
         return Failure::Invalid(format!("the content of {name:?} has {actual} bytes, not {stated}"));
     }
-    manifests::not_stored(call, repository, error).await
+    pushes::not_stored(call, repository, error).await
 }
 
 fn puts_of<'a>(commit: &'a Commit, digest: &'a Digest) -> impl Iterator<Item = &'a PutFile> {

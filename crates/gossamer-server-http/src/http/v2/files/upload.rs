@@ -25,8 +25,9 @@ use crate::http::delegated::Delegated;
 use crate::http::problem::Problem;
 use crate::http::v2::body::{self, RequestBody};
 use crate::http::v2::error::Failure;
+use crate::http::v2::guards::pushes;
 use crate::http::v2::query::Query;
-use crate::http::v2::{Call, Shared, V2, cached, conditions, manifests};
+use crate::http::v2::{Call, Shared, V2, conditions, manifests};
 
 struct Receiver {
     state: Shared,
@@ -85,8 +86,7 @@ fn of_plugin(head: &Parts) -> Parts {
 /// Refuses what can be refused before the body is read. Returns what the file must still be when it is committed.
 async fn check(call: &Call<'_>, upload: &Upload, headers: &HeaderMap) -> Result<Option<Expected>, Failure> {
     let repository = &upload.location.repository;
-    manifests::require_push(call, repository).await?;
-    cached::require_hosted(call, repository)?;
+    pushes::require_push(call, repository).await?;
     if let Some(limit) = upload.bytes_max.filter(|limit| manifests::content_length(headers) > Some(*limit)) {
         return Err(too_large(limit).into());
     }
@@ -126,7 +126,7 @@ async fn receive(
         std::future::ready(if taken > limit { Err(too_large(limit).into()) } else { Ok(piece) })
     });
     // The limit of open uploads applies to each user, and not to all users of the plugin together.
-    let user = call.delegated.map_or(call.principal, Delegated::user).name();
+    let user = call.user().name();
     let length = manifests::content_length(headers);
     let received = call.registry().receive_blob(&repository, &user, length, limited.boxed()).await;
     let (digest, size) = received.map_err(|error| if taken > limit { too_large(limit) } else { error })?;

@@ -1,0 +1,154 @@
+//! Judges a blob by the manifests that name it: it is admitted if any of them can be pulled, by its digest or by a tag.
+
+use std::collections::HashMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use gossamer_oci::{Digest, Manifest, RepositoryName, media_type};
+use gossamer_registry::StoredManifest;
+use gossamer_server_access::access::{Action, Principal};
+use http::StatusCode;
+use http::request::Parts;
+use serde_json::json;
+use tokio::time::timeout;
+
+use super::artifact::{find, unread};
+use super::{Admission, Question, Refusal};
+use crate::responses::problem::Problem;
+
+/// The artifact type under which the policy sees a blob that no manifest names.
+const UNNAMED_TYPE: &str = "application/vnd.gossamer.blob.v1";
+
+/// Bounds on the search for a manifest that admits a blob.
+const MANIFESTS_MAX: usize = 10_000;
+const SEARCH_MAX: Duration = Duration::from_secs(20);
+
+/// Beyond this, all are forgotten.
+const EXPECTED_MAX: usize = 16_384;
+
+/// A user wants the content of a blob.
+#[derive(Clone, Copy)]
+pub struct BlobQuestion<'a> {
+    pub principal: &'a Principal,
+    pub repository: &'a RepositoryName,
+    pub digest: &'a Digest,
+    /// Then a blob that no manifest names yet may be the user's own upload, and is admitted.
+    pub may_push: bool,
+}
+
+/// The manifest by which each blob was last admitted. It is judged first, since thousands of images can share a layer.
+#[derive(Default)]
+pub(super) struct Expected(Mutex<HashMap<(RepositoryName, Digest), Digest>>);
+
+impl Expected {
+    fn lock(&self) -> MutexGuard<'_, HashMap<(RepositoryName, Digest), Digest>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Admission {
+    /// Notes that a manifest was admitted, so that its blobs need no search. It admits nothing by itself.
+    pub fn expect_blobs(&self, repository: &RepositoryName, stored: &StoredManifest) {
+        let mut expected = self.0.expected.lock();
+        if expected.len() > EXPECTED_MAX {
+            expected.clear();
+        }
+        expected
+            .extend(stored.manifest.blobs().map(|blob| ((repository.clone(), blob.digest), stored.digest)));
+    }
+
+    /// Boxed, so that it is compiled once, here, and not in each crate that awaits it.
+    #[inline(never)]
+    pub fn check_blob<'a>(
+        &'a self,
+        head: &'a Parts,
+        question: BlobQuestion<'a>,
+    ) -> BoxFuture<'a, Result<(), Refusal>> {
+        Box::pin(async move {
+            // Every file has one of these as its config, and everybody knows their content.
+            if [&b""[..], b"{}"].map(Digest::sha256).contains(question.digest) {
+                return Ok(());
+            }
+            timeout(SEARCH_MAX, self.search(head, question)).await.unwrap_or_else(|_| Err(undecided()))
+        })
+    }
+
+    async fn search(&self, head: &Parts, question: BlobQuestion<'_>) -> Result<(), Refusal> {
+        let BlobQuestion { principal, repository, digest, may_push } = question;
+        let mut refusal = None;
+        let expected = self.0.expected.lock().get(&(repository.clone(), *digest)).copied();
+        if let Some(manifest) = expected
+            && self.admits(head, question, manifest, &mut refusal).await?
+        {
+            return Ok(());
+        }
+        let parents = self.0.registry.parents(repository, digest, MANIFESTS_MAX).await.map_err(unread)?;
+        for &manifest in &parents {
+            if Some(manifest) != expected && self.admits(head, question, manifest, &mut refusal).await? {
+                return Ok(());
+            }
+        }
+        match refusal {
+            _ if parents.len() == MANIFESTS_MAX => Err(undecided()),
+            Some(refusal) => Err(refusal),
+            None if may_push => Ok(()),
+            None => {
+                let size = self.0.registry.blob(repository, digest).await.map_or(0, |blob| blob.size());
+                let manifest = &unnamed(digest, size)?;
+                self.check(
+                    head,
+                    Question { principal, action: Action::Pull, repository, tags: &[], manifest },
+                )
+                .await
+            }
+        }
+    }
+
+    /// Keeps the first refusal, or a later failure: without that, the blob might have been admitted.
+    async fn admits(
+        &self,
+        head: &Parts,
+        question: BlobQuestion<'_>,
+        manifest: Digest,
+        kept: &mut Option<Refusal>,
+    ) -> Result<bool, Problem> {
+        let BlobQuestion { principal, repository, .. } = question;
+        let Some(manifest) = &find(&self.0.registry, repository, manifest.into()).await? else {
+            return Ok(false);
+        };
+        let tags = self.0.registry.tags_of(repository, &manifest.digest).await.map_err(unread)?;
+        for tags in [&[][..]].into_iter().chain(tags.chunks(1)) {
+            match self
+                .check(head, Question { principal, action: Action::Pull, repository, tags, manifest })
+                .await
+            {
+                Ok(()) => {
+                    self.expect_blobs(repository, manifest);
+                    return Ok(true);
+                }
+                Err(refusal) if kept.is_none() || !refusal.is_denial() => *kept = Some(refusal),
+                Err(_) => {}
+            }
+        }
+        Ok(false)
+    }
+}
+
+fn unnamed(digest: &Digest, size: u64) -> Result<StoredManifest, Problem> {
+    let manifest = json!({
+        "schemaVersion": 2,
+        "mediaType": media_type::IMAGE_MANIFEST,
+        "config": { "mediaType": UNNAMED_TYPE, "digest": Digest::sha256(b""), "size": 0 },
+        "layers": [{ "mediaType": media_type::OCTET_STREAM, "digest": digest, "size": size }],
+    });
+    let content = manifest.to_string().into_bytes();
+    let manifest = Manifest::parse(&content, None).map_err(|error| unread(error.into()))?;
+    Ok(StoredManifest { digest: Digest::sha256(&content), content: content.into(), manifest })
+}
+
+fn undecided() -> Refusal {
+    let detail =
+        "the admission policy cannot judge all manifests that name this blob; get its manifest first";
+    Problem::new(StatusCode::SERVICE_UNAVAILABLE, detail).into()
+}

@@ -1,0 +1,40 @@
+//! What a read of content or a change must pass: rights on tags, admission, snapshots and caches.
+//!
+//! `/v2`, the calls for files, stored uploads, `explain` and the deletion of repositories all ask here, for users and for
+//! the plugins that act for them. The gateway, which only reads, asks the same [`Admission`].
+
+pub(super) mod copies;
+pub(super) mod deletes;
+pub(super) mod pulls;
+pub(super) mod pushes;
+pub(super) mod snapshots;
+
+use std::sync::Arc;
+
+use gossamer_oci::Tag;
+use gossamer_oci::files::{Name, Source};
+use gossamer_registry::StoredManifest;
+use gossamer_server_gateway::admission::{Admission, Refusal};
+use time::OffsetDateTime;
+
+use super::Call;
+use super::error::Failure;
+
+/// Records the refusal. One request to a plugin can be about many files, so its user is told which is refused.
+fn not_admitted(
+    call: &Call<'_>,
+    admission: &Admission,
+    refusal: Refusal,
+    tagged: Option<(&Tag, &StoredManifest)>,
+) -> Failure {
+    let id = (!call.is_dry_run()).then(|| admission.keep(call.parts, call.user(), &refusal));
+    let is_for_user = call.delegated.is_some();
+    let file = tagged.filter(|_| is_for_user && refusal.is_denial()).and_then(file_name);
+    Failure::NotAdmitted { refusal: Arc::new(refusal), id, is_for_user, file }
+}
+
+fn file_name((tag, stored): (&Tag, &StoredManifest)) -> Option<Name> {
+    let source =
+        Source { tag, digest: stored.digest, manifest: &stored.manifest, time: OffsetDateTime::UNIX_EPOCH };
+    Some(source.find(None)?.name)
+}

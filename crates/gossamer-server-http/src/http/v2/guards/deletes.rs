@@ -1,0 +1,115 @@
+//! The guards of a delete. It takes the right to delete every tag that it would remove or leave incomplete.
+
+use std::collections::BTreeSet;
+
+use gossamer_oci::{Digest, Reference, RepositoryName, Tag};
+use gossamer_registry::Page;
+use gossamer_server_access::access::{Action, Missing, Principal};
+
+use super::snapshots;
+use crate::http::v2::error::Failure;
+use crate::http::v2::{Call, Target};
+
+/// The most manifests that may need what is deleted. Each takes two reads.
+const DEPENDENTS_MAX: usize = 10_000;
+
+pub(in crate::http::v2) async fn manifest(
+    call: &Call<'_>,
+    repository: &RepositoryName,
+    reference: &Reference,
+) -> Result<(), Failure> {
+    call.require_deletes("GET, HEAD, PUT")?;
+    match reference {
+        Reference::Tag(tag) => tags(call, repository, std::slice::from_ref(tag)).await,
+        Reference::Digest(digest) => {
+            call.require(Action::Delete, repository).await?;
+            tags(call, repository, &call.registry().tags_of(repository, digest).await?).await?;
+            dependents(call, repository, digest).await
+        }
+    }
+}
+
+pub(in crate::http::v2) async fn blob(
+    call: &Call<'_>,
+    repository: &RepositoryName,
+    digest: &Digest,
+) -> Result<(), Failure> {
+    call.require_deletes("GET, HEAD")?;
+    call.require(Action::Delete, repository).await?;
+    snapshots::require_mutable(call, repository).await?;
+    dependents(call, repository, digest).await
+}
+
+pub(in crate::http::v2) async fn tags(
+    call: &Call<'_>,
+    repository: &RepositoryName,
+    tags: &[Tag],
+) -> Result<(), Failure> {
+    for tag in tags {
+        call.refuse(call.check(Action::Delete, repository, Some(tag)).await).await?;
+    }
+    snapshots::require_mutable(call, repository).await
+}
+
+/// Checks the tags of all manifests above `digest`, at any depth.
+async fn dependents(call: &Call<'_>, repository: &RepositoryName, digest: &Digest) -> Result<(), Failure> {
+    if !call.state.guard.can_protect_tags() {
+        return Ok(());
+    }
+    let mut seen = BTreeSet::new();
+    let mut open = vec![*digest];
+    while let Some(child) = open.pop() {
+        let mut parents = call.registry().parents(repository, &child, DEPENDENTS_MAX + 1).await?;
+        parents.retain(|parent| seen.insert(*parent));
+        if seen.len() > DEPENDENTS_MAX {
+            return Err(Failure::ReadOnly(format!(
+                "more than {DEPENDENTS_MAX} manifests need {digest}: delete those first"
+            )));
+        }
+        for parent in &parents {
+            for tag in call.registry().tags_of(repository, parent).await? {
+                if let Err(missing) = call.check(Action::Delete, repository, Some(&tag)).await {
+                    let missing = missing.needed_to(format!("delete {digest}, which is a part of it"));
+                    return Err(call.refusal(Box::new(missing)).await);
+                }
+            }
+        }
+        open.extend(parents);
+    }
+    Ok(())
+}
+
+/// The caller has checked the principal's right on the repository itself, which may be `administer` alone.
+pub(in crate::http::v2) async fn repository(
+    call: &Call<'_>,
+    repository: &RepositoryName,
+) -> Result<(), Failure> {
+    call.refuse(call.check_delegated(Action::Delete, repository, None).await).await?;
+    if !snapshots::is_for_snapshot(call) {
+        snapshots::require_mutable(call, repository).await?;
+    }
+    let guard = &call.state.guard;
+    let may_delete = |who| guard.allows(who, Action::Delete, Target::Repository(repository));
+    // Without `delete`, every tag would look protected. Then those count that are protected from the administrator.
+    let holder = call.principal.holder();
+    let asked = if may_delete(&holder).await { &holder } else { &Principal::Admin };
+    let can_protect = guard.can_protect_tags() && may_delete(asked).await;
+    let mut page = Page { after: None, limit: (!can_protect).then_some(1) };
+    loop {
+        let tags = call.registry().tags(repository, &page).await?;
+        for tag in &tags.items {
+            if can_protect && !guard.allows(asked, Action::Delete, Target::Tag(repository, tag)).await {
+                let missing = Missing::new(&holder, Action::Delete, Some(repository)).for_tag(Some(tag));
+                return Err(Failure::Denied {
+                    missing: Box::new(missing),
+                    is_for_user: call.delegated.is_some(),
+                });
+            }
+            call.refuse(call.check_delegated(Action::Delete, repository, Some(tag)).await).await?;
+        }
+        if !(tags.more && can_protect) {
+            return Ok(());
+        }
+        page.after = tags.items.last().map(ToString::to_string);
+    }
+}

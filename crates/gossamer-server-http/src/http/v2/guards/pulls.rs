@@ -1,0 +1,137 @@
+//! The guards of a read: admission judges pulls, and lets the look-ups of those pass who push or delete.
+
+use gossamer_oci::{Digest, Reference, RepositoryName};
+use gossamer_registry::StoredManifest;
+use gossamer_server_access::access::{Action, Purpose};
+use gossamer_server_cache::cache::{Caches, Proxied};
+use gossamer_server_gateway::admission::{Admission, BlobQuestion, Question};
+use http::Method;
+use http::header::USER_AGENT;
+use serde_json::Value;
+
+use super::not_admitted;
+use crate::http::problem::Problem;
+use crate::http::v2::Call;
+use crate::http::v2::error::Failure;
+
+/// Clients that get a manifest in order to delete, tag or sign it. All others are refused at the manifest, where they
+/// show the reason best, and before a runtime finds that it has the layers already.
+const TOOLS: [&str; 6] = ["cosign/", "crane/", "notation/", "oras/", "regclient/", "skopeo/"];
+
+/// How many manifests, and how many blobs of each, are searched for a blob that is refused.
+const SEARCHED_MAX: usize = 8;
+
+/// A plugin reads every manifest, also for a user: it must list what it could not serve.
+pub(in crate::http::v2) async fn manifest(
+    call: &Call<'_>,
+    repository: &RepositoryName,
+    reference: &Reference,
+    manifest: &StoredManifest,
+) -> Result<(), Failure> {
+    let Some(admission) = Admission::for_pulls(call.parts, call.principal) else { return Ok(()) };
+    if call.method() == Method::HEAD && may_write(call, repository).await {
+        return Ok(());
+    }
+    let mut fetched = Ok(());
+    if let Some(proxied) = proxied(call, repository).filter(|_| !call.is_dry_run()) {
+        let admission = admission.clone();
+        fetched =
+            proxied.attachments(manifest.digest, Box::new(move |layer| admission.verifies(layer))).await;
+    }
+    let tags = reference.tag().map(std::slice::from_ref).unwrap_or_default();
+    let question = Question { principal: call.principal, action: Action::Pull, repository, tags, manifest };
+    let Err(mut refusal) = admission.check(call.parts, question).await else {
+        admission.expect_blobs(repository, manifest);
+        return Ok(());
+    };
+    let may_look_up = refusal.is_denial() && is_tool(call) && may_write(call, repository).await;
+    if may_look_up && Box::pin(has_refused_blob(call, admission, repository, manifest.digest)).await {
+        return Ok(());
+    }
+    if let Err(cause) = fetched {
+        let detail = format!("{}; its signatures may be missing, because {cause}", refusal.problem.detail());
+        refusal.problem = Problem::new(refusal.problem.status(), detail);
+    }
+    Err(not_admitted(call, admission, refusal, None))
+}
+
+/// What a plugin reads is judged only while it answers a download.
+pub(in crate::http::v2) async fn blob(
+    call: &Call<'_>,
+    repository: &RepositoryName,
+    digest: &Digest,
+) -> Result<(), Failure> {
+    let is_head = call.method() == Method::HEAD;
+    if Admission::for_pulls(call.parts, call.user()).is_none()
+        || call.delegated.is_some_and(|delegated| is_head || delegated.purpose() != Some(Purpose::Download))
+        || (is_head && may_write(call, repository).await)
+    {
+        return Ok(());
+    }
+    content(call, repository, digest).await
+}
+
+/// Fails unless the user may have the content of the blob.
+pub(super) async fn content(
+    call: &Call<'_>,
+    repository: &RepositoryName,
+    digest: &Digest,
+) -> Result<(), Failure> {
+    let principal = call.user();
+    let Some(admission) = Admission::for_pulls(call.parts, principal) else { return Ok(()) };
+    let may_push = proxied(call, repository).is_none() && call.holder_may(Action::Push, repository).await;
+    let checked =
+        admission.check_blob(call.parts, BlobQuestion { principal, repository, digest, may_push }).await;
+    checked.map_err(|refusal| not_admitted(call, admission, refusal, None))
+}
+
+/// Whether a pull of all of the artifact would fail although its manifests are served.
+async fn has_refused_blob(
+    call: &Call<'_>,
+    admission: &Admission,
+    repository: &RepositoryName,
+    top: Digest,
+) -> bool {
+    let mut open = vec![top];
+    for _ in 0..SEARCHED_MAX {
+        let Some(next) = open.pop() else { break };
+        let Ok(stored) = call.registry().manifest(repository, &next.into()).await else { continue };
+        if embeds_layers(&stored) {
+            break;
+        }
+        let manifest = &stored.manifest;
+        // The last layers are the least likely to be shared.
+        let blobs: Vec<_> =
+            manifest.config().into_iter().chain(manifest.layers().iter().rev()).take(SEARCHED_MAX).collect();
+        for blob in blobs {
+            let question =
+                BlobQuestion { principal: call.principal, repository, digest: &blob.digest, may_push: false };
+            if let Err(refusal) = admission.check_blob(call.parts, question).await {
+                return refusal.is_denial();
+            }
+        }
+        open.extend(manifest.children().iter().take(SEARCHED_MAX).rev().map(|child| child.digest));
+    }
+    false
+}
+
+/// A descriptor can carry its content (image-spec, "Embedded Content").
+fn embeds_layers(stored: &StoredManifest) -> bool {
+    let Ok(manifest) = serde_json::from_slice::<Value>(&stored.content) else { return true };
+    let mut layers = manifest.get("layers").and_then(Value::as_array).into_iter().flatten();
+    layers.any(|layer| layer.get("data").is_some())
+}
+
+fn is_tool(call: &Call<'_>) -> bool {
+    let agent = call.headers().get(USER_AGENT).and_then(|agent| agent.to_str().ok()).unwrap_or_default();
+    TOOLS.iter().any(|tool| agent.starts_with(tool))
+}
+
+/// Whatever the scopes of the token: clients look up with one for `pull`.
+async fn may_write(call: &Call<'_>, repository: &RepositoryName) -> bool {
+    call.holder_may(Action::Push, repository).await || call.holder_may(Action::Delete, repository).await
+}
+
+fn proxied(call: &Call<'_>, repository: &RepositoryName) -> Option<Proxied> {
+    call.parts.extensions.get::<Caches>()?.of(repository)?.proxied(repository)
+}

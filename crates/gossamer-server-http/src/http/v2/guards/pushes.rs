@@ -1,0 +1,151 @@
+//! The guards of a push.
+
+use gossamer_oci::{Algorithm, Digest, Manifest, Reference, RepositoryName, Tag};
+use gossamer_registry::{Error, PutManifest, StoredManifest};
+use gossamer_server_access::access::{Action, Missing, Principal, deferred};
+use gossamer_server_cache::cache::Caches;
+use gossamer_server_gateway::admission::{Admission, Question};
+
+use super::{not_admitted, snapshots};
+use crate::deployers;
+use crate::http::v2::error::Failure;
+use crate::http::v2::{Call, Target};
+
+/// Checks that anything may be pushed to the repository at all.
+pub(in crate::http::v2) async fn require_push(
+    call: &Call<'_>,
+    repository: &RepositoryName,
+) -> Result<(), Failure> {
+    call.require(Action::Push, repository).await?;
+    call.require_name(repository)?;
+    require_hosted(call, repository)?;
+    snapshots::require_mutable(call, repository).await
+}
+
+/// Checks what depends on the manifest itself.
+pub(in crate::http::v2) async fn require_content(call: &Call<'_>, put: &PutManifest) -> Result<(), Failure> {
+    require_deferred(call, put).await?;
+    require_admitted(call, put).await
+}
+
+/// Returns the tags that the client may create but not move; the registry enforces this in the transaction. If the
+/// client may only move tags, those that do not exist are refused.
+pub(in crate::http::v2) async fn kept(
+    call: &Call<'_>,
+    repository: &RepositoryName,
+    tags: &[Tag],
+) -> Result<Vec<Tag>, Failure> {
+    let mut kept = Vec::new();
+    for tag in tags {
+        let check = |action| call.check(action, repository, Some(tag));
+        match (check(Action::Create).await, check(Action::Update).await) {
+            (Ok(()), Ok(())) => {}
+            (Ok(()), Err(_)) => kept.push(tag.clone()),
+            (Err(missing), Ok(())) => {
+                let reference = Reference::Tag(tag.clone());
+                if call.registry().manifest(repository, &reference).await.is_err() {
+                    return Err(call.refusal(missing).await);
+                }
+            }
+            (Err(missing), Err(_)) => return Err(call.refusal(missing).await),
+        }
+    }
+    Ok(kept)
+}
+
+/// Names the missing right if a tag was kept.
+pub(in crate::http::v2) async fn not_stored(
+    call: &Call<'_>,
+    repository: &RepositoryName,
+    error: Error,
+) -> Failure {
+    let Error::TagKept(tag) = &error else { return error.into() };
+    let refused = call.refuse(call.check(Action::Update, repository, Some(tag)).await).await;
+    refused.err().unwrap_or_else(|| error.into())
+}
+
+/// Checks the rights for what a plugin will do later because of this manifest. No challenge can name them, since they
+/// depend on the body, so they count whatever the scopes of the client's token are.
+async fn require_deferred(call: &Call<'_>, put: &PutManifest) -> Result<(), Failure> {
+    let PutManifest { repository, content, content_type, .. } = put;
+    // The registry refuses what cannot be parsed.
+    let manifest = repository.plugin().and_then(|_| Manifest::parse(content, content_type.as_ref()).ok());
+    let Some(manifest) = manifest else { return Ok(()) };
+    let user = call.user().holder();
+    let tags: Vec<Tag> = put.reference.tag().into_iter().chain(&put.tags).cloned().collect();
+    for (affected, actions) in deferred::required(repository, &tags, &manifest)? {
+        let mut lacking = Vec::new();
+        for action in actions {
+            if !call.holder_may(action, &affected).await {
+                lacking.push(action);
+            }
+        }
+        let purpose = "store settings by which a plugin changes it later, such as those of a mirror";
+        let checked = Missing::unless_none(&user, &lacking, &affected);
+        call.refuse(checked.map_err(|missing| Box::new(missing.needed_to(purpose)))).await?;
+    }
+    for project in deferred::deployed(&manifest).collect::<Vec<_>>() {
+        let may_deploy = |who| call.state.guard.allows(who, Action::Push, Target::Deployment(&project));
+        if !(may_deploy(call.principal).await && may_deploy(&user).await) {
+            let missing = Missing { is_deploy: true, ..Missing::new(&user, Action::Push, Some(&project)) };
+            return Err(call.refusal(Box::new(missing.needed_to("have a plugin run code"))).await);
+        }
+    }
+    let is_owner = repository.plugin().is_some_and(|plugin| user == Principal::Plugin(plugin));
+    if deployers::is_plugin_record(repository, &manifest)
+        && !is_owner
+        && !call.state.guard.allows(&user, Action::Administer, Target::Mesh).await
+    {
+        let missing = Missing::new(&user, Action::Administer, None);
+        return Err(call.refusal(Box::new(missing.needed_to("store a record of the jobs plugin"))).await);
+    }
+    Ok(())
+}
+
+/// Refuses to write to a repository of a cache.
+fn require_hosted(call: &Call<'_>, repository: &RepositoryName) -> Result<(), Failure> {
+    if call.parts.extensions.get::<Caches>().is_some_and(|caches| caches.of(repository).is_some()) {
+        return Err(Failure::ReadOnly(format!(
+            "{repository} belongs to a cache of another registry: push under another name"
+        )));
+    }
+    Ok(())
+}
+
+async fn require_admitted(call: &Call<'_>, put: &PutManifest) -> Result<(), Failure> {
+    let Some(admission) = call.parts.extensions.get::<Admission>() else { return Ok(()) };
+    // The registry parses it in the same way, and says what is wrong.
+    let Ok(manifest) = Manifest::parse(&put.content, put.content_type.as_ref()) else { return Ok(()) };
+    let manifest = &StoredManifest { digest: digest(put), content: put.content.clone(), manifest };
+    let tags: &Vec<_> = &put.reference.tag().into_iter().chain(&put.tags).cloned().collect();
+    let question = Question {
+        principal: call.user(),
+        action: Action::Push,
+        repository: &put.repository,
+        tags,
+        manifest,
+    };
+    let checked = admission.check(call.parts, question).await;
+    checked.map_err(|refusal| not_admitted(call, admission, refusal, tags.first().zip(Some(manifest))))
+}
+
+/// The digest under which the manifest would be stored.
+pub(in crate::http::v2) fn digest(put: &PutManifest) -> Digest {
+    Digest::of(put.reference.digest().map_or(Algorithm::Sha256, Digest::algorithm), &put.content)
+}
+
+/// What the transaction would say to a tag that [`kept`] has returned, for checks that make none.
+pub(in crate::http::v2) async fn require_unmoved(
+    call: &Call<'_>,
+    repository: &RepositoryName,
+    tag: &Tag,
+    digest: Digest,
+) -> Result<(), Failure> {
+    match call.registry().manifest(repository, &tag.clone().into()).await {
+        Ok(present) if present.digest != digest => {
+            Err(not_stored(call, repository, Error::TagKept(tag.clone())).await)
+        }
+        Ok(_) | Err(Error::ManifestUnknown(_)) => Ok(()),
+        Err(error) => Err(error.into()),
+    }
+}

@@ -1,0 +1,66 @@
+//! Keeps users from changing a snapshot, whether they ask the registry or a plugin asks for them.
+
+use gossamer_events::{owner_key, snapshot_marks};
+use gossamer_oci::RepositoryName;
+use gossamer_registry::{Error, Page};
+use gossamer_server_access::access::{Principal, Purpose};
+
+use crate::http::v2::Call;
+use crate::http::v2::error::Failure;
+
+/// How far a plugin's repository is a snapshot, by the tags of its marks.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum State {
+    Mutable,
+    Begun,
+    Frozen,
+}
+
+/// A plugin that acts for nobody may still write: it makes the indexes of a snapshot.
+pub(in crate::http::v2) async fn require_mutable(
+    call: &Call<'_>,
+    repository: &RepositoryName,
+) -> Result<(), Failure> {
+    let is_plugin = matches!(call.principal, Principal::Plugin(_));
+    if is_plugin && call.delegated.is_none() {
+        return Ok(());
+    }
+    let key = owner_key(repository);
+    let is_marks = snapshot_marks(repository).as_ref() == Some(repository);
+    if is_marks && !is_plugin && call.principal.holder() != Principal::Admin {
+        return Err(Failure::ReadOnly(format!(
+            "only its plugin makes a snapshot of {key}: use `gossamer repo snapshot`"
+        )));
+    }
+    match state(call, repository).await? {
+        State::Mutable => Ok(()),
+        State::Begun if is_marks || is_for_snapshot(call) => Ok(()),
+        // Its continuation would undo the change.
+        State::Begun => Err(Failure::ReadOnly(format!(
+            "{key} is a snapshot that is unfinished: repeat `gossamer repo snapshot`, or use `gossamer repo delete-snapshot`"
+        ))),
+        State::Frozen => Err(Failure::ReadOnly(format!(
+            "{key} is a snapshot, and does not change; `gossamer repo delete-snapshot` deletes it as a whole"
+        ))),
+    }
+}
+
+/// Whether a plugin makes or deletes a snapshot for its user. An older core does not tell what it has forwarded.
+pub(super) fn is_for_snapshot(call: &Call<'_>) -> bool {
+    call.delegated
+        .is_some_and(|delegated| delegated.purpose().is_none_or(|purpose| purpose == Purpose::Snapshot))
+}
+
+async fn state(call: &Call<'_>, repository: &RepositoryName) -> Result<State, Error> {
+    let Some(marks) = snapshot_marks(repository) else { return Ok(State::Mutable) };
+    let tags = match call.registry().tags(&marks, &Page::default()).await {
+        Err(Error::NameUnknown(_)) => return Ok(State::Mutable),
+        tags => tags?,
+    };
+    let has = |mark| tags.items.iter().any(|tag| tag.as_str() == mark);
+    Ok(match (has("begun"), has("frozen") || tags.more) {
+        (_, true) => State::Frozen,
+        (true, false) => State::Begun,
+        (false, false) => State::Mutable,
+    })
+}

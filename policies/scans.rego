@@ -1,0 +1,57 @@
+# An example for [admission] in core.toml: an image can be pulled if its newest scan is at most a week old and has found
+# nothing critical. The key `scanner` of [admission.keys] attests each scan:
+#
+#   trivy image --format cosign-vuln --severity CRITICAL --output scan.json IMAGE
+#   cosign attest --key scanner.key --type vuln --predicate scan.json IMAGE
+package admission
+
+import rego.v1
+
+output := {"action": "forward"} if {
+	is_exempt
+} else := {"action": "deny", "reason": "it has not been scanned"} if {
+	count(scans) == 0
+} else := {"action": "deny", "reason": "a scan is too large or has no time"} if {
+	count(times) < count(scans)
+} else := {"action": "deny", "reason": "its last scan is more than a week old"} if {
+	time.now_ns() - max(times) > time.parse_duration_ns("168h")
+} else := {"action": "deny", "reason": sprintf("it has %s", [concat(", ", critical)])} if {
+	count(critical) > 0
+} else := {"action": "forward"}
+
+access := input.access
+
+artifact := input.access.artifact
+
+is_exempt if access.action == "push"
+
+is_exempt if startswith(access.repository, "artifacts/")
+
+is_exempt if "scanners" in access.principal.groups
+
+# Signatures and attestations, which clients get in order to verify them.
+is_exempt if {
+	count(artifact.layers) > 0
+	every layer in artifact.layers {
+		regex.match(`^application/vnd[.](dev[.]cosign|dev[.]sigstore|dsse)[.]`, layer.media_type)
+	}
+}
+
+scans := [attestation.predicate |
+	some scanned in array.concat([artifact], artifact.indexes)
+	some attestation in scanned.attestations
+	attestation.key == "scanner"
+	attestation.predicate_type == "https://cosign.sigstore.dev/attestation/vuln/v1"
+]
+
+finished(scan) := time.parse_rfc3339_ns(scan.metadata.scanFinishedOn)
+
+times := [finished(scan) | some scan in scans]
+
+critical contains object.get(flaw, "VulnerabilityID", "a critical flaw") if {
+	some scan in scans
+	finished(scan) == max(times)
+	some result in scan.scanner.result.Results
+	some flaw in result.Vulnerabilities
+	flaw.Severity == "CRITICAL"
+}

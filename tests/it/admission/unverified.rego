@@ -1,0 +1,82 @@
+# The example of release 0f43d0e, which sees that there is a signature and verifies none.
+package admission
+
+import rego.v1
+
+output := {"action": "deny", "reason": concat("; ", deny)} if {
+	count(deny) > 0
+} else := {"action": "forward"}
+
+access := input.access
+
+artifact := input.access.artifact
+
+deny contains sprintf("it has %d bytes, and the limit is 10 GiB", [artifact.size]) if {
+	access.action == "push"
+	artifact.size > 10737418240
+}
+
+deny contains "a tag below prod/ needs the annotation org.opencontainers.image.source" if {
+	is_production
+	access.action == "push"
+	access.tag
+	not is_attachment
+	not artifact.annotations["org.opencontainers.image.source"]
+}
+
+# A signer must be able to read what it is about to sign.
+deny contains "it is not signed" if {
+	is_production
+	access.action == "pull"
+	not is_signed
+	not is_attachment
+	not is_signer
+}
+
+# This policy sees that there is a signature, and does not verify it. So it matters who can add one.
+deny contains "only the group signers may add a signature" if {
+	is_production
+	access.action == "push"
+	is_signature
+	not is_signer
+}
+
+is_production if startswith(access.repository, "prod/")
+
+is_signer if "signers" in access.principal.groups
+
+# An image for several platforms is signed by its index.
+is_signed if {
+	some signed in array.concat([artifact], artifact.indexes)
+	some referrer in signed.referrers
+	referrer.artifact_type in signature_types
+}
+
+is_signature if artifact.artifact_type in signature_types
+
+is_signature if endswith(access.tag, ".sig")
+
+# Judged by the layers, which no runtime unpacks. Anybody could give an image a subject or such a tag.
+is_attachment if {
+	count(artifact.layers) > 0
+	every layer in artifact.layers {
+		layer.media_type in attachment_layers
+	}
+}
+
+signature_types := {
+	"application/vnd.cncf.notary.signature",
+	"application/vnd.dev.cosign.artifact.sig.v1+json",
+	"application/vnd.dev.sigstore.bundle.v0.3+json",
+}
+
+attachment_layers := {
+	"application/cose",
+	"application/jose+json",
+	"application/spdx+json",
+	"application/vnd.cyclonedx+json",
+	"application/vnd.dev.cosign.simplesigning.v1+json",
+	"application/vnd.dev.sigstore.bundle.v0.3+json",
+	"application/vnd.dsse.envelope.v1+json",
+	"text/spdx+json",
+}

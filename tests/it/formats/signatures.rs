@@ -1,0 +1,172 @@
+//! The example policies for images with cosign, oras, skopeo and podman, directly and through a cache.
+
+use rustix::process::Signal;
+use serde_json::json;
+
+use super::World;
+use crate::registry::image_layout;
+
+const POLICIES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../policies");
+const UNSIGNED: &str = "not signed with the key release";
+
+/// cosign's options for a bundle, and for its tags.
+const FORMATS: [&str; 2] = ["", "--new-bundle-format=false"];
+
+/// `build NAME` pushes a new image, `signed VERB KEY …` runs cosign as a signer, and `pull NAME` podman as a reader.
+const COMMANDS: &str = r#"
+export COSIGN_PASSWORD= HERE=127.0.0.1:5000 THERE=registry.example.org ADA=ada:a-long-password
+build() {
+    echo "$1" >note; tar cf note.tar note
+    podman import -q --change "LABEL ${2:-org.opencontainers.image.source}=x" note.tar "$1"
+    podman push -q --tls-verify=false --creds $ADA "$1"
+}
+signed() {
+    verb=$1 key=$2; shift 2
+    cosign $verb --yes --key $key.key --use-signing-config=false --tlog-upload=false --registry-username sam --registry-password a-long-password "$@"
+}
+pull() { podman rmi -af; podman pull -q --tls-verify=false --creds bob:a-long-password $HERE/$1; }
+"#;
+
+fn world(policy: &str, settings: &str) -> Option<World> {
+    let world = World::new(&["cosign", "podman", "skopeo", "oras", "docker-registry"])?;
+    world.write("env", world.read("env") + COMMANDS);
+    world.sh("echo $ADA >login; for key in release scanner stranger; do cosign generate-key-pair --output-key-prefix $key; done
+        echo a-long-password | gossamer user add sam --group signers --group scanners --accounts accounts --password-file -");
+    let keys = "admission.keys = { release = 'release.pub', scanner = 'scanner.pub' }";
+    Some(world.with_core(&format!("admission.policy = '{POLICIES}/{policy}.rego'\n{keys}\n{settings}"), &[]))
+}
+
+#[test]
+fn only_a_signature_with_the_named_key_admits_an_image() {
+    let Some(world) = world("admission", "") else { return };
+    world.refuses("build $HERE/prod/app:0 other", "needs the annotation or label");
+    for (tag, format) in FORMATS.iter().enumerate() {
+        let image = format!("$HERE/prod/app:{tag}");
+        world.sh(&format!(
+            "build {image}; signed sign stranger {format} {image}; signed sign scanner {format} {image}
+            echo {{}} >empty; signed attest release {format} --type vuln --predicate empty {image}"
+        ));
+        world.refuses(&format!("pull prod/app:{tag}"), UNSIGNED);
+        world.sh(&format!(
+            "signed sign release {format} {image}; pull prod/app:{tag}
+            cosign verify {format} --key release.pub --insecure-ignore-tlog --registry-username bob --registry-password a-long-password {image}"
+        ));
+    }
+
+    // The signature of one image under the tag for another.
+    world.sh("build $HERE/prod/app:2; as='--plain-http -u sam -p a-long-password'
+        sig() { echo $(oras resolve $as $HERE/prod/app:$1 | tr : -).sig; }; oras tag $as $HERE/prod/app:$(sig 1) $(sig 2)");
+    world.refuses("pull prod/app:2", UNSIGNED);
+
+    world.sh("cosign generate-key-pair --output-key-prefix next; cp next.pub release.pub");
+    world.processes[0].signal(Signal::HUP);
+    world.eventually("! pull prod/app:0");
+    world.sh("signed sign next $HERE/prod/app:0; pull prod/app:0");
+}
+
+#[test]
+fn each_kind_of_key_signs_in_both_formats() {
+    let Some(world) = world("admission", "") else { return };
+    let kinds =
+        ["RSA", "EC -pkeyopt ec_paramgen_curve:P-384", "EC -pkeyopt ec_paramgen_curve:P-521", "ED25519"];
+    for (key, kind) in kinds.iter().enumerate() {
+        world.sh(&format!("openssl genpkey -algorithm {kind} >pem; cosign import-key-pair --key pem --output-key-prefix {key}; cat {key}.pub >>release.pub"));
+    }
+    world.processes[0].signal(Signal::HUP);
+    for key in 0..kinds.len() {
+        for (tag, format) in FORMATS.iter().enumerate() {
+            world.sh(&format!(
+                "build $HERE/prod/{key}:{tag}; signed sign {key} {format} $HERE/prod/{key}:{tag}"
+            ));
+            world.eventually(&format!("pull prod/{key}:{tag}"));
+        }
+    }
+}
+
+#[test]
+fn who_may_not_pull_an_image_still_pushes_tags_attaches_and_deletes() {
+    let Some(world) = world("admission", "") else { return };
+    let login = "--plain-http -u ada -p a-long-password";
+    let copy =
+        "skopeo copy --src-tls-verify=false --dest-tls-verify=false --src-creds $ADA --dest-creds $ADA";
+    world.sh(&format!(
+        "build $HERE/prod/app:1; build $HERE/team/app:2; oras login {login} $HERE
+        for again in 1 2; do
+            oras cp --from-plain-http --to-plain-http $HERE/team/app:2 $HERE/prod/app:2
+            {copy} docker://$HERE/team/app:2 docker://$HERE/prod/app:2
+        done
+        oras tag {login} $HERE/prod/app:2 two; oras attach {login} --artifact-type text/plain $HERE/prod/app:2 note"
+    ));
+    world.refuses(&format!("{copy} docker://$HERE/prod/app:1 docker://$HERE/team/app:1"), UNSIGNED);
+    world.refuses("oras cp --from-plain-http --to-plain-http $HERE/prod/app:1 $HERE/team/app:1", UNSIGNED);
+    world.refuses("podman pull --tls-verify=false --creds $ADA $HERE/prod/app:1", UNSIGNED);
+    world.refuses(
+        "skopeo inspect --raw --tls-verify=false --creds bob:a-long-password docker://$HERE/prod/app:1",
+        UNSIGNED,
+    );
+    world.sh(&format!("skopeo delete --tls-verify=false --creds $ADA docker://$HERE/prod/app:1; oras manifest delete -f {login} $HERE/prod/app:2"));
+    assert_eq!(world.get("/v2/prod/app/tags/list"), r#"{"name":"prod/app","tags":[]}"#);
+}
+
+#[test]
+fn an_upstreams_signatures_count_from_the_first_pull_until_it_withdraws_them() {
+    // The first has no API for referrers. The second is this core itself.
+    let caches = "caches = [{ prefix = 'prod/hub', url = 'https://registry.example.org', allow = ['127.0.0.1'], tag_seconds = 0 },
+        { prefix = 'prod/own', url = 'http://127.0.0.1:5000', credentials_file = 'login', tag_seconds = 0 }]";
+    let Some(world) = world("admission", caches) else { return };
+    let registry = world.registry("");
+    for (cache, upstream) in [("own", "$HERE"), ("hub", "$THERE")] {
+        for (tag, format) in FORMATS.iter().enumerate() {
+            let (image, pull) = (format!("{upstream}/app:{tag}"), format!("pull prod/{cache}/app:{tag}"));
+            world.sh(&format!("build {image}; signed sign release {format} {image}; {pull}"));
+            world.sh(&format!(
+                "as='-u ada -p a-long-password --plain-http={}'; subject=$(oras resolve $as {image} | tr : -)
+                signature=$(oras resolve $as {upstream}/app:$subject.sig || oras discover $as --format json {image} | jq -r '.manifests[0].digest')
+                oras manifest delete -f $as {upstream}/app@$signature",
+                cache == "own"
+            ));
+            world.refuses(&pull, UNSIGNED);
+            world.sh(&format!("signed sign release {format} {image}; {pull}"));
+        }
+    }
+    image_layout(&world.path("platform"), 2);
+    world
+        .sh("podman manifest create list oci:platform:latest; podman manifest push --all list $THERE/app:all
+        signed sign release $THERE/app:all; pull prod/hub/app:all; build $THERE/app:unsigned");
+    let layer = world.sh("skopeo inspect --raw docker://$THERE/app:unsigned | jq -r '.layers[0].digest'");
+    assert_eq!(world.status("", &format!("/v2/prod/hub/app/blobs/{layer}")), "403");
+    world.refuses("pull prod/hub/app:unsigned", UNSIGNED);
+
+    drop(registry);
+    world.sh("for tag in 0 1 all; do pull prod/hub/app:$tag; done");
+    world.refuses("pull prod/hub/app:unsigned", "its signatures may be missing");
+}
+
+#[test]
+fn the_newest_attested_scan_decides_by_its_age_and_its_findings() {
+    let caches = "caches = [{ prefix = 'hub', url = 'https://registry.example.org', allow = ['127.0.0.1'], tag_seconds = 0 }]";
+    let Some(world) = world("scans", caches) else { return };
+    let _registry = world.registry("");
+    for (image, pull, format) in
+        [("$HERE/app:1", "pull app:1", FORMATS[0]), ("$THERE/app:1", "pull hub/app:1", FORMATS[1])]
+    {
+        world.sh(&format!("build {image}"));
+        for (key, days, severity, refusal) in [
+            ("release", 0, "LOW", Some("has not been scanned")),
+            ("scanner", 8, "LOW", Some("more than a week old")),
+            ("scanner", 6, "CRITICAL", Some("it has CVE-1")),
+            ("scanner", 5, "LOW", None),
+        ] {
+            let results =
+                json!([{ "Vulnerabilities": [{ "VulnerabilityID": "CVE-1", "Severity": severity }] }]);
+            let time = world.sh(&format!("date -ud '{days} days ago' +%FT%TZ"));
+            let scan = json!({ "scanner": { "result": { "Results": results } }, "metadata": { "scanFinishedOn": time } });
+            world.write("scan.json", scan.to_string());
+            world.sh(&format!("signed attest {key} {format} --type vuln --predicate scan.json {image}"));
+            match refusal {
+                Some(reason) => world.refuses(pull, reason),
+                None => drop(world.sh(pull)),
+            }
+        }
+    }
+}
