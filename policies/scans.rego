@@ -11,7 +11,7 @@ output := {"action": "forward"} if {
 	is_exempt
 } else := {"action": "deny", "reason": "it has not been scanned"} if {
 	count(scans) == 0
-} else := {"action": "deny", "reason": "a scan is too large or has no time"} if {
+} else := {"action": "deny", "reason": "a scan exceeds 64 KiB, has no time or is not trivy's: delete it"} if {
 	count(times) < count(scans)
 } else := {"action": "deny", "reason": "its last scan is more than a week old"} if {
 	time.now_ns() - max(times) > time.parse_duration_ns("168h")
@@ -37,8 +37,19 @@ is_exempt if {
 	}
 }
 
-scans := [attestation.predicate |
-	some scanned in array.concat([artifact], artifact.indexes)
+# The list of referrers that a cache has from an upstream without that API.
+is_exempt if {
+	not artifact.config
+	regex.match(`^sha256-[0-9a-f]{64}$`, access.tag)
+}
+
+# A platform without scans of its own has those of its index.
+scans := scans_of([artifact]) if {
+	count(scans_of([artifact])) > 0
+} else := scans_of(artifact.indexes)
+
+scans_of(manifests) := [attestation.predicate |
+	some scanned in manifests
 	some attestation in scanned.attestations
 	attestation.key == "scanner"
 	attestation.predicate_type == "https://cosign.sigstore.dev/attestation/vuln/v1"
@@ -46,7 +57,10 @@ scans := [attestation.predicate |
 
 finished(scan) := time.parse_rfc3339_ns(scan.metadata.scanFinishedOn)
 
-times := [finished(scan) | some scan in scans]
+times := [finished(scan) |
+	some scan in scans
+	scan.scanner.result.SchemaVersion == 2
+]
 
 critical contains object.get(flaw, "VulnerabilityID", "a critical flaw") if {
 	some scan in scans

@@ -170,7 +170,14 @@ impl Proxied {
         let path = format!("/v2/{}/{what}", self.remote);
         let patience = if self.cache.has_just_failed() { Duration::ZERO } else { LIST_MAX };
         let listed = timeout(patience, self.upstream.list(&path, key)).await.map_err(|_| self.silent())?;
-        listed?.map_err(|status| self.miss(status, what))
+        listed?.map_err(|status| match status {
+            // Not all registries answer 404 for a list that they do not have.
+            StatusCode::BAD_REQUEST
+            | StatusCode::METHOD_NOT_ALLOWED
+            | StatusCode::NOT_ACCEPTABLE
+            | StatusCode::NOT_IMPLEMENTED => Miss::Unknown(self.miss(status, what).to_string()),
+            _ => self.miss(status, what),
+        })
     }
 
     /// The answer, if it is a success.

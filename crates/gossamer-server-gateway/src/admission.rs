@@ -25,7 +25,7 @@ use gossamer_server_routing::decisions::{self, Decided, DecisionId, Decisions, R
 use http::StatusCode;
 use http::request::Parts;
 use serde::Deserialize;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::lookups::RegistryLookups;
 use crate::responses::problem::Problem;
@@ -70,6 +70,7 @@ struct Shared {
 }
 
 /// What a client with the rights for it wants to do.
+#[derive(Clone, Copy)]
 pub struct Question<'a> {
     /// The user, also if a plugin acts for them.
     pub principal: &'a Principal,
@@ -151,20 +152,35 @@ impl Admission {
     }
 
     /// Fails unless the policy admits the artifact under every tag.
-    ///
-    /// Boxed, so that it is compiled once, here, and not in each crate that awaits it.
-    #[inline(never)]
     pub fn check<'a>(
         &'a self,
         head: &'a Parts,
         question: Question<'a>,
     ) -> BoxFuture<'a, Result<(), Refusal>> {
+        self.check_as_in(head, question, question.repository)
+    }
+
+    /// Like [`check`](Self::check), with the tags, referrers and indexes that the artifact has in `source`.
+    ///
+    /// Boxed, so that it is compiled once, here, and not in each crate that awaits it.
+    #[inline(never)]
+    pub fn check_as_in<'a>(
+        &'a self,
+        head: &'a Parts,
+        question: Question<'a>,
+        source: &'a RepositoryName,
+    ) -> BoxFuture<'a, Result<(), Refusal>> {
         Box::pin(async move {
             let Question { principal, action, repository, tags, manifest } = question;
             let mut allowance = self.0.allowances.open().await?;
             let Compiled { policy, verifier } = &*self.0.compiled.load_full();
-            let artifact =
-                artifact::describe(&self.0.registry, verifier, repository, manifest, &mut allowance).await?;
+            let mut artifact =
+                artifact::describe(&self.0.registry, verifier, source, manifest, &mut allowance).await?;
+            if let Some(Value::Array(all)) = artifact.get_mut("tags") {
+                let new: Vec<_> =
+                    tags.iter().map(|tag| json!(tag)).filter(|tag| !all.contains(tag)).collect();
+                all.extend(new);
+            }
             let untagged = tags.is_empty().then_some(None);
             let tags: Vec<Option<&Tag>> = tags.iter().map(Some).chain(untagged).collect();
             for tag in tags {

@@ -9,13 +9,17 @@ use super::{CORE, HOST, World};
 const ADMINISTRATOR: &str = "-u admin:$(cat admin.token)";
 const BOB: &str = "-u bob:a-long-password";
 
-/// Outside of repositories called `free`, nothing with `bad` in its title can be pulled, nor a blob without a manifest.
+/// Outside of repositories called `free`, nothing with `bad` in its title can be pulled, nor a blob without a manifest,
+/// nor the tag `latest`.
 const ADMISSION: &str = r#"package admission
 output := {"action": "deny", "reason": "it is bad"} if {
     input.access.action == "pull"
     not contains(input.access.repository, "/free")
     contains(object.get(input.access.artifact.layers[0].annotations, "org.opencontainers.image.title", "bad"), "bad")
     not contains(input.access.artifact.artifact_type, "page")
+} else := {"action": "deny"} if {
+    input.access.action == "pull"
+    input.access.tag == "latest"
 } else := {"action": "forward"}"#;
 
 /// Tags that begin with `v` and files called `kept` stay as they are.
@@ -62,7 +66,7 @@ fn a_refused_file_is_served_on_no_path() {
     world.sh("GOSSAMER_TOKEN_FILE=admin.token gossamer token create --plugin notes >notes.token");
     let sidecar = "exec gossamer sidecar --manifest notes.json --address 127.0.0.1:8000 --data notes --join-file notes.token";
     let _sidecar = world.start(HOST, "notes.log", sidecar);
-    world.sh("for name in bad good; do printf $name >$name; oras push --plain-http -u ada -p a-long-password 127.0.0.1:5000/artifacts/notes/r/files:$name $name; done
+    world.sh("for name in bad good; do printf $name >$name; oras push --plain-http -u ada -p a-long-password 127.0.0.1:5000/artifacts/notes/r/files:$name,latest $name; done
         cp good bad-twin; gossamer push static --repo r bad good bad-twin");
     world.eventually(&format!("curl -f {CORE}/artifacts/notes/r/files/artifacts/notes/r/files"));
 
@@ -102,7 +106,8 @@ fn a_refused_file_is_served_on_no_path() {
             ("", "/artifacts/static/then/file/good".to_owned(), "200"),
             ("", "/artifacts/static/then/file/bad".to_owned(), "403"),
             ("", "/artifacts/static/r/file/bad-twin".to_owned(), "403"),
-            // Nothing would stop this pull after its manifest.
+            // Nothing would stop these pulls after their manifest.
+            ("-I", "/v2/artifacts/notes/r/files/manifests/latest".to_owned(), "403"),
             ("-A oras/1", format!("/v2/{part}/manifests/{}", Naming::Md5.tag("bad-twin")), "403"),
             ("-X DELETE", "/artifacts/static/r/file/bad".to_owned(), "204"),
             (BOB, blob, "403"),

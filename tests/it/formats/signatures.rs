@@ -160,7 +160,7 @@ fn the_newest_attested_scan_decides_by_its_age_and_its_findings() {
             let results =
                 json!([{ "Vulnerabilities": [{ "VulnerabilityID": "CVE-1", "Severity": severity }] }]);
             let time = world.sh(&format!("date -ud '{days} days ago' +%FT%TZ"));
-            let scan = json!({ "scanner": { "result": { "Results": results } }, "metadata": { "scanFinishedOn": time } });
+            let scan = json!({ "scanner": { "result": { "SchemaVersion": 2, "Results": results } }, "metadata": { "scanFinishedOn": time } });
             world.write("scan.json", scan.to_string());
             world.sh(&format!("signed attest {key} {format} --type vuln --predicate scan.json {image}"));
             match refusal {

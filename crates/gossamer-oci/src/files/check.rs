@@ -14,6 +14,8 @@ pub struct Check {
     pub tags: BTreeMap<Tag, Digest>,
     /// Those of their manifests and blobs that earlier checks have counted for the same repository.
     pub counted: BTreeSet<Digest>,
+    /// Those that are copied after the content, which a rule may ask for.
+    pub later: BTreeSet<Tag>,
     /// The answer to the previous check.
     pub growth: Growth,
 }

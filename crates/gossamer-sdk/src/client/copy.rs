@@ -39,6 +39,7 @@ impl RegistryClient {
         &self,
         (from, to): (&RepositoryName, &RepositoryName),
         entries: &[TagEntry],
+        is_content: impl Fn(&TagEntry) -> bool,
         checked: &mut Checked,
     ) -> Result<(), ClientError> {
         let counted = checked.counted.entry(to.clone()).or_default();
@@ -49,6 +50,11 @@ impl RegistryClient {
                 from: from.clone(),
                 tags: entries.iter().map(|entry| (entry.tag.clone(), entry.digest)).collect(),
                 counted: contents.intersection(counted).copied().collect(),
+                later: entries
+                    .iter()
+                    .filter(|entry| !is_content(entry))
+                    .map(|entry| entry.tag.clone())
+                    .collect(),
                 growth: checked.growth.clone(),
             };
             (checked.growth, _) = match self.post(&format!("{PATH}{to}?check=true"), &check).await {

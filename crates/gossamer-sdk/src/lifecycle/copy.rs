@@ -108,7 +108,8 @@ impl AnyLifecycle {
                 }
                 counts = (counts.0 + due.len() as u64, counts.1 + named - due.len() as u64);
                 let due: Vec<_> = due.into_iter().map(|(entry, ..)| entry).collect();
-                self.context.registry.check_copies((from, to), &due, &mut checked).await?;
+                let is_content = |entry: &TagEntry| self.role(from, entry) == Role::Content;
+                self.context.registry.check_copies((from, to), &due, is_content, &mut checked).await?;
                 self.format.admit(target, from, due).await?;
             }
             if counts.0 > before.0 {
@@ -239,7 +240,8 @@ impl AnyLifecycle {
             while let Some(page) = pages.next().await? {
                 let entries = page.into_iter().map(|(entry, _)| entry);
                 let due: Vec<_> = entries.filter(|entry| self.role(from, entry) != Role::Private).collect();
-                self.context.registry.check_copies((from, to), &due, &mut checked).await?;
+                let is_content = |entry: &TagEntry| self.role(from, entry) == Role::Content;
+                self.context.registry.check_copies((from, to), &due, is_content, &mut checked).await?;
             }
         }
         Ok(())

@@ -129,7 +129,6 @@ impl Proxied {
         let (listed, complete) = match self.referrers(&subject).await {
             Ok(listed) => (listed, Ok(())),
             Err(Miss::Unknown(_)) => (self.referrers_by_tag(&subject).await?, Ok(())),
-            // Registries without the API do not all answer 404.
             Err(miss) => (self.referrers_by_tag(&subject).await?, Err(miss)),
         };
         let listed: BTreeSet<_> = listed.into_iter().map(|referrer| referrer.digest).collect();
@@ -217,4 +216,9 @@ impl Proxied {
 
 fn tag_for(subject: &Digest, suffix: &str) -> Option<Tag> {
     format!("{}-{}{suffix}", subject.algorithm(), subject.hex()).parse().ok()
+}
+
+/// The manifest that one of cosign's tags is about.
+pub(super) fn subject_of(tag: &Tag) -> Option<Digest> {
+    tag.as_str().split_once('.')?.0.replacen('-', ":", 1).parse().ok()
 }

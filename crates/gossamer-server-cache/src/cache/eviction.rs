@@ -13,6 +13,7 @@ use time::OffsetDateTime;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::Cache;
+use super::attachments::subject_of;
 
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(60 * 60);
@@ -49,11 +50,16 @@ impl Cache {
     async fn evict(&self) -> Result<usize, Error> {
         let notes = self.notes().await?;
         let mut cached = Vec::new();
+        let mut subjects = Vec::new();
         for note in &notes {
             let mut children = Vec::new();
             let mut blobs = Vec::new();
             match self.registry.manifest(&note.repository, &note.digest.into()).await {
                 Ok(stored) => {
+                    let tags = self.registry.tags_of(&note.repository, &note.digest).await?;
+                    let subject = stored.manifest.subject().map(|subject| subject.digest);
+                    let subject = subject.or_else(|| tags.iter().find_map(subject_of));
+                    subjects.extend(subject.map(|subject| (cached.len(), subject)));
                     children.extend(stored.manifest.children().iter().map(|child| child.digest));
                     blobs.extend(stored.manifest.blobs().map(|blob| (blob.digest, blob.size)));
                 }
@@ -62,6 +68,7 @@ impl Cache {
             }
             cached.push(Cached { digest: note.digest, pulled: note.pulled, children, blobs });
         }
+        attach(&mut cached, &subjects);
         let days = Some(self.config.keep_days).filter(|days| *days > 0);
         let oldest = days.map(|days| OffsetDateTime::now_utc() - time::Duration::days(days.into()));
         let mut evicted = 0;
@@ -78,6 +85,28 @@ impl Cache {
             evicted += 1;
         }
         Ok(evicted)
+    }
+}
+
+/// Counts the manifests at these positions as parts of their subjects. A signature is fetched after its image, and would
+/// otherwise be the last pull; and an image is of no use without it.
+fn attach(cached: &mut [Cached], subjects: &[(usize, Digest)]) {
+    let positions: HashMap<_, _> = cached.iter().enumerate().map(|(at, one)| (one.digest, at)).collect();
+    for (at, subject) in subjects {
+        let Some(&subject) = positions.get(subject) else { continue };
+        let Ok([attachment, subject]) = cached.get_disjoint_mut([*at, subject]) else { continue };
+        subject.children.push(attachment.digest);
+        let blobs = std::mem::take(&mut attachment.blobs);
+        // An index with blobs would be the last pull in place of its platform.
+        let platform = subject
+            .children
+            .iter()
+            .find_map(|child| positions.get(child))
+            .filter(|_| subject.blobs.is_empty());
+        let holder = platform.or_else(|| positions.get(&subject.digest));
+        if let Some(holder) = holder.and_then(|at| cached.get_mut(*at)) {
+            holder.blobs.extend(blobs);
+        }
     }
 }
 
@@ -151,6 +180,22 @@ mod tests {
                 "{seed}"
             );
             assert!(plan(&cached, None, None).is_empty());
+        }
+    }
+
+    #[test]
+    fn a_signature_does_not_push_its_image_out() {
+        let image = |number, pulled| Cached {
+            digest: digest(number),
+            pulled: at(pulled),
+            children: Vec::new(),
+            blobs: vec![(digest(10 + number), 50)],
+        };
+        let index = Cached { children: vec![digest(1)], blobs: Vec::new(), ..image(3, 5) };
+        for subject in [1, 3] {
+            let mut cached = [image(0, 1), image(1, 5), image(2, 6), index.clone()];
+            attach(&mut cached, &[(2, digest(subject))]);
+            assert_eq!(plan(&cached, None, Some(10)), [0]);
         }
     }
 

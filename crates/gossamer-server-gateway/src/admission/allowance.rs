@@ -93,7 +93,7 @@ async fn acquire(permits: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, Probl
     permit.ok().and_then(Result::ok).ok_or_else(busy)
 }
 
-fn busy() -> Problem {
+pub(super) fn busy() -> Problem {
     Problem::new(
         StatusCode::SERVICE_UNAVAILABLE,
         "too many artifacts wait for the admission policy; try again",

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::allowance::Allowance;
 use super::cosign::Verified;
-use super::verifier::Verifier;
+use super::verifier::{self, Verifier};
 use crate::responses::problem::Problem;
 
 /// The most referrers of one manifest, indexes above it, and manifests below it. A policy cannot judge by a part of
@@ -135,16 +135,18 @@ impl Repository<'_> {
         if !self.verifier.has_keys() {
             return Ok(all);
         }
-        let mut layers = 0;
+        let mut layers = BTreeSet::new();
+        let mut bytes = 0;
         let mut proven = BTreeSet::new();
         for referrer in referrers {
             let Some(found) = self.find(Reference::Digest(referrer)).await? else { continue };
             for layer in found.manifest.layers() {
-                if !self.verifier.reads(layer) {
+                if !self.verifier.reads(layer) || !layers.insert(verifier::key(subject, layer)) {
                     continue;
                 }
-                layers += 1;
-                within_limit(layers, "signatures and attestations")?;
+                bytes += layer.size as usize;
+                within_limit(layers.len(), "signatures and attestations")?;
+                within_limit(bytes >> 20, "MiB of signatures and attestations")?;
                 let proof =
                     self.verifier.verify(self.registry, self.name, subject, layer).await.map_err(unread)?;
                 self.allowance.take(proof.bytes).await?;

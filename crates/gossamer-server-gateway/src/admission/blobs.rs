@@ -11,8 +11,9 @@ use gossamer_server_access::access::{Action, Principal};
 use http::StatusCode;
 use http::request::Parts;
 use serde_json::json;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
+use super::allowance::busy;
 use super::artifact::{find, unread};
 use super::{Admission, Question, Refusal};
 use crate::responses::problem::Problem;
@@ -23,6 +24,8 @@ const UNNAMED_TYPE: &str = "application/vnd.gossamer.blob.v1";
 /// Bounds on the search for a manifest that admits a blob.
 const MANIFESTS_MAX: usize = 10_000;
 const SEARCH_MAX: Duration = Duration::from_secs(20);
+
+const BUSY_PAUSE: Duration = Duration::from_millis(100);
 
 /// Beyond this, all are forgotten.
 const EXPECTED_MAX: usize = 16_384;
@@ -70,7 +73,18 @@ impl Admission {
             if [&b""[..], b"{}"].map(Digest::sha256).contains(question.digest) {
                 return Ok(());
             }
-            timeout(SEARCH_MAX, self.search(head, question)).await.unwrap_or_else(|_| Err(undecided()))
+            // A client asks for all layers at once, and must not fail because they wait for each other.
+            let searching = async {
+                loop {
+                    match self.search(head, question).await {
+                        Err(refusal) if refusal.problem.detail() == busy().detail() => {
+                            sleep(BUSY_PAUSE).await
+                        }
+                        found => return found,
+                    }
+                }
+            };
+            timeout(SEARCH_MAX, searching).await.unwrap_or_else(|_| Err(undecided()))
         })
     }
 

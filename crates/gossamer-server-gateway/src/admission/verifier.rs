@@ -29,7 +29,7 @@ pub(super) struct Verifier {
 
 #[derive(Default)]
 struct Remembered {
-    /// By the hash of all that a result depends on.
+    /// By their [`key`].
     results: HashMap<Digest, Arc<Proof>>,
     bytes: usize,
 }
@@ -67,14 +67,15 @@ impl Verifier {
             Ok(_) | Err(Error::BlobUnknown(_)) => return Ok(Arc::default()),
             Err(error) => return Err(error),
         };
-        let signature = layer.annotations.get(cosign::SIGNATURE);
-        let key = Digest::sha256(
-            format!("{subject} {} {} {signature:?}", layer.digest, layer.media_type).as_bytes(),
-        );
-        if let Some(proof) = self.remembered().results.get(&key) {
-            return Ok(Arc::clone(proof));
+        let key = key(subject, layer);
+        let remembered = || self.remembered().results.get(&key).cloned();
+        if let Some(proof) = remembered() {
+            return Ok(proof);
         }
         let turn = Arc::clone(&self.large).acquire_many_owned((layer.size > SMALL_BYTES_MAX).into()).await;
+        if let Some(proof) = remembered() {
+            return Ok(proof);
+        }
         let content = blob.read(0..layer.size).await?.map_ok(Vec::from).try_concat().await?;
         let (keys, layer) = (Arc::clone(&self.keys), layer.clone());
         let verifying = tokio::task::spawn_blocking(move || {
@@ -103,4 +104,12 @@ impl Verifier {
     fn remembered(&self) -> MutexGuard<'_, Remembered> {
         self.remembered.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// The hash of all that the result for a layer depends on.
+pub(super) fn key(subject: Digest, layer: &Descriptor) -> Digest {
+    let Descriptor { digest, size, media_type, annotations, .. } = layer;
+    let signature =
+        annotations.get(cosign::SIGNATURE).filter(|_| Format::of(layer) == Some(Format::SimpleSigning));
+    Digest::sha256(format!("{subject} {digest} {size} {media_type} {signature:?}").as_bytes())
 }

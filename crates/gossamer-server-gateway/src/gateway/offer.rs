@@ -5,9 +5,13 @@
 
 use std::time::Duration;
 
+use axum::Json;
 use axum::body::Body;
+use axum::response::IntoResponse as _;
 use futures::future::BoxFuture;
-use gossamer_oci::{Digest, Manifest, MediaType, PluginName, Reference, RepositoryName};
+use gossamer_oci::{
+    Digest, ErrorBody, ErrorCode, Manifest, MediaType, PluginName, Reference, RepositoryName,
+};
 use gossamer_policy::{Decision, Selected};
 use gossamer_registry::{Error, StoredManifest};
 use gossamer_server_access::access::{Action, Principal};
@@ -101,7 +105,8 @@ impl Gateway {
             let outcome = if taken.is_some() { "taken" } else { "declined" };
             let labels = [("plugin", plugin.to_string()), ("outcome", outcome.to_owned())];
             metrics::counter!("gossamer_gateway_offers_total", &labels).increment(1);
-            Some(self.finish(record, admitted(head, taken?).await?))
+            let response = admitted(head, &mut record, taken?).await?;
+            Some(self.finish(record, response))
         })
     }
 
@@ -172,7 +177,11 @@ impl Gateway {
 }
 
 /// A manifest that a plugin answers with is judged like one of the registry.
-async fn admitted(head: &Parts, response: Response<Body>) -> Option<Response<Body>> {
+async fn admitted(
+    head: &Parts,
+    record: &mut RecordBuilder,
+    response: Response<Body>,
+) -> Option<Response<Body>> {
     let principal = head.extensions.get()?;
     let Some(admission) = Admission::for_pulls(head, principal).filter(|_| head.method == Method::GET) else {
         return Some(response);
@@ -185,10 +194,13 @@ async fn admitted(head: &Parts, response: Response<Body>) -> Option<Response<Bod
         let manifest =
             &StoredManifest { digest: Digest::sha256(&content), content: content.clone(), manifest };
         let tags = reference.tag().map(std::slice::from_ref).unwrap_or_default();
-        admission
-            .check(head, Question { principal, action: Action::Pull, repository, tags, manifest })
-            .await
-            .ok()?;
+        let question = Question { principal, action: Action::Pull, repository, tags, manifest };
+        if let Err(refusal) = admission.check(head, question).await {
+            let problem = record.not_admitted(refusal);
+            return Some(
+                (problem.status(), Json(ErrorBody::new(ErrorCode::Denied, problem.detail()))).into_response(),
+            );
+        }
     }
     Some(Response::from_parts(parts, content.into()))
 }

@@ -23,7 +23,7 @@ pub(super) async fn answer(
     body: RequestBody,
 ) -> Result<Response, Failure> {
     let content = body.collect(Commit::BYTES_MAX).await?;
-    let Check { from, tags, counted, growth } = serde_json::from_slice(&content).map_err(invalid)?;
+    let Check { from, tags, counted, later, growth } = serde_json::from_slice(&content).map_err(invalid)?;
     if tags.len() > Commit::CHANGES_MAX {
         return Err(invalid(InvalidCommit::Changes(tags.len())));
     }
@@ -46,7 +46,8 @@ pub(super) async fn answer(
             Ok(_) => pushes::require_unmoved(call, repository, &tag, digest).await?,
             // Such a rule may ask for what earlier commits will bring, like the objects of a ref.
             Err(Failure::NotAdmitted { refusal, .. })
-                if refusal.looked_into().any(|name| owner_key(name) == owner_key(repository)) => {}
+                if later.contains(&tag)
+                    && refusal.looked_into().any(|name| owner_key(name) == owner_key(repository)) => {}
             Err(failure) => return Err(failure),
         }
         copies.push((tag, manifest));

@@ -4,11 +4,14 @@ use gossamer_events::owner_key;
 use gossamer_oci::{Digest, RepositoryName, Tag};
 use gossamer_registry::StoredManifest;
 use gossamer_server_access::access::Action;
-use gossamer_server_gateway::admission::{Admission, Question};
+use gossamer_server_gateway::admission::{Admission, Question, Refusal};
 
 use super::{not_admitted, pulls, snapshots};
 use crate::http::v2::Call;
 use crate::http::v2::error::Failure;
+
+/// Among so many manifests of a blob, one with a tag is looked for.
+const PARENTS_MAX: usize = 16;
 
 /// The source and the target.
 type Between<'a> = (&'a RepositoryName, &'a RepositoryName);
@@ -25,14 +28,16 @@ pub(in crate::http::v2) async fn manifest(
         return Ok(());
     };
     let tags = std::slice::from_ref(tag);
-    let pull = |repository| {
-        admission.check(call.parts, Question { principal, action: Action::Pull, repository, tags, manifest })
-    };
-    let Err(refusal) = pull(from).await else { return Ok(()) };
-    // A snapshot has all of its source, which gives nothing away if it is refused there, too.
+    let question = Question { principal, action: Action::Pull, repository: from, tags, manifest };
+    let Err(refusal) = admission.check(call.parts, question).await else { return Ok(()) };
+    // A snapshot has all of its source. That gives nothing away if it is refused there too, both without its reports
+    // and once it has them again.
+    let there = Question { repository: to, ..question };
+    let is_denied = |checked: Result<(), Refusal>| checked.is_err_and(|refusal| refusal.is_denial());
     if snapshots::is_for_snapshot(call)
         && refusal.is_denial()
-        && pull(to).await.is_err_and(|there| there.is_denial())
+        && is_denied(admission.check(call.parts, there).await)
+        && is_denied(admission.check_as_in(call.parts, there, from).await)
     {
         return Ok(());
     }
@@ -44,7 +49,21 @@ pub(in crate::http::v2) async fn blob(
     (from, to): Between<'_>,
     digest: &Digest,
 ) -> Result<(), Failure> {
-    if stays(call, (from, to)) { Ok(()) } else { pulls::content(call, from, digest).await }
+    let registry = call.registry();
+    if stays(call, (from, to)) {
+        return Ok(());
+    }
+    let Err(refusal) = pulls::content(call, from, digest).await else { return Ok(()) };
+    // Older plugins make a snapshot blob by blob.
+    if snapshots::is_for_snapshot(call) {
+        for parent in registry.parents(from, digest, PARENTS_MAX).await? {
+            if let Some(tag) = registry.tags_of(from, &parent).await?.first() {
+                return manifest(call, (from, to), tag, &*registry.manifest(from, &parent.into()).await?)
+                    .await;
+            }
+        }
+    }
+    Err(refusal)
 }
 
 /// The parts of a plugin's repository are one place, between which the plugin moves what it stages.

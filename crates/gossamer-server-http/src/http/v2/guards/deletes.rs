@@ -89,11 +89,11 @@ pub(in crate::http::v2) async fn repository(
         snapshots::require_mutable(call, repository).await?;
     }
     let guard = &call.state.guard;
-    let may_delete = |who| guard.allows(who, Action::Delete, Target::Repository(repository));
     // Without `delete`, every tag would look protected. Then those count that are protected from the administrator.
     let holder = call.principal.holder();
-    let asked = if may_delete(&holder).await { &holder } else { &Principal::Admin };
-    let can_protect = guard.can_protect_tags() && may_delete(asked).await;
+    let may_delete = guard.allows(&holder, Action::Delete, Target::Repository(repository)).await;
+    let asked = if may_delete { &holder } else { &Principal::Admin };
+    let can_protect = guard.can_protect_tags();
     let mut page = Page { after: None, limit: (!can_protect).then_some(1) };
     loop {
         let tags = call.registry().tags(repository, &page).await?;

@@ -1,5 +1,7 @@
 //! The guards of a read: admission judges pulls, and lets the look-ups of those pass who push or delete.
 
+use std::time::Duration;
+
 use gossamer_oci::{Digest, Reference, RepositoryName};
 use gossamer_registry::StoredManifest;
 use gossamer_server_access::access::{Action, Purpose};
@@ -8,6 +10,7 @@ use gossamer_server_gateway::admission::{Admission, BlobQuestion, Question};
 use http::Method;
 use http::header::USER_AGENT;
 use serde_json::Value;
+use tokio::time::timeout;
 
 use super::not_admitted;
 use crate::http::problem::Problem;
@@ -20,6 +23,7 @@ const TOOLS: [&str; 6] = ["cosign/", "crane/", "notation/", "oras/", "regclient/
 
 /// How many manifests, and how many blobs of each, are searched for a blob that is refused.
 const SEARCHED_MAX: usize = 8;
+const SEARCH_MAX: Duration = Duration::from_secs(20);
 
 /// A plugin reads every manifest, also for a user: it must list what it could not serve.
 pub(in crate::http::v2) async fn manifest(
@@ -29,7 +33,8 @@ pub(in crate::http::v2) async fn manifest(
     manifest: &StoredManifest,
 ) -> Result<(), Failure> {
     let Some(admission) = Admission::for_pulls(call.parts, call.principal) else { return Ok(()) };
-    if call.method() == Method::HEAD && may_write(call, repository).await {
+    let is_look_up = call.method() == Method::HEAD && may_write(call, repository).await;
+    if is_look_up && (is_tool(call) || reference.tag().is_none()) {
         return Ok(());
     }
     let mut fetched = Ok(());
@@ -44,9 +49,15 @@ pub(in crate::http::v2) async fn manifest(
         admission.expect_blobs(repository, manifest);
         return Ok(());
     };
-    let may_look_up = refusal.is_denial() && is_tool(call) && may_write(call, repository).await;
-    if may_look_up && Box::pin(has_refused_blob(call, admission, repository, manifest.digest)).await {
+    // A runtime goes on by the digest, so a refusal of the tag alone has to stop it here.
+    if is_look_up && admission.check(call.parts, Question { tags: &[], ..question }).await.is_err() {
         return Ok(());
+    }
+    if refusal.is_denial() && is_tool(call) && may_write(call, repository).await {
+        let search = Box::pin(has_refused_blob(call, admission, repository, manifest.digest));
+        if timeout(SEARCH_MAX, search).await == Ok(true) {
+            return Ok(());
+        }
     }
     if let Err(cause) = fetched {
         let detail = format!("{}; its signatures may be missing, because {cause}", refusal.problem.detail());
