@@ -54,6 +54,7 @@ mod policies;
 mod pypi;
 mod recovery;
 mod registry;
+mod reports;
 mod rotation;
 mod services;
 mod sidecar;

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use gossamer_oci::Digest;
 use serde::Serialize;
 
+use crate::recorded::Recorded;
 use crate::recorder::Recorder;
-use crate::{Answer, EvalError, How, Input, Lookup, LookupError, Lookups, Policies, Policy};
+use crate::{Answer, EvalError, How, Input, Lookup, Policies, Policy};
 
 /// Everything that one failure depended on.
 #[derive(Clone, Debug, Serialize)]
@@ -31,12 +32,6 @@ pub struct Unanswered {
     pub reason: String,
 }
 
-/// Repeats the registry's recorded answers, and fails where the registry failed.
-struct RecordedFailure {
-    lookups: Arc<[(Lookup, Answer)]>,
-    unanswered: Option<Unanswered>,
-}
-
 // === impl Attempt ===
 
 impl Attempt {
@@ -46,30 +41,14 @@ impl Attempt {
     }
 }
 
-impl Lookups for RecordedFailure {
-    fn answer(&self, lookup: &Lookup) -> Result<Answer, LookupError> {
-        if let Some((_, answer)) = self.lookups.iter().find(|(asked, _)| asked == lookup) {
-            return Ok(answer.clone());
-        }
-        match &self.unanswered {
-            Some(unanswered) if unanswered.lookup == *lookup => {
-                Err(LookupError::Unavailable(unanswered.reason.clone()))
-            }
-            Some(_) | None => Err(LookupError::NotRecorded),
-        }
-    }
-}
-
 // === impl Policies ===
 
 impl Policies {
     /// Repeats the evaluation from the record alone. It fails in the same way unless something else has changed. Does
     /// not count against the policy, and works even while the policy is quarantined.
     pub async fn retry(&self, policy: &Arc<Policy>, attempt: &Attempt) -> Result<crate::Decision, EvalError> {
-        let lookups = Arc::clone(&attempt.lookups);
-        let recorded = RecordedFailure { lookups, unanswered: attempt.unanswered.clone() };
         // If the policy had no body, its replay has none either.
-        let host = Recorder::new(Arc::new(recorded), attempt.input.body.clone());
+        let host = Recorder::new(Arc::new(Recorded::of_failure(attempt)), attempt.input.body.clone());
         self.repeat(policy, &attempt.input, &host, false).await?.decision
     }
 }

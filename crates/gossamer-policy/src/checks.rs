@@ -18,6 +18,7 @@ pub(crate) fn facts(program: &Program, data: &serde_json::Value, routes: Routes)
         package: program.package.clone(),
         reads,
         reads_body: program.builtins.contains(functions::REQUEST_BODY),
+        reads_blobs: program.builtins.contains(functions::BLOB),
         depth: program.depth,
         literals: literals::of(&program.literals, data),
         routes,

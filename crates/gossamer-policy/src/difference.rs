@@ -6,12 +6,9 @@ use std::sync::Arc;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::recorder::Recorded;
+use crate::recorded::Recorded;
 use crate::routes::{Forwarding, Right};
-use crate::{
-    Answer, Decision, EvalError, Explanation, Lookup, LookupError, Lookups, Policies, Policy, RuleOutcome,
-    Trail,
-};
+use crate::{Decision, EvalError, Explanation, Lookups, Policies, Policy, RuleOutcome, Trail};
 
 /// The difference between two policies that decide one request differently.
 #[derive(Clone, Debug, Serialize)]
@@ -35,19 +32,6 @@ pub struct RuleDifference {
     pub theirs: Option<RuleOutcome>,
 }
 
-/// Answers with what the other policy was told, and asks the registry for the rest. Both policies thus see the same
-/// state, as far as they make the same lookups.
-struct RecordedOrLive {
-    recorded: Recorded,
-    live: Arc<dyn Lookups>,
-}
-
-impl Lookups for RecordedOrLive {
-    fn answer(&self, lookup: &Lookup) -> Result<Answer, LookupError> {
-        self.recorded.answer(lookup).or_else(|_| self.live.answer(lookup))
-    }
-}
-
 impl Policies {
     /// Decides the request of `trail` by another policy, with the answers that the first one got. Returns `None` if
     /// they agree, also on the rights for a forwarded request and on whether the core commits its body.
@@ -60,7 +44,7 @@ impl Policies {
         other: &Arc<Policy>,
         live: Arc<dyn Lookups>,
     ) -> Result<Option<Difference>, EvalError> {
-        let lookups = Arc::new(RecordedOrLive { recorded: Recorded(Arc::clone(&trail.lookups)), live });
+        let lookups = Arc::new(Recorded::of(trail).or(live));
         let (theirs, explained) = match self.decide(other, trail.input.clone(), lookups).await {
             Ok((theirs, _)) if theirs == trail.decision && terms(policy, trail) == terms(other, trail) => {
                 return Ok(None);

@@ -5,6 +5,7 @@ use crate::output::Output;
 use crate::recorder::Recorder;
 
 /// The input of one evaluation.
+#[derive(Clone)]
 pub(crate) struct Evaluation {
     /// The input that the policy sees, as JSON text.
     pub(crate) input: String,

@@ -15,6 +15,8 @@ pub(crate) struct Facts {
     pub(crate) reads: Reads,
     /// Whether `request.body` is called anywhere.
     pub(crate) reads_body: bool,
+    /// Whether `oci.blob` is called anywhere.
+    pub(crate) reads_blobs: bool,
     /// The length of the longest chain of rules that depend on each other: how deep an evaluation goes on its stack.
     pub(crate) depth: usize,
     /// Texts in the module and in its data, from which requests can be made that the policy distinguishes.

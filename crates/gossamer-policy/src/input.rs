@@ -3,13 +3,14 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::hash::Hash;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use gossamer_oci::MediaType;
 use serde::Serialize;
 
-use crate::Headers;
 use crate::strikes::ClientKey;
+use crate::{Headers, Observed};
 
 /// Largest request body that a policy may read, in bytes. Beskar's 8 KiB were too small for a signing key.
 pub const BODY_BYTES_MAX: usize = 64 * 1024;
@@ -41,6 +42,9 @@ pub struct Input {
     /// Who is refused for a while if evaluations of this input break an evaluator. `None` stands for everybody.
     #[serde(skip)]
     pub(crate) client: Option<ClientKey>,
+    /// Only in the record of an evaluation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) observed: Option<Arc<Observed>>,
 }
 
 /// The body of a request, as far as the caller has read it.

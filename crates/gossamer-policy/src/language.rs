@@ -16,6 +16,7 @@ mod ast;
 mod emitter;
 pub(crate) mod files;
 mod flatten;
+mod metadata;
 mod names;
 mod output_keys;
 mod parser;
@@ -114,8 +115,9 @@ fn passes(text: &str, data: &Value, purpose: Purpose) -> Result<Program, Refused
         return Err(Refused::TooManyRules { rules, max: RULES_MAX });
     }
     let package = deciding_package(&modules);
+    let metadata = metadata::Metadata::new(text, &modules);
     let tests = if purpose == Purpose::Test { separate_tests(&mut modules) } else { Vec::new() };
-    let replaced = names::resolve(&mut modules, purpose)?;
+    let replaced = names::resolve(&mut modules, metadata, purpose)?;
     let package = package?;
     let output: Path = package.iter().map(|name| name.as_str().into()).chain([OUTPUT.into()]).collect();
     let output_keys = output_keys::of(&modules, &output);

@@ -1,6 +1,7 @@
 #![doc = include_str!("../README.md")]
 
 mod attempt;
+mod blobs;
 mod checks;
 mod clock;
 mod decision;
@@ -18,10 +19,12 @@ mod language;
 mod lookups;
 mod memo;
 mod meter;
+mod observed;
 mod output;
 mod overlaps;
 mod policies;
 mod policy;
+mod recorded;
 mod recorder;
 pub mod rollout;
 #[doc(hidden)]
@@ -34,6 +37,8 @@ mod trail;
 mod trusted;
 
 pub use attempt::{Attempt, Unanswered};
+#[doc(hidden)]
+pub use blobs::{BlobRead, BlobReference, BlobText};
 pub use decision::Decision;
 pub use difference::{Difference, RuleDifference};
 pub use error::{EvalError, Refused, StartError};
@@ -46,6 +51,8 @@ pub use lookups::{
     Answer, ArtifactReference, FoundBlob, FoundManifest, InvalidArtifactReference, Lookup, LookupError,
     Lookups, Selector,
 };
+#[doc(hidden)]
+pub use observed::Observed;
 pub use overlaps::{Overlap, Owners, Party, Side, Witness};
 pub use policies::{Config, Policies, Tuning};
 pub use policy::Policy;

@@ -7,11 +7,25 @@ use std::sync::Arc;
 use gossamer_oci::{Digest, Manifest, MediaType, Reference, RepositoryName};
 use serde::{Deserialize, Serialize};
 
+use crate::{BlobRead, BlobReference, clock};
+
 /// Answers the registry builtins. Synchronous: from memory or by a local read.
 ///
 /// Equal answers must mean equal content, because a remembered decision is valid as long as its answers stay equal.
 pub trait Lookups: Send + Sync {
     fn answer(&self, lookup: &Lookup) -> Result<Answer, LookupError>;
+
+    /// Answers `oci.blob`. It is called on any thread, and must not wait.
+    #[doc(hidden)]
+    fn read_blob(&self, reference: &BlobReference) -> BlobRead {
+        BlobRead::Ready(Err(reference.unreadable("there is no store of blobs here")))
+    }
+
+    /// Answers `time.now_ns`, once per evaluation.
+    #[doc(hidden)]
+    fn now_ns(&self) -> Result<i64, LookupError> {
+        clock::now_ns()
+    }
 }
 
 /// One lookup in the registry.

@@ -14,8 +14,8 @@ use gossamer_oci::{Digest, MediaType, PluginName, RepositoryName};
 use serde::Serialize;
 
 use crate::{
-    Answer, BodyVerdict, Decision, Explanation, FoundBlob, FoundManifest, Input, Lookup, LookupError,
-    Lookups, Policies, Policy, RuleOutcome, Trail,
+    Answer, BlobRead, BlobReference, BodyVerdict, Decision, Explanation, FoundBlob, FoundManifest, Input,
+    Lookup, LookupError, Lookups, Policies, Policy, RuleOutcome, Trail,
 };
 
 /// Maximum number of requests that one policy is asked: a second's work for one evaluator child, if the policy is slow.
@@ -108,6 +108,15 @@ impl Lookups for FullRegistry {
             }))),
             Lookup::Tags { .. } => Answer::Tags(Arc::from(["latest".to_owned()])),
         })
+    }
+
+    fn read_blob(&self, _: &BlobReference) -> BlobRead {
+        BlobRead::Ready(Ok(Some("{}".into())))
+    }
+
+    /// Fixed, so that all cores find the same conflicts, whenever they look: 2027-01-15.
+    fn now_ns(&self) -> Result<i64, LookupError> {
+        Ok(1_800_000_000_000_000_000)
     }
 }
 

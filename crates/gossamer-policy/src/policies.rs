@@ -17,8 +17,8 @@ use crate::policy::{Permits, Place};
 use crate::recorder::Recorder;
 use crate::trusted::{TrustedPolicy, TrustedThreads};
 use crate::{
-    Answer, Attempt, Decision, EvalError, How, Input, Lookup, Lookups, Policy, PolicySource, Refused,
-    StartError, Trail, Unanswered, clock,
+    Answer, Attempt, Decision, EvalError, How, Input, Lookup, Lookups, Observed, Policy, PolicySource,
+    Refused, StartError, Trail, Unanswered, clock,
 };
 
 mod again;
@@ -174,7 +174,8 @@ impl Policies {
         if let Some(remembered) = key.as_ref().and_then(|key| self.shared.memo.recall(key, &*lookups)) {
             let Remembered { decision, lookups } = remembered;
             let how = Some(How::Memo);
-            let provenance = Provenance { started, how, lookups, body_read: false, unanswered: None };
+            let provenance =
+                Provenance { started, how, lookups, body_read: false, unanswered: None, observed: None };
             return Ok(self.trail(policy, input, decision, provenance));
         }
         let host = host.unwrap_or_else(recorder);
@@ -182,7 +183,7 @@ impl Policies {
         let outcome = self.evaluate(policy, evaluation, &input).await;
         let provenance = Provenance::of(host, started, Some(policy.how()));
         let decided = outcome.and_then(|(output, _)| output.decide(&provenance.lookups));
-        if let (Ok(decision), Some(key), false) = (&decided, key, provenance.body_read) {
+        if let (Ok(decision), Some(key), true) = (&decided, key, provenance.is_reusable()) {
             let lookups = Arc::clone(&provenance.lookups);
             self.shared.memo.remember(key, Remembered { decision: decision.clone(), lookups });
         }
@@ -202,7 +203,8 @@ impl Policies {
             Err(error) => error,
         };
         refused(policy, &error);
-        let Provenance { started, how, lookups, body_read, unanswered } = provenance;
+        let Provenance { started, how, lookups, body_read, unanswered, observed } = provenance;
+        let input = input.having(observed);
         let micros = u64::try_from(started.elapsed().as_micros()).unwrap_or(u64::MAX);
         let how = how.unwrap_or(How::Memo);
         let policy = policy.digest();
@@ -237,13 +239,14 @@ impl Policies {
         policy: &Policy,
         input: Arc<Input>,
         decision: Decision,
-        Provenance { started, how, lookups, body_read, unanswered: _ }: Provenance,
+        Provenance { started, how, lookups, body_read, unanswered: _, observed }: Provenance,
     ) -> (Decision, Arc<Trail>) {
         let took = started.elapsed();
         self.shared.meter.count(how, took);
         let micros = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
         let how = how.unwrap_or(How::Memo);
         let policy = policy.digest();
+        let input = input.having(observed);
         let trail = Trail { policy, input, lookups, body_read, decision: decision.clone(), micros, how };
         (decision, Arc::new(trail))
     }
@@ -266,12 +269,18 @@ struct Provenance {
     lookups: Arc<[(Lookup, Answer)]>,
     body_read: bool,
     unanswered: Option<Unanswered>,
+    observed: Option<Arc<Observed>>,
 }
 
 impl Provenance {
     fn of(host: Recorder, started: Instant, how: Option<How>) -> Self {
-        let unanswered = host.unanswered();
+        let (unanswered, observed) = (host.unanswered(), host.observed());
         let (lookups, body_read) = host.finish();
-        Self { started, how, lookups, body_read, unanswered }
+        Self { started, how, lookups, body_read, unanswered, observed }
+    }
+
+    /// The memo checks only lookups. The time is never the same again, and it has no room for blobs.
+    fn is_reusable(&self) -> bool {
+        !self.body_read && self.observed.is_none()
     }
 }

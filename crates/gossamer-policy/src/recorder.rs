@@ -2,8 +2,12 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use crate::blobs::Reading;
 use crate::engine::Host;
-use crate::{Answer, BODY_BYTES_MAX, Body, EvalError, Lookup, LookupError, Lookups, Unanswered};
+use crate::{
+    Answer, BODY_BYTES_MAX, BlobRead, BlobReference, BlobText, Body, EvalError, Lookup, Lookups, Observed,
+    Unanswered,
+};
 
 /// Maximum number of lookups in one evaluation. A router makes one or two.
 const LOOKUPS_MAX: usize = 64;
@@ -25,10 +29,10 @@ struct Record {
     lookups: Vec<(Lookup, Answer)>,
     body_read: bool,
     unanswered: Option<Unanswered>,
+    observed: Observed,
+    /// The blob for which the evaluation was broken off.
+    wanted: Option<(BlobReference, Reading)>,
 }
-
-/// Answers from a record, for replays: only the recorded lookups are answered.
-pub(crate) struct Recorded(pub(crate) Arc<[(Lookup, Answer)]>);
 
 // === impl Recorder ===
 
@@ -51,6 +55,21 @@ impl Recorder {
     /// The lookup that was not answered, if there was one.
     pub(crate) fn unanswered(&self) -> Option<Unanswered> {
         self.record().unanswered.take()
+    }
+
+    /// The time and the blobs, if any were read.
+    pub(crate) fn observed(&self) -> Option<Arc<Observed>> {
+        let observed = &self.record().observed;
+        (*observed != Observed::default()).then(|| Arc::new(observed.clone()))
+    }
+
+    /// Reads the blob for which the evaluation was broken off. Returns whether there was one.
+    pub(crate) async fn read_wanted(&self) -> bool {
+        let Some((reference, reading)) = self.record().wanted.take() else { return false };
+        let text = reading.await;
+        // The policy gets it, or its failure, when it asks again.
+        drop(self.record().observed.note(reference, text));
+        true
     }
 
     fn record(&self) -> MutexGuard<'_, Record> {
@@ -77,6 +96,27 @@ impl Host for Recorder {
         Ok(answer)
     }
 
+    fn blob(&mut self, reference: BlobReference) -> BlobText {
+        let mut record = self.record();
+        if let Some(text) = record.observed.blob(&reference) {
+            return text;
+        }
+        record.observed.check_room_for(&reference)?;
+        match self.0.lookups.read_blob(&reference) {
+            BlobRead::Ready(text) => record.observed.note(reference, text),
+            BlobRead::Pending(reading) => {
+                record.wanted.get_or_insert((reference, reading));
+                Err(EvalError::Lookup("the blob has not been read yet".to_owned()))
+            }
+        }
+    }
+
+    fn now_ns(&mut self) -> Result<i64, EvalError> {
+        let known = &mut self.record().observed.now_ns;
+        let now = known.map_or_else(|| self.0.lookups.now_ns(), Ok);
+        Ok(*known.insert(now.map_err(|error| EvalError::Lookup(error.to_string()))?))
+    }
+
     fn body(&mut self) -> Result<Option<String>, EvalError> {
         self.record().body_read = true;
         match &self.0.body {
@@ -90,12 +130,5 @@ impl Host for Recorder {
                 Err(error) => Err(EvalError::BodyInvalid(error.to_string())),
             },
         }
-    }
-}
-
-impl Lookups for Recorded {
-    fn answer(&self, lookup: &Lookup) -> Result<Answer, LookupError> {
-        let answer = self.0.iter().find(|(asked, _)| asked == lookup);
-        answer.map(|(_, answer)| answer.clone()).ok_or(LookupError::NotRecorded)
     }
 }

@@ -15,7 +15,7 @@ use crate::engine::{Engine, Host, Prepared};
 use crate::facts::{Facts, Reads};
 use crate::language::files;
 use crate::recorder::Recorder;
-use crate::{Answer, Decision, EvalError, Explanation, Input, Lookup, PolicySource, Refused};
+use crate::{Answer, Decision, EvalError, Explanation, Input, Lookup, Observed, PolicySource, Refused};
 
 pub use fixtures::{Fixtures, InvalidFixtures};
 
@@ -104,7 +104,13 @@ impl Suite {
     }
 
     /// Decides one request. If the input has no body, the fixtures provide it.
-    pub fn dry_run(&self, mut input: Input) -> Result<DryRun, SuiteError> {
+    pub fn dry_run(&self, input: Input) -> Result<DryRun, SuiteError> {
+        self.observed_dry_run(input).map(|(run, _)| run)
+    }
+
+    /// The same, with the time and the blobs that the policy has read.
+    #[doc(hidden)]
+    pub fn observed_dry_run(&self, mut input: Input) -> Result<(DryRun, Option<Arc<Observed>>), SuiteError> {
         if input.body == crate::Body::Absent {
             input.body = self.fixtures.body();
         }
@@ -116,11 +122,8 @@ impl Suite {
             if let Some(matched) = &matched
                 && let Some(decision) = matched.decide(&mut host).map_err(SuiteError::Undecided)?
             {
-                return Ok(DryRun {
-                    decision,
-                    lookups: host.lookups(),
-                    explanation: routes.explain(matched, None),
-                });
+                let explanation = routes.explain(matched, None);
+                return Ok((DryRun { decision, lookups: host.lookups(), explanation }, None));
             }
             let mut engine = Engine::new(Arc::new(prepared));
             let evaluated = engine.evaluate(&reads.project(&input), Box::new(host.clone()), true);
@@ -131,7 +134,7 @@ impl Suite {
                 Some(matched) => routes.explain(matched, explanation),
                 None => explanation.ok_or(SuiteError::Panicked)?,
             };
-            Ok(DryRun { decision, lookups, explanation })
+            Ok((DryRun { decision, lookups, explanation }, host.observed()))
         })
     }
 

@@ -4,6 +4,7 @@ mod admin_token;
 mod administrators;
 mod authz;
 pub mod beskar;
+mod blobs;
 mod blocking;
 mod compat;
 mod config;
@@ -127,7 +128,7 @@ pub struct Proofs {
     pub identity: Option<Identity>,
 }
 
-/// Authenticates principals and decides what they may do. Decisions are remembered, because the policy depends only on
+/// Authenticates principals and decides what they may do. Decisions are remembered if they depend only on
 /// principal, action, repository and tag.
 #[derive(Debug)]
 pub struct Access {
@@ -183,7 +184,8 @@ impl Access {
 
     /// Decides by `rules` from now on.
     #[doc(hidden)]
-    pub fn replace(&self, rules: Rules) {
+    pub fn replace(&self, mut rules: Rules) {
+        rules.authz.lookups = Arc::clone(&self.rules.load().authz.lookups);
         self.rules.store(Arc::new(rules));
     }
 
@@ -353,9 +355,13 @@ impl Access {
         }
         let rules = arc_swap::Guard::into_inner(rules);
         // Boxed, because the future of every request would otherwise have room for an evaluation.
-        let answer = Box::pin(rules.authz.evaluate(&question)).await;
         // A policy that has failed refuses, and is asked again the next time.
-        answer.inspect(|answer| rules.memo.keep(&question, *answer))
+        let trail = Box::pin(rules.authz.trail(&question)).await?;
+        let answer = authz::is_allowed(&trail);
+        if trail.input.observed().is_none() {
+            rules.memo.keep(&question, answer);
+        }
+        Some(answer)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Access for tests. The gateway's crate compiles this file too, because test code cannot be imported.
 
 #[path = "testing/evaluator.rs"]
-mod evaluator;
+pub(crate) mod evaluator;
 
 use crate::access::{self, Access, AdminToken, Proofs};
 

@@ -229,6 +229,9 @@ impl Gateway {
         // rights on a single repository may be enough, so clients should retry. But one without credentials whose
         // requests break the policy is asked for them, because a quarantine of its address does not hold for users.
         let should_log_in = is_anonymous && record.has_exceeded_limits();
+        if let Some(input) = record.attempted_input() {
+            Box::pin(access::check_blobs(&self.access, &head, input)).await?;
+        }
         if let Err(problem) = &settled
             && (problem.status() != StatusCode::SERVICE_UNAVAILABLE || should_log_in)
         {

@@ -1,11 +1,14 @@
 //! Answers the lookups of policies from the registry.
 
+mod blobs;
+
 use std::sync::Arc;
 
 use gossamer_oci::{RepositoryName, Tag};
 use gossamer_policy::routes::TITLE;
 use gossamer_policy::{
-    Answer, ArtifactReference, FoundBlob, FoundManifest, Lookup, LookupError, Lookups, Selector,
+    Answer, ArtifactReference, BlobRead, BlobReference, FoundBlob, FoundManifest, Lookup, LookupError,
+    Lookups, Selector,
 };
 use gossamer_registry::{Error, Page, Registry, StoredManifest};
 
@@ -92,6 +95,10 @@ impl Lookups for RegistryLookups {
             }
             Lookup::Tags { repository } => Ok(Answer::Tags(self.tags(repository)?)),
         }
+    }
+
+    fn read_blob(&self, reference: &BlobReference) -> BlobRead {
+        BlobRead::Pending(Box::pin(blobs::read(self.registry.clone(), reference.clone())))
     }
 }
 

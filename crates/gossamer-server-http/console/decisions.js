@@ -43,6 +43,9 @@ async function explained(record) {
   /** @param {Json} replica */
   const replica = ({ node, service, verdict }) => [short(node), code(service), verdict.verdict.replace("_", " "), verdict.because];
   const lookups = (record.trail?.lookups ?? []).map((/** @type {Json[]} */ pair) => pair.map((part) => code(JSON.stringify(Object.values(part)[0]))));
+  const { now_ns: now, blobs = [] } = (record.trail ?? record.attempt)?.input?.observed ?? {};
+  for (const { repository, digest, size, error } of blobs) lookups.push([code(`oci.blob("${repository}@${digest}")`), error ?? (size === null ? "nothing" : `${size} bytes`)]);
+  if (now !== undefined) lookups.push([code("time.now_ns()"), new Date(now / 1e6).toISOString()]);
   /** @param {string} title @param {string[]} head @param {Content[][]} rows */
   const section = (title, head, rows) => rows.length > 0 && [h("h2", {}, title), table(head, rows)];
   return [

@@ -1,8 +1,8 @@
 //! OPA's builtins, with OPA's answers: one file per family, each with a table of names, types and functions.
 //!
 //! They replace the interpreter's own, which differ from OPA's in many details. All are pure: no network, no files, no
-//! clock and no randomness. A call ends in one of three ways besides its value (`Stop`), and never in another value
-//! than OPA's. `docs/builtins.md` is the reference.
+//! randomness, and only the recorded time. A call ends in one of three ways besides its value (`Stop`), and never in
+//! another value than OPA's. `docs/builtins.md` is the reference.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -40,7 +40,9 @@ mod yaml;
 
 use budget::Budget;
 use call::Call;
+pub(crate) use time::rfc3339_ns;
 use types::Type;
+pub(crate) use yaml::annotation;
 
 /// A function of OPA.
 pub(crate) struct Builtin {
@@ -69,6 +71,8 @@ enum Stop {
 }
 
 type Outcome<T = Value> = Result<T, Stop>;
+/// The value of `time.now_ns()`. Without one, the evaluation has failed.
+type Clock<'a> = &'a dyn Fn() -> Option<Value>;
 type Function = fn(&mut Call<'_>) -> Outcome;
 
 const FAMILIES: &[&[Builtin]] = &[
@@ -117,10 +121,16 @@ const fn builtin(name: &'static str, parameters: &'static [Type], function: Func
 // === impl Builtin ===
 
 impl Builtin {
-    pub(crate) fn call(&self, context: &mut Context, arguments: &[Value]) -> Result<Value, EvalError> {
+    pub(crate) fn call(
+        &self,
+        context: &mut Context,
+        arguments: &[Value],
+        clock: Clock<'_>,
+    ) -> Result<Value, EvalError> {
         let name = self.name;
         context.budget.begin_call();
-        let mut call = Call { arguments, budget: &mut context.budget, patterns: &mut context.patterns };
+        let mut call =
+            Call { arguments, budget: &mut context.budget, patterns: &mut context.patterns, clock };
         match (self.function)(&mut call) {
             Ok(value) => Ok(value),
             Err(Stop::Undefined) => Ok(Value::Undefined),

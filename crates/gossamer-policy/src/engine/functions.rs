@@ -1,6 +1,6 @@
 //! The functions that a policy may call: a closed list of builtins, and Gossamer's own.
 //!
-//! No network, no files, no clock and no randomness: a decision depends only on the input and on recorded answers.
+//! No network, no files and no randomness: a decision depends only on the input and on recorded answers.
 
 use std::collections::BTreeMap;
 
@@ -8,20 +8,27 @@ use gossamer_oci::Reference;
 use regorus::Value;
 
 use super::{Host, builtins};
-use crate::{Answer, ArtifactReference, EvalError, Lookup, Selector};
+use crate::{Answer, ArtifactReference, BlobReference, EvalError, Lookup, Selector};
 
 /// One of Gossamer's own functions. A wrong argument makes the call undefined, as with any builtin; an error ends the
 /// evaluation.
 pub(super) type Function = fn(&mut dyn Host, &[Value]) -> Result<Value, EvalError>;
 
 pub(crate) const REQUEST_BODY: &str = "request.body";
+pub(crate) const BLOB: &str = "oci.blob";
+const NOW: &str = "time.now_ns";
+
+/// Released versions did not have these, so a policy may mean something of its own by their names.
+pub(crate) const ADDED: [&str; 2] = [BLOB, NOW];
 
 /// Name, number of arguments, function.
 pub(super) const OURS: &[(&str, u8, Function)] = &[
+    (BLOB, 1, blob),
     ("oci.blob_digest", 3, blob_digest),
     ("oci.manifest", 1, manifest),
     ("oci.tags", 1, tags),
     (REQUEST_BODY, 0, body),
+    (NOW, 0, now_ns),
 ];
 
 /// The number of arguments of the function of this name, if a policy may call it. The compiler knows `print` and `walk`.
@@ -31,6 +38,13 @@ pub(crate) fn arity(name: &str) -> Option<usize> {
 }
 
 // === the registry ===
+
+/// `oci.blob(ref)`: the content as a string, or undefined.
+fn blob(host: &mut dyn Host, arguments: &[Value]) -> Result<Value, EvalError> {
+    let [Value::String(text)] = arguments else { return Ok(Value::Undefined) };
+    let invalid = || EvalError::Policy(format!("oci.blob expects name@digest, not \"{text:.300}\""));
+    Ok(host.blob(BlobReference::parse(text).ok_or_else(invalid)?)?.map_or(Value::Undefined, Value::String))
+}
 
 /// `oci.blob_digest(ref, "mediatype" | "annotation", value)`: the layer's digest in hex, or `""` if there is none.
 fn blob_digest(host: &mut dyn Host, arguments: &[Value]) -> Result<Value, EvalError> {
@@ -94,6 +108,11 @@ fn mismatched() -> EvalError {
 }
 
 // === the request ===
+
+/// `time.now_ns()`: nanoseconds since 1970.
+pub(super) fn now_ns(host: &mut dyn Host, _: &[Value]) -> Result<Value, EvalError> {
+    host.now_ns().map(Value::from)
+}
 
 /// `request.body()`: the body as JSON, or null if there is none.
 fn body(host: &mut dyn Host, _: &[Value]) -> Result<Value, EvalError> {

@@ -6,11 +6,14 @@ use regorus::Value;
 
 use super::builtins::{self, Builtin, Context};
 use super::functions::{self, Function};
-use crate::{Answer, EvalError, Lookup};
+use crate::{Answer, BlobReference, BlobText, EvalError, Lookup};
 
 /// Answers a running policy's lookups.
 pub(crate) trait Host: Send {
     fn lookup(&mut self, lookup: &Lookup) -> Result<Answer, EvalError>;
+    fn blob(&mut self, reference: BlobReference) -> BlobText;
+    /// Nanoseconds since 1970, the same throughout one evaluation.
+    fn now_ns(&mut self) -> Result<i64, EvalError>;
     /// The body as text, or `None` if it is absent or empty.
     fn body(&mut self) -> Result<Option<String>, EvalError>;
 }
@@ -74,7 +77,8 @@ impl Session {
     }
 
     fn compute(&self, builtin: &Builtin, arguments: &[Value]) -> Result<Value, EvalError> {
-        let outcome = builtin.call(&mut self.context(), arguments);
+        let clock = || self.call(functions::now_ns, &[]).ok();
+        let outcome = builtin.call(&mut self.context(), arguments, &clock);
         if outcome.is_err() { self.state().noted(outcome) } else { outcome }
     }
 

@@ -7,13 +7,21 @@ use regorus::Value;
 use super::{Host, Loaded, Machine};
 use crate::language::files;
 use crate::routes::{RULE, Routes, Written};
-use crate::{Answer, EvalError, Lookup, Refused};
+use crate::{Answer, BlobReference, BlobText, EvalError, Lookup, Refused};
 
 struct NoRequest;
 
 impl Host for NoRequest {
     fn lookup(&mut self, _: &Lookup) -> Result<Answer, EvalError> {
         Err(EvalError::Policy("routes cannot depend on the registry".to_owned()))
+    }
+
+    fn blob(&mut self, _: BlobReference) -> BlobText {
+        Err(EvalError::Policy("routes cannot depend on a blob".to_owned()))
+    }
+
+    fn now_ns(&mut self) -> Result<i64, EvalError> {
+        Err(EvalError::Policy("routes cannot depend on the time".to_owned()))
     }
 
     fn body(&mut self) -> Result<Option<String>, EvalError> {

@@ -15,7 +15,7 @@ use super::frames::{self, Command, Limits, Report};
 use crate::engine::{Engine, Host, Prepared};
 use crate::evaluation::Evaluated;
 use crate::facts::Facts;
-use crate::{Answer, EvalError, Lookup, PolicySource, Refused};
+use crate::{Answer, BlobReference, BlobText, EvalError, Lookup, PolicySource, Refused};
 
 /// The limit on file descriptors. All below it are in use, so no further one can be opened.
 const FILES_MAX: u64 = 3;
@@ -88,7 +88,9 @@ impl Child {
                     self.report(&Report::Evaluated(outcome))?;
                 }
                 // An answer without a question.
-                Command::Answer(_) | Command::Body(_) => return Err(io::ErrorKind::InvalidData.into()),
+                Command::Answer(_) | Command::Body(_) | Command::Blob(_) | Command::Now(_) => {
+                    return Err(io::ErrorKind::InvalidData.into());
+                }
             }
         }
     }
@@ -126,21 +128,25 @@ impl Remote {
 
 impl Host for Remote {
     fn lookup(&mut self, lookup: &Lookup) -> Result<Answer, EvalError> {
-        match self.ask(&Report::Lookup(lookup.clone()))? {
-            Command::Answer(answer) => answer,
-            Command::Load { .. } | Command::Forget { .. } | Command::Evaluate { .. } | Command::Body(_) => {
-                Err(out_of_turn())
-            }
-        }
+        let Command::Answer(answer) = self.ask(&Report::Lookup(lookup.clone()))? else {
+            return Err(out_of_turn());
+        };
+        answer
+    }
+
+    fn blob(&mut self, reference: BlobReference) -> BlobText {
+        let Command::Blob(text) = self.ask(&Report::Blob(reference))? else { return Err(out_of_turn()) };
+        text
+    }
+
+    fn now_ns(&mut self) -> Result<i64, EvalError> {
+        let Command::Now(now) = self.ask(&Report::Now)? else { return Err(out_of_turn()) };
+        now
     }
 
     fn body(&mut self) -> Result<Option<String>, EvalError> {
-        match self.ask(&Report::Body)? {
-            Command::Body(body) => body,
-            Command::Load { .. } | Command::Forget { .. } | Command::Evaluate { .. } | Command::Answer(_) => {
-                Err(out_of_turn())
-            }
-        }
+        let Command::Body(body) = self.ask(&Report::Body)? else { return Err(out_of_turn()) };
+        body
     }
 }
 

@@ -68,7 +68,12 @@ impl Worker {
             Report::Ready => {
                 Ok(Self { stream, _process: process, loaded: VecDeque::new(), busy: Duration::ZERO })
             }
-            Report::Loaded(_) | Report::Lookup(_) | Report::Body | Report::Evaluated(_) => Err(nonsense()),
+            Report::Loaded(_)
+            | Report::Lookup(_)
+            | Report::Body
+            | Report::Blob(_)
+            | Report::Now
+            | Report::Evaluated(_) => Err(nonsense()),
         }
     }
 
@@ -118,9 +123,12 @@ impl Worker {
     async fn loaded(&mut self) -> Result<Result<Facts, Refused>, Broken> {
         match self.receive().await? {
             Report::Loaded(outcome) => Ok(outcome),
-            Report::Ready | Report::Lookup(_) | Report::Body | Report::Evaluated(_) => {
-                Err(Broken::During(nonsense()))
-            }
+            Report::Ready
+            | Report::Lookup(_)
+            | Report::Body
+            | Report::Blob(_)
+            | Report::Now
+            | Report::Evaluated(_) => Err(Broken::During(nonsense())),
         }
     }
 
@@ -130,6 +138,8 @@ impl Worker {
             let answer = match self.receive().await? {
                 Report::Lookup(lookup) => Command::Answer(host.lookup(&lookup)),
                 Report::Body => Command::Body(host.body()),
+                Report::Blob(reference) => Command::Blob(host.blob(reference)),
+                Report::Now => Command::Now(host.now_ns()),
                 Report::Evaluated(outcome) => return Ok(outcome),
                 Report::Ready | Report::Loaded(_) => return Err(Broken::During(nonsense())),
             };

@@ -10,7 +10,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use crate::evaluation::Evaluated;
 use crate::facts::Facts;
-use crate::{Answer, EvalError, Lookup, PolicySource, Refused};
+use crate::{Answer, BlobReference, BlobText, EvalError, Lookup, PolicySource, Refused};
 
 /// Maximum length of a message, in bytes: a manifest of the largest size, with room for quoting.
 const FRAME_BYTES_MAX: usize = 16 * 1024 * 1024;
@@ -42,6 +42,10 @@ pub(super) enum Command {
     Answer(Result<Answer, EvalError>),
     /// The answer to `Report::Body`.
     Body(Result<Option<String>, EvalError>),
+    /// The answer to `Report::Blob`.
+    Blob(BlobText),
+    /// The answer to `Report::Now`.
+    Now(Result<i64, EvalError>),
 }
 
 /// From the child to this process.
@@ -52,6 +56,8 @@ pub(super) enum Report {
     Loaded(Result<Facts, Refused>),
     Lookup(Lookup),
     Body,
+    Blob(BlobReference),
+    Now,
     Evaluated(Result<Evaluated, EvalError>),
 }
 

@@ -20,6 +20,8 @@ pub(super) struct Module {
     pub(super) is_v1: bool,
     pub(super) imports: Vec<Import>,
     pub(super) rules: Vec<Rule>,
+    /// The lines that start inside a string.
+    pub(super) quoted_lines: BTreeSet<u32>,
 }
 
 pub(super) struct Import {

@@ -8,6 +8,7 @@ use super::ast::{
     self, Body, Branch, Call, Collection, Comprehension, DATA, Function, INPUT, Kind, Module, Origin, Path,
     Rule, Statement, Term, With, builtin,
 };
+use super::metadata::{self, Caller, Metadata};
 use super::{Purpose, refuse};
 use crate::Refused;
 use crate::engine::{builtins, functions};
@@ -44,7 +45,9 @@ struct Scope {
     names: BTreeMap<String, Option<String>>,
 }
 
-struct Resolver {
+struct Resolver<'a> {
+    metadata: Metadata<'a>,
+    caller: Caller,
     purpose: Purpose,
     /// The arity of each rule that can be called.
     arities: BTreeMap<Path, usize>,
@@ -58,7 +61,11 @@ struct Resolver {
 }
 
 /// Resolves all modules, and makes the path of each rule start below `data`.
-pub(super) fn resolve(modules: &mut [Module], purpose: Purpose) -> Result<Replaced, Refused> {
+pub(super) fn resolve(
+    modules: &mut [Module],
+    metadata: Metadata<'_>,
+    purpose: Purpose,
+) -> Result<Replaced, Refused> {
     let (mut arities, mut rules) = (BTreeMap::new(), BTreeMap::<_, BTreeSet<String>>::new());
     for module in &mut *modules {
         for rule in &mut module.rules {
@@ -71,6 +78,8 @@ pub(super) fn resolve(modules: &mut [Module], purpose: Purpose) -> Result<Replac
         }
     }
     let mut resolver = Resolver {
+        metadata,
+        caller: Caller::default(),
         purpose,
         arities,
         globals: BTreeMap::new(),
@@ -111,7 +120,7 @@ fn globals(
 
 // === rules and bodies ===
 
-impl Resolver {
+impl Resolver<'_> {
     fn rule(&mut self, rule: &mut Rule) -> Result<(), Refused> {
         let computed: Vec<Term> =
             rule.path.iter().skip_while(|step| step.constant().is_some()).cloned().collect();
@@ -132,7 +141,9 @@ impl Resolver {
             body.splice(..0, matches);
             self.origin = head_origin.clone();
             head.iter_mut().try_for_each(|term| self.term(term))?;
+            self.caller.is_else = true;
         }
+        self.caller = Caller { rule: self.caller.rule + 1, is_else: false };
         Ok(())
     }
 
@@ -160,7 +171,15 @@ impl Resolver {
 
     fn kind(&mut self, kind: &mut Kind, is_negated: bool) -> Result<(), Refused> {
         match kind {
-            Kind::Term(Term::Call(call)) => self.call(call, true)?,
+            Kind::Term(Term::Call(call)) => {
+                self.call(call, true)?;
+                if let Some(value) = self.annotations(call)? {
+                    *kind = match call.arguments.pop() {
+                        Some(result) => Kind::Unify(result, value),
+                        None => Kind::Term(value),
+                    };
+                }
+            }
             Kind::Term(term) => self.term(term)?,
             Kind::Unify(left, right) => [left, right].into_iter().try_for_each(|term| self.term(term))?,
             Kind::Assign(left, right) => {
@@ -233,7 +252,7 @@ fn declared(body: &Body) -> BTreeSet<String> {
 
 // === variables ===
 
-impl Resolver {
+impl Resolver<'_> {
     fn fresh(&mut self, name: &str) -> String {
         self.variables += 1;
         format!("{name}#{}", self.variables)
@@ -298,7 +317,12 @@ impl Resolver {
             Term::Array(_) | Term::Set(_) | Term::Object(_) => {
                 term.parts_mut().into_iter().try_for_each(|part| self.term(part))?;
             }
-            Term::Call(call) => self.call(call, false)?,
+            Term::Call(call) => {
+                self.call(call, false)?;
+                if let Some(value) = self.annotations(call)? {
+                    *term = value;
+                }
+            }
             Term::Comprehension(inner) => self.nested(&mut [], &mut inner.body, &mut inner.head)?,
         }
         Ok(())
@@ -318,7 +342,7 @@ fn check_literals(name: &str, call: &Call) -> Result<(), Refused> {
     Ok(())
 }
 
-impl Resolver {
+impl Resolver<'_> {
     /// The function of this name, and its arity.
     fn function(&self, name: &[String]) -> Option<(Function, usize)> {
         let (first, rest) = name.split_first()?;
@@ -331,7 +355,7 @@ impl Resolver {
         }
         let name = name.join(".");
         let arity = match name.as_str() {
-            builtin::PRINT => 0,
+            builtin::PRINT | metadata::RULE | metadata::CHAIN => 0,
             builtin::WALK => 1,
             builtin::MEMBER => 2,
             builtin::MEMBER_AT => 3,
@@ -381,11 +405,24 @@ impl Resolver {
         Ok(())
     }
 
+    /// The constant that a call of `rego.metadata` stands for.
+    fn annotations(&self, call: &Call) -> Result<Option<Term>, Refused> {
+        let rule = call.function.is(metadata::RULE).then(|| self.metadata.rule(self.caller));
+        let chain = || call.function.is(metadata::CHAIN).then(|| self.metadata.chain(self.caller));
+        Ok(rule.or_else(chain).transpose()?.map(Term::Constant))
+    }
+
     /// The function that a term names, unless it names a variable or a rule with a value.
     fn named(&self, term: &Term) -> Option<(Function, usize)> {
         let name =
             term.dotted().filter(|name| name.first().is_some_and(|first| self.local(first).is_none()))?;
+        // `rego.metadata` is never called, so it cannot be replaced. After `import data.time`, `time.now_ns` is data.
+        let hidden = functions::ADDED
+            .into_iter()
+            .filter(|_| name.first().is_some_and(|first| self.globals.contains_key(first)));
+        let mut hidden = hidden.chain([metadata::RULE, metadata::CHAIN]);
         self.function(&name)
+            .filter(|(function, _)| !hidden.any(|name| function.is(name)))
             .filter(|(function, arity)| *arity > 0 || matches!(function, Function::Builtin(_)))
     }
 

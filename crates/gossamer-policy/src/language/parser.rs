@@ -6,6 +6,8 @@ mod statements;
 mod terms;
 mod version;
 
+use std::collections::BTreeSet;
+
 use boundaries::{Ending, Layout};
 use cursor::Cursor;
 use version::SignOfV1;
@@ -58,6 +60,7 @@ struct Parser<'a> {
     nesting: usize,
     operators: usize,
     attempts_left: usize,
+    quoted_lines: BTreeSet<u32>,
 }
 
 /// Parses a text of one or more modules, each in its own version.
@@ -74,11 +77,17 @@ pub(super) fn parse(text: &str) -> Result<Vec<Module>, Refused> {
         nesting: 0,
         operators: 0,
         attempts_left,
+        quoted_lines: BTreeSet::new(),
     };
     while modules.is_empty() || !parser.is_at_end() {
         modules.push(parser.module_in_its_version(text)?);
     }
     Ok(modules)
+}
+
+/// The names of a reference such as `a.b["c"]`.
+pub(super) fn dotted(text: &str) -> Option<Vec<String>> {
+    parse(&format!("package {text}")).ok()?.pop().map(|module| module.package)
 }
 
 /// Whether the text starts a module, or has nothing but comments.
@@ -176,7 +185,8 @@ impl<'a> Parser<'a> {
             follows_semicolon = self.at.eat(";");
         }
         self.layout.check()?;
-        Ok(Module { package, line, is_v1: self.is_v1, imports, rules })
+        let quoted_lines = std::mem::take(&mut self.quoted_lines);
+        Ok(Module { package, line, is_v1: self.is_v1, imports, rules, quoted_lines })
     }
 
     fn path(&mut self) -> Parsed<Vec<String>> {
@@ -282,6 +292,7 @@ impl Parser<'_> {
         let name = steps.collect::<Option<Vec<&str>>>().unwrap_or_default().join(".");
         let is_builtin =
             functions::arity(&name).is_some() || [builtin::PRINT, builtin::WALK].contains(&name.as_str());
+        let is_builtin = is_builtin && !functions::ADDED.contains(&name.as_str());
         if rule.is_default || (rule.path.len() == 1 && parameters.is_none()) {
             Err(self.at.expected("a value or a body"))
         } else if parameters.is_some_and(|parameters| is_builtin || parameters.iter().any(is_argument)) {

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use super::Policies;
 use crate::evaluation::Evaluation;
-use crate::recorder::{Recorded, Recorder};
+use crate::recorded::Recorded;
+use crate::recorder::Recorder;
 use crate::{Body, Decision, EvalError, Explanation, Input, Policy, Trail};
 
 /// What a policy has made of a request.
@@ -69,5 +70,5 @@ impl Policy {
 fn recorded(trail: &Trail) -> Recorder {
     // If the decision did not read the body, its replay does not see it either.
     let body = if trail.body_read { trail.input.body.clone() } else { Body::Absent };
-    Recorder::new(Arc::new(Recorded(Arc::clone(&trail.lookups))), body)
+    Recorder::new(Arc::new(Recorded::of(trail)), body)
 }

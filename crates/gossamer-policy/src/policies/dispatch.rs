@@ -47,9 +47,27 @@ impl Policies {
         self.dispatch(policy, evaluation, None).await
     }
 
+    /// An evaluation that needs a blob from a store is broken off, and starts over with all its answers once the blob is
+    /// read. So the wait takes no thread, child or permit, and nothing of the time limit.
+    async fn dispatch(
+        &self,
+        policy: &Arc<Policy>,
+        mut evaluation: Evaluation,
+        caller: Option<Caller>,
+    ) -> Result<Evaluated, EvalError> {
+        loop {
+            let again = policy.facts().reads_blobs.then(|| evaluation.clone());
+            let outcome = self.dispatch_once(policy, evaluation, caller).await;
+            match again.filter(|_| matches!(outcome, Err(EvalError::Lookup(_)))) {
+                Some(again) if again.host.read_wanted().await => evaluation = again,
+                Some(_) | None => return outcome,
+            }
+        }
+    }
+
     /// The evaluation, not the caller, holds the policy's permit and records its strike: a client that hangs up must
     /// neither free the permit early nor hide the strike.
-    async fn dispatch(
+    async fn dispatch_once(
         &self,
         policy: &Arc<Policy>,
         evaluation: Evaluation,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::Policies;
+use crate::recorded::Recorded;
 use crate::{Decision, Input, Lookups, Policy, Trail};
 
 impl Policies {
@@ -24,7 +25,9 @@ impl Policies {
         }
         let mut control = Input::clone(&trail.input);
         control.path = format!("/-/{rest}");
-        let decided = self.decide(policy, control, Arc::clone(lookups)).await;
+        // At the same time, so that only the path can make a difference.
+        let lookups = Arc::new(Recorded::of(trail).or(Arc::clone(lookups)));
+        let decided = self.decide(policy, control, lookups).await;
         decided.is_ok_and(|(decision, _)| decision != trail.decision)
     }
 }

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use super::Policies;
-use crate::{Answer, EvalError, Input, Lookup, LookupError, Lookups, Policy, Refused};
+use crate::{
+    Answer, BlobRead, BlobReference, EvalError, Input, Lookup, LookupError, Lookups, Policy, Refused,
+};
 
 /// Paths as routers see them: their root, a file, an upload, an API call, and nonsense.
 const PATHS: [&str; 6] = [
@@ -27,6 +29,10 @@ impl Lookups for EmptyRegistry {
             Lookup::Manifest { .. } => Answer::Manifest(None),
             Lookup::Tags { .. } => Answer::Tags(Arc::from([])),
         })
+    }
+
+    fn read_blob(&self, _: &BlobReference) -> BlobRead {
+        BlobRead::Ready(Ok(None))
     }
 }
 

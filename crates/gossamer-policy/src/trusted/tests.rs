@@ -2,7 +2,8 @@
 
 use super::*;
 use crate::PolicySource;
-use crate::recorder::{Recorded, Recorder};
+use crate::recorded::Recorded;
+use crate::recorder::Recorder;
 
 const SLOW: Duration = Duration::from_millis(50);
 const QUICK: Duration = Duration::from_micros(50);
@@ -48,7 +49,7 @@ async fn a_long_evaluation_leaves_the_callers_thread_and_still_decides() {
     let rules = "output := {\"found\": count([1 | some _ in numbers.range(1, 300); some _ in numbers.range(1, 300)]) > 0}";
     let source = PolicySource::parse(Digest::sha256(b""), format!("package router\n{rules}"), "").unwrap();
     let trusted = TrustedPolicy::new(source, Duration::from_secs(60)).unwrap();
-    let host = Recorder::new(Arc::new(Recorded(Arc::from([]))), crate::Body::Absent);
+    let host = Recorder::new(Arc::new(Recorded::default()), crate::Body::Absent);
     let evaluation = Evaluation { input: "{}".to_owned(), host, explain: false };
     assert!(matches!(trusted.evaluate(&evaluation), Err(EvalError::Exceeded(_))));
     TrustedThreads::start(1).unwrap().evaluate(&trusted, evaluation).await.unwrap();

@@ -74,7 +74,7 @@ odd(n) if even(n - 1)
 #[tokio::test]
 async fn functions_outside_the_list_are_refused() {
     let policies = policies().await;
-    let calls = ["http.send({})", "opa.runtime()", "time.now_ns()", "rand.intn(\"x\", 3)"];
+    let calls = ["http.send({})", "opa.runtime()", "uuid.rfc4122(\"x\")", "rand.intn(\"x\", 3)"];
     for place in PLACES {
         for call in calls {
             let module = format!("package router\noutput := {{\"found\": {call} != 1}}\n");

@@ -11,6 +11,8 @@ mod hostile;
 #[cfg(test)]
 mod modules;
 #[cfg(test)]
+mod observed;
+#[cfg(test)]
 mod overlaps;
 #[cfg(test)]
 mod pypi;

@@ -22,6 +22,9 @@ const IMPURE: [&str; 6] = [
     "uuid.rfc4122",
 ];
 
+/// Offered, because its value is recorded. No two evaluations agree on it, so it has only written cases.
+const NOW: &str = "time.now_ns";
+
 /// Generated cases per builtin, unless `GOSSAMER_CASES` gives their number per test.
 const CASES_PER_BUILTIN: usize = 12;
 
@@ -65,13 +68,13 @@ fn nearly_all_pure_builtins_are_offered_and_the_reference_lists_them() {
     for builtin in description["builtins"].as_array().unwrap().iter().filter(|builtin| !is_syntax(builtin)) {
         let (name, is_offered) = (name(builtin), is_offered(builtin));
         let is_pure = !IMPURE.contains(&name) && !name.starts_with("graphql.");
-        assert!(is_pure || !is_offered, "{name} must not be offered");
+        assert!(is_pure || is_offered == (name == NOW), "of the impure, exactly {NOW} is offered: {name}");
         let section = if is_offered { listed } else { left_out };
         assert!(
             section.contains(&format!("`{name}`")),
             "docs/builtins.md does not say rightly whether {name} is offered"
         );
-        (pure, offered) = (pure + usize::from(is_pure), offered + usize::from(is_offered));
+        (pure, offered) = (pure + usize::from(is_pure), offered + usize::from(is_pure && is_offered));
     }
     report(&format!("builtins: {offered} of {pure} are offered"));
     assert!(offered * 100 >= pure * 95, "{offered} of {pure}");
@@ -117,7 +120,7 @@ fn compare_generated(group: &str, cases_min: usize) {
             GROUPS.iter().find(|(_, starts)| starts.iter().any(|start| name(builtin).starts_with(start)));
         let by_name = !is_syntax(builtin)
             || ["plus", "minus", "mul", "div", "rem", "lt", "gte", "equal"].contains(&name(builtin));
-        first.unwrap().0 == group && by_name && is_offered(builtin)
+        first.unwrap().0 == group && by_name && name(builtin) != NOW && is_offered(builtin)
     };
     let builtins: Vec<_> = description["builtins"].as_array().unwrap().iter().filter(belongs).collect();
     let mut turns = builtins.iter().cycle();

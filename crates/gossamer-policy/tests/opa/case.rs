@@ -5,6 +5,7 @@
 //! - `*.policies`: a line `--- name` starts a case. Lines `data: JSON` and `access: JSON` set `data` and
 //!   `input.access`, and `in a test` lets `with` replace functions. The rest is Rego, in `package p` unless it starts with a package. Each package is a module.
 //!   OPA reads a module as Rego v1, or as with `--v0-compatible` if it has the line `# Rego v0`.
+//!   A line `module` starts a module that has comments above its package.
 //!
 //! In the first two, empty lines and lines that start with `#` are skipped.
 
@@ -66,7 +67,11 @@ impl Case {
                 case.access = serde_json::from_str(access).unwrap();
             } else if line == "in a test" {
                 case.is_in_test = true;
-            } else if line.starts_with("package ") {
+            } else if line == "module" {
+                case.modules.push(String::new());
+            } else if line.starts_with("package ")
+                && case.modules.last().is_none_or(|last| package(last).is_some())
+            {
                 case.modules.push(format!("{line}\n"));
             } else if let Some(module) = case.modules.last_mut() {
                 module.extend([line, "\n"]);
@@ -89,9 +94,13 @@ impl Case {
 
     /// The reference to the output rule.
     pub(crate) fn query(&self) -> String {
-        let package = self.modules[0].lines().next().unwrap().trim_start_matches("package ").trim();
+        let package = package(&self.modules[0]).or(self.modules[0].lines().next()).unwrap().trim();
         format!("data.{package}.output")
     }
+}
+
+fn package(module: &str) -> Option<&str> {
+    module.lines().find_map(|line| line.strip_prefix("package "))
 }
 
 /// The cases of all files in `tests/opa/cases/<directory>`, or in an absolute directory.

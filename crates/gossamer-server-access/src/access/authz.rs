@@ -7,13 +7,13 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use gossamer_oci::{RepositoryName, Tag};
 use gossamer_policy::{
-    Answer, Decision, Input, InvalidSource, Lookup, LookupError, Lookups, Policies, Policy, PolicySource,
-    ReadError, Refused, Trail,
+    Decision, Input, InvalidSource, Policies, Policy, PolicySource, ReadError, Refused, Trail,
 };
 use gossamer_server_base::error;
 use serde_json::{Map, Value, json};
 use tokio::sync::Semaphore;
 
+use super::blobs::BlobsOnly;
 use super::index::RuleIndex;
 use super::settings::Settings;
 use super::{Action, Mode, Principal};
@@ -26,7 +26,7 @@ const CANDIDATES_MAX: usize = 4;
 /// Evaluations at once. Further questions wait here, because the queue of the policy's threads would refuse them.
 const EVALUATIONS_MAX: usize = 64;
 
-/// The input of `authz.rego`. The decision depends only on this and the configuration.
+/// The input of `authz.rego`.
 #[derive(Clone, Debug)]
 pub(super) struct Question<'a> {
     pub(super) principal: Principal,
@@ -53,14 +53,11 @@ pub enum AuthzError {
 pub(super) struct Authz {
     policies: Policies,
     policy: Arc<Policy>,
-    lookups: Arc<dyn Lookups>,
+    pub(super) lookups: Arc<BlobsOnly>,
     /// Only for the built-in policy: an operator's may read the rules in any way.
     index: Option<RuleIndex>,
     evaluations: Semaphore,
 }
-
-/// The access policy makes no lookups in the registry.
-struct NoLookups;
 
 /// Reads an operator's policy: a file, or a directory of files.
 pub fn read_policy(path: &Path) -> Result<String, AuthzError> {
@@ -90,7 +87,7 @@ impl Authz {
         Ok(Self {
             policies,
             policy,
-            lookups: Arc::new(NoLookups),
+            lookups: Arc::default(),
             index: settings.policy.is_none().then(|| RuleIndex::new(&settings.rules)),
             evaluations: Semaphore::new(EVALUATIONS_MAX),
         })
@@ -118,11 +115,6 @@ impl Authz {
         }
     }
 
-    /// The policy's decision, or `None` if the policy failed.
-    pub(super) async fn evaluate(&self, question: &Question<'_>) -> Option<bool> {
-        self.trail(question).await.map(|trail| is_allowed(&trail))
-    }
-
     /// Boxed, so that it is compiled once, here, and not in each crate that awaits it.
     #[inline(never)]
     fn decide<'a>(
@@ -133,14 +125,15 @@ impl Authz {
         Box::pin(async move {
             let _turn = self.evaluations.acquire().await.ok()?;
             let input = question.input(candidates);
-            let decided = self.policies.decide(&self.policy, input, Arc::clone(&self.lookups)).await;
+            let decided =
+                self.policies.decide(&self.policy, input, Arc::<BlobsOnly>::clone(&self.lookups)).await;
             let log = |error: &_| error!(%error, ?question, "authz.rego failed, so the request is refused");
             decided.inspect_err(log).ok().map(|(_, trail)| trail)
         })
     }
 }
 
-fn is_allowed(trail: &Trail) -> bool {
+pub(super) fn is_allowed(trail: &Trail) -> bool {
     matches!(trail.decision, Decision::Forward { .. })
 }
 
@@ -207,13 +200,5 @@ impl<'a> Question<'a> {
             }
         };
         (method, path)
-    }
-}
-
-// === impl NoLookups ===
-
-impl Lookups for NoLookups {
-    fn answer(&self, _lookup: &Lookup) -> Result<Answer, LookupError> {
-        Err(LookupError::Unavailable("the access policy cannot look up content".to_owned()))
     }
 }

@@ -311,3 +311,28 @@ async fn only_a_rule_for_all_repositories_opens_the_admin_api() {
         );
     }
 }
+
+#[tokio::test]
+async fn a_decision_by_the_time_or_a_blob_is_not_remembered_and_blobs_are_read_after_a_reload() {
+    let directory = tempfile::tempdir().unwrap();
+    let (policy, blob) = (directory.path().join("authz.rego"), format!("a@sha256:{}", "0".repeat(64)));
+    let text = r#"package authz
+output := {"action": "forward"} if allowed(input.access.repository)
+allowed("time") if time.now_ns() > 0
+allowed("blob") if oci.blob("BLOB") == "yes"
+allowed("plain") := true"#;
+    std::fs::write(&policy, text.replace("BLOB", &blob)).unwrap();
+    let config = Config { policy: Some(policy), ..Config::default() };
+    let access = crate::testing::access(&config).await;
+    let fixtures = serde_json::json!({ "blobs": { blob: "yes" } }).to_string();
+    access.read_blobs_from(Arc::new(gossamer_policy::suite::Fixtures::parse(&fixtures).unwrap()));
+    access.replace(Rules::new(crate::testing::evaluator::policies().await, &config.into(), true).unwrap());
+    for (name, remembered) in [("time", None), ("blob", None), ("plain", Some(true))] {
+        let (alice, name) = (user("alice", &[]), repository(name));
+        assert!(access.may(&alice, Action::Pull, &name).await, "{name}");
+        assert_eq!(
+            access.rules.load().memo.get(&Question::of(&alice, Action::Pull, Some(&name))),
+            remembered
+        );
+    }
+}

@@ -92,6 +92,8 @@ answers! {
     /// What a decision depended on.
     struct Trail {
         policy: String,
+        /// If the policy read the time or blobs, its key `observed` has `now_ns`, and `blobs` with the `repository`,
+        /// `digest` and `size` of each. The size of a blob that was not found is null.
         input: Value,
         /// Each question to the registry, with its answer.
         lookups: Vec<(Value, Value)>,

@@ -4,7 +4,7 @@ mod overwrite;
 
 use gossamer_oci::{PluginName, RepositoryName};
 use gossamer_policy::routes::{Forwarding, Right};
-use gossamer_policy::{Decision, Trail};
+use gossamer_policy::{Decision, Input, Trail};
 use gossamer_server_access::access::{self, Access, Action, Missing, Principal, beskar};
 use gossamer_server_routing::directory::Route;
 use http::request::Parts;
@@ -33,6 +33,7 @@ pub(super) async fn check_ruling(
     let (Some(forwarding), Decision::Forward { key }) = (forwarding, &trail.decision) else {
         return check_decision(access, head, plugin, trail).await;
     };
+    check_blobs(access, head, &trail.input).await?;
     check(access, head, &as_actions(&forwarding.rights), &authorised(plugin, key.as_deref())?).await
 }
 
@@ -47,6 +48,7 @@ pub(super) async fn check_decision(
     plugin: &PluginName,
     trail: &Trail,
 ) -> Result<(), Problem> {
+    check_blobs(access, head, &trail.input).await?;
     let (actions, repository) = match &trail.decision {
         Decision::Blob { repository, .. } => (&[Action::Pull][..], Some(repository.clone())),
         Decision::Forward { key } => {
@@ -65,6 +67,15 @@ pub(super) async fn check_decision(
     }
     let Some(repository) = repository else { return Ok(()) };
     check(access, head, actions, &repository).await
+}
+
+/// Checks that the client may pull each blob that the policy has asked for: any outcome can tell of its content. This
+/// comes first and goes in order, because a refusal names a repository, and that name may come from an earlier blob.
+pub(super) async fn check_blobs(access: &Access, head: &Parts, input: &Input) -> Result<(), Problem> {
+    for repository in input.blob_repositories() {
+        check(access, head, &[Action::Pull], repository).await?;
+    }
+    Ok(())
 }
 
 /// Checks for rights on the plugin as a whole, represented by its namespace `artifacts/<plugin>`.

@@ -78,6 +78,11 @@ impl RecordBuilder {
         self.record.trail = Some(trail);
     }
 
+    /// The input of the policy, if that has failed.
+    pub(super) fn attempted_input(&self) -> Option<&Input> {
+        self.record.attempt.as_ref().map(|attempt| &*attempt.input)
+    }
+
     /// Notes that the client lacks the rights for what was decided.
     pub(super) fn refused(&mut self) {
         self.is_refused = true;

@@ -115,7 +115,8 @@ impl Log {
             return;
         }
         let Some(queue) = &self.queue else { return };
-        if queue.try_send(Message::Decision(Arc::clone(record))).is_err() {
+        // The queue counts records, not bytes.
+        if queue.try_send(Message::Decision(Arc::clone(record).without_blob_texts())).is_err() {
             counter!("gossamer_decisions_log_dropped_total").increment(1);
         }
     }

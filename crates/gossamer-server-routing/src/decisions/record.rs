@@ -189,6 +189,18 @@ impl Record {
         }
     }
 
+    /// A record with the same JSON that keeps no blob in memory.
+    pub(super) fn without_blob_texts(mut self: Arc<Self>) -> Arc<Self> {
+        if self.input().is_some_and(|input| input.blob_bytes() > 0) {
+            let Self { trail, attempt, decision, .. } = Arc::make_mut(&mut self);
+            let trails = trail.iter_mut().chain(&mut decision.0).map(|trail| &mut Arc::make_mut(trail).input);
+            for input in trails.chain(attempt.as_mut().map(|attempt| &mut Arc::make_mut(attempt).input)) {
+                *input = Arc::new(input.without_blob_texts());
+            }
+        }
+        self
+    }
+
     /// About how many bytes the record takes in memory.
     pub(super) fn bytes(&self) -> usize {
         let input = self.input().map_or(0, |input| weigh(input));
@@ -217,7 +229,8 @@ fn weigh(input: &Input) -> usize {
     };
     // A tree of JSON takes several times the bytes of its text.
     let access = input.access.as_ref().map_or(0, |access| 4 * access.to_string().len());
-    headers + query + body + access + input.path.len()
+    let blobs = input.blob_bytes() + input.blob_repositories().count() * 256;
+    headers + query + body + access + blobs + input.path.len()
 }
 
 fn as_text<S: Serializer>(method: &Method, serializer: S) -> Result<S::Ok, S::Error> {

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use gossamer_oci::PluginName;
 use gossamer_policy::{EvalError, Lookups, Policies, Policy, Trail};
 use semver::Version;
-use tokio::sync::mpsc;
+use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
 use tokio_util::sync::CancellationToken;
 
 use super::difference::{Comparison, Differences, Pair};
@@ -13,6 +13,9 @@ use crate::directory::{Active, Route};
 
 /// How many requests may wait for their shadow. More are dropped, because each keeps its request in memory.
 const WAITING_MAX: usize = 256;
+
+/// One permit for each byte of blobs that the waiting requests of this process may keep in memory.
+static BLOB_BYTES: Semaphore = Semaphore::const_new(32 << 20);
 
 /// Shadows of this core. Cheap to clone; all clones share the queue and the notes.
 #[derive(Clone)]
@@ -35,6 +38,7 @@ struct Job {
     active: (Version, Arc<Policy>),
     shadow: (Version, Arc<Policy>),
     trail: Arc<Trail>,
+    _room: SemaphorePermit<'static>,
 }
 
 // === impl Shadows ===
@@ -59,13 +63,15 @@ impl Shadows {
 
     /// Never waits: if too many are waiting already, this one is dropped and counted.
     pub(super) fn offer(&self, route: &Route, shadow: &Active, trail: &Arc<Trail>) {
-        let job = Job {
+        let room = BLOB_BYTES.try_acquire_many(trail.input.blob_bytes().try_into().unwrap_or(u32::MAX));
+        let job = |room| Job {
             plugin: route.plugin.clone(),
             active: (route.version.clone(), Arc::clone(&route.policy)),
             shadow: (shadow.announcement.version.clone(), Arc::clone(&shadow.policy)),
             trail: Arc::clone(trail),
+            _room: room,
         };
-        if self.queue.try_send(job).is_err() {
+        if !room.is_ok_and(|room| self.queue.try_send(job(room)).is_ok()) {
             metrics::counter!("gossamer_shadow_dropped_total", "plugin" => route.plugin.to_string())
                 .increment(1);
         }
@@ -88,7 +94,7 @@ impl Worker {
     }
 
     async fn compare(&self, job: Job) -> &'static str {
-        let Job { plugin, active: (ours, policy), shadow: (theirs, shadow), trail } = job;
+        let Job { plugin, active: (ours, policy), shadow: (theirs, shadow), trail, _room } = job;
         let compared = self.policies.compare(&policy, &trail, &shadow, Arc::clone(&self.lookups)).await;
         let (difference, outcome) = match compared {
             Ok(None) => (None, "same"),

@@ -22,6 +22,7 @@ use crate::evaluator;
 use crate::fanout::Fanout;
 use crate::issuer::{self, Issuer};
 use crate::layout::Layout;
+use crate::lookups::RegistryLookups;
 use crate::settings::Settings;
 use crate::sinks::Sinks;
 
@@ -73,6 +74,7 @@ impl LocalState {
         let sinks = settings.sinks().await?;
         let Reloadable { rules, admission } = Reloadable::read(&settings, &policies)?;
         let access = Access::with(rules, &settings.access.tokens, administrators, Some(identity.clone()));
+        access.read_blobs_from(Arc::new(RegistryLookups::new(registry.clone())));
         let decisions = Arc::new(Decisions::open(&settings.decisions).map_err(|source| {
             StartError::Data { path: settings.decisions.log.file.clone().unwrap_or_default(), source }
         })?);

@@ -4,6 +4,8 @@ use anyhow::{Context as _, ensure};
 use gossamer_server::api::{DecisionQuery, ExplainQuery, Explanation, Replay, Replica, RuleBody, WhyNot};
 use reqwest::{Method, RequestBuilder};
 use serde_json::Value;
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
 
 use super::answer::cell;
 use crate::api::Api;
@@ -90,7 +92,13 @@ fn describe(record: &Explanation) -> String {
     page.field("route", &cell(&route.map(|route| serde_json::json!(route.value))));
     page.list("rules that held", record.rules.iter().flatten().map(|rule| rule.rule.clone()));
     page.list("bodies", record.bodies.iter().flatten().map(body_line));
-    page.list("lookups", record.trail.iter().flat_map(|trail| &trail.lookups).map(lookup_line));
+    let input =
+        record.trail.as_ref().map(|trail| &trail.input).or_else(|| record.attempt.as_ref()?.get("input"));
+    let observed = input.and_then(|input| input.get("observed")).into_iter().flat_map(observed_lines);
+    page.list(
+        "lookups",
+        record.trail.iter().flat_map(|trail| &trail.lookups).map(lookup_line).chain(observed),
+    );
     page.list(
         "replicas",
         record.replicas.iter().map(|Replica { node, service, verdict, .. }| {
@@ -201,6 +209,19 @@ fn lookup_line((question, answer): &(Value, Value)) -> String {
     };
     let found = if found.is_empty() { "nothing" } else { &found };
     format!("{function}({}) → {found}", arguments.join(", "))
+}
+
+/// The same for the blobs and the time that a policy has read.
+pub(super) fn observed_lines(observed: &Value) -> impl Iterator<Item = String> {
+    let blobs = observed.get("blobs").and_then(Value::as_array).into_iter().flatten().map(|blob| {
+        let size = blob.get("size").and_then(Value::as_u64).map(|size| format!("{size} bytes"));
+        let found = size.as_deref().unwrap_or(if blob.get("error").is_some() { "failed" } else { "nothing" });
+        format!("oci.blob(\"{}@{}\") → {found}", text(blob, "/repository"), text(blob, "/digest"))
+    });
+    blobs.chain(observed.get("now_ns").and_then(Value::as_i64).map(|now| {
+        let time = OffsetDateTime::UNIX_EPOCH + time::Duration::nanoseconds(now);
+        format!("time.now_ns() → {now} ({})", time.format(&Rfc3339).unwrap_or_default())
+    }))
 }
 
 fn text(value: &Value, pointer: &str) -> String {

@@ -4,12 +4,13 @@ use regorus::Value;
 use regorus::value::{Object, Set};
 
 use super::regex::Patterns;
-use super::{Budget, OrUndefined, Outcome, values};
+use super::{Budget, Clock, OrUndefined, Outcome, values};
 
 pub(super) struct Call<'a> {
     pub(super) arguments: &'a [Value],
     pub(super) budget: &'a mut Budget,
     pub(super) patterns: &'a mut Patterns,
+    pub(super) clock: Clock<'a>,
 }
 
 impl<'a> Call<'a> {

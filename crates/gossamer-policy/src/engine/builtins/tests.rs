@@ -7,7 +7,7 @@ use super::*;
 
 fn call_in(context: &mut Context, name: &str, arguments: &serde_json::Value) -> Result<Value, EvalError> {
     let arguments: Vec<Value> = arguments.as_array().unwrap().iter().cloned().map(Value::from).collect();
-    named(name).unwrap().call(context, &arguments)
+    named(name).unwrap().call(context, &arguments, &|| None)
 }
 
 fn call(name: &str, arguments: &serde_json::Value) -> Result<Value, EvalError> {
@@ -135,7 +135,7 @@ proptest! {
             let fitting = builtin.parameters.iter().zip(texts).map(|(wanted, text)| {
                 [text.clone(), Value::from(-1), Value::from(vec![text])].into_iter().find(|value| wanted.admits(value)).unwrap_or_else(Value::new_object)
             });
-            let outcome = builtin.call(&mut context, &fitting.collect::<Vec<_>>());
+            let outcome = builtin.call(&mut context, &fitting.collect::<Vec<_>>(), &|| None);
             prop_assert!(matches!(outcome, Ok(_) | Err(EvalError::Policy(_) | EvalError::Exceeded(_))));
         }
     }

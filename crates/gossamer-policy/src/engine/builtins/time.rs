@@ -107,3 +107,7 @@ fn difference(call: &mut Call<'_>) -> Outcome {
     }
     Ok(array_of(parts.into_iter().rev()))
 }
+
+pub(crate) fn rfc3339_ns(text: &str) -> Option<i64> {
+    parse_ns("RFC3339", text).ok()?.as_i64().ok()
+}

@@ -1,7 +1,9 @@
 //! YAML, as OPA converts it from and to JSON.
 
+use regorus::Value;
+
 use super::types::{ANY, STRING};
-use super::{Builtin, builtin, validity};
+use super::{Builtin, Context, builtin, validity};
 
 mod read;
 mod scalar;
@@ -17,3 +19,8 @@ pub(super) const BUILTINS: &[Builtin] = &[
         read::parse(call.budget, text)
     }),
 ];
+
+/// Reads the text of a `METADATA` comment.
+pub(crate) fn annotation(context: &mut Context, text: &str) -> Option<Value> {
+    read::parse_with(&mut context.budget, text, read::Dates::AsTimes).ok()
+}

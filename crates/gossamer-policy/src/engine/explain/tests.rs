@@ -6,7 +6,8 @@ use std::time::Duration;
 use gossamer_oci::Digest;
 
 use crate::engine::{Engine, Prepared};
-use crate::recorder::{Recorded, Recorder};
+use crate::recorded::Recorded;
+use crate::recorder::Recorder;
 use crate::{Body, BodyOutcome, BodyVerdict, Explanation, PolicySource};
 
 fn bodies(module: &str, input: &str) -> Vec<BodyOutcome> {
@@ -16,7 +17,7 @@ fn bodies(module: &str, input: &str) -> Vec<BodyOutcome> {
 fn explained(module: &str, input: &str) -> Explanation {
     let source = PolicySource::parse(Digest::sha256(module.as_bytes()), module, "{\"n\": 3}").unwrap();
     let prepared = Prepared::new(&source, Duration::from_secs(10)).unwrap();
-    let host = Recorder::new(Arc::new(Recorded(Arc::new([]))), Body::Absent);
+    let host = Recorder::new(Arc::new(Recorded::default()), Body::Absent);
     let (_, explanation) = Engine::new(Arc::new(prepared)).evaluate(input, Box::new(host), true).unwrap();
     explanation.unwrap()
 }

@@ -106,7 +106,7 @@ impl Parser<'_> {
             Some('0'..='9' | '.') => self.at.number("").map(Term::Constant),
             Some(quote @ ('"' | '`')) => {
                 self.at.advance(1);
-                let text = self.at.quoted(quote, false)?;
+                let text = self.quoted(quote, false)?;
                 self.at.advance(1);
                 Ok(Term::text(&text))
             }
@@ -120,6 +120,12 @@ impl Parser<'_> {
             }
             Some(_) | None => self.variable(),
         }
+    }
+
+    fn quoted(&mut self, quote: char, is_template: bool) -> Parsed<String> {
+        let (first, text) = (self.at.line_before(), self.at.quoted(quote, is_template)?);
+        self.quoted_lines.extend((first..=self.at.line_before()).skip(1));
+        Ok(text)
     }
 
     fn variable(&mut self) -> Parsed<Term> {
@@ -178,7 +184,7 @@ impl Parser<'_> {
         let (line, mut parts) = (self.at.line(), Vec::new());
         let quote = if self.at.eat("$`") { '`' } else { self.at.expect("$\"").map(|()| '"')? };
         loop {
-            parts.push(Term::text(&self.at.quoted(quote, true)?));
+            parts.push(Term::text(&self.quoted(quote, true)?));
             if self.at.advance(1) != "{" {
                 return Ok(Term::operator(builtin::TEMPLATE, parts, line));
             }

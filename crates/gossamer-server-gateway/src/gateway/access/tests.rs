@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use gossamer_oci::Digest;
-use gossamer_policy::{Answer, Body, How, Input, Lookup};
+use gossamer_policy::suite::Fixtures;
+use gossamer_policy::{Answer, Body, How, Input, Lookup, PolicySource};
 use gossamer_server_access::access::{Config, Rule, RuleAction, User, UserKind};
 use http::Request;
 
@@ -142,6 +143,30 @@ fn of_the_reads_below_api_only_those_of_beskar_that_change_something_need_more_t
         assert_eq!(actions(&head), expected, "{method} {rest}");
         if head.method.is_safe() {
             assert_eq!(changes_by_get(&path), expected != [Action::Pull], "the audit log has {rest}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_client_must_be_able_to_pull_every_blob_that_the_router_asks_for() {
+    let (principals, repositories) = (vec!["user/ann".to_owned()], vec!["artifacts/static/a".to_owned()]);
+    let rules = vec![Rule { principals, repositories, actions: vec![RuleAction::Pull] }];
+    let access = crate::testing::access(&Config { rules, ..Config::default() }).await;
+    let ann = User { kind: UserKind::Password, name: "ann".to_owned(), groups: Vec::new() };
+    let (head, ()) =
+        Request::get("/").extension(Principal::User(Arc::new(ann))).body(()).unwrap().into_parts();
+    let module = r#"package router
+output := {"action": input.method, "repository": "artifacts/static/a", "reason": concat("", texts)}
+texts := [oci.blob($"artifacts/static/{name}@{data.digest}") | some name in split(input.path, " ")]"#;
+    let (policies, digest) = (crate::testing::evaluator::policies().await, Digest::sha256(b""));
+    let source = PolicySource::new(digest, module, serde_json::json!({ "digest": digest })).unwrap();
+    let policy = policies.trust(&source).unwrap();
+    for action in ["forward", "deny", "not_found"] {
+        for (names, expected) in [("a", None), ("b", Some(403)), ("a b", Some(403))] {
+            let decided = policies.decide(&policy, Input::new(action, names), Arc::new(Fixtures::default()));
+            let (_, trail) = decided.await.unwrap();
+            let checked = check_decision(&access, &head, &"static".parse().unwrap(), &trail).await;
+            assert_eq!(checked.err().map(|problem| problem.status().as_u16()), expected, "{action} {names}");
         }
     }
 }

@@ -5,16 +5,26 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::{Context as _, ensure};
-use gossamer_policy::Input;
 use gossamer_policy::suite::{DryRun, Fixtures, Suite, TestOutcome, Verdict};
+use gossamer_policy::{Input, Observed};
 use percent_encoding::percent_decode_str;
 use serde_json::json;
 
 use crate::cli::{Output, PolicyTest};
+use crate::command::explain::observed_lines;
 use crate::print;
 
 /// The suffix of files that contain tests.
 const TESTS: &str = "_test.rego";
+
+/// A dry run, with the time and the blobs that it has read.
+#[derive(serde::Serialize)]
+struct Shown<'a> {
+    #[serde(flatten)]
+    run: DryRun,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    observed: Option<&'a Observed>,
+}
 
 /// Runs the tests, or evaluates one request. Fails if a test does not pass.
 pub(in crate::command) fn run(options: PolicyTest, output: Output) -> anyhow::Result<ExitCode> {
@@ -22,7 +32,8 @@ pub(in crate::command) fn run(options: PolicyTest, output: Output) -> anyhow::Re
     let suite = read(&paths, data, fixtures)?;
     match request {
         Some(request) => {
-            let run = suite.dry_run(input(&request)?)?;
+            let (run, observed) = suite.observed_dry_run(input(&request)?)?;
+            let run = Shown { run, observed: observed.as_deref() };
             for unknown in suite.unknown_keys()? {
                 eprintln!("{}", line(&unknown));
             }
@@ -67,7 +78,7 @@ fn line(outcome: &TestOutcome) -> String {
     format!("{verdict} {test} ({file}:{line}){error}{prints}")
 }
 
-fn decided(run: &DryRun) -> String {
+fn decided(Shown { run, observed }: &Shown<'_>) -> String {
     let mut page = format!("{}\n", json!(run.decision));
     for rule in run.explanation.rules.iter().filter(|rule| rule.value.is_some()) {
         page.push_str(&format!("  line {}: {} = {}\n", rule.line, rule.name, json!(rule.value)));
@@ -75,6 +86,7 @@ fn decided(run: &DryRun) -> String {
     for (lookup, answer) in &run.lookups {
         page.push_str(&format!("  {} → {}\n", json!(lookup), json!(answer)));
     }
+    page.extend(observed_lines(&json!(observed)).map(|line| format!("  {line}\n")));
     page
 }
 

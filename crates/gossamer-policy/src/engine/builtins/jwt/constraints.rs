@@ -6,7 +6,7 @@ use regorus::value::Object;
 use super::{Header, Token, decoded, object};
 use crate::engine::builtins::keys::{self, Algorithm, Key, Named};
 use crate::engine::builtins::values::{self, array_of};
-use crate::engine::builtins::{Budget, Call, OrUndefined, Outcome, Stop, encoding, require};
+use crate::engine::builtins::{Budget, Call, Clock, OrUndefined, Outcome, Stop, encoding, require};
 
 /// An empty text constrains nothing.
 #[derive(Default)]
@@ -23,7 +23,7 @@ pub(super) fn decode_verify(call: &mut Call<'_>) -> Outcome {
     let (token, constraints) = (call.text(0)?, call.object(1)?);
     let constraints = Constraints::of(call.budget, constraints)?;
     Ok(match constraints.open(call.budget, token)? {
-        Some((header, claims)) if constraints.hold(&claims)? => {
+        Some((header, claims)) if constraints.hold(&claims, call.clock)? => {
             array_of([Value::from(true), header.into(), claims.into()])
         }
         Some(_) | None => array_of([Value::from(false), Value::new_object(), Value::new_object()]),
@@ -80,7 +80,7 @@ impl<'a> Constraints<'a> {
         }
     }
 
-    fn hold(&self, claims: &Object) -> Outcome<bool> {
+    fn hold(&self, claims: &Object, clock: Clock<'_>) -> Outcome<bool> {
         let claim = |name: &str| claims.get(&name.into());
         if !self.issuer.is_empty() && claim("iss").map(values::text).transpose()? != Some(self.issuer) {
             return Ok(false);
@@ -90,11 +90,7 @@ impl<'a> Constraints<'a> {
         {
             return Ok(false);
         }
-        let now = || {
-            self.time.ok_or(Stop::Unsupported(
-                "`exp` and `nbf` without the constraint `time`: policies have no clock",
-            ))
-        };
+        let now = || self.time.map_or_else(|| float(&clock().or_undefined()?).map(|now| now / 1e9), Ok);
         if let Some(end) = claim("exp")
             && float(end)? <= now()?
         {

@@ -19,7 +19,16 @@ enum Node {
     Collection(Outcome),
 }
 
+/// What becomes of `2020-01-02` without quotes.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Dates {
+    AsWritten,
+    /// Below the top level, where the values of an annotation have no declared type.
+    AsTimes,
+}
+
 struct Reader<'a> {
+    dates: Dates,
     events: std::vec::IntoIter<(Event<'a>, Span)>,
     budget: &'a mut Budget,
     /// With the number of nodes and the levels in each.
@@ -31,10 +40,15 @@ struct Reader<'a> {
 }
 
 pub(super) fn parse(budget: &mut Budget, text: &str) -> Outcome {
+    parse_with(budget, text, Dates::AsWritten)
+}
+
+pub(super) fn parse_with(budget: &mut Budget, text: &str, dates: Dates) -> Outcome {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     budget.steps(text.len(), 64)?;
     let events = dialect::events(text)?;
     let mut reader = Reader {
+        dates,
         events: events.into_iter(),
         budget,
         anchors: HashMap::new(),
@@ -69,7 +83,13 @@ impl Reader<'_> {
             (event.anchor_id(), self.nodes, std::mem::replace(&mut self.deepest, depth));
         self.nodes += 1;
         let node = if let Event::Scalar { value, style, tag, .. } = &event {
-            scalar(value, matches!(style, ScalarStyle::Plain { .. }), tag.as_deref())?
+            let is_plain = matches!(style, ScalarStyle::Plain { .. });
+            let may_be_time = self.dates == Dates::AsTimes && depth > 1 && is_plain && tag.is_none();
+            if may_be_time && gossamer_gotime::parse("2006-01-02", value).is_ok() {
+                Node::Scalar(Plain::Text, format!("{value}T00:00:00Z"))
+            } else {
+                scalar(value, is_plain, tag.as_deref())?
+            }
         } else if let Some(anchor) = event.alias_id() {
             self.alias(anchor, depth)?
         } else if let Event::SequenceStart { .. } = event {
