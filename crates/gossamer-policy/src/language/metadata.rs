@@ -30,10 +30,9 @@ pub(super) struct Metadata<'a> {
     annotations: OnceCell<Result<Annotations, Refused>>,
 }
 
-/// What a comment stands above.
+/// What a comment stands above. As in OPA, imports are skipped.
 enum Subject {
     Package(Path),
-    Import,
     Rule(usize, Path),
 }
 
@@ -60,9 +59,6 @@ impl<'a> Metadata<'a> {
         for module in modules {
             let package: Path = module.package.iter().map(|name| name.as_str().into()).collect();
             statements.entry(module.line).or_insert(Subject::Package(package.clone()));
-            for import in &module.imports {
-                statements.entry(import.line).or_insert(Subject::Import);
-            }
             for rule in &module.rules {
                 let path = [package.clone(), ast::constant_prefix(&rule.path)].concat();
                 statements.entry(rule.line).or_insert(Subject::Rule(rules.len(), path.clone()));
@@ -133,7 +129,7 @@ impl Annotations {
         let (path, rule) = match subject {
             Some(Subject::Package(path)) => (path, None),
             Some(Subject::Rule(rule, path)) => (path, Some(*rule)),
-            Some(Subject::Import) | None => return Err("no rule or package follows it".to_owned()),
+            None => return Err("no rule or package follows it".to_owned()),
         };
         let (scope, value) = fields::read(context, yaml, rule.is_some())?;
         if let Some(rule) = rule.filter(|_| scope == Scope::Rule) {
