@@ -40,10 +40,7 @@ impl Trail {
     /// The repository of the policy's first lookup. If the decision itself names none, for example because a file was
     /// not found, the request is about this one.
     pub fn looked_into(&self) -> Option<&RepositoryName> {
-        self.lookups
-            .first()
-            .map(|(lookup, _)| lookup.repository())
-            .or_else(|| self.input.blob_repositories().next())
+        self.lookups.first().map(|(lookup, _)| lookup.repository())
     }
 }
 

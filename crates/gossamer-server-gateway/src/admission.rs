@@ -5,6 +5,7 @@ mod artifact;
 mod blobs;
 mod cosign;
 mod keys;
+mod source;
 mod verifier;
 
 use std::collections::BTreeMap;
@@ -33,6 +34,7 @@ use allowance::Allowances;
 pub use blobs::BlobQuestion;
 use blobs::Expected;
 use keys::Keys;
+pub use source::Source;
 use verifier::Verifier;
 
 /// The `[admission]` table.
@@ -157,25 +159,27 @@ impl Admission {
         head: &'a Parts,
         question: Question<'a>,
     ) -> BoxFuture<'a, Result<(), Refusal>> {
-        self.check_as_in(head, question, question.repository)
+        self.check_copy(head, question, Source::Nothing)
     }
 
-    /// Like [`check`](Self::check), with the tags, referrers and indexes that the artifact has in `source`.
+    /// Like [`check`](Self::check), for an artifact that is about to be copied.
     ///
     /// Boxed, so that it is compiled once, here, and not in each crate that awaits it.
     #[inline(never)]
-    pub fn check_as_in<'a>(
+    pub fn check_copy<'a>(
         &'a self,
         head: &'a Parts,
         question: Question<'a>,
-        source: &'a RepositoryName,
+        source: Source<'a>,
     ) -> BoxFuture<'a, Result<(), Refusal>> {
         Box::pin(async move {
             let Question { principal, action, repository, tags, manifest } = question;
             let mut allowance = self.0.allowances.open().await?;
             let Compiled { policy, verifier } = &*self.0.compiled.load_full();
+            let lookups = source.lookups(&self.0.lookups, question);
+            let place = if let Source::Everything(source) = source { source } else { repository };
             let mut artifact =
-                artifact::describe(&self.0.registry, verifier, source, manifest, &mut allowance).await?;
+                artifact::describe(&self.0.registry, verifier, place, manifest, &mut allowance).await?;
             if let Some(Value::Array(all)) = artifact.get_mut("tags") {
                 let new: Vec<_> =
                     tags.iter().map(|tag| json!(tag)).filter(|tag| !all.contains(tag)).collect();
@@ -199,14 +203,19 @@ impl Admission {
                 // Records of refusals outlive the allowance, so they do not keep a large input.
                 let forget =
                     |refusal: Refusal| if allowance.is_large() { refusal.problem.into() } else { refusal };
-                self.decide(policy, input).await.map_err(forget)?;
+                self.decide(policy, input, &lookups).await.map_err(forget)?;
             }
             Ok(())
         })
     }
 
-    async fn decide(&self, policy: &Arc<Policy>, input: Input) -> Result<(), Refusal> {
-        let Shared { policies, lookups, decisions, .. } = &*self.0;
+    async fn decide(
+        &self,
+        policy: &Arc<Policy>,
+        input: Input,
+        lookups: &Arc<dyn Lookups>,
+    ) -> Result<(), Refusal> {
+        let Shared { policies, decisions, .. } = &*self.0;
         let refusal = match policies.attempt(policy, input, Arc::clone(lookups)).await {
             Ok((Decision::Forward { .. }, _)) => return Ok(()),
             Ok((decision, trail)) => {
@@ -258,7 +267,9 @@ fn denial(decision: &Decision) -> Problem {
 impl Refusal {
     /// The repositories that the policy has looked into.
     pub fn looked_into(&self) -> impl Iterator<Item = &RepositoryName> {
-        self.trail.iter().flat_map(|trail| trail.lookups.iter()).map(|(lookup, _)| lookup.repository())
+        self.trail.iter().flat_map(|trail| {
+            trail.lookups.iter().map(|(lookup, _)| lookup.repository()).chain(trail.input.blob_repositories())
+        })
     }
 
     /// Whether the artifact was judged. Otherwise the policy or the registry has failed.

@@ -10,7 +10,7 @@ const ADMINISTRATOR: &str = "-u admin:$(cat admin.token)";
 const BOB: &str = "-u bob:a-long-password";
 
 /// Outside of repositories called `free`, nothing with `bad` in its title can be pulled, nor a blob without a manifest,
-/// nor the tag `latest`.
+/// nor the tag `latest`. `picky` refuses a push by its content.
 const ADMISSION: &str = r#"package admission
 output := {"action": "deny", "reason": "it is bad"} if {
     input.access.action == "pull"
@@ -20,6 +20,10 @@ output := {"action": "deny", "reason": "it is bad"} if {
 } else := {"action": "deny"} if {
     input.access.action == "pull"
     input.access.tag == "latest"
+} else := {"action": "deny", "reason": "it says so"} if {
+    input.access.action == "push"
+    contains(input.access.repository, "/picky/")
+    oci.blob($"{input.access.repository}@{input.access.artifact.layers[0].digest}") == "good"
 } else := {"action": "forward"}"#;
 
 /// Tags that begin with `v` and files called `kept` stay as they are.
@@ -97,6 +101,7 @@ fn a_refused_file_is_served_on_no_path() {
     for command in ["promote", "snapshot"] {
         world.refuses(&format!("gossamer repo {command} static/r static/free"), "it is bad");
     }
+    world.refuses("gossamer repo promote static/r static/picky good", "it says so");
     assert!(!world.get("/v2/_catalog").contains("static/free"));
     world.sh("gossamer repo promote static/r static/free good; gossamer repo snapshot static/r static/then");
     let blob = format!("/v2/{part}/blobs/{}", digest(b"bad"));

@@ -33,7 +33,8 @@ impl Access {
     }
 }
 
-/// A decision waits only for the policy's own threads, never for the runtime. It must be unconstrained, because a task
+/// A decision waits only for the policy's own threads, and for the runtime only if it reads a blob.
+/// It must be unconstrained, because a task
 /// that has used up its budget is woken only by the runtime, whose thread this may be.
 #[expect(clippy::disallowed_methods, reason = "these functions were released as blocking ones")]
 fn wait<T>(decision: impl Future<Output = T>) -> T {

@@ -59,7 +59,8 @@ pub(super) async fn check_decision(
             return Ok(());
         }
         Decision::Redirect { .. } | Decision::Deny { .. } | Decision::NotFound { .. } => {
-            (actions(head), trail.looked_into().cloned())
+            let of_blob = || trail.input.blob_repositories().next().filter(|_| head.method.is_safe());
+            (actions(head), trail.looked_into().or_else(of_blob).cloned())
         }
     };
     if repository.as_ref().and_then(RepositoryName::plugin).as_ref() != Some(plugin) {

@@ -66,6 +66,9 @@ impl Modified {
 /// When the tags by which the policy has found its blob were last pushed.
 async fn stored(registry: &Registry, trail: &Trail) -> Option<OffsetDateTime> {
     let Decision::Blob { repository, digest, .. } = &trail.decision else { return None };
+    if trail.input.observed().is_some() {
+        return None; // it may have chosen another tag since
+    }
     let mut latest = None;
     for (_, tag) in sources(trail, repository, digest) {
         latest = latest.max(Some(registry.tag_time(repository, &tag?).await.ok()??));

@@ -11,10 +11,14 @@ use futures::TryStreamExt as _;
 use gossamer_oci::{Digest, Hasher};
 use gossamer_policy::{BlobReference, BlobText, EvalError};
 use gossamer_registry::{Blob, Error, Registry};
+use tokio::sync::Semaphore;
 
 use super::unavailable;
 
 const READ_MAX: Duration = Duration::from_secs(5);
+
+/// Bounds the memory of reads, which a router makes before its client is authorised.
+static READS: Semaphore = Semaphore::const_new(16);
 
 /// Few enough to be searched one by one.
 const KEPT_MAX: usize = 512;
@@ -24,6 +28,8 @@ const KEPT_BYTES_MAX: usize = 16 << 20;
 struct Kept(VecDeque<(Digest, Arc<str>)>);
 
 pub(super) async fn read(registry: Registry, reference: BlobReference) -> BlobText {
+    // The blocking questions of `Access` can be asked on any thread.
+    tokio::runtime::Handle::try_current().map_err(|error| EvalError::Lookup(error.to_string()))?;
     let late = |_| EvalError::Lookup(format!("{reference} was not read within {} s", READ_MAX.as_secs()));
     tokio::time::timeout(READ_MAX, text(&registry, &reference)).await.map_err(late)?
 }
@@ -32,13 +38,21 @@ async fn text(registry: &Registry, reference: &BlobReference) -> BlobText {
     let failed = |error| EvalError::Lookup(unavailable(&error).to_string());
     let blob = match registry.blob(&reference.repository, &reference.digest).await {
         Ok(blob) => blob,
-        Err(Error::BlobUnknown(_) | Error::NameUnknown(_)) => return Ok(None),
+        Err(Error::BlobUnknown(_) | Error::NameUnknown(_)) => {
+            // A rule that denies by a report must not admit because the report is lost, or a cache has not fetched it.
+            let parents =
+                registry.parents(&reference.repository, &reference.digest, 1).await.map_err(failed)?;
+            let missing =
+                || EvalError::Lookup(format!("{reference} belongs to a manifest, but is not stored"));
+            return parents.is_empty().then_some(None).ok_or_else(missing);
+        }
         Err(error) => return Err(failed(error)),
     };
     reference.check_size(blob.size())?;
     if let Some(text) = kept().find(reference.digest) {
         return Ok(Some(text));
     }
+    let _turn = READS.acquire().await;
     let text = reference.text(&content(&blob).await.map_err(failed)?)?;
     Ok(Some(kept().keep(reference.digest, text)))
 }

@@ -39,6 +39,8 @@ impl Subject {
             .collect();
         let rules = rules
             .replace("oci.blob_digest", "data.stubs.blob_digest")
+            .replace("oci.blob(", "crypto.md5(")
+            .replace("oci.manifest(", "json.unmarshal(")
             .replace("request.body()", "data.stubs.body");
         // OPA has no reading as v0 of a module with a template string.
         let rules =

@@ -93,7 +93,7 @@ impl Gateway {
         let Target { tagged, content } =
             match forwarding.as_ref().and_then(|forwarding| forwarding.upload.as_ref()) {
                 Some(upload) if upload.location.name.is_some() => self.stored_at(&upload.location)?,
-                Some(_) | None => self.read_instead(route, &trail.input).await?,
+                Some(_) | None => self.read_instead(head, route, &trail.input).await?,
             };
         // A token's scope names the key, and has been checked.
         let delegation = Delegation::new(&principal.holder(), key.clone());
@@ -143,18 +143,27 @@ impl Gateway {
     }
 
     /// What the policy finds for a GET of the same path.
-    async fn read_instead(&self, route: &Route, input: &Input) -> Result<Target, Problem> {
+    async fn read_instead(&self, head: &Parts, route: &Route, input: &Input) -> Result<Target, Problem> {
         let mut input = input.clone();
         input.method = "GET".into();
         input.body = gossamer_policy::Body::Absent;
-        match self.policies.decide(&route.policy, input, Arc::clone(&self.lookups)).await {
+        let decided = self.policies.attempt(&route.policy, input, Arc::clone(&self.lookups)).await;
+        let input = decided.as_ref().map_or_else(|attempt| &attempt.input, |(_, trail)| &trail.input);
+        super::check_blobs(&self.access, head, input).await?;
+        let has_read_blobs = input.blob_repositories().next().is_some();
+        match decided {
             Ok((Decision::Blob { repository, digest, .. }, trail)) => {
                 Ok(Target { tagged: last_tag(&trail), content: Some((repository, digest)) })
             }
             Ok((_, trail)) => Ok(Target { tagged: last_tag(&trail), content: None }),
-            Err(EvalError::Policy(_) | EvalError::Output(_)) => Ok(Target::default()),
+            Err(attempt)
+                if !has_read_blobs
+                    && matches!(attempt.error, EvalError::Policy(_) | EvalError::Output(_)) =>
+            {
+                Ok(Target::default())
+            }
             // Going on without the tag would ask for fewer rights than another attempt may.
-            Err(error) => Err(decide::undecided(&error)),
+            Err(attempt) => Err(decide::undecided(&attempt.error)),
         }
     }
 }

@@ -101,7 +101,7 @@ pub(super) async fn checked(
         content,
         author: author(call),
     };
-    require_content(call, &put).await?;
+    require_content(call, &put, None).await?;
     Ok(put)
 }
 

@@ -41,7 +41,7 @@ pub(super) async fn answer(
             return Err(too_large());
         }
         copies::manifest(call, (&from, repository), &tag, &manifest).await?;
-        match allowed(call, repository, &tag, Arc::clone(&manifest), None).await {
+        match allowed(call, repository, &tag, Arc::clone(&manifest), Some(from.clone())).await {
             Ok(put) if put.may_replace => {}
             Ok(_) => pushes::require_unmoved(call, repository, &tag, digest).await?,
             // Such a rule may ask for what earlier commits will bring, like the objects of a ref.

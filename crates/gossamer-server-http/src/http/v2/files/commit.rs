@@ -167,7 +167,7 @@ pub(super) async fn allowed(
         content: manifest.content.clone(),
         author: manifests::author(call),
     };
-    pushes::require_content(call, &push).await?;
+    pushes::require_content(call, &push, from.as_ref()).await?;
     if Deployment::of_push(&push).is_some() {
         return Err(invalid("a project of jobs is no file: deploy it with `gossamer job deploy`"));
     }

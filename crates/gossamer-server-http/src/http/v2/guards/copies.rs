@@ -4,7 +4,7 @@ use gossamer_events::owner_key;
 use gossamer_oci::{Digest, RepositoryName, Tag};
 use gossamer_registry::StoredManifest;
 use gossamer_server_access::access::Action;
-use gossamer_server_gateway::admission::{Admission, Question, Refusal};
+use gossamer_server_gateway::admission::{Admission, Question, Refusal, Source};
 
 use super::{not_admitted, pulls, snapshots};
 use crate::http::v2::Call;
@@ -37,7 +37,7 @@ pub(in crate::http::v2) async fn manifest(
     if snapshots::is_for_snapshot(call)
         && refusal.is_denial()
         && is_denied(admission.check(call.parts, there).await)
-        && is_denied(admission.check_as_in(call.parts, there, from).await)
+        && is_denied(admission.check_copy(call.parts, there, Source::Everything(from)).await)
     {
         return Ok(());
     }

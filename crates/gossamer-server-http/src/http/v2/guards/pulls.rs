@@ -6,13 +6,13 @@ use gossamer_oci::{Digest, Reference, RepositoryName};
 use gossamer_registry::StoredManifest;
 use gossamer_server_access::access::{Action, Purpose};
 use gossamer_server_cache::cache::{Caches, Proxied};
-use gossamer_server_gateway::admission::{Admission, BlobQuestion, Question};
+use gossamer_server_gateway::admission::{Admission, BlobQuestion, Question, Refusal};
 use http::Method;
 use http::header::USER_AGENT;
 use serde_json::Value;
 use tokio::time::timeout;
 
-use super::not_admitted;
+use super::{not_admitted, snapshots};
 use crate::http::problem::Problem;
 use crate::http::v2::Call;
 use crate::http::v2::error::Failure;
@@ -50,7 +50,10 @@ pub(in crate::http::v2) async fn manifest(
         return Ok(());
     };
     // A runtime goes on by the digest, so a refusal of the tag alone has to stop it here.
-    if is_look_up && admission.check(call.parts, Question { tags: &[], ..question }).await.is_err() {
+    let is_refused_too = |by_digest: Refusal| by_digest.is_denial() || !refusal.is_denial();
+    if is_look_up
+        && admission.check(call.parts, Question { tags: &[], ..question }).await.is_err_and(is_refused_too)
+    {
         return Ok(());
     }
     if refusal.is_denial() && is_tool(call) && may_write(call, repository).await {
@@ -90,7 +93,9 @@ pub(super) async fn content(
 ) -> Result<(), Failure> {
     let principal = call.user();
     let Some(admission) = Admission::for_pulls(call.parts, principal) else { return Ok(()) };
-    let may_push = proxied(call, repository).is_none() && call.holder_may(Action::Push, repository).await;
+    let may_push = proxied(call, repository).is_none()
+        && call.holder_may(Action::Push, repository).await
+        && !snapshots::is_snapshot(call, repository).await?;
     let checked =
         admission.check_blob(call.parts, BlobQuestion { principal, repository, digest, may_push }).await;
     checked.map_err(|refusal| not_admitted(call, admission, refusal, None))

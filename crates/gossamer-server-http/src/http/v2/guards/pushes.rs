@@ -4,7 +4,7 @@ use gossamer_oci::{Algorithm, Digest, Manifest, Reference, RepositoryName, Tag};
 use gossamer_registry::{Error, PutManifest, StoredManifest};
 use gossamer_server_access::access::{Action, Missing, Principal, deferred};
 use gossamer_server_cache::cache::Caches;
-use gossamer_server_gateway::admission::{Admission, Question};
+use gossamer_server_gateway::admission::{Admission, Question, Source};
 
 use super::{not_admitted, snapshots};
 use crate::deployers;
@@ -22,10 +22,14 @@ pub(in crate::http::v2) async fn require_push(
     snapshots::require_mutable(call, repository).await
 }
 
-/// Checks what depends on the manifest itself.
-pub(in crate::http::v2) async fn require_content(call: &Call<'_>, put: &PutManifest) -> Result<(), Failure> {
+/// Checks what depends on the manifest itself. Its blobs may be mounted `from` another repository.
+pub(in crate::http::v2) async fn require_content(
+    call: &Call<'_>,
+    put: &PutManifest,
+    from: Option<&RepositoryName>,
+) -> Result<(), Failure> {
     require_deferred(call, put).await?;
-    require_admitted(call, put).await
+    require_admitted(call, put, from.map_or(Source::Nothing, Source::Blobs)).await
 }
 
 /// Returns the tags that the client may create but not move; the registry enforces this in the transaction. If the
@@ -112,7 +116,7 @@ fn require_hosted(call: &Call<'_>, repository: &RepositoryName) -> Result<(), Fa
     Ok(())
 }
 
-async fn require_admitted(call: &Call<'_>, put: &PutManifest) -> Result<(), Failure> {
+async fn require_admitted(call: &Call<'_>, put: &PutManifest, source: Source<'_>) -> Result<(), Failure> {
     let Some(admission) = call.parts.extensions.get::<Admission>() else { return Ok(()) };
     // The registry parses it in the same way, and says what is wrong.
     let Ok(manifest) = Manifest::parse(&put.content, put.content_type.as_ref()) else { return Ok(()) };
@@ -125,7 +129,7 @@ async fn require_admitted(call: &Call<'_>, put: &PutManifest) -> Result<(), Fail
         tags,
         manifest,
     };
-    let checked = admission.check(call.parts, question).await;
+    let checked = admission.check_copy(call.parts, question, source).await;
     checked.map_err(|refusal| not_admitted(call, admission, refusal, tags.first().zip(Some(manifest))))
 }
 

@@ -51,6 +51,10 @@ pub(super) fn is_for_snapshot(call: &Call<'_>) -> bool {
         .is_some_and(|delegated| delegated.purpose().is_none_or(|purpose| purpose == Purpose::Snapshot))
 }
 
+pub(super) async fn is_snapshot(call: &Call<'_>, repository: &RepositoryName) -> Result<bool, Error> {
+    Ok(state(call, repository).await? != State::Mutable)
+}
+
 async fn state(call: &Call<'_>, repository: &RepositoryName) -> Result<State, Error> {
     let Some(marks) = snapshot_marks(repository) else { return Ok(State::Mutable) };
     let tags = match call.registry().tags(&marks, &Page::default()).await {
