@@ -62,7 +62,9 @@ async fn refused(response: Response, reason: &str) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_released_policy_admits_only_what_has_a_source_and_a_signature() {
-    let mesh = governed::start(EVERYBODY, Some(UNVERIFIED)).await;
+    let rules = r#"{ principals = ["user/ann"], repositories = ["**"], actions = ["pull", "push"] },
+        { principals = ["user/sam"], repositories = ["**"], actions = ["*"] }"#;
+    let mesh = governed::start(rules, Some(UNVERIFIED)).await;
     let bare = manifest(&mesh, "prod/app", "application/vnd.example.layer", "one").await;
     let by_digest = format!("prod/app/manifests/{}?tag=other", digest(&bare));
     for place in ["prod/app/manifests/1", &by_digest] {
@@ -87,15 +89,8 @@ async fn a_released_policy_admits_only_what_has_a_source_and_a_signature() {
     }
     if let Some(skopeo) = tool::find("skopeo") {
         let mut command = Command::new(skopeo);
-        command.args([
-            "--insecure-policy",
-            "copy",
-            "--src-tls-verify=false",
-            "--src-creds",
-            &format!("ann:{PASSWORD}"),
-        ]);
-        command.arg(format!("docker://{}/prod/app:1", mesh.registry()));
-        let said = tool::output(command.arg(format!("dir:{}", mesh.path("pulled").display()))).stderr;
+        command.args(["inspect", "--raw", "--tls-verify=false", "--creds", &format!("ann:{PASSWORD}")]);
+        let said = tool::output(command.arg(format!("docker://{}/prod/app:1", mesh.registry()))).stderr;
         assert!(String::from_utf8_lossy(&said).contains("it is not signed"), "{said:?}");
     }
 

@@ -97,7 +97,7 @@ fn who_may_not_pull_an_image_still_pushes_tags_attaches_and_deletes() {
         done
         oras tag {login} $HERE/prod/app:2 two; oras attach {login} --artifact-type text/plain $HERE/prod/app:2 note"
     ));
-    world.refuses(&format!("{copy} docker://$HERE/prod/app:1 docker://$HERE/team/app:1"), UNSIGNED);
+    world.refuses(&format!("{copy} docker://$HERE/prod/app:1 docker://$HERE/team/app:1"), "reading blob");
     world.refuses("oras cp --from-plain-http --to-plain-http $HERE/prod/app:1 $HERE/team/app:1", UNSIGNED);
     world.refuses("podman pull --tls-verify=false --creds $ADA $HERE/prod/app:1", UNSIGNED);
     world.refuses(

@@ -157,7 +157,8 @@ fn unnamed(digest: &Digest, size: u64) -> Result<StoredManifest, Problem> {
         "layers": [{ "mediaType": media_type::OCTET_STREAM, "digest": digest, "size": size }],
     });
     let content = manifest.to_string().into_bytes();
-    let manifest = Manifest::parse(&content, None).map_err(|error| unread(error.into()))?;
+    let media_type = media_type::IMAGE_MANIFEST.parse().ok();
+    let manifest = Manifest::parse(&content, media_type.as_ref()).map_err(|error| unread(error.into()))?;
     Ok(StoredManifest { digest: Digest::sha256(&content), content: content.into(), manifest })
 }
 

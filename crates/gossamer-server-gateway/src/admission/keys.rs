@@ -5,6 +5,7 @@ use std::io;
 use std::path::PathBuf;
 
 use aws_lc_rs::signature::{self, ParsedPublicKey, VerificationAlgorithm};
+use ed25519_dalek::{Digest as _, Sha512, Signature, VerifyingKey};
 use gossamer_server_access::access::AuthzError;
 
 /// cosign hashes with SHA-256 in its older format, and with the curve's own hash in bundles.
@@ -20,7 +21,35 @@ const ALGORITHMS: [&dyn VerificationAlgorithm; 7] = [
 
 /// Keys by their name. A name has several while one replaces another.
 #[derive(Default)]
-pub(super) struct Keys(BTreeMap<String, Vec<ParsedPublicKey>>);
+pub(super) struct Keys(BTreeMap<String, Vec<Key>>);
+
+/// A key with one of its algorithms.
+enum Key {
+    Plain(ParsedPublicKey),
+    /// Ed25519ph, which cosign uses in bundles.
+    Prehashed(VerifyingKey),
+}
+
+impl Key {
+    fn parse(der: &[u8]) -> Vec<Self> {
+        let parse = |algorithm| ParsedPublicKey::new(algorithm, der).ok().map(Self::Plain);
+        // The point ends the encoding (RFC 8410).
+        let point = der.last_chunk().filter(|_| ParsedPublicKey::new(&signature::ED25519, der).is_ok());
+        let prehashed = point.and_then(|point| VerifyingKey::from_bytes(point).ok()).map(Self::Prehashed);
+        ALGORITHMS.into_iter().filter_map(parse).chain(prehashed).collect()
+    }
+
+    fn has_signed(&self, message: &[u8], signature: &[u8]) -> bool {
+        match self {
+            Self::Plain(key) => key.verify_sig(message, signature).is_ok(),
+            Self::Prehashed(key) => Signature::from_slice(signature)
+                .and_then(|signature| {
+                    key.verify_prehashed_strict(Sha512::new_with_prefix(message), None, &signature)
+                })
+                .is_ok(),
+        }
+    }
+}
 
 impl Keys {
     pub(super) fn read(files: &BTreeMap<String, PathBuf>) -> Result<Self, AuthzError> {
@@ -44,8 +73,7 @@ impl Keys {
             if block.tag() != "PUBLIC KEY" {
                 return Err(format!("it has {:?} in place of a PUBLIC KEY; {advice}", block.tag()));
             }
-            let parse = |algorithm| ParsedPublicKey::new(algorithm, block.contents()).ok();
-            let parsed: Vec<_> = ALGORITHMS.into_iter().filter_map(parse).collect();
+            let parsed = Key::parse(block.contents());
             let rsa = aws_lc_rs::rsa::PublicKey::from_der(block.contents());
             if parsed.is_empty() || rsa.is_ok_and(|rsa| !is_strong(rsa.as_ref())) {
                 return Err(
@@ -64,8 +92,7 @@ impl Keys {
 
     /// The names of the keys that have made any of the signatures.
     pub(super) fn signers(&self, message: &[u8], signatures: &[Vec<u8>]) -> Vec<&str> {
-        let has_signed =
-            |key: &ParsedPublicKey| signatures.iter().any(|one| key.verify_sig(message, one).is_ok());
+        let has_signed = |key: &Key| signatures.iter().any(|one| key.has_signed(message, one));
         self.0.iter().filter(|(_, keys)| keys.iter().any(has_signed)).map(|(name, _)| name.as_str()).collect()
     }
 }

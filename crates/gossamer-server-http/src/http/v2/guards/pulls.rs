@@ -19,7 +19,10 @@ use crate::http::v2::error::Failure;
 
 /// Clients that get a manifest in order to delete, tag or sign it. All others are refused at the manifest, where they
 /// show the reason best, and before a runtime finds that it has the layers already.
-const TOOLS: [&str; 6] = ["cosign/", "crane/", "notation/", "oras/", "regclient/", "skopeo/"];
+const TOOLS: [&str; 6] = ["cosign/", "crane/", "notation/", "oras/", "regclient/", SKOPEO];
+
+/// It does so only in order to delete, and older versions do not show why a blob is refused.
+const SKOPEO: &str = "skopeo/";
 
 /// How many manifests, and how many blobs of each, are searched for a blob that is refused.
 const SEARCHED_MAX: usize = 8;
@@ -34,7 +37,7 @@ pub(in crate::http::v2) async fn manifest(
 ) -> Result<(), Failure> {
     let Some(admission) = Admission::for_pulls(call.parts, call.principal) else { return Ok(()) };
     let is_look_up = call.method() == Method::HEAD && may_write(call, repository).await;
-    if is_look_up && (is_tool(call) || reference.tag().is_none()) {
+    if is_look_up && (tool(call).is_some() || reference.tag().is_none()) {
         return Ok(());
     }
     let mut fetched = Ok(());
@@ -56,7 +59,7 @@ pub(in crate::http::v2) async fn manifest(
     {
         return Ok(());
     }
-    if refusal.is_denial() && is_tool(call) && may_write(call, repository).await {
+    if refusal.is_denial() && may_need_manifest(call, repository).await {
         let search = Box::pin(has_refused_blob(call, admission, repository, manifest.digest));
         if timeout(SEARCH_MAX, search).await == Ok(true) {
             return Ok(());
@@ -138,9 +141,17 @@ fn embeds_layers(stored: &StoredManifest) -> bool {
     layers.any(|layer| layer.get("data").is_some())
 }
 
-fn is_tool(call: &Call<'_>) -> bool {
+async fn may_need_manifest(call: &Call<'_>, repository: &RepositoryName) -> bool {
+    match tool(call) {
+        Some(SKOPEO) => call.holder_may(Action::Delete, repository).await,
+        Some(_) => may_write(call, repository).await,
+        None => false,
+    }
+}
+
+fn tool(call: &Call<'_>) -> Option<&'static str> {
     let agent = call.headers().get(USER_AGENT).and_then(|agent| agent.to_str().ok()).unwrap_or_default();
-    TOOLS.iter().any(|tool| agent.starts_with(tool))
+    TOOLS.into_iter().find(|tool| agent.starts_with(tool))
 }
 
 /// Whatever the scopes of the token: clients look up with one for `pull`.
