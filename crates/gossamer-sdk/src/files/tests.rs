@@ -23,6 +23,7 @@ use crate::{Context, Digest, Image, Plugin, PluginError, RepositoryName, TagEntr
 
 const DOCS: &str = "artifacts/static/docs/files";
 const COMMIT: &str = "POST /v2/_gossamer/files/";
+const CHECK: &str = "?check=true";
 
 /// It ignores events, so its table has only what it has compared.
 struct Format(Files<Sample>);
@@ -257,11 +258,14 @@ async fn an_incomplete_list_deletes_nothing_and_a_name_is_still_found() {
     assert_eq!(world.ask("GET", "find/0001", "").await.1, json!(["0001", null]));
 }
 
+fn is_commit(call: &str) -> bool {
+    call.contains(COMMIT) && !call.contains(CHECK)
+}
+
 #[tokio::test]
 async fn files_are_promoted_in_bulk_if_the_cores_can_and_the_rest_singly() {
-    let slow: Core = |calls| {
-        calls.last()?.contains(COMMIT).then(|| refusal(StatusCode::BAD_REQUEST, "UNSUPPORTED", "split it"))
-    };
+    let slow: Core =
+        |calls| is_commit(calls.last()?).then(|| refusal(StatusCode::BAD_REQUEST, "UNSUPPORTED", "split it"));
     for (core, pushes) in [(NEW, 1), (OLD, 301), (slow, 301)] {
         let world = World::with(core, numbers(300)).await;
         world.registry.keep_untold(
@@ -270,7 +274,7 @@ async fn files_are_promoted_in_bulk_if_the_cores_can_and_the_rest_singly() {
             Image { layers: Vec::new(), ..image("") }.manifest(),
         );
         assert_eq!(world.copy("promote").await, (200, json!({ "copied": 301, "present": 0 })));
-        assert_eq!((world.calls(COMMIT), world.calls("PUT ")), (2, pushes));
+        assert_eq!((world.calls(COMMIT) - world.calls(CHECK), world.calls("PUT ")), (2, pushes));
         assert_eq!(world.tags("copy").await, world.tags("docs").await);
     }
 }
@@ -279,7 +283,7 @@ async fn files_are_promoted_in_bulk_if_the_cores_can_and_the_rest_singly() {
 async fn a_refused_copy_says_why_has_no_index_and_is_continued() {
     const QUOTA: &str = "the quota of 250 tags is used up";
     let full: Core = |calls| {
-        (calls.last()?.contains(COMMIT) && count(calls, COMMIT) == 2)
+        (is_commit(calls.last()?) && count(calls, COMMIT) - count(calls, CHECK) == 2)
             .then(|| refusal(StatusCode::FORBIDDEN, "DENIED", QUOTA))
     };
     for (call, rest) in [("promote", 51), ("snapshot", 52)] {

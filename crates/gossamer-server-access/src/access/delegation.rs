@@ -56,7 +56,7 @@ impl Purpose {
     pub fn of(method: &Method, path: &str) -> Self {
         match *method {
             Method::GET | Method::HEAD if !is_management(path) => Self::Download,
-            _ if path.ends_with("/repository/snapshot") && is_management(path) => Self::Snapshot,
+            _ if path.splitn(4, '/').nth(3) == Some("api/v1/repository/snapshot") => Self::Snapshot,
             _ => Self::Other,
         }
     }

@@ -88,8 +88,21 @@ async fn the_header_keeps_its_form_and_names_any_user() {
     let golden =
         "repository=artifacts%2Fp%2Fa&scope=push+create+update&user=user%2Fann&group=dev&group=a%26b";
     let ann = with_token(user("ann", &["dev".to_owned(), "a&b".to_owned()]), "repository:artifacts/p/a:push");
-    assert_eq!(about_a(&ann).encode(&access), golden);
-    assert_eq!(Delegation::decode(&access, format!("{golden}&later=1").as_bytes()), Some(about_a(&ann)));
+    let released = Delegation { purpose: None, ..about_a(&ann) };
+    assert_eq!(released.encode(&access), golden);
+    assert_eq!(Delegation::decode(&access, format!("{golden}&later=1").as_bytes()), Some(released));
+    for (method, path, word) in [
+        (Method::GET, "a/file", "download"),
+        (Method::GET, "api/v1/repository/sync", "other"),
+        (Method::DELETE, "api/v1/repository/snapshot", "snapshot"),
+        (Method::DELETE, "a/file/api/v1/repository/snapshot", "other"),
+        (Method::DELETE, "api/v1/file/repository/snapshot", "other"),
+    ] {
+        let delegation = about_a(&ann).with_purpose(Purpose::of(&method, &format!("/artifacts/p/{path}")));
+        let text = golden.replace("&user", &format!("&purpose={word}&user"));
+        assert_eq!(delegation.encode(&access), text);
+        assert_eq!(Delegation::decode(&access, text.as_bytes()), Some(delegation));
+    }
     for text in ["", "user=admin", "repository=a", "repository=A&user=admin", "repository=a&user=root"] {
         assert_eq!(Delegation::decode(&access, text.as_bytes()), None, "{text}");
     }

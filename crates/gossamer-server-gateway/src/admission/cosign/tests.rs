@@ -1,3 +1,5 @@
+//! Signatures and attestations in each format, made with keys from fixed seeds.
+
 use aws_lc_rs::encoding::AsDer as _;
 use aws_lc_rs::signature::{Ed25519KeyPair, KeyPair as _};
 use rand::rngs::StdRng;
