@@ -18,7 +18,7 @@ deny contains sprintf("it has %d bytes, and the limit is 10 GiB", [artifact.size
 	artifact.size > 10737418240
 }
 
-deny contains "a tag below prod/ needs the annotation or label org.opencontainers.image.source" if {
+deny contains "a tag below prod/ needs the annotation org.opencontainers.image.source, or in a single image that label" if {
 	is_production
 	access.action == "push"
 	access.tag
@@ -63,7 +63,12 @@ has_source if {
 	config.config.Labels[source]
 }
 
-is_signature if artifact.artifact_type in signature_types
+is_signature if {
+	artifact.artifact_type in signature_types
+	object.get(artifact.annotations, "dev.sigstore.bundle.predicateType", cosign_sign) == cosign_sign
+}
+
+cosign_sign := "https://sigstore.dev/cosign/sign/v1"
 
 is_signature if endswith(access.tag, ".sig")
 
@@ -73,6 +78,12 @@ is_attachment if {
 	every layer in artifact.layers {
 		layer.media_type in attachment_layers
 	}
+}
+
+# What `oras attach` adds, which is no image without a config.
+is_attachment if {
+	artifact.subject
+	artifact.config.media_type == "application/vnd.oci.empty.v1+json"
 }
 
 # The list of referrers that a cache has from an upstream without that API. Each entry is judged by itself.

@@ -11,7 +11,7 @@ output := {"action": "forward"} if {
 	is_exempt
 } else := {"action": "deny", "reason": "it has not been scanned"} if {
 	count(scans) == 0
-} else := {"action": "deny", "reason": "a scan exceeds 64 KiB, has no time or is not trivy's: delete it"} if {
+} else := {"action": "deny", "reason": "a scan exceeds 64 KiB, has no time in the past or is not trivy's: delete it"} if {
 	count(times) < count(scans)
 } else := {"action": "deny", "reason": "its last scan is more than a week old"} if {
 	time.now_ns() - max(times) > time.parse_duration_ns("168h")
@@ -37,10 +37,10 @@ is_exempt if {
 	}
 }
 
-# The list of referrers that a cache has from an upstream without that API.
+# An index without scans of its own: its platforms are judged as they are pulled.
 is_exempt if {
 	not artifact.config
-	regex.match(`^sha256-[0-9a-f]{64}$`, access.tag)
+	count(scans) == 0
 }
 
 # A platform without scans of its own has those of its index.
@@ -60,6 +60,7 @@ finished(scan) := time.parse_rfc3339_ns(scan.metadata.scanFinishedOn)
 times := [finished(scan) |
 	some scan in scans
 	scan.scanner.result.SchemaVersion == 2
+	finished(scan) < time.now_ns() + time.parse_duration_ns("10m")
 ]
 
 critical contains object.get(flaw, "VulnerabilityID", "a critical flaw") if {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use gossamer_oci::files::check::{Growth, Usage};
+use gossamer_oci::files::check::{Check, Growth, Usage};
 use gossamer_oci::files::{File, List, Query};
 use gossamer_oci::{Digest, RepositoryName, Tag};
 use tokio::time::Instant;
@@ -54,8 +54,7 @@ impl Registry {
         &self,
         repository: &RepositoryName,
         tags: Vec<(Tag, Arc<StoredManifest>)>,
-        counted: BTreeSet<Digest>,
-        growth: Growth,
+        Check { counted, besides, growth, .. }: Check,
     ) -> Result<Growth, Error> {
         let quotas: Vec<_> =
             self.inner.quotas.iter().filter(|quota| quota.is_for(repository)).cloned().collect();
@@ -64,7 +63,7 @@ impl Registry {
         }
         let repository = repository.clone();
         self.query(move |catalog| {
-            let added = added_usage(catalog, &repository, &tags, counted)?;
+            let added = added_usage(catalog, &repository, &tags, counted)?.plus(besides);
             let mut grown = growth.clone();
             for quota in quotas {
                 let total = added.plus(growth.get(&quota.label()).copied().unwrap_or_default());

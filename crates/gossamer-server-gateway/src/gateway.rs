@@ -246,7 +246,7 @@ impl Gateway {
             Box::pin(checked).await.inspect_err(|_| record.refused())?;
         }
         let Ruling { route, decision, trail, forwarding } = settled;
-        admitted::check_blob(&self.registry, record, &head, &trail).await?;
+        admitted::check_blob(self, record, &head, &trail).await?;
         let instances = match &decision {
             Decision::Forward { key } => replicas::ranked(&snapshot, &route, key.as_deref(), record.id()),
             Decision::Blob { .. }

@@ -26,13 +26,13 @@ output := {"action": "deny", "reason": "it is bad"} if {
     oci.blob($"{input.access.repository}@{input.access.artifact.layers[0].digest}") == "good"
 } else := {"action": "forward"}"#;
 
-/// Tags that begin with `v` and files called `kept` stay as they are.
+/// Tags that begin with `v` and files called `kept` or `app-1.1` stay as they are.
 const ACCESS: &str = r#"package authz
 output := {"action": "deny", "status": 401} if {
     input.access.principal.kind == "anonymous"
 } else := {"action": "deny"} if {
     input.access.action in {"update", "delete"}
-    strings.any_prefix_match(input.access.tag, ["v", crypto.md5("kept")])
+    strings.any_prefix_match(input.access.tag, ["v", crypto.md5("kept"), crypto.md5("app-1.1")])
 } else := {"action": "forward"}"#;
 
 /// Serves `/blob/DIGEST` from the registry, and forwards all else.
@@ -90,7 +90,11 @@ fn a_refused_file_is_served_on_no_path() {
         ] {
             table.extend(["", BOB, ADMINISTRATOR].map(|user| (user, path.clone(), read)));
         }
-        for path in [format!("/v2/{part}/manifests/{tag}"), format!("/v2/{part}/blobs/{blob}")] {
+        for path in [
+            format!("/artifacts/static/r/file/{name}"),
+            format!("/v2/{part}/manifests/{tag}"),
+            format!("/v2/{part}/blobs/{blob}"),
+        ] {
             table.extend([("-I", path.clone(), "200"), ("-I -u bob:a-long-password", path, read)]);
         }
         table.push(("-X POST", format!("/v2/a/free/blobs/uploads/?mount={blob}&from={part}"), mount));
@@ -176,6 +180,13 @@ fn a_protected_tag_and_a_snapshot_lose_nothing_on_any_path() {
     let marks = "/api/v1/repositories/artifacts/static/frozen/gossamer.snapshot";
     assert_eq!(world.status(&format!("-X DELETE {ADMINISTRATOR}"), marks), "409");
     world.sh("gossamer repo delete-snapshot static/frozen; gossamer repo delete-snapshot static/begun");
+
+    world.sh("mkdir versions; for n in $(seq 40); do echo $n >versions/app-1.$n; done; gossamer push static --repo versions versions");
+    world.refuses("gossamer repo keep static/versions 1", "user/ada lacks the right `delete`");
+    assert_eq!(
+        world.sh(&format!("curl {CORE}/v2/artifacts/static/versions/files/tags/list | jq '.tags | length'")),
+        "2"
+    );
 
     // An index in an index.
     world.sh("oras login --plain-http -u ada -p a-long-password 127.0.0.1:5000

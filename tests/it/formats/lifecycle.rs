@@ -96,6 +96,8 @@ fn a_copy_that_takes_several_commits_is_checked_as_a_whole() {
         }
         assert!(!world.get("/v2/_catalog").contains(target), "{target}");
     }
+    // Its marks are tags, too.
+    world.refuses("gossamer repo snapshot static/new static/exact", "quota of 260");
     world
         .sh("gossamer repo promote static/new static/exact 1; gossamer repo promote static/new static/exact");
     assert_eq!(world.status("", &format!("/artifacts/static/exact/file/{last}")), "200");

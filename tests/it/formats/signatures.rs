@@ -28,7 +28,7 @@ pull() { podman rmi -af; podman pull -q --tls-verify=false --creds bob:a-long-pa
 "#;
 
 fn world(policy: &str, settings: &str) -> Option<World> {
-    let world = World::new(&["cosign", "podman", "skopeo", "oras", "docker-registry"])?;
+    let world = World::new(&["cosign", "helm", "podman", "skopeo", "oras", "docker-registry"])?;
     world.write("env", world.read("env") + COMMANDS);
     world.sh("echo $ADA >login; for key in release scanner stranger; do cosign generate-key-pair --output-key-prefix $key; done
         echo a-long-password | gossamer user add sam --group signers --group scanners --accounts accounts --password-file -");
@@ -39,7 +39,7 @@ fn world(policy: &str, settings: &str) -> Option<World> {
 #[test]
 fn only_a_signature_with_the_named_key_admits_an_image() {
     let Some(world) = world("admission", "") else { return };
-    world.refuses("build $HERE/prod/app:0 other", "needs the annotation or label");
+    world.refuses("build $HERE/prod/app:0 other", "needs the annotation");
     for (tag, format) in FORMATS.iter().enumerate() {
         let image = format!("$HERE/prod/app:{tag}");
         world.sh(&format!(
@@ -105,6 +105,9 @@ fn who_may_not_pull_an_image_still_pushes_tags_attaches_and_deletes() {
         UNSIGNED,
     );
     world.sh(&format!("skopeo delete --tls-verify=false --creds $ADA docker://$HERE/prod/app:1; oras manifest delete -f {login} $HERE/prod/app:2"));
+    let helm = "--plain-http --username ada --password a-long-password";
+    world.sh(&format!("helm create chart; echo 'sources: [https://example.org]' >>chart/Chart.yaml; helm package chart; helm push {helm} chart-*.tgz oci://$HERE/prod"));
+    world.refuses(&format!("helm pull {helm} oci://$HERE/prod/chart"), UNSIGNED);
     assert_eq!(world.get("/v2/prod/app/tags/list"), r#"{"name":"prod/app","tags":[]}"#);
 }
 
@@ -156,6 +159,7 @@ fn the_newest_attested_scan_decides_by_its_age_and_its_findings() {
             ("scanner", 8, "LOW", Some("more than a week old")),
             ("scanner", 6, "CRITICAL", Some("it has CVE-1")),
             ("scanner", 5, "LOW", None),
+            ("scanner", -1, "LOW", Some("no time in the past")),
         ] {
             let results =
                 json!([{ "Vulnerabilities": [{ "VulnerabilityID": "CVE-1", "Severity": severity }] }]);

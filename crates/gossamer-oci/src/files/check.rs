@@ -16,6 +16,8 @@ pub struct Check {
     pub counted: BTreeSet<Digest>,
     /// Those that are copied after the content, which a rule may ask for.
     pub later: BTreeSet<Tag>,
+    /// What will be written besides the copies.
+    pub besides: Usage,
     /// The answer to the previous check.
     pub growth: Growth,
 }

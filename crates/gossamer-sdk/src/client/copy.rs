@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashMap};
 use axum::body::Body;
 use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use gossamer_oci::files::check::{Check, Growth};
+use gossamer_oci::files::check::{Check, Growth, Usage};
 use gossamer_oci::files::{Commit, CopyFile, PATH, Source, Unmet};
 use gossamer_oci::push::Step;
 use gossamer_oci::{Digest, RepositoryName};
@@ -55,17 +55,34 @@ impl RegistryClient {
                     .filter(|entry| !is_content(entry))
                     .map(|entry| entry.tag.clone())
                     .collect(),
+                besides: Usage::default(),
                 growth: checked.growth.clone(),
             };
-            (checked.growth, _) = match self.post(&format!("{PATH}{to}?check=true"), &check).await {
-                Err(error) if error.is_of_older_cores() => return Ok(()),
-                answer => answer?,
-            };
+            checked.growth = self.check(to, &check).await?;
             if !checked.growth.is_empty() {
                 counted.extend(contents);
             }
         }
         Ok(())
+    }
+
+    /// Fails if a quota has no room for this in `to` after the `checked` copies.
+    pub(crate) async fn check_room(
+        &self,
+        to: &RepositoryName,
+        besides: Usage,
+        checked: Checked,
+    ) -> Result<(), ClientError> {
+        let (tags, counted, later) = Default::default();
+        let check = Check { from: to.clone(), tags, counted, later, besides, growth: checked.growth };
+        self.check(to, &check).await.map(drop)
+    }
+
+    async fn check(&self, to: &RepositoryName, check: &Check) -> Result<Growth, ClientError> {
+        match self.post(&format!("{PATH}{to}?check=true"), check).await {
+            Err(error) if error.is_of_older_cores() => Ok(Growth::new()),
+            answer => Ok(answer?.0),
+        }
     }
 
     /// Gives `to` these tags of `from`, with their manifests byte for byte.

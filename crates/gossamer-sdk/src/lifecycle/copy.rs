@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
+use gossamer_oci::files::check::Usage;
 use serde::{Deserialize, Serialize};
 
 use super::{AnyLifecycle, Fields, Role, SNAPSHOT_PART, last, parts_of};
@@ -16,6 +17,9 @@ use crate::{
 };
 
 const MARK_TYPE: &str = "application/vnd.gossamer.snapshot.v1+json";
+
+/// A mark with the longest name of a source.
+const MARK_BYTES_MAX: u64 = 1024;
 
 /// Written before the first tag is copied, so that an interrupted snapshot can be continued.
 const BEGUN: Document = Document::new("begun", MARK_TYPE, "dev.gossamer.snapshot");
@@ -209,7 +213,10 @@ impl AnyLifecycle {
             BEGUN.read::<Mark>(registry, &marks).await?.is_some_and(|(_, begun)| begun == mark)
                 && FROZEN.read::<Mark>(registry, &marks).await?.is_none();
         if is_continued || !self.has_tags(target).await? {
-            self.check_snapshot(source, target).await?;
+            let checked = self.check_snapshot(source, target).await?;
+            let count = if is_continued { 1 } else { 2 };
+            let usage = Usage { bytes: count * MARK_BYTES_MAX, manifests: count, tags: count };
+            registry.check_room(&marks, usage, checked).await?;
         }
         if !is_continued {
             // Again, since what is uploaded during the check would be deleted.
@@ -233,7 +240,11 @@ impl AnyLifecycle {
         )))
     }
 
-    async fn check_snapshot(&self, source: &AnyRepository, target: &AnyRepository) -> Result<(), ApiError> {
+    async fn check_snapshot(
+        &self,
+        source: &AnyRepository,
+        target: &AnyRepository,
+    ) -> Result<Checked, ApiError> {
         let mut checked = Checked::default();
         for (from, to) in &self.pairs(source, target).await? {
             let mut pages = Pages::of(&self.context, from);
@@ -244,7 +255,7 @@ impl AnyLifecycle {
                 self.context.registry.check_copies((from, to), &due, is_content, &mut checked).await?;
             }
         }
-        Ok(())
+        Ok(checked)
     }
 
     /// Returns how many tags were copied.

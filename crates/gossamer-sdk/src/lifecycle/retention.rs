@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
-use futures::{StreamExt as _, TryStreamExt as _, stream};
+use futures::{StreamExt as _, stream};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
@@ -98,9 +98,17 @@ impl AnyLifecycle {
                     .map(|_| info!(%repository, name, "Deleted an old version"))
             })
             .collect();
-        stream::iter(deletes).buffer_unordered(DELETES_AT_ONCE).try_collect::<()>().await?;
+        let mut deletes = stream::iter(deletes).buffer_unordered(DELETES_AT_ONCE);
+        let mut refused = Ok(());
+        while let Some(deleted) = deletes.next().await {
+            match deleted.map_err(ApiError::from) {
+                // A protected version does not keep the others.
+                Err(error @ ApiError::PermissionDenied) => refused = Err(error),
+                other => other?,
+            }
+        }
         let parts: BTreeSet<_> = items.iter().map(|item| item.part.clone()).collect();
-        self.format.settle(repository, &Vec::from_iter(parts)).await
+        self.format.settle(repository, &Vec::from_iter(parts)).await.and(refused)
     }
 
     pub(super) async fn keep_trimming(self: Arc<Self>) {

@@ -65,8 +65,10 @@ impl Keys {
     pub(super) fn add(&mut self, name: &str, text: &str) -> Result<(), String> {
         let advice = "`cosign public-key --key KEY` prints what is needed";
         let blocks = pem::parse_many(text).map_err(|error| format!("it is not PEM ({error}); {advice}"))?;
-        // The parser passes over a block without an end.
-        if blocks.is_empty() || blocks.len() != text.matches("-----BEGIN ").count() {
+        // The parser passes over a block without a beginning or an end.
+        if blocks.is_empty()
+            || ["-----BEGIN ", "-----END "].iter().any(|mark| text.matches(mark).count() != blocks.len())
+        {
             return Err(format!("a PUBLIC KEY in PEM is missing or cut off; {advice}"));
         }
         for block in blocks {

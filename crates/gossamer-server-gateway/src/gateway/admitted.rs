@@ -2,18 +2,19 @@
 
 use gossamer_oci::{Digest, Reference, RepositoryName, Tag};
 use gossamer_policy::{Answer, Decision, Lookup, Trail};
-use gossamer_registry::{Error, Registry};
+use gossamer_registry::Error;
 use gossamer_server_access::access::Action;
-use http::StatusCode;
 use http::request::Parts;
+use http::{Method, StatusCode};
 
+use super::Gateway;
 use super::record_builder::RecordBuilder;
 use crate::admission::{Admission, BlobQuestion, Question};
 use crate::responses::problem::Problem;
 
 /// Downloading a file is a pull of the manifest in which the router found it.
 pub(super) async fn check_blob(
-    registry: &Registry,
+    Gateway { registry, access, .. }: &Gateway,
     record: &mut RecordBuilder,
     head: &Parts,
     trail: &Trail,
@@ -21,6 +22,12 @@ pub(super) async fn check_blob(
     let Decision::Blob { repository, digest, .. } = &trail.decision else { return Ok(()) };
     let principal = super::access::principal(head)?;
     let Some(admission) = Admission::for_pulls(head, principal) else { return Ok(()) };
+    // Clients ask whether a file is there before they upload or delete it.
+    let holder = principal.holder();
+    let may = |action| access.may(&holder, action, repository);
+    if head.method == Method::HEAD && (may(Action::Push).await || may(Action::Delete).await) {
+        return Ok(());
+    }
     let mut is_judged = false;
     for (reference, tag) in sources(trail, repository, digest) {
         let manifest = registry.manifest(repository, &reference).await.map_err(|error| {

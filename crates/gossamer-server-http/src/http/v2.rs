@@ -251,11 +251,13 @@ impl Call<'_> {
         repository: &RepositoryName,
         tag: Option<&Tag>,
     ) -> Result<(), Box<Missing>> {
+        // The user first, who is told what is missing.
+        self.check_delegated(action, repository, tag).await?;
         let target = tag.map_or(Target::Repository(repository), |tag| Target::Tag(repository, tag));
         if !self.state.guard.allows(self.principal, action, target).await {
             return Err(Box::new(Missing::new(self.principal, action, Some(repository)).for_tag(tag)));
         }
-        self.check_delegated(action, repository, tag).await
+        Ok(())
     }
 
     async fn check_delegated(

@@ -108,6 +108,7 @@ fn a_file_without_usable_keys_says_why() {
     for (text, cause) in [
         (String::new(), "missing"),
         (format!("{whole}{}", &whole[..50]), "cut off"),
+        (format!("{whole}{}", &whole[30..]), "cut off"),
         (whole.replace("PUBLIC", "ENCRYPTED SIGSTORE PRIVATE"), "in place of a PUBLIC KEY"),
         (pem::encode(&pem::Pem::new("PUBLIC KEY", [1, 2, 3])), "ECDSA"),
     ] {

@@ -23,16 +23,17 @@ pub(super) async fn answer(
     body: RequestBody,
 ) -> Result<Response, Failure> {
     let content = body.collect(Commit::BYTES_MAX).await?;
-    let Check { from, tags, counted, later, growth } = serde_json::from_slice(&content).map_err(invalid)?;
+    let check: Check = serde_json::from_slice(&content).map_err(invalid)?;
+    let Check { from, tags, later, .. } = &check;
     if tags.len() > Commit::CHANGES_MAX {
         return Err(invalid(InvalidCommit::Changes(tags.len())));
     }
     pushes::require_push(call, repository).await?;
-    call.require(Action::Pull, &from).await?;
+    call.require(Action::Pull, from).await?;
     let mut copies = Vec::new();
     let mut bytes = 0;
-    for (tag, digest) in tags {
-        let manifest = match call.registry().manifest(&from, &digest.into()).await {
+    for (tag, &digest) in tags {
+        let manifest = match call.registry().manifest(from, &digest.into()).await {
             Err(Error::ManifestUnknown(_)) => continue, // it is deleted, and will not be copied
             manifest => manifest?,
         };
@@ -40,18 +41,18 @@ pub(super) async fn answer(
         if bytes > Commit::BYTES_MAX {
             return Err(too_large());
         }
-        copies::manifest(call, (&from, repository), &tag, &manifest).await?;
-        match allowed(call, repository, &tag, Arc::clone(&manifest), Some(from.clone())).await {
+        copies::manifest(call, (from, repository), tag, &manifest).await?;
+        match allowed(call, repository, tag, Arc::clone(&manifest), Some(from.clone())).await {
             Ok(put) if put.may_replace => {}
-            Ok(_) => pushes::require_unmoved(call, repository, &tag, digest).await?,
+            Ok(_) => pushes::require_unmoved(call, repository, tag, digest).await?,
             // Such a rule may ask for what earlier commits will bring, like the objects of a ref.
             Err(Failure::NotAdmitted { refusal, .. })
-                if later.contains(&tag)
+                if later.contains(tag)
                     && refusal.looked_into().any(|name| owner_key(name) == owner_key(repository)) => {}
             Err(failure) => return Err(failure),
         }
-        copies.push((tag, manifest));
+        copies.push((tag.clone(), manifest));
         tokio::task::consume_budget().await;
     }
-    Ok(Json(call.registry().check_quotas(repository, copies, counted, growth).await?).into_response())
+    Ok(Json(call.registry().check_quotas(repository, copies, check).await?).into_response())
 }

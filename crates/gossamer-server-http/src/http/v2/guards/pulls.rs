@@ -19,7 +19,17 @@ use crate::http::v2::error::Failure;
 
 /// Clients that get a manifest in order to delete, tag or sign it. All others are refused at the manifest, where they
 /// show the reason best, and before a runtime finds that it has the layers already.
-const TOOLS: [&str; 6] = ["cosign/", "crane/", "notation/", "oras/", "regclient/", SKOPEO];
+const TOOLS: [&str; 9] = [
+    "Helm/",
+    "go-containerregistry/",
+    "oras-go",
+    "cosign/",
+    "crane/",
+    "notation/",
+    "oras/",
+    "regclient/",
+    SKOPEO,
+];
 
 /// It does so only in order to delete, and older versions do not show why a blob is refused.
 const SKOPEO: &str = "skopeo/";
