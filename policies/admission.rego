@@ -72,18 +72,13 @@ cosign_sign := "https://sigstore.dev/cosign/sign/v1"
 
 is_signature if endswith(access.tag, ".sig")
 
-# Judged by the layers, which no runtime unpacks. Anybody could give an image a subject or such a tag.
+# Judged by the layers, which no runtime unpacks. Anybody could give an image a subject or such a tag. So name the type
+# of a file that you attach: `oras attach … sbom.json:application/spdx+json`.
 is_attachment if {
 	count(artifact.layers) > 0
 	every layer in artifact.layers {
 		layer.media_type in attachment_layers
 	}
-}
-
-# What `oras attach` adds, which is no image without a config.
-is_attachment if {
-	artifact.subject
-	artifact.config.media_type == "application/vnd.oci.empty.v1+json"
 }
 
 # The list of referrers that a cache has from an upstream without that API. Each entry is judged by itself.
@@ -101,6 +96,7 @@ signature_types := {
 attachment_layers := {
 	"application/cose",
 	"application/jose+json",
+	"application/sarif+json",
 	"application/spdx+json",
 	"application/vnd.cyclonedx+json",
 	"application/vnd.dev.cosign.simplesigning.v1+json",

@@ -265,11 +265,9 @@ fn denial(decision: &Decision) -> Problem {
 // === impl Refusal ===
 
 impl Refusal {
-    /// The repositories that the policy has looked into.
+    /// The repositories in which the policy has looked for manifests or tags.
     pub fn looked_into(&self) -> impl Iterator<Item = &RepositoryName> {
-        self.trail.iter().flat_map(|trail| {
-            trail.lookups.iter().map(|(lookup, _)| lookup.repository()).chain(trail.input.blob_repositories())
-        })
+        self.trail.iter().flat_map(|trail| trail.lookups.iter()).map(|(lookup, _)| lookup.repository())
     }
 
     /// Whether the artifact was judged. Otherwise the policy or the registry has failed.

@@ -116,7 +116,7 @@ fn a_refused_file_is_served_on_no_path() {
             ("", "/artifacts/static/then/file/bad".to_owned(), "403"),
             ("", "/artifacts/static/r/file/bad-twin".to_owned(), "403"),
             // Nothing would stop these pulls after their manifest.
-            ("-I", "/v2/artifacts/notes/r/files/manifests/latest".to_owned(), "403"),
+            ("-I -A oras/1", "/v2/artifacts/notes/r/files/manifests/latest".to_owned(), "403"),
             ("-A oras/1", format!("/v2/{part}/manifests/{}", Naming::Md5.tag("bad-twin")), "403"),
             ("-X DELETE", "/artifacts/static/r/file/bad".to_owned(), "204"),
             (BOB, blob, "403"),
@@ -177,6 +177,13 @@ fn a_protected_tag_and_a_snapshot_lose_nothing_on_any_path() {
         );
         assert_eq!(world.get(&format!("/{whole}/file/{name}")), name);
     }
+    let upload = |name| {
+        world.status(
+            &format!("-X POST {ADMINISTRATOR}"),
+            &format!("/v2/artifacts/static/{name}/files/blobs/uploads/"),
+        )
+    };
+    assert_eq!(["begun", "frozen"].map(upload), ["202", "409"], "an import continues an unfinished one");
     let marks = "/api/v1/repositories/artifacts/static/frozen/gossamer.snapshot";
     assert_eq!(world.status(&format!("-X DELETE {ADMINISTRATOR}"), marks), "409");
     world.sh("gossamer repo delete-snapshot static/frozen; gossamer repo delete-snapshot static/begun");

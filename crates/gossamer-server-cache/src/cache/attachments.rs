@@ -1,4 +1,4 @@
-//! Fetches what an admission policy needs to judge a manifest: its config, its referrers, cosign's tags and their blobs.
+//! Fetches what an admission policy needs to judge a manifest: its small blobs, its referrers, cosign's tags and their blobs.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Mutex, PoisonError};
@@ -24,8 +24,9 @@ const FETCH_MAX: Duration = Duration::from_secs(120);
 /// The pause after a failure.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// The largest blob that a policy can read.
+/// The largest blob that a policy can read, and how many.
 const READABLE_BYTES_MAX: u64 = 1 << 20;
+const READABLE_MAX: usize = 16;
 
 /// Admission refuses an artifact with more referrers, or signatures in one of them.
 const RELATED_MAX: usize = 1000;
@@ -109,10 +110,10 @@ impl Proxied {
             return Ok(()); // it was pushed before there was a cache
         }
         let stored = registry.manifest(&self.local, &subject.into()).await?;
-        let config = stored.manifest.config().filter(|config| config.size <= READABLE_BYTES_MAX);
         let mut fetches: Vec<BoxFuture<'_, _>> = Vec::new();
-        if let Some(config) = config {
-            fetches.push(Box::pin(self.fetch_blob(config.digest)));
+        for blob in stored.manifest.blobs().filter(|blob| blob.size <= READABLE_BYTES_MAX).take(READABLE_MAX)
+        {
+            fetches.push(Box::pin(self.fetch_blob(blob.digest)));
         }
         for subject in
             registry.parents(&self.local, &subject, INDEXES_MAX).await?.into_iter().chain([subject])

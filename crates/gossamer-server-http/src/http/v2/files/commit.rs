@@ -13,6 +13,7 @@ use gossamer_oci::{Digest, Manifest, MediaType, Reference, RepositoryName, Tag, 
 use gossamer_registry::files::{Precondition, Put, Transaction, Write};
 use gossamer_registry::{Condition, Error, PutManifest, StoredManifest};
 use gossamer_server_access::access::Action;
+use gossamer_server_gateway::admission::Admission;
 use time::OffsetDateTime;
 
 use super::refusal;
@@ -136,11 +137,18 @@ async fn put(
     let Step { change, tag, .. } = step;
     let (manifest, from) = match change {
         Change::Put(put) => {
+            let mut source = put.from.clone();
             if let Some(from) = &put.from {
                 call.require(Action::Pull, from).await?;
                 copies::blob(call, (from, repository), &put.digest).await?;
+                // The policy must read the content where it is, and the source may lack what the repository has.
+                if call.parts.extensions.get::<Admission>().is_some()
+                    && call.registry().blob(repository, &put.digest).await.is_ok()
+                {
+                    source = Some(repository.clone());
+                }
             }
-            (new_manifest(commit.manifest(put).map_err(invalid)?.into())?, put.from.clone())
+            (new_manifest(commit.manifest(put).map_err(invalid)?.into())?, source)
         }
         Change::Copy(copy) => (source(call, repository, copy, step).await?, Some(copy.from.clone())),
         Change::Delete(_) => return Ok(None),

@@ -47,7 +47,7 @@ pub(in crate::http::v2) async fn manifest(
 ) -> Result<(), Failure> {
     let Some(admission) = Admission::for_pulls(call.parts, call.principal) else { return Ok(()) };
     let is_look_up = call.method() == Method::HEAD && may_write(call, repository).await;
-    if is_look_up && (tool(call).is_some() || reference.tag().is_none()) {
+    if is_look_up && reference.tag().is_none() {
         return Ok(());
     }
     let mut fetched = Ok(());

@@ -4,6 +4,7 @@ use gossamer_events::{owner_key, snapshot_marks};
 use gossamer_oci::RepositoryName;
 use gossamer_registry::{Error, Page};
 use gossamer_server_access::access::{Principal, Purpose};
+use http::Method;
 
 use crate::http::v2::Call;
 use crate::http::v2::error::Failure;
@@ -35,6 +36,10 @@ pub(in crate::http::v2) async fn require_mutable(
     match state(call, repository).await? {
         State::Mutable => Ok(()),
         State::Begun if is_marks || is_for_snapshot(call) => Ok(()),
+        // `gossamer import` continues what it has first found unfinished.
+        State::Begun if call.principal.holder() == Principal::Admin && call.method() != Method::DELETE => {
+            Ok(())
+        }
         // Its continuation would undo the change.
         State::Begun => Err(Failure::ReadOnly(format!(
             "{key} is a snapshot that is unfinished: repeat `gossamer repo snapshot`, or use `gossamer repo delete-snapshot`"
