@@ -10,9 +10,11 @@ use gossamer_tests::private_core::PrivateCore;
 use gossamer_tests::{oci, tool};
 use serde_json::json;
 
-use crate::ownership::{core, database, objects, starts_with, used};
+use crate::ownership::{core, database, invitation, objects, starts_with, used};
 
+mod buckets;
 mod mistakes;
+mod repository;
 
 fn blob(core: &PrivateCore, store: &str, tag: &str) -> PathBuf {
     let hex = oci::digest(tag.as_bytes()).replace("sha256:", "");
@@ -94,11 +96,13 @@ async fn damage_is_named_and_never_displaces_a_whole_snapshot() {
     core.fails(&["verify", "--config", "core.toml"], 6, &named);
     core.fails(&["backup", "backups", "--keep", "1"], 6, &oci::digest(b"v2"));
     core.fails(&["verify", "backups"], 6, &named);
+    assert_eq!(core.run(&["backup", "backups", "--prune", "--keep", "1"])["last_whole"], 1);
     core.run(&["verify", "backups", "--snapshot", "1"]);
 
     fs::write(blob(&core, "backups", "v1"), "xx").unwrap();
     core.fails(&["verify", "backups", "--snapshot", "1"], 6, &oci::digest(b"v1"));
     fs::write(core.path("backups/snapshots/2.db"), "cut").unwrap();
+    core.fails(&["backup", "backups", "--prune", "--keep", "1"], 1, "nothing was removed");
     core.lose("data");
     core.fails(&["restore", "backups"], 1, "the catalog of snapshot 2 is damaged");
     core.fails(&["restore", "backups", "--snapshot", "1"], 6, &oci::digest(b"v1"));
@@ -127,11 +131,22 @@ async fn a_wrong_directory_is_refused_and_nothing_is_replaced() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_backup_or_a_restore_that_is_killed_continues_and_no_core_starts_in_between() {
     let mut core = used("").await;
+    fs::create_dir(core.path("tmp")).unwrap();
     let kill_at = |core: &PrivateCore, command, place: &str| {
         let killed = tool::output(
-            core.command(&[command, "backups"]).env("GOSSAMER_FAILPOINT", format!("{place}:1:kill")),
+            core.command(&[command, "backups"])
+                .env("TMPDIR", core.path("tmp"))
+                .env("GOSSAMER_FAILPOINT", format!("{place}:1:kill")),
         );
         assert_eq!(killed.status.signal(), Some(9), "{place}: {killed:?}");
+        let left =
+            ["tmp", "backups/uploads"].into_iter().flat_map(|name| fs::read_dir(core.path(name)).unwrap());
+        for file in left.map(|entry| entry.unwrap().path()) {
+            assert!(
+                fs::read(&file).is_ok_and(|content| !content.starts_with(b"SQLite")),
+                "{place}: {file:?}"
+            );
+        }
     };
     kill_at(&core, "backup", "publish.rename");
     core.fails(&["verify", "backups"], 1, "no such snapshot");
@@ -168,4 +183,41 @@ async fn the_disk_or_the_database_alone_can_be_restored() {
     starts_with(&mut core, &new, &["v1"]).await;
     core.configure(&old);
     core.refuses("another catalog of this registry");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_full_target_is_pruned_by_the_next_backup_or_without_a_configuration() {
+    let core = used("").await;
+    for _ in 0..3 {
+        core.run(&["backup", "backups"]);
+    }
+    core.push("v2").await;
+    let mut full = core.command(&["backup", "backups", "--keep", "2"]);
+    let said = tool::run(full.env("GOSSAMER_FAILPOINT", "publish.rename:1:full"));
+    assert!(said.contains("Stored snapshot 4") && said.contains("Removed 2 older"), "{said}");
+
+    fs::write(core.path("backups/snapshots/5.db"), "unfinished").unwrap();
+    let mut prune = core.command(&["backup", "backups", "--keep", "1"]);
+    tool::run(prune.env_remove("GOSSAMER_CONFIG").env("TMPDIR", core.path("missing")));
+    assert_eq!(fs::read_dir(core.path("backups/snapshots")).unwrap().count(), 2);
+    assert_eq!(core.run(&["verify", "backups"])["snapshot"], 4);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_core_without_the_root_key_continues_the_backups_and_keeps_that_key_in_them() {
+    let Some(postgres) = Postgres::shared() else { return };
+    let s3 = S3::start();
+    let stores = database(&postgres.database()) + &objects(&s3, "main");
+    let mut first = used(&stores).await;
+    let mut second = core(&(invitation(&first) + &stores));
+    let backups = first.path("backups").display().to_string();
+    first.run(&["backup", &backups]);
+    second.fails(&["backup", &backups], 1, "no core has run in");
+    second.start();
+    assert_eq!(second.run(&["backup", &backups, "--keep", "1"])["identity_from"], 1);
+
+    let key = fs::read(first.path("data/identity/ca.key")).unwrap();
+    first.lose("data");
+    first.run(&["restore", &backups, "--identity-only"]);
+    assert!(fs::read(first.path("data/identity/ca.key")).unwrap() == key);
 }

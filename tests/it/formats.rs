@@ -7,6 +7,7 @@ mod import;
 mod lifecycle;
 mod manual;
 mod outgoing;
+mod restore;
 mod signatures;
 mod trees;
 mod yum;

@@ -34,7 +34,7 @@ pub(crate) async fn starts_with(core: &mut PrivateCore, settings: &str, tags: &[
 }
 
 /// The setting with which a core joins this one.
-fn invitation(core: &PrivateCore) -> String {
+pub(crate) fn invitation(core: &PrivateCore) -> String {
     fs::write(core.path("token"), core.run(&["token", "create", "--core"])["token"].as_str().unwrap())
         .unwrap();
     format!("join_file = {:?}\n", core.path("token"))

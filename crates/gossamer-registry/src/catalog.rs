@@ -29,6 +29,7 @@ pub(crate) mod snapshot;
 pub(crate) mod sql;
 pub(crate) mod sql_catalog;
 mod sqlite;
+pub(crate) mod unnamed;
 
 pub(crate) use binding::Binding;
 pub(crate) use collection::{

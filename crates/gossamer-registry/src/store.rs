@@ -9,7 +9,7 @@ use gossamer_disk::{Format, NewerFormat, Readers};
 use gossamer_oci::Digest;
 use serde::Deserialize;
 
-use crate::blobs::files::{Files, digest_of, present};
+use crate::blobs::files::{self, Files, digest_of, present};
 use crate::blobs::objects::Objects;
 use crate::catalog::{Binding, StoredBlob};
 use crate::{Config, Error, blocking};
@@ -23,7 +23,7 @@ pub(crate) use hashing::{hash, hash_object};
 pub(crate) use ownership::Mismatch;
 
 /// At the top of the directory or the prefix, where collection does not look.
-const MARKER: &str = "store.json";
+pub(crate) const MARKER: &str = "store.json";
 
 const FORMAT: Format = Format::new("the store", 1);
 
@@ -32,6 +32,8 @@ const FORMAT: Format = Format::new("the store", 1);
 pub(crate) struct Store {
     pub(crate) files: Files,
     pub(crate) objects: Option<Objects>,
+    /// Whether an object is named like a file, by its digest alone. Only a backup can do that: it has one writer.
+    is_named_by_digest: bool,
     directory: PathBuf,
     /// For messages; without secrets.
     name: String,
@@ -48,6 +50,12 @@ pub(crate) struct Marker {
 
 impl Store {
     pub(crate) fn open(config: &Config) -> Result<Self, Error> {
+        let store = Self::open_to_read(config)?;
+        Ok(Self { files: Files::open(&config.directory)?, ..store })
+    }
+
+    /// Creates nothing.
+    pub(crate) fn open_to_read(config: &Config) -> Result<Self, Error> {
         let objects = config.objects.as_ref().map(Objects::open).transpose();
         let objects = objects.map_err(|error| Error::Io(io::Error::other(error)))?;
         let directory = config.directory.clone();
@@ -58,7 +66,7 @@ impl Store {
             }
             None => directory.display().to_string(),
         };
-        Ok(Self { files: Files::open(&directory)?, objects, directory, name })
+        Ok(Self { files: Files::at(&directory), objects, is_named_by_digest: false, directory, name })
     }
 
     /// The files below `root`. Creates nothing.
@@ -66,9 +74,26 @@ impl Store {
         Self {
             files: Files::at(root),
             objects: None,
+            is_named_by_digest: false,
             directory: root.to_owned(),
             name: root.display().to_string(),
         }
+    }
+
+    /// The blobs of the backups in a bucket.
+    pub(crate) fn of_backups(objects: Objects, name: &Path) -> Self {
+        Self { objects: Some(objects), is_named_by_digest: true, ..Self::at(name) }
+    }
+
+    /// The object that holds a blob, if that does not depend on a catalog.
+    pub(crate) fn fixed_location(&self, digest: &Digest) -> Option<String> {
+        self.is_named_by_digest.then(|| files::location(digest))
+    }
+
+    /// Where this store has a blob. A snapshot's catalog names the objects of the registry, not those of the backup.
+    pub(crate) fn locate(&self, digest: &Digest, stored: &StoredBlob) -> StoredBlob {
+        let location = self.fixed_location(digest).map(Into::into).or_else(|| stored.location.clone());
+        StoredBlob { size: stored.size, location }
     }
 
     pub(crate) async fn marker(&self) -> Result<Option<Marker>, Error> {
@@ -114,7 +139,7 @@ impl Store {
     /// Whether a file or an object of the blob's size is where the catalog says.
     pub(crate) async fn has(&self, digest: &Digest, stored: &StoredBlob) -> Result<bool, Error> {
         let path = self.files.blob(digest);
-        let size = match (&self.objects, &stored.location) {
+        let size = match (&self.objects, &self.locate(digest, stored).location) {
             (Some(objects), Some(location)) => objects.size(location).await?,
             (Some(_), None) => None,
             (None, _) => {
@@ -127,7 +152,7 @@ impl Store {
     /// Whether what is there has the blob's digest.
     pub(crate) async fn is_whole(&self, digest: Digest, stored: &StoredBlob) -> Result<bool, Error> {
         let files = self.files.clone();
-        let actual = match (&self.objects, &stored.location) {
+        let actual = match (&self.objects, &self.locate(&digest, stored).location) {
             (Some(objects), Some(location)) => hash_object(objects, location, &digest).await?,
             (Some(_), None) => None,
             (None, _) => blocking::run(move || hash(&files, &digest)).await?,

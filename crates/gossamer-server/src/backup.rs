@@ -10,7 +10,9 @@ use std::path::{Component, Path, PathBuf};
 
 use gossamer_disk::Readers;
 use gossamer_identity::{KeyError, NodeKey};
-use gossamer_registry::backup::{Attachments, BackupError};
+use gossamer_registry::backup::{Attachments, CoreState};
+#[doc(hidden)]
+pub use gossamer_registry::backup::{BackupError, SnapshotEntry, Target};
 pub use gossamer_registry::backup::{BackupReport, Snapshot, SnapshotInfo, VerifyReport, snapshots};
 pub use gossamer_registry::{Progress, ProgressCallback};
 use gossamer_registry::{RelocationError, RelocationReport};
@@ -39,7 +41,7 @@ pub enum Scope {
 #[non_exhaustive]
 pub struct RestoreReport {
     pub snapshot: SnapshotInfo,
-    /// False if the data directory still had the core's identity, which is newer and was kept.
+    /// False if the data directory still had the core's identity, which is newer and was kept, or if the snapshot has none.
     pub identity: bool,
     pub registry: Option<RelocationReport>,
 }
@@ -48,7 +50,10 @@ pub struct RestoreReport {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    #[error("no core has run in {0}; correct `data`, and run this on the core's machine")]
+    #[error(
+        "no core has run in {0}; correct `data`, and run this on the core's machine. Only cores with `registry.postgres` \
+         and `ca` can be backed up from elsewhere"
+    )]
     NoCore(PathBuf),
     #[error("{0} is the data directory of another core; move it away, or name an empty one in `data`")]
     OtherCore(PathBuf),
@@ -56,9 +61,15 @@ pub enum Error {
     OtherMesh { core: String, mesh: String },
     #[error(
         "the catalog is not empty, and a restore replaces nothing. Stop the cores, and move the data directory away or \
-         name an empty database. If only the data directory is lost, add `--identity-only`"
+         name an empty database. If only the data directory is lost, add `--identity-only`; for a single repository, use \
+         `--repository` with a running core"
     )]
     Occupied,
+    #[error(
+        "the snapshot has no identity, because its cores were given their root. Name that root in `ca`, and restore \
+         without `--identity-only`. If it is lost, name a new one, and run `gossamer adopt catalog` after the restore"
+    )]
+    NoIdentity,
     #[error("cannot read the core's key; run this as the core's user")]
     Key(#[from] KeyError),
     #[error(transparent)]
@@ -73,16 +84,42 @@ impl Settings {
         keep: Option<NonZeroUsize>,
         on_progress: &ProgressCallback,
     ) -> Result<BackupReport, Error> {
+        self.back_up_to(&Target::parse(directory, None)?, keep, on_progress)
+    }
+
+    /// Like [`back_up`](Self::back_up), to a bucket that has options of its own.
+    #[doc(hidden)]
+    pub fn back_up_to(
+        &self,
+        target: &Target,
+        keep: Option<NonZeroUsize>,
+        on_progress: &ProgressCallback,
+    ) -> Result<BackupReport, Error> {
         let layout = Layout::at(&self.data).map_err(BackupError::at(&self.data))?;
-        let core = self.core(&layout)?.ok_or_else(|| Error::NoCore(self.data.clone()))?;
-        let files = read_state(&layout).map_err(BackupError::at(&self.data))?;
-        Ok(self.stores(&layout).back_up(directory, (&core, &files), keep, on_progress)?)
+        let (name, attachments) = match self.core(&layout)? {
+            Some(core) => (core, read_state(&layout).map_err(BackupError::at(&self.data))?),
+            // Such cores make their identities from the root, so none has to be kept.
+            None if self.ca.is_some() && self.registry.postgres.is_some() => {
+                (format!("{}/any", self.mesh), Attachments::new())
+            }
+            None => return Err(Error::NoCore(self.data.clone())),
+        };
+        let holds_root =
+            matches!(self.authority(&layout.identity()), Ok(Some(authority)) if authority.is_root());
+        let core = CoreState {
+            name: &name,
+            attachments: &attachments,
+            lacks_root: self.ca.is_none() && !holds_root,
+        };
+        Ok(target.back_up(&self.stores(&layout), core, keep, on_progress)?)
     }
 
     /// Hashes all that the registry of this core has. The core may run.
     pub fn verify(&self, on_progress: &ProgressCallback) -> Result<VerifyReport, Error> {
         let layout = Layout::at(&self.data).map_err(BackupError::at(&self.data))?;
-        self.core(&layout)?.ok_or_else(|| Error::NoCore(self.data.clone()))?;
+        if self.registry.postgres.is_none() && self.core(&layout)?.is_none() {
+            return Err(Error::NoCore(self.data.clone()));
+        }
         Ok(self.stores(&layout).verify(on_progress)?)
     }
 
@@ -96,18 +133,27 @@ impl Settings {
         if !snapshot.core().starts_with(&format!("{}/", self.mesh)) {
             return Err(Error::OtherMesh { core: snapshot.core().to_owned(), mesh: self.mesh.to_string() });
         }
+        let files = snapshot.attachments()?;
+        if files.is_empty() && (self.ca.is_none() || scope == Scope::Identity) {
+            return Err(Error::NoIdentity);
+        }
         let layout = Layout::open(&self.data).map_err(BackupError::at(&self.data))?;
         let has_authority = !matches!(self.authority(&layout.identity()), Ok(None));
         let is_same = self.core(&layout)?.is_some_and(|core| core == snapshot.core());
-        if has_authority && !is_same {
+        let is_other = has_authority && !is_same;
+        if is_other && (scope == Scope::Identity || !self.is_in_mesh_of(&snapshot, &layout)?) {
             return Err(Error::OtherCore(self.data.clone()));
         }
         let is_whole =
             layout.generation().exists() && matches!(self.authority(&layout.identity()), Ok(Some(_)));
+        let writes_identity = !is_whole && !is_other && !files.is_empty();
         let info = snapshot.info().clone();
-        let files = snapshot.attachments()?;
         let write = || {
-            if is_whole { Ok(()) } else { write_state(&layout, &files).map_err(BackupError::at(&self.data)) }
+            if writes_identity {
+                write_state(&layout, &files).map_err(BackupError::at(&self.data))
+            } else {
+                Ok(())
+            }
         };
         let registry = match scope {
             Scope::Identity => write().map(|()| None),
@@ -118,7 +164,12 @@ impl Settings {
         if matches!(registry, Err(BackupError::Restore(RelocationError::Occupied))) {
             return Err(Error::Occupied);
         }
-        Ok(RestoreReport { snapshot: info, identity: !is_whole, registry: registry? })
+        Ok(RestoreReport { snapshot: info, identity: writes_identity, registry: registry? })
+    }
+
+    /// Whether the core in this data directory can serve the snapshot's registry as it is.
+    fn is_in_mesh_of(&self, snapshot: &Snapshot, layout: &Layout) -> Result<bool, BackupError> {
+        Ok(snapshot.mesh()?.is_some_and(|mesh| self.mesh_id(&layout.identity()).is_ok_and(|own| own == mesh)))
     }
 
     /// The mesh and the node id of the core in this data directory.

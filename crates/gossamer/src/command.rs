@@ -36,6 +36,7 @@ mod run;
 mod sidecar;
 mod stages;
 mod token;
+mod transfer;
 mod user;
 mod yum;
 
@@ -91,7 +92,7 @@ pub(crate) fn run(given: Typed) -> anyhow::Result<ExitCode> {
         Command::Gc(options) => block_on(gc::run(options, &Api::new(&address)?, output)),
         Command::Migrate(options) => block_on(migrate::run(options, output)),
         Command::Backup(options) => block_on(backup::back_up(options, output)),
-        Command::Restore(options) => block_on(backup::restore(options, output)),
+        Command::Restore(options) => block_on(backup::restore(options, &address, output)),
         Command::Verify(options) => block_on(backup::verify(options, output)),
         Command::Adopt(command) => block_on(adopt::run(command, output)),
         Command::Explain(options) => block_on(explain::run(options, &Api::new(&address)?, output)),

@@ -38,6 +38,7 @@ async fn the_backups_that_0f43d0e_made_are_verified_and_restored_whole() {
         fs::remove_dir_all(mesh.path("core-1")).unwrap();
         mesh.run("verify backup");
         mesh.run("restore backup --config core-1.toml");
+        mesh.run("backup backup --config core-1.toml --keep 2");
         let _core = mesh.start_core("");
         let _plugins = mesh.start_plugins().await;
         mesh.assert_same_answers().await;

@@ -1,27 +1,32 @@
-//! A directory of backups: `backup.json`, `blobs/`, and for each snapshot `snapshots/N.db` and `N.json`.
+//! The backups of one registry: `backup.json`, `blobs/`, and for each snapshot `snapshots/N.db` and `N.json`.
 //!
 //! A snapshot exists once its `.json` does, which is written last and removed first.
 
-use std::fs::{self, DirBuilder, File, TryLockError};
-use std::io::{self, BufRead, BufReader};
-use std::num::NonZeroUsize;
+use std::fs::{self, DirBuilder, File};
+use std::io;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
-use gossamer_disk::{Format, Readers};
-use gossamer_oci::{Algorithm, Digest, Hasher};
+use gossamer_disk::Format;
+use gossamer_oci::Digest;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use time::OffsetDateTime;
 
-use super::{Attachments, BackupError, CatalogCopy};
-use crate::catalog::rows;
-use crate::store::Store;
+use super::access::{Access, Lock};
+use super::medium::digest;
+use super::{Attachments, BackupError, CatalogCopy, Target};
+use crate::blobs::files::present;
+use crate::catalog::sql::Database;
+use crate::catalog::{rows, snapshot};
 
 const FORMAT: Format = Format::new("the backup", 1);
-const HEADER: &str = "backup.json";
+pub(super) const HEADER: &str = "backup.json";
 const SNAPSHOTS: &str = "snapshots";
+
+/// A writer's unfinished files, in a directory.
+const UPLOADS: &str = "uploads";
 
 /// One snapshot.
 #[derive(Clone, Debug, Deserialize, Serialize)]
@@ -39,184 +44,240 @@ pub struct SnapshotInfo {
     pub catalog: Digest,
 }
 
-#[derive(Deserialize)]
-struct Header {
-    core: String,
+/// The content of `N.json`.
+#[derive(Deserialize, Serialize)]
+struct Record {
+    #[serde(flatten)]
+    info: SnapshotInfo,
+    /// The core whose files are attached. Without it, that of the header.
+    core: Option<String>,
 }
 
-/// An open directory: one writer, or any number of readers.
+/// Never rewritten, since a directory's lock is on this file.
+#[derive(Deserialize)]
+struct Header {
+    /// The core that made the first backup.
+    core: String,
+    /// Missing in the backups that 0.1.0 began.
+    registry: Option<String>,
+}
+
+/// Open backups: one writer, or any number of readers.
 pub(super) struct Directory {
-    pub(super) root: PathBuf,
-    pub(super) core: String,
-    pub(super) store: Store,
-    _lock: File,
+    pub(super) target: Target,
+    header: Header,
+    lock: Lock,
 }
 
 /// The snapshots in a directory of backups, oldest first. Blocks.
 pub fn snapshots(directory: &Path) -> Result<Vec<SnapshotInfo>, BackupError> {
-    header(directory)?;
-    numbers(directory)?.into_iter().map(|number| read(&path(directory, number, "json"))).collect()
+    Target::parse(directory, None)?.snapshots()
 }
 
 // === impl Directory ===
 
 impl Directory {
-    /// Opens it for writing, and removes what an interrupted backup left unfinished.
-    pub(super) fn create(root: &Path, core: &str) -> Result<Self, BackupError> {
-        // Snapshots contain the key of the certificate authority.
-        let private = |path: &Path| {
-            DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(BackupError::at(path))
-        };
-        private(root)?;
-        if !root.join(HEADER).exists() {
-            // The root of a filesystem counts as empty.
-            let is_other = |name: &str| name != "lost+found" && !name.starts_with('.');
-            if names(root)?.iter().any(|name| is_other(name)) {
-                return Err(BackupError::NotEmpty(root.to_owned()));
+    /// Opens the backups of `registry` for writing, or begins them.
+    pub(super) fn create(target: &Target, core: &str, registry: &str) -> Result<Self, BackupError> {
+        let mut lease = None;
+        if target.read(HEADER)?.is_none() {
+            target.check_unused()?;
+            target.make_folders(&[""])?;
+            // Otherwise two registries that begin at once would each read their own header.
+            lease = target.directory().is_none().then(|| target.lock(Access::Write)).transpose()?;
+            if target.read(HEADER)?.is_none() {
+                target.write_json(
+                    HEADER,
+                    &json!({ "format": FORMAT.version(), "core": core, "registry": registry }),
+                )?;
             }
-            write(&root.join(HEADER), &json!({ "format": FORMAT.version(), "core": core }))?;
         }
-        let directory = Self::lock(root, true)?;
-        if directory.core != core {
-            return Err(BackupError::OtherCore { directory: root.to_owned(), core: directory.core });
+        let directory = match lease {
+            Some(lock) => Self { target: target.clone(), header: target.header()?, lock },
+            None => Self::open(target, Access::Write)?,
+        };
+        let is_ours = match directory.registry()? {
+            Some(owner) => owner == registry,
+            None => directory.header.core == core || target.numbers()?.is_empty(),
+        };
+        if !is_ours {
+            return Err(BackupError::OtherCore {
+                directory: target.name.clone(),
+                core: directory.header.core,
+            });
         }
-        let scratch = directory.scratch();
-        if scratch.exists() {
-            fs::remove_dir_all(&scratch).map_err(BackupError::at(&scratch))?;
-        }
-        [scratch, root.join("blobs"), root.join(SNAPSHOTS)].iter().try_for_each(|path| private(path))?;
-        gossamer_disk::sync_directory(root).map_err(BackupError::at(root))?;
         Ok(directory)
     }
 
-    /// Opens it for reading, which works on a read-only medium.
-    pub(super) fn open(root: &Path) -> Result<Self, BackupError> {
-        Self::lock(root, false)
+    /// Needs no free space, and for reading works on a read-only medium.
+    pub(super) fn open(target: &Target, access: Access) -> Result<Self, BackupError> {
+        Ok(Self { target: target.clone(), header: target.header()?, lock: target.lock(access)? })
     }
 
-    fn lock(root: &Path, exclusive: bool) -> Result<Self, BackupError> {
-        let (Header { core }, path) = (header(root)?, root.join(HEADER));
-        // NFS grants an exclusive lock only to a writer.
-        let lock = File::options().read(true).write(exclusive).open(&path).map_err(BackupError::at(&path))?;
-        match if exclusive { lock.try_lock() } else { lock.try_lock_shared() } {
-            Ok(()) => Ok(Self { root: root.to_owned(), core, store: Store::at(root), _lock: lock }),
-            Err(TryLockError::WouldBlock) => Err(BackupError::InUse(root.to_owned())),
-            Err(TryLockError::Error(source)) => Err(BackupError::File { path, source }),
+    /// The registry that these are the backups of, if the header or a snapshot tells.
+    fn registry(&self) -> Result<Option<String>, BackupError> {
+        if self.header.registry.is_some() {
+            return Ok(self.header.registry.clone());
         }
+        for number in self.target.numbers()?.into_iter().rev() {
+            match self.inspect(number) {
+                // Damage must not prevent the next backup.
+                Err(BackupError::Damaged(_) | BackupError::File { .. }) => {}
+                catalog => return Ok(Some(snapshot::registry_id(&*catalog?)?)),
+            }
+        }
+        Ok(None)
     }
 
-    /// For a writer's unfinished files.
-    pub(super) fn scratch(&self) -> PathBuf {
-        self.store.files.uploads()
+    /// Fails if another writer may have taken over. Called before each step that could harm that one's snapshots.
+    pub(super) fn confirm(&mut self) -> Result<(), BackupError> {
+        match &self.lock {
+            Lock::File { .. } => {}
+            Lock::Refused => self.lock = self.target.lock(Access::Write)?,
+            Lock::Lease(lease) if self.target.in_bucket(lease.confirm())? => {}
+            Lock::Lease(_) => return Err(BackupError::LeaseLost(self.target.name.clone())),
+        }
+        Ok(())
     }
 
-    /// Makes a snapshot of `catalog`, whose blobs are here.
+    /// Removes what an interrupted command left unfinished.
+    pub(super) fn sweep(&self) -> Result<(), BackupError> {
+        if self.target.directory().is_some() {
+            self.target.on_disk(UPLOADS, |path| present(fs::remove_dir_all(path)))?;
+        }
+        let names = self.target.names(SNAPSHOTS)?;
+        let catalogs = names.iter().filter_map(|name| name.strip_suffix(".db")?.parse::<u64>().ok());
+        let unfinished = catalogs.filter(|number| !names.contains(&format!("{number}.json")));
+        self.target.remove(unfinished.map(|number| name(number, "db")).collect())
+    }
+
+    /// Makes ready for a new snapshot. Returns where its catalog may be copied to.
+    pub(super) fn prepare(&self) -> Result<PathBuf, BackupError> {
+        // Without a lease, the blobs that the snapshot relies on could be pruned meanwhile.
+        if matches!(self.lock, Lock::Refused) {
+            return Err(BackupError::Bucket {
+                place: self.target.name.clone(),
+                source: crate::Error::StorageFull,
+            });
+        }
+        self.sweep()?;
+        self.target.make_folders(&[UPLOADS, "blobs", SNAPSHOTS])?;
+        Ok(self.target.directory().map_or_else(std::env::temp_dir, |root| root.join(UPLOADS)))
+    }
+
+    /// Makes a snapshot of `catalog`, whose blobs are here, with the files of `core`.
     pub(super) fn add(
-        &self,
+        &mut self,
         catalog: CatalogCopy,
+        core: &str,
         attachments: &Attachments,
     ) -> Result<SnapshotInfo, BackupError> {
-        let number = numbers(&self.root)?.last().map_or(1, |last| last + 1);
+        let target = self.target.clone();
+        let number = target.numbers()?.last().map_or(1, |last| last + 1);
         let (blobs, bytes) = rows::linked_blobs(&*catalog.database)?;
         let head = catalog.database.integer("SELECT head FROM log")?.unsigned_abs();
-        let (file, time) = (path(&self.root, number, "db"), catalog.time);
-        catalog.save(attachments, &file)?;
-        let catalog = digest(&file).map_err(BackupError::at(&file))?;
-        let info = SnapshotInfo { number, time, head, blobs, bytes, catalog };
-        write(&path(&self.root, number, "json"), &info)?;
-        Ok(info)
+        let time = catalog.time;
+        let file = catalog.finish(attachments)?;
+        let added = target.upload(&name(number, "db"), &file, || self.confirm()).and_then(|catalog| {
+            let info = SnapshotInfo { number, time, head, blobs, bytes, catalog };
+            let record = Record { info, core: Some(core.to_owned()) };
+            self.confirm()?;
+            target.write_json(&name(number, "json"), &record).map(|()| record.info)
+        });
+        if added.is_err() {
+            // The catalog has keys. If it cannot be removed now, the next writer does that.
+            drop(self.confirm().and_then(|()| self.sweep()));
+        }
+        added
     }
 
-    /// A snapshot, by default the newest, with a verified copy of its catalog below `scratch`.
-    pub(super) fn load(
-        &self,
-        number: Option<u64>,
-        scratch: &Path,
-    ) -> Result<(SnapshotInfo, CatalogCopy), BackupError> {
-        let found =
-            numbers(&self.root)?.into_iter().rfind(|found| number.is_none_or(|number| number == *found));
-        let number = found.ok_or_else(|| BackupError::NoSnapshot(self.root.clone()))?;
-        let info: SnapshotInfo = read(&path(&self.root, number, "json"))?;
-        let file = path(&self.root, number, "db");
-        if digest(&file).map_err(BackupError::at(&file))? != info.catalog {
-            return Err(BackupError::Damaged(number));
-        }
-        let catalog = CatalogCopy::load(&file, info.time, scratch)?;
+    /// Removes a snapshot, durably, but not its blobs.
+    pub(super) fn remove(&self, number: u64) -> Result<(), BackupError> {
+        self.target.remove(vec![name(number, "json")])?;
+        self.target.remove(vec![name(number, "db")])?;
+        self.target.sync(SNAPSHOTS)
+    }
+
+    /// The core whose files a snapshot has.
+    pub(super) fn core(&self, number: u64) -> Result<String, BackupError> {
+        Ok(self.target.record(number)?.core.unwrap_or_else(|| self.header.core.clone()))
+    }
+
+    /// A snapshot, with a verified copy of its catalog on the disk of `TMPDIR`.
+    pub(super) fn load(&self, number: u64) -> Result<(SnapshotInfo, CatalogCopy), BackupError> {
+        let info = self.target.record(number)?.info;
+        let scratch = std::env::temp_dir();
+        let catalog = CatalogCopy::load(info.time, &scratch, |file| {
+            self.target.download(&name(number, "db"), file, &scratch)?;
+            let actual = digest(file).map_err(BackupError::at(&scratch))?;
+            (actual == info.catalog).then_some(()).ok_or(BackupError::Damaged(number))
+        })?;
         Ok((info, catalog))
     }
 
-    /// Removes all but the newest snapshots, and the blobs that none of those has. Returns both amounts.
-    pub(super) fn prune(&self, keep: NonZeroUsize) -> Result<(Vec<u64>, u64), BackupError> {
-        let mut removed = numbers(&self.root)?;
-        let kept = removed.split_off(removed.len().saturating_sub(keep.get()));
-        // First of all, since nothing may go if one of those that stay is unreadable.
-        let mut needed = std::collections::HashSet::new();
-        for number in kept {
-            let (_, catalog) = self.load(Some(number), &self.scratch())?;
-            needed.extend(super::failing(&*catalog.database, async |_, _| Ok(false))?);
+    /// The verified catalog of a snapshot, which may have an earlier version. In a directory, this takes no space.
+    pub(super) fn inspect(&self, number: u64) -> Result<Box<dyn Database>, BackupError> {
+        let Some(root) = self.target.directory() else { return Ok(self.load(number)?.1.database) };
+        let name = name(number, "db");
+        if self.target.on_disk(&name, |path| digest(&File::open(path)?))?
+            != self.target.record(number)?.info.catalog
+        {
+            return Err(BackupError::Damaged(number));
         }
-        let remove = || -> io::Result<u64> {
-            for number in &removed {
-                fs::remove_file(path(&self.root, *number, "json"))?;
-                fs::remove_file(path(&self.root, *number, "db"))?;
-            }
-            gossamer_disk::sync_directory(&self.root.join(SNAPSHOTS))?;
-            let (files, mut freed) = (&self.store.files, 0);
-            for folder in files.folders()? {
-                for digest in folder.digests()?.iter().filter(|digest| !needed.contains(digest)) {
-                    freed += fs::metadata(files.blob(digest))?.len();
-                    files.remove(digest)?;
-                }
-            }
-            Ok(freed)
-        };
-        let freed = remove().map_err(BackupError::at(&self.root))?;
-        Ok((removed, freed))
+        Ok(snapshot::open_in_place(&root.join(name))?)
     }
 }
 
-fn header(root: &Path) -> Result<Header, BackupError> {
-    let path = root.join(HEADER);
-    if path.try_exists().map_err(BackupError::at(&path))? {
-        read(&path)
-    } else {
-        Err(BackupError::NoBackup(root.to_owned()))
+// === impl Target ===
+
+impl Target {
+    /// The snapshots, oldest first.
+    pub fn snapshots(&self) -> Result<Vec<SnapshotInfo>, BackupError> {
+        self.header()?;
+        // No lock is held, so one may be pruned meanwhile.
+        self.numbers()?
+            .into_iter()
+            .filter_map(|number| self.read_json(&name(number, "json")).transpose())
+            .collect()
+    }
+
+    /// The numbers of the snapshots, in order.
+    pub(super) fn numbers(&self) -> Result<Vec<u64>, BackupError> {
+        let names = self.names(SNAPSHOTS)?;
+        let mut numbers: Vec<_> =
+            names.iter().filter_map(|name| name.strip_suffix(".json")?.parse().ok()).collect();
+        numbers.sort_unstable();
+        Ok(numbers)
+    }
+
+    fn header(&self) -> Result<Header, BackupError> {
+        self.read_json(HEADER)?.ok_or_else(|| BackupError::NoBackup(self.name.clone()))
+    }
+
+    fn record(&self, number: u64) -> Result<Record, BackupError> {
+        self.read_json(&name(number, "json"))?.ok_or_else(|| BackupError::NoSnapshot(self.name.clone()))
+    }
+
+    /// Only for this user, since snapshots contain the key of the certificate authority.
+    fn make_folders(&self, folders: &[&str]) -> Result<(), BackupError> {
+        if self.directory().is_some() {
+            let make = |path: &Path| DirBuilder::new().recursive(true).mode(0o700).create(path);
+            folders.iter().try_for_each(|folder| self.on_disk(folder, make))?;
+        }
+        self.sync("")
+    }
+
+    fn read_json<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>, BackupError> {
+        let value = self.read(name)?.map(|json| FORMAT.from_json(&json));
+        value.transpose().map_err(BackupError::at(&self.name.join(name)))
+    }
+
+    fn write_json(&self, name: &str, value: &impl Serialize) -> Result<(), BackupError> {
+        let json = serde_json::to_vec_pretty(value).map_err(io::Error::from);
+        self.write(name, json.map_err(BackupError::at(&self.name.join(name)))?)
     }
 }
 
-fn path(root: &Path, number: u64, extension: &str) -> PathBuf {
-    root.join(SNAPSHOTS).join(format!("{number}.{extension}"))
-}
-
-/// The numbers of the snapshots, in order.
-fn numbers(root: &Path) -> Result<Vec<u64>, BackupError> {
-    let names = names(&root.join(SNAPSHOTS))?;
-    let mut numbers: Vec<_> =
-        names.iter().filter_map(|name| name.strip_suffix(".json")?.parse().ok()).collect();
-    numbers.sort_unstable();
-    Ok(numbers)
-}
-
-fn names(directory: &Path) -> Result<Vec<String>, BackupError> {
-    let entries = fs::read_dir(directory).map_err(BackupError::at(directory))?;
-    let names = entries.map(|entry| Ok(entry?.file_name().display().to_string()));
-    names.collect::<io::Result<_>>().map_err(BackupError::at(directory))
-}
-
-fn read<T: DeserializeOwned>(path: &Path) -> Result<T, BackupError> {
-    fs::read(path).and_then(|json| FORMAT.from_json(&json)).map_err(BackupError::at(path))
-}
-
-fn write(path: &Path, value: &impl Serialize) -> Result<(), BackupError> {
-    let json = serde_json::to_vec_pretty(value).map_err(io::Error::from);
-    json.and_then(|json| gossamer_disk::replace(path, &json, Readers::Owner)).map_err(BackupError::at(path))
-}
-
-fn digest(path: &Path) -> io::Result<Digest> {
-    let (mut file, mut hasher) = (BufReader::new(File::open(path)?), Hasher::new(Algorithm::Sha256));
-    while !file.fill_buf()?.is_empty() {
-        hasher.update(file.buffer());
-        file.consume(file.buffer().len());
-    }
-    Ok(hasher.finish())
+fn name(number: u64, extension: &str) -> String {
+    format!("{SNAPSHOTS}/{number}.{extension}")
 }

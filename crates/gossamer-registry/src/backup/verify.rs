@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use gossamer_oci::{Digest, Hasher};
 use serde::Serialize;
 
+use super::catalog_copy::check_exists;
 use super::{BackupError, CatalogCopy, Snapshot, failing};
 use crate::catalog::sql::{self, Connection, params};
 use crate::catalog::{file_rows, rows};
@@ -43,7 +44,7 @@ pub struct DamagedContent {
 impl Snapshot {
     pub fn verify(&self, on_progress: &ProgressCallback) -> Result<VerifyReport, BackupError> {
         let catalog = &*self.catalog.database;
-        let damaged = damaged_blobs(catalog, &self.directory.store, on_progress)?;
+        let damaged = damaged_blobs(catalog, &self.directory.target.store, on_progress)?;
         Ok(VerifyReport { snapshot: Some(self.info.number), ..report(catalog, damaged)? })
     }
 }
@@ -51,7 +52,8 @@ impl Snapshot {
 impl Config {
     /// Verifies this registry, whose cores may run. Blocks, on a thread of a tokio runtime.
     pub fn verify(&self, on_progress: &ProgressCallback) -> Result<VerifyReport, BackupError> {
-        let store = Store::open(self)?;
+        check_exists(self)?;
+        let store = Store::open_to_read(self)?;
         let copy = || CatalogCopy::of(self, &store, &std::env::temp_dir(), on_progress);
         let catalog = copy()?;
         let mut damaged = damaged_blobs(&*catalog.database, &store, on_progress)?;

@@ -130,11 +130,14 @@ impl Objects {
 
     /// All objects of blobs and uploads, in no particular order.
     pub(crate) fn list(&self) -> BoxStream<'static, Result<ListedObject, Error>> {
-        let listings: Vec<_> =
-            [BLOBS, UPLOADS].map(|folder| self.store.list(Some(&self.path(folder)))).into();
+        self.list_below(BLOBS).chain(self.list_below(UPLOADS)).boxed()
+    }
+
+    /// All objects in a folder, at any depth and in no particular order.
+    pub(crate) fn list_below(&self, folder: &str) -> BoxStream<'static, Result<ListedObject, Error>> {
         let prefix = self.prefix.clone();
-        futures::stream::iter(listings)
-            .flatten()
+        self.store
+            .list(Some(&self.path(folder)))
             .map_err(failed)
             .try_filter_map(move |object| {
                 let parts = object
@@ -158,6 +161,19 @@ impl Objects {
         let (Some(signer), Some(ttl)) = (&self.signer, self.redirect) else { return Ok(None) };
         let url = signer.signed_url(http::Method::GET, &self.path(location), ttl).await.map_err(failed)?;
         Ok(Some(url.into()))
+    }
+
+    /// This part of the bucket, and each that contains it.
+    pub(crate) fn ancestors(&self) -> impl Iterator<Item = Self> {
+        let depths = (0..=self.prefix.parts().count()).rev();
+        depths.map(|depth| Self { prefix: self.prefix.parts().take(depth).collect(), ..self.clone() })
+    }
+
+    /// The prefix of `other` in this bucket, if one of the two prefixes contains the other.
+    pub(crate) fn nested(&self, other: &Self) -> Option<Self> {
+        let is_nested =
+            self.prefix.prefix_matches(&other.prefix) || other.prefix.prefix_matches(&self.prefix);
+        is_nested.then(|| Self { prefix: other.prefix.clone(), ..self.clone() })
     }
 
     fn path(&self, location: &str) -> Path {

@@ -2,10 +2,15 @@
 //!
 //! Writers do not wait for it, and the catalog is only read: it may be that of an older program that still runs.
 
+use std::io;
 use std::path::Path;
 
+use rusqlite::OpenFlags;
+use url::Url;
+
 use super::sql::{self, Connection, Database, FromValue, params};
-use super::sqlite::{connect, migrate};
+use super::sqlite::{SqliteConnection, migrate};
+use super::unnamed::Unnamed;
 use super::{postgres, rows};
 use crate::{Config, Error};
 
@@ -13,12 +18,41 @@ use crate::{Config, Error};
 const SQLITE_AHEAD: i64 = 3;
 const _: () = assert!(migrate::KNOWN == postgres::KNOWN + SQLITE_AHEAD);
 
-/// Creates the snapshot at `path`, in the current version. Reports the rows that are done and their total.
+/// Creates the snapshot in `file`, in the current version. Reports the rows that are done and their total.
 pub(crate) fn create(
     config: &Config,
-    path: &Path,
+    file: Unnamed,
     progress: impl FnMut(u64, u64),
 ) -> Result<Box<dyn Database>, Error> {
+    let (source, version) = open_source(config)?;
+    let mut snapshot = file.connect()?;
+    migrate::migrate_to(&mut snapshot.connection, version)?;
+    copy(&*source, &snapshot, progress)?;
+    migrate::migrate(&mut snapshot.connection)?;
+    Ok(Box::new(snapshot))
+}
+
+/// Opens a stored snapshot where it is, in its own version. Writes nothing, so it works on a full disk.
+pub(crate) fn open_in_place(path: &Path) -> Result<Box<dyn Database>, Error> {
+    let url = Url::from_file_path(path.canonicalize()?)
+        .map_err(|()| io::Error::from(io::ErrorKind::InvalidInput))?;
+    let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_URI;
+    let connection = rusqlite::Connection::open_with_flags(format!("{url}?immutable=1"), flags)
+        .map_err(sql::Error::from)?;
+    let found = migrate::version(&connection)?;
+    if found > migrate::KNOWN {
+        return Err(Error::CatalogVersion { found, known: migrate::KNOWN });
+    }
+    Ok(Box::new(SqliteConnection::configure(connection, "OFF", path.parent().unwrap_or(path))?))
+}
+
+/// What identifies a registry: the id of its log, which every release has, and which moves and restores keep.
+pub(crate) fn registry_id(catalog: &Connection) -> sql::Result<String> {
+    catalog.query_row("SELECT id FROM log", params![], |row| row.get("id"))
+}
+
+/// The catalog of a registry, and the version that it would have in SQLite.
+pub(crate) fn open_source(config: &Config) -> Result<(Box<dyn Database>, i64), Error> {
     let (source, found, known) =
         super::open_to_move(&config.catalog_file(), config.postgres.as_ref(), false)?;
     if found == 0 {
@@ -27,11 +61,7 @@ pub(crate) fn create(
         return Err(Error::CatalogVersion { found, known });
     }
     let version = if config.postgres.is_some() { found + SQLITE_AHEAD } else { found };
-    let mut snapshot = connect(path)?;
-    migrate::migrate_to(&mut snapshot.connection, version)?;
-    copy(&*source, &snapshot, progress)?;
-    migrate::migrate(&mut snapshot.connection)?;
-    Ok(Box::new(snapshot))
+    Ok((source, version))
 }
 
 fn copy(from: &Connection, to: &Connection, mut progress: impl FnMut(u64, u64)) -> sql::Result<()> {

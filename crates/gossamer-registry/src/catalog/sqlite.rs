@@ -10,7 +10,7 @@ mod connection;
 pub(super) mod migrate;
 mod statistics;
 
-use connection::SqliteConnection;
+pub(super) use connection::SqliteConnection;
 
 pub(super) fn connect(path: &Path) -> Result<SqliteConnection, Error> {
     SqliteConnection::open(path).map_err(|error| Fault::from(error).into())

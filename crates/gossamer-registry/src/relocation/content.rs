@@ -9,11 +9,12 @@ use tokio::sync::Mutex;
 
 use super::{BOTH, Outcome, Progress, ProgressCallback, Purpose, Relocation, at, source, step, target};
 use crate::blobs::Blob;
+use crate::blobs::objects::Objects;
 use crate::blobs::sink::{self, Refusal, Room, Sink};
 use crate::catalog::{StoredBlob, rows};
 use crate::model::UploadId;
 use crate::store::{Store, hash, hash_object};
-use crate::uploads::shared::{Chunk, make_object};
+use crate::uploads::shared::{Chunk, fill_object};
 use crate::{Error, blocking};
 
 /// Blobs copied concurrently: enough to hide the latency of a bucket. Each takes about 32 MiB.
@@ -32,7 +33,8 @@ impl Store {
     ) -> Result<Option<StoredBlob>, Error> {
         let size = stored.size;
         let taken = async {
-            let blob = Blob::of((&from.files, from.objects.as_ref()), &digest, stored)?;
+            let blob =
+                Blob::of((&from.files, from.objects.as_ref()), &digest, from.locate(&digest, &stored))?;
             let content = blob.read(0..size).await?;
             let content = content.inspect_ok(|piece| moved.add(piece.len() as u64));
             let room = Room { bytes: size, refusal: Refusal::TooLarge { limit: size } };
@@ -49,9 +51,16 @@ impl Store {
                 })
                 .await;
             };
-            let (object, _) =
-                make_object(objects, &digest, Chunk { span: None, body: content }, room).await?;
+            let attempt = UploadId::random()?;
+            let location =
+                self.fixed_location(&digest).unwrap_or_else(|| Objects::location(&digest, &attempt));
+            let chunk = Chunk { span: None, body: content };
+            let (object, _) = fill_object(objects.sink(location), &digest, chunk, room).await?;
             let actual = hash_object(objects, &object, &digest).await?;
+            if actual != Some(digest) {
+                // The next backup would trust it by its size.
+                objects.remove(vec![object.clone()]).await?;
+            }
             Ok((Some(object), actual))
         };
         match taken.await {

@@ -291,7 +291,7 @@ impl Registry {
 
 /// Writes a body to an object at the place for its digest, and completes the object only if the digest matches. Returns
 /// the object and its size.
-pub(crate) async fn make_object<S, E>(
+async fn make_object<S, E>(
     objects: &Objects,
     digest: &Digest,
     chunk: Chunk<S>,
@@ -301,7 +301,20 @@ where
     S: Stream<Item = Result<Bytes, E>>,
     E: Into<Cause>,
 {
-    let mut sink = objects.sink(Objects::location(digest, &UploadId::random()?));
+    fill_object(objects.sink(Objects::location(digest, &UploadId::random()?)), digest, chunk, room).await
+}
+
+/// Completes the object of `sink` only if the content has this digest.
+pub(crate) async fn fill_object<S, E>(
+    mut sink: ObjectSink,
+    digest: &Digest,
+    chunk: Chunk<S>,
+    room: Room,
+) -> Result<(String, u64), Error>
+where
+    S: Stream<Item = Result<Bytes, E>>,
+    E: Into<Cause>,
+{
     let mut hasher = Some(Hasher::new(digest.algorithm()));
     let taken = match sink.take(chunk.body, room, &mut hasher).await {
         Ok(()) => sink.check_end(0, chunk.span.as_ref()).and_then(|()| check(digest, hasher)),

@@ -4,13 +4,18 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
+use gossamer_oci::RepositoryName;
 
 #[derive(Debug, Args)]
 pub(crate) struct Backup {
-    /// Directory of the backups: a new one, or that of this core's earlier backups.
+    /// Directory or bucket (s3://, gs://, az://): an empty one, or that of this registry's earlier backups.
+    #[arg(value_name = "PLACE")]
     pub directory: PathBuf,
+    /// File with the bucket's options, one `key = value` a line. Default: only the environment, such as AWS_*.
+    #[arg(long, value_name = "FILE")]
+    pub options_file: Option<PathBuf>,
     /// Configuration file of the core.
-    #[arg(long, env = "GOSSAMER_CONFIG", required_unless_present = "list")]
+    #[arg(long, env = "GOSSAMER_CONFIG", required_unless_present_any = ["list", "keep"])]
     pub config: Option<PathBuf>,
     /// Afterwards, remove all but this many snapshots. Default: remove none.
     #[arg(long, value_name = "COUNT")]
@@ -18,15 +23,22 @@ pub(crate) struct Backup {
     /// Only list the snapshots.
     #[arg(long, conflicts_with = "keep")]
     pub list: bool,
+    /// Only remove snapshots, as --keep does without a configuration. Needs no free space.
+    #[arg(long, requires = "keep", conflicts_with = "list")]
+    pub prune: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct Restore {
-    /// Directory of the backups.
+    /// Directory or bucket (s3://, gs://, az://) of the backups.
+    #[arg(value_name = "PLACE")]
     pub directory: PathBuf,
+    /// File with the bucket's options, one `key = value` a line. Default: only the environment, such as AWS_*.
+    #[arg(long, value_name = "FILE")]
+    pub options_file: Option<PathBuf>,
     /// Configuration file of the core, which names where to restore to.
-    #[arg(long, env = "GOSSAMER_CONFIG")]
-    pub config: PathBuf,
+    #[arg(long, env = "GOSSAMER_CONFIG", required_unless_present = "repository")]
+    pub config: Option<PathBuf>,
     /// Number of the snapshot. Default: the newest.
     #[arg(long)]
     pub snapshot: Option<u64>,
@@ -36,13 +48,28 @@ pub(crate) struct Restore {
     /// Restore the certificate authority and the core's other files, and leave the registry as it is.
     #[arg(long, conflicts_with = "reuse_store")]
     pub identity_only: bool,
+    /// Push only this repository, and those below it, to the running core at --address: team/app, artifacts/yum/tools.
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["reuse_store", "identity_only"])]
+    pub repository: Option<RepositoryName>,
+    /// Move tags back that point at something else by now. Default: refuse, and change nothing.
+    #[arg(long, requires = "repository", conflicts_with_all = ["reuse_store", "identity_only"])]
+    pub overwrite: bool,
+    /// Leave such tags as they are, and restore the rest.
+    #[arg(long, requires = "repository", conflicts_with_all = ["overwrite", "reuse_store", "identity_only"])]
+    pub only_missing: bool,
+    /// Only say what would be restored of the repository.
+    #[arg(long, requires = "repository", conflicts_with_all = ["reuse_store", "identity_only"])]
+    pub dry_run: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct Verify {
-    /// Directory of the backups.
-    #[arg(required_unless_present = "config")]
+    /// Directory or bucket (s3://, gs://, az://) of the backups.
+    #[arg(required_unless_present = "config", value_name = "PLACE")]
     pub directory: Option<PathBuf>,
+    /// File with the bucket's options, one `key = value` a line. Default: only the environment, such as AWS_*.
+    #[arg(long, value_name = "FILE", conflicts_with = "config")]
+    pub options_file: Option<PathBuf>,
     /// Number of the snapshot. Default: the newest.
     #[arg(long)]
     pub snapshot: Option<u64>,

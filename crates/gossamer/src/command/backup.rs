@@ -1,10 +1,13 @@
 //! `gossamer backup`, `restore` and `verify`.
 
-use std::path::Path;
+mod order;
+mod repository;
+
+use std::num::NonZeroUsize;
 
 use anyhow::Context as _;
 use gossamer_server::Settings;
-use gossamer_server::backup::{ProgressCallback, Scope, Snapshot, SnapshotInfo, snapshots};
+use gossamer_server::backup::{self, BackupError, ProgressCallback, Scope, SnapshotInfo, Target};
 use indicatif::HumanBytes;
 use serde_json::json;
 use time::format_description::well_known::Rfc3339;
@@ -17,10 +20,18 @@ use crate::{logging, print};
 const PUSH_AGAIN: &str = "Push them again. `gossamer verify --config FILE` names their repositories.";
 
 pub(super) async fn back_up(options: Backup, output: Output) -> anyhow::Result<()> {
-    let Backup { directory, config, keep, list: only_list } = options;
-    let Some(config) = config.filter(|_| !only_list) else { return list(&directory, output) };
+    let Backup { directory, options_file, config, keep, list: only_list, prune: only_prune } = options;
+    let target = Target::parse(&directory, options_file.as_deref())?;
+    let config = match (config.filter(|_| !only_list && !only_prune), keep) {
+        (Some(config), _) => config,
+        (None, Some(keep)) => return prune(target, keep, output).await,
+        (None, None) => return list(target, output).await,
+    };
     let settings = Settings::read(&config)?;
     let report = with_progress(move |progress| {
+        if target.directory().is_none() {
+            return Ok(settings.back_up_to(&target, keep, &progress)?);
+        }
         // It has the root key, so jobs on this machine must not see it.
         let mut paths = gossamer_node::PrivatePaths::default();
         paths.hidden.insert(directory.clone());
@@ -29,10 +40,10 @@ pub(super) async fn back_up(options: Backup, output: Output) -> anyhow::Result<(
         let is_empty = directory
             .read_dir()
             .is_ok_and(|entries| entries.flatten().all(|entry| entry.file_name() == "lost+found"));
-        if is_new || is_empty || snapshots(&directory).is_ok_and(|all| !all.is_empty()) {
+        if is_new || is_empty || target.snapshots().is_ok_and(|all| !all.is_empty()) {
             paths.record_directory(&directory);
         }
-        let report = settings.back_up(&directory, keep, &progress);
+        let report = settings.back_up_to(&target, keep, &progress);
         if report.is_ok() {
             paths.record(&directory);
         } else if is_new {
@@ -46,6 +57,9 @@ pub(super) async fn back_up(options: Backup, output: Output) -> anyhow::Result<(
     } else {
         println!("Stored {}.", describe(&report.snapshot));
         println!("{} blobs ({}) were new.", report.copied_blobs, HumanBytes(report.copied_bytes));
+        if let Some(number) = report.identity_from {
+            println!("This core lacks the root key, so the identity is still that of snapshot {number}.");
+        }
         if !report.removed.is_empty() {
             println!(
                 "Removed {} older snapshots and {} of blobs.",
@@ -62,8 +76,30 @@ pub(super) async fn back_up(options: Backup, output: Output) -> anyhow::Result<(
     )
 }
 
-pub(super) async fn restore(options: Restore, output: Output) -> anyhow::Result<()> {
-    let Restore { directory, config: path, snapshot, reuse_store, identity_only } = options;
+async fn prune(target: Target, keep: NonZeroUsize, output: Output) -> anyhow::Result<()> {
+    let report = with_progress(move |progress| Ok(target.prune(keep, &progress)?));
+    let report = report.await.context("pruning did not finish")?;
+    if output == Output::Json {
+        return print::json(&report);
+    }
+    println!(
+        "Removed {} older snapshots and {} of blobs. No backup was made.",
+        report.removed.len(),
+        HumanBytes(report.freed_bytes)
+    );
+    if let Some(number) = report.last_whole {
+        println!("Kept snapshot {number} as well, because all newer ones lack blobs.");
+    }
+    Ok(())
+}
+
+pub(super) async fn restore(options: Restore, address: &str, output: Output) -> anyhow::Result<()> {
+    let target = Target::parse(&options.directory, options.options_file.as_deref())?;
+    if let Some(name) = options.repository.clone() {
+        return repository::restore(target, name, options, address, output).await;
+    }
+    let Restore { config, snapshot, reuse_store, identity_only, .. } = options;
+    let path = config.context("name the core's configuration with --config")?;
     let settings = Settings::read(&path)?;
     let private = settings.private_paths();
     let scope = match (identity_only, reuse_store) {
@@ -72,11 +108,13 @@ pub(super) async fn restore(options: Restore, output: Output) -> anyhow::Result<
         (false, false) => Scope::All,
     };
     let report = with_progress(move |progress| {
-        let report = settings.restore(Snapshot::open(&directory, snapshot)?, scope, progress);
+        let snapshot = target.open(snapshot)?;
+        let has_identity = !snapshot.attachments()?.is_empty();
+        let report = settings.restore(snapshot, scope, progress);
         private.record(settings.data());
-        Ok(report?)
+        Ok((report?, has_identity))
     });
-    let report = report.await.context("the restore did not finish")?;
+    let (report, has_identity) = report.await.context("the restore did not finish")?;
     let damaged = report.registry.as_ref().map_or(&[][..], |registry| &registry.damaged);
     if output == Output::Json {
         print::json(&report)?;
@@ -84,8 +122,12 @@ pub(super) async fn restore(options: Restore, output: Output) -> anyhow::Result<
         if let Some(registry) = &report.registry {
             println!("Restored {} to {}.", describe(&report.snapshot), registry.place);
         }
-        let identity = if report.identity { "Restored" } else { "Kept" };
-        println!("{identity} the core's identity and certificate authority.");
+        if has_identity {
+            let identity = if report.identity { "Restored" } else { "Kept" };
+            println!("{identity} the core's identity and certificate authority.");
+        } else {
+            println!("The snapshot has no identity: each core makes its own from the root in `ca`.");
+        }
         damaged.iter().for_each(|digest| println!("damaged: {digest}"));
         println!("Start the core with `gossamer core --config {}`.", path.display());
     }
@@ -93,10 +135,13 @@ pub(super) async fn restore(options: Restore, output: Output) -> anyhow::Result<
 }
 
 pub(super) async fn verify(options: Verify, output: Output) -> anyhow::Result<()> {
-    let Verify { directory, snapshot, config } = options;
+    let Verify { directory, options_file, snapshot, config } = options;
     let report = with_progress(move |progress| match config {
         Some(config) => Ok(Settings::read(&config)?.verify(&progress)?),
-        None => Ok(Snapshot::open(&directory.unwrap_or_default(), snapshot)?.verify(&progress)?),
+        None => {
+            let target = Target::parse(&directory.unwrap_or_default(), options_file.as_deref())?;
+            Ok(target.open(snapshot)?.verify(&progress)?)
+        }
     });
     let report = report.await.context("cannot verify")?;
     let (what, advice) = match report.snapshot {
@@ -128,8 +173,8 @@ pub(super) async fn verify(options: Verify, output: Output) -> anyhow::Result<()
     )
 }
 
-fn list(directory: &Path, output: Output) -> anyhow::Result<()> {
-    let snapshots = snapshots(directory)?;
+async fn list(target: Target, output: Output) -> anyhow::Result<()> {
+    let snapshots = with_progress(move |_| Ok(target.snapshots()?)).await?;
     if output == Output::Json {
         return print::json(&json!({ "snapshots": snapshots }));
     }
@@ -153,7 +198,19 @@ async fn with_progress<T: Send + 'static>(
     work: impl FnOnce(ProgressCallback) -> anyhow::Result<T> + Send + 'static,
 ) -> anyhow::Result<T> {
     logging::start("warn");
-    tokio::task::spawn_blocking(|| work(stages::show())).await?
+    tokio::task::spawn_blocking(|| work(stages::show())).await?.map_err(with_advice)
+}
+
+fn with_advice(error: anyhow::Error) -> anyhow::Error {
+    let cause = if let Some(backup::Error::Backup(cause)) = error.downcast_ref() {
+        Some(cause)
+    } else {
+        error.downcast_ref()
+    };
+    match cause.and_then(BackupError::advice) {
+        Some(advice) => Failure::new(Class::Failed, format!("{error:#}")).advise(advice).into(),
+        None => error,
+    }
 }
 
 fn describe(snapshot: &SnapshotInfo) -> String {

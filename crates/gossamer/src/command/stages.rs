@@ -32,6 +32,10 @@ fn begin(stage: &str) -> ProgressBar {
         "blobs" => "Copying blobs",
         "rows" => "Copying rows",
         "import" => "Importing",
+        "snapshots" => "Reading catalogs",
+        "prune" => "Removing blobs",
+        "tags" => "Comparing tags",
+        "restore" => "Restoring",
         "verify" => "Hashing blobs",
         _ => "Comparing rows",
     };

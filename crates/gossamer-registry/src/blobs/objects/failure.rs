@@ -69,7 +69,7 @@ impl ErrorResponse {
     fn reason(&self) -> Reason {
         match (self.status.as_u16(), self.code.as_str()) {
             (_, "NoSuchBucket" | "ContainerNotFound" | "FilesystemNotFound") => Reason::Missing,
-            (507, _) | (_, "QuotaExceeded") => Reason::Full,
+            (507, _) | (_, "QuotaExceeded" | "XMinioAdminBucketQuotaExceeded") => Reason::Full,
             (401 | 403, _) | (_, "ExpiredToken" | "InvalidToken") => Reason::Denied,
             (429, _) | (_, "SlowDown" | "ServerBusy") => Reason::Overloaded,
             _ => Reason::Failing,

@@ -84,7 +84,7 @@ impl ObjectSink {
     }
 
     /// Adds bytes, and sends a part once there are enough.
-    pub(super) async fn push(&mut self, mut chunk: Bytes) -> Result<(), Error> {
+    pub(crate) async fn push(&mut self, mut chunk: Bytes) -> Result<(), Error> {
         self.length += chunk.len() as u64;
         if self.buffer.is_none() && self.waiting_bytes + chunk.len() > SMALL_BYTES {
             self.buffer = Some(self.objects.buffer().await?);

@@ -42,18 +42,27 @@ impl SqliteConnection {
             | OpenFlags::SQLITE_OPEN_CREATE
             | OpenFlags::SQLITE_OPEN_NO_MUTEX; // each connection has one thread at a time
         let connection = rusqlite::Connection::open_with_flags(path, flags)?;
+        Self::configure(connection, "WAL", path.parent().unwrap_or(path))
+    }
+
+    /// Applies the settings to a connection to a file in `directory`.
+    pub(in crate::catalog) fn configure(
+        connection: rusqlite::Connection,
+        journal_mode: &str,
+        directory: &Path,
+    ) -> Result<Self> {
         connection.set_prepared_statement_cache_capacity(STATEMENTS_MAX);
         // Otherwise SQLite plans many statements anew for each value that is bound, which takes longer than running them.
         connection.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true)?;
         connection.pragma_update(None, "cache_size", -CACHE_KIB)?;
-        connection.execute_batch(
-            "PRAGMA journal_mode = WAL;
+        connection.execute_batch(&format!(
+            "PRAGMA journal_mode = {journal_mode};
              PRAGMA synchronous = FULL;
              PRAGMA foreign_keys = ON;
              PRAGMA busy_timeout = 5000;
              PRAGMA temp_store = MEMORY;",
-        )?;
-        Ok(Self { connection, synced: Cell::new(true), reserve: Reserve::of(path.parent().unwrap_or(path)) })
+        ))?;
+        Ok(Self { connection, synced: Cell::new(true), reserve: Reserve::of(directory) })
     }
 
     /// Moves the journal into the database, so that the next commit reuses its space. If that fails, the journal grows.

@@ -5,12 +5,13 @@ use std::fmt::Display;
 
 use anyhow::Context as _;
 use gossamer_egress::{RemoteRegistry, read};
-use gossamer_oci::push::{BlobPush, Step};
+use gossamer_oci::push::Step;
 use gossamer_oci::{Algorithm, Descriptor, Digest, Manifest, MediaType};
-use reqwest::header::{CONTENT_LENGTH, CONTENT_TYPE, IF_NONE_MATCH, LOCATION};
-use reqwest::{Body, Method, RequestBuilder, Response, StatusCode};
+use reqwest::header::{CONTENT_TYPE, IF_NONE_MATCH};
+use reqwest::{Body, Method, Response};
 
 use crate::api::Api;
+use crate::command::transfer::{self, digest};
 
 /// How deep indexes and referrers may be nested.
 const DEPTH_MAX: u8 = 16;
@@ -69,11 +70,7 @@ impl<'a> Copier<'a> {
         repository: &str,
         reference: &str,
     ) -> anyhow::Result<Option<Digest>> {
-        let answer = self
-            .target
-            .find(self.target.request(Method::HEAD, &format!("/v2/{repository}/manifests/{reference}")))
-            .await?;
-        Ok(answer.as_ref().and_then(digest))
+        transfer::resolve(self.target, repository, reference).await
     }
 
     pub(super) async fn fetch(
@@ -150,58 +147,18 @@ impl<'a> Copier<'a> {
         self.target.send(request.body(content)).await.map(drop)
     }
 
-    /// Streams a blob, unless the target has it in any repository that the user may pull from. The target checks its digest.
+    /// Streams a blob from the source, unless the target has it.
     pub(super) async fn blob(&self, from: &str, to: &str, blob: &Descriptor) -> anyhow::Result<()> {
-        let target = self.target;
-        let mut push = BlobPush::new(to, blob.digest).mounting();
-        while let Some(step) = push.step() {
-            let request = target.request_for(&step);
-            let sent = if step.is_probe() {
-                target.find(request).await
-            } else if push.wants_content() {
-                self.send_content(request, from, blob).await.map(Some)
-            } else {
-                target.send(request).await.map(Some)
-            };
-            if let (Err(_), Some(cancellation)) = (&sent, push.cancellation()) {
-                drop(target.send(target.request_for(&cancellation)).await);
-            }
-            let answer = sent?;
-            let status = answer.as_ref().map_or(StatusCode::NOT_FOUND, Response::status);
-            let location = answer.as_ref().and_then(location_path);
-            push.advance(status, location.as_deref()).ok().context("the core has begun no upload")?;
-        }
-        Ok(())
-    }
-
-    /// Sends `request` to the target, with the source's blob as its body.
-    async fn send_content(
-        &self,
-        request: RequestBuilder,
-        from: &str,
-        Descriptor { digest, size, .. }: &Descriptor,
-    ) -> anyhow::Result<Response> {
-        let content = if *size == 0 {
-            Body::default()
-        } else {
-            let answer = self.source.send(Method::GET, &format!("/v2/{from}/blobs/{digest}"), Ok).await?;
-            Body::wrap_stream(succeeded(answer)?.bytes_stream())
+        let content = async || {
+            let answer =
+                self.source.send(Method::GET, &format!("/v2/{from}/blobs/{}", blob.digest), Ok).await?;
+            Ok(Body::wrap_stream(succeeded(answer)?.bytes_stream()))
         };
-        self.target.send(request.header(CONTENT_LENGTH, *size).body(content)).await
+        transfer::push_blob(self.target, to, blob, content).await
     }
-}
-
-/// Only the path of the `Location`, so that the user's credentials go to no other host.
-fn location_path(answer: &Response) -> Option<String> {
-    let location = answer.headers().get(LOCATION)?.to_str().ok()?;
-    Some(answer.url().join(location).ok()?.path().to_owned())
 }
 
 pub(super) fn succeeded(answer: Response) -> anyhow::Result<Response> {
     anyhow::ensure!(answer.status().is_success(), "the source answers {}", answer.status());
     Ok(answer)
-}
-
-fn digest(answer: &Response) -> Option<Digest> {
-    answer.headers().get("docker-content-digest")?.to_str().ok()?.parse().ok()
 }

@@ -1,0 +1,154 @@
+//! Takes one backup: the catalog, then the blobs that the target lacks, then pruning.
+
+use std::cell::Cell;
+use std::collections::BTreeSet;
+use std::num::NonZeroUsize;
+
+use gossamer_oci::Digest;
+use tracing::warn;
+
+use super::catalog_copy::{attachments, registry_id};
+use super::{Attachments, BackupError, BackupReport, CatalogCopy, Directory, PruneReport, Target, failing};
+use crate::catalog::rows;
+use crate::relocation::content::ByteProgress;
+use crate::store::Store;
+use crate::{Config, ProgressCallback};
+
+/// Snapshots taken before a backup gives up. Each round copies only what is new, so the second is short.
+const ROUNDS_MAX: usize = 8;
+
+/// What a snapshot keeps of the core beside which it is taken.
+#[derive(Clone, Copy)]
+pub struct CoreState<'a> {
+    pub name: &'a str,
+    pub attachments: &'a Attachments,
+    /// Whether only another core has the root key. Its files are then taken over from the newest snapshot, or pruning
+    /// would in time remove the last copy of that key.
+    pub lacks_root: bool,
+}
+
+struct Run<'a> {
+    config: &'a Config,
+    from: Store,
+    core: CoreState<'a>,
+    on_progress: &'a ProgressCallback,
+}
+
+/// The blobs that were new.
+#[derive(Default)]
+struct Copied {
+    blobs: Cell<u64>,
+    bytes: Cell<u64>,
+}
+
+// === impl Target ===
+
+impl Target {
+    /// Adds a snapshot of a registry, whose cores may run. If it is whole, only the newest `keep` remain.
+    pub fn back_up(
+        &self,
+        config: &Config,
+        core: CoreState<'_>,
+        keep: Option<NonZeroUsize>,
+        on_progress: &ProgressCallback,
+    ) -> Result<BackupReport, BackupError> {
+        let run = Run { config, from: Store::open_to_read(config)?, core, on_progress };
+        let registry = registry_id(config)?;
+        self.check_apart(&run.from)?;
+        let mut backups = Directory::create(self, core.name, &registry)?;
+        let mut report = match (run.take(&mut backups), keep) {
+            // These would go anyway. As many as were asked for stay, even if the second attempt fails too.
+            (Err(error), Some(keep)) if error.is_full() && self.numbers()?.len() > keep.get() => {
+                // A full bucket may refuse to renew the lease.
+                drop(backups);
+                let pruned = self.prune(keep, on_progress)?;
+                warn!(removed = ?pruned.removed, "There was no room, so older snapshots were removed first");
+                backups = Directory::create(self, core.name, &registry)?;
+                run.take(&mut backups)?.with(pruned)
+            }
+            (taken, _) => taken?,
+        };
+        if let Some(keep) = keep.filter(|_| report.damaged.is_empty()) {
+            let number = report.snapshot.number;
+            let pruned = backups.prune(keep, on_progress);
+            report = report
+                .with(pruned.map_err(|error| BackupError::NotPruned { number, source: Box::new(error) })?);
+        }
+        Ok(report)
+    }
+}
+
+// === impl Run ===
+
+impl Run<'_> {
+    fn take(&self, backups: &mut Directory) -> Result<BackupReport, BackupError> {
+        let scratch = backups.prepare()?;
+        let identity_from = self.identity_from(backups)?;
+        let (core, files) = match identity_from {
+            Some(number) => (backups.core(number)?, attachments(&*backups.inspect(number)?)?),
+            None => (self.core.name.to_owned(), self.core.attachments.clone()),
+        };
+        let copied = Copied::default();
+        let mut suspects = BTreeSet::new();
+        for _ in 0..ROUNDS_MAX {
+            let catalog = CatalogCopy::of(self.config, &self.from, &scratch, self.on_progress)?;
+            let lacking = self.copy_blobs(&catalog, &backups.target, &copied)?;
+            if lacking.is_subset(&suspects) {
+                return Ok(BackupReport {
+                    snapshot: backups.add(catalog, &core, &files)?,
+                    copied_blobs: copied.blobs.get(),
+                    copied_bytes: copied.bytes.get(),
+                    damaged: lacking.into_iter().collect(),
+                    removed: Vec::new(),
+                    freed_bytes: 0,
+                    identity_from,
+                });
+            }
+            suspects = lacking;
+        }
+        Err(BackupError::Collecting)
+    }
+
+    /// The snapshot whose attachments are kept in place of this core's.
+    fn identity_from(&self, backups: &Directory) -> Result<Option<u64>, BackupError> {
+        match backups.target.numbers()?.pop() {
+            Some(newest) if self.core.lacks_root && backups.core(newest)? != self.core.name => {
+                Ok(Some(newest))
+            }
+            Some(_) | None => Ok(None),
+        }
+    }
+
+    /// Returns the blobs that the registry's store does not have whole.
+    fn copy_blobs(
+        &self,
+        catalog: &CatalogCopy,
+        to: &Target,
+        copied: &Copied,
+    ) -> Result<BTreeSet<Digest>, BackupError> {
+        let present = to.blobs()?;
+        let moved = ByteProgress::new("blobs", rows::linked_blobs(&*catalog.database)?.1, self.on_progress);
+        Ok(failing(&*catalog.database, async |digest, stored| {
+            let size = stored.size;
+            if present.get(&digest) == Some(&size) {
+                moved.add(size);
+            } else if to.store.take(&self.from, (digest, stored), &moved).await?.is_some() {
+                copied.blobs.set(copied.blobs.get() + 1);
+                copied.bytes.set(copied.bytes.get() + size);
+            } else {
+                return Ok(false);
+            }
+            Ok(true)
+        })?)
+    }
+}
+
+// === impl BackupReport ===
+
+impl BackupReport {
+    fn with(mut self, pruned: PruneReport) -> Self {
+        self.removed.extend(pruned.removed);
+        self.freed_bytes += pruned.freed_bytes;
+        self
+    }
+}

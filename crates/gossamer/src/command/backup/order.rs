@@ -1,0 +1,72 @@
+//! Decides what of a repository is pushed again, and in which order, so that plugins and clients never see half of it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use gossamer_server::backup::SnapshotEntry;
+
+/// pypi writes these pages anew from the files, or fetches them again.
+const PAGE_TYPES: [&str; 2] = [
+    "application/vnd.gossamer.pypi.page.v1.config+json",
+    "application/vnd.gossamer.pypi.upstream.page.v1+json",
+];
+
+/// The part that marks a plugin's repository as a snapshot.
+const MARKS: &str = "gossamer.snapshot";
+
+/// Each begins when the one before it is complete.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Phase {
+    /// Tells a plugin that this will be a snapshot, whose metadata it must not write.
+    Begin,
+    /// The metadata of a hosted yum repository, only if there is none. The plugin replaces it as packages arrive, and
+    /// learns from it whether it must sign.
+    Generated,
+    /// Keys must be there before packages.
+    Settings,
+    /// Includes signatures, which an admission policy may require for a tag.
+    Untagged,
+    Content,
+    /// Names the content.
+    Index,
+    /// A snapshot takes nothing after this.
+    Freeze,
+}
+
+/// Leaves out what plugins make again by themselves.
+pub(super) fn phases(entries: Vec<SnapshotEntry>) -> BTreeMap<Phase, Vec<SnapshotEntry>> {
+    // Mirrors and snapshots have metadata that was copied, which no plugin generates.
+    let copies = entries.iter().filter_map(|entry| {
+        let (owner, part) = entry.repository.rsplit_once('/')?;
+        (part == MARKS || entry.tag.as_deref() == Some("sync")).then(|| owner.to_owned())
+    });
+    let copies = copies.collect();
+    let mut phases = BTreeMap::<_, Vec<_>>::new();
+    for entry in entries {
+        if let Some(phase) = phase(&entry, &copies) {
+            phases.entry(phase).or_default().push(entry);
+        }
+    }
+    phases
+}
+
+fn phase(entry: &SnapshotEntry, copies: &BTreeSet<String>) -> Option<Phase> {
+    let plugin = entry.repository.strip_prefix("artifacts/").and_then(|path| path.split('/').next());
+    let (owner, part) = entry.repository.rsplit_once('/').unwrap_or_default();
+    let is_page = entry.artifact_type.as_deref().is_some_and(|kind| PAGE_TYPES.contains(&kind));
+    Some(match (plugin, part, entry.tag.as_deref()) {
+        (Some("pypi"), ..) if is_page => return None,
+        // The state of a sync, which begins anew.
+        (Some("yum" | "ostree" | "mirror"), "repodata" | "settings", Some("sync")) => return None,
+        (Some("yum" | "ostree" | "mirror"), ..) if part.ends_with(".staged") => return None,
+        (.., None) => Phase::Untagged,
+        (Some(_), MARKS, Some("begun")) => Phase::Begin,
+        (Some(_), MARKS, _) => Phase::Freeze,
+        (Some("yum"), "repodata", Some("properties")) => Phase::Settings,
+        (Some("yum"), "repodata", Some("repomdxml")) if !copies.contains(owner) => Phase::Generated,
+        (Some("yum"), "repodata", Some("repomdxml"))
+        | (Some("ostree"), _, Some("summary" | "summary.sig"))
+        // These start a scheduled sync, which would otherwise race with the restore.
+        | (Some("ostree" | "mirror"), "settings", _) => Phase::Index,
+        _ => Phase::Content,
+    })
+}

@@ -1,0 +1,297 @@
+//! `gossamer restore --repository`: pushes one repository of a snapshot to a running core.
+//!
+//! As pushes, the changes reach every core and plugin, and obey rights and quotas. The core is the only state, so the same
+//! command continues after an interruption.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+use anyhow::Context as _;
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use gossamer_oci::push::Step;
+use gossamer_oci::{Algorithm, Digest, RepositoryName};
+use gossamer_server::backup::{Progress, ProgressCallback, Snapshot, SnapshotEntry, Target};
+use reqwest::header::{IF_MATCH, IF_NONE_MATCH};
+use reqwest::{Body, RequestBuilder};
+use serde::Serialize;
+use tokio::runtime::Handle;
+
+use super::order::{Phase, phases};
+use super::with_progress;
+use crate::api::Api;
+use crate::cli::{Output, Restore};
+use crate::command::transfer::{push_blob, resolve};
+use crate::exit::{Class, Failure};
+use crate::print;
+
+/// Requests at a time: enough for the core to commit in groups.
+const AT_ONCE: usize = 8;
+
+/// How deep indexes may be nested.
+const DEPTH_MAX: u8 = 16;
+
+/// With this many failures, the core or the backup is gone.
+const FAILURES_MAX: usize = 100;
+
+#[derive(Default, Serialize)]
+struct Report {
+    snapshot: u64,
+    dry_run: bool,
+    repositories: BTreeSet<String>,
+    /// Tags, and manifests without one.
+    restored: u64,
+    present: u64,
+    /// Tags that pointed at something else, by what became of them. Conflicts prevent the restore.
+    replaced: Vec<String>,
+    kept: Vec<String>,
+    conflicts: Vec<String>,
+    failures: Vec<String>,
+}
+
+/// An entry, and what the core has in its place.
+struct Item {
+    entry: SnapshotEntry,
+    found: Option<Digest>,
+}
+
+type Plan = BTreeMap<Phase, Vec<Item>>;
+
+struct Restorer {
+    snapshot: Snapshot,
+    api: Api,
+    options: Restore,
+    show: ProgressCallback,
+}
+
+pub(super) async fn restore(
+    target: Target,
+    name: RepositoryName,
+    options: Restore,
+    address: &str,
+    output: Output,
+) -> anyhow::Result<()> {
+    // Whoever names a configuration expects that core, and the address may be another's.
+    anyhow::ensure!(
+        options.config == std::env::var_os("GOSSAMER_CONFIG").map(PathBuf::from),
+        "one repository is restored through a running core: leave out --config, and use --address or `gossamer login`"
+    );
+    let api = Api::new(address)?;
+    let report = with_progress(move |show| {
+        let restorer = Restorer { snapshot: target.open(options.snapshot)?, api, options, show };
+        Handle::current().block_on(restorer.run(&name))
+    });
+    let report = report.await.context("nothing was restored")?;
+    match output {
+        Output::Json => print::json(&report)?,
+        Output::Text => report.print(address),
+    }
+    report.check()
+}
+
+// === impl Restorer ===
+
+impl Restorer {
+    async fn run(&self, name: &RepositoryName) -> anyhow::Result<Report> {
+        let number = self.snapshot.info().number;
+        let entries = self.snapshot.entries(name)?;
+        anyhow::ensure!(
+            !entries.is_empty(),
+            Failure::new(Class::NotFound, format!("snapshot {number} has nothing in or below {name}"))
+                .advise("Choose an earlier one with --snapshot. A plugin's repository is named like artifacts/yum/tools.")
+        );
+        let repositories = entries.iter().map(|entry| entry.repository.clone()).collect();
+        let mut report =
+            Report { snapshot: number, dry_run: self.options.dry_run, repositories, ..Report::default() };
+        let plan = self.plan(entries, &mut report).await?;
+        if report.conflicts.is_empty() {
+            self.apply(&plan, &mut report).await;
+        }
+        Ok(report)
+    }
+
+    /// Compares everything before anything is changed.
+    async fn plan(&self, entries: Vec<SnapshotEntry>, report: &mut Report) -> anyhow::Result<Plan> {
+        let phases = phases(entries);
+        let mut progress =
+            Progress { stage: "tags", done: 0, total: phases.values().flatten().count() as u64 };
+        let mut plan = Plan::new();
+        for (phase, entries) in phases {
+            let mut items = stream::iter(entries).map(|entry| self.look_up(entry)).buffered(AT_ONCE);
+            while let Some(item) = items.try_next().await? {
+                if phase == Phase::Generated && item.found.is_some() {
+                    report.present += 1;
+                } else if !item.has_moved() || self.options.overwrite {
+                    plan.entry(phase).or_default().push(item);
+                } else if self.options.only_missing {
+                    report.kept.push(name(&item.entry));
+                } else {
+                    report.conflicts.push(name(&item.entry));
+                }
+                progress.done += 1;
+                (self.show)(progress);
+            }
+        }
+        // OSTree's `summary.sig` would not fit a `summary` that stays as it is.
+        if let Some(indexes) = plan.get_mut(&Phase::Index) {
+            indexes.retain(|item| !report.kept.iter().any(|kept| name(&item.entry) == format!("{kept}.sig")));
+        }
+        Ok(plan)
+    }
+
+    async fn look_up(&self, entry: SnapshotEntry) -> anyhow::Result<Item> {
+        let found = resolve(&self.api, &entry.repository, &reference(&entry)).await;
+        Ok(Item { found: found.with_context(|| format!("cannot ask the core for {}", name(&entry)))?, entry })
+    }
+
+    async fn apply(&self, plan: &Plan, report: &mut Report) {
+        let mut progress =
+            Progress { stage: "restore", done: 0, total: plan.values().flatten().count() as u64 };
+        for (phase, items) in plan {
+            let mut outcomes = stream::iter(items)
+                .map(|item| async move { (item, self.push(item).await) })
+                .buffered(AT_ONCE);
+            while let Some((item, outcome)) = outcomes.next().await {
+                let is_mark = matches!(phase, Phase::Begin | Phase::Freeze);
+                report.count(
+                    item,
+                    if is_mark {
+                        outcome.context("a snapshot needs the administrator's token")
+                    } else {
+                        outcome
+                    },
+                );
+                if report.failures.len() >= FAILURES_MAX {
+                    return;
+                }
+                progress.done += 1;
+                (self.show)(progress);
+            }
+            // Later phases rely on earlier ones. But one lost manifest must not hold back the tags that do not need it.
+            if !report.failures.is_empty() && *phase != Phase::Untagged {
+                return;
+            }
+        }
+    }
+
+    async fn push(&self, Item { entry, found }: &Item) -> anyhow::Result<()> {
+        if self.options.dry_run {
+            return Ok(());
+        }
+        // A push to a tag gets a sha256 digest, so other manifests go to their digests and name the tag in the query.
+        let is_by_tag = entry.tag.is_some() && entry.digest.algorithm() == Algorithm::Sha256;
+        let to = if is_by_tag { reference(entry) } else { entry.digest.to_string() };
+        // Also for a manifest that is present, since the registry may have lost its blobs.
+        let request = self.prepare(&entry.repository, entry.digest, &to, 0).await?;
+        let request = request.context("the snapshot lacks its manifest")?;
+        // The conditions protect what somebody has pushed since the comparison.
+        let request = match found {
+            Some(found) if *found == entry.digest => return Ok(()),
+            _ if !is_by_tag => request.query(&[("tag", &entry.tag)]),
+            Some(found) => request.header(IF_MATCH, format!("\"{found}\"")),
+            None => request.header(IF_NONE_MATCH, "*"),
+        };
+        self.api.send(request).await.map(drop)
+    }
+
+    /// Pushes what a manifest needs, and returns the request that pushes it, if the snapshot has it.
+    async fn prepare(
+        &self,
+        repository: &str,
+        digest: Digest,
+        reference: &str,
+        depth: u8,
+    ) -> anyhow::Result<Option<RequestBuilder>> {
+        anyhow::ensure!(depth < DEPTH_MAX, "its manifests are nested more than {DEPTH_MAX} deep");
+        let Some(stored) = self.snapshot.manifest(repository, digest)? else { return Ok(None) };
+        for blob in stored.manifest.blobs() {
+            if self.snapshot.has_blob(repository, &blob.digest)? {
+                let content = async || Ok(Body::wrap_stream(self.snapshot.read_blob(blob).await?));
+                let pushed = push_blob(&self.api, repository, blob, content).await;
+                pushed.with_context(|| format!("cannot copy {} from the backup", blob.digest))?;
+            }
+        }
+        for child in stored.manifest.children() {
+            let reference = child.digest.to_string();
+            if resolve(&self.api, repository, &reference).await?.is_none()
+                && let Some(request) =
+                    Box::pin(self.prepare(repository, child.digest, &reference, depth + 1)).await?
+            {
+                self.api.send(request).await?;
+            }
+        }
+        let step = Step::put_manifest(repository, reference, stored.manifest.media_type().as_str());
+        Ok(Some(self.api.request_for(&step).body(stored.content)))
+    }
+}
+
+fn reference(entry: &SnapshotEntry) -> String {
+    entry.tag.clone().unwrap_or_else(|| entry.digest.to_string())
+}
+
+fn name(entry: &SnapshotEntry) -> String {
+    let separator = if entry.tag.is_some() { ':' } else { '@' };
+    format!("{}{separator}{}", entry.repository, reference(entry))
+}
+
+// === impl Item ===
+
+impl Item {
+    fn has_moved(&self) -> bool {
+        self.found.is_some_and(|found| found != self.entry.digest)
+    }
+}
+
+// === impl Report ===
+
+impl Report {
+    fn count(&mut self, item: &Item, outcome: anyhow::Result<()>) {
+        match outcome {
+            Err(error) => self.failures.push(format!("{}: {error:#}", name(&item.entry))),
+            Ok(()) if item.found == Some(item.entry.digest) => self.present += 1,
+            Ok(()) => {
+                self.restored += 1;
+                self.replaced.extend(item.has_moved().then(|| name(&item.entry)));
+            }
+        }
+    }
+
+    fn print(&self, address: &str) {
+        let Self { snapshot, dry_run, repositories, restored, present, replaced, kept, conflicts, failures } =
+            self;
+        if conflicts.is_empty() {
+            let verb = if *dry_run { "Would restore" } else { "Restored" };
+            println!(
+                "{verb} {restored} tags and manifests of snapshot {snapshot} to {address}, which had {present} already."
+            );
+            repositories.iter().for_each(|name| println!("repository: {name}"));
+        }
+        for (label, names) in
+            [("replaced", replaced), ("kept", kept), ("changed", conflicts), ("failed", failures)]
+        {
+            names.iter().for_each(|name| println!("{label}: {name}"));
+        }
+    }
+
+    fn check(&self) -> anyhow::Result<()> {
+        anyhow::ensure!(
+            self.conflicts.is_empty(),
+            Failure::new(
+                Class::Failed,
+                format!(
+                    "nothing was restored, because tags have changed since the snapshot ({})",
+                    self.conflicts.len()
+                )
+            )
+            .advise("Add --overwrite to move them back, or --only-missing to leave them.")
+        );
+        anyhow::ensure!(
+            self.failures.is_empty(),
+            Failure::new(
+                Class::Failed,
+                format!("the restore is incomplete: {} failures", self.failures.len())
+            )
+            .advise("Remove their cause, and run the command again to continue.")
+        );
+        Ok(())
+    }
+}
