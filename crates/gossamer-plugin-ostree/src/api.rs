@@ -65,7 +65,7 @@ impl Ostree {
     ) -> Result<(), ApiError> {
         let written =
             SETTINGS.write(self.store.registry(), repository.metadata(), properties, precondition).await?;
-        self.store.0.until_handled(repository, written).await
+        self.store.files.until_handled(repository, written).await
     }
 
     async fn change(
@@ -131,11 +131,12 @@ async fn delete(
     let repository = fields.repository()?;
     plugin.ensure_idle(&repository)?;
     if let Err(missing @ ApiError::NotFound(_)) = plugin.store.properties(&repository).await
-        && !plugin.store.0.has_files(&repository).await?
+        && !plugin.store.files.has_files(&repository).await?
     {
         return Err(missing);
     }
-    plugin.store.0.delete_repository(&repository, true).await?;
+    plugin.store.files.delete_repository(&repository, true).await?;
+    plugin.store.outdated.forget(&repository);
     Ok((StatusCode::ACCEPTED, plugin.scheduler.refresh(&repository).await.map(done)?))
 }
 

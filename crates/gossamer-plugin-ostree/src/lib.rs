@@ -2,6 +2,7 @@
 
 mod api;
 mod object;
+mod outdated;
 mod plugin;
 mod pull;
 mod refs;

@@ -10,6 +10,7 @@ use gossamer_sdk::sync::Scheduler;
 use gossamer_sdk::{Context, Effect, Event, Finding, Plugin, PluginError, Policy, Retry, Tag};
 
 use crate::api;
+use crate::outdated::OutdatedSummaries;
 use crate::pull::Pulls;
 use crate::refs::Store;
 use crate::settings::SETTINGS_TYPE;
@@ -68,17 +69,18 @@ impl Plugin for Ostree {
     }
 
     async fn start(context: Context) -> Result<Self, PluginError> {
-        let store = Store(Files::start(&context).await?);
+        let store = Store { files: Files::start(&context).await?, outdated: OutdatedSummaries::default() };
         let scheduler = Scheduler::start(&context, Pulls::new(store.clone())?).await?;
         Ok(Self { lifecycle: Lifecycle::start(&context, store.clone()), store, scheduler })
     }
 
     fn router(self: Arc<Self>) -> Router {
-        self.store.0.router().merge(self.lifecycle.router()).merge(api::router(self))
+        self.store.files.router().merge(self.lifecycle.router()).merge(api::router(self))
     }
 
     fn findings(&self) -> Vec<Finding> {
-        self.scheduler.synchroniser().client.findings(Finding::new)
+        let of_upstreams = self.scheduler.synchroniser().client.findings(Finding::new);
+        self.store.outdated.findings().into_iter().chain(of_upstreams).collect()
     }
 
     async fn on_start(&self, key: &str) {
@@ -86,11 +88,15 @@ impl Plugin for Ostree {
     }
 
     async fn on_stop(&self, key: &str) {
+        // Only the next owner would learn that it is mended.
+        if let Ok(repository) = key.parse() {
+            self.store.outdated.forget(&repository);
+        }
         self.scheduler.on_stop(key).await;
     }
 
     async fn on_event(&self, event: &Event) -> Result<Effect, Retry> {
         self.scheduler.on_event(event).await?;
-        Ok(self.store.0.effect(event))
+        Ok(self.store.files.effect(event))
     }
 }

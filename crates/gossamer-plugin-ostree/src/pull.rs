@@ -108,7 +108,7 @@ impl Synchroniser for Pulls {
             client: self.client.for_repository(repository.as_str()),
             url: remote.url()?,
             keys,
-            seen: Inventory::new(self.store.0.context())?,
+            seen: Inventory::new(self.store.files.context())?,
             progress,
         };
         let seconds = request
@@ -254,7 +254,7 @@ impl Pull<'_> {
         }
         let mut answer = self.ask(&path).await?.ok_or_else(|| format!("the remote lacks {path}"))?;
         let mut file =
-            tokio::fs::File::from_std(tempfile::tempfile_in(&self.pulls.store.0.context().directory)?);
+            tokio::fs::File::from_std(tempfile::tempfile_in(&self.pulls.store.files.context().directory)?);
         while let Some(piece) = answer.chunk().await.map_err(|error| SendError::lost(&self.url, &error))? {
             file.write_all(&piece).await?;
         }

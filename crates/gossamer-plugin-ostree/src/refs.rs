@@ -13,6 +13,7 @@ use gossamer_sdk::{
 };
 
 use crate::object::{self, Id, METADATA_BYTES_MAX};
+use crate::outdated::OutdatedSummaries;
 use crate::plugin::{Format, NAMED, Repository};
 use crate::settings::{Properties, SETTINGS};
 
@@ -22,11 +23,14 @@ const CONFIG: &str = "[core]\nrepo_version=1\nmode=archive-z2\n";
 
 /// The repositories of the plugin. Cheap to clone.
 #[derive(Clone, Debug)]
-pub(crate) struct Store(pub(crate) Files<Format>);
+pub(crate) struct Store {
+    pub(crate) files: Files<Format>,
+    pub(crate) outdated: OutdatedSummaries,
+}
 
 impl Store {
     pub(crate) fn registry(&self) -> &RegistryClient {
-        &self.0.context().registry
+        &self.files.context().registry
     }
 
     pub(crate) async fn manifest(
@@ -98,7 +102,7 @@ impl Store {
         // What `beskarctl` pushes has only its last component as a title, so only the summary knows such a ref's name.
         let summary = self.read(repository, "summary").await?.and_then(|summary| object::summary(&summary));
         let mut names: BTreeSet<String> = summary.into_iter().flat_map(BTreeMap::into_keys).collect();
-        self.0
+        self.files
             .each(repository, HEADS, |file| names.extend(file.name.strip_prefix(HEADS).map(str::to_owned)))
             .await?;
         let mut refs = BTreeMap::new();
@@ -115,25 +119,27 @@ impl Store {
 
     /// Makes the summary list the present refs, and adds a `config` if there is none.
     pub(crate) async fn summarise(&self, repository: &Repository) -> Result<(), ApiError> {
-        self.0.recheck(repository).await?;
+        self.files.recheck(repository).await?;
         if self.layer(repository, "config").await?.is_none() {
             self.replace(repository, "config", CONFIG.into()).await?;
         }
         let refs = self.refs(repository).await?;
+        self.outdated.forget(repository);
         // One that is right stays: it may be signed, and know of static deltas.
         if self.read(repository, "summary").await?.and_then(|summary| object::summary(&summary)).as_ref()
             == Some(&refs)
         {
             return Ok(());
         }
+        // Clients that verify the summary would refuse the whole repository.
+        if self.manifest(repository, "summary.sig").await?.is_some() {
+            return Err(self.outdated.refuse(repository));
+        }
         let mut sized = BTreeMap::new();
         for (name, id) in refs {
             sized.extend(
                 self.layer(repository, &id.path("commit")).await?.map(|commit| (name, (id, commit.size))),
             );
-        }
-        if let Some((signature, _)) = self.manifest(repository, "summary.sig").await? {
-            self.registry().delete_manifest(repository.content(), &signature).await?;
         }
         self.replace(repository, "summary", object::write_summary(&sized)).await
     }
@@ -161,8 +167,8 @@ impl Hosted for Store {
     }
 
     async fn settle(&self, repository: &Repository, _: &[RepositoryName]) -> Result<(), ApiError> {
-        self.0.recheck(repository).await?;
-        if is_snapshot(self.0.context(), repository).await? || !self.0.has_files(repository).await? {
+        self.files.recheck(repository).await?;
+        if is_snapshot(self.files.context(), repository).await? || !self.files.has_files(repository).await? {
             return Ok(());
         }
         self.summarise(repository).await

@@ -19,6 +19,7 @@ use crate::properties::{self, PROPERTIES_TAG};
 use crate::publish::CONTENTS;
 use crate::publisher::Publisher;
 use crate::repository::{Format, Part, Repository};
+use crate::signer::Signer;
 use crate::table::{self, packages};
 
 const VERIFIED_AT_ONCE: usize = 4;
@@ -31,6 +32,7 @@ pub(crate) struct Packages {
     pub(crate) context: Context,
     pub(crate) reconciler: Reconciler<KnownContent>,
     pub(crate) publisher: Publisher,
+    pub(crate) signer: Signer,
 }
 
 impl Hosted for Packages {
@@ -46,6 +48,7 @@ impl Hosted for Packages {
     }
 
     async fn ensure_hosted(&self, repository: &Repository) -> Result<(), ApiError> {
+        self.signer.admit(&self.context, repository).await?;
         properties::for_uploads(&self.context, repository).await.map(drop)
     }
 

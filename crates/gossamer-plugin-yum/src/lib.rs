@@ -24,6 +24,7 @@ mod repomd;
 mod repository;
 mod rpm_file;
 mod schedule;
+mod signer;
 mod signing;
 mod state;
 mod table;

@@ -27,14 +27,14 @@ use crate::catchup::KnownContent;
 use crate::event::SYNC_TAG;
 use crate::properties::{self, Properties};
 use crate::repository::{Format, Repository};
-use crate::signing::SigningKeys;
+use crate::signer::Signer;
 use crate::variables::expand;
 
 #[derive(Debug)]
 pub(crate) struct Mirrors {
     context: Context,
     reconciler: Reconciler<KnownContent>,
-    signing_keys: Option<SigningKeys>,
+    signer: Signer,
     pub(crate) client: Client,
 }
 
@@ -49,7 +49,7 @@ impl Mirrors {
     pub(crate) fn new(
         context: Context,
         reconciler: Reconciler<KnownContent>,
-        signing_keys: Option<SigningKeys>,
+        signer: Signer,
     ) -> Result<Self, PluginError> {
         let settings = Settings::from_env()?;
         // The first release started without this file.
@@ -57,7 +57,7 @@ impl Mirrors {
             warn!(error = %gossamer_sdk::Chain(&error), "Cannot read the credentials for upstreams");
             settings
         });
-        Ok(Self { context, reconciler, signing_keys, client: Client::with(Guard::from_env()?, settings)? })
+        Ok(Self { context, reconciler, signer, client: Client::with(Guard::from_env()?, settings)? })
     }
 
     /// A sync from this URL, or from those in the properties.

@@ -19,7 +19,7 @@ use crate::properties::{PROPERTIES_CONFIG_TYPE, Properties};
 use crate::publish::publish;
 use crate::publisher::Publisher;
 use crate::repository::{Part, Repository};
-use crate::signing::SigningKeys;
+use crate::signer::Signer;
 use crate::state::Yum;
 use crate::table::{extras, packages, repositories};
 use crate::{api, content, event, intake, table};
@@ -45,22 +45,21 @@ impl Plugin for Yum {
             .write(|c| table::create(c).and_then(|()| Reconciler::<KnownContent>::create(c)))
             .await?;
         let reconciler = Reconciler::new(context.clone(), KnownContent(context.clone()));
-        let signing_keys = SigningKeys::from_env();
-        let (publisher, publishing) =
-            Publisher::new(context.clone(), reconciler.clone(), signing_keys.clone());
+        let signer = Signer::from_env();
+        context.spawn(signer.clone().watch(context.clone()));
+        let (publisher, publishing) = Publisher::new(context.clone(), reconciler.clone(), signer.clone());
         context.spawn(publishing); // what is left is done at the next start
-        let mirrors = Scheduler::start(
-            &context,
-            Mirrors::new(context.clone(), reconciler.clone(), signing_keys.clone())?,
-        )
-        .await?;
+        let mirrors =
+            Scheduler::start(&context, Mirrors::new(context.clone(), reconciler.clone(), signer.clone())?)
+                .await?;
         let packages = Packages {
             context: context.clone(),
             reconciler: reconciler.clone(),
             publisher: publisher.clone(),
+            signer: signer.clone(),
         };
         let lifecycle = Lifecycle::start(&context, packages);
-        Ok(Self { context, reconciler, publisher, mirrors, lifecycle, signing_keys })
+        Ok(Self { context, reconciler, publisher, mirrors, lifecycle, signer })
     }
 
     fn router(self: Arc<Self>) -> Router {
@@ -68,7 +67,8 @@ impl Plugin for Yum {
     }
 
     fn findings(&self) -> Vec<Finding> {
-        self.mirrors.synchroniser().client.findings(Finding::new)
+        let of_upstreams = self.mirrors.synchroniser().client.findings(Finding::new);
+        self.signer.findings().into_iter().chain(of_upstreams).collect()
     }
 
     /// Another instance may have received changes that are not known here, or that it could not publish before it
@@ -90,7 +90,7 @@ impl Plugin for Yum {
         self.set_tenure(key, false).await;
         self.mirrors.on_stop(key).await;
         if progress.is_ok_and(|progress| progress.is_compared)
-            && let Err(error) = publish(&self.context, self.signing_keys.as_ref(), &repository).await
+            && let Err(error) = publish(&self.context, &self.signer, &repository).await
         {
             let error = &error as &dyn std::error::Error;
             warn!(%repository, error, "The last changes were not published");

@@ -7,7 +7,7 @@ use axum::body::Body;
 use bytes::Bytes;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use gossamer_sdk::{
-    ClientError, Context, DatabaseError, Descriptor, Digest, Image, InvalidMediaType, Precondition,
+    ClientError, Context, DatabaseError, Descriptor, Digest, Image, InvalidMediaType, Manifest, Precondition,
     Reference, Tag,
 };
 use rusqlite::Connection;
@@ -23,7 +23,8 @@ use crate::metadata::List;
 use crate::properties::{Properties, PropertiesError};
 use crate::repomd::{self, Documents, Record};
 use crate::repository::Repository;
-use crate::signing::{SignError, SigningKeys};
+use crate::signer::Signer;
+use crate::signing::SignError;
 use crate::table::chunks::{self, ChunkVersion};
 use crate::table::{self, extras, repositories};
 
@@ -44,7 +45,7 @@ pub(crate) enum PublishError {
     Database(#[from] DatabaseError),
     #[error("cannot compress the metadata")]
     Compress(#[from] io::Error),
-    #[error("cannot sign the metadata")]
+    #[error("cannot sign the metadata, for lack of a usable signing key")]
     Sign(#[from] SignError),
     #[error("the metadata has no media type")]
     MediaType(#[from] InvalidMediaType),
@@ -63,7 +64,7 @@ pub(crate) const CONTENTS: &str = "dev.gossamer.yum.contents";
 /// Publishes the metadata of a repository. Afterwards it reflects every change that was counted before.
 pub(crate) async fn publish(
     context: &Context,
-    signing_keys: Option<&SigningKeys>,
+    signer: &Signer,
     repository: &Repository,
 ) -> Result<(), PublishError> {
     let name = repository.clone();
@@ -76,7 +77,7 @@ pub(crate) async fn publish(
     if progress.is_deleted {
         withdraw(context, repository).await?;
     } else if !properties.mirror && !gossamer_sdk::lifecycle::is_snapshot(context, repository).await? {
-        renew(context, signing_keys, repository, properties.compression).await?;
+        renew(context, signer, repository, properties.compression).await?;
     } // otherwise the metadata is that of the upstream, or of the snapshot's source
     let (name, change) = (repository.clone(), progress.changes);
     context.database.write(move |c| repositories::published(c, &name, change)).await?;
@@ -93,8 +94,7 @@ pub(crate) async fn compare(context: &Context, repository: &Repository) -> Resul
     }
     let name = repository.clone();
     let known = context.database.read(move |c| table::contents(c, &name)).await?;
-    let reference = Reference::Tag(REPOMD_TAG.parse().map_err(io::Error::other)?);
-    let shown = context.registry.manifest(repository.metadata(), &reference).await?;
+    let shown = shown(context, repository).await?;
     let shown = shown.as_ref().and_then(|(_, manifest)| manifest.annotations().get(CONTENTS));
     let (name, is_shown) = (repository.clone(), shown == known.as_ref());
     let write = move |c: &_| {
@@ -109,8 +109,7 @@ pub(crate) async fn compare(context: &Context, repository: &Repository) -> Resul
 
 /// Removes the metadata where there should be none.
 async fn withdraw(context: &Context, repository: &Repository) -> Result<(), PublishError> {
-    let reference = Reference::Tag(REPOMD_TAG.parse().map_err(io::Error::other)?);
-    if let Some((manifest, _)) = context.registry.manifest(repository.metadata(), &reference).await? {
+    if let Some((manifest, _)) = shown(context, repository).await? {
         context.registry.delete_manifest(repository.metadata(), &manifest).await?;
     }
     Ok(())
@@ -118,10 +117,12 @@ async fn withdraw(context: &Context, repository: &Repository) -> Result<(), Publ
 
 async fn renew(
     context: &Context,
-    signing_keys: Option<&SigningKeys>,
+    signer: &Signer,
     repository: &Repository,
     codec: Codec,
 ) -> Result<(), PublishError> {
+    // Otherwise each retry would store lists that are never published.
+    signer.recheck(context, repository).await?;
     // Read before the lists are generated: changes made in the meantime are published again, at worst in vain.
     let name = repository.clone();
     let contents = context.database.read(move |c| table::contents(c, &name)).await?;
@@ -132,44 +133,39 @@ async fn renew(
     let extras = context.database.read(move |c| extras::list(c, &name)).await?;
     records.extend(extras.into_iter().map(Record::from));
     let annotations = contents.map(|contents| (CONTENTS.to_owned(), contents)).into_iter().collect();
-    publish_records(context, signing_keys, repository, &records, annotations).await
+    publish_records(context, signer, repository, &records, annotations).await
 }
 
 /// Writes a `repomd.xml` for files that the registry has, signs it if there is a key, and publishes it.
 pub(crate) async fn publish_records(
     context: &Context,
-    signing_keys: Option<&SigningKeys>,
+    signer: &Signer,
     repository: &Repository,
     records: &[Record],
     annotations: BTreeMap<String, String>,
 ) -> Result<(), PublishError> {
     let document = Bytes::from(repomd::document(OffsetDateTime::now_utc(), records));
     let mut files = records.iter().map(Record::layer).collect::<Result<Vec<_>, _>>()?;
-    let signature = match signing_keys.cloned() {
-        Some(keys) => sign(context, keys, repository, document.clone()).await?,
-        None => None,
-    };
-    let signature = signature.map(|(signature, public_key)| {
-        files.push(public_key);
-        signature
-    });
+    let present = shown(context, repository).await?;
+    let manifest = present.as_ref().map(|(_, manifest)| manifest);
+    let mut signature = None;
+    if let Some(signed) = signer.sign(repository, document.clone(), manifest).await? {
+        signature = Some(put(context, repository, signed.signature.into()).await?);
+        let key = put(context, repository, signed.public_key.into()).await?;
+        files.push(repomd::named(PUBLIC_KEY_TYPE, key, PUBLIC_KEY_FILE.to_owned())?);
+    }
     let repomd = put(context, repository, document).await?;
-    publish_documents(context, repository, (Documents { repomd, signature }, files), annotations).await
+    publish_documents(context, repository, (Documents { repomd, signature }, files), annotations, present)
+        .await
 }
 
-/// Signs `repomd.xml`, if there is a key for it. Returns the signature, and the public key as a file.
-async fn sign(
+/// The metadata that clients see.
+pub(crate) async fn shown(
     context: &Context,
-    keys: SigningKeys,
     repository: &Repository,
-    document: Bytes,
-) -> Result<Option<(repomd::Blob, Descriptor)>, PublishError> {
-    let name = repository.clone();
-    let signing = tokio::task::spawn_blocking(move || keys.sign(&name, &document)).await;
-    let Some(signed) = signing.map_err(io::Error::other)?? else { return Ok(None) };
-    let signature = put(context, repository, signed.signature.into()).await?;
-    let key = put(context, repository, signed.public_key.into()).await?;
-    Ok(Some((signature, repomd::named(PUBLIC_KEY_TYPE, key, PUBLIC_KEY_FILE.to_owned())?)))
+) -> Result<Option<(Digest, Manifest)>, PublishError> {
+    let reference = Reference::Tag(REPOMD_TAG.parse().map_err(io::Error::other)?);
+    Ok(context.registry.manifest(repository.metadata(), &reference).await?)
 }
 
 pub(crate) async fn put(
@@ -249,16 +245,16 @@ fn send_lists(
     })
 }
 
-/// Creates a manifest that publishes `repomd.xml` and all files that it lists at once.
+/// Creates a manifest that publishes `repomd.xml` and all files that it lists at once, in place of `present`.
 pub(crate) async fn publish_documents(
     context: &Context,
     repository: &Repository,
     (documents, files): (Documents, Vec<Descriptor>),
     annotations: BTreeMap<String, String>,
+    present: Option<(Digest, Manifest)>,
 ) -> Result<(), PublishError> {
     let (registry, repodata) = (&context.registry, repository.metadata());
     let tag: Tag = REPOMD_TAG.parse().map_err(io::Error::other)?;
-    let present = registry.manifest(repodata, &Reference::Tag(tag.clone())).await?;
     let (expected, manifest) = match &present {
         Some((digest, manifest)) => (Precondition::Only(*digest), Some(manifest)),
         None => (Precondition::Nothing, None),

@@ -18,7 +18,7 @@ use crate::catchup::KnownContent;
 use crate::publish::{PublishError, compare, publish};
 use crate::repository::Repository;
 use crate::schedule::Schedule;
-use crate::signing::SigningKeys;
+use crate::signer::{self, Signer};
 use crate::table::repositories;
 
 /// Repositories published concurrently: each takes a few megabytes, and one of the database's four readers until the
@@ -61,6 +61,10 @@ enum Outcome {
     },
     Failed,
     Refused(Refusal),
+    /// The signing key is missing or unusable.
+    NoKey {
+        began: Instant,
+    },
 }
 
 /// The registry does not take the metadata, for a reason that will not pass in a moment, such as a quota.
@@ -78,7 +82,7 @@ type Unpublished = BTreeMap<Repository, Outcome>;
 struct Work {
     context: Context,
     reconciler: Reconciler<KnownContent>,
-    signing_keys: Option<SigningKeys>,
+    signer: Signer,
     changes: Arc<Changes>,
     published: watch::Sender<Unpublished>,
     schedule: Schedule,
@@ -92,14 +96,14 @@ impl Publisher {
     pub(crate) fn new(
         context: Context,
         reconciler: Reconciler<KnownContent>,
-        signing_keys: Option<SigningKeys>,
+        signer: Signer,
     ) -> (Self, impl Future<Output = ()>) {
         let changes = Arc::new(Changes::default());
         let (sender, published) = watch::channel(Unpublished::new());
         let work = Work {
             context: context.clone(),
             reconciler,
-            signing_keys,
+            signer,
             changes: Arc::clone(&changes),
             published: sender,
             schedule: Schedule::default(),
@@ -132,6 +136,9 @@ impl Publisher {
                 let last = published.borrow().get(repository).cloned();
                 if matches!(last, Some(Outcome::Elsewhere { began }) if began >= since) {
                     return Ok(false);
+                }
+                if matches!(last, Some(Outcome::NoKey { began }) if began >= since) {
+                    return Err(signer::refusal(repository, "the change is stored, but not published"));
                 }
                 if let Some(Outcome::Refused(Refusal { began, status, reason })) = last
                     && began >= since
@@ -193,9 +200,9 @@ impl Work {
         {
             let span = info_span!("publish", %repository);
             let (context, reconciler) = (self.context.clone(), self.reconciler.clone());
-            let keys = self.signing_keys.clone();
+            let signer = self.signer.clone();
             let work = async move {
-                let bringing = bring_up_to_date(&context, &reconciler, keys.as_ref(), &repository);
+                let bringing = bring_up_to_date(&context, &reconciler, &signer, &repository);
                 let publishing = AssertUnwindSafe(bringing);
                 let outcome = publishing.catch_unwind().await.unwrap_or(Outcome::Failed);
                 (repository, outcome)
@@ -210,7 +217,7 @@ impl Work {
                 let is_over = matches!(outcome, Outcome::Done | Outcome::Elsewhere { .. });
                 self.schedule.finished(&repository, is_over, now());
                 self.published.send_modify(|unpublished| match outcome {
-                    Outcome::Refused(_) | Outcome::Elsewhere { .. } => {
+                    Outcome::Refused(_) | Outcome::NoKey { .. } | Outcome::Elsewhere { .. } => {
                         drop(unpublished.insert(repository, outcome))
                     }
                     Outcome::Done | Outcome::Failed => drop(unpublished.remove(&repository)),
@@ -225,7 +232,7 @@ impl Work {
 async fn bring_up_to_date(
     context: &Context,
     reconciler: &Reconciler<KnownContent>,
-    signing_keys: Option<&SigningKeys>,
+    signer: &Signer,
     repository: &Repository,
 ) -> Outcome {
     let began = now();
@@ -240,7 +247,7 @@ async fn bring_up_to_date(
             return Ok(Outcome::Failed); // metadata must not omit existing packages
         }
         compare(context, repository).await?;
-        publish(context, signing_keys, repository).await?;
+        publish(context, signer, repository).await?;
         debug!(took_ms = began.elapsed().as_millis(), "Published");
         Ok(Outcome::Done)
     };
@@ -257,7 +264,7 @@ async fn bring_up_to_date(
             {
                 return Outcome::Refused(Refusal { began, status: *status, reason: error.reason() });
             }
-            Outcome::Failed
+            if matches!(error, PublishError::Sign(_)) { Outcome::NoKey { began } } else { Outcome::Failed }
         }
         Err(error) => {
             warn!(%error, "Cannot read who owns a repository, will retry");

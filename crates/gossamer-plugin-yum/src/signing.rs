@@ -18,6 +18,10 @@ pub(crate) enum SignError {
     Read { path: PathBuf, source: io::Error },
     #[error("cannot use the signing key {}: {reason}", path.display())]
     Unusable { path: PathBuf, reason: String },
+    #[error("its metadata is signed, but GOSSAMER_YUM_SIGNING_KEY names no key for it")]
+    Missing,
+    #[error("signing ended unexpectedly")]
+    Interrupted,
 }
 
 // === impl SigningKeys ===

@@ -15,7 +15,7 @@ use crate::mirror::Mirrors;
 use crate::properties;
 use crate::publisher::Publisher;
 use crate::repository::Repository;
-use crate::signing::SigningKeys;
+use crate::signer::Signer;
 
 /// The yum plugin.
 #[derive(Debug)]
@@ -25,12 +25,14 @@ pub struct Yum {
     pub(crate) publisher: Publisher,
     pub(crate) mirrors: Arc<Scheduler<Mirrors>>,
     pub(crate) lifecycle: Arc<Lifecycle<Packages>>,
-    pub(crate) signing_keys: Option<SigningKeys>,
+    pub(crate) signer: Signer,
 }
 
 impl Yum {
-    /// Rejects changes to a mirror. Returns the keys with which packages must be signed, if there are any.
+    /// Rejects changes to a mirror, and those that cannot be published. Returns the keys with which packages must be
+    /// signed, if there are any.
     pub(crate) async fn may_change(&self, repository: &Repository) -> Result<Option<Arc<Keyring>>, ApiError> {
+        self.signer.admit(&self.context, repository).await?;
         properties::for_uploads(&self.context, repository).await
     }
 }

@@ -120,6 +120,20 @@ fn ostree_verifies_what_was_mirrored_and_a_damaged_or_unsigned_commit_moves_no_r
 
     world.sh("ostree static-delta generate --repo=www/ostree linux/stable; ostree summary --repo=www/ostree -u; gossamer push ostree --repo pushed www/ostree");
     assert_eq!(pull("pushed"), "2\n3");
+
+    // Neither the command nor the plugin takes the signature from a summary.
+    let push = "gossamer push ostree --repo pushed www/ostree";
+    world.sh(&format!("echo signed >www/ostree/summary.sig; {push}"));
+    world.refuses(
+        &format!(
+            "ostree commit --repo=www/ostree -b unlisted os; echo signed >www/ostree/summary.sig; {push}"
+        ),
+        "no key to sign",
+    );
+    world.refuses(&format!("rm www/ostree/summary.sig; {push}"), "has a signed summary");
+    assert_eq!(world.get("/artifacts/ostree/pushed/repo/summary.sig"), "signed");
+    world.sh("gossamer login --token-file admin.token");
+    assert!(world.sh("gossamer doctor || true").contains("signed-summary-outdated"));
     world.refuses(
         "ostree init --repo=bare --mode=bare-user-only; gossamer push ostree --repo pushed bare",
         "archive mode",

@@ -82,6 +82,10 @@ pub(crate) fn behind(connection: &Connection) -> rusqlite::Result<Vec<Repository
     connection.prepare(select)?.query_map([], |row| parsed(row, 0))?.collect()
 }
 
+pub(crate) fn all(connection: &Connection) -> rusqlite::Result<Vec<Repository>> {
+    connection.prepare("SELECT name FROM repositories")?.query_map([], |row| parsed(row, 0))?.collect()
+}
+
 /// Whether another instance has taken over publishing the metadata.
 pub(crate) fn is_elsewhere(connection: &Connection, repository: &Repository) -> rusqlite::Result<bool> {
     let select = "SELECT 1 FROM repositories WHERE name = ?1 AND elsewhere = 1";

@@ -160,16 +160,23 @@ impl SyncRun<'_> {
     }
 
     pub(super) async fn publish(&self, prepared: Prepared) -> Result<(), PluginError> {
-        let (context, keys) = (&self.mirrors.context, self.mirrors.signing_keys.as_ref());
+        let context = &self.mirrors.context;
         Ok(match prepared {
             Prepared::Original(documents, layers) => {
-                publish::publish_documents(context, self.repository, (documents, layers), BTreeMap::new())
-                    .await
+                let present = publish::shown(context, self.repository).await?;
+                publish::publish_documents(
+                    context,
+                    self.repository,
+                    (documents, layers),
+                    BTreeMap::new(),
+                    present,
+                )
+                .await
             }
             Prepared::Rewritten { records, is_signed } => {
                 publish::publish_records(
                     context,
-                    keys,
+                    &self.mirrors.signer,
                     self.repository,
                     &records,
                     [(SIGNED.to_owned(), is_signed.to_string())].into(),

@@ -31,6 +31,14 @@ pub(super) async fn push(
     );
     let repository = Managed::new(api, "ostree", repository);
     let (place, mut uploaded) = (format!("/{repository}/repo"), 0);
+    let signature = below(&place, "summary.sig");
+    anyhow::ensure!(
+        directory.join("summary.sig").is_file()
+            || api.find(api.request(Method::HEAD, &signature)).await?.is_none(),
+        "nothing was pushed, because {repository} has a signed summary and {} has none. Sign it with `ostree summary -u \
+         --gpg-sign=KEY`, or, to stop signing, DELETE {signature}",
+        directory.display()
+    );
     api.send(api.request(Method::PUT, &below(&place, "config")).body(config)).await?;
     for part in ["objects", "deltas", "delta-indexes", "refs/heads", "refs/mirrors"]
         .into_iter()
@@ -50,7 +58,7 @@ pub(super) async fn push(
         uploaded += counts.try_fold(0u64, async |sum, count| Ok(sum + count)).await?;
     }
     if directory.join("summary").is_file() {
-        api.find(api.request(Method::DELETE, &below(&place, "summary.sig"))).await?;
+        api.find(api.request(Method::DELETE, &signature)).await?;
         for name in ["summary", "summary.sig"].into_iter().filter(|name| directory.join(name).is_file()) {
             put(api, &(directory.join(name), below(&place, name))).await?;
         }
