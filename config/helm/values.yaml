@@ -17,6 +17,22 @@ kubernetes:
   issuer: https://kubernetes.default.svc.cluster.local
   jwks: https://kubernetes.default.svc/openid/v1/jwks
 
+# Where all pods run.
+nodeSelector: {}
+tolerations: []
+affinity: {}
+
+# `core`, `backup`, each plugin and each sidecar also take these, written as in a pod:
+#   env, envFrom, volumes, volumeMounts, resources     for a sidecar, those of its program
+#   nodeSelector, tolerations, affinity                instead of those above
+#   podAnnotations
+
+ingress:
+  host: "" # registry.example.org; without it there is no Ingress
+  className: ""
+  tlsSecret: "" # unless the controller has a certificate for the host
+  annotations: {} # besides those with which ingress-nginx passes on uploads of any size, unbuffered
+
 core:
   # More than one need `postgres` and `objects`.
   replicas: 1
@@ -32,22 +48,35 @@ core:
     secret: "" # with the key `options`: lines such as `access_key_id = …`
   tlsSecret: "" # for clients: tls.crt and tls.key
   accountsSecret: "" # with the key `accounts`, as `gossamer user` writes it
+  publicUrl: "" # by default https:// and ingress.host
+  trustedProxies: [] # the networks of the ingress controller: [10.42.0.0/16]
+  metricsPort: 0 # a port of the pods for /metrics, instead of that for clients
+  # The table [access] of core.toml.
   access:
     anonymous_pull: false
     rules: [] # [{ principals: [group/dev], repositories: ["team/**"], actions: [pull, push] }]
-  # Further tables of core.toml, such as [gateway] or [[webhooks]].
+  # Further keys and tables of core.toml, such as grace_ms, [gateway] or [[webhooks]].
   config: ""
   service: { type: ClusterIP, port: 5000 }
   serviceAccountAnnotations: {}
   resources: { requests: { cpu: 250m, memory: 256Mi } }
 
-# The bundled plugins. Each takes `replicas`, `env` and `resources`; null removes it.
+# A CronJob, for cores with `postgres` and `objects`. Its pod also gets the variables and volumes of the cores.
+backup:
+  schedule: "" # "17 3 * * *"; without it there is no CronJob
+  timeZone: ""
+  claim: "" # a PersistentVolumeClaim of yours, which gets the directory `gossamer`
+  url: "" # or s3://backups/gossamer, with AWS_* in `env` or `envFrom`
+  keep: 7
+
+# The bundled plugins. Like sidecars, each takes `replicas` and `serviceAccountAnnotations`; null removes it.
 plugins:
   static: { replicas: 2 }
   yum: { replicas: 2 }
   pypi: { replicas: 2 }
   # mirror: { replicas: 2 }
   # ostree: { replicas: 2 }
+  # jobs: { replicas: 2 }
 
 # Programs in any language, each with a sidecar.
 sidecars: {}

@@ -42,13 +42,82 @@ securityContext:
 securityContext: { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: { drop: [ALL] } }
 {{- end }}
 
+{{/* Where a pod runs. Takes the root, and the values of a component, which replace those for all pods. */}}
+{{- define "gossamer.placement" -}}
+{{- $all := (index . 0).Values }}
+{{- $its := index . 1 }}
+{{- with dig "nodeSelector" $all.nodeSelector $its }}
+nodeSelector: {{ include "gossamer.texts" . }}
+{{- end }}
+{{- with dig "tolerations" $all.tolerations $its }}
+tolerations: {{- include "gossamer.items" . }}
+{{- end }}
+{{- with dig "affinity" $all.affinity $its }}
+affinity: {{ toJson . }}
+{{- end }}
+{{- end }}
+
+{{/* The secrets that core.toml names, by their directories below /run/gossamer. */}}
+{{- define "gossamer.coreSecrets" -}}
+{{- $core := .Values.core }}
+{{- dict "ca" (include "gossamer.caSecret" .) "admin" (include "gossamer.adminSecret" .) "tls" $core.tlsSecret "accounts" $core.accountsSecret "postgres" $core.postgres.secret "postgres-ca" $core.postgres.caSecret "objects" $core.objects.secret | include "gossamer.texts" }}
+{{- end }}
+
+{{/* What a container needs to use core.toml. */}}
+{{- define "gossamer.coreMounts" -}}
+- { name: data, mountPath: /var/lib/gossamer }
+- { name: tmp, mountPath: /tmp }
+- { name: config, mountPath: /run/gossamer/config, readOnly: true }
+- { name: kubernetes, mountPath: /run/gossamer/kubernetes, readOnly: true }
+{{- range $volume, $secret := include "gossamer.coreSecrets" . | fromJson }}{{ if $secret }}
+- { name: {{ $volume }}, mountPath: /run/gossamer/{{ $volume }}, readOnly: true }
+{{- end }}{{ end }}
+{{- include "gossamer.items" .Values.core.volumeMounts }}
+{{- end }}
+
+{{/* The volumes of those mounts, except `data`. */}}
+{{- define "gossamer.coreVolumes" -}}
+- { name: tmp, emptyDir: {} }
+- { name: config, configMap: { name: {{ .Release.Name }}-core } }
+# For the keys of the API server, which every service account may read.
+- name: kubernetes
+  projected:
+    sources:
+      - serviceAccountToken: { path: token }
+      - configMap: { name: kube-root-ca.crt }
+{{- range $volume, $secret := include "gossamer.coreSecrets" . | fromJson }}{{ if $secret }}
+- { name: {{ $volume }}, secret: { secretName: {{ quote $secret }}, defaultMode: 288 } }
+{{- end }}{{ end }}
+{{- include "gossamer.items" .Values.core.volumes }}
+{{- end }}
+
+{{/* After `helm upgrade --reuse-values`, the values of a newer chart are missing: hence the parentheses. */}}
+{{- define "gossamer.publicUrl" -}}
+{{- if .Values.core.publicUrl }}{{ .Values.core.publicUrl }}{{ else if (.Values.ingress).host }}https://{{ .Values.ingress.host }}{{ end }}
+{{- end }}
+
 {{- define "gossamer.coreConfig" -}}
 {{- $core := .Values.core -}}
-mesh = {{ toJson .Values.mesh }}
+{{- /* In TOML, top-level keys have to come before every table. */ -}}
+{{- $more := $core.config | default "" -}}
+{{- $moreKeys := regexSplit "(?m)^[ \t]*\\[" $more 2 | first | default "" -}}
+mesh = {{ include "gossamer.text" .Values.mesh }}
 data = "/var/lib/gossamer/data"
 listen = "0.0.0.0:5000"
 cluster.seeds = [{{ include "gossamer.cores" . | toJson }}]
 ca = { certificate = "/run/gossamer/ca/tls.crt", key = "/run/gossamer/ca/tls.key" }
+{{- with include "gossamer.publicUrl" . }}
+public_url = {{ toJson . }}
+{{- end }}
+{{- with $core.trustedProxies }}
+trusted_proxies = {{ include "gossamer.toml" . }}
+{{- end }}
+{{- with $core.metricsPort }}
+metrics_listen = "0.0.0.0:{{ int . }}"
+{{- end }}
+{{- with trim $moreKeys }}
+{{ . }}
+{{- end }}
 {{- if $core.tlsSecret }}
 
 [tls]
@@ -74,13 +143,21 @@ url = {{ toJson .url }}
 options_file = "/run/gossamer/objects/options"
 {{- end }}
 {{- range $key, $value := .options }}
-options.{{ toJson $key }} = {{ toString $value | toJson }}
+options.{{ toJson $key }} = {{ include "gossamer.text" $value }}
 {{- end }}
 {{- end }}{{ end }}
-{{- $access := merge (dict "admin_token_file" "/run/gossamer/admin/token") $core.access }}
+{{- $access := merge (dict "admin_token_file" "/run/gossamer/admin/token") ($core.access | default dict) }}
 {{- if $core.accountsSecret }}{{ $_ := set $access "accounts" "/run/gossamer/accounts/accounts" }}{{ end }}
 
-{{ toToml (dict "access" $access) }}
+[access]
+{{- include "gossamer.tomlPairs" (omit $access "rules" "issuers") }}
+{{- /* As tables, so that core.config can add more. */}}
+{{- range $list, $tables := pick $access "rules" "issuers" }}{{ range $tables }}
+
+[[access.{{ $list }}]]
+{{- include "gossamer.tomlPairs" . }}
+{{- end }}{{ end }}
+
 [[join.issuers]]
 name = "kubernetes"
 issuer = {{ toJson .Values.kubernetes.issuer }}
@@ -97,5 +174,5 @@ plugin = {{ toJson $name }}
 media_types = {{ dig "mesh" "media_types" (list) $plugin | toJson }}
 {{- end }}
 
-{{ $core.config }}
+{{ trimPrefix $moreKeys $more }}
 {{- end }}

@@ -1,3 +1,4 @@
+{{- include "gossamer.checkNumbers" (list "" (omit .Values "global")) }}
 {{- $core := .Values.core }}
 {{- $name := printf "%s-core" .Release.Name }}
 {{- $labels := include "gossamer.labels" (list . "core") }}
@@ -5,11 +6,10 @@
 {{- if and (gt (int $core.replicas) 1) (not $isShared) }}
 {{- fail "several cores need core.postgres.url and core.objects.url" }}
 {{- end }}
-{{- $secrets := dict "ca" (include "gossamer.caSecret" .) "admin" (include "gossamer.adminSecret" .) "tls" $core.tlsSecret "accounts" $core.accountsSecret "postgres" $core.postgres.secret "postgres-ca" $core.postgres.caSecret "objects" $core.objects.secret }}
 {{- $scheme := ternary "HTTP" "HTTPS" (empty $core.tlsSecret) }}
 apiVersion: v1
 kind: ServiceAccount
-metadata: { name: {{ $name }}, labels: {{ $labels }}, annotations: {{ toJson $core.serviceAccountAnnotations }} }
+metadata: { name: {{ $name }}, labels: {{ $labels }}, annotations: {{ include "gossamer.texts" $core.serviceAccountAnnotations }} }
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -55,9 +55,10 @@ spec:
   template:
     metadata:
       labels: {{ $labels }}
-      annotations: { checksum/config: {{ include "gossamer.coreConfig" . | sha256sum | quote }} }
+      annotations: {{ merge (dict "checksum/config" (include "gossamer.coreConfig" . | sha256sum)) ($core.podAnnotations | default dict) | include "gossamer.texts" }}
     spec:
       {{- include "gossamer.pod" . | nindent 6 }}
+      {{- include "gossamer.placement" (list . $core) | indent 6 | trimAll " " }}
       serviceAccountName: {{ $name }}
       topologySpreadConstraints:
         - { maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: ScheduleAnyway, labelSelector: { matchLabels: {{ $labels }} } }
@@ -68,10 +69,17 @@ spec:
           env:
             # For `kubectl exec … -- gossamer doctor`.
             - { name: GOSSAMER_TOKEN_FILE, value: /run/gossamer/admin/token }
+            {{- include "gossamer.items" $core.env | indent 12 | trimAll " " }}
+          {{- with $core.envFrom }}
+          envFrom: {{ toJson . }}
+          {{- end }}
           ports:
             - { name: clients, containerPort: 5000 }
             - { name: plugins, containerPort: 5001 }
             - { name: gossip, containerPort: 5002, protocol: UDP }
+            {{- with $core.metricsPort }}
+            - { name: metrics, containerPort: {{ int . }} }
+            {{- end }}
           # A new version may take long to migrate a large catalog.
           startupProbe: { httpGet: { path: /livez, port: clients, scheme: {{ $scheme }} }, periodSeconds: 2, failureThreshold: 1800 }
           livenessProbe: { httpGet: { path: /livez, port: clients, scheme: {{ $scheme }} }, timeoutSeconds: 5 }
@@ -81,25 +89,9 @@ spec:
           resources: {{ toJson $core.resources }}
           {{ include "gossamer.container" . }}
           volumeMounts:
-            - { name: data, mountPath: /var/lib/gossamer }
-            - { name: tmp, mountPath: /tmp }
-            - { name: config, mountPath: /run/gossamer/config, readOnly: true }
-            - { name: kubernetes, mountPath: /run/gossamer/kubernetes, readOnly: true }
-            {{- range $volume, $secret := $secrets }}{{ if $secret }}
-            - { name: {{ $volume }}, mountPath: /run/gossamer/{{ $volume }}, readOnly: true }
-            {{- end }}{{ end }}
+            {{- include "gossamer.coreMounts" . | nindent 12 }}
       volumes:
-        - { name: tmp, emptyDir: {} }
-        - { name: config, configMap: { name: {{ $name }} } }
-        # For the keys of the API server, which every service account may read.
-        - name: kubernetes
-          projected:
-            sources:
-              - serviceAccountToken: { path: token }
-              - configMap: { name: kube-root-ca.crt }
-        {{- range $volume, $secret := $secrets }}{{ if $secret }}
-        - { name: {{ $volume }}, secret: { secretName: {{ quote $secret }}, defaultMode: 288 } }
-        {{- end }}{{ end }}
+        {{- include "gossamer.coreVolumes" . | nindent 8 }}
   {{- if $isShared }}
         - { name: data, emptyDir: {} }
   {{- else }}
@@ -107,8 +99,8 @@ spec:
     - metadata: { name: data }
       spec:
         accessModes: [ReadWriteOnce]
-        resources: { requests: { storage: {{ quote $core.storage.size }} } }
+        resources: { requests: { storage: {{ include "gossamer.text" $core.storage.size }} } }
         {{- with $core.storage.className }}
-        storageClassName: {{ quote . }}
+        storageClassName: {{ include "gossamer.text" . }}
         {{- end }}
   {{- end }}

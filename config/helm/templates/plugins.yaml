@@ -6,7 +6,7 @@
 ---
 apiVersion: v1
 kind: ServiceAccount
-metadata: { name: {{ $name }}, labels: {{ $labels }} }
+metadata: { name: {{ $name }}, labels: {{ $labels }}, annotations: {{ include "gossamer.texts" $its.serviceAccountAnnotations }} }
 {{- if $isSidecar }}
 ---
 apiVersion: v1
@@ -32,9 +32,10 @@ spec:
   template:
     metadata:
       labels: {{ $labels }}
-      annotations: { checksum/config: {{ omit $its "replicas" | toJson | sha256sum | quote }} }
+      annotations: {{ merge (dict "checksum/config" (omit $its "replicas" | toJson | sha256sum)) ($its.podAnnotations | default dict) | include "gossamer.texts" }}
     spec:
       {{- include "gossamer.pod" $ | nindent 6 }}
+      {{- include "gossamer.placement" (list $ $its) | indent 6 | trimAll " " }}
       serviceAccountName: {{ $name }}
       topologySpreadConstraints:
         - { maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: ScheduleAnyway, labelSelector: { matchLabels: {{ $labels }} } }
@@ -45,21 +46,23 @@ spec:
           restartPolicy: Always
           image: {{ quote $its.image }}
           {{- with $its.command }}
-          command: {{ toJson . }}
+          command: [{{ range $place, $word := . }}{{ if $place }}, {{ end }}{{ include "gossamer.text" $word }}{{ end }}]
           {{- end }}
           env:
             - { name: PORT, value: {{ quote $port }} }
             - { name: GOSSAMER_TASK_DIR, value: /var/lib/program }
             - { name: GOSSAMER_REGISTRY_FILE, value: /run/gossamer/shared/registry }
-            {{- range $its.env }}
-            - {{ toJson . }}
-            {{- end }}
+            {{- include "gossamer.items" $its.env | indent 12 | trimAll " " }}
+          {{- with $its.envFrom }}
+          envFrom: {{ toJson . }}
+          {{- end }}
           resources: {{ dig "resources" (dict) $its | toJson }}
           {{ include "gossamer.container" $ }}
           volumeMounts:
             - { name: program, mountPath: /var/lib/program }
             - { name: shared, mountPath: /run/gossamer/shared, readOnly: true }
             - { name: tmp, mountPath: /tmp }
+            {{- include "gossamer.items" $its.volumeMounts | indent 12 | trimAll " " }}
       {{- end }}
       containers:
         - name: gossamer
@@ -68,6 +71,9 @@ spec:
           args: [sidecar, --manifest, /run/gossamer/manifest/plugin.json, --address, "127.0.0.1:{{ $port }}"]
           {{- else }}
           args: [plugin, run, {{ $plugin }}]
+          {{- with $its.envFrom }}
+          envFrom: {{ toJson . }}
+          {{- end }}
           resources: {{ dig "resources" (dict) $its | toJson }}
           {{- end }}
           env:
@@ -81,9 +87,9 @@ spec:
             - { name: GOSSAMER_HEALTH, value: "[$(POD_IP)]:5003" }
             {{- if $isSidecar }}
             - { name: GOSSAMER_REGISTRY_FILE, value: /run/gossamer/shared/registry }
-            {{- else }}{{ range $its.env }}
-            - {{ toJson . }}
-            {{- end }}{{ end }}
+            {{- else }}
+            {{- include "gossamer.items" $its.env | indent 12 | trimAll " " }}
+            {{- end }}
           ports:
             - { name: requests, containerPort: 5001 }
             - { name: gossip, containerPort: 5002, protocol: UDP }
@@ -99,8 +105,17 @@ spec:
             - { name: shared, mountPath: /run/gossamer/shared }
             {{- else }}
             - { name: tmp, mountPath: /tmp }
+            {{- include "gossamer.items" $its.volumeMounts | indent 12 | trimAll " " }}
+            {{- end }}
+            {{- if eq $plugin "jobs" }}
+            # For the list of what is hidden from steps.
+            - { name: var-tmp, mountPath: /var/tmp }
             {{- end }}
       volumes:
+        {{- include "gossamer.items" $its.volumes | indent 8 | trimAll " " }}
+        {{- if eq $plugin "jobs" }}
+        - { name: var-tmp, emptyDir: {} }
+        {{- end }}
         - { name: data, emptyDir: {} }
         - { name: tmp, emptyDir: {} }
         - name: join

@@ -3,7 +3,7 @@
 {{- $name := include "gossamer.caSecret" . }}
 {{- $data := (lookup "v1" "Secret" .Release.Namespace $name).data }}
 {{- if not $data }}
-{{- $ca := genCA (printf "gossamer %s" .Values.mesh) 3650 }}
+{{- $ca := genCA (printf "gossamer %s" (include "gossamer.text" .Values.mesh | trimAll "\"")) 3650 }}
 {{- $data = dict "tls.crt" (b64enc $ca.Cert) "tls.key" (b64enc $ca.Key) }}
 {{- end }}
 apiVersion: v1
