@@ -12,11 +12,11 @@ use gossamer_drivers::{Drivers, Secret};
 use gossamer_identity::renewal::GRACE;
 use gossamer_identity::{GrantPattern, Identity, NodeKey, Peer};
 use gossamer_sdk::member::{Answers, Member};
-use gossamer_sdk::{Chain, NodeId, Options, farewell};
+use gossamer_sdk::{Chain, NodeId, Options, RunError, farewell};
 use gossamer_wire::{EnrolRequest, EnrolResponse, Findings, Role, method};
 use time::OffsetDateTime;
-use tokio::sync::{mpsc, oneshot};
-use tokio::time::timeout;
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio::time::{sleep, timeout};
 use tracing::{debug, info, warn};
 
 use crate::agent::Command;
@@ -30,15 +30,22 @@ const TOKEN_MAX: Duration = Duration::from_secs(5);
 /// How often a core is told that a process is gone. The next run of the process waits for this.
 const FAREWELLS_MAX: u32 = 3;
 
+/// When an agent that could not join tries again, and how often it looks for a new token meanwhile.
+const JOIN_AGAIN: Duration = Duration::from_secs(60);
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+
 /// The agent's membership, once it has joined. Cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Mesh {
     member: Arc<OnceLock<Member>>,
     /// Whether the agent is going to join.
     is_wanted: bool,
+    /// Why the last attempt to join has failed.
+    failure: watch::Sender<Option<String>>,
 }
 
 /// Answers the requests that cores make to an agent.
+#[derive(Clone)]
 pub(crate) struct RequestHandler {
     pub(crate) commands: mpsc::Sender<Command>,
     pub(crate) confining: Confining,
@@ -66,23 +73,40 @@ impl Mesh {
     ) {
         let Options { bind, health, .. } = Options::from_environment().unwrap_or_default(); // checked at the start
         let options = Options { join_file, bind, health, ..Options::default() };
-        match Member::join(&data, &options, handler).await {
-            Ok(member) => {
-                info!(node = %member.identity.node(), "The agent has joined the mesh");
-                let ended = announcing::keep(self.member.get_or_init(|| member), &drivers).await;
-                debug!(error = %Chain(&ended), "The agent no longer announces its drivers");
-            }
-            Err(error) => warn!(
-                error = %Chain(&error),
-                "The agent cannot join the mesh, so its processes get no tokens"
-            ),
+        // Held across the attempts, so that /readyz can say what is missing. An attempt reports a failure to listen.
+        let health = gossamer_node::Health::hold(health).await.ok();
+        let member = loop {
+            let tried = token_text(&options).await;
+            let error = match Member::join(&data, &options, handler.clone()).await {
+                Ok(member) => break member,
+                // Its own text speaks of a plugin.
+                Err(RunError::Identity(error)) => Chain(&error).to_string(),
+                Err(error) => Chain(&error).to_string(),
+            };
+            warn!(error, "The agent cannot join the mesh, so its processes get no tokens");
+            let failure = format!("the agent cannot join the mesh: {error}");
+            health.iter().for_each(|health| health.not_serving(&failure));
+            gossamer_node::tell_status(&failure);
+            self.failure.send_replace(Some(failure));
+            let replaced = async {
+                while token_text(&options).await == tried {
+                    sleep(LOOK_EVERY).await;
+                }
+            };
+            let _ = timeout(JOIN_AGAIN, replaced).await;
+        };
+        info!(node = %member.identity.node(), "The agent has joined the mesh");
+        if self.failure.borrow().is_some() {
+            gossamer_node::tell_status("has joined the mesh");
         }
+        let ended = announcing::keep(self.member.get_or_init(|| member), &drivers).await;
+        debug!(error = %Chain(&ended), "The agent no longer announces its drivers");
     }
 
     /// Gets a token for a process whose node is stored in `data`. Returns `None` if the node's certificate is still
     /// valid and sufficient.
     pub(crate) async fn token(&self, claim: &PluginClaim, data: &Path) -> Result<Option<Secret>, String> {
-        if !self.is_wanted || has_certificate(data, claim) {
+        if !self.is_wanted || (has_certificate(data, claim) && !self.is_left_behind(data)) {
             return Ok(None); // the process has its own token, or reports what is missing
         }
         let token = self.enrol(claim).await?;
@@ -91,9 +115,22 @@ impl Mesh {
         Ok(Some(token))
     }
 
+    /// Whether the certificate in `data` is below a root that the mesh has dropped. While the agent cannot join itself,
+    /// that is assumed of an expired one: the process would only fail until it is given up.
+    fn is_left_behind(&self, data: &Path) -> bool {
+        let Ok(Some(identity)) = Identity::load(&data.join("identity")) else { return false };
+        match self.member.get() {
+            Some(member) => !member.identity.pins().iter().any(|pin| identity.pins().contains(pin)),
+            None => {
+                self.failure.borrow().is_some() && identity.validity().not_after < OffsetDateTime::now_utc()
+            }
+        }
+    }
+
     async fn enrol(&self, claim: &PluginClaim) -> Result<Secret, String> {
         let Some(Member { cluster, .. }) = self.member.get() else {
-            return Err("waits for the agent to join the mesh".to_owned());
+            let failure = self.failure.borrow().clone();
+            return Err(failure.unwrap_or_else(|| "waits for the agent to join the mesh".to_owned()));
         };
         let PluginClaim { plugin, media_types } = claim.clone();
         let request = EnrolRequest { plugin, media_types }.encode();
@@ -152,6 +189,10 @@ impl Mesh {
         let Some(Member { cluster, .. }) = self.member.get() else { return Vec::new() };
         cluster.view().having(&Role::Core).map(|core| core.address).collect()
     }
+}
+
+async fn token_text(options: &Options) -> Option<Vec<u8>> {
+    tokio::fs::read(options.join_file.as_ref()?).await.ok()
 }
 
 /// Where others reach this machine, if the agent was told. That holds for its processes too.

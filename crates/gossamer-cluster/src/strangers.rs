@@ -14,7 +14,7 @@ use tracing::warn;
 
 use crate::{
     error::{CallError, Refusal, RefusalKind},
-    shell::call_client::join_call,
+    shell::call_client::{is_of_unknown_root, join_call},
 };
 
 /// The wait after the first round without an answer. It doubles with each further one.
@@ -96,18 +96,23 @@ impl Strangers {
 
     /// Asks every core once, until one answers.
     pub async fn round(&self, method: &str, request: &Bytes) -> Round {
+        self.round_noting(method, request, &mut Vec::new()).await
+    }
+
+    /// The same, and adds to `foreign` the addresses at which a node answers whose root has none of the pins.
+    #[doc(hidden)]
+    pub async fn round_noting(&self, method: &str, request: &Bytes, foreign: &mut Vec<SocketAddr>) -> Round {
         let mut refused = None;
         let mut hope = false;
         for address in &self.addresses {
-            for tls in &self.tls {
-                match join_call(*address, tls.clone(), method, request.clone()).await {
-                    Ok(answer) => return Round::Answered(answer),
-                    Err(CallError::Refused(refusal)) if is_final(refusal.kind) => refused = Some(refusal),
-                    Err(error) => {
-                        let cause = std::error::Error::source(&error).map(ToString::to_string);
-                        warn!(core = %address, method, %error, cause, "A core did not answer");
-                        hope = true;
-                    }
+            match self.call(*address, method, request).await {
+                Ok(answer) => return Round::Answered(answer),
+                Err(CallError::Refused(refusal)) if is_final(refusal.kind) => refused = Some(refusal),
+                Err(error) => {
+                    let cause = std::error::Error::source(&error).map(ToString::to_string);
+                    warn!(core = %address, method, %error, cause, "A core did not answer");
+                    foreign.extend(is_of_unknown_root(&error).then_some(address));
+                    hope = true;
                 }
             }
         }
@@ -119,6 +124,34 @@ impl Strangers {
             }
             None => Round::Unanswered,
         }
+    }
+
+    /// The first address at which a node answers whose root has none of the pins. Asks for nothing.
+    #[doc(hidden)]
+    pub async fn find_foreign(&self) -> Option<SocketAddr> {
+        for address in &self.addresses {
+            if self
+                .call(*address, "probe", &Bytes::new())
+                .await
+                .is_err_and(|error| is_of_unknown_root(&error))
+            {
+                return Some(*address);
+            }
+        }
+        None
+    }
+
+    /// Tries each pin. That one of several does not fit is normal during a rotation, so other errors take precedence.
+    async fn call(&self, address: SocketAddr, method: &str, request: &Bytes) -> Result<Bytes, CallError> {
+        let mut failure = None;
+        for tls in &self.tls {
+            match join_call(address, tls.clone(), method, request.clone()).await {
+                answer @ (Ok(_) | Err(CallError::Refused(_))) => return answer,
+                Err(error) if failure.is_some() && is_of_unknown_root(&error) => {}
+                Err(error) => failure = Some(error),
+            }
+        }
+        Err(failure.unwrap_or(CallError::WrongPeer { address }))
     }
 }
 

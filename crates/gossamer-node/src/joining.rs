@@ -1,5 +1,7 @@
 //! How a node gets its identity: from its last run, with a join token, as a workload, or with the key that it kept.
 
+#[doc(hidden)]
+pub mod advice;
 mod issuers;
 mod notes;
 pub(crate) mod workload;
@@ -16,7 +18,7 @@ use gossamer_identity::{
 use gossamer_wire::{InvalidMessage, JoinResponse, MeshName, method};
 use time::OffsetDateTime;
 use tokio::task::spawn_blocking;
-use tracing::{info, warn};
+use tracing::{error, info, warn};
 
 use crate::log::Chain;
 use crate::{Address, HomeError};
@@ -34,7 +36,7 @@ pub enum JoinError {
         "this node has not joined yet: give it a token in GOSSAMER_JOIN or GOSSAMER_JOIN_FILE, or set GOSSAMER_WORKLOAD_TOKEN_FILE"
     )]
     NoToken,
-    #[error("the certificate expired too long ago: give the node a new token")]
+    #[error("the certificate expired too long ago: give the node a new token from `gossamer token create`")]
     Ended,
     #[error(
         "the node belongs to the mesh {stored}, but the token is for {token}; use another data directory"
@@ -90,7 +92,10 @@ pub(crate) async fn join_at(
     let (joiner, at) = (Joiner { notes: Notes::new(directory), cores }, directory.to_owned());
     match (blocking(move || Ok(Identity::load(&at)?)).await, token) {
         (Ok(Some(identity)), token) => joiner.resume(identity, token).await,
-        (Ok(None), Some(token)) => joiner.enter(token, Patience::Endless).await,
+        (Ok(None), Some(token)) => joiner
+            .enter(token, Patience::Endless)
+            .await
+            .map_err(|error| advice::at_first_start(error, token.grant())),
         (Ok(None), None) => Err(JoinError::NoToken),
         // A crash can leave them like this while a node moves to a recreated mesh.
         (Err(JoinError::Load(LoadError::Invalid(error))), Some(token)) => {
@@ -113,17 +118,26 @@ impl Joiner<'_> {
                 return Ok(replaced);
             }
         }
+        let grant = identity.peer().grant;
+        let ended = identity.validity().not_after;
+        let advise = |error| advice::after_expiry(error, ended, &grant);
         match (Renewal::stored(identity.validity(), 0.0).next(OffsetDateTime::now_utc()), token) {
             (Step::Wait(_) | Step::Renew, _) => {}
             (Step::Reattest, token) => match (self.replace_expired(&identity).await, token) {
                 (Err(JoinError::Refused(refusal)), Some(token)) => {
                     warn!(%refusal, "The old certificate was not accepted, trying the token");
-                    return self.enter(token, Patience::Endless).await;
+                    return self.reenter(token).await.map_err(advise);
                 }
-                (outcome, _) => outcome?,
+                (outcome, _) => outcome.map_err(advise)?,
             },
-            (Step::Rejoin, Some(token)) => return self.enter(token, Patience::Endless).await,
-            (Step::Rejoin, None) => return Err(JoinError::Ended),
+            (Step::Rejoin, Some(token)) => {
+                warn!(%ended, advice = advice::new_token(&grant), "The certificate expired too long ago, trying the token");
+                return self.reenter(token).await.map_err(advise);
+            }
+            (Step::Rejoin, None) => {
+                error!(%ended, advice = advice::new_token(&grant), "The certificate expired too long ago");
+                return Err(JoinError::Ended);
+            }
         }
         match (self.notes.unconfirmed()?, token) {
             // An earlier run stored the certificate, but could not confirm it.
@@ -168,17 +182,31 @@ impl Joiner<'_> {
     /// Exchanges an expired certificate for a new one.
     async fn replace_expired(&self, identity: &Identity) -> Result<(), JoinError> {
         warn!(ended = %identity.validity().not_after, "The certificate has expired, rejoining with the stored key");
-        let issuers = Issuers::at([self.cores, &self.notes.cores()?].concat(), identity.pins());
+        let issuers = Issuers::at([self.cores, &self.notes.cores()?].concat(), identity.pins()).returning();
         let request = identity.reattest_request()?.encode();
         let answer = issuers.ask(Patience::Endless, method::REATTEST, || Ok(request.clone())).await?;
         renewed(&self.notes, identity, &answer).await
     }
 
     async fn enter(&self, token: &JoinToken, patience: Patience) -> Result<Identity, JoinError> {
+        self.enter_at(Issuers::of(token, self.cores), token, patience).await
+    }
+
+    /// For a node whose certificate is of no more use.
+    async fn reenter(&self, token: &JoinToken) -> Result<Identity, JoinError> {
+        self.enter_at(Issuers::of(token, self.cores).returning(), token, Patience::Endless).await
+    }
+
+    async fn enter_at(
+        &self,
+        issuers: Issuers,
+        token: &JoinToken,
+        patience: Patience,
+    ) -> Result<Identity, JoinError> {
         let Self { notes, .. } = self;
         let directory = notes.directory().to_owned();
         let key = blocking(move || Ok(NodeKey::load_or_create(&directory)?)).await?;
-        let (identity, response) = Issuers::of(token, self.cores).join(token, (key, None), patience).await?;
+        let (identity, response) = issuers.join(token, (key, None), patience).await?;
         // The certificate is stored last: with it the node has joined, and the notes tell it what is left to do.
         notes.note_issuers(if response.cores.is_empty() { token.cores() } else { &response.cores })?;
         notes.note_names(token.names())?;

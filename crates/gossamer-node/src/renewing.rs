@@ -16,7 +16,7 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use tracing::{error, info, warn};
 
-use crate::joining::{self, Issuers, JoinError, Notes};
+use crate::joining::{self, Issuers, JoinError, Notes, advice};
 use crate::log::Chain;
 use crate::{Address, SyncBoxFuture};
 use distrust::DistrustDetector;
@@ -98,7 +98,8 @@ async fn perform(
         Step::Renew => renew(identity, cluster).await?,
         Step::Reattest => reattest(notes, identity, cluster, &evicted(identity)).await?,
         Step::Rejoin => {
-            error!("The certificate expired too long ago; restart the node with a new token");
+            let advice = advice::new_token(&identity.peer().grant);
+            error!(advice, "The certificate expired too long ago; restart the node with a new token");
             reattest(notes, identity, cluster, &evicted(identity)).await?
         }
     };
@@ -145,9 +146,14 @@ async fn reattest(
     let mut addresses: Vec<_> =
         cores(identity, cluster).iter().map(|core| Address::Ip(core.address)).collect();
     addresses.extend(notes.cores()?);
-    let issuers = Issuers::at(addresses, identity.pins()).avoiding(avoided.clone());
+    let issuers = Issuers::at(addresses, identity.pins()).avoiding(avoided.clone()).returning();
     let request = identity.reattest_request().map_err(JoinError::from)?.encode();
-    match issuers.ask(Patience::Rounds(1), method::REATTEST, || Ok(request.clone())).await {
+    let mut answer = issuers.ask(Patience::Rounds(1), method::REATTEST, || Ok(request.clone())).await;
+    let ends = identity.validity().not_after;
+    if ends < OffsetDateTime::now_utc() {
+        answer = answer.map_err(|error| advice::after_expiry(error, ends, &identity.peer().grant));
+    }
+    match answer {
         Err(JoinError::Refused(refusal)) => Err(RenewalError::Refused(refusal)),
         Err(JoinError::Unanswered) => Err(RenewalError::Nobody),
         answered => Ok(answered?),

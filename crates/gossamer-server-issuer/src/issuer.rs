@@ -70,6 +70,8 @@ struct IssuerState {
     news: watch::Sender<u64>,
     /// Whether another core has other roots, so that the core that holds the root has to be asked.
     differs: AtomicBool,
+    /// Whether another core has shown a root that this one does not know.
+    has_met_unknown_root: AtomicBool,
     /// The id of this core, derived from its key.
     node: NodeId,
     /// The connection to the other cores, once there is one.
@@ -120,6 +122,7 @@ impl Issuer {
             identity: OnceLock::new(),
             news: watch::Sender::default(),
             differs: AtomicBool::default(),
+            has_met_unknown_root: AtomicBool::default(),
             node,
             cluster: OnceLock::new(),
             directory: directory.to_owned(),

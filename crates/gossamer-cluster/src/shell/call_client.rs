@@ -186,6 +186,16 @@ pub async fn join_call(
     result
 }
 
+/// Whether this node has aborted the handshake because the peer's chain ends in no root that it trusts.
+pub(crate) fn is_of_unknown_root(error: &CallError) -> bool {
+    let CallError::Unreachable { source, .. } = error else { return false };
+    let unknown_ca = quinn::TransportErrorCode::crypto(rustls::AlertDescription::UnknownCA.into());
+    matches!(
+        source.downcast_ref(),
+        Some(DialError::Connection(quinn::ConnectionError::TransportError(error))) if error.code == unknown_ca
+    )
+}
+
 /// An endpoint on any port, in the address family of the address to dial.
 pub(super) fn stranger_endpoint(address: SocketAddr) -> std::io::Result<Endpoint> {
     let any = match address {

@@ -1,10 +1,11 @@
 //! Asks the cores for a certificate, wherever their names lead in each round.
 
 use std::collections::BTreeSet;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
-use gossamer_cluster::{Patience, Round, Strangers, StrangersError};
+use gossamer_cluster::{Patience, Refusal, RefusalKind, Round, Strangers, StrangersError};
 use gossamer_identity::{Identity, JoinToken, NodeKey, Pin, admit};
 use gossamer_wire::{JoinConfirm, JoinRequest, JoinResponse, NodeId, method};
 use tokio::time::sleep;
@@ -19,12 +20,16 @@ use crate::address::{Address, resolve_all};
 const PAUSE_FIRST: Duration = Duration::from_millis(250);
 const PAUSE_LAST: Duration = Duration::from_secs(3);
 
+const UNKNOWN_ROOT: &str =
+    "its root is unknown to this node, which has missed a rotation or belongs to another mesh";
+
 /// Cores that answer nodes without a valid certificate.
 #[derive(Clone, Debug)]
 pub struct Issuers {
     addresses: Vec<Address>,
     pins: Vec<Pin>,
     avoided: BTreeSet<NodeId>,
+    is_returning: bool,
 }
 
 impl Issuers {
@@ -32,7 +37,7 @@ impl Issuers {
     pub fn at(mut addresses: Vec<Address>, pins: Vec<Pin>) -> Self {
         // An address may be that of a core that is long gone, and costs seconds then.
         addresses.sort_by_key(|address| !address.is_name());
-        Self { addresses, pins, avoided: BTreeSet::new() }
+        Self { addresses, pins, avoided: BTreeSet::new(), is_returning: false }
     }
 
     /// The cores that a token names, and those at `more`.
@@ -46,6 +51,20 @@ impl Issuers {
     /// Refuses these cores, and the nodes that they have certified.
     pub(crate) fn avoiding(self, avoided: BTreeSet<NodeId>) -> Self {
         Self { avoided, ..self }
+    }
+
+    /// For a node that was a member. If every core shows an unknown root, waiting cannot help it, so that counts as a
+    /// refusal.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn returning(self) -> Self {
+        Self { is_returning: true, ..self }
+    }
+
+    /// The address of a core that shows an unknown root, if there is one.
+    #[doc(hidden)]
+    pub async fn find_foreign(&self) -> Option<SocketAddr> {
+        Strangers::to(resolve_all(&self.addresses).await, self.pins.clone()).ok()?.find_foreign().await
     }
 
     /// Trades a token for a certificate, which the caller has to store and then [`confirm`](Self::confirm). A core also
@@ -96,7 +115,7 @@ impl Issuers {
         let mut pause = PAUSE_FIRST;
         let mut rounds = 1_u32;
         loop {
-            match (self.round(method, &request()?).await?, patience) {
+            match (self.round(method, &request()?, patience).await?, patience) {
                 (Round::Answered(answer), _) => return Ok(answer),
                 (Round::Refused(refusal), _) => return Err(JoinError::Refused(refusal)),
                 (Round::Unanswered, Patience::Rounds(most)) if rounds >= most => {
@@ -112,6 +131,7 @@ impl Issuers {
         &'a self,
         method: &'a str,
         request: &'a Bytes,
+        patience: Patience,
     ) -> SyncBoxFuture<'a, Result<Round, StrangersError>> {
         SyncBoxFuture::new(async move {
             let addresses = resolve_all(&self.addresses).await;
@@ -120,7 +140,21 @@ impl Issuers {
                 warn!(names = names.join(", "), "No name of a core can be resolved yet");
                 return Ok(Round::Unanswered);
             }
-            Ok(Strangers::avoiding(addresses, self.pins.clone(), &self.avoided)?.round(method, request).await)
+            let asked = addresses.len();
+            let strangers = Strangers::avoiding(addresses, self.pins.clone(), &self.avoided)?;
+            let mut foreign = Vec::new();
+            let round = strangers.round_noting(method, request, &mut foreign).await;
+            if self.is_returning && foreign.len() == asked {
+                return Ok(Round::Refused(Refusal::new(RefusalKind::Forbidden, UNKNOWN_ROOT)));
+            }
+            // A node with little patience only tries out a token that may be old, and can do without it.
+            let is_stuck = matches!(round, Round::Unanswered)
+                && (self.is_returning || matches!(patience, Patience::Endless));
+            if let Some(core) = foreign.first().filter(|_| is_stuck) {
+                let advice = "Give the node a new token from `gossamer token create`, or a workload the pin from `gossamer ca show`";
+                warn!(%core, reason = UNKNOWN_ROOT, advice, "Cannot trust a core");
+            }
+            Ok(round)
         })
     }
 }

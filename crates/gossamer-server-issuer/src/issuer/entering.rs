@@ -11,8 +11,8 @@ use gossamer_identity::{
     Authority, AuthorityError, AuthorityKey, CredentialsError, InvalidJoinToken, JoinToken, KeyError,
     NodeKey, NotAdmitted, Pin,
 };
-use gossamer_node::joining::{self, Issuers, JoinError, Notes};
-use gossamer_node::{Address, HomeError};
+use gossamer_node::joining::{self, Issuers, JoinError, Notes, advice};
+use gossamer_node::{Address, Chain, HomeError};
 use gossamer_server_base::info;
 use gossamer_wire::{InvalidMessage, MeshName, Role};
 use time::OffsetDateTime;
@@ -87,7 +87,7 @@ impl EnterError {
     }
 }
 
-/// Joins `mesh` with `token`, unless this identity directory holds an authority that is still valid. Afterwards it
+/// Joins `mesh` with `token`, unless this identity directory holds an authority that is still of use. Afterwards it
 /// holds one, and the core's own first certificate. Asks until a core answers.
 pub async fn enter(directory: &Path, mesh: &MeshName, token: &JoinToken) -> Result<(), EnterError> {
     enter_at(directory, mesh, token, &[]).await
@@ -100,21 +100,22 @@ pub async fn enter_at(
     token: &JoinToken,
     seeds: &[Address],
 ) -> Result<(), EnterError> {
-    if token.mesh() != mesh {
-        return Err(EnterError::OtherMesh { configured: mesh.clone(), token: token.mesh().clone() });
-    }
-    if token.grant().role != Role::Core {
-        return Err(EnterError::NotForACore(token.grant().role.clone()));
-    }
+    check(mesh, token)?;
     let is_of_token = |held: &Authority| {
         held.roots().iter().any(|root| Pin::of(root).is_ok_and(|pin| token.pins().contains(&pin)))
     };
     let held = Authority::open(directory, mesh)?;
-    if held.is_some_and(|held| held.is_root() && !is_of_token(&held)) {
+    if held.as_ref().is_some_and(|held| held.is_root() && !is_of_token(held)) {
         let reason = "it holds the root of another mesh than the token's; join with an empty data directory";
         return Err(EnterError::File { path: directory.to_owned(), source: io::Error::other(reason) });
     }
-    if Authority::holds(directory, mesh, OffsetDateTime::now_utc())? {
+    // Other roots from the same holder: either the token or this core is from before a rotation.
+    let may_be_newer = held
+        .as_ref()
+        .is_some_and(|held| !is_of_token(held) && held.root_holders().contains(&token.id().maker()));
+    let ends = held.and_then(|held| held.validity().ok()).map(|validity| validity.not_after);
+    let is_valid = ends.is_some_and(|ends| OffsetDateTime::now_utc() < ends);
+    if is_valid && !may_be_newer {
         info!("This core has already joined, ignoring the token");
         return Ok(());
     }
@@ -122,9 +123,19 @@ pub async fn enter_at(
     let keys = blocking(move || Ok((NodeKey::load_or_create(&at)?, AuthorityKey::load_or_create(&at)?)));
     let (key, authority) = keys.await?;
     let issuers = Issuers::of(token, seeds);
+    let issuers = if ends.is_some() && !is_valid { issuers.returning() } else { issuers };
+    let patience = if is_valid { Patience::Rounds(1) } else { Patience::Endless };
     let failed = |error| EnterError::of(error, directory);
     let keys = (key, Some(authority.signing_request()?.into()));
-    let (identity, response) = issuers.join(token, keys, Patience::Endless).await.map_err(failed)?;
+    let (identity, response) = match (issuers.join(token, keys, patience).await, ends) {
+        (Ok(joined), _) => joined,
+        (Err(error), _) if is_valid => {
+            info!(error = %Chain(&error), "The token has no effect, keeping this core's authority");
+            return Ok(());
+        }
+        (Err(error), Some(ended)) => return Err(failed(advice::after_expiry(error, ended, token.grant()))),
+        (Err(error), None) => return Err(failed(error)),
+    };
     Notes::new(directory).note_names(token.names()).map_err(failed)?;
     let certificates = response.authority.iter().map(|der| der.to_vec().into()).collect();
     // The authority is stored last: once it is there, the core has joined.
@@ -142,6 +153,17 @@ pub async fn enter_at(
     });
     stored.await?;
     issuers.confirm(token, &identity).await;
+    Ok(())
+}
+
+/// Refuses a token with which no core can join `mesh`.
+pub fn check(mesh: &MeshName, token: &JoinToken) -> Result<(), EnterError> {
+    if token.mesh() != mesh {
+        return Err(EnterError::OtherMesh { configured: mesh.clone(), token: token.mesh().clone() });
+    }
+    if token.grant().role != Role::Core {
+        return Err(EnterError::NotForACore(token.grant().role.clone()));
+    }
     Ok(())
 }
 

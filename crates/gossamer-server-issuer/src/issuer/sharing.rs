@@ -36,7 +36,13 @@ struct Answer {
 /// Tells members until `stop` is cancelled. Follows the root at the same time, so that neither has to wait for nodes
 /// that do not answer the other.
 pub async fn keep(issuer: Issuer, cluster: Cluster, stop: CancellationToken) {
-    let kept = async { tokio::join!(tell_all(&issuer, &cluster), follow(&issuer, &cluster)) };
+    let kept = async {
+        tokio::join!(
+            tell_all(&issuer, &cluster),
+            follow(&issuer, &cluster),
+            issuer.watch_for_missed_rotation(&cluster)
+        )
+    };
     stop.run_until_cancelled(kept).await;
 }
 
