@@ -89,3 +89,9 @@ groups:
         annotations:
           summary: "The {{ $labels.authority }} certificate ends within 30 days"
           description: "gossamer doctor says what to do."
+      - alert: GossamerTlsExpiring
+        expr: gossamer_tls_not_after_seconds - time() < 21 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: "The certificate that clients see at {{ $labels.instance }}, or one of its chain, ends within 21 days"
+          description: "Replace tls.certificate. gossamer init DIRECTORY --renew renews the one that init made."

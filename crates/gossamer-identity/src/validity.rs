@@ -1,6 +1,9 @@
 //! The period in which a certificate is valid.
 
+use rustls::pki_types::CertificateDer;
 use time::{Duration, OffsetDateTime};
+
+use crate::certificate::Certificate;
 
 /// How far a certificate is backdated, so that a peer whose clock is behind accepts it at once: each clock may be off
 /// by five minutes, and two of them by ten.
@@ -17,6 +20,11 @@ pub struct Validity {
 }
 
 impl Validity {
+    /// That of any X.509 certificate, if it can be parsed.
+    pub fn of_certificate(der: &CertificateDer<'_>) -> Option<Self> {
+        Certificate::parse(der).ok().map(|certificate| certificate.validity())
+    }
+
     /// A period that ends `lifetime` after `now` and begins a little before `now`.
     pub fn starting(now: OffsetDateTime, lifetime: std::time::Duration) -> Self {
         let lifetime = Duration::try_from(lifetime).unwrap_or(Duration::MAX);

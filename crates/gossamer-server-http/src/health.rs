@@ -1,5 +1,6 @@
 //! Whether this core is alive, and whether it should receive requests.
 
+mod certificate;
 mod routes;
 mod storage;
 #[cfg(test)]
@@ -26,6 +27,7 @@ use gossamer_server_delivery::fanout::retention::Log;
 use gossamer_server_delivery::fanout::{Fanout, State};
 use gossamer_server_issuer::issuer::Issuer;
 
+pub use certificate::{Expiry, ServedCertificate};
 pub use routes::Routes;
 pub use storage::Storage;
 
@@ -50,6 +52,8 @@ pub struct Health {
     pub fanout: Fanout,
     #[doc(hidden)]
     pub routes: Routes,
+    #[doc(hidden)]
+    pub certificate: Option<ServedCertificate>,
 }
 
 /// Checks whether the disk of the core's data directory is writable. All clones share one probe at a time and its
@@ -87,9 +91,16 @@ impl Health {
         std::iter::once(serving)
             .chain(self.routes.checks())
             .chain(identity)
+            .chain(self.rotation())
+            .chain(self.certificate.iter().map(ServedCertificate::check))
             .chain(storage)
             .chain(events)
             .collect()
+    }
+
+    fn rotation(&self) -> Option<Check> {
+        let detail = "this core has missed one; restart it with a token from `gossamer token create --core`";
+        self.issuer.is_left_behind().then(|| Check::failed("rotation", detail))
     }
 
     async fn blobs(&self) -> Check {

@@ -60,6 +60,7 @@ pub fn routers(state: AppState, admission: Option<&Admission>, caches: Option<&C
 
 /// The router for clients: everything.
 pub fn public(state: AppState) -> Router {
+    let certificate = Extension(state.health.certificate.clone());
     let AppState { v2, gateway, admin, health } = state;
     let measures =
         Router::new().route("/metrics", get(handler::boxed(&admin.agents, metrics::show))).with_state(());
@@ -67,7 +68,7 @@ pub fn public(state: AppState) -> Router {
     let entrance = entrance(&v2, &gateway);
     v2::router(v2)
         .layer(from_fn_with_state(Arc::clone(&gateway), artifacts::offers))
-        .merge(admin::router(admin))
+        .merge(admin::router(admin).route_layer(certificate))
         .layer(from_fn_with_state(Arc::clone(&entrance), artifacts::mounted))
         .merge(token::router(Arc::clone(&gateway.access)))
         .layer(from_fn_with_state(Arc::clone(&gateway), authenticate::authenticate))

@@ -3,6 +3,7 @@
 mod keep;
 mod local;
 mod membership;
+mod mistakes;
 mod port;
 mod reload;
 mod services;

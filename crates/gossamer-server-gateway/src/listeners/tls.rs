@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use gossamer_access::certificate::{NameFrom, holder};
 use gossamer_access::{WatchError, Watched};
+use gossamer_identity::Validity;
 use gossamer_server_access::access::{Principal, User, UserKind};
 use serde::Deserialize;
 use tokio::net::TcpStream;
@@ -60,8 +61,14 @@ pub enum TlsError {
 /// The current TLS configuration, and the rule that maps client certificates to names.
 #[derive(Debug)]
 pub struct Tls {
-    server: Watched<Arc<ServerConfig>>,
+    server: Watched<Served>,
     name_from: NameFrom,
+}
+
+/// What the files contained when they were last usable.
+struct Served {
+    config: Arc<ServerConfig>,
+    validities: Vec<Validity>,
 }
 
 type Cause = Box<dyn std::error::Error + Send + Sync>;
@@ -88,11 +95,23 @@ impl Config {
     }
 }
 
+// === impl Tls ===
+
+impl Tls {
+    /// Those of the certificates that clients get now, the core's own first.
+    #[doc(hidden)]
+    pub fn validities(&self) -> Vec<Validity> {
+        self.server.get().validities.clone()
+    }
+}
+
 /// Builds the configuration from the certificate, the key and, if there is a third file, the client authorities.
-fn server(contents: &[Vec<u8>], clients: Clients) -> Result<Arc<ServerConfig>, Cause> {
+fn server(contents: &[Vec<u8>], clients: Clients) -> Result<Served, Cause> {
     let [certificate, key, authorities @ ..] = contents else { return Err("files are missing".into()) };
     let chain = certificates(certificate)?;
-    let key = PrivateKeyDer::from_pem_slice(key)?;
+    let validities = chain.iter().filter_map(Validity::of_certificate).collect();
+    let key = PrivateKeyDer::from_pem_slice(key)
+        .map_err(|_| "its key file has no key in PEM without a passphrase")?;
     let provider = Arc::new(default_provider());
     let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
         .with_protocol_versions(&[&version::TLS13, &version::TLS12])?;
@@ -116,7 +135,7 @@ fn server(contents: &[Vec<u8>], clients: Clients) -> Result<Arc<ServerConfig>, C
         }
     };
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-    Ok(Arc::new(config))
+    Ok(Served { config: Arc::new(config), validities })
 }
 
 fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, Cause> {
@@ -126,7 +145,7 @@ fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, Cause> {
 
 /// Serves one connection, on behalf of the user in the client certificate if there is one.
 pub(super) async fn serve(stream: TcpStream, connection: Connection, tls: &Tls) -> Result<(), Ended> {
-    let acceptor = TlsAcceptor::from(Arc::clone(&*tls.server.get()));
+    let acceptor = TlsAcceptor::from(Arc::clone(&tls.server.get().config));
     let stream = timeout(connection.config.header_timeout(), acceptor.accept(stream)).await??;
     let leaf = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
     let principal = leaf.map(|leaf| principal(leaf, tls.name_from)).transpose()?;

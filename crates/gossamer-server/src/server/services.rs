@@ -14,7 +14,7 @@ use super::{Background, StartError};
 use crate::agents::Agents;
 use crate::directory::{self, Directory, Rules, Seal};
 use crate::gateway::Gateway;
-use crate::health::{Disk, Health, Routes, Storage};
+use crate::health::{Disk, Health, Routes, ServedCertificate, Storage};
 use crate::http::AppState;
 use crate::http::admin::{Admin, events::Events};
 use crate::http::v2::V2;
@@ -66,7 +66,12 @@ impl Services {
     }
 
     /// What the handlers of both listeners share. `has_seeds` says whether this core expects to meet other members.
-    pub(super) fn http_state(&self, local: &LocalState, has_seeds: bool) -> AppState {
+    pub(super) fn http_state(
+        &self,
+        local: &LocalState,
+        has_seeds: bool,
+        certificate: Option<ServedCertificate>,
+    ) -> AppState {
         let gateway = Arc::new(self.routing.gateway(local));
         let v2 = V2 {
             registry: local.registry.clone(),
@@ -82,10 +87,10 @@ impl Services {
             events: Events::new(self.delivery.fanout.clone(), local.sinks.clone(), Arc::clone(&self.leaving)),
             deletes: local.settings.registry.deletes,
         };
-        AppState { v2, gateway, admin: Arc::new(admin), health: self.health(local, has_seeds) }
+        AppState { v2, gateway, admin: Arc::new(admin), health: self.health(local, has_seeds, certificate) }
     }
 
-    fn health(&self, local: &LocalState, has_seeds: bool) -> Health {
+    fn health(&self, local: &LocalState, has_seeds: bool, certificate: Option<ServedCertificate>) -> Health {
         let awaited = local.settings.program.awaited.clone();
         Health {
             identity: local.identity.clone(),
@@ -97,6 +102,7 @@ impl Services {
             log: self.delivery.log.clone(),
             fanout: self.delivery.fanout.clone(),
             routes: Routes::new(self.cluster.clone(), self.routing.directory.clone(), awaited, has_seeds),
+            certificate,
         }
     }
 }

@@ -127,7 +127,7 @@ impl Setup {
             .map_err(|source| StartError::Data { path: settings.data.clone(), source })?;
         settings.stores(&layout).check()?;
         let policies = evaluator::start(&settings.policies).await?;
-        Ok([Reloadable::read(settings, &policies)?.rules.mistakes, self.warnings()].concat())
+        Ok([Reloadable::read(settings, &policies)?.rules.mistakes, self.warnings(), self.doubts()].concat())
     }
 
     pub(crate) async fn adopt_catalog(self) -> Result<String, StartError> {
@@ -150,6 +150,15 @@ impl Setup {
             (
                 settings.tls.clients == Clients::Required && settings.tls.certificate.is_none(),
                 "no client is asked for a certificate: tls.clients is not used without tls.certificate",
+            ),
+            (
+                settings.gateway.mounts.iter().any(|mount| {
+                    mount
+                        .prefix
+                        .as_ref()
+                        .map_or(mount.host.is_none(), |prefix| !prefix.is_empty() && !prefix.starts_with('/'))
+                }),
+                "one of gateway.mounts matches no request: give it a host, or a prefix that begins with /",
             ),
         ];
         warnings.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned()).collect()

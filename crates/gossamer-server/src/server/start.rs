@@ -16,6 +16,7 @@ use super::services::Services;
 use super::{Addresses, Background, Server, Setup, StartError, keep, membership};
 use crate::binding::OwnRegistry;
 use crate::cache::Caches;
+use crate::health::ServedCertificate;
 use crate::issuer::entering;
 use crate::listeners::{Listener, ListenerKind, descriptors};
 use crate::settings::Settings;
@@ -41,8 +42,7 @@ impl Setup {
         let settings = &self.settings;
         let listen = self.listen;
         settings.access.check(listen.http)?;
-        let public_kind =
-            settings.tls.open()?.map_or(ListenerKind::Public, |tls| ListenerKind::Secured(Arc::new(tls)));
+        let certificate = ServedCertificate::open(&settings.tls)?;
         for warning in self.warnings() {
             warn!(warning, "The configuration may not do what it seems to");
         }
@@ -59,7 +59,7 @@ impl Setup {
             }
             None => settings.enter(entering::token(token, settings.join_file.as_deref())?, own).await?,
         }
-        serve(LocalState::open(self, registry).await?, listen, public_kind).await
+        serve(LocalState::open(self, registry).await?, listen, certificate).await
     }
 }
 
@@ -67,9 +67,10 @@ impl Setup {
 async fn serve(
     mut local: LocalState,
     listen: Addresses,
-    public_kind: ListenerKind,
+    certificate: Option<ServedCertificate>,
 ) -> Result<Server, StartError> {
     let background = Background::new();
+    let public_kind = watch_certificate(certificate.clone(), &background);
     let place = membership::locate(&local, listen.cluster).await?;
     let has_seeds = !place.network.seeds.is_empty();
     let public = bind(&local.settings, place.bind_for(Some(listen.http))).await?;
@@ -79,7 +80,7 @@ async fn serve(
     let addresses = Addresses { http: public.address(), mesh: mesh.address(), cluster: cluster.local_addr() };
 
     let services = Services::start(&local, &presence, &background).await?;
-    let state = services.http_state(&local, has_seeds);
+    let state = services.http_state(&local, has_seeds, certificate);
     membership::keep_identity(&local, &cluster, &background);
     background.run(keep::administrators(Arc::clone(&local.access), local.issuer.clone(), cores));
     start_maintenance(&local, &background);
@@ -127,6 +128,14 @@ async fn serve(
         reloader: Reloader::new(local, listen.http),
         _admin: admin,
     })
+}
+
+/// Returns the kind of listener that serves it.
+fn watch_certificate(certificate: Option<ServedCertificate>, background: &Background) -> ListenerKind {
+    let Some(certificate) = certificate else { return ListenerKind::Public };
+    let kind = ListenerKind::Secured(certificate.tls());
+    background.run(certificate.watch());
+    kind
 }
 
 async fn bind(settings: &Settings, address: SocketAddr) -> Result<Listener, StartError> {

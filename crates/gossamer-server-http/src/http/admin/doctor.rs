@@ -17,6 +17,7 @@ use http::StatusCode;
 
 use super::Admin;
 use crate::doctor::consult;
+use crate::health::{Expiry, ServedCertificate};
 use crate::http::problem::Problem;
 
 const AUTHORITY_NOTICE: Duration = Duration::from_secs(30 * 24 * 60 * 60);
@@ -24,11 +25,12 @@ const AUTHORITY_NOTICE: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 pub(super) async fn examine(
     State(admin): State<Arc<Admin>>,
     caches: Option<Extension<Caches>>,
+    certificate: Option<Extension<Option<ServedCertificate>>>,
 ) -> Result<Json<api::Diagnosis>, Problem> {
     let examiner = admin.examiner_slot.examiner().ok_or_else(|| {
         Problem::new(StatusCode::SERVICE_UNAVAILABLE, "this core has not joined the cluster yet")
     })?;
-    let (observations, mut findings, of_plugins, warnings) = tokio::join!(
+    let (observations, mut findings, of_plugins, mut warnings) = tokio::join!(
         consult(&admin.cluster, examiner),
         storage(&admin),
         plugins::findings(&admin),
@@ -47,6 +49,28 @@ pub(super) async fn examine(
             "Correct the rule in the configuration, and send the core SIGHUP.",
         )
     }));
+    if let Some(Extension(Some(certificate))) = certificate {
+        match certificate.expiry() {
+            Some(Expiry { is_refused: true, text }) => {
+                findings.push(finding(&admin, "tls-expired", &text, ServedCertificate::ADVICE))
+            }
+            Some(Expiry { is_refused: false, text }) => {
+                warnings.push(finding(&admin, "tls-expiring", &text, ServedCertificate::ADVICE))
+            }
+            None => {}
+        }
+        if let Some(reason) = certificate.unusable_files().await {
+            let advice =
+                "Correct the files of `tls`. The core serves the previous ones, and would not start again.";
+            findings.push(finding(&admin, "tls-unusable", &reason, advice));
+        }
+    }
+    if admin.issuer.has_met_unknown_root() {
+        let evidence = "this core does not see the one with the root key, and another shows an unknown root";
+        let advice =
+            "Restart it with a token from `gossamer token create --core`, and its nodes with new tokens.";
+        findings.push(finding(&admin, "rotation-missed", evidence, advice));
+    }
     findings.extend(diagnose(&observations).iter().map(api::Finding::from));
     let heard = observations.reports.len();
     let unheard = texts(&observations.unheard);
