@@ -1,6 +1,9 @@
 //! Private meshes as operators set them up: with `init`, on schedulers, with names for addresses, in any language.
 
+mod absence;
 mod addresses;
+mod chart;
+mod checking;
 mod console;
 mod cores;
 mod file_calls;

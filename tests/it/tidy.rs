@@ -141,6 +141,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "server",
             "sdk",
             "oci",
+            "openpgp",
             "plugin-jobs",
             "plugin-mirror",
             "plugin-ostree",

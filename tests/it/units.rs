@@ -161,3 +161,36 @@ fn the_processes_of_an_agent_outlive_it_unless_its_unit_is_stopped() {
     assert_eq!(property(&machine, "gossamer-agent", "Result"), "success");
     machine.until("only the core is left", |machine| members(machine).len() == 1);
 }
+
+#[test]
+fn what_init_writes_runs_under_the_units_and_its_user_may_deploy() {
+    let Some(machine) = Machine::boot(PROGRAMS.gossamer) else { return };
+    for unit in UNITS {
+        std::fs::copy(example(unit), machine.path("etc/systemd/system").join(unit)).unwrap();
+    }
+    let shell = |script: &str| {
+        let script = format!(
+            "unset GOSSAMER_TOKEN_FILE; export HOME=/root; mkdir -p /root/demo; cd; umask 077\n{script}"
+        );
+        std::fs::write(machine.path("etc/script"), script).unwrap();
+        machine.run("sh -e /etc/script")
+    };
+    // A unit that was started too early has created the state directory, for its own user.
+    shell(
+        "rmdir /etc/gossamer; ! systemctl start gossamer-core; systemctl stop gossamer-core; echo a-long-password >password
+         gossamer init --systemd --user ada --password-file password --host 10.0.0.1 --plugins jobs
+         systemctl start gossamer-core gossamer-agent
+         gossamer config check /etc/gossamer/core.toml /etc/gossamer/agent.toml
+         gossamer login https://10.0.0.1:5000 --user ada --password-file password --ca /etc/gossamer/tls.pem",
+    );
+    machine.until("the plugin serves", |_| {
+        shell("gossamer mesh plugins --output json").contains("\"admitted\"")
+    });
+    shell(
+        "cd demo; echo 'project: { name: demo }' >optimus.yaml; gossamer job deploy; gossamer init --systemd --renew",
+    );
+    assert_eq!(
+        shell("stat -c %a /var/lib/gossamer/tls.key /etc/gossamer/agent.token /etc/gossamer/tls.pem"),
+        "600\n600\n644\n"
+    );
+}

@@ -129,6 +129,11 @@ impl Secrets {
         self.check(secret)
     }
 
+    /// Whether this machine knows where to read a secret.
+    pub fn has_source(&self, secret: &str) -> bool {
+        self.fitting(secret).any(|entry| entry.source.is_some())
+    }
+
     pub(crate) fn sources(&self) -> impl Iterator<Item = &Source> {
         self.entries.values().filter_map(|entry| entry.source.as_ref())
     }

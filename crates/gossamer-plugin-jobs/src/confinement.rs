@@ -197,7 +197,7 @@ fn is_withheld(name: &str) -> bool {
 }
 
 /// The paths in a setting, which are separated as in `PATH`.
-fn paths(setting: &str) -> Result<Vec<PathBuf>, String> {
+pub(crate) fn paths(setting: &str) -> Result<Vec<PathBuf>, String> {
     let value = env::var_os(setting).unwrap_or_default();
     let paths: Vec<_> = env::split_paths(&value).filter(|path| !path.as_os_str().is_empty()).collect();
     match paths.iter().find(|path| !path.is_absolute() || path.parent().is_none()) {

@@ -56,6 +56,14 @@ pub(crate) struct Host {
     trusted_plugins: Option<FindTrusted>,
 }
 
+/// What the environment says.
+pub(crate) struct Settings {
+    provider: Option<Kind>,
+    address: Option<IpAddr>,
+    parallel: Option<NonZeroU16>,
+    config: Config,
+}
+
 impl Program {
     /// `plugins` finds those of a project's directory and of this machine.
     pub fn new(executor: exec::Config, plugins: fn(&Path) -> Plugins) -> Self {
@@ -70,10 +78,8 @@ impl Program {
     }
 }
 
-impl Host {
-    pub(crate) async fn open(context: Context) -> Result<Self, PluginError> {
-        let Program { executor, plugins, trusted_plugins, locations } =
-            PROGRAM.get().ok_or("start this plugin with `main_with`")?.clone();
+impl Settings {
+    pub(crate) fn from_environment() -> Result<Self, PluginError> {
         let names: Vec<_> = env::vars_os().filter_map(|(name, _)| name.into_string().ok()).collect();
         // Kubernetes describes a service called gossamer-jobs in variables with the same prefix.
         let is_ours = |name: &str| {
@@ -96,6 +102,15 @@ impl Host {
             Some(file) => read(&file).map_err(|error| format!("cannot use {}: {error}", file.display()))?,
             None => Config::default(),
         };
+        Ok(Self { provider, address, parallel, config })
+    }
+}
+
+impl Host {
+    pub(crate) async fn open(context: Context) -> Result<Self, PluginError> {
+        let Program { executor, plugins, trusted_plugins, locations } =
+            PROGRAM.get().ok_or("start this plugin with `main_with`")?.clone();
+        let Settings { provider, address, parallel, config } = Settings::from_environment()?;
         let (drivers, failures) = Drivers::open(&config, executor.clone()).await;
         if let Some(failure) = failures.into_iter().next() {
             return Err(failure.into());

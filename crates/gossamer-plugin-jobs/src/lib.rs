@@ -24,3 +24,11 @@ pub fn main_with(options: gossamer_sdk::Options, program: Program) -> std::proce
     host::PROGRAM.get_or_init(|| program);
     gossamer_sdk::main_with::<Jobs>(options)
 }
+
+/// Reads the plugin's variables as a start does, and starts nothing.
+#[doc(hidden)]
+pub fn check_environment() -> Result<(), gossamer_sdk::PluginError> {
+    confinement::paths(confinement::HIDE)?;
+    confinement::paths(confinement::EXPOSE)?;
+    host::Settings::from_environment().map(drop)
+}

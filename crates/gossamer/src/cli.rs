@@ -116,7 +116,7 @@ pub(crate) enum Command {
     Dev(Dev),
     /// Write a private set-up for this machine: a core, its first user, and plugins under an agent.
     Init(Init),
-    /// Check the configuration of a core or an agent.
+    /// Check configuration files as the programs that read them would.
     #[command(subcommand)]
     Config(Config),
     /// Remember a core's address, its certificate authority and your credentials, for all other commands.

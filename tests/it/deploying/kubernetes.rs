@@ -217,6 +217,18 @@ fn the_chart_installs_and_what_it_renders_joins_with_the_tokens_of_its_pods() {
     site.until(API, &format!("{CURL} -X PUT -d two {url}/notes/docs/b"));
     assert!(sidecar[1].stop().success() && sidecar[0].is_running());
     several_cores(&site);
+    every_feature(&site);
+}
+
+/// The API server and Pod Security admit all objects, and the pod of a backup.
+fn every_feature(site: &Site) {
+    site.run(API, &format!("helm install full {CONFIG}/helm -f {}", super::chart::EVERYTHING));
+    site.run(API, "kubectl get ingress full; kubectl create job now --from cronjob/full-backup");
+    for component in ["core", "backup", "plugin-jobs", "plugin-notes"] {
+        let spec = &pod(site, "full", component)["spec"];
+        assert_eq!(spec["nodeSelector"]["pool"], "1000000", "{component}");
+        assert!(list(&spec["volumes"]).iter().any(|volume| volume["name"] == "extra"), "{component}");
+    }
 }
 
 fn several_cores(site: &Site) {

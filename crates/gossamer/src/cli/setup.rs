@@ -9,7 +9,7 @@ use super::Password;
 #[derive(Debug, Args)]
 pub(crate) struct Init {
     /// Directory for the configuration; no file in it is replaced.
-    #[arg(default_value = ".")]
+    #[arg(default_value = ".", default_value_if("systemd", "true", "/etc/gossamer"))]
     pub directory: PathBuf,
     /// Name of the mesh, which cannot be changed later.
     #[arg(long, default_value = "gossamer")]
@@ -29,16 +29,26 @@ pub(crate) struct Init {
     /// Bundled plugins to run; `--plugins ''` for none.
     #[arg(long, value_delimiter = ',', default_value = "static,yum,pypi")]
     pub plugins: Vec<String>,
+    /// Write for the packaged systemd units: the configuration to /etc/gossamer, the data to /var/lib. This is the default
+    /// for that directory where systemd runs.
+    #[arg(long)]
+    pub systemd: bool,
+    /// Only issue the self-signed certificate of an earlier `init` again, for the same hosts and those of `--host`.
+    #[arg(long, conflicts_with_all = ["mesh", "user", "password_file", "scheme", "port", "plugins"])]
+    pub renew: bool,
 }
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Config {
     /// Read a configuration and every file that it names, without starting anything; exits with 1 if one is invalid.
     Check {
-        /// Configurations of cores, and of agents: those with a `[[process]]`.
+        /// Files of cores, agents and drivers, manifests, plugins.yaml, *.env, *.rego, *.token, accounts, and files of jobs.
         #[arg(required = true, env = "GOSSAMER_CONFIG")]
         files: Vec<PathBuf>,
     },
+    /// Check the variables of this process, for `check`.
+    #[command(hide = true)]
+    Variables,
 }
 
 #[derive(Debug, Args)]

@@ -1,37 +1,45 @@
-//! `gossamer config check`: finds what would keep a core or an agent from starting.
+//! `gossamer config check`: finds what the program that reads a file would refuse.
+
+mod agent;
+mod core;
+mod environment;
+mod jobs;
+mod kind;
+mod policy;
+mod variables;
 
 use std::path::Path;
 use std::process::ExitCode;
 
-use gossamer_server::Settings;
+use anyhow::{Context as _, bail};
 use serde_json::json;
 
+use self::kind::Kind;
 use crate::cli::{Config, Output};
-use crate::{bundled, print};
+use crate::print;
 
-pub(super) async fn run(Config::Check { files }: Config, output: Output) -> anyhow::Result<ExitCode> {
-    let (mut results, mut code) = (Vec::new(), ExitCode::SUCCESS);
+/// The warnings about a file that can be used, or why it cannot.
+type Verdict = anyhow::Result<Vec<String>>;
+
+pub(super) async fn run(command: Config, output: Output) -> anyhow::Result<ExitCode> {
+    let Config::Check { files } = command else {
+        return variables::report().map(|()| ExitCode::SUCCESS);
+    };
+    let mut results = Vec::new();
+    let mut code = ExitCode::SUCCESS;
     for file in &files {
-        let table = gossamer_disk::text::read(file).ok().and_then(|text| text.parse::<toml::Table>().ok());
-        let (kind, checked) = if table.is_some_and(|table| table.contains_key("process")) {
-            ("agent", agent(file))
-        } else {
-            ("core", core(file).await)
-        };
-        let (problem, warnings) =
-            (checked.as_ref().err().map(|error| format!("{error:#}")), checked.unwrap_or_default());
+        let kind = Kind::of(file);
+        let verdict = check(kind, file).await;
+        let problem = verdict.as_ref().err().map(|error| format!("{error:#}"));
+        let warnings = verdict.unwrap_or_default();
         if problem.is_some() {
             code = ExitCode::FAILURE;
         }
         if output == Output::Text {
             warnings.iter().for_each(|warning| println!("{}: warning: {warning}", file.display()));
-            println!(
-                "{}: {}",
-                file.display(),
-                problem.clone().unwrap_or_else(|| format!("the {kind} is valid"))
-            );
+            println!("{}: {}", file.display(), problem.clone().unwrap_or_else(|| kind.approval()));
         }
-        results.push(json!({ "file": file, "kind": kind, "problem": problem, "warnings": warnings }));
+        results.push(json!({ "file": file, "kind": kind.name(), "problem": problem, "warnings": warnings }));
     }
     if output == Output::Json {
         print::json(&json!({ "files": results }))?;
@@ -39,21 +47,34 @@ pub(super) async fn run(Config::Check { files }: Config, output: Output) -> anyh
     Ok(code)
 }
 
-async fn core(path: &Path) -> anyhow::Result<Vec<String>> {
-    let mut settings = Settings::read(path)?;
-    bundled::introduce(&mut settings);
-    Ok(settings.prepare(super::core::join_token().as_deref())?.check().await?)
-}
-
-fn agent(path: &Path) -> anyhow::Result<Vec<String>> {
-    let config = gossamer_agent::Config::read(path)?;
-    config.desired()?;
-    super::driver::read(config.drivers.as_deref())?;
-    gossamer_node::joining::token(None, config.join_file.as_deref())?;
-    let is_missing = |file: &&Path| !file.exists() && !config.data.join("mesh/identity/chain.pem").exists();
-    let missing = config.join_file.as_deref().filter(is_missing);
-    Ok(missing
-        .map(|file| format!("the agent has not joined, and there is no {}", file.display()))
-        .into_iter()
-        .collect())
+async fn check(kind: Kind, file: &Path) -> Verdict {
+    // Some readers take a missing file for an empty one.
+    let text = gossamer_disk::text::read(file).with_context(|| format!("cannot read {}", file.display()))?;
+    match kind {
+        Kind::Core => core::check(file).await,
+        Kind::Accounts => core::check_as("access.accounts", file).await,
+        Kind::AdminToken => core::check_as("access.admin_token_file", file).await,
+        Kind::JoinToken => {
+            gossamer_node::joining::token(None, Some(file))?.context("it holds no token")?;
+            Ok(vec![
+                "only a core knows whether it has expired or was used; see `gossamer token list`".to_owned(),
+            ])
+        }
+        Kind::Agent => agent::check(file),
+        Kind::Drivers => agent::check_drivers(file),
+        Kind::Manifest => agent::check_manifest(file),
+        Kind::Plugins => Ok(gossamer_install::Config::read(file).map(|_| Vec::new())?),
+        Kind::Environment => {
+            environment::check_encoding(&std::fs::read(file)?)?;
+            environment::check(&text).await
+        }
+        Kind::Policy => policy::check(file).await,
+        Kind::Job => jobs::check_job(file).await,
+        Kind::Project => jobs::check_project(file),
+        Kind::JobPlugin => Ok(gossamer_jobs::plugin::Declared::from_yaml(&text).map(|_| Vec::new())?),
+        Kind::Unknown => bail!(
+            "not checked: it is none of the files in `gossamer config check --help`. For a key, a certificate or a secret, \
+             check the file that names it"
+        ),
+    }
 }

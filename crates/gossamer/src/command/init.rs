@@ -1,5 +1,8 @@
 //! `gossamer init`: writes the files of a private core and of an agent that runs the bundled plugins.
 
+mod layout;
+mod renew;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -8,9 +11,10 @@ use gossamer_access::accounts::{Account, AccountsFile};
 use gossamer_disk::Readers;
 use gossamer_identity::{Grant, GrantPattern, write_self_signed};
 use gossamer_node::{Address, PrivatePaths};
-use gossamer_server::{Config, Settings};
+use gossamer_server::{Config, ConfigFile, Settings};
 use serde_json::json;
 
+use self::layout::Layout;
 use super::user;
 use crate::bundled::{self, Bundled};
 use crate::cli::{Init, Output};
@@ -33,16 +37,20 @@ struct Setup<'a> {
 }
 
 pub(super) async fn run(options: Init, output: Output) -> anyhow::Result<()> {
-    let Init { directory, mesh, user, password, hosts, port, plugins } = options;
+    let Init { directory, mesh, user, password, hosts, port, plugins, systemd, renew } = options;
+    let urls = hosts.iter().map(|host| url(host, port)).collect::<Result<Vec<_>, _>>()?;
+    if renew {
+        return renew::run(&directory, &hosts, output);
+    }
     let whole = std::path::absolute(&directory).context("cannot find the directory")?;
     let plugins = plugins.iter().filter(|name| !name.is_empty()).map(|name| bundled::find(name));
     let mut plugins: Vec<&Bundled> = plugins.collect::<Result<_, _>>()?;
     plugins.sort_by_key(|plugin| plugin.name);
     plugins.dedup_by_key(|plugin| plugin.name);
     refuse_to_replace(&whole, &plugins)?;
-    let urls = hosts.iter().map(|host| url(host, port)).collect::<Result<Vec<_>, _>>()?;
-    let core = core(&whole, &mesh, port, !hosts.is_empty());
-    let config = Config::parse(&core).context("cannot use these options")?;
+    let layout = Layout::choose(&whole, systemd)?;
+    let core = core(&layout, &mesh, port, !hosts.is_empty());
+    let config = ConfigFile::parse(&core).context("cannot use these options")?.config;
     let administrator = Account {
         name: user::parse(&user)?,
         groups: vec![user::parse("admins")?],
@@ -50,7 +58,7 @@ pub(super) async fn run(options: Init, output: Output) -> anyhow::Result<()> {
     };
     // Nothing is written before all that was typed has been accepted.
     let setup = Setup { core, config, administrator, hosts: &hosts, plugins: &plugins };
-    let written = write(&whole, setup).await;
+    let written = write(&layout, setup).await;
     written.with_context(|| format!("cannot write into {}", whole.display()))?;
     logging::start("warn");
     let recorded = whole.clone();
@@ -59,15 +67,26 @@ pub(super) async fn run(options: Init, output: Output) -> anyhow::Result<()> {
     let [core, agent, ca] = ["core.toml", "agent.toml", "tls.pem"].map(|name| directory.join(name));
     let agent = (!plugins.is_empty()).then_some(agent);
     let ca = (!hosts.is_empty()).then_some(ca);
+    if layout.is_for_units && port < 1024 {
+        eprintln!(
+            "gossamer: the port {port} needs CAP_NET_BIND_SERVICE; `systemctl cat gossamer-core` says how to grant it"
+        );
+    }
     if output == Output::Json {
         return print::json(&json!({ "core": core, "agent": agent, "ca": ca, "address": url, "user": user }));
     }
     let gossamer = dev::this_program();
-    println!("Wrote the mesh {mesh} to {}. Start it, each in a terminal of its own:\n", whole.display());
-    println!("  {gossamer} core --config {}", core.display());
-    agent.inspect(|agent| {
-        println!("  {gossamer} agent --config {}    # its token lasts a week", agent.display())
-    });
+    if layout.is_for_units {
+        println!("Wrote the mesh {mesh} to {}. Start it:\n", whole.display());
+        let agent = agent.map(|_| " gossamer-agent    # the agent's token lasts a week").unwrap_or_default();
+        println!("  systemctl enable --now gossamer-core{agent}");
+    } else {
+        println!("Wrote the mesh {mesh} to {}. Start it, each in a terminal of its own:\n", whole.display());
+        println!("  {gossamer} core --config {}", core.display());
+        agent.inspect(|agent| {
+            println!("  {gossamer} agent --config {}    # its token lasts a week", agent.display())
+        });
+    }
     let ca = ca.map(|ca| format!(" --ca {}", ca.display())).unwrap_or_default();
     println!("\nThen:\n\n  {gossamer} login {url} --user {user}{ca}\n  {gossamer} mesh plugins");
     Ok(())
@@ -101,40 +120,42 @@ fn url(host: &str, port: u16) -> Result<String, Failure> {
     address.filter(|_| !host.starts_with('[')).map(|address| format!("https://{address}")).ok_or_else(invalid)
 }
 
-async fn write(directory: &Path, setup: Setup<'_>) -> anyhow::Result<()> {
+async fn write(layout: &Layout, setup: Setup<'_>) -> anyhow::Result<()> {
     let Setup { core, config, administrator, hosts, plugins } = setup;
-    fs::create_dir_all(directory)?;
+    let directory = &layout.directory;
+    layout.create()?;
     let is_dedicated = directory.read_dir()?.next().is_none();
-    AccountsFile::new(directory.join("accounts")).update(|accounts| {
+    AccountsFile::new(layout.accounts()).update(|accounts| {
         accounts.put(administrator.clone());
         anyhow::Ok(())
     })?;
     if !hosts.is_empty() {
         let hosts = [hosts, &["localhost".to_owned(), "127.0.0.1".to_owned()]].concat();
-        write_self_signed(&hosts, &directory.join("tls.pem"), &directory.join("tls.key"))?;
+        write_self_signed(&hosts, &layout.certificate(), &layout.key())?;
     }
     if !plugins.is_empty() {
         let names = plugins.iter().filter_map(|plugin| GrantPattern::of_plugin(plugin.name).ok());
         let media_types = names.chain(plugins.iter().flat_map(|plugin| plugin.grant())).collect();
         let token = config.found(Grant { role: gossamer_wire::Role::Agent, media_types }).await?;
         gossamer_disk::replace(&directory.join("agent.token"), token.reveal().as_bytes(), Readers::Owner)?;
-        fs::write(directory.join("agent.toml"), agent(plugins, is_dedicated))?;
+        fs::write(directory.join("agent.toml"), agent(layout, plugins, is_dedicated))?;
     }
-    let program = std::env::current_exe()?;
+    let program = layout.program()?;
     for plugin in plugins {
         let document = json!({ "name": plugin.name, "command": [program, "plugin", "run", plugin.name] });
         fs::write(manifest(directory, plugin), format!("{document:#}\n"))?;
     }
-    Ok(fs::write(directory.join("core.toml"), core)?)
+    Ok(layout.finish(&core)?)
 }
 
 fn manifest(directory: &Path, plugin: &Bundled) -> PathBuf {
     directory.join(format!("{}.json", plugin.name))
 }
 
-fn core(directory: &Path, mesh: &str, port: u16, is_public: bool) -> String {
-    let [data, accounts, certificate, key] = ["data/core", "accounts", "tls.pem", "tls.key"]
-        .map(|name| toml::Value::from(directory.join(name).display().to_string()));
+fn core(layout: &Layout, mesh: &str, port: u16, is_public: bool) -> String {
+    let [data, accounts, certificate, key] =
+        [layout.core_data(), layout.accounts(), layout.certificate(), layout.key()]
+            .map(|path| toml::Value::from(path.display().to_string()));
     let mesh = toml::Value::from(mesh);
     let ip = if is_public { "0.0.0.0" } else { "127.0.0.1" };
     let [for_clients, for_plugins, for_gossip] = [0, 1, 2].map(|next| format!("\"{ip}:{}\"", port + next));
@@ -148,16 +169,19 @@ fn core(directory: &Path, mesh: &str, port: u16, is_public: bool) -> String {
          mesh = {mesh}\ndata = {data}\nlisten = {for_clients}\nmesh_listen = {for_plugins}\n\n\
          [cluster]\nlisten = {for_gossip}\n{tls}\n\
          [access]\n# Add users with `gossamer user --accounts FILE add NAME`.\naccounts = {accounts}\n\
-         rules = [{{ principals = [\"group/admins\"], repositories = [\"**\"], actions = [\"*\", \"administer\"] }}]\n"
+         rules = [{{ principals = [\"group/admins\"], repositories = [\"**\"], actions = [\"*\", \"administer\", \"deploy\"] }}]\n"
     )
 }
 
 /// `is_dedicated` says that the directory has nothing but the mesh.
-fn agent(plugins: &[&Bundled], is_dedicated: bool) -> String {
+fn agent(layout: &Layout, plugins: &[&Bundled], is_dedicated: bool) -> String {
     let process = |Bundled { name, .. }: &&Bundled| {
         format!("\n[[process]]\nname = \"{name}\"\nmanifest = \"{name}.json\"\nplugin = \"{name}\"\n")
     };
-    let head = "# An agent. config/agent.toml of Gossamer has every key.\ndata = \"data/agent\"\njoin_file = \"agent.token\"\n";
+    let data = layout.agent_data();
+    let head = format!(
+        "# An agent. config/agent.toml of Gossamer has every key.\ndata = \"{data}\"\njoin_file = \"agent.token\"\n"
+    );
     let confine =
         "# Keeps each process from the data, keys and configuration of the others.\nconfine = true\n";
     let hide = if is_dedicated {
@@ -165,5 +189,5 @@ fn agent(plugins: &[&Bundled], is_dedicated: bool) -> String {
     } else {
         ""
     };
-    plugins.iter().map(process).fold([head, confine, hide].concat(), |text, process| text + &process)
+    plugins.iter().map(process).fold(head + confine + hide, |text, process| text + &process)
 }

@@ -21,6 +21,8 @@ use crate::api::Api;
 use crate::cli::{self, Job, Output};
 use crate::{locations, print};
 
+pub(super) use check::examine;
+
 pub(super) async fn run(command: Job, address: &str, output: Output) -> anyhow::Result<ExitCode> {
     match command {
         Job::Create(options) => create::create(options, output).await.map(|()| ExitCode::SUCCESS),
@@ -55,7 +57,7 @@ fn plugins() -> anyhow::Result<Plugins> {
 }
 
 /// The same, with those in a project's directory first.
-fn plugins_from(project: &Path) -> Plugins {
+pub(super) fn plugins_from(project: &Path) -> Plugins {
     trusted_plugins(project, &|_| true)
 }
 

@@ -27,11 +27,7 @@ pub(super) fn run(command: cli::Manifest, output: Output) -> anyhow::Result<Exit
 }
 
 fn check(file: &Path, output: Output) -> anyhow::Result<ExitCode> {
-    let text = text(file)?;
-    let read = parse(file, &text).and_then(|checked| match check_mesh(file, text) {
-        Ok(()) => Ok(checked),
-        Err(problem) => Err(InvalidManifest { problems: vec![problem] }),
-    });
+    let read = read_whole(file)?;
     let (problems, warnings) = match &read {
         Ok(checked) => (&[][..], &checked.warnings[..]),
         Err(invalid) => (&invalid.problems[..], &[][..]),
@@ -53,6 +49,15 @@ fn check(file: &Path, output: Output) -> anyhow::Result<ExitCode> {
     Ok(if read.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
+/// Like [`read`], with the `mesh` section and the files that it names.
+pub(super) fn read_whole(file: &Path) -> anyhow::Result<Result<Checked, InvalidManifest>> {
+    let text = text(file)?;
+    Ok(parse(file, &text).and_then(|checked| match check_mesh(file, text) {
+        Ok(()) => Ok(checked),
+        Err(problem) => Err(InvalidManifest { problems: vec![problem] }),
+    }))
+}
+
 /// Refuses what a sidecar would in the `mesh` section, and a policy that a core would.
 fn check_mesh(file: &Path, text: String) -> Result<(), Problem> {
     let problem = |path: &str, reason: String| Problem { path: path.to_owned(), reason };
@@ -69,7 +74,9 @@ fn check_mesh(file: &Path, text: String) -> Result<(), Problem> {
         serde_json::from_str(&policy.data).map_err(|error| problem("mesh.policy_data", error.to_string()))?;
     let suite =
         Suite { modules: vec![("policy".to_owned(), policy.module)], data, fixtures: Fixtures::default() };
-    suite.unknown_keys().map(drop).map_err(|error| problem("mesh.policy", Chain(&error).to_string()))
+    super::policy::check_router(&suite)
+        .map(drop)
+        .map_err(|error| problem("mesh.policy", Chain(&error).to_string()))
 }
 
 pub(super) fn read(file: &Path) -> anyhow::Result<Result<Checked, InvalidManifest>> {

@@ -10,7 +10,7 @@ use reqwest::Method;
 use crate::api::Api;
 use crate::cli::{Output, Policy, PolicyCanary, PolicyDiff, PolicyVersion};
 
-pub(super) use test::run as test;
+pub(super) use test::{check_router, read as read_suite, run as test};
 
 pub(super) async fn run(command: Policy, api: &Api, output: Output) -> anyhow::Result<()> {
     let path = |plugin: &str| format!("/api/v1/policies/{}", encoded(plugin));

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use gossamer_jobs::check::{Findings, Missing, Neighbour, Surroundings};
+use gossamer_jobs::plugin::Plugins;
 use gossamer_jobs::runtime::Runtime;
 use gossamer_jobs::workspace::{JOB_FILE, ReadError, Workspace};
 
@@ -11,6 +12,18 @@ use crate::cli::Output;
 use crate::print;
 
 pub(super) async fn check(path: &Path, output: Output) -> anyhow::Result<ExitCode> {
+    let findings = examine(path, |_| super::plugins()).await?;
+    match output {
+        Output::Json => print::json(&findings)?,
+        Output::Text => show(&findings, path),
+    }
+    Ok(if findings.problems.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+pub(in crate::command) async fn examine(
+    path: &Path,
+    plugins: fn(&Workspace) -> anyhow::Result<Plugins>,
+) -> anyhow::Result<Findings> {
     let directory = super::directory(path);
     let workspace = Workspace::around(directory)?;
     let mut findings = Findings::default();
@@ -18,7 +31,8 @@ pub(super) async fn check(path: &Path, output: Output) -> anyhow::Result<ExitCod
         Ok(spec) => {
             findings.job = Some(spec.value.job.name.to_string());
             findings.warnings = spec.warnings;
-            let (runtime, mut neighbours) = (Runtime::of(spec.value, super::plugins()?), Vec::new());
+            let runtime = Runtime::of(spec.value, plugins(&workspace)?);
+            let mut neighbours = Vec::new();
             for other in workspace.directories() {
                 if let Ok(spec) = workspace.spec(&other) {
                     neighbours.push(Neighbour::of(&spec.value.job, other, runtime.plugins()).await);
@@ -42,11 +56,7 @@ pub(super) async fn check(path: &Path, output: Output) -> anyhow::Result<ExitCod
         }
         Err(error) => return Err(error.into()),
     }
-    match output {
-        Output::Json => print::json(&findings)?,
-        Output::Text => show(&findings, path),
-    }
-    Ok(if findings.problems.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    Ok(findings)
 }
 
 fn show(findings: &Findings, path: &Path) {

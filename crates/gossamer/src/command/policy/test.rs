@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::{Context as _, ensure};
-use gossamer_policy::suite::{DryRun, Fixtures, Suite, TestOutcome, Verdict};
+use gossamer_policy::suite::{DryRun, Fixtures, Suite, SuiteError, TestOutcome, Verdict};
 use gossamer_policy::{Input, Observed};
 use percent_encoding::percent_decode_str;
 use serde_json::json;
@@ -49,6 +49,16 @@ pub(in crate::command) fn run(options: PolicyTest, output: Output) -> anyhow::Re
             ensure!(!outcomes.is_empty(), "found no test_… rule in a …{TESTS} file next to {first}");
             report(&outcomes, output)
         }
+    }
+}
+
+/// Fails if a core would refuse this policy of a plugin. Returns a warning for each key that it reads in vain.
+pub(in crate::command) fn check_router(suite: &Suite) -> Result<Vec<String>, SuiteError> {
+    let unknown = suite.unknown_keys()?;
+    // A dry run prepares the policy as a core does. What it decides for this request does not matter.
+    match suite.dry_run(Input::new("GET", "/")) {
+        Ok(_) | Err(SuiteError::Undecided(_)) => Ok(unknown.iter().map(line).collect()),
+        Err(error) => Err(error),
     }
 }
 
@@ -107,7 +117,11 @@ fn input(request: &str) -> anyhow::Result<Input> {
 }
 
 /// Reads the policy and its tests; the policy comes first.
-fn read(paths: &[PathBuf], data: Option<PathBuf>, fixtures: Option<PathBuf>) -> anyhow::Result<Suite> {
+pub(in crate::command) fn read(
+    paths: &[PathBuf],
+    data: Option<PathBuf>,
+    fixtures: Option<PathBuf>,
+) -> anyhow::Result<Suite> {
     let (tests, policies): (Vec<PathBuf>, Vec<PathBuf>) =
         files(paths)?.into_iter().partition(|path| path.to_string_lossy().ends_with(TESTS));
     ensure!(!policies.is_empty(), "found no .rego file that is not a test: give the path of the policy");

@@ -1,0 +1,69 @@
+//! Reads the variables of this process as the bundled plugins do.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, anyhow};
+use gossamer_egress::{Client, Guard, Settings};
+use gossamer_node::{Deployment, Options, joining};
+
+use super::{Verdict, agent};
+use crate::{logging, print};
+
+/// What follows `GOSSAMER_` in the settings. The jobs plugin judges the names that begin with `JOBS_` itself.
+const NAMES: &str = "ACCOUNTS ADDRESS ADVERTISE AGENT_CONFIG BATCH_EXECUTION_ROLE BATCH_JOB_ROLE BATCH_QUEUE BIND CONFIG \
+                     CORES DATA DRIVERS EGRESS_ALLOW EGRESS_CERTS EPHEMERAL HEALTH JOIN JOIN_FILE LISTEN LOG MESH_CA_FILE \
+                     MESH_CA_PIN NETRC OWN_REGISTRY PLUGINS POSTGRES_PASSWORD REGISTRY_FILE TOKEN TOKEN_FILE \
+                     WORKLOAD_TOKEN_FILE YUM_NETRC YUM_SIGNING_KEY";
+
+pub(super) fn is_read(name: &str) -> bool {
+    match name.strip_prefix("GOSSAMER_") {
+        Some(rest) => rest.starts_with("JOBS_") || NAMES.split(' ').any(|known| known == rest),
+        None => name == "SSL_CERT_FILE" || name.to_ascii_uppercase().ends_with("_PROXY"),
+    }
+}
+
+/// Prints the verdict for the process that has started this one.
+pub(super) fn report() -> anyhow::Result<()> {
+    logging::start("warn");
+    print::json(&check().map_err(|error| format!("{error:#}")))
+}
+
+fn check() -> Verdict {
+    let options = Options::from_environment()?;
+    joining::token(options.join.as_deref(), options.join_file.as_deref())?;
+    if let Some(workload) = Deployment::from_environment()?.workload {
+        gossamer_disk::text::read(&workload.token_file)
+            .context("cannot read GOSSAMER_WORKLOAD_TOKEN_FILE")?;
+    }
+    gossamer_plugin_jobs::check_environment().map_err(|error| anyhow!(error))?;
+    if let Some(keys) = path("GOSSAMER_YUM_SIGNING_KEY") {
+        check_signing_keys(&keys).context("GOSSAMER_YUM_SIGNING_KEY")?;
+    }
+    let guard = Guard::from_env().context("GOSSAMER_EGRESS_ALLOW")?;
+    let client = Client::with(guard, Settings::from_env()?.netrc_in("GOSSAMER_YUM_NETRC")?)?;
+    let mut warnings = client.findings(|_, evidence, advice| format!("{}. {advice}", evidence.join("; ")));
+    if let Some(drivers) = path("GOSSAMER_DRIVERS") {
+        warnings.extend(agent::check_drivers(&drivers)?);
+    }
+    Ok(warnings)
+}
+
+fn path(variable: &str) -> Option<PathBuf> {
+    std::env::var_os(variable).filter(|value| !value.is_empty()).map(PathBuf::from)
+}
+
+/// Signs with the key, or with each one below a directory.
+fn check_signing_keys(path: &Path) -> anyhow::Result<()> {
+    let unusable = || format!("cannot sign with {}", path.display());
+    if !path.is_dir() {
+        let key = gossamer_disk::text::read(path).with_context(unusable)?;
+        return gossamer_openpgp::sign(&key, b"").map(drop).with_context(unusable);
+    }
+    for entry in path.read_dir().with_context(unusable)? {
+        let entry = entry?;
+        if entry.file_type()?.is_dir() || entry.path().extension().is_some_and(|end| end == "asc") {
+            check_signing_keys(&entry.path())?;
+        }
+    }
+    Ok(())
+}
