@@ -147,9 +147,9 @@ pub(crate) enum Command {
     Gc(Gc),
     /// Move a registry to other storage, such as PostgreSQL and S3, while its cores keep serving.
     Migrate(Migrate),
-    /// Back up a core while it serves: registry and certificate authority. Copies only new blobs.
+    /// Back up a running registry and its certificate authority to a directory or bucket. Copies only new blobs.
     Backup(Backup),
-    /// Restore a core from a backup, to empty storage of either kind.
+    /// Restore a backup to empty storage of either kind, or one repository of it to a running core.
     Restore(Restore),
     /// Hash all that a backup or a registry has; exits with 6 if something is damaged.
     Verify(Verify),

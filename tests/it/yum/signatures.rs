@@ -3,10 +3,11 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use gossamer_tests::rpms::{Packager, Rpm};
+use gossamer_tests::tool;
 use reqwest::{Method, StatusCode};
 use serde_json::json;
 
-use super::{EPEL, ask, dnf, mesh_with, put};
+use super::{EPEL, ask, dnf, files, mesh_with, put, start_with};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn dnf_installs_what_the_packager_signed_from_metadata_that_the_mesh_signed() {
@@ -52,4 +53,37 @@ async fn a_package_that_was_changed_after_it_was_signed_is_refused() {
         let refused = put.send().await.unwrap();
         assert_eq!(refused.status(), StatusCode::BAD_REQUEST, "{}", refused.text().await.unwrap());
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_its_key_the_plugin_keeps_signed_metadata_and_refuses_uploads() {
+    let keys = tempfile::tempdir().unwrap();
+    let Some(packager) = Packager::find(&keys.path().join("packager")) else { return };
+    let key = packager.secret_key();
+    let mut mesh = mesh_with(&[("GOSSAMER_YUM_SIGNING_KEY", key.to_str().unwrap())]).await;
+    put(&mesh, &Rpm::new("hello", "1.0")).await;
+    mesh.process("yum-1").stop();
+    let signature = format!("{EPEL}/repodata/repomd.xml.asc");
+    let signed = mesh.get(&signature).await.error_for_status().unwrap().text().await.unwrap();
+
+    mesh.restart_plugin("yum", "yum-1").await;
+    mesh.until("doctor names the key", async || {
+        let said = tool::output(mesh.command().arg("doctor"));
+        said.status.code() == Some(6) && String::from_utf8_lossy(&said.stdout).contains("signing-key-missing")
+    })
+    .await;
+    let next = Rpm::new("hello", "2.0");
+    let upload = mesh.request(Method::PUT, &format!("{EPEL}/{}", next.file())).body(next.content.clone());
+    let refused = upload.send().await.unwrap();
+    assert_eq!(refused.status(), StatusCode::BAD_REQUEST);
+    assert!(refused.text().await.unwrap().contains("signing key"));
+    let (status, answer) = ask(&mesh, Method::PUT, "", json!({ "properties": { "mirror": false } })).await;
+    assert!(status == StatusCode::BAD_REQUEST && answer.to_string().contains("not published"), "{answer}");
+    assert_eq!(files(&mesh).await, ["hello-1.0"]);
+    assert_eq!(mesh.get(&signature).await.text().await.unwrap(), signed);
+
+    mesh.process("yum-1").stop();
+    start_with(&mut mesh, "yum-2", &[("GOSSAMER_YUM_UNSIGNED", "tools, epel/9")]).await;
+    put(&mesh, &next).await;
+    mesh.eventually(&signature, StatusCode::NOT_FOUND).await;
 }

@@ -1,4 +1,4 @@
-//! Findings about plugins: those that are stuck, refused or absent.
+//! Findings about plugins: those that are stuck, refused or absent, or cannot sign.
 
 use gossamer_oci::PluginName;
 use gossamer_server_api::api;
@@ -23,6 +23,11 @@ pub(super) async fn findings(admin: &Admin) -> Vec<api::Finding> {
         }
     }
     findings
+}
+
+/// Whether what a plugin reports about itself is more than a warning, because it refuses changes meanwhile.
+pub(super) fn is_fault(reported: &api::Finding) -> bool {
+    ["signing-key-missing", "signed-summary-outdated"].iter().any(|cause| reported.cause == *cause)
 }
 
 fn stuck((instance, report): &(Instance, InboxReport)) -> Option<api::Finding> {
