@@ -39,7 +39,9 @@ async fn a_used_token_is_refused_at_once() {
     let Err(JoinError::Refused(refusal)) = join(second.path(), Some(&token)).await else {
         panic!("a used token let a node in");
     };
-    assert_eq!(refusal.reason, TokenRefused::Used.to_string());
+    let advice = "Create a new token with `gossamer token create --plugin yum --media-types 'application/vnd.yum.*'`, \
+                  and restart the plugin with it in --join-file or GOSSAMER_JOIN";
+    assert_eq!(refusal.reason, format!("{}. {advice}", TokenRefused::Used));
 }
 
 #[tokio::test]
