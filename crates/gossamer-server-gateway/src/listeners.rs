@@ -12,6 +12,7 @@ mod screen;
 #[cfg(test)]
 mod tests;
 pub mod tls;
+mod unread;
 
 use std::io;
 use std::net::SocketAddr;

@@ -272,3 +272,35 @@ fn a_repeated_download_follows_each_change_of_the_file_and_the_user() {
     let said = notes.site.run(HOST, "python3 client.py");
     assert_eq!(said.lines().collect::<Vec<_>>(), ["201 201 old", "ld 403 401 201 new", "201 403", "401"]);
 }
+
+/// Sends each body only after its refusal, and prints the status, `Connection`, and the status of the next request.
+const LATE_BODIES: &str = r#"
+import base64
+from http.client import HTTPConnection
+def refused(user, path, headers):
+    connection = HTTPConnection("127.0.0.1:5000")
+    connection.putrequest("PUT", path)
+    for header in [("Authorization", b"Basic " + base64.b64encode(user)), *headers.items()]:
+        connection.putheader(*header)
+    connection.endheaders()
+    answer = connection.getresponse()
+    answer.read()
+    if not answer.will_close:
+        connection.send(b"c")
+    connection.request("GET", "/livez")
+    print(answer.status, answer.headers["Connection"], connection.getresponse().status)
+bob, file, one = b"bob:long-password", "/artifacts/notes/docs/c", {"Content-Length": "1"}
+for user, path in (bob, file), (bob, "/api/v1/gc"), (b"bob:wrong", "/v2/a/manifests/1"):
+    refused(user, path, one)
+for headers in {"Content-Length": "1000000"}, {"Transfer-Encoding": "chunked"}, {**one, "Expect": "100-continue"}:
+    refused(bob, file, headers)
+"#;
+
+#[test]
+fn after_a_refusal_that_precedes_the_body_the_connection_goes_on_or_is_said_to_end() {
+    let Some(notes) = Notes::start("") else { return };
+    notes.site.write("client.py", LATE_BODIES);
+    let said = notes.site.run(HOST, "python3 client.py");
+    let expected = [["403 None 200", "403 None 200", "401 None 200"], ["403 close 200"; 3]];
+    assert_eq!(said.lines().collect::<Vec<_>>(), expected.concat());
+}

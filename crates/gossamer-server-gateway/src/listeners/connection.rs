@@ -1,5 +1,6 @@
 //! Serves one HTTP connection, from its first byte to its last request.
 
+use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -25,6 +26,7 @@ use super::answers::Answers;
 use super::idle::Idle;
 use super::pace::{Paced, Patience};
 use super::screen::{Screen, Verdict, screen};
+use super::unread::Unread;
 use super::{Config, Secured};
 use crate::responses::problem::Problem;
 
@@ -112,17 +114,18 @@ async fn converse(
         let mut app = app.clone();
         async move {
             let is_http2 = request.version() == Version::HTTP_2;
-            let answered = match refusal {
+            let mut request = request.map(|body| paced(body, patience));
+            let unread = refusal.is_none().then(|| Unread::watch(&mut request)).flatten();
+            let Ok(mut response) = match refusal {
                 Some(refusal) => Ok(refusal),
-                None => app.call(request.map(|body| paced(body, patience))).await,
+                None => app.call(request).await,
             };
             drop(awaited);
-            let answered = answered.inspect(|response| measure.end(response.status()));
-            if is_http2 {
-                answered.map(|response| response.map(|body| answers.track(body)))
-            } else {
-                answered
+            measure.end(response.status());
+            if let Some(unread) = unread {
+                unread.announce(response.headers_mut());
             }
+            Ok::<_, Infallible>(if is_http2 { response.map(|body| answers.track(body)) } else { response })
         }
     });
     let connection = builder.serve_connection(stream, service);
