@@ -18,6 +18,7 @@ use crate::{Condition, Error, Listing, Page};
 mod binding;
 mod collection;
 mod column;
+pub(crate) mod credentials;
 mod events;
 mod fault;
 pub(crate) mod file_rows;
@@ -34,6 +35,7 @@ pub(crate) use binding::Binding;
 pub(crate) use collection::{
     Amounts, CollectionCatalog, CollectionChange, Expire, Expiry, Fingerprint, OrphanRow, Slice, Undo,
 };
+use credentials::{CredentialChange, CredentialQuery, CredentialRow};
 pub use events::{Damage, EventsFilter, Extent, Gap, LetterCount, LettersFilter, ListedEvent, Retention};
 pub(crate) use events::{EventCatalog, EventChange, EventsQuery, Heads};
 pub(crate) use files::{DELETED, FileCatalog, NewFiles};
@@ -149,6 +151,8 @@ pub(crate) trait Catalog: EventCatalog + CollectionCatalog + FileCatalog {
     /// Checks that the database can serve requests.
     fn probe(&self) -> Result<(), Error>;
 
+    fn credentials(&self, query: &CredentialQuery) -> Result<Vec<CredentialRow>, Error>;
+
     /// The log that its events are in.
     fn log(&self) -> LogId;
 
@@ -250,6 +254,7 @@ pub(crate) enum Change {
         repository: RepositoryName,
     },
     Events(EventChange),
+    Credential(CredentialChange),
 }
 
 /// A parsed manifest to store, with its tags.
@@ -377,6 +382,7 @@ impl Change {
             | Self::DeleteRepository { .. }
             | Self::RemoveDeleted
             | Self::ListFiles { .. }
+            | Self::Credential(_)
             | Self::Events(_) => None,
         }
     }

@@ -1,5 +1,7 @@
 #![doc = include_str!("../README.md")]
 
+#[doc(hidden)]
+pub mod audit;
 pub mod backup;
 mod blobs;
 mod blocking;
@@ -7,6 +9,8 @@ mod catalog;
 mod collection;
 mod condition;
 mod config;
+#[doc(hidden)]
+pub mod credentials;
 mod deferred;
 mod error;
 mod events;

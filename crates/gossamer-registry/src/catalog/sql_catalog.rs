@@ -13,6 +13,7 @@ use time::OffsetDateTime;
 use tokio::sync::{mpsc, oneshot, watch};
 use tracing::info;
 
+use super::credentials::{self, CredentialQuery, CredentialRow};
 use super::fault::Fault;
 use super::postgres::{self, Postgres, Role};
 use super::sql::Database;
@@ -20,6 +21,7 @@ use super::sqlite::{checkpoint, connect, migrate};
 use super::{
     Applied, Catalog, Change, ManifestRow, Part, ReferrersQuery, RelocationState, StoredBlob, UploadRow,
 };
+use crate::audit::Requester;
 use crate::config::SharedCatalog;
 use crate::index::Index;
 use crate::model::{TaggedManifest, UploadId};
@@ -120,9 +122,10 @@ impl SqlCatalog {
 impl Catalog for SqlCatalog {
     fn apply(&self, change: Change) -> BoxFuture<'static, Result<Applied, Error>> {
         let messages = self.messages.clone();
+        let requester = Requester::current();
         async move {
             let (answer, answered) = oneshot::channel();
-            let message = Message::Apply(Box::new(Job { change, answer }));
+            let message = Message::Apply(Box::new(Job { change, requester, answer }));
             messages.send(message).await.map_err(|_| Error::Closed)?;
             answered.await.map_err(|_| Error::Closed)?
         }
@@ -253,6 +256,10 @@ impl Catalog for SqlCatalog {
 
     fn usage(&self, below: Option<&RepositoryName>) -> Result<Usage, Error> {
         self.readers.with(|connection| read::usage(connection, below))
+    }
+
+    fn credentials(&self, query: &CredentialQuery) -> Result<Vec<CredentialRow>, Error> {
+        self.readers.with(|connection| credentials::read(connection, query))
     }
 
     fn probe(&self) -> Result<(), Error> {

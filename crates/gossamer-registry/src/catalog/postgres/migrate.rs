@@ -6,7 +6,7 @@ use crate::catalog::binding;
 use crate::catalog::fault::Fault;
 
 /// The migration from each version to the next. Append only; never edit a released one.
-const STEPS: [&str; 8] = [
+const STEPS: [&str; 9] = [
     include_str!("schema.sql"),
     include_str!("../residence.sql"),
     include_str!("usage.sql"),
@@ -15,6 +15,7 @@ const STEPS: [&str; 8] = [
     include_str!("deletion.sql"),
     include_str!("timelines.sql"),
     include_str!("files.sql"),
+    include_str!("credentials.sql"),
 ];
 
 /// The version that this program requires.

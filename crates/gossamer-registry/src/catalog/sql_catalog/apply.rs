@@ -5,10 +5,11 @@ use std::collections::HashMap;
 use gossamer_oci::RepositoryName;
 use time::OffsetDateTime;
 
+use crate::audit;
 use crate::catalog::column::microseconds;
 use crate::catalog::fault::Fault;
 use crate::catalog::sql::{self, Connection, Optional, params};
-use crate::catalog::{Applied, Change};
+use crate::catalog::{Applied, Change, credentials};
 use crate::index::{Key, Value};
 
 mod blobs;
@@ -31,10 +32,21 @@ mod usage;
 pub(super) use blobs::find as blob;
 pub(super) use usage::total;
 
-/// The effects of a transaction on entries of the index: their new value, or `None` if it is unknown.
-pub(super) type Effects = HashMap<Key, Option<Value>>;
+/// What follows from a change once it is committed.
+#[derive(Default)]
+pub(super) struct Effects {
+    /// Entries of the index with their new value, or `None` if it is unknown.
+    pub(super) index: HashMap<Key, Option<Value>>,
+    pub(super) audit: Vec<audit::Entry>,
+}
 
-/// Applies `change` and records its effects on the index.
+impl Effects {
+    fn insert(&mut self, key: Key, value: Option<Value>) {
+        self.index.insert(key, value);
+    }
+}
+
+/// Applies `change` and records its effects.
 pub(super) fn apply(
     connection: &Connection,
     change: &Change,
@@ -60,6 +72,14 @@ pub(super) fn apply(
         }
         Change::Scrubbed { digest, at } => blobs::scrubbed(connection, digest, *at),
         Change::UnlinkBlob { repository, digest, at } => {
+            effects.audit.push(audit::Entry {
+                action: "blob-delete",
+                repository: repository.clone(),
+                digest: Some(*digest),
+                tag: None,
+                file: None,
+                event: None,
+            });
             blobs::unlink(connection, effects, (repository, digest), *at)
         }
         Change::PutManifest(put) => manifests::put(connection, effects, put),
@@ -75,6 +95,7 @@ pub(super) fn apply(
         Change::RemoveDeleted => Ok(repositories::remove_slice(connection)?),
         Change::CommitFiles(new) => files::commit(connection, effects, new),
         Change::ListFiles { repository } => Ok(file_list::catch_up(connection, repository)?),
+        Change::Credential(change) => Ok(credentials::apply(connection, change)?),
         Change::Events(change) => events::apply(connection, change),
     }
 }

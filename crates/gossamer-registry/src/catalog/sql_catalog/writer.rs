@@ -12,6 +12,7 @@ use tracing::error;
 use super::apply::{Effects, apply, total};
 use super::continuity::{Continuity, begin_timeline};
 use crate::Error;
+use crate::audit::Requester;
 use crate::catalog::fault::Fault;
 use crate::catalog::sql::{self, Database};
 use crate::catalog::{Applied, Change, RelocationState};
@@ -26,8 +27,12 @@ const BATCH_MAX: usize = 256;
 /// A change and where to send its result.
 pub(super) struct Job {
     pub(super) change: Change,
+    pub(super) requester: Option<Arc<Requester>>,
     pub(super) answer: oneshot::Sender<Result<Applied, Error>>,
 }
+
+/// A change and who has asked for it.
+type Requested = (Change, Option<Arc<Requester>>);
 
 /// A message in the queue.
 pub(super) enum Message {
@@ -99,7 +104,7 @@ impl Writer {
         }
         metrics::histogram!("gossamer_registry_commit_changes").record(batch.len() as f64);
         let (changes, answers): (Vec<_>, Vec<_>) =
-            batch.into_iter().map(|job| (job.change, job.answer)).unzip();
+            batch.into_iter().map(|job| ((job.change, job.requester), job.answer)).unzip();
         let mut results = self.try_commit(&changes);
         self.retry_with_reserve(&changes, &mut results);
         // If the process dies here, the change stands although it was never acknowledged; clients see it when they ask
@@ -111,7 +116,7 @@ impl Writer {
         }
     }
 
-    fn try_commit(&mut self, changes: &[Change]) -> Vec<Result<Applied, Error>> {
+    fn try_commit(&mut self, changes: &[Requested]) -> Vec<Result<Applied, Error>> {
         match self.transact(changes) {
             Ok(results) => results,
             Err(error) => {
@@ -125,12 +130,12 @@ impl Writer {
     }
 
     /// Repeats the changes for which the disk had no room.
-    fn retry_with_reserve(&mut self, changes: &[Change], results: &mut [Result<Applied, Error>]) {
+    fn retry_with_reserve(&mut self, changes: &[Requested], results: &mut [Result<Applied, Error>]) {
         for attempt in 0.. {
             let (again, places): (Vec<_>, Vec<_>) = changes
                 .iter()
                 .zip(results.iter_mut())
-                .filter(|(change, result)| {
+                .filter(|((change, _), result)| {
                     matches!(result, Err(Error::StorageFull)) && change.may_use_reserve()
                 })
                 .map(|(change, result)| (change.clone(), result))
@@ -145,9 +150,9 @@ impl Writer {
     }
 
     /// Runs one transaction. An error means that none of the changes was made.
-    fn transact(&mut self, changes: &[Change]) -> sql::Result<Vec<Result<Applied, Error>>> {
+    fn transact(&mut self, changes: &[Requested]) -> sql::Result<Vec<Result<Applied, Error>>> {
         step("commit.begin")?;
-        self.connection.begin(changes.iter().any(Change::survives_power_cut))?;
+        self.connection.begin(changes.iter().any(|(change, _)| change.survives_power_cut()))?;
         let state = RelocationState::of(&*self.connection)?;
         if state != RelocationState::Here {
             self.connection.roll_back()?;
@@ -156,9 +161,14 @@ impl Writer {
         let timeline_first = self.continuity.enter(&*self.connection, &self.head)?;
         let mut effects = HashMap::new();
         let mut results = Vec::with_capacity(changes.len());
-        for change in changes {
+        let mut audit = Vec::new();
+        for (change, requester) in changes {
             step("commit.change")?;
-            results.push(self.attempt(change, &mut effects)?);
+            results.push(self.attempt(change)?.map(|(applied, own)| {
+                effects.extend(own.index);
+                audit.extend(own.audit.into_iter().map(|entry| (entry, requester.as_deref())));
+                applied
+            }));
         }
         step("commit.commit")?;
         let newest = results.iter().flatten().filter_map(|applied| applied.sequence).max();
@@ -170,6 +180,9 @@ impl Writer {
         self.index.begin(effects.keys());
         let committed = self.connection.commit(newest);
         self.index.finish(effects, committed.is_ok());
+        for (entry, requester) in audit {
+            entry.log(requester, committed.is_ok());
+        }
         committed?;
         if timeline_first.is_some() {
             self.continuity.timeline_begun();
@@ -191,14 +204,13 @@ impl Writer {
     }
 
     /// Applies one change, or rolls it back completely. An error means that the transaction is lost.
-    fn attempt(&mut self, change: &Change, effects: &mut Effects) -> sql::Result<Result<Applied, Error>> {
-        let mut own = Effects::new();
+    fn attempt(&mut self, change: &Change) -> sql::Result<Result<(Applied, Effects), Error>> {
+        let mut own = Effects::default();
         self.connection.execute("SAVEPOINT change")?;
         match self.apply(change, &mut own) {
             Ok(applied) => {
                 self.connection.execute("RELEASE change")?;
-                effects.extend(own);
-                Ok(Ok(applied))
+                Ok(Ok((applied, own)))
             }
             // Some errors, such as a full disk, make SQLite roll back the whole transaction.
             Err(Fault::Database(error)) if !self.connection.in_transaction() => Err(error),

@@ -118,12 +118,15 @@ impl<'a> Edit<'a> {
         for tag in tags {
             if self.move_tag(stored, tag) {
                 self.effects.insert(Key::tag(self.repository, tag), Some(value.clone()));
-                self.log.append(&mut self.writes, &NewEvent { tag: Some(tag), ..event });
+                let source =
+                    Source { tag, digest: stored.digest, manifest: &stored.manifest, time: self.stamp.at };
+                let file = source.find(None).map(|file| file.name.as_str().to_owned());
+                self.append(&NewEvent { tag: Some(tag), ..event }, file);
                 event.action = Action::TagPut;
             }
         }
         if event.action == Action::ManifestPut {
-            self.log.append(&mut self.writes, &event);
+            self.append(&event, None);
         }
         Ok(())
     }
@@ -209,7 +212,7 @@ impl<'a> Edit<'a> {
     pub(super) fn delete_tag(&mut self, tag: &Tag) -> Result<(), Error> {
         let unknown = || Error::ManifestUnknown(Reference::Tag(tag.clone()));
         let digest = self.known.tags.remove(tag).ok_or_else(unknown)?;
-        let manifest = self.known.manifests.get(&digest).ok_or_else(unknown)?;
+        let manifest = self.known.manifests.get(&digest).ok_or_else(unknown)?.clone();
         let sql = "DELETE FROM tags WHERE repository = ?1 AND name = ?2";
         self.writes.execute(sql, params![self.known.id, tag.as_str()]);
         self.growth.tags -= 1;
@@ -223,8 +226,14 @@ impl<'a> Edit<'a> {
             bytes: manifest.size,
             stamp: self.stamp,
         };
-        self.log.append(&mut self.writes, &event);
+        let file = self.known.files.remove(tag);
+        self.append(&event, file);
         Ok(())
+    }
+
+    fn append(&mut self, event: &NewEvent<'_>, file: Option<String>) {
+        self.effects.audit.push(event.entry(self.log.upcoming(), file));
+        self.log.append(&mut self.writes, event);
     }
 
     /// Allows a collection to remove a manifest that has lost a tag.

@@ -19,11 +19,14 @@ pub(super) struct Known<'a> {
     /// The sequence of the newest event.
     pub(super) head: u64,
     pub(super) tags: HashMap<&'a Tag, Digest>,
+    /// The name of the file of each tag that is to be deleted.
+    pub(super) files: HashMap<&'a Tag, String>,
     pub(super) manifests: HashMap<Digest, KnownManifest>,
     /// Without the damaged ones.
     pub(super) blobs: HashMap<(&'a RepositoryName, Digest), StoredBlob>,
 }
 
+#[derive(Clone)]
 pub(super) struct KnownManifest {
     pub(super) media_type: String,
     pub(super) routed_by: Option<MediaType>,
@@ -56,12 +59,14 @@ impl<'a> Questions<'a> {
     /// What deleting the tag depends on.
     pub(super) fn tag_with_manifest(&mut self, tag: &'a Tag) {
         let sql = "SELECT m.digest, m.media_type, m.artifact_type,
-                (SELECT length(c.bytes) FROM contents c WHERE c.digest = m.digest) AS size
+                (SELECT length(c.bytes) FROM contents c WHERE c.digest = m.digest) AS size,
+                (SELECT f.name FROM files f WHERE f.repository = ?1 AND f.tag = ?2 ORDER BY f.layer LIMIT 1) AS file
             FROM manifests m WHERE m.repository = ?1
                 AND m.digest = (SELECT t.digest FROM tags t WHERE t.repository = ?1 AND t.name = ?2)";
         self.batch.query(sql, params![self.id, tag.as_str()], move |known, row| {
             let digest = parsed(row, "digest")?;
             known.tags.insert(tag, digest);
+            known.files.extend(file_name(row)?.map(|name| (tag, name)));
             known.add_manifest(digest, row)
         });
     }
@@ -105,6 +110,11 @@ impl<'a> Questions<'a> {
         });
         Ok(Known { id: self.id, ..self.batch.run(connection)? })
     }
+}
+
+/// The column `file`, which is stored as bytes.
+pub(super) fn file_name(row: &Row<'_>) -> sql::Result<Option<String>> {
+    Ok(row.get::<Option<Vec<u8>>>("file")?.and_then(|name| String::from_utf8(name).ok()))
 }
 
 // === impl Known ===

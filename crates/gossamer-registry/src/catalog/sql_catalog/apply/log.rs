@@ -4,6 +4,7 @@ use bytes::Bytes;
 use gossamer_events::{Action, Event, Occasion, Origin, Sequence};
 use gossamer_oci::{Digest, MediaType, RepositoryName, Tag};
 
+use crate::audit;
 use crate::catalog::Stamp;
 use crate::catalog::column::{microseconds, signed};
 use crate::catalog::sql::{self, Batch, Connection, params};
@@ -19,6 +20,20 @@ pub(super) struct NewEvent<'a> {
     /// Size of the payload.
     pub(super) bytes: u64,
     pub(super) stamp: &'a Stamp,
+}
+
+impl NewEvent<'_> {
+    /// What the audit log says of it.
+    pub(super) fn entry(&self, sequence: Sequence, file: Option<String>) -> audit::Entry {
+        audit::Entry {
+            action: self.action.as_str(),
+            repository: self.repository.clone(),
+            digest: (self.action != Action::RepositoryDelete).then_some(*self.digest),
+            tag: self.tag.cloned(),
+            file,
+            event: Some((sequence, self.stamp.author.origin.clone())),
+        }
+    }
 }
 
 /// Assigns sequences to the events of one change. Rolling back the transaction also releases them.

@@ -4,7 +4,7 @@ use gossamer_events::Action;
 use gossamer_oci::{Digest, MediaType, Reference, RepositoryName, Tag};
 
 use super::edit::Edit;
-use super::known::Questions;
+use super::known::{Questions, file_name};
 use super::log::{NewEvent, append};
 use super::usage::{Growth, grow};
 use super::{Effects, make_repository, owners, repository_id};
@@ -84,12 +84,14 @@ pub(super) fn delete(
     let id = repository_id(connection, repository)?.ok_or_else(unknown)?;
     let bytes = manifest_size(connection, repository, digest)?.unwrap_or_default();
     let text = digest.to_string();
-    let tags = connection.prepare_cached("SELECT name FROM tags WHERE repository = ?1 AND digest = ?2")?;
-    let mut growth = Growth { bytes: -signed(bytes), manifests: -1, tags: 0 };
-    for tag in tags.query_map(params![id, text], |row| parsed::<Tag>(row, "name"))? {
-        effects.insert(Key::tag(repository, &tag?), None);
-        growth.tags -= 1;
-    }
+    let sql = "SELECT t.name,
+            (SELECT f.name FROM files f WHERE f.repository = ?1 AND f.tag = t.name ORDER BY f.layer LIMIT 1) AS file
+        FROM tags t WHERE t.repository = ?1 AND t.digest = ?2";
+    let tags: Vec<(Tag, _)> = connection
+        .prepare_cached(sql)?
+        .query_map(params![id, text], |row| Ok((parsed(row, "name")?, file_name(row)?)))?
+        .collect::<sql::Result<_>>()?;
+    let growth = Growth { bytes: -signed(bytes), manifests: -1, tags: -signed(tags.len() as u64) };
     // Foreign keys also delete its tags, references and referrers.
     let sql = "DELETE FROM manifests WHERE repository = ?1 AND digest = ?2 RETURNING artifact_type";
     let media_type: Option<MediaType> = connection
@@ -102,7 +104,15 @@ pub(super) fn delete(
     let action = Action::ManifestDelete;
     let media_type = media_type.as_ref();
     let event = NewEvent { repository, action, digest, tag: None, media_type, bytes, stamp };
-    Ok(Applied { sequence: Some(append(connection, &event)?), ..Applied::default() })
+    let sequence = append(connection, &event)?;
+    if tags.is_empty() {
+        effects.audit.push(event.entry(sequence, None));
+    }
+    for (tag, file) in tags {
+        effects.insert(Key::tag(repository, &tag), None);
+        effects.audit.push(NewEvent { tag: Some(&tag), ..event }.entry(sequence, file));
+    }
+    Ok(Applied { sequence: Some(sequence), ..Applied::default() })
 }
 
 pub(super) fn delete_tag(

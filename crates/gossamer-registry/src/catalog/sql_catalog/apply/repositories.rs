@@ -50,7 +50,10 @@ pub(super) fn delete(
     let mut applied = Applied { count: is_large.into(), ..Applied::default() };
     for media_type in media_types.iter().map(Option::as_ref) {
         let event = NewEvent { repository, action, digest, tag: None, media_type, bytes: 0, stamp };
-        applied.sequence = Some(append(connection, &event)?);
+        let sequence = append(connection, &event)?;
+        if applied.sequence.replace(sequence).is_none() {
+            effects.audit.push(event.entry(sequence, None));
+        }
     }
     Ok(applied)
 }

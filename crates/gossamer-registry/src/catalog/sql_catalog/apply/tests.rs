@@ -89,7 +89,7 @@ fn cost(fixture: &Fixture, repository: &str, writes: Vec<Write>) -> (usize, usiz
     };
     let counting = Counting { database: fixture.database(), counts: Cell::default() };
     let change = Change::CommitFiles(Box::new(new));
-    let applied = counting.database.transaction(|| Ok(apply(&counting, &change, &mut Effects::new())));
+    let applied = counting.database.transaction(|| Ok(apply(&counting, &change, &mut Effects::default())));
     assert!(applied.unwrap().unwrap().moves.iter().all(|moved| moved.is_change()));
     counting.counts.get()
 }

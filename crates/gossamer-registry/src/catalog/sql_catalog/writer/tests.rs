@@ -48,7 +48,7 @@ fn jobs(changes: impl IntoIterator<Item = Change>) -> (Vec<Job>, Vec<Answer>) {
         .into_iter()
         .map(|change| {
             let (answer, answered) = oneshot::channel();
-            (Job { change, answer }, answered)
+            (Job { change, requester: None, answer }, answered)
         })
         .unzip()
 }
@@ -147,7 +147,7 @@ fn steps_among(manifests: u32) -> [u64; 3] {
         Change::DeleteRepository { repository: name("a"), stamp: stamp() },
     ]
     .map(|change| {
-        writer.transact(&[change]).unwrap().remove(0).unwrap();
+        writer.transact(&[(change, None)]).unwrap().remove(0).unwrap();
         steps.swap(0, Ordering::Relaxed)
     });
     [rebuilding, one, all / u64::from(manifests)]
