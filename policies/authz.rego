@@ -1,15 +1,16 @@
 # Who may do what on a core. Evaluated before every action, and memoised: decisions depend on nothing but this input.
 #
 # input.access.principal  {name, kind, groups}
-#     kind  anonymous, admin, core, plugin (certificate of the mesh), password, oidc or certificate (users)
-#     name  anonymous, admin, core, plugin/<name>, user/<name>, oidc/<issuer>/<subject>, certificate/<name>
+#     kind  anonymous, admin, core, plugin (certificate of the mesh), password, robot, oidc or certificate (users)
+#     name  anonymous, admin, core, plugin/<name>, user/<name>, robot/<name>, oidc/<issuer>/<subject>, certificate/<name>
 #     groups  <group> of the accounts file, <issuer>/<group>, certificate/<unit>
 # input.access.action     pull; push (content without a tag, a plugin's management API); create (a new tag);
 #                         update (a tag moves to another manifest); delete; list; administer; deploy (what a
-#                         plugin runs as code)
+#                         plugin runs as code); observe (reading the admin API; asked only if a rule grants it)
 # input.access.repository undefined for the mesh as a whole: the catalog, the admin API, and pull of /v2/ itself
 # input.access.tag        for create, update, and delete of a tag. Undefined for these where a request to a plugin, such
 #                         as a sync of a mirror, may change any tag of the repository
+# input.access.namespace  what ${user} stands for in a rule: the user's name, if it can be a component of a repository's
 # input.access.candidates the places in data.rules of rules that may apply. Undefined for a policy in access.policy
 # data.open               true only in `gossamer dev` and with access.mode = "open", on loopback
 # data.anonymous_pull     access.anonymous_pull
@@ -77,7 +78,7 @@ rules := [data.rules[place] | some place in input.access.candidates] if {
 	input.access.candidates
 } else := data.rules
 
-is_user if principal.kind in {"password", "oidc", "certificate"}
+is_user if principal.kind in {"password", "robot", "oidc", "certificate"}
 
 is_meant(rule) if principal.name in rule.principals
 
@@ -115,8 +116,11 @@ is_meant(rule) if {
 
 is_there(rule) if {
 	some pattern in rule.repositories
-	glob.match(pattern, ["/"], repository)
+	glob.match(for_user(pattern), ["/"], repository)
 }
+
+# Where it stays, ${user} matches no name.
+for_user(pattern) := replace(pattern, "${user}", object.get(input.access, "namespace", "${user}"))
 
 # A plugin stores its repository artifacts/static/docs in OCI repositories below that name, so a grant on
 # artifacts/static/docs/** includes artifacts/static/docs itself. That does not hold for tags: an OCI repository of that
@@ -126,7 +130,7 @@ is_there(rule) if {
 	startswith(repository, "artifacts/")
 	some pattern in rule.repositories
 	endswith(pattern, "/**")
-	glob.match(trim_suffix(pattern, "/**"), ["/"], repository)
+	glob.match(trim_suffix(for_user(pattern), "/**"), ["/"], repository)
 }
 
 # The mesh as a whole has no name. Anonymous clients are always challenged there, even if everything is public: clients
@@ -137,7 +141,7 @@ is_there(rule) if {
 	reaches_mesh(rule)
 }
 
-reaches_mesh(_) if action != "administer"
+reaches_mesh(_) if not action in {"administer", "observe"}
 
 # The admin API reaches every repository, so a rule for some of them does not open it.
 reaches_mesh(rule) if count(rule.repositories) == 0
@@ -154,6 +158,7 @@ implied := {
 	"delete": {"delete"},
 	"list": {"list"},
 	"administer": {"administer"},
+	"observe": {"observe"},
 	"deploy": {"deploy"},
 	"*": {"pull", "push", "create", "update", "delete", "list"},
 }

@@ -1,6 +1,7 @@
 //! Private meshes as operators set them up: with `init`, on schedulers, with names for addresses, in any language.
 
 mod addresses;
+mod browser;
 mod console;
 mod cores;
 mod file_calls;
@@ -13,6 +14,7 @@ mod nomad;
 mod programs;
 mod providers;
 mod routes;
+mod sso;
 
 use gossamer_tests::process::Process;
 use gossamer_tests::site::Site;
@@ -45,6 +47,12 @@ fn core(site: &Site, host: &str, settings: &str) -> Process {
     let core = site.start(host, &format!("{host}.log"), &format!("exec gossamer core --config {host}.toml"));
     site.until(host, "curl -sf 127.0.0.1:5000/livez && gossamer login --token-file admin.token");
     core
+}
+
+/// The core at http://registry.example.org, behind nginx's default settings.
+fn plain_proxy(site: &Site, host: &str) -> Process {
+    site.name(&[("registry.example.org", "127.0.0.1".to_owned())]);
+    site.nginx(host, "server { listen 80; location / { proxy_pass http://127.0.0.1:5000; } }")
 }
 
 /// For a core whose plugins run on its own host.

@@ -1,5 +1,6 @@
 //! Each format with its real clients and real upstreams, on a host of its own on which `mirror.example.org` is loopback.
 
+mod audit;
 mod bindings;
 mod cache;
 mod guards;
@@ -7,7 +8,9 @@ mod import;
 mod lifecycle;
 mod manual;
 mod outgoing;
+mod sessions;
 mod signatures;
+mod tokens;
 mod trees;
 mod yum;
 
@@ -133,7 +136,7 @@ impl World {
     }
 
     /// A private core with these settings and plugins. `ada` may do everything and is logged in; `bob` may pull, and
-    /// `sam`, if a test adds that account, may also push.
+    /// `sam`, if a test adds that account, and robots may also push.
     fn with_core(mut self, settings: &str, plugins: &[&str]) -> Self {
         let rule = |user: &str, actions: &str| {
             format!("{{ principals = ['user/{user}'], actions = [{actions}], repositories = ['**'] }}")
@@ -142,6 +145,7 @@ impl World {
             rule("ada", "'pull', 'push', 'create', 'update', 'delete', 'list'"),
             rule("bob", "'pull'"),
             rule("sam", "'pull', 'push'"),
+            rule("*", "'pull', 'push'").replace("user/", "robot/"),
         ]
         .join(", ");
         let access = format!(
@@ -175,6 +179,13 @@ impl World {
 
     fn status(&self, options: &str, path: &str) -> String {
         self.sh(&format!("curl -so /dev/null -w '%{{http_code}}' {options} '{CORE}{path}'"))
+    }
+
+    /// The lines of the cores' logs with this message.
+    fn logged(&self, message: &str) -> Vec<serde_json::Value> {
+        let logs = self.sh("cat core*.log");
+        let lines = logs.lines().filter_map(|line| serde_json::from_str::<serde_json::Value>(line).ok());
+        lines.filter(|line| line["message"] == message).collect()
     }
 
     /// Writes a package into a directory.

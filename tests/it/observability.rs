@@ -117,7 +117,7 @@ async fn requests_are_counted_and_logged_and_changes_are_audited_without_secrets
     let of = |target: &str| {
         log.lines()
             .filter_map(|line| serde_json::from_str::<Value>(line).ok())
-            .filter(|line| line["target"] == target)
+            .filter(|line| line["target"] == target && line["message"] != "Committed")
             .collect::<Vec<_>>()
     };
     let audit: Vec<_> = of("audit")

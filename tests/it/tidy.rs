@@ -61,7 +61,10 @@ const EDGES: &[(&str, &[&str])] = &[
     ),
     ("gossamer-server-base", &["oci"]),
     ("gossamer-server-api", &["cluster", "policy", "registry"]),
-    ("gossamer-server-access", &["access", "disk", "identity", "oci", "policy", "server-base", "wire"]),
+    (
+        "gossamer-server-access",
+        &["access", "disk", "identity", "node", "oci", "policy", "registry", "server-base", "wire"],
+    ),
     (
         "gossamer-server-issuer",
         &["access", "cluster", "disk", "identity", "node", "oci", "server-base", "wire"],
@@ -81,6 +84,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "access",
             "cluster",
             "disk",
+            "egress",
             "identity",
             "node",
             "oci",
@@ -133,6 +137,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "disk",
             "drivers",
             "egress",
+            "events",
             "identity",
             "node",
             "wire",

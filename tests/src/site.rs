@@ -78,6 +78,18 @@ impl Site {
         Process::start(&mut self.command(host, &format!("exec >&2\n{script}")), &self.path(log))
     }
 
+    /// Starts nginx with this content of its block `http`.
+    pub fn nginx(&self, host: &str, http: &str) -> Process {
+        let spools = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
+            .map(|kind| format!("{kind}_temp_path nginx-{kind};"))
+            .concat();
+        let main = "daemon off; master_process off; user root; pid nginx.pid; events {}";
+        self.write("nginx.conf", format!("{main} http {{ access_log off; {spools} {http} }}"));
+        let nginx = self.start(host, "nginx.log", "exec nginx -e stderr -p . -c nginx.conf");
+        self.until(host, "test -s nginx.pid");
+        nginx
+    }
+
     /// Runs a script until it succeeds. Returns how long that took.
     #[track_caller]
     pub fn until(&self, host: &str, script: &str) -> Duration {

@@ -21,6 +21,14 @@ pub fn find_python(program: &str) -> Option<PathBuf> {
     found.or_else(|| skip(&format!("{program} is not installed")))
 }
 
+/// The directory that `GOSSAMER_NODE_TOOLS` names, if it has this npm package besides `bin/node`. Without it, reports
+/// that the calling test is skipped.
+pub fn find_node(package: &str) -> Option<PathBuf> {
+    let tools = std::env::var_os("GOSSAMER_NODE_TOOLS").map(PathBuf::from);
+    let found = tools.filter(|tools| tools.join("node_modules").join(package).is_dir());
+    found.or_else(|| skip(&format!("{package} is not installed")))
+}
+
 fn on_path(program: &str) -> Option<PathBuf> {
     let directories = std::env::var_os("PATH")?;
     std::env::split_paths(&directories).map(|directory| directory.join(program)).find(|path| path.is_file())

@@ -1,6 +1,8 @@
 //! Verifies tokens of other issuers: OpenID Connect, and any other issuer that publishes its keys as a JWK set.
 
 mod claims;
+#[doc(hidden)]
+pub mod code_flow;
 mod config;
 mod fetch;
 mod keys;
@@ -9,7 +11,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 pub use claims::Required;
 pub use config::{Algorithm, InvalidIssuer, Issuer};
@@ -23,7 +25,7 @@ use claims::find;
 const SUBJECT_BYTES_MAX: usize = 256;
 
 /// Maximum number of groups in one token, and maximum length of a group's name.
-const GROUPS_MAX: usize = 256;
+const GROUPS_MAX: usize = 2_048;
 const GROUP_BYTES_MAX: usize = 256;
 
 /// The holder of a token.
@@ -66,8 +68,22 @@ impl Issuers {
         issuers: Vec<Issuer>,
         token_files: &BTreeMap<String, PathBuf>,
     ) -> Result<Self, InvalidIssuer> {
+        Self::with_local(issuers, token_files, |_| true)
+    }
+
+    /// Like [`Issuers::of_workloads`], for the issuers whose names `may_be_local` accepts.
+    #[doc(hidden)]
+    pub fn with_local(
+        issuers: Vec<Issuer>,
+        token_files: &BTreeMap<String, PathBuf>,
+        may_be_local: impl Fn(&str) -> bool,
+    ) -> Result<Self, InvalidIssuer> {
         Self::checked(issuers, token_files, |issuer| match issuer.check() {
-            Err(InvalidIssuer::NotHttps { .. }) if issuer.is_plain_on_loopback() => Ok(()),
+            Err(InvalidIssuer::NotHttps { .. })
+                if issuer.is_plain_on_loopback() && may_be_local(&issuer.name) =>
+            {
+                Ok(())
+            }
             checked => checked,
         })
     }
@@ -75,7 +91,7 @@ impl Issuers {
     fn checked(
         issuers: Vec<Issuer>,
         token_files: &BTreeMap<String, PathBuf>,
-        check: fn(&Issuer) -> Result<(), InvalidIssuer>,
+        check: impl Fn(&Issuer) -> Result<(), InvalidIssuer>,
     ) -> Result<Self, InvalidIssuer> {
         for (index, issuer) in issuers.iter().enumerate() {
             check(issuer)?;
@@ -97,7 +113,12 @@ impl Issuers {
 
     /// Whether an issuer has this name in the configuration.
     pub fn contains(&self, name: &str) -> bool {
-        self.sources.iter().any(|source| source.issuer().name == name)
+        self.source(name).is_some()
+    }
+
+    #[doc(hidden)]
+    pub fn source(&self, name: &str) -> Option<&Arc<Source>> {
+        self.sources.iter().find(|source| source.issuer().name == name)
     }
 
     /// Returns the holder of the token, if one of the issuers made it and it is valid at `now` (seconds since 1970).
@@ -115,6 +136,18 @@ impl Issuers {
 
 /// Like [`Issuers::verify`], with the given keys of `issuer`.
 pub fn verify(token: &Unverified<'_>, issuer: &Issuer, keys: &Keys, now: u64) -> Result<Holder, Refused> {
+    let claims = signed_claims(token, issuer, keys)?;
+    jws::check_audience(&claims, &issuer.audience)?;
+    let expires = jws::check_times(&claims, now, issuer.leeway_seconds)?;
+    holder(&claims, issuer, expires)
+}
+
+/// The claims of a token, if `issuer` has signed it.
+fn signed_claims(
+    token: &Unverified<'_>,
+    issuer: &Issuer,
+    keys: &Keys,
+) -> Result<Map<String, Value>, Refused> {
     // Certificates in the header are ignored: only the issuer's published keys count.
     let algorithm = token.algorithm()?;
     if !issuer.allows(algorithm) {
@@ -129,18 +162,20 @@ pub fn verify(token: &Unverified<'_>, issuer: &Issuer, keys: &Keys, now: u64) ->
     if claims.get("iss").and_then(Value::as_str) != Some(issuer.issuer.as_str()) {
         return Err(Refused::Issuer);
     }
-    jws::check_audience(&claims, &issuer.audience)?;
-    let expires = jws::check_times(&claims, now, issuer.leeway_seconds)?;
+    Ok(claims)
+}
+
+fn holder(claims: &Map<String, Value>, issuer: &Issuer, expires: u64) -> Result<Holder, Refused> {
     for (claim, expected) in &issuer.require {
-        if find(&claims, claim).and_then(claims::scalar).as_ref() != Some(expected) {
+        if find(claims, claim).and_then(claims::scalar).as_ref() != Some(expected) {
             return Err(Refused::Claim("require"));
         }
     }
-    let subject = find(&claims, &issuer.subject_claim).and_then(Value::as_str);
+    let subject = find(claims, &issuer.subject_claim).and_then(Value::as_str);
     let subject =
         subject.filter(|text| is_plain(text, SUBJECT_BYTES_MAX)).ok_or(Refused::Claim("subject"))?;
     let groups = match &issuer.groups_claim {
-        Some(claim) => groups(find(&claims, claim))?,
+        Some(claim) => groups(find(claims, claim))?,
         None => Vec::new(),
     };
     Ok(Holder { issuer: issuer.name.clone(), subject: subject.to_owned(), groups, expires })

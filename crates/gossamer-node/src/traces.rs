@@ -153,5 +153,6 @@ pub fn method(method: &Method) -> &'static str {
 
 /// People revoke a token by mistake with the token itself in place of its id.
 pub fn without_secrets(path: &str) -> &str {
-    if path.starts_with("/api/v1/tokens/") { "/api/v1/tokens/{id}" } else { path }
+    let routes = ["/api/v1/tokens/{id}", "/api/v1/access-tokens/{id}"];
+    routes.into_iter().find(|route| path.starts_with(route.trim_end_matches("{id}"))).unwrap_or(path)
 }

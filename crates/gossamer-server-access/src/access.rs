@@ -1,7 +1,9 @@
 //! Authentication and authorisation: who sends a request, and whether `authz.rego` allows it.
 
+pub mod access_tokens;
 mod admin_token;
 mod administrators;
+mod authentication;
 mod authz;
 pub mod beskar;
 mod blobs;
@@ -14,29 +16,31 @@ mod delegation;
 mod index;
 mod last_login;
 mod lint;
+mod login;
 mod memo;
 mod missing;
 mod prefixes;
 mod principal;
 mod rules;
+mod sessions;
 pub mod settings;
+pub mod sso;
+mod store;
 #[cfg(test)]
 mod tests;
+mod throttle;
+mod token_scope;
 mod tokens;
 
 use std::sync::{Arc, LazyLock};
 
 use arc_swap::ArcSwap;
-use gossamer_access::jws::{Refused, Unverified};
 use gossamer_access::oidc::InvalidIssuer;
-use gossamer_access::scope::{Kind, Scope, Verb};
-use gossamer_access::token::{self, Claims, Use};
-use gossamer_access::{KnownUser, TooBusy, WatchError};
+use gossamer_access::{KnownUser, WatchError, Watched};
 use gossamer_identity::Identity;
 use gossamer_oci::{PluginName, RepositoryName, Tag};
 use gossamer_policy::{Policies, Policy, Trail};
-use gossamer_server_base::debug;
-use metrics::counter;
+use gossamer_registry::Registry;
 use serde::Serialize;
 use time::OffsetDateTime;
 
@@ -49,14 +53,19 @@ pub use config::{Mode, TokensConfig};
 pub use credentials::Credentials;
 pub use delegation::{Delegation, Purpose};
 pub use last_login::LastLogin;
+pub use login::{Login, Refusal, RefusalKind};
 pub use missing::Missing;
 pub use principal::{Holder, InvalidPrincipal, Principal, Scoped, User, UserKind};
 pub use rules::Rules;
+pub use store::StoreError;
+pub use token_scope::TokenScope;
 pub use tokens::{IssueError, Issued, Tokens};
 
 use authz::Question;
 use delegation::LargeUsers;
-use tokens::Bearer;
+use settings::Right;
+use store::Store;
+use throttle::Throttle;
 
 /// Stands for every tag in questions to the built-in policy.
 static ANY_TAG: LazyLock<Option<Tag>> = LazyLock::new(|| "latest".parse().ok());
@@ -137,6 +146,11 @@ pub struct Access {
     administrators: Administrators,
     tokens: Option<Tokens>,
     large_users: LargeUsers,
+    store: Store,
+    throttle: Throttle,
+    uses: access_tokens::Uses,
+    /// Changes with `tls.client_authorities`.
+    client_authorities: Option<Watched<String>>,
 }
 
 // === impl Action ===
@@ -179,7 +193,24 @@ impl Access {
             administrators,
             tokens: identity.map(|identity| Tokens::new(tokens, identity)),
             large_users: LargeUsers::default(),
+            store: Store::default(),
+            throttle: Throttle::default(),
+            uses: access_tokens::Uses::default(),
+            client_authorities: None,
         }
+    }
+
+    /// Keeps access tokens, logouts and the users of single sign-on in the catalog. Without this there are none.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn storing_in(self, registry: Registry) -> Self {
+        Self { store: Store::of(registry), ..self }
+    }
+
+    /// Records when access tokens were used, and asks providers about their users. Never returns.
+    #[doc(hidden)]
+    pub async fn maintain(self: Arc<Self>) {
+        tokio::join!(self.record_uses(), self.recheck_users());
     }
 
     /// Decides by `rules` from now on.
@@ -194,15 +225,19 @@ impl Access {
         &self.administrators
     }
 
-    /// The principal of an account, with its groups.
+    /// The principal of an account, with its groups, or of a robot.
     #[doc(hidden)]
     pub fn account(&self, name: &str) -> Option<Principal> {
-        Some(Principal::User(user(&self.rules.load().find(name)?)))
+        let robot = name.strip_prefix(principal::ROBOT).and_then(|_| name.parse().ok());
+        robot.or_else(|| Some(Principal::User(user(&self.rules.load().find(name)?))))
     }
 
     /// A principal of an earlier request as they are now. None if their account or their issuer is gone.
     #[doc(hidden)]
     pub fn current(&self, principal: &Principal) -> Option<Principal> {
+        if let Some(scope) = principal.token_scope() {
+            return self.current(&principal.owner())?.restricted_to(scope.entries());
+        }
         let Principal::User(user) = principal else { return Some(principal.clone()) };
         let has_issuer = |(issuer, _): &(&str, &str)| self.rules.load().issuers.contains(issuer);
         match user.kind {
@@ -242,12 +277,28 @@ impl Access {
         self.answer(principal, question).await
     }
 
-    /// Whatever the scopes of the principal's token are.
+    /// Whatever the scopes of a token of the token server are.
     #[doc(hidden)]
     pub async fn may_deploy(&self, principal: &Principal, repository: &RepositoryName) -> bool {
-        let question =
-            Question { is_deploy: true, ..Question::of(principal, Action::Push, Some(repository)) };
+        let question = Question {
+            right: Some(Right::Deploy),
+            ..Question::of(principal, Action::Push, Some(repository))
+        };
         self.answer(&principal.holder(), question).await
+    }
+
+    /// Whether `principal` may read the admin API.
+    #[doc(hidden)]
+    pub async fn may_observe(&self, principal: &Principal) -> bool {
+        let administering = Question::of(principal, Action::Administer, None);
+        let observing = Question { right: Some(Right::Observe), ..administering.clone() };
+        if !principal.covers(&observing) {
+            return false;
+        }
+        // An operator's policy from before this right may allow all that it does not know.
+        let is_in_use = self.rules.load().has_observers;
+        let owner = principal.owner();
+        self.answer(&owner, administering).await || (is_in_use && self.answer(&owner, observing).await)
     }
 
     /// Whether `principal` may perform `action` on the mesh as a whole: list the catalog, use the
@@ -295,7 +346,11 @@ impl Access {
         self.rules
             .load_full()
             .authz
-            .trail(&Question { tag: missing.tag.as_ref(), is_deploy: missing.is_deploy, ..question })
+            .trail(&Question {
+                tag: missing.tag.as_ref(),
+                right: missing.is_deploy.then_some(Right::Deploy),
+                ..question
+            })
             .await
     }
 
@@ -343,7 +398,7 @@ impl Access {
     }
 
     async fn try_answer(&self, principal: &Principal, question: Question<'_>) -> Option<bool> {
-        if !principal.is_in_scope(question.action, question.repository) {
+        if !principal.covers(&question) {
             return Some(false);
         }
         let rules = self.rules.load();
@@ -365,190 +420,6 @@ impl Access {
     }
 }
 
-// === authentication ===
-
-impl Access {
-    /// The principal for the value of an `Authorization` header. This is [`Principal::Admin`] if the admin token was
-    /// sent, either as a bearer token or as the password of any basic user.
-    pub async fn authenticate(&self, authorization: &str) -> Result<Authenticated, AuthenticationError> {
-        let Some(credentials) = Credentials::parse(authorization) else {
-            return Err(refused("scheme"));
-        };
-        match credentials {
-            Credentials::Bearer(token) if self.administrators.accept(&token) => Ok(lasting(Principal::Admin)),
-            Credentials::Bearer(token) => self.bearer(&token).await,
-            // This is how podman and skopeo answer a basic challenge if they have no credentials.
-            Credentials::Basic { name, password } if name.is_empty() && password.is_empty() => {
-                Ok(lasting(Principal::Anonymous))
-            }
-            Credentials::Basic { name, password } => self.log_in(&name, &password).await,
-        }
-    }
-
-    /// The principal with this name and password.
-    pub async fn log_in(&self, name: &str, password: &str) -> Result<Authenticated, AuthenticationError> {
-        if self.administrators.accept(password) {
-            return Ok(lasting(Principal::Admin));
-        }
-        let rules = self.rules.load_full();
-        if name == TOKEN_USER && !rules.issuers.is_empty() {
-            return self.foreign(password).await;
-        }
-        let Some(logins) = &rules.logins else { return Err(refused("password")) };
-        match logins.check(name, password).await {
-            Ok(Some(known)) => Ok(lasting(Principal::User(user(&known)))),
-            Ok(None) => Err(refused("password")),
-            Err(TooBusy) => Err(AuthenticationError::TooBusy),
-        }
-    }
-
-    async fn bearer(&self, text: &str) -> Result<Authenticated, AuthenticationError> {
-        let is_ours = Unverified::parse(text).is_ok_and(|token| token::is_ours(&token));
-        if !is_ours {
-            return self.foreign(text).await;
-        }
-        let tokens = self.tokens.as_ref().ok_or_else(|| refused(Refused::Issuer.word()))?;
-        let claims = tokens.verify(text, Use::Access).map_err(|reason| refused(reason.word()))?;
-        let holder = self.holder(&claims).map_err(|reason| refused(reason.word()))?;
-        if claims.access.iter().any(tokens::is_session) {
-            return Ok(Authenticated { principal: holder.principal(), until: Some(claims.exp) });
-        }
-        self.token_server().ok_or_else(|| refused(Refused::Issuer.word()))?;
-        let scoped = Scoped { holder, access: claims.access.clone() };
-        Ok(Authenticated { principal: Principal::Scoped(Arc::new(scoped)), until: Some(claims.exp) })
-    }
-
-    /// Authenticates with a token of a configured issuer.
-    async fn foreign(&self, text: &str) -> Result<Authenticated, AuthenticationError> {
-        let now = u64::try_from(OffsetDateTime::now_utc().unix_timestamp()).unwrap_or_default();
-        let verified = match Unverified::parse(text) {
-            Ok(token) => self.rules.load_full().issuers.verify(&token, now).await,
-            Err(reason) => Err(reason),
-        };
-        let holder = verified.map_err(|reason| {
-            debug!(%reason, "Refused a token");
-            refused(reason.word())
-        })?;
-        let issuer = holder.issuer;
-        let groups = holder.groups.into_iter().map(|group| format!("{issuer}/{group}")).collect();
-        let user = User { kind: UserKind::Oidc, name: format!("{issuer}/{}", holder.subject), groups };
-        Ok(Authenticated { principal: Principal::User(Arc::new(user)), until: Some(holder.expires) })
-    }
-
-    /// The holder of a verified token of this mesh, as their account is now.
-    fn holder(&self, claims: &Claims) -> Result<Holder, Refused> {
-        let named: Principal = claims.sub.parse().map_err(|_| Refused::Claim("sub"))?;
-        if named.kind() != claims.kind {
-            return Err(Refused::Claim("kind"));
-        }
-        match &named {
-            Principal::User(read) if read.kind == UserKind::Password => {
-                let known = self.rules.load().find(&read.name);
-                let known = known.filter(|known| claims.stamp.as_deref() == Some(&known.stamp()));
-                known.as_ref().map(user).map(Holder::User).ok_or(Refused::Revoked)
-            }
-            Principal::User(read) => {
-                let groups = claims.groups.clone();
-                Ok(Holder::User(Arc::new(User { groups, ..User::clone(read) })))
-            }
-            Principal::Anonymous => Ok(Holder::Anonymous),
-            Principal::Admin => Ok(Holder::Admin),
-            Principal::Plugin(_) | Principal::Core | Principal::Scoped(_) => Err(Refused::Claim("kind")),
-        }
-    }
-}
-
-// === issuing tokens ===
-
-impl Access {
-    /// Reduces the requested scopes to what `principal` may do. The protocol leaves the rest out instead of refusing
-    /// it.
-    #[doc(hidden)]
-    pub async fn grant(&self, principal: &Principal, asked: Vec<Scope>) -> Vec<Scope> {
-        let mut granted = Vec::new();
-        for scope in asked {
-            let mut actions = Vec::new();
-            for verb in &scope.actions {
-                if self.may_in_scope(principal, &scope, *verb).await {
-                    actions.push(*verb);
-                }
-            }
-            if !actions.is_empty() {
-                granted.push(Scope { actions, ..scope });
-            }
-        }
-        granted
-    }
-
-    async fn may_in_scope(&self, principal: &Principal, scope: &Scope, verb: Verb) -> bool {
-        let needed: &[Action] = match (scope.kind, verb) {
-            (Kind::Registry, _) => return self.may_everywhere(principal, Action::List).await,
-            (Kind::Repository, Verb::Pull) => &[Action::Pull],
-            (Kind::Repository, Verb::Push) => &[Action::Push],
-            (Kind::Repository, Verb::Delete) => &[Action::Delete],
-            (Kind::Repository, Verb::All) => &[Action::Pull, Action::Push, Action::Delete],
-        };
-        let Ok(repository) = scope.name.parse() else { return false };
-        self.require(principal, needed, &repository).await.is_ok()
-    }
-
-    /// Issues a token for `principal`. Returns `None` if there is no token server, or if `principal` cannot have a
-    /// token.
-    pub fn issue(
-        &self,
-        principal: &Principal,
-        until: Option<u64>,
-        wanted: (Use, Vec<Scope>),
-    ) -> Result<Option<Issued>, IssueError> {
-        let (usage, access) = wanted;
-        let Some(tokens) = self.token_server() else { return Ok(None) };
-        let Some(bearer) = self.token_bearer(principal, until) else { return Ok(None) };
-        // Refresh tokens are for passwords only: other credentials expire, and must be presented again.
-        if usage == Use::Refresh && (bearer.stamp.is_none() || !tokens.refreshes()) {
-            return Ok(None);
-        }
-        tokens.issue(usage, bearer, access).map(Some)
-    }
-
-    /// A token with all rights of a user, which ends no later than their credentials.
-    #[doc(hidden)]
-    pub fn begin_session(
-        &self,
-        principal: &Principal,
-        until: Option<u64>,
-    ) -> Result<Option<Issued>, IssueError> {
-        let Some(tokens) = self.tokens.as_ref().filter(|_| !principal.is_anonymous()) else {
-            return Ok(None);
-        };
-        let bearer = self.token_bearer(principal, until);
-        bearer.map(|bearer| tokens.issue(Use::Access, bearer, vec![tokens::session()])).transpose()
-    }
-
-    /// What a token says about `principal`; `None` if it cannot have one.
-    fn token_bearer(&self, principal: &Principal, until: Option<u64>) -> Option<Bearer> {
-        let stamp = match principal {
-            Principal::User(user) if user.kind == UserKind::Password => {
-                Some(self.rules.load().find(&user.name)?.stamp())
-            }
-            Principal::User(_) | Principal::Anonymous | Principal::Admin => None,
-            // A token cannot be exchanged for another one, and nodes of the mesh have certificates.
-            Principal::Plugin(_) | Principal::Core | Principal::Scoped(_) => return None,
-        };
-        let name = principal.name().into_owned();
-        let kind = principal.kind().to_owned();
-        let groups = if stamp.is_some() { Vec::new() } else { principal.groups().to_vec() };
-        Some(Bearer { name, kind, groups, stamp, until })
-    }
-
-    /// The principal that a refresh token was issued to.
-    pub fn refresh(&self, text: &str) -> Result<Principal, AuthenticationError> {
-        let tokens = self.token_server().ok_or_else(|| refused(Refused::Issuer.word()))?;
-        let claims = tokens.verify(text, Use::Refresh).map_err(|reason| refused(reason.word()))?;
-        let holder = self.holder(&claims).map_err(|reason| refused(reason.word()))?;
-        Ok(holder.principal())
-    }
-}
-
 /// The name that stands for a plugin as a whole. A plugin's name is always a valid component of a repository's.
 pub fn namespace(plugin: &PluginName) -> Option<RepositoryName> {
     ["artifacts/", plugin.as_str()].concat().parse().ok()
@@ -560,12 +431,7 @@ fn user(known: &KnownUser) -> Arc<User> {
     Arc::new(User { kind: UserKind::Password, name: account.name.to_string(), groups })
 }
 
-fn lasting(principal: Principal) -> Authenticated {
-    Authenticated { principal, until: None }
-}
-
-/// Counts a refusal. The credentials are neither logged nor kept.
-fn refused(reason: &'static str) -> AuthenticationError {
-    counter!("gossamer_access_refused_total", "reason" => reason).increment(1);
-    AuthenticationError::Wrong
+/// In seconds since 1970.
+fn now() -> u64 {
+    u64::try_from(OffsetDateTime::now_utc().unix_timestamp()).unwrap_or_default()
 }

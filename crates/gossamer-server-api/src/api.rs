@@ -28,6 +28,7 @@ macro_rules! requests {
     )*};
 }
 
+mod access;
 mod authority;
 mod decisions;
 mod events;
@@ -36,6 +37,7 @@ mod openapi;
 mod policies;
 mod registry;
 
+pub use access::*;
 pub use authority::*;
 pub use decisions::*;
 pub use events::*;

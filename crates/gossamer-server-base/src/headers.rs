@@ -26,6 +26,10 @@ pub const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 
 /// From the gateway to a plugin, and from there back to the registry: the user for whom the plugin acts.
 pub const DELEGATION: HeaderName = HeaderName::from_static("gossamer-delegation");
+/// From the gateway to a plugin: the URL that stands for `/artifacts/PLUGIN` to this client.
+pub const BASE_URL: HeaderName = HeaderName::from_static("gossamer-base-url");
+/// With the value `no`, nginx passes each piece of a response on at once.
+pub const X_ACCEL_BUFFERING: &str = "x-accel-buffering";
 /// From the gateway to a plugin, in place of a body that a route has stored: its digest, its size and its repository.
 pub const STORED: HeaderName = HeaderName::from_static("gossamer-stored");
 /// From the gateway to a plugin: an admission policy judges this download, if the plugin reads it from the registry.

@@ -8,6 +8,7 @@ mod idle;
 mod measure;
 mod mesh;
 mod pace;
+pub mod proxies;
 mod screen;
 #[cfg(test)]
 mod tests;
@@ -31,6 +32,7 @@ use tokio_util::task::TaskTracker;
 
 use connection::{Connection, Origin};
 use pace::Patience;
+use proxies::Proxies;
 
 /// The pause after a failed accept, which is nearly always caused by a lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -68,12 +70,17 @@ pub struct Config {
 #[derive(Clone, Copy, Debug)]
 pub struct Secured;
 
+/// When the client's certificate expires, in seconds since 1970. In the extensions of its requests.
+#[derive(Clone, Copy, Debug)]
+pub struct CertificateEnd(pub u64);
+
 /// A listener that is bound but does not accept connections yet.
 #[derive(Debug)]
 pub struct Listener {
     tcp: TcpListener,
     address: SocketAddr,
     config: Config,
+    proxies: Arc<Proxies>,
 }
 
 /// The protocol of a listener, and how it identifies clients.
@@ -130,7 +137,13 @@ impl Listener {
         let tcp = TcpListener::bind(address).await?;
         keep_alive(&tcp)?;
         let address = tcp.local_addr()?;
-        Ok(Self { tcp, address, config })
+        Ok(Self { tcp, address, config, proxies: Arc::default() })
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn behind(self, proxies: Proxies) -> Self {
+        Self { proxies: Arc::new(proxies), ..self }
     }
 
     /// The bound address, with the port that the kernel chose.
@@ -147,14 +160,20 @@ impl Listener {
         connections: TaskTracker,
         closing: CancellationToken,
     ) {
-        let Self { tcp, address: _, config } = self;
+        let Self { tcp, address: _, config, proxies } = self;
         let config = Arc::new(config);
         let permits = Arc::new(Semaphore::new(config.open_max));
         while let Some((stream, client)) = accept(&tcp, &closing).await {
             let acquired = closing.run_until_cancelled(Arc::clone(&permits).acquire_owned()).await;
             let Some(Ok(permit)) = acquired else { break };
             let connection = Connection {
-                origin: Origin { client, is_secured: false, principal: None },
+                origin: Origin {
+                    client,
+                    is_secured: false,
+                    principal: None,
+                    certificate_end: None,
+                    hop: proxies.hop(client.ip()),
+                },
                 app: app.clone(),
                 config: Arc::clone(&config),
                 closing: closing.clone(),

@@ -3,6 +3,7 @@
 /** @import { Json } from "./dom.js" */
 
 const TOKEN = "gossamer-token";
+const SIGN_IN = "gossamer-sign-in";
 
 /** The core's address, which may have a path behind a proxy. */
 export const core = new URL("..", location.href);
@@ -26,7 +27,7 @@ export async function send(path, { method = "GET", body, authorization } = {}) {
   });
   if (answer.ok) return answer;
   if (answer.status === 401 && token && !authorization) {
-    logOut();
+    sessionStorage.removeItem(TOKEN);
     dispatchEvent(new Event("hashchange"));
   }
   const problem = await answer.json().catch(() => ({}));
@@ -50,7 +51,37 @@ export async function logIn(user, password) {
   sessionStorage.setItem(TOKEN, session.token);
 }
 
-export const logOut = () => sessionStorage.removeItem(TOKEN);
+/** Leaves the page for that of the provider. @param {string} issuer */
+export async function beginSignIn(issuer) {
+  const { url, state, verifier } = await post("sso/begin", { issuer });
+  // The tab's storage belongs to one address, and the provider sends the browser back to the public one.
+  const home = new URL("/console/", new URL(url).searchParams.get("redirect_uri") ?? core);
+  if (home.origin !== location.origin) throw new Refusal(0, `Single sign-on works only at ${home}. If that is wrong, set the core's public_url.`);
+  sessionStorage.setItem(SIGN_IN, JSON.stringify({ issuer, state, verifier, page: location.hash === "#/login" ? "" : location.hash }));
+  location.assign(url);
+}
+
+/** @param {URLSearchParams} answer The provider's. @returns {Promise<string>} The page at which the sign-in began. */
+export async function finishSignIn(answer) {
+  const { issuer, state, verifier, page } = JSON.parse(sessionStorage.getItem(SIGN_IN) ?? "{}");
+  sessionStorage.removeItem(SIGN_IN);
+  if (!state || answer.get("state") !== state) throw new Refusal(0, "This sign-in did not begin in this tab. Try again.");
+  if (!answer.has("code")) throw new Refusal(0, `The provider has refused: ${answer.get("error_description") ?? answer.get("error")}`);
+  const session = await post("sso/finish", { issuer, verifier, code: answer.get("code"), iss: answer.get("iss") });
+  sessionStorage.setItem(TOKEN, session.token);
+  return page || "#/";
+}
+
+/** The tab forgets the session even if the core cannot end it. */
+export async function logOut() {
+  try {
+    if (sessionStorage.getItem(TOKEN)) await send("api/v1/session", { method: "DELETE" });
+  } catch (error) {
+    if (!(error instanceof Refusal && error.status === 401)) throw error;
+  } finally {
+    sessionStorage.removeItem(TOKEN);
+  }
+}
 
 /** At least one page of the repositories whose names contain the words, unless there are none.
  * @param {string} search @param {number} [offset] @returns {Promise<Json>} */

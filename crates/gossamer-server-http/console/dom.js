@@ -106,7 +106,7 @@ export function action(label, question, change) {
       scrollTo(0, 0);
     }
   };
-  return h("button", { type: "button", click }, label);
+  return h("button", { type: "button", class: "action", click }, label);
 }
 
 /** @param {string} label @param {Json} attributes @param {boolean} [isWide] */

@@ -1,14 +1,16 @@
 // Shows the page that the fragment of the URL names: #/PAGE/REST?QUERY.
 
-import { Refusal, get, logIn, logOut } from "./api.js";
+import { Refusal, get, logOut } from "./api.js";
 import { decisions, trial } from "./decisions.js";
-import { empty, failure, field, form, h, link, nodes } from "./dom.js";
+import { empty, failure, h, link, nodes } from "./dom.js";
 import { events } from "./events.js";
 import { certificates, doctor } from "./health.js";
 import { jobs } from "./jobs.js";
+import { login, signedIn } from "./login.js";
 import { mesh, routes } from "./mesh.js";
 import { repositories } from "./repositories.js";
 import { rollouts } from "./rollouts.js";
+import { tokens } from "./tokens.js";
 
 /** @import { Content, Json, View } from "./dom.js" */
 
@@ -16,6 +18,7 @@ import { rollouts } from "./rollouts.js";
 const PAGES = [
   ["repositories", "Repositories", repositories],
   ["jobs", "Jobs", jobs],
+  ["tokens", "Access tokens", tokens],
   ["mesh", "Mesh", mesh, true],
   ["routes", "Routes", routes, true],
   ["decisions", "Decisions", decisions, true],
@@ -31,11 +34,11 @@ let shown = new AbortController();
 
 /** @param {Json} session @param {string} current */
 function navigation(session, current) {
-  const pages = PAGES.filter(([, , , isForOperators]) => session.may_administer || !isForOperators);
-  const leave = () => {
-    logOut();
-    show();
-  };
+  const pages = PAGES.filter(([, , , isForOperators]) => session.may_administer || session.may_observe || !isForOperators);
+  const leave = () => logOut().then(show, async (error) => {
+    await show();
+    main.prepend(failure(`This tab has forgotten the session, but the core has not ended it: ${error.message}`));
+  });
   const isOpen = session.principal === "anonymous" && session.may_administer;
   const user = session.principal === "anonymous"
     ? h("p", { class: "faint" }, isOpen ? "Open to all on this machine" : link("login", "Log in"))
@@ -47,39 +50,28 @@ function navigation(session, current) {
   ];
 }
 
-function login() {
-  const said = h("div");
-  /** @param {URLSearchParams} values */
-  const send = (values) =>
-    logIn(values.get("user") ?? "", values.get("password") ?? "").then(
-      () => (location.hash === "#/login" ? location.replace("#/") : show()),
-      (error) => said.replaceChildren(failure(error)),
-    );
-  return [
-    h("h1", {}, "Log in"),
-    form({ class: "login" }, send,
-      field("User (empty for a token)", { name: "user", autocomplete: "username", autofocus: "" }),
-      field("Password or token", { name: "password", type: "password", autocomplete: "current-password", required: "" }),
-      h("button", { type: "submit" }, "Log in"), said),
-  ];
-}
-
 async function show() {
   shown.abort();
   const { signal } = (shown = new AbortController());
   const [, name, rest, query] = location.hash.match(/^#?\/?([^/?]*)\/?([^?]*)\??(.*)$/) ?? [];
-  const [current, title, render] = PAGES.find(([known]) => known === (name || "repositories")) ?? [];
+  const [current, title, render, isForOperators] = PAGES.find(([known]) => known === (name || "repositories")) ?? [];
   main.setAttribute("aria-busy", "true");
   /** @type {Content} */
   let content;
+  let issuers = [];
   try {
     const session = await get("session");
     if (signal.aborted) return;
+    issuers = session.sso ?? [];
+    // Those who only observe are offered no change that would be refused.
+    main.classList.toggle("observed", Boolean(isForOperators) && !session.may_administer);
     header.replaceChildren(...navigation(session, current ?? ""));
     const view = { rest: decodeURIComponent(rest), query: new URLSearchParams(query), signal, session };
-    content = name === "login" ? login() : await (render?.(view) ?? [h("h1", {}, "Not found"), empty("The console has no such page.")]);
+    if (name === "login") content = login(issuers);
+    else if (name === "sso") content = await signedIn(view);
+    else content = await (render?.(view) ?? [h("h1", {}, "Not found"), empty("The console has no such page.")]);
   } catch (error) {
-    content = error instanceof Refusal && error.status === 401 ? login() : [h("h1", {}, title), failure(error)];
+    content = error instanceof Refusal && error.status === 401 ? login(issuers) : [h("h1", {}, title), failure(error)];
   }
   if (signal.aborted) return;
   main.replaceChildren(...nodes(content));

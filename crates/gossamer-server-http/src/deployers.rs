@@ -8,7 +8,7 @@ use std::sync::Arc;
 use gossamer_events::{self as events, Event, Origin};
 use gossamer_oci::{Digest, Manifest, Reference, RepositoryName, Tag, media_type};
 use gossamer_registry::{Author, Condition, DigestMatch, Error, EventsFilter, PutManifest, Registry};
-use gossamer_server_access::access::{Principal, User, UserKind, deferred};
+use gossamer_server_access::access::{Principal, TokenScope, User, UserKind, deferred};
 use gossamer_server_base::debug;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -42,6 +42,9 @@ struct Record {
     user: String,
     /// For users of an issuer or with a certificate, whose groups a core learns only from their requests.
     groups: Vec<String>,
+    /// The scope of the access token with which the user has deployed. Jobs must not reach beyond it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    token: Vec<String>,
 }
 
 /// Whether the jobs plugin would take this manifest for its own state. A user who could store one could choose the
@@ -127,7 +130,8 @@ impl Deployment {
     async fn store(&self, registry: &Registry, user: &Principal, condition: Condition) -> Result<(), Error> {
         let Some((repository, tag)) = self.place() else { return Ok(()) };
         let groups = if brings_groups(user) { user.groups().to_vec() } else { Vec::new() };
-        let record = Record { deployment: self.clone(), user: user.name().into_owned(), groups };
+        let token = user.token_scope().into_iter().flat_map(TokenScope::entries).map(str::to_owned).collect();
+        let record = Record { deployment: self.clone(), user: user.name().into_owned(), groups, token };
         let index = json!({
             "schemaVersion": 2,
             "mediaType": media_type::IMAGE_INDEX,
@@ -157,9 +161,9 @@ impl Deployment {
 
 impl Record {
     fn principal(self) -> Option<Principal> {
-        let named = self.user.parse().ok()?;
-        let Principal::User(user) = &named else { return Some(named) };
-        Some(Principal::User(Arc::new(User { groups: self.groups, ..User::clone(user) })))
+        let named: Principal = self.user.parse().ok()?;
+        let Principal::User(user) = &named else { return named.restricted_to(self.token) };
+        Principal::User(Arc::new(User { groups: self.groups, ..User::clone(user) })).restricted_to(self.token)
     }
 }
 
@@ -170,7 +174,7 @@ fn whole(pushed: &RepositoryName) -> Option<&str> {
 }
 
 fn brings_groups(principal: &Principal) -> bool {
-    matches!(principal, Principal::User(user) if user.kind != UserKind::Password)
+    matches!(principal.owner(), Principal::User(user) if user.kind != UserKind::Password)
 }
 
 fn origin() -> Origin {

@@ -47,7 +47,12 @@ pub struct AppState {
 }
 
 /// The routers for clients, for nodes, and for what other cores pass on; all under the admission policy if there is one.
-pub fn routers(state: AppState, admission: Option<&Admission>, caches: Option<&Caches>) -> [Router; 3] {
+pub fn routers(
+    state: AppState,
+    admission: Option<&Admission>,
+    caches: Option<&Caches>,
+    are_metrics_public: bool,
+) -> [Router; 3] {
     let caching = |router: Router| {
         caches.into_iter().fold(router, |router, caches| router.layer(Extension(caches.clone())))
     };
@@ -55,15 +60,25 @@ pub fn routers(state: AppState, admission: Option<&Admission>, caches: Option<&C
         Some(admission) => router.layer(Extension(admission.clone())),
         None => router,
     };
-    [public(state.clone()), mesh(state.clone()), admin::router(state.admin)].map(admitting).map(caching)
+    let open = if are_metrics_public { monitoring(&state) } else { health::router(state.health.clone()) };
+    [for_users(state.clone()).merge(open), mesh(state.clone()), admin::router(state.admin)]
+        .map(admitting)
+        .map(caching)
 }
 
 /// The router for clients: everything.
 pub fn public(state: AppState) -> Router {
-    let AppState { v2, gateway, admin, health } = state;
-    let measures =
-        Router::new().route("/metrics", get(handler::boxed(&admin.agents, metrics::show))).with_state(());
-    let open = measures.merge(health::router(health));
+    for_users(state.clone()).merge(monitoring(&state))
+}
+
+/// Metrics and health, which need no credentials.
+pub fn monitoring(state: &AppState) -> Router {
+    let measures = Router::new().route("/metrics", get(handler::boxed(&state.admin.agents, metrics::show)));
+    measures.with_state(()).merge(health::router(state.health.clone()))
+}
+
+fn for_users(state: AppState) -> Router {
+    let AppState { v2, gateway, admin, health: _ } = state;
     let entrance = entrance(&v2, &gateway);
     v2::router(v2)
         .layer(from_fn_with_state(Arc::clone(&gateway), artifacts::offers))
@@ -72,7 +87,6 @@ pub fn public(state: AppState) -> Router {
         .merge(token::router(Arc::clone(&gateway.access)))
         .layer(from_fn_with_state(Arc::clone(&gateway), authenticate::authenticate))
         .merge(artifacts::public_router(entrance))
-        .merge(open)
 }
 
 /// The router for nodes of the mesh, which are identified by their certificates: the registry and the gateway.

@@ -23,7 +23,7 @@ pub use id::{DecisionId, InvalidDecisionId};
 pub use record::{Chosen, Decided, Outcome, Record, Replica, Request, Verdict};
 
 use gossamer_server_base::extensions::ClientAddress;
-use log::Log;
+use log::{Log, Mask};
 use policies::RecentPolicies;
 use ring::Ring;
 
@@ -35,6 +35,7 @@ pub struct Decisions {
     failed: Ring,
     policies: RecentPolicies,
     log: Option<Log>,
+    mask: Mask,
 }
 
 /// What is recorded of a request that was refused before a plugin was selected.
@@ -67,6 +68,7 @@ impl Decisions {
             failed: Ring::new(*failed_max, *bytes_max),
             policies: RecentPolicies::default(),
             log: log.open()?,
+            mask: log.mask(),
         })
     }
 
@@ -151,6 +153,18 @@ impl Decisions {
     /// Returns a policy that decided recently, active or not.
     pub fn policy(&self, digest: Digest) -> Option<Arc<Policy>> {
         self.policies.get(digest)
+    }
+
+    /// The path and query of a record without secrets. The record keeps them, so that it can be replayed.
+    #[doc(hidden)]
+    pub fn masked_target(&self, record: &Record) -> String {
+        self.mask.target(&record.target)
+    }
+
+    /// Masks the secrets of a record in a description of it.
+    #[doc(hidden)]
+    pub fn mask(&self, record: &Record, description: &mut serde_json::Value) {
+        self.mask.secrets(record, description);
     }
 
     /// Whether decisions are written to a log.

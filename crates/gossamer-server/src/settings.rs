@@ -19,6 +19,7 @@ use std::time::Duration;
 use gossamer_node::Address;
 use gossamer_oci::{Digest, MediaType, PluginName};
 use gossamer_policy::Mount;
+use gossamer_server_gateway::listeners::proxies::{Network, Proxies, PublicUrl};
 use gossamer_wire::MeshName;
 use semver::Version;
 use serde::Deserialize;
@@ -62,6 +63,13 @@ pub struct Settings {
     /// The address for clients: HTTP/1.1 and HTTP/2, without TLS unless `tls` is set.
     #[serde(default = "default_listen")]
     pub(crate) listen: Address,
+    /// Where clients reach the registry, if that is at a proxy.
+    pub(crate) public_url: Option<PublicUrl>,
+    /// The proxies that are believed about their clients.
+    #[serde(default)]
+    pub(crate) trusted_proxies: Vec<Network>,
+    /// The address for `/metrics`, in place of `listen`.
+    pub(crate) metrics_listen: Option<Address>,
     /// The address for plugins, over mutual TLS.
     #[serde(default = "default_mesh_listen")]
     pub(crate) mesh_listen: Address,
@@ -230,6 +238,9 @@ impl Settings {
             certificate_seconds: default_certificate_seconds(),
             root_overlap_seconds: None,
             listen: default_listen(),
+            public_url: None,
+            trusted_proxies: Vec::new(),
+            metrics_listen: None,
             mesh_listen: default_mesh_listen(),
             mesh_advertise: None,
             cluster: Cluster::default(),
@@ -250,6 +261,11 @@ impl Settings {
             grace_ms: default_grace_ms(),
             program: Program::default(),
         }
+    }
+
+    pub(crate) fn proxies(&self) -> Proxies {
+        let realm = self.access.tokens.realm.as_ref().map(PublicUrl::of);
+        Proxies { public_url: self.public_url.clone(), trusted: self.trusted_proxies.clone(), realm }
     }
 
     /// How long the certificates of this core are valid, and how long two roots are trusted side by side.

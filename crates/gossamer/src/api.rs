@@ -61,7 +61,7 @@ impl Api {
         Self::with(address, Login::default())
     }
 
-    pub(crate) fn with(address: &str, Login { token, ca }: Login) -> anyhow::Result<Self> {
+    pub(crate) fn with(address: &str, Login { token, ca, .. }: Login) -> anyhow::Result<Self> {
         let address = normal(address);
         let trust =
             ca.as_deref().map(Trust::also).transpose().context("cannot use the certificate authority")?;
@@ -235,7 +235,7 @@ async fn refusal(response: Response) -> Failure {
             failure.advise("An administrator sees the rule with `gossamer explain` and the ID of the decision.")
         }
         Class::Refused => failure.advise(
-            "Run `gossamer login`, or set GOSSAMER_TOKEN to user:password, or GOSSAMER_TOKEN_FILE to the administrator's token, <data>/admin.token.",
+            "Run `gossamer login`, or set GOSSAMER_TOKEN to an access token or user:password, or GOSSAMER_TOKEN_FILE to the administrator's token, <data>/admin.token.",
         ),
         Class::Failed | Class::NotFound | Class::Unavailable | Class::Ailing | Class::StepFailed => failure,
     }

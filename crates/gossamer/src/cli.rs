@@ -1,5 +1,6 @@
 //! What can be typed after `gossamer`.
 
+mod access_token;
 mod agent;
 mod backup;
 mod bridge;
@@ -25,6 +26,7 @@ use clap::parser::ValueSource;
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
+pub(crate) use access_token::{AccessToken, AccessTokenCreate};
 pub(crate) use agent::{Agent, AgentCommand, AgentExec, AgentLogs, Sidecar, Which as WhichProcess};
 pub(crate) use backup::{Adopt, Backup, Restore, Verify};
 pub(crate) use bridge::{PluginBridge, PluginCall};
@@ -121,15 +123,20 @@ pub(crate) enum Command {
     Config(Config),
     /// Remember a core's address, its certificate authority and your credentials, for all other commands.
     Login(Login),
-    /// Forget what `login` has remembered of a core.
+    /// Forget what `login` has remembered of a core, and end its session.
     Logout,
+    /// Show who the core takes you for.
+    Whoami,
+    /// Create, list and revoke the tokens that people and robots use in place of a password.
+    #[command(subcommand)]
+    AccessToken(AccessToken),
     /// Run a core node from a configuration file. SIGHUP reloads access rules, admission and the rules for joining.
     Core(Core),
     /// Run and supervise the plugin processes of this machine, or control an agent that runs.
     Agent(Agent),
     /// Make a program in any language a plugin: run it, join the mesh for it, and speak plain HTTP with it.
     Sidecar(Sidecar),
-    /// Create, list and revoke tokens that let nodes join.
+    /// Create, list and revoke tokens that let nodes join. For clients, see `access-token`.
     #[command(subcommand)]
     Token(Token),
     /// Show or rotate the mesh's certificate authority.
@@ -190,7 +197,7 @@ pub(crate) enum Command {
     /// Mirror OSTree repositories, and list their refs.
     #[command(subcommand)]
     Ostree(Ostree),
-    /// Promote between repositories of any format, take snapshots, and keep only the last versions.
+    /// List and delete repositories of any format, promote between them, take snapshots, and keep only the last versions.
     #[command(subcommand)]
     Repo(Repo),
     /// Copy what a running Beskar or any other OCI registry has. Run it again to continue or to catch up.

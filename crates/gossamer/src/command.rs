@@ -1,5 +1,6 @@
 //! What each command does.
 
+mod access_token;
 mod admin;
 mod adopt;
 mod agent;
@@ -80,7 +81,9 @@ pub(crate) fn run(given: Typed) -> anyhow::Result<ExitCode> {
         Command::Init(options) => block_on(init::run(options, output)),
         Command::Config(command) => finish(config::run(command, output)),
         Command::Login(options) => block_on(login::log_in(options, &address, output)),
-        Command::Logout => login::log_out(&address, output).map(|()| ExitCode::SUCCESS),
+        Command::Logout => block_on(login::log_out(&address, output)),
+        Command::Whoami => block_on(login::who_am_i(&Api::new(&address)?, output)),
+        Command::AccessToken(command) => block_on(access_token::run(command, &Api::new(&address)?, output)),
         Command::Token(command) => block_on(token::run(command, &Api::new(&address)?, output)),
         Command::Ca(command) => block_on(ca::run(command, &Api::new(&address)?, output)),
         Command::Mesh(command) => block_on(mesh::run(command, &Api::new(&address)?, output)),

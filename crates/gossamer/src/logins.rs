@@ -23,6 +23,9 @@ pub(crate) struct Login {
     pub token: Option<String>,
     /// Certificates in PEM.
     pub ca: Option<String>,
+    /// Whether the token is a session that `login` has begun, and that `logout` ends.
+    #[serde(default)]
+    pub is_session: bool,
 }
 
 /// The core of the last login. A file that cannot be read is reported by whatever needs its credentials.

@@ -1,11 +1,11 @@
 //! The web console in Chromium, and the API that it reads, on a private core.
 
-use base64::Engine as _;
 use gossamer_tests::process::Process;
 use gossamer_tests::site::Site;
 use serde_json::{Value, json};
 
-use super::{CURL, LOOPBACK, core, site};
+use super::browser::Browser;
+use super::{CURL, LOOPBACK, core, plain_proxy, site};
 
 const HOST: &str = "host";
 
@@ -75,125 +75,8 @@ fn populate(site: &Site) -> Vec<Process> {
     all
 }
 
-/// A session of WebDriver.
-struct Browser<'a> {
-    site: &'a Site,
-    session: String,
-    _driver: Process,
-}
-
-impl<'a> Browser<'a> {
-    fn start(site: &'a Site) -> Self {
-        let _driver = site.start(
-            HOST,
-            "driver.log",
-            "exec unshare --pid --fork --mount-proc --kill-child chromedriver --port=4444",
-        );
-        site.until(HOST, "curl -f 127.0.0.1:4444/status");
-        let mut browser = Self { site, session: String::new(), _driver };
-        let arguments = [
-            "--headless",
-            "--no-sandbox",
-            "--disable-dev-shm-usage",
-            "--disable-background-networking",
-            "--disable-component-update",
-            "--lang=en-GB",
-        ];
-        let wanted = json!({ "goog:chromeOptions": { "args": arguments }, "goog:loggingPrefs": { "browser": "SEVERE" }, "timeouts": { "implicit": 60_000 } });
-        browser.session = format!(
-            "/{}",
-            browser.post("", &json!({ "capabilities": { "alwaysMatch": wanted } }))["sessionId"]
-                .as_str()
-                .unwrap()
-        );
-        browser.resize(1280, 800, "light");
-        browser
-    }
-
-    #[track_caller]
-    fn post(&self, path: &str, body: &Value) -> Value {
-        self.site.write("body.json", body.to_string());
-        self.site.json(
-            HOST,
-            &format!(
-                "curl -sS --fail-with-body --json @body.json 127.0.0.1:4444/session{}{path}",
-                self.session
-            ),
-        )["value"]
-            .take()
-    }
-
-    fn script(&self, script: &str) -> Value {
-        self.post("/execute/sync", &json!({ "script": script, "args": [] }))
-    }
-
-    fn resize(&self, width: u32, height: u32, scheme: &str) {
-        let metrics = json!({ "width": width, "height": height, "deviceScaleFactor": 1, "mobile": false });
-        for (command, parameters) in [
-            ("setDeviceMetricsOverride", metrics),
-            (
-                "setEmulatedMedia",
-                json!({ "features": [{ "name": "prefers-color-scheme", "value": scheme }] }),
-            ),
-        ] {
-            self.post(
-                "/goog/cdp/execute",
-                &json!({ "cmd": format!("Emulation.{command}"), "params": parameters }),
-            );
-        }
-    }
-
-    /// Waits for the first element with a text that begins so.
-    #[track_caller]
-    fn find(&self, tag: &str, text: &str) -> String {
-        let found = self.post("/element", &json!({ "using": "xpath", "value": format!("//body[main[not(@aria-busy)]]//{tag}[starts-with(normalize-space(), \"{text}\")]") }));
-        found.as_object().unwrap().values().next().unwrap().as_str().unwrap().to_owned()
-    }
-
-    #[track_caller]
-    fn click(&self, tag: &str, text: &str) {
-        self.post(&format!("/element/{}/click", self.find(tag, text)), &json!({}));
-    }
-
-    #[track_caller]
-    fn confirm(&self, button: &str) {
-        self.click("button", button);
-        self.post("/alert/accept", &json!({}));
-    }
-
-    /// Types wherever the focus is. A tab and a line break are those keys.
-    fn press(&self, keys: &str) {
-        let keys = keys.replace('\t', "\u{e004}").replace('\n', "\u{e007}");
-        let strokes: Vec<_> = keys
-            .chars()
-            .flat_map(|key| ["keyDown", "keyUp"].map(|kind| json!({ "type": kind, "value": key })))
-            .collect();
-        self.post("/actions", &json!({ "actions": [{ "type": "key", "id": "keys", "actions": strokes }] }));
-    }
-
-    /// Waits for an element, and checks the page in both widths. With SCREENSHOTS, keeps pictures in that directory.
-    #[track_caller]
-    fn shows(&self, name: &str, tag: &str, text: &str) -> String {
-        self.find(tag, text);
-        for (width, scheme) in [(390, "dark"), (1280, "light")] {
-            self.resize(width, 800, scheme);
-            assert_eq!(self.script("return [...document.querySelectorAll('html, .scroll')].every(box => box.scrollWidth <= box.clientWidth) && !document.querySelector('main img')"), true, "{name}");
-            if let Ok(directory) = std::env::var("SCREENSHOTS") {
-                let picture = self
-                    .site
-                    .json(HOST, &format!("curl -f 127.0.0.1:4444/session{}/screenshot", self.session));
-                let picture = base64::engine::general_purpose::STANDARD
-                    .decode(picture["value"].as_str().unwrap())
-                    .unwrap();
-                std::fs::write(format!("{directory}/{name}-{scheme}.png"), picture).unwrap();
-            }
-        }
-        self.script("return document.body.innerText").as_str().unwrap().to_owned()
-    }
-}
-
 fn as_a_user(browser: &Browser<'_>) {
-    browser.post("/url", &json!({ "url": "http://127.0.0.1:5000/" }));
+    browser.post("/url", &json!({ "url": "http://registry.example.org/" }));
     browser.shows("login", "h1", "Log in");
     browser.press("bob\ta-long-passwor\n");
     browser.find("div", "these credentials are not valid");
@@ -231,7 +114,7 @@ fn as_an_operator(browser: &Browser<'_>) {
     assert!(
         browser
             .shows("referrers", "code", "application/spdx+json")
-            .contains("oras pull --plain-http 127.0.0.1:5000/team/app:1")
+            .contains("oras pull --plain-http registry.example.org/team/app:1")
     );
     for (page, tag, text) in [
         ("Routes", "code", "application/vnd.ciq.static"),
@@ -286,10 +169,12 @@ fn changing_things(browser: &Browser<'_>) {
 
 #[test]
 fn the_console_shows_users_their_repositories_and_lets_operators_run_the_mesh() {
-    let Some(site) = site(&[HOST], &["chromium", "chromedriver", "python3", "oras", "unshare"]) else {
+    let Some(site) = site(&[HOST], &["chromium", "chromedriver", "python3", "oras", "unshare", "nginx"])
+    else {
         return;
     };
     let _mesh = populate(&site);
+    let _proxy = plain_proxy(&site, HOST);
     let browser = Browser::start(&site);
     as_a_user(&browser);
     as_an_operator(&browser);

@@ -194,3 +194,30 @@ fn dev_is_ready_when_its_plugins_are_and_follows_their_files() {
     site.until(HOST, &format!("curl -sf -T ca.crt {URL}/docs/b"));
     assert!(dev.stop().success());
 }
+
+#[test]
+fn a_program_learns_the_base_url_and_the_client_behind_a_proxy() {
+    let Some(site) = site(&[HOST], &["python3"]) else { return };
+    let settings = "public_url = 'https://r.test'\ntrusted_proxies = ['127.0.0.2']
+        gateway.mounts = [{ prefix = '/short', plugin = 'notes' }, { host = 'own.test', plugin = 'notes' }]";
+    let _core = core(&site, HOST, &format!("{LOOPBACK}{settings}"));
+    site.run(HOST, "gossamer token create --plugin notes --media-types '*' >token");
+    let _probe = probe(&site, "");
+    for (peer, host, path, expected) in [
+        (2, "core", "/artifacts/notes/a", "https://r.test/artifacts/notes https 192.0.2.1"),
+        (2, "core", "/short/a", "https://r.test/short https 192.0.2.1"),
+        (2, "own.test", "/a", "https://own.test https 192.0.2.1"),
+        (3, "core:5000", "/short/a", "http://core:5000/short http 127.0.0.3"),
+    ] {
+        let told =
+            format!("-H 'Host: {host}' -H 'X-Forwarded-For: 192.0.2.1' -H 'Gossamer-Base-Url: forged'");
+        let seen = r#".headers | map({(.[0]): .[1]}) | add | [.["gossamer-base-url", "x-forwarded-proto", "x-forwarded-for"]] | join(" ")"#;
+        assert_eq!(
+            site.run(
+                HOST,
+                &format!("{CURL} --interface 127.0.0.{peer} {told} 127.0.0.1:5000{path} | jq -r '{seen}'")
+            ),
+            expected
+        );
+    }
+}

@@ -9,7 +9,7 @@ use arc_swap::ArcSwapOption;
 use futures::StreamExt as _;
 use gossamer_egress::{Guard, Routes, Settings, Trust, is_loopback};
 use metrics::counter;
-use reqwest::RequestBuilder;
+use reqwest::{Method, RequestBuilder, StatusCode};
 use serde_json::Value;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -31,13 +31,13 @@ const STALE_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 /// One issuer and its known keys.
 #[derive(Debug)]
 pub struct Source {
-    fetcher: Arc<Fetcher>,
+    pub(super) fetcher: Arc<Fetcher>,
     /// The time of the last fetch. The holder of the lock is the one that fetches.
     asked: Arc<Mutex<Option<Instant>>>,
 }
 
 #[derive(Debug)]
-struct Fetcher {
+pub(super) struct Fetcher {
     issuer: Issuer,
     routes: Routes,
     /// Read for every fetch, because platforms replace such tokens every hour.
@@ -45,7 +45,14 @@ struct Fetcher {
     current: ArcSwapOption<Fetched>,
 }
 
-type Cause = Box<dyn std::error::Error + Send + Sync>;
+/// What an issuer publishes about itself.
+#[derive(Debug)]
+pub(super) struct Discovery {
+    url: Url,
+    pub(super) fields: Value,
+}
+
+pub(super) type Cause = Box<dyn std::error::Error + Send + Sync>;
 
 #[derive(Debug)]
 struct Fetched {
@@ -64,7 +71,7 @@ pub enum FetchError {
     TooLarge(Url),
     #[error("{0} did not return a discovery document of this issuer")]
     Discovery(Url),
-    #[error("the discovery document names {0:?} for the keys, which is not an https URL")]
+    #[error("the discovery document names {0:?}, which is not an https URL")]
     NotHttps(String),
     #[error("{0} did not return a JWK set")]
     Malformed(Url),
@@ -106,6 +113,12 @@ impl Source {
 
     pub fn issuer(&self) -> &Issuer {
         &self.fetcher.issuer
+    }
+
+    /// Whether the issuer still publishes this key; `None` if that is unknown.
+    #[doc(hidden)]
+    pub async fn publishes(&self, id: Option<&str>) -> Option<bool> {
+        Some(self.keys(id).await?.have(id))
     }
 
     /// Returns keys that can be used for a token that names the key `id`, or `None` if there are none and the issuer
@@ -179,32 +192,48 @@ impl Fetcher {
         Ok(Keys::parse(&body).filter(|keys| !keys.is_empty()).ok_or(FetchError::Malformed(url))?)
     }
 
-    /// Returns the URL where the issuer publishes its keys (OpenID Connect Discovery 1.0 section 4).
+    /// Returns the URL where the issuer publishes its keys.
     async fn discover(&self, token: Option<&str>) -> Result<Url, FetchError> {
-        let text = format!("{}/.well-known/openid-configuration", self.issuer.issuer.trim_end_matches('/'));
-        let url: Url = text.parse().map_err(|_| FetchError::NotHttps(text))?;
-        let document: Value = serde_json::from_slice(&self.get(&url, token).await?)
-            .map_err(|_| FetchError::Discovery(url.clone()))?;
-        let field = |name| document.get(name).and_then(Value::as_str);
-        if field("issuer") != Some(self.issuer.issuer.as_str()) {
-            return Err(FetchError::Discovery(url));
-        }
-        let keys = field("jwks_uri").ok_or_else(|| FetchError::Discovery(url.clone()))?;
-        let is_local = |url: &Url| self.issuer.is_plain_on_loopback() && is_loopback(url);
-        let keys_url: Option<Url> = keys.parse().ok().filter(|url| is_safe(url) || is_local(url));
-        keys_url.ok_or_else(|| FetchError::NotHttps(keys.to_owned()))
+        self.endpoint(&self.document(token).await?, "jwks_uri")
     }
 
-    async fn get(&self, url: &Url, token: Option<&str>) -> Result<Vec<u8>, FetchError> {
+    /// OpenID Connect Discovery 1.0, section 4.
+    pub(super) async fn document(&self, token: Option<&str>) -> Result<Discovery, FetchError> {
+        let text = format!("{}/.well-known/openid-configuration", self.issuer.issuer.trim_end_matches('/'));
+        let url: Url = text.parse().map_err(|_| FetchError::NotHttps(text))?;
+        let fields: Value = serde_json::from_slice(&self.get(&url, token).await?)
+            .map_err(|_| FetchError::Discovery(url.clone()))?;
+        if fields.get("issuer").and_then(Value::as_str) != Some(self.issuer.issuer.as_str()) {
+            return Err(FetchError::Discovery(url));
+        }
+        Ok(Discovery { url, fields })
+    }
+
+    pub(super) fn endpoint(&self, discovery: &Discovery, name: &str) -> Result<Url, FetchError> {
+        let text = discovery.fields.get(name).and_then(Value::as_str);
+        let text = text.ok_or_else(|| FetchError::Discovery(discovery.url.clone()))?;
+        let is_local = |url: &Url| self.issuer.is_plain_on_loopback() && is_loopback(url);
+        let url: Option<Url> = text.parse().ok().filter(|url| is_safe(url) || is_local(url));
+        url.ok_or_else(|| FetchError::NotHttps(text.to_owned()))
+    }
+
+    pub(super) async fn get(&self, url: &Url, token: Option<&str>) -> Result<Vec<u8>, FetchError> {
+        let authorised = |request| token.into_iter().fold(request, RequestBuilder::bearer_auth);
+        let (status, body) = self.send(Method::GET, url, authorised).await?;
+        if status.is_success() { Ok(body) } else { Err(FetchError::Status { url: url.clone(), status }) }
+    }
+
+    pub(super) async fn send(
+        &self,
+        method: Method,
+        url: &Url,
+        complete: impl FnOnce(RequestBuilder) -> RequestBuilder,
+    ) -> Result<(StatusCode, Vec<u8>), FetchError> {
         let failed =
             |source: reqwest::Error| FetchError::Request { url: url.clone(), source: source.without_url() };
-        let client =
-            self.routes.client(url).map_err(|source| FetchError::Request { url: url.clone(), source })?;
-        let request = token.into_iter().fold(client.get(url.clone()), RequestBuilder::bearer_auth);
-        let response = request.send().await.map_err(failed)?;
-        if !response.status().is_success() {
-            return Err(FetchError::Status { url: url.clone(), status: response.status() });
-        }
+        let request = self.routes.client(url).map_err(failed)?.request(method, url.clone());
+        let response = complete(request).send().await.map_err(failed)?;
+        let status = response.status();
         let (mut body, mut chunks) = (Vec::new(), response.bytes_stream());
         while let Some(chunk) = chunks.next().await {
             body.extend_from_slice(&chunk.map_err(failed)?);
@@ -212,13 +241,16 @@ impl Fetcher {
                 return Err(FetchError::TooLarge(url.clone()));
             }
         }
-        Ok(body)
+        Ok((status, body))
     }
 }
 
 // === files ===
 
-async fn in_file<T: Send + 'static>(path: PathBuf, read: fn(&Path) -> Result<T, Cause>) -> Result<T, Cause> {
+pub(super) async fn in_file<T: Send + 'static>(
+    path: PathBuf,
+    read: fn(&Path) -> Result<T, Cause>,
+) -> Result<T, Cause> {
     let named = move || read(&path).map_err(|error| format!("cannot use {}: {error}", path.display()).into());
     tokio::task::spawn_blocking(named).await?
 }
@@ -228,7 +260,7 @@ fn read_keys(path: &Path) -> Result<Keys, Cause> {
     Ok(keys.ok_or("it is not a JWK set with a public key for signatures")?)
 }
 
-fn read_token(path: &Path) -> Result<String, Cause> {
+pub(super) fn read_token(path: &Path) -> Result<String, Cause> {
     let text = read_text(path)?;
     let token = text.trim();
     if token.is_empty() || !token.bytes().all(|byte| byte.is_ascii_graphic()) {

@@ -223,7 +223,7 @@ fn claims_must_be_there_once_and_right() {
         (json!({ "sub": "a\nb" }), Refused::Claim("subject")),
         (json!({ "sub": 7 }), Refused::Claim("subject")),
         (json!({ "realm": { "roles": [1] } }), Refused::Claim("groups")),
-        (json!({ "realm": { "roles": vec!["x"; 300] } }), Refused::Claim("groups")),
+        (json!({ "realm": { "roles": vec!["x"; GROUPS_MAX + 1] } }), Refused::Claim("groups")),
     ];
     for (change, refused) in rows {
         let token = fixture.token(&header(), &with(claims(), &change));

@@ -58,6 +58,22 @@ impl Administrators {
         }
     }
 
+    /// What sessions and access tokens remember of the token with which they were made.
+    pub(super) fn stamp(token: &AdminToken) -> String {
+        super::login::stamp(["admin", &token.0.to_string()])
+    }
+
+    /// Whether the token with this stamp is still accepted.
+    pub(super) fn have(&self, stamp: &str) -> bool {
+        let has = |token: &AdminToken| Self::stamp(token) == stamp;
+        match self {
+            Self::Supplied(token) => has(&token.get()),
+            Self::OfCores { own, others, .. } => {
+                has(own) || others.load().values().any(|hash| has(&AdminToken(*hash)))
+            }
+        }
+    }
+
     /// The hash that other cores are told. A supplied token can change at any time, so each core reads it by itself.
     pub fn told(&self) -> Option<Digest> {
         match self {

@@ -15,7 +15,7 @@ use tokio::sync::Semaphore;
 
 use super::blobs::BlobsOnly;
 use super::index::RuleIndex;
-use super::settings::Settings;
+use super::settings::{Right, Settings};
 use super::{Action, Mode, Principal};
 
 const MODULE: &str = include_str!("../../../../policies/authz.rego");
@@ -35,7 +35,7 @@ pub(super) struct Question<'a> {
     pub(super) repository: Option<&'a RepositoryName>,
     pub(super) tag: Option<&'a Tag>,
     /// In place of `action`.
-    pub(super) is_deploy: bool,
+    pub(super) right: Option<Right>,
 }
 
 /// Why `authz.rego` could not be loaded.
@@ -148,7 +148,12 @@ impl std::fmt::Debug for Authz {
 impl<'a> Question<'a> {
     /// Asks about the principal itself. The caller has already checked the scope of its token.
     pub(super) fn of(principal: &Principal, action: Action, repository: Option<&'a RepositoryName>) -> Self {
-        Self { principal: principal.holder(), action, repository, tag: None, is_deploy: false }
+        Self { principal: principal.owner(), action, repository, tag: None, right: None }
+    }
+
+    /// Whether a rule or an access token with this right allows what is asked.
+    pub(super) fn is_granted_by(&self, given: Right) -> bool {
+        self.right.map_or(given.grants(self.action), |right| given == right)
     }
 
     fn input(&self, candidates: Option<&[usize]>) -> Input {
@@ -165,12 +170,12 @@ impl<'a> Question<'a> {
         let named =
             json!({ "name": principal.name(), "kind": principal.kind(), "groups": principal.groups() });
         access.insert("principal".to_owned(), named);
-        access.insert(
-            "action".to_owned(),
-            json!(if self.is_deploy { super::DEPLOY } else { self.action.word() }),
-        );
+        access.insert("action".to_owned(), json!(self.right.map_or(self.action.word(), Right::word)));
         if let Some(repository) = self.repository {
             access.insert("repository".to_owned(), json!(repository.as_str()));
+        }
+        if let Some(namespace) = principal.own_namespace() {
+            access.insert("namespace".to_owned(), json!(namespace));
         }
         if let Some(tag) = self.tag {
             access.insert("tag".to_owned(), json!(tag.as_str()));

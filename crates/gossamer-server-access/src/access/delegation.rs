@@ -4,6 +4,7 @@
 //! the registry. It only ever narrows the plugin's own rights, so it needs no signature and is valid at every core.
 
 use std::collections::HashMap;
+use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use gossamer_oci::{Digest, RepositoryName, Tag};
@@ -11,7 +12,7 @@ use http::Method;
 use url::form_urlencoded;
 
 use super::beskar::is_management;
-use super::{Access, Action, Missing, Principal, User};
+use super::{Access, Action, Missing, Principal, TokenScope, User};
 
 /// The longest header. Servers behind sidecars commonly accept 8 KiB for all headers together.
 const TEXT_BYTES_MAX: usize = 4 << 10;
@@ -25,7 +26,7 @@ const SCOPED: [Action; 5] = [Action::Pull, Action::Push, Action::Create, Action:
 /// A user for whom a plugin acts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Delegation {
-    /// Without the restrictions of a token.
+    /// With the restrictions of an access token, and without those of the token server.
     user: Principal,
     /// The repository for which the gateway has authorised the request, or the plugin's whole namespace.
     repository: RepositoryName,
@@ -33,6 +34,8 @@ pub struct Delegation {
     scope: Option<Vec<Action>>,
     /// None from an older core.
     purpose: Option<Purpose>,
+    /// The user's address, for the audit log.
+    client: Option<SocketAddr>,
 }
 
 /// What the user has asked of the plugin, as far as guards depend on it.
@@ -81,10 +84,17 @@ impl Purpose {
 
 impl Delegation {
     pub fn new(principal: &Principal, repository: RepositoryName) -> Self {
-        let covered =
-            || SCOPED.into_iter().filter(|action| principal.is_in_scope(*action, Some(&repository)));
-        let scope = matches!(principal, Principal::Scoped(_)).then(|| covered().collect());
-        Self { user: principal.holder(), repository, scope, purpose: Some(Purpose::Other) }
+        let scope = principal.is_of_token_server().then(|| covered(principal, &repository));
+        Self { user: principal.holder(), repository, scope, purpose: Some(Purpose::Other), client: None }
+    }
+
+    #[must_use]
+    pub fn with_client(self, client: Option<SocketAddr>) -> Self {
+        Self { client, ..self }
+    }
+
+    pub fn client(&self) -> Option<SocketAddr> {
+        self.client
     }
 
     #[must_use]
@@ -179,13 +189,26 @@ impl Delegation {
         let start = || {
             let mut text = form_urlencoded::Serializer::new(String::new());
             text.append_pair("repository", self.repository.as_str());
-            if let Some(scope) = &self.scope {
+            // An older core knows no access tokens, and would allow all that their owner may do.
+            let for_older_cores = self.user.token_scope().map(|_| covered(&self.user, &self.repository));
+            if let Some(scope) = self.scope.as_ref().or(for_older_cores.as_ref()) {
                 text.append_pair(
                     "scope",
                     &scope.iter().map(|action| action.word()).collect::<Vec<_>>().join(" "),
                 );
             }
             text.extend_pairs(self.purpose.map(|purpose| ("purpose", purpose.word())));
+            text.extend_pairs(
+                (self.scope.is_none() && for_older_cores.is_some()).then_some(("unscoped", "1")),
+            );
+            text.extend_pairs(
+                self.user
+                    .token_scope()
+                    .into_iter()
+                    .flat_map(TokenScope::entries)
+                    .map(|entry| ("token", entry)),
+            );
+            text.extend_pairs(self.client.map(|client| ("client", client.to_string())));
             text
         };
         let groups = self.user.groups().iter().map(|group| ("group", group));
@@ -193,8 +216,9 @@ impl Delegation {
         if whole.len() <= TEXT_BYTES_MAX {
             return whole;
         }
-        let digest = Digest::sha256(whole.as_bytes());
-        access.large_users.keep(digest, &self.user);
+        let digest =
+            Digest::sha256(format!("{}\n{}", self.user.name(), self.user.groups().join("\n")).as_bytes());
+        access.large_users.keep(digest, &self.user.owner());
         start().append_pair("large", &digest.to_string()).finish()
     }
 
@@ -205,12 +229,18 @@ impl Delegation {
         let mut scope = None;
         let mut purpose = None;
         let mut groups = Vec::new();
+        let mut token = Vec::new();
+        let mut client = None;
+        let mut is_scoped = true;
         for (key, value) in form_urlencoded::parse(text) {
             match &*key {
                 "repository" => repository = value.parse().ok(),
                 "user" => user = value.parse().ok(),
                 "purpose" => purpose = Some(Purpose::from_word(&value)),
                 "group" => groups.push(value.into_owned()),
+                "token" => token.push(value),
+                "client" => client = value.parse().ok(),
+                "unscoped" => is_scoped = false,
                 "large" => user = access.large_users.find(&value.parse().ok()?),
                 "scope" => {
                     let is_named = |action: &Action| value.split(' ').any(|word| word == action.word());
@@ -223,8 +253,13 @@ impl Delegation {
         if let (Principal::User(named), false) = (&user, groups.is_empty()) {
             user = Principal::User(Arc::new(User { groups, ..User::clone(named) }));
         }
-        Some(Self { user, repository: repository?, scope, purpose })
+        let scope = scope.filter(|_| is_scoped);
+        Some(Self { user: user.restricted_to(token)?, repository: repository?, scope, purpose, client })
     }
+}
+
+fn covered(principal: &Principal, repository: &RepositoryName) -> Vec<Action> {
+    SCOPED.into_iter().filter(|action| principal.is_in_scope(*action, Some(repository))).collect()
 }
 
 // === impl LargeUsers ===

@@ -6,7 +6,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use super::authz::Question;
-use super::settings::{Right, Rule};
+use super::settings::{OWN_NAMESPACE, Right, Rule};
 use super::{Action, Principal};
 
 /// The rules, by their places in the list.
@@ -48,7 +48,9 @@ impl RuleIndex {
             let repositories = rule.repositories.iter().map(String::as_str).chain(parents);
             let entry = Entry {
                 principals: rule.principals.iter().map(|pattern| Literals::of(pattern)).collect(),
-                repositories: repositories.map(Literals::of).collect(),
+                repositories: repositories
+                    .map(|pattern| Literals::of(&pattern.replace(OWN_NAMESPACE, "*")))
+                    .collect(),
                 actions: rule.actions.clone(),
             };
             index.by_principal.insert(place, entry.principals.iter().map(Literals::start));
@@ -69,11 +71,7 @@ impl RuleIndex {
         fewer.into_iter().flatten().copied().filter(move |place| {
             self.rules.get(*place).is_some_and(|rule| {
                 let is_there = |name| rule.repositories.iter().any(|pattern| pattern.may_match(name));
-                let grants = if question.is_deploy {
-                    rule.actions.contains(&Right::Deploy)
-                } else {
-                    rule.grants(question.action)
-                };
+                let grants = rule.actions.iter().any(|given| question.is_granted_by(*given));
                 grants && repository.is_none_or(is_there) && rule.may_mean(&names)
             })
         })
@@ -110,18 +108,7 @@ impl Entry {
     }
 
     fn grants(&self, action: Action) -> bool {
-        use Action::{Administer, Create, Delete, List, Pull, Push, Update};
-        self.actions.iter().any(|given| match given {
-            Right::Pull => [Pull, List].contains(&action),
-            Right::Push => [Push, Create, Update].contains(&action),
-            Right::Create => [Push, Create].contains(&action),
-            Right::Update => [Push, Update].contains(&action),
-            Right::Delete => action == Delete,
-            Right::List => action == List,
-            Right::Administer => action == Administer,
-            Right::Deploy => false, // `Question::is_deploy` asks for it
-            Right::All => action != Administer,
-        })
+        self.actions.iter().any(|given| given.grants(action))
     }
 }
 

@@ -2,10 +2,12 @@
 //!
 //! They are reported and not refused, because configurations that have them must keep starting.
 
-use super::settings::{Right, Rule, Settings};
+use gossamer_server_base::pattern;
+
+use super::settings::{OWN_NAMESPACE, Right, Rule, Settings};
 
 /// The prefixes of the names that patterns are matched against.
-const KINDS: [&str; 5] = ["user/", "group/", "oidc/", "certificate/", "plugin/"];
+const KINDS: [&str; 6] = ["user/", "robot/", "group/", "oidc/", "certificate/", "plugin/"];
 
 /// Principals without a prefix.
 const SINGLE: [&str; 4] = ["anonymous", "authenticated", "admin", "core"];
@@ -35,7 +37,16 @@ fn under_own_policy(rule: &Rule) -> Vec<String> {
              below their names; add \"{pattern}/**\""
         )
     });
-    is_limited_admin(rule).then(|| text.to_owned()).into_iter().chain(unstored).collect()
+    let is_newer = rule.actions.contains(&Right::Observe)
+        || rule.repositories.iter().any(|pattern| pattern.contains(OWN_NAMESPACE));
+    let newer = "`observe` and `${user}` have an effect only if access.policy reads them as authz.rego does";
+    let texts = [(is_limited_admin(rule), text), (is_newer, newer)];
+    texts
+        .into_iter()
+        .filter(|(applies, _)| *applies)
+        .map(|(_, text)| text.to_owned())
+        .chain(unstored)
+        .collect()
 }
 
 /// The patterns that allow writes to a plugin's names and say nothing of what is below those names.
@@ -86,7 +97,7 @@ fn of_rule(settings: &Settings, accepts_certificates: bool, rule: &Rule) -> Vec<
         )
     });
     let has = |action| rule.actions.contains(&action);
-    let is_for_mesh = |action: &Right| [Right::Administer, Right::List].contains(action);
+    let is_for_mesh = |action: &Right| [Right::Administer, Right::Observe, Right::List].contains(action);
     let others = [
         (
             rule.principals.is_empty() || rule.actions.is_empty(),
@@ -106,15 +117,43 @@ fn of_rule(settings: &Settings, accepts_certificates: bool, rule: &Rule) -> Vec<
                 && (has(Right::Administer) || has(Right::List)),
             "`anonymous` never gets `administer` or `list`",
         ),
+        (
+            has(Right::Observe) && is_limited(rule),
+            "`observe` shows the whole mesh, so it counts only in a rule without `repositories`",
+        ),
+        (
+            rule.repositories
+                .iter()
+                .any(|pattern| pattern.contains("{user}") && !pattern.contains(OWN_NAMESPACE)),
+            "`{user}` matches the word user; for the name of the user, write `${user}`",
+        ),
+        (
+            shares_namespaces(settings, accepts_certificates, rule),
+            "users of different sources who have one name share its `${user}`; give each source a rule and a prefix",
+        ),
     ];
     let others = others.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned());
     principals.chain(repositories).chain(namespaces).chain(others).collect()
 }
 
+fn is_limited(rule: &Rule) -> bool {
+    !rule.repositories.is_empty() && !rule.repositories.iter().any(|pattern| pattern == "**")
+}
+
 fn is_limited_admin(rule: &Rule) -> bool {
-    let is_limited =
-        !rule.repositories.is_empty() && !rule.repositories.iter().any(|pattern| pattern == "**");
-    is_limited && rule.actions.contains(&Right::Administer)
+    is_limited(rule) && rule.actions.contains(&Right::Administer)
+}
+
+fn shares_namespaces(settings: &Settings, accepts_certificates: bool, rule: &Rule) -> bool {
+    let issuers = settings.issuers.iter().map(|issuer| format!("oidc/{}/a", issuer.base.name));
+    let others = [(settings.accounts.is_some(), "user/a"), (accepts_certificates, "certificate/a")];
+    let namesakes =
+        issuers.chain(others.iter().filter(|(exists, _)| *exists).map(|(_, name)| (*name).to_owned()));
+    let is_meant = |name: &String| {
+        rule.principals.iter().any(|meant| meant == "authenticated" || pattern::matches(meant, name))
+    };
+    rule.repositories.iter().any(|pattern| pattern.contains(OWN_NAMESPACE))
+        && namesakes.filter(is_meant).count() > 1
 }
 
 /// Why no principal has a name that matches, if that is certain.
@@ -124,7 +163,7 @@ fn why_nobody(settings: &Settings, pattern: &str) -> Option<String> {
         let start = pattern.contains('*').then(|| literal_start(pattern));
         let is_open = start.is_some_and(|start| KINDS.iter().any(|kind| kind.starts_with(start)));
         let may_match = SINGLE.contains(&pattern) || (is_open && may_span(pattern));
-        let forms = "write user/NAME, group/NAME, oidc/ISSUER/SUBJECT, certificate/NAME, plugin/NAME, anonymous or \
+        let forms = "write user/NAME, robot/NAME, group/NAME, oidc/ISSUER/SUBJECT, certificate/NAME, plugin/NAME, anonymous or \
                      authenticated";
         return (!may_match).then(|| forms.to_owned());
     };
@@ -171,7 +210,10 @@ fn is_account_name(pattern: &str) -> bool {
 
 /// Whether no repository matches, if that is certain.
 fn is_nowhere(pattern: &str) -> bool {
-    if pattern.contains(['[', '{', '\\']) {
+    let pattern = pattern.replace(OWN_NAMESPACE, "a");
+    if pattern.contains("${") {
+        return true;
+    } else if pattern.contains(['[', '{', '\\']) {
         return false;
     }
     // Where a pattern with `*` and `?` matches any name, it matches the one with a letter for each of them.

@@ -6,12 +6,13 @@ use std::sync::{PoisonError, RwLock};
 use gossamer_oci::{RepositoryName, Tag};
 
 use super::authz::Question;
+use super::settings::Right;
 use super::{Action, Principal};
 
 /// Decisions kept at once, about 100 bytes each: enough for every repository in use.
 const ANSWERS_MAX: usize = 16_384;
 
-type Key = (Principal, Action, Option<RepositoryName>, Option<Tag>, bool);
+type Key = (Principal, Action, Option<RepositoryName>, Option<Tag>, Option<Right>);
 
 /// A bounded cache of decisions. It is emptied when full, because a decision takes only microseconds to repeat.
 #[derive(Debug, Default)]
@@ -35,6 +36,6 @@ impl Memo {
     }
 }
 
-fn key(Question { principal, action, repository, tag, is_deploy }: &Question<'_>) -> Key {
-    (principal.clone(), *action, repository.cloned(), tag.cloned(), *is_deploy)
+fn key(Question { principal, action, repository, tag, right }: &Question<'_>) -> Key {
+    (principal.clone(), *action, repository.cloned(), tag.cloned(), *right)
 }

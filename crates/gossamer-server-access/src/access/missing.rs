@@ -4,6 +4,8 @@ use std::fmt;
 
 use gossamer_oci::{RepositoryName, Tag};
 
+use super::authz::Question;
+use super::settings::Right;
 use super::{Action, Principal};
 
 /// Why a request is refused. Its text names the principal, the rights and the repository.
@@ -83,6 +85,12 @@ impl fmt::Display for Missing {
         }
         if let Some(tag) = tag {
             write!(f, " for the tag {tag}")?;
+        }
+        let right = is_deploy.then_some(Right::Deploy);
+        let asked =
+            Question { tag: tag.as_ref(), right, ..Question::of(principal, *action, repository.as_ref()) };
+        if principal.token_scope().is_some_and(|scope| !scope.covers(&asked)) {
+            f.write_str(" with this access token")?;
         }
         purpose.as_ref().map_or(Ok(()), |purpose| write!(f, ", needed to {purpose}"))
     }

@@ -7,7 +7,7 @@ impl Access {
     #[doc(hidden)]
     pub fn pull_prefixes(&self, principal: &Principal) -> Vec<String> {
         let rules = self.rules.load();
-        let holder = principal.holder();
+        let holder = principal.owner();
         // The administrator and nodes need no rule.
         let needs_rule = matches!(holder, Principal::User(_) | Principal::Anonymous) && !rules.is_all_public;
         match rules.authz.index().filter(|_| needs_rule) {

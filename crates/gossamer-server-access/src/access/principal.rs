@@ -7,7 +7,11 @@ use std::sync::Arc;
 use gossamer_access::scope::{CATALOG, Kind, Scope, Verb};
 use gossamer_oci::{PluginName, RepositoryName};
 
-use super::Action;
+use super::authz::Question;
+use super::{Action, TokenScope, tokens};
+
+/// Programs match on [`UserKind`], so a robot is a user with a password whose name begins so, as no account's can.
+pub(super) const ROBOT: &str = "robot/";
 
 /// The principal on whose behalf a request is made. The listener or `http::authenticate` puts it into the
 /// request's extensions; a request without one is refused.
@@ -67,7 +71,7 @@ pub enum Holder {
 /// The text does not name a principal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "a principal is anonymous, admin, core, plugin/<name>, user/<name>, oidc/<issuer>/<subject> or certificate/<name>"
+    "a principal is anonymous, admin, core, plugin/<name>, user/<name>, robot/<name>, oidc/<issuer>/<subject> or certificate/<name>"
 )]
 pub struct InvalidPrincipal;
 
@@ -81,6 +85,7 @@ impl Principal {
             Self::Admin => Cow::Borrowed("admin"),
             Self::Plugin(name) => Cow::Owned(format!("plugin/{name}")),
             Self::Core => Cow::Borrowed("core"),
+            Self::User(user) if user.is_robot() => Cow::Owned(user.name.clone()),
             Self::User(user) => Cow::Owned([user.kind.prefix(), "/", &user.name].concat()),
             Self::Scoped(scoped) => scoped.holder.principal().name(),
         }
@@ -93,6 +98,7 @@ impl Principal {
             Self::Admin => "admin",
             Self::Plugin(_) => "plugin",
             Self::Core => "core",
+            Self::User(user) if user.is_robot() => "robot",
             Self::User(user) => user.kind.word(),
             Self::Scoped(scoped) => scoped.holder.principal().kind(),
         }
@@ -109,8 +115,16 @@ impl Principal {
         }
     }
 
-    /// The principal without the restrictions of its token.
+    /// The principal without the restrictions of a token of the token server, where it could ask for another. Those of
+    /// an access token stay.
     pub fn holder(&self) -> Self {
+        let restricted = self.token_scope().and_then(|scope| self.owner().restricted_to(scope.entries()));
+        restricted.unwrap_or_else(|| self.owner())
+    }
+
+    /// The principal without the restrictions of any token.
+    #[doc(hidden)]
+    pub fn owner(&self) -> Self {
         match self {
             Self::Scoped(scoped) => scoped.holder.principal(),
             Self::Anonymous | Self::Admin | Self::Plugin(_) | Self::Core | Self::User(_) => self.clone(),
@@ -119,15 +133,68 @@ impl Principal {
 
     /// Whether credentials could still give the client more access.
     pub fn is_anonymous(&self) -> bool {
-        self.holder() == Self::Anonymous
+        self.owner() == Self::Anonymous
     }
 
     /// Whether the token, if there is one, covers this action.
     pub fn is_in_scope(&self, action: Action, repository: Option<&RepositoryName>) -> bool {
-        match self {
-            Self::Scoped(scoped) => scoped.covers(action, repository),
-            Self::Anonymous | Self::Admin | Self::Plugin(_) | Self::Core | Self::User(_) => true,
+        self.covers(&Question::of(self, action, repository))
+    }
+
+    pub(super) fn covers(&self, question: &Question<'_>) -> bool {
+        let Self::Scoped(scoped) = self else { return true };
+        self.token_scope().is_none_or(|scope| scope.covers(question))
+            && (!self.is_of_token_server() || scoped.covers(question.action, question.repository))
+    }
+
+    /// Whether it has a token of the token server, with the scopes of Docker's protocol.
+    #[doc(hidden)]
+    pub fn is_of_token_server(&self) -> bool {
+        matches!(self, Self::Scoped(scoped) if self.token_scope().is_none() || !scoped.access.iter().any(tokens::is_session))
+    }
+
+    /// What its access token is restricted to, if it has one.
+    #[doc(hidden)]
+    pub fn token_scope(&self) -> Option<TokenScope<'_>> {
+        let Self::Scoped(scoped) = self else { return None };
+        TokenScope::among(&scoped.access)
+    }
+
+    /// With an access token that has these [entries](TokenScope::entries); unchanged if there are none.
+    #[doc(hidden)]
+    pub fn restricted_to(self, entries: impl IntoIterator<Item = impl Into<String>>) -> Option<Self> {
+        let mut access: Vec<_> = entries.into_iter().map(|entry| TokenScope::scope(entry.into())).collect();
+        if access.is_empty() {
+            return Some(self);
         }
+        access.push(tokens::session());
+        Some(Self::Scoped(Arc::new(Scoped { holder: self.as_holder()?, access })))
+    }
+
+    /// With a token of the token server that has these scopes.
+    pub(super) fn scoped_to(&self, scopes: &[Scope]) -> Option<Self> {
+        let entries = self.token_scope().into_iter().flat_map(TokenScope::entries);
+        let access =
+            entries.map(|entry| TokenScope::scope(entry.to_owned())).chain(scopes.iter().cloned()).collect();
+        Some(Self::Scoped(Arc::new(Scoped { holder: self.as_holder()?, access })))
+    }
+
+    pub(super) fn as_holder(&self) -> Option<Holder> {
+        match self {
+            Self::Anonymous => Some(Holder::Anonymous),
+            Self::Admin => Some(Holder::Admin),
+            Self::User(user) => Some(Holder::User(Arc::clone(user))),
+            Self::Scoped(scoped) => Some(scoped.holder.clone()),
+            Self::Plugin(_) | Self::Core => None,
+        }
+    }
+
+    /// What `${user}` stands for in a rule. A name is never changed to fit, because two users could then get the same.
+    #[doc(hidden)]
+    pub fn own_namespace(&self) -> Option<String> {
+        let Holder::User(user) = self.as_holder()? else { return None };
+        let name = if user.kind == UserKind::Oidc { user.name.split_once('/')?.1 } else { &user.name };
+        (!name.contains('/') && name.parse::<RepositoryName>().is_ok()).then(|| name.to_owned())
     }
 }
 
@@ -146,12 +213,33 @@ impl FromStr for Principal {
         if prefix == "plugin" {
             return rest.parse().map(Self::Plugin).map_err(|_| InvalidPrincipal);
         }
+        if name.starts_with(ROBOT) && rest.parse::<gossamer_access::accounts::Name>().is_ok() {
+            return Ok(Self::User(Arc::new(User {
+                kind: UserKind::Password,
+                name: name.to_owned(),
+                groups: Vec::new(),
+            })));
+        }
         let kinds = [UserKind::Password, UserKind::Oidc, UserKind::Certificate];
         let kind = kinds.into_iter().find(|kind| kind.prefix() == prefix).ok_or(InvalidPrincipal)?;
         if rest.is_empty() || rest.chars().any(char::is_control) {
             return Err(InvalidPrincipal);
         }
         Ok(Self::User(Arc::new(User { kind, name: rest.to_owned(), groups: Vec::new() })))
+    }
+}
+
+// === impl User ===
+
+impl User {
+    pub(super) fn is_robot(&self) -> bool {
+        self.kind == UserKind::Password && self.name.starts_with(ROBOT)
+    }
+
+    pub(super) fn of_issuer(holder: gossamer_access::oidc::Holder) -> Self {
+        let issuer = holder.issuer;
+        let groups = holder.groups.into_iter().map(|group| format!("{issuer}/{group}")).collect();
+        Self { kind: UserKind::Oidc, name: format!("{issuer}/{}", holder.subject), groups }
     }
 }
 

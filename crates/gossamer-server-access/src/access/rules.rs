@@ -7,7 +7,8 @@ use gossamer_server_base::warn;
 
 use super::authz::Authz;
 use super::memo::Memo;
-use super::settings::{Settings, oidc_issuers, token_files};
+use super::settings::{Right, Settings, oidc_issuers, token_files};
+use super::sso::Provider;
 use super::{AccessError, Mode, lint};
 
 #[derive(Debug)]
@@ -16,6 +17,9 @@ pub struct Rules {
     pub(super) memo: Memo,
     pub(super) logins: Option<Logins>,
     pub(super) issuers: Issuers,
+    pub(super) providers: Vec<Provider>,
+    pub(super) token_days_max: u16,
+    pub(super) has_observers: bool,
     /// Whether the core is private, and its configuration lets anonymous clients into some repository.
     pub(super) is_partly_public: bool,
     pub(super) has_own_policy: bool,
@@ -35,14 +39,20 @@ impl Rules {
         for mistake in &mistakes {
             warn!(mistake, "An access rule does not do what it seems to");
         }
+        let is_provider = |name: &str| settings.sso.iter().any(|sso| sso.issuer == name);
+        let issuers = Issuers::with_local(
+            oidc_issuers(&settings.issuers),
+            &token_files(&settings.issuers),
+            is_provider,
+        )?;
         Ok(Self {
             authz: Authz::new(policies, settings)?,
             memo: Memo::default(),
             logins: settings.accounts.clone().map(Logins::open).transpose()?,
-            issuers: Issuers::with_token_files(
-                oidc_issuers(&settings.issuers),
-                &token_files(&settings.issuers),
-            )?,
+            providers: Provider::all(&settings.sso, &issuers)?,
+            issuers,
+            token_days_max: settings.token_days_max.0,
+            has_observers: settings.rules.iter().any(|rule| rule.actions.contains(&Right::Observe)),
             is_partly_public: settings.is_partly_public(),
             has_own_policy: settings.policy.is_some(),
             is_all_public: settings.mode == Mode::Open || settings.anonymous_pull,

@@ -6,9 +6,13 @@ use std::path::PathBuf;
 
 use gossamer_access::oidc;
 use gossamer_disk::Extended;
+use serde::de::value;
 use serde::{Deserialize, Deserializer, Serialize};
 
-use super::{AccessError, Mode, TokensConfig};
+use super::{AccessError, Action, Mode, TokensConfig, sso};
+
+/// Stands for the name of the user in the repositories of a rule.
+pub(super) const OWN_NAMESPACE: &str = "${user}";
 
 /// The `[access]` table.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -27,10 +31,25 @@ pub struct Settings {
     pub policy: Option<PathBuf>,
     /// External issuers whose tokens are accepted.
     pub issuers: Vec<Issuer>,
+    /// The issuers at which people sign in.
+    pub sso: Vec<sso::Config>,
+    /// The longest lifetime of a new access token.
+    pub token_days_max: TokenDays,
     /// The core as the token server of Docker's protocol.
     pub tokens: TokensConfig,
     /// The file with the administrator's token, instead of the one that each core creates.
     pub admin_token_file: Option<PathBuf>,
+}
+
+/// A lifetime of access tokens. The default allows for replacing them once a year.
+#[derive(Clone, Copy, Debug, Deserialize)]
+#[serde(transparent)]
+pub struct TokenDays(pub u16);
+
+impl Default for TokenDays {
+    fn default() -> Self {
+        Self(366)
+    }
 }
 
 /// One grant. It applies to each of the principals in each of the repositories. The policy reads it in `data.rules`.
@@ -49,7 +68,7 @@ pub struct Rule {
 }
 
 /// What a rule grants.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Right {
@@ -67,7 +86,9 @@ pub enum Right {
     Administer,
     /// Store what a plugin runs as code. Implies `push` and `pull`.
     Deploy,
-    /// All but `administer` and `deploy`.
+    /// Read the admin API.
+    Observe,
+    /// All but `administer`, `observe` and `deploy`.
     #[serde(rename = "*")]
     All,
 }
@@ -81,6 +102,43 @@ pub type Issuer = Extended<oidc::Issuer, IssuerExtras>;
 pub struct IssuerExtras {
     /// The file with the bearer token that the issuer demands for its keys.
     pub token_file: Option<PathBuf>,
+}
+
+impl Right {
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Pull => "pull",
+            Self::Push => "push",
+            Self::Create => "create",
+            Self::Update => "update",
+            Self::Delete => "delete",
+            Self::List => "list",
+            Self::Administer => "administer",
+            Self::Deploy => super::DEPLOY,
+            Self::Observe => "observe",
+            Self::All => "*",
+        }
+    }
+
+    pub(super) fn from_word(word: &str) -> Option<Self> {
+        Self::deserialize(value::StrDeserializer::<value::Error>::new(word)).ok()
+    }
+
+    /// As `implied` in `authz.rego`.
+    pub(super) fn grants(self, action: Action) -> bool {
+        use Action::{Administer, Create, Delete, List, Pull, Push, Update};
+        match self {
+            Self::Pull => [Pull, List].contains(&action),
+            Self::Push => [Push, Create, Update].contains(&action),
+            Self::Create => [Push, Create].contains(&action),
+            Self::Update => [Push, Update].contains(&action),
+            Self::Delete => action == Delete,
+            Self::List => action == List,
+            Self::Administer => action == Administer,
+            Self::Deploy | Self::Observe => false, // `Question::right` asks for these
+            Self::All => action != Administer,
+        }
+    }
 }
 
 impl Settings {

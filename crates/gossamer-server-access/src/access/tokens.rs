@@ -28,7 +28,7 @@ const SESSION_SECONDS: u64 = 8 * 60 * 60;
 const SESSION: &str = "session";
 
 /// Random bytes in the id of a token.
-const ID_BYTES: usize = 16;
+pub(super) const ID_BYTES: usize = 16;
 
 /// The token server, which also verifies the tokens issued by other cores of this mesh.
 #[derive(Debug)]
@@ -57,6 +57,10 @@ pub(super) struct Bearer {
     pub(super) stamp: Option<String>,
     /// When the credentials expire, in seconds since 1970.
     pub(super) until: Option<u64>,
+    /// The session with which the token ends.
+    pub(super) session: Option<String>,
+    /// In place of the usual lifetime of a session.
+    pub(super) session_seconds: Option<u64>,
 }
 
 /// A newly issued token.
@@ -105,13 +109,14 @@ impl Tokens {
 
     pub(super) fn issue(&self, usage: Use, holder: Bearer, access: Vec<Scope>) -> Result<Issued, IssueError> {
         let lifetime = match usage {
-            Use::Access if access.iter().any(is_session) => SESSION_SECONDS,
+            Use::Access if access.iter().any(is_session) => holder.session_seconds.unwrap_or(SESSION_SECONDS),
             Use::Access => self.seconds,
             Use::Refresh => self.refresh_seconds,
         };
         let now = OffsetDateTime::now_utc();
         let iat = seconds(now);
         let exp = holder.until.map_or(iat + lifetime, |until| until.min(iat + lifetime));
+        let id = gossamer_server_base::random::hex(ID_BYTES).ok_or(IssueError::NoRandomness)?;
         let claims = Claims {
             iss: self.issuer.clone(),
             aud: self.service.clone(),
@@ -119,7 +124,7 @@ impl Tokens {
             iat,
             nbf: iat,
             exp,
-            jti: gossamer_server_base::random::hex(ID_BYTES).ok_or(IssueError::NoRandomness)?,
+            jti: holder.session.map(|session| format!("{session}.{id}")).unwrap_or(id),
             kind: holder.kind,
             groups: holder.groups,
             stamp: holder.stamp,
@@ -185,7 +190,13 @@ pub(super) fn session() -> Scope {
 
 /// The token server leaves out scopes without actions, so no token of an older core is one.
 pub(super) fn is_session(scope: &Scope) -> bool {
-    *scope == session()
+    scope.kind == Kind::Registry && scope.name == SESSION && scope.actions.is_empty()
+}
+
+/// The session that a token is, or was issued to. It is a part of the id, because older cores refuse further claims.
+pub(super) fn session_id(claims: &Claims) -> Option<&str> {
+    let own = claims.access.iter().any(is_session).then_some(claims.jti.as_str());
+    claims.jti.split_once('.').map(|(session, _)| session).or(own)
 }
 
 fn seconds(at: OffsetDateTime) -> u64 {

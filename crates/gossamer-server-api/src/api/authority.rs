@@ -50,18 +50,6 @@ answers! {
     struct Revoked {
         revoked: String,
     }
-
-    /// Who sends the request.
-    struct Session {
-        principal: String,
-        may_administer: bool,
-        may_list: bool,
-        /// After a login: a bearer token with all rights of the user.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        token: Option<String>,
-        #[serde(skip_serializing_if = "Option::is_none")]
-        seconds: Option<u64>,
-    }
 }
 
 requests! {

@@ -3,8 +3,11 @@
 use axum::body::Body;
 use gossamer_node::Chain;
 use gossamer_oci::PluginName;
+use gossamer_policy::Mount;
 use gossamer_server_access::access::{Delegation, Purpose};
-use gossamer_server_base::headers::{ADMISSION, DELEGATION, REFUSAL, STORED, escape, unescape, value};
+use gossamer_server_base::headers::{
+    ADMISSION, BASE_URL, DELEGATION, REFUSAL, STORED, X_ACCEL_BUFFERING, escape, unescape, value,
+};
 use gossamer_server_routing::decisions::{Replica, Verdict};
 use gossamer_server_routing::directory::Instance;
 use gossamer_server_routing::proxy::headers::{
@@ -16,7 +19,7 @@ use http::{HeaderValue, Method, Request, Response, StatusCode, Uri, Version, hea
 
 use super::Gateway;
 use super::access::{self, DeferredRefusal, is_management};
-use super::input::host;
+use super::input::{host, used_url};
 use super::record_builder::RecordBuilder;
 use super::replicas::{self, Candidate};
 use super::store::Stored;
@@ -55,11 +58,12 @@ impl Gateway {
         let is_judged = purpose == Purpose::Download && Admission::for_pulls(&head, &principal).is_some();
         let delegation = Delegation::new(&principal, access::authorised(plugin, key)?)
             .with_purpose(purpose)
+            .with_client(record.client())
             .encode(&self.access);
         let delegation = HeaderValue::try_from(delegation).map_err(|_| {
             Problem::new(StatusCode::INTERNAL_SERVER_ERROR, "cannot name the user to the plugin")
         })?;
-        let mut request = for_plugin(Request::from_parts(head, body), record)?;
+        let mut request = for_plugin(Request::from_parts(head, body), plugin, record)?;
         request.headers_mut().insert(DELEGATION, delegation);
         request.headers_mut().insert(USER, escape(&principal.name()));
         request.headers_mut().extend(stored.map(|stored| (STORED, value(stored))));
@@ -211,13 +215,27 @@ fn chosen_because(is_second_choice: bool) -> &'static str {
 }
 
 /// Path and query are forwarded unchanged. Connection headers and credentials are removed.
-fn for_plugin(request: Request<Body>, record: &RecordBuilder) -> Result<Request<Body>, Problem> {
+fn for_plugin(
+    request: Request<Body>,
+    plugin: &PluginName,
+    record: &RecordBuilder,
+) -> Result<Request<Body>, Problem> {
     let (mut head, body) = request.into_parts();
-    let host = host(&head.uri, &head.headers).map(str::to_owned);
+    let used = used_url(&head.uri, &head.headers, &head.extensions);
+    let host = used.as_ref().map(|used| &*used.host).or(host(&head.uri, &head.headers)).map(str::to_owned);
     strip_keeping_trailers(&mut head.headers);
     strip_client_only(&mut head.headers);
     head.headers.remove(header::HOST);
-    let is_secured = head.extensions.get::<Secured>().is_some();
+    if let Some(used) = &used {
+        let base = match head.extensions.get::<Mount>() {
+            Some(mount) => {
+                format!("{used}{}", mount.prefix.as_deref().unwrap_or_default().trim_end_matches('/'))
+            }
+            None => format!("{used}/artifacts/{plugin}"),
+        };
+        head.headers.insert(BASE_URL, escape(&base));
+    }
+    let is_secured = used.as_ref().map_or(head.extensions.get::<Secured>().is_some(), |used| used.is_secured);
     add_forwarded(
         &mut head.headers,
         &ClientSide { address: record.client(), host: host.clone(), is_secured },
@@ -239,6 +257,9 @@ fn for_client(response: Response<Body>) -> Response<Body> {
     strip_keeping_trailers(&mut head.headers);
     head.version = Version::HTTP_11;
     head.extensions.clear();
+    if !head.headers.contains_key(header::CONTENT_LENGTH) {
+        head.headers.entry(X_ACCEL_BUFFERING).or_insert(HeaderValue::from_static("no"));
+    }
     // Some clients, such as twine, show the status line and nothing else. HTTP/2, which plugins speak, has none.
     let reason = head.headers.remove("gossamer-reason").filter(|_| head.status.is_client_error());
     if let Some(Ok(reason)) = reason.map(|reason| hyper::ext::ReasonPhrase::try_from(reason.as_bytes())) {

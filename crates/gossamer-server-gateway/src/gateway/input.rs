@@ -5,13 +5,15 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use gossamer_policy::Input;
+use gossamer_policy::{Input, Mount};
 use gossamer_server_access::access::Principal;
 use http::header::{self, HeaderMap};
-use http::{StatusCode, Uri};
+use http::{Extensions, StatusCode, Uri};
 use percent_encoding::percent_decode_str;
 
 use super::accept;
+use crate::listeners::Secured;
+use crate::listeners::proxies::{Hop, PublicUrl};
 use crate::responses::problem::Problem;
 
 /// What a policy sees of a request, without its body.
@@ -30,6 +32,13 @@ pub fn input(method: &str, uri: &Uri, headers: &HeaderMap, principal: &Principal
 /// The requested host and port.
 pub fn host<'a>(uri: &'a Uri, headers: &'a HeaderMap) -> Option<&'a str> {
     uri.authority().map(http::uri::Authority::as_str).or_else(|| text(headers, &header::HOST))
+}
+
+/// The scheme and host that the client has used. None if the request names no valid host.
+pub fn used_url(uri: &Uri, headers: &HeaderMap, extensions: &Extensions) -> Option<PublicUrl> {
+    let seen = PublicUrl::at(host(uri, headers)?, extensions.get::<Secured>().is_some())?;
+    let is_mounted = extensions.get::<Mount>().is_some_and(|mount| mount.host.is_some());
+    extensions.get::<Hop>().and_then(|hop| hop.used_url(&seen, headers, is_mounted)).or(Some(seen))
 }
 
 /// Decodes the path. Paths with dot segments are refused in every encoding, because the policy and the plugin could

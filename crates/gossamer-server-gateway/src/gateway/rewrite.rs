@@ -7,7 +7,7 @@
 mod tests;
 
 use gossamer_oci::{Reference, RepositoryName};
-use gossamer_policy::{Input, Selected};
+use gossamer_policy::{Input, Mount, Selected};
 use gossamer_server_access::access::{Action, Principal};
 use gossamer_server_routing::directory::{Route, Snapshot};
 use http::request::Parts;
@@ -49,7 +49,7 @@ pub(super) fn parse_manifest_path(path: &str) -> Option<(RepositoryName, Referen
     Some((repository.parse().ok()?, reference.parse().ok()?))
 }
 
-/// Rewrites the request's path to the one below `/artifacts/<plugin>`.
+/// Rewrites the request's path to the one below `/artifacts/<plugin>`, and notes its mount in the extensions.
 pub(super) fn rewrite_path(
     snapshot: &Snapshot,
     route: &Route,
@@ -58,7 +58,11 @@ pub(super) fn rewrite_path(
 ) -> Result<(), Problem> {
     let prefix = match route.by {
         Selected::Path => return Ok(()),
-        Selected::Mount => snapshot.mount(input).and_then(|mount| mount.prefix.clone()).unwrap_or_default(),
+        Selected::Mount => {
+            let mount =
+                snapshot.mount(input).inspect(|mount| drop(head.extensions.insert(Mount::clone(mount))));
+            mount.and_then(|mount| mount.prefix.clone()).unwrap_or_default()
+        }
         Selected::MediaType if input.path.starts_with(BY_MEDIA_TYPE) => BY_MEDIA_TYPE.to_owned(),
         Selected::MediaType => return Ok(()), // below /v2, where the plugin answers for the registry
     };

@@ -25,9 +25,10 @@ use tower::Service as _;
 use super::answers::Answers;
 use super::idle::Idle;
 use super::pace::{Paced, Patience};
+use super::proxies::Hop;
 use super::screen::{Screen, Verdict, screen};
 use super::unread::Unread;
-use super::{Config, Secured};
+use super::{CertificateEnd, Config, Secured};
 use crate::responses::problem::Problem;
 
 /// The default of 64 KiB throttles uploads to one window per round trip.
@@ -52,6 +53,8 @@ pub(super) struct Origin {
     pub(super) client: SocketAddr,
     pub(super) is_secured: bool,
     pub(super) principal: Option<Principal>,
+    pub(super) certificate_end: Option<CertificateEnd>,
+    pub(super) hop: Option<Hop>,
 }
 
 /// An accepted connection, with all that is needed to serve it.
@@ -60,6 +63,28 @@ pub(super) struct Connection {
     pub(super) app: Router,
     pub(super) config: Arc<Config>,
     pub(super) closing: CancellationToken,
+}
+
+// === impl Origin ===
+
+impl Origin {
+    fn describe(&self, request: &mut Request<Incoming>) {
+        let client = self.hop.as_ref().map_or(self.client, |hop| hop.client(self.client, request.headers()));
+        let extensions = request.extensions_mut();
+        extensions.insert(ClientAddress(client));
+        if let Some(principal) = self.principal.clone() {
+            extensions.insert(principal);
+        }
+        if let Some(end) = self.certificate_end {
+            extensions.insert(end);
+        }
+        if let Some(hop) = self.hop.clone() {
+            extensions.insert(hop);
+        }
+        if self.is_secured {
+            extensions.insert(Secured);
+        }
+    }
 }
 
 // === impl Connection ===
@@ -99,15 +124,8 @@ async fn converse(
     let service = service_fn(move |mut request: Request<Incoming>| {
         let refusal = state.refusal(&request);
         let measure = super::measure::Measure::begin(&mut request);
-        let extensions = request.extensions_mut();
-        extensions.insert(ClientAddress(state.origin.client));
-        extensions.insert(state.login.clone());
-        if let Some(principal) = state.origin.principal.clone() {
-            extensions.insert(principal);
-        }
-        if state.origin.is_secured {
-            extensions.insert(Secured);
-        }
+        state.origin.describe(&mut request);
+        request.extensions_mut().insert(state.login.clone());
         let patience = state.patience;
         let answers = state.answers.clone();
         let awaited = state.answers.begin();

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use gossamer_access::certificate::{NameFrom, holder};
 use gossamer_access::{WatchError, Watched};
-use gossamer_server_access::access::{Principal, User, UserKind};
+use gossamer_server_access::access::{Principal, Refusal, User, UserKind};
 use serde::Deserialize;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -127,10 +127,23 @@ fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, Cause> {
 /// Serves one connection, on behalf of the user in the client certificate if there is one.
 pub(super) async fn serve(stream: TcpStream, connection: Connection, tls: &Tls) -> Result<(), Ended> {
     let acceptor = TlsAcceptor::from(Arc::clone(&*tls.server.get()));
-    let stream = timeout(connection.config.header_timeout(), acceptor.accept(stream)).await??;
+    let log = |error: &io::Error| {
+        let client = connection.origin.client;
+        Refusal::wrong("certificate", format_args!("the client certificate is refused: {error}"))
+            .log(Some(client));
+    };
+    let accepted = timeout(connection.config.header_timeout(), acceptor.accept(stream)).await?;
+    let stream = accepted.inspect_err(|error| {
+        let cause = error.get_ref().and_then(|cause| cause.downcast_ref());
+        if matches!(cause, Some(tokio_rustls::rustls::Error::InvalidCertificate(_))) {
+            log(error);
+        }
+    })?;
     let leaf = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
-    let principal = leaf.map(|leaf| principal(leaf, tls.name_from)).transpose()?;
-    let origin = Origin { principal, is_secured: true, ..connection.origin };
+    let principal = leaf.map(|leaf| principal(leaf, tls.name_from)).transpose().inspect_err(log)?;
+    let certificate_end =
+        leaf.and_then(|leaf| gossamer_access::certificate::expiry(leaf)).map(super::CertificateEnd);
+    let origin = Origin { principal, certificate_end, is_secured: true, ..connection.origin };
     Connection { origin, ..connection }.serve(Box::new(stream)).await
 }
 

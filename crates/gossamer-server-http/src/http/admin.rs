@@ -1,5 +1,6 @@
 //! `/api/v1`: the state of this core, for operators and the command line.
 
+mod access_tokens;
 mod browse;
 mod ca;
 mod doctor;
@@ -18,6 +19,7 @@ mod record;
 mod repositories;
 mod routes;
 mod session;
+mod sso;
 mod tokens;
 mod why_not;
 
@@ -35,7 +37,7 @@ use gossamer_server_gateway::gateway::Gateway;
 use gossamer_server_issuer::issuer::Issuer;
 use gossamer_server_routing::agents::Agents;
 use gossamer_server_routing::decisions::Refusal;
-use http::StatusCode;
+use http::{Method, StatusCode};
 use percent_encoding::percent_decode_str;
 
 use super::handler::boxed;
@@ -55,7 +57,7 @@ pub struct Admin {
     pub deletes: bool,
 }
 
-/// Serves `/api/v1`. Everything before the layer requires a principal with admin rights.
+/// Serves `/api/v1`. Everything before the layer requires `administer`, or `observe` to read.
 pub fn router(admin: Arc<Admin>) -> Router {
     Router::new()
         .route("/api/v1/members", get(boxed(&admin, members::list)))
@@ -79,6 +81,13 @@ pub fn router(admin: Arc<Admin>) -> Router {
         .route("/api/v1/version", get(boxed(&admin, version)))
         .route("/api/v1/openapi.json", get(boxed(&admin, openapi)))
         .route("/api/v1/session", get(boxed(&admin, session::show)).post(boxed(&admin, session::begin)))
+        .route("/api/v1/session", delete(boxed(&admin, session::end)))
+        .route("/api/v1/sso/begin", post(boxed(&admin, sso::begin)))
+        .route("/api/v1/sso/callback", get(boxed(&admin, sso::callback)))
+        .route("/api/v1/sso/finish", post(boxed(&admin, sso::finish)))
+        .route("/api/v1/access-tokens", get(boxed(&admin, access_tokens::list)))
+        .route("/api/v1/access-tokens", post(boxed(&admin, access_tokens::create)))
+        .route("/api/v1/access-tokens/{id}", delete(boxed(&admin, access_tokens::revoke)))
         .route("/api/v1/browse", get(boxed(&admin, browse::repositories)))
         .route("/api/v1/browse/{*name}", get(boxed(&admin, browse::artifacts)))
         .route("/api/{*rest}", any(boxed(&admin, unknown)))
@@ -87,7 +96,9 @@ pub fn router(admin: Arc<Admin>) -> Router {
 
 async fn administer(State(admin): State<Arc<Admin>>, request: Request, next: Next) -> Response {
     let principal = request.extensions().get::<Principal>().cloned().unwrap_or(Principal::Anonymous);
-    let Err(missing) = check(&admin.gateway.access, &principal, request.uri().path()).await else {
+    // A dry run is sent with another method than the one that it is about.
+    let method = request.extensions().get().unwrap_or(request.method());
+    let Err(missing) = check(&admin.gateway.access, &principal, method, request.uri().path()).await else {
         return next.run(request).await;
     };
     let problem = Problem::lacking(&principal, missing);
@@ -109,8 +120,15 @@ impl Admin {
 
 /// A call about one repository, which deletes it, is also open to those who administer that repository and may delete
 /// in it. Every other call shows or changes the mesh as a whole.
-async fn check(access: &Access, principal: &Principal, path: &str) -> Result<(), Box<Missing>> {
-    if access.may_everywhere(principal, Action::Administer).await {
+async fn check(
+    access: &Access,
+    principal: &Principal,
+    method: &Method,
+    path: &str,
+) -> Result<(), Box<Missing>> {
+    if access.may_everywhere(principal, Action::Administer).await
+        || (method.is_safe() && access.may_observe(principal).await)
+    {
         return Ok(());
     }
     let name =

@@ -6,23 +6,23 @@ use std::sync::Arc;
 use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use gossamer_oci::{ErrorBody, ErrorCode};
+use gossamer_registry::audit::Requester;
 use gossamer_server_access::access::{
-    Access, Action, Authenticated, AuthenticationError, LastLogin, Principal,
+    Access, Action, LastLogin, Login, Principal, Refusal as Refused, RefusalKind,
 };
 use gossamer_server_gateway::gateway::Gateway;
+use gossamer_server_gateway::gateway::input::used_url;
+use gossamer_server_gateway::listeners::CertificateEnd;
 use gossamer_server_routing::decisions::{self, Decisions, Refusal};
 use http::header::{self, HeaderValue};
 use http::{Extensions, HeaderMap, StatusCode};
+use time::OffsetDateTime;
 
 use super::challenge::{Challenge, Needed};
 use super::denied::Denials;
-use super::forgery;
-use super::logs::Entry;
+use super::forgery::{self, CONSOLE};
+use super::logs::{self, Entry};
 use super::problem::{CHALLENGE, DECISION, Problem};
-
-/// The console has a form for logging in, and a challenge would make the browser show its own.
-const CONSOLE: &str = "gossamer-console";
 
 /// When the client's credentials expire, in seconds since 1970. Present in a request's extensions only if they do.
 #[derive(Clone, Copy, Debug)]
@@ -32,7 +32,22 @@ pub struct Until(pub u64);
 /// principal of the client certificate, or [`Principal::Anonymous`]. Wrong credentials are refused here, whatever the
 /// request is.
 pub async fn authenticate(State(gateway): State<Arc<Gateway>>, request: Request, next: Next) -> Response {
-    authenticated(&gateway, request, |request| next.run(request)).await
+    let is_detached = is_admin_change(&request) && !gateway.is_on_mounted_host(&request);
+    let answer = async move { authenticated(&gateway, request, |request| next.run(request)).await };
+    if !is_detached {
+        return answer.await;
+    }
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "it must outlive its connection, to be made whole and audited"
+    )]
+    tokio::spawn(answer).await.unwrap_or_else(|_| StatusCode::INTERNAL_SERVER_ERROR.into_response())
+}
+
+/// A collection takes long and can be interrupted; the registry audits what it removes.
+fn is_admin_change(request: &Request) -> bool {
+    let path = request.uri().path();
+    !request.method().is_safe() && path.starts_with("/api/") && path != "/api/v1/gc"
 }
 
 /// [`authenticate`], in front of a function.
@@ -43,22 +58,28 @@ pub(super) async fn authenticated<F: Future<Output = Response>>(
 ) -> Response {
     let mut entry = Entry::begin(&request);
     let is_console = request.headers().contains_key(CONSOLE);
-    let is_open = forgery::is_from_browser(request.headers())
-        && gateway.access.may_everywhere(&Principal::Anonymous, Action::Administer).await;
-    let mut response = match forgery::refusal(request.method(), request.uri(), request.headers(), is_open) {
+    let mut forged = None;
+    if forgery::is_from_browser(request.headers()) {
+        let is_open = gateway.access.may_everywhere(&Principal::Anonymous, Action::Administer).await;
+        let used = used_url(request.uri(), request.headers(), request.extensions()).map(|url| url.host);
+        forged =
+            forgery::refusal(request.method(), request.uri(), request.headers(), used.as_deref(), is_open);
+    }
+    let mut response = match forged {
         Some(reason) => Problem::new(StatusCode::FORBIDDEN, reason).into_response(),
         None => {
             let noting = |request: Request| {
                 entry.iter_mut().for_each(|entry| entry.principal = request.extensions().get().cloned());
-                next(request)
+                Requester::scope(logs::requester(&request, None), next(request))
             };
             identified(gateway, request, noting).await
         }
     };
+    // The console has a form for logging in, and a challenge would make the browser show its own.
     if is_console {
         response.headers_mut().remove(header::WWW_AUTHENTICATE);
     }
-    entry.iter().for_each(|entry| entry.end(&response));
+    entry.iter_mut().for_each(|entry| entry.end(&response));
     response
 }
 
@@ -69,21 +90,23 @@ async fn identified<F: Future<Output = Response>>(
 ) -> Response {
     let needed = Needed::of(request.method(), request.uri());
     let challenge = needed.as_ref().and_then(|needed| needed.challenge(&gateway.access, &request));
-    let was_scoped = match who(&gateway.access, request.headers(), request.extensions()).await {
-        Ok(Authenticated { principal, until }) => {
-            let was_scoped = matches!(principal, Principal::Scoped(_));
-            request.extensions_mut().insert(principal);
-            if let Some(until) = until {
-                request.extensions_mut().insert(Until(until));
-            }
-            was_scoped
-        }
-        Err(error) => {
-            let mut response = refusal(&gateway.decisions, &request, error);
+    let login = match who(&gateway.access, request.headers(), request.extensions()).await {
+        Ok(login) => login,
+        Err(refused) => {
+            let mut response = refusal(&gateway.decisions, &request, &refused);
             demand(challenge, false, &mut response);
             return response;
         }
     };
+    let was_scoped = login.principal.is_of_token_server();
+    request.extensions_mut().insert(login.principal.clone());
+    if let Some(until) = login.until {
+        request.extensions_mut().insert(Until(until));
+    }
+    // Only these issue tokens, and a download is spared the allocation.
+    if request.uri().path().starts_with("/api/") || request.uri().path() == "/token" {
+        request.extensions_mut().insert(login);
+    }
     let asked = needed.as_ref().map(|_| (Denials::default(), decisions::asked(&request)));
     if let Some((denials, _)) = &asked {
         request.extensions_mut().insert(denials.clone());
@@ -96,26 +119,47 @@ async fn identified<F: Future<Output = Response>>(
     response
 }
 
-async fn who(
+/// Checks the credentials of a request, and logs a refusal.
+pub(super) async fn who(
     access: &Access,
     headers: &HeaderMap,
     extensions: &Extensions,
-) -> Result<Authenticated, AuthenticationError> {
-    if let Some(authorization) = only_authorization(headers)? {
-        let login = extensions.get::<LastLogin>().cloned().unwrap_or_default();
-        return login.authenticate(access, authorization).await;
-    }
-    let certified = extensions.get::<Principal>().cloned();
-    Ok(Authenticated { principal: certified.unwrap_or(Principal::Anonymous), until: None })
+) -> Result<Login, Refused> {
+    let client = logs::client(extensions);
+    let mut values = headers.get_all(header::AUTHORIZATION).iter().map(HeaderValue::to_str);
+    let login = match (values.next(), values.next()) {
+        (None, _) => certified(access, extensions),
+        (Some(Ok(authorization)), None) => {
+            let last = extensions.get::<LastLogin>().cloned().unwrap_or_default();
+            last.authenticate(access, authorization, client.map(|client| client.ip())).await
+        }
+        // Several could name different principals.
+        (Some(_), _) => Err(Refused::wrong("scheme", "Authorization is repeated, or is not ASCII")),
+    };
+    login.inspect_err(|refused| refused.log(client))
 }
 
-/// Several `Authorization` headers are refused, because they could name different principals.
-fn only_authorization(headers: &HeaderMap) -> Result<Option<&str>, AuthenticationError> {
-    let mut values = headers.get_all(header::AUTHORIZATION).iter();
-    match (values.next(), values.next()) {
-        (None, _) => Ok(None),
-        (Some(value), None) => value.to_str().map(Some).map_err(|_| AuthenticationError::Wrong),
-        (Some(_), Some(_)) => Err(AuthenticationError::Wrong),
+/// A connection can outlast its certificate.
+fn certified(access: &Access, extensions: &Extensions) -> Result<Login, Refused> {
+    let end = extensions.get::<CertificateEnd>().map(|end| end.0);
+    if end.is_some_and(|end| OffsetDateTime::now_utc().unix_timestamp() > end.cast_signed()) {
+        return Err(Refused::wrong("certificate", "the client certificate has expired"));
+    }
+    Ok(access.login_of(extensions.get().cloned().unwrap_or(Principal::Anonymous), end))
+}
+
+/// The login of a request. In a router that an embedding program has put together, it may have only a principal.
+pub(super) fn login(access: &Access, extensions: &Extensions) -> Login {
+    let principal = extensions.get().cloned().unwrap_or(Principal::Anonymous);
+    let login = extensions.get::<Login>().filter(|login| login.principal == principal).cloned();
+    login.unwrap_or_else(|| access.login_of(principal, extensions.get::<Until>().map(|until| until.0)))
+}
+
+pub(super) fn status(refused: &Refused) -> StatusCode {
+    match refused.kind {
+        RefusalKind::Wrong | RefusalKind::Ended => StatusCode::UNAUTHORIZED,
+        RefusalKind::Busy => StatusCode::TOO_MANY_REQUESTS,
+        RefusalKind::Unavailable => StatusCode::SERVICE_UNAVAILABLE,
     }
 }
 
@@ -127,20 +171,17 @@ fn demand(challenge: Option<Challenge<'_>>, was_scoped: bool, response: &mut Res
 }
 
 /// Formats the refusal for the requested API: OCI clients expect OCI errors.
-fn refusal(decisions: &Decisions, request: &Request, error: AuthenticationError) -> Response {
-    let (status, code, detail) = match error {
-        AuthenticationError::Wrong => {
-            (StatusCode::UNAUTHORIZED, ErrorCode::Unauthorized, "these credentials are not valid")
-        }
-        AuthenticationError::TooBusy => {
-            let detail = "too many passwords are waiting to be checked";
-            (StatusCode::TOO_MANY_REQUESTS, ErrorCode::TooManyRequests, detail)
-        }
+fn refusal(decisions: &Decisions, request: &Request, refused: &Refused) -> Response {
+    let (status, detail) = (status(refused), &*refused.detail());
+    let code = match refused.kind {
+        RefusalKind::Wrong | RefusalKind::Ended => "UNAUTHORIZED",
+        RefusalKind::Busy => "TOOMANYREQUESTS",
+        RefusalKind::Unavailable => "UNAVAILABLE",
     };
     let path = request.uri().path();
     let id = decisions.refuse(request, Refusal { principal: "unknown".into(), status, detail });
     let mut response = if path.starts_with("/v2/") || path == "/v2" || path == "/token" {
-        let body = serde_json::to_vec(&ErrorBody::new(code, detail)).unwrap_or_default();
+        let body = serde_json::json!({ "errors": [{ "code": code, "message": detail }] }).to_string();
         let json = HeaderValue::from_static("application/json");
         let id = HeaderValue::from_str(id.as_str()).unwrap_or(HeaderValue::from_static(""));
         (status, [(header::CONTENT_TYPE, json), (DECISION, id)], body).into_response()
@@ -148,11 +189,10 @@ fn refusal(decisions: &Decisions, request: &Request, error: AuthenticationError)
         Problem::new(status, detail).decided(id.as_str()).into_response()
     };
     let headers = response.headers_mut();
-    match error {
-        AuthenticationError::Wrong => drop(headers.insert(header::WWW_AUTHENTICATE, CHALLENGE)),
-        AuthenticationError::TooBusy => {
-            drop(headers.insert(header::RETRY_AFTER, HeaderValue::from_static("2")))
-        }
+    if status == StatusCode::UNAUTHORIZED {
+        headers.insert(header::WWW_AUTHENTICATE, CHALLENGE);
+    } else {
+        headers.insert(header::RETRY_AFTER, HeaderValue::from_static("2"));
     }
     response
 }

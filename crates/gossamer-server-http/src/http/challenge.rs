@@ -6,6 +6,7 @@ use std::borrow::Cow;
 use gossamer_server_access::access::Access;
 use gossamer_server_gateway::gateway::input;
 use gossamer_server_gateway::listeners::Secured;
+use gossamer_server_gateway::listeners::proxies::{Hop, PublicUrl};
 use http::header::{FORWARDED, HeaderValue, USER_AGENT, WWW_AUTHENTICATE};
 use http::uri::Authority;
 use http::{HeaderMap, Method, Request, Uri};
@@ -109,13 +110,18 @@ fn is_docker(headers: &HeaderMap) -> bool {
 fn requested_realm<B>(request: &Request<B>) -> Option<String> {
     let text = |name: &str| request.headers().get(name)?.to_str().ok();
     let host: Authority = input::host(request.uri(), request.headers())?.parse().ok()?;
+    let is_secured = request.extensions().get::<Secured>().is_some();
+    let configured = request.extensions().get::<Hop>().zip(PublicUrl::at(host.as_str(), is_secured));
+    if let Some(used) = configured.and_then(|(hop, seen)| hop.used_url(&seen, request.headers(), false)) {
+        return Some(format!("{used}/token"));
+    }
     let is_proto = |pair: &'_ str| pair.trim().to_ascii_lowercase().strip_prefix("proto=").map(str::to_owned);
     let forwarded = text(FORWARDED.as_str()).and_then(|value| value.split([';', ',']).find_map(is_proto));
     let proxied =
         forwarded.or_else(|| Some(text("x-forwarded-proto")?.split(',').next()?.to_ascii_lowercase()));
     // Without a port, a proxy that says nothing is likelier than a registry on port 80, and passwords are at stake.
     let is_plain = proxied.map_or(host.port().is_some(), |scheme| scheme.trim_matches([' ', '"']) == "http");
-    let scheme = if is_plain && request.extensions().get::<Secured>().is_none() { "http" } else { "https" };
+    let scheme = if is_plain && !is_secured { "http" } else { "https" };
     (!host.as_str().contains('@')).then(|| format!("{scheme}://{host}/token"))
 }
 

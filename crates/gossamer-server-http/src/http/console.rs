@@ -29,6 +29,8 @@ const FILES: &[(&str, &str)] = &files![
     "events.js",
     "jobs.js",
     "health.js",
+    "login.js",
+    "tokens.js",
     "icon.svg"
 ];
 

@@ -6,6 +6,7 @@ use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use gossamer_oci::{RepositoryName, Tag};
+use gossamer_registry::audit::Requester;
 use gossamer_server_access::access::{Access, Action, Delegation, Missing, Principal, Purpose};
 use gossamer_server_base::headers::DELEGATION;
 use http::StatusCode;
@@ -28,7 +29,8 @@ pub(super) async fn read(State(access): State<Arc<Access>>, mut request: Request
         };
         request.extensions_mut().insert(Delegated::new(access, delegation));
     }
-    next.run(request).await
+    let delegation = request.extensions().get::<Delegated>().map(|delegated| &*delegated.delegation);
+    Requester::scope(super::logs::requester(&request, delegation), next.run(request)).await
 }
 
 // === impl Delegated ===

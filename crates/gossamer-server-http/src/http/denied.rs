@@ -36,7 +36,11 @@ impl Denials {
         let Missing { principal, action, repository, .. } = missing;
         let is_in_scope = principal.is_in_scope(*action, repository.as_ref());
         let trail = gateway.access.trail_of(missing).await.filter(|_| is_in_scope);
-        let detail = if is_in_scope { missing.to_string() } else { format!("the token of {missing}") };
+        let detail = if is_in_scope || !principal.is_of_token_server() {
+            missing.to_string()
+        } else {
+            format!("the token of {missing}")
+        };
         let refusal = Refusal { principal: principal.name(), status, detail: &detail };
         gateway.decisions.remember(&gateway.access.current_policy());
         let id = gateway.decisions.refuse_by(request, &refusal, trail);

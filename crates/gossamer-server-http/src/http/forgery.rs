@@ -6,11 +6,16 @@ use gossamer_server_gateway::gateway::is_management;
 use http::header::{AUTHORIZATION, HOST, ORIGIN, USER_AGENT};
 use http::{HeaderMap, Method, Uri};
 
-/// Why the request is refused. `is_open` tells whether the core lets everybody do everything.
+/// The console sends this header with each request.
+pub(super) const CONSOLE: &str = "gossamer-console";
+
+/// Why the request is refused. `used_host` is the one in front of a proxy. `is_open` tells whether the core lets
+/// everybody do everything.
 pub(super) fn refusal(
     method: &Method,
     uri: &Uri,
     headers: &HeaderMap,
+    used_host: Option<&str>,
     is_open: bool,
 ) -> Option<&'static str> {
     let text = |name: &str| headers.get(name).map(|value| value.to_str().unwrap_or_default());
@@ -29,7 +34,9 @@ pub(super) fn refusal(
     let is_foreign = match site {
         Some(site) => !["same-origin", "none"].contains(&site),
         None => origin.is_some_and(|origin| {
-            origin.split_once("://").is_none_or(|(_, named)| !named.eq_ignore_ascii_case(host))
+            let is_own =
+                |named: &str| used_host.into_iter().chain([host]).any(|own| named.eq_ignore_ascii_case(own));
+            !origin.split_once("://").is_some_and(|(_, named)| is_own(named))
         }),
     };
     // Browsers send these only after the server has agreed, which a plugin may do and the core never does.
@@ -38,7 +45,10 @@ pub(super) fn refusal(
         !credentials.to_ascii_lowercase().starts_with("basic")
             || (!is_simple && path.starts_with("/artifacts/"))
     });
-    (may_change && is_foreign && !was_agreed).then_some("a page of another site may not change anything here")
+    // So is this header, by which the console works behind a proxy that replaces `Host`.
+    let is_console = site.is_none() && path.starts_with("/api/v1/") && headers.contains_key(CONSOLE);
+    (may_change && is_foreign && !was_agreed && !is_console)
+        .then_some("a page of another site may not change anything here")
 }
 
 pub(super) fn is_from_browser(headers: &HeaderMap) -> bool {
@@ -69,6 +79,9 @@ mod tests {
             ("POST /artifacts/a/b", "sec-fetch-site cross-site|authorization Bearer x", false, false),
             ("PUT /artifacts/a/b", "sec-fetch-site cross-site|authorization Basic YTpi", false, false),
             ("GET /artifacts/a/b", "sec-fetch-site cross-site", true, false),
+            ("POST /api/v1/gc", "origin http://public.example", false, false),
+            ("POST /api/v1/session", "origin http://proxy.example|gossamer-console 1", false, false),
+            ("POST /artifacts/a/b", "origin http://proxy.example|gossamer-console 1", false, true),
             (sync, "sec-fetch-site cross-site", true, true),
             (sync, "sec-fetch-site none", true, false),
             ("POST /api/v1/gc", "origin http://evil.example:5000|host evil.example:5000", true, true),
@@ -84,7 +97,13 @@ mod tests {
             {
                 all.insert(name, value.parse().unwrap());
             }
-            let refusal = super::refusal(&method.parse().unwrap(), &path.parse().unwrap(), &all, is_open);
+            let refusal = super::refusal(
+                &method.parse().unwrap(),
+                &path.parse().unwrap(),
+                &all,
+                Some("public.example"),
+                is_open,
+            );
             assert_eq!(refusal.is_some(), is_refused, "{request} {headers}");
         }
     }

@@ -1,20 +1,26 @@
 //! The access log and the audit log: events of the process's log with the targets `access` and `audit`.
+//!
+//! These are the lines about requests. The registry logs what is committed.
 
 use std::net::SocketAddr;
 
 use axum::extract::Request;
-use axum::response::Response;
+use axum::response::{IntoResponse as _, Response};
 use gossamer_node::traces::without_secrets;
-use gossamer_server_access::access::Principal;
+use gossamer_registry::audit::Requester;
+use gossamer_server_access::access::{Delegation, Principal, TokenScope};
 use gossamer_server_base::extensions::ClientAddress;
 use gossamer_server_base::headers::GOSSAMER_SEQUENCE;
 use gossamer_server_base::tracing::{Level, debug, enabled, info};
 use gossamer_server_gateway::gateway::changes_by_get;
 use http::header::{CONTENT_LENGTH, USER_AGENT};
-use http::{HeaderValue, Method, Uri};
+use http::{Extensions, HeaderValue, Method, StatusCode, Uri};
 use tokio::time::Instant;
 
 use super::problem::DECISION;
+
+/// The status of a request whose client left before the answer, as nginx logs it.
+const CLIENT_GONE: u16 = 499;
 
 /// In the extensions of a response: what has changed, where the path does not say it.
 #[derive(Clone, Debug)]
@@ -28,8 +34,27 @@ pub(super) struct Entry {
     agent: Option<HeaderValue>,
     is_change: bool,
     began: Instant,
+    is_logged: bool,
     /// None if the credentials were wrong.
     pub(super) principal: Option<Principal>,
+}
+
+pub(super) fn client(extensions: &Extensions) -> Option<SocketAddr> {
+    extensions.get::<ClientAddress>().map(|client| client.0)
+}
+
+/// What the audit log says of a request with each change that it commits.
+pub(super) fn requester(request: &Request, delegation: Option<&Delegation>) -> Option<Requester> {
+    let principal = request.extensions().get::<Principal>().filter(|_| !request.method().is_safe())?;
+    let user = delegation.map_or(principal, Delegation::user);
+    Some(Requester {
+        principal: principal.name().into_owned(),
+        user: user.name().into_owned(),
+        token: user.token_scope().map(|scope| scope.id().to_owned()),
+        client: delegation.map_or(client(request.extensions()), Delegation::client),
+        method: request.method().to_string(),
+        path: request.uri().path().to_owned(),
+    })
 }
 
 impl Change {
@@ -43,40 +68,53 @@ impl Entry {
         let method = request.method();
         let path = request.uri().path();
         // An upload changes nothing until a manifest names it, and a token changes nothing at all.
-        let is_preparation =
-            || path == "/token" || (path.starts_with("/v2/") && path.rsplit('/').nth(1) == Some("uploads"));
+        let is_preparation = || {
+            ["/token", "/api/v1/sso/begin"].contains(&path)
+                || (path.starts_with("/v2/") && path.rsplit('/').nth(1) == Some("uploads"))
+        };
         let is_change = if method.is_safe() { changes_by_get(path) } else { !is_preparation() };
         (is_change || enabled!(target: "access", Level::DEBUG)).then(|| {
             Box::new(Self {
                 method: method.clone(),
                 uri: request.uri().clone(),
-                client: request.extensions().get::<ClientAddress>().map(|client| client.0),
+                client: client(request.extensions()),
                 agent: request.headers().get(USER_AGENT).cloned(),
                 is_change,
                 began: Instant::now(),
                 principal: None,
+                is_logged: false,
             })
         })
     }
 
     /// Queries are left out, as they may carry secrets.
-    pub(super) fn end(&self, response: &Response) {
+    pub(super) fn end(&mut self, response: &Response) {
+        self.is_logged = true;
         let header =
             |name| response.headers().get::<http::HeaderName>(name).and_then(|value| value.to_str().ok());
         let method = self.method.as_str();
         let path = without_secrets(self.uri.path());
         let status = response.status().as_u16();
         let principal = self.principal.as_ref().map_or("unknown".into(), Principal::name);
+        let token = self.principal.as_ref().and_then(Principal::token_scope).map(TokenScope::id);
         let client = self.client.map(gossamer_server_base::tracing::field::display);
         let principal = principal.as_ref();
         let decision = header(DECISION);
         let bytes = header(CONTENT_LENGTH).and_then(|bytes| bytes.parse::<u64>().ok());
         let agent = self.agent.as_ref().and_then(|agent| agent.to_str().ok());
-        debug!(target: "access", principal, client, method, path, status, bytes, seconds = self.began.elapsed().as_secs_f64(), agent, decision, "Request");
+        debug!(target: "access", principal, token, client, method, path, status, bytes, seconds = self.began.elapsed().as_secs_f64(), agent, decision, "Request");
         if self.is_change {
             let change = response.extensions().get::<Change>().map(|change| change.0.as_str());
             let digest = header(http::HeaderName::from_static("docker-content-digest"));
-            info!(target: "audit", principal, client, method, path, status, change, digest, event = header(GOSSAMER_SEQUENCE), decision, "Change");
+            info!(target: "audit", principal, token, client, method, path, status, change, digest, event = header(GOSSAMER_SEQUENCE), decision, "Change");
+        }
+    }
+}
+
+impl Drop for Entry {
+    fn drop(&mut self) {
+        if let (false, Ok(status)) = (self.is_logged, StatusCode::from_u16(CLIENT_GONE)) {
+            self.end(&status.into_response());
         }
     }
 }

@@ -1,7 +1,7 @@
 //! `/token`: the core as the token server of Docker's protocol.
 //!
 //! `GET` with basic credentials follows distribution's `docs/spec/auth/token.md`; `POST` with a form follows its
-//! `oauth.md` (RFC 6749). For `GET`, [`authenticate`](super::authenticate) has already determined the principal; a form
+//! `oauth.md` (RFC 6749). For `GET`, [`authenticate`] has already determined the principal; a form
 //! contains its own password or refresh token.
 
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use gossamer_access::scope;
 use gossamer_access::token::Use;
-use gossamer_server_access::access::{Access, Action, Authenticated, AuthenticationError, Issued, Principal};
+use gossamer_server_access::access::{Access, Action, Issued, Login, RefusalKind};
 use gossamer_server_base::error;
 use http::header::{self, HeaderValue};
 use http::{HeaderMap, StatusCode};
@@ -22,9 +22,9 @@ use serde_json::{Value, json};
 use time::format_description::well_known::Rfc3339;
 use url::form_urlencoded;
 
-use super::authenticate::Until;
 use super::handler::boxed;
 use super::problem::CHALLENGE;
+use super::{authenticate, logs};
 
 /// A form with a refresh token has about 5 KiB.
 const FORM_BYTES_MAX: usize = 32 << 10;
@@ -56,17 +56,17 @@ enum Refusal {
     Unknown,
     /// Too many passwords are waiting to be checked.
     Busy,
+    /// The catalog does not answer.
+    Unavailable,
     /// An internal error, which was logged.
     Failed,
 }
 
 async fn by_query(State(access): State<Arc<Access>>, request: Request) -> Response {
     let asked = Asked::parse(request.uri().query().unwrap_or_default().as_bytes());
-    let extensions = request.extensions();
-    let principal = extensions.get::<Principal>().cloned().unwrap_or(Principal::Anonymous);
-    let until = extensions.get::<Until>().map(|until| until.0);
+    let login = authenticate::login(&access, request.extensions());
     let offline = asked.offline;
-    match give(&access, &Authenticated { principal, until }, asked, offline).await {
+    match give(&access, &login, asked, offline).await {
         Ok(answer) => json_response(StatusCode::OK, &answer),
         Err(refusal) => refusal.into_response(),
     }
@@ -86,40 +86,34 @@ async fn form(access: &Access, request: Request) -> Result<Value, Refusal> {
     if !is_form(request.headers()) {
         return Err(Refusal::Malformed("invalid_request"));
     }
+    let client = logs::client(request.extensions());
     let body: Body = request.into_body();
     let body = to_bytes(body, FORM_BYTES_MAX).await.map_err(|_| Refusal::Malformed("invalid_request"))?;
     let mut asked = Asked::parse(&body);
-    let (authenticated, offline) = match asked.grant.as_deref() {
-        Some("password") => {
-            let authenticated = access.log_in(&asked.username, &asked.password).await?;
-            (authenticated, asked.offline)
-        }
-        Some("refresh_token") => {
-            let principal = access.refresh(&asked.refresh_token)?;
-            // The refresh token stays valid: clients that get no new one keep using it.
-            (Authenticated { principal, until: None }, false)
-        }
+    let (login, offline) = match asked.grant.as_deref() {
+        Some("password") => (
+            access.by_password(&asked.username, &asked.password, client.map(|client| client.ip())).await,
+            asked.offline,
+        ),
+        // The refresh token stays valid: clients that get no new one keep using it.
+        Some("refresh_token") => (access.by_refresh_token(&asked.refresh_token).await, false),
         Some(_) => return Err(Refusal::Malformed("unsupported_grant_type")),
         None => return Err(Refusal::Malformed("invalid_request")),
     };
     asked.password.clear();
-    give(access, &authenticated, asked, offline).await
+    let login = login.inspect_err(|refused| refused.log(client)).map_err(|refused| refused.kind)?;
+    give(access, &login, asked, offline).await
 }
 
 /// Issues a token for those of the requested scopes that are allowed.
-async fn give(
-    access: &Access,
-    authenticated: &Authenticated,
-    asked: Asked,
-    offline: bool,
-) -> Result<Value, Refusal> {
+async fn give(access: &Access, login: &Login, asked: Asked, offline: bool) -> Result<Value, Refusal> {
     let tokens = access.token_server().ok_or(Refusal::Absent)?;
     if asked.service.as_deref().is_some_and(|service| service != tokens.service()) {
         return Err(Refusal::Malformed("invalid_request"));
     }
     let scopes = scope::parse(asked.scopes.iter().map(String::as_str));
     let scopes = scopes.map_err(|_| Refusal::Malformed("invalid_scope"))?;
-    let Authenticated { principal, until } = authenticated;
+    let principal = &login.principal;
     let granted = access.grant(principal, scopes).await;
     let may_enter = access.is_partly_public() || access.may_everywhere(principal, Action::Pull).await;
     if principal.is_anonymous() && granted.is_empty() && (!asked.scopes.is_empty() || !may_enter) {
@@ -127,7 +121,7 @@ async fn give(
     }
     let scope: Vec<String> = granted.iter().map(ToString::to_string).collect();
     let issue = |usage, granted| {
-        access.issue(principal, *until, (usage, granted)).map_err(|failure| {
+        access.issue_to(login, usage, granted).map_err(|failure| {
             error!(%failure, "Cannot issue a token");
             Refusal::Failed
         })
@@ -172,11 +166,12 @@ impl Asked {
 
 // === impl Refusal ===
 
-impl From<AuthenticationError> for Refusal {
-    fn from(error: AuthenticationError) -> Self {
-        match error {
-            AuthenticationError::Wrong => Self::Unknown,
-            AuthenticationError::TooBusy => Self::Busy,
+impl From<RefusalKind> for Refusal {
+    fn from(kind: RefusalKind) -> Self {
+        match kind {
+            RefusalKind::Wrong | RefusalKind::Ended => Self::Unknown,
+            RefusalKind::Busy => Self::Busy,
+            RefusalKind::Unavailable => Self::Unavailable,
         }
     }
 }
@@ -188,6 +183,7 @@ impl IntoResponse for Refusal {
             Self::Malformed(word) => (StatusCode::BAD_REQUEST, word, "UNSUPPORTED"),
             Self::Unknown => (StatusCode::UNAUTHORIZED, "invalid_grant", "UNAUTHORIZED"),
             Self::Busy => (StatusCode::TOO_MANY_REQUESTS, "temporarily_unavailable", "TOOMANYREQUESTS"),
+            Self::Unavailable => (StatusCode::SERVICE_UNAVAILABLE, "temporarily_unavailable", "UNAVAILABLE"),
             Self::Failed => (StatusCode::INTERNAL_SERVER_ERROR, "server_error", "UNKNOWN"),
         };
         // OAuth2 clients read the first form of the error, registry clients the second.
@@ -195,7 +191,7 @@ impl IntoResponse for Refusal {
         let mut response = json_response(status, &json!({ "error": word, "errors": errors }));
         match self {
             Self::Unknown => drop(response.headers_mut().insert(header::WWW_AUTHENTICATE, CHALLENGE)),
-            Self::Busy => {
+            Self::Busy | Self::Unavailable => {
                 drop(response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from_static("2")));
             }
             Self::Absent | Self::Malformed(_) | Self::Failed => {}

@@ -312,7 +312,7 @@ impl Call<'_> {
         if principal.is_anonymous() {
             return Failure::Unauthorized(repository.is_some().then_some(missing));
         }
-        if principal.is_in_scope(action, repository) {
+        if !principal.is_of_token_server() || principal.is_in_scope(action, repository) {
             return Failure::Denied { missing, is_for_user: false };
         }
         // The token server leaves out what the holder may not do, so another token may not help.

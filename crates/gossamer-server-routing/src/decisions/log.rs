@@ -16,7 +16,7 @@ use metrics::counter;
 use serde::Deserialize;
 
 use super::{Outcome, Record};
-use mask::Mask;
+pub(super) use mask::Mask;
 use sink::Sink;
 
 /// The `[decisions.log]` table. Without a file or `stdout` nothing is written.
@@ -91,6 +91,10 @@ impl Default for Rates {
 }
 
 impl Config {
+    pub(super) fn mask(&self) -> Mask {
+        Mask::new(&self.mask_headers, &self.mask_query, &self.mask_paths)
+    }
+
     /// Opens the file and starts the thread, if anything is to be written.
     pub(super) fn open(&self) -> io::Result<Option<Log>> {
         let sink = match (&self.file, self.stdout) {
@@ -98,7 +102,7 @@ impl Config {
             (None, true) => Sink::Stdout,
             (None, false) => return Ok(None),
         };
-        let mask = Mask::new(&self.mask_headers, &self.mask_query, &self.mask_paths);
+        let mask = self.mask();
         let (queue, messages) = sync_channel(self.queue_max.max(1));
         let writer = std::thread::Builder::new().name("decision-log".to_owned());
         let writer = writer.spawn(move || write(&messages, &mask, sink))?;

@@ -16,7 +16,7 @@ const HOP_BY_HOP: [HeaderName; 7] = [
 ];
 
 /// Credentials, which plugins must not see, and headers that only the core may set.
-const NOT_FOR_PLUGINS: [HeaderName; 13] = [
+const NOT_FOR_PLUGINS: [HeaderName; 14] = [
     USER,
     HeaderName::from_static("gossamer-registry"), // from a sidecar to its program
     header::AUTHORIZATION,
@@ -24,6 +24,7 @@ const NOT_FOR_PLUGINS: [HeaderName; 13] = [
     header::PROXY_AUTHORIZATION,
     header::EXPECT,
     gossamer_server_base::headers::ADMISSION,
+    gossamer_server_base::headers::BASE_URL,
     gossamer_server_base::headers::DELEGATION,
     gossamer_server_base::headers::STORED,
     FORWARDED,

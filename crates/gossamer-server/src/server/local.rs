@@ -22,6 +22,7 @@ use crate::evaluator;
 use crate::fanout::Fanout;
 use crate::issuer::{self, Issuer};
 use crate::layout::Layout;
+use crate::listeners::tls::TlsError;
 use crate::lookups::RegistryLookups;
 use crate::settings::Settings;
 use crate::sinks::Sinks;
@@ -60,7 +61,7 @@ struct Credentials {
 
 impl LocalState {
     pub(super) async fn open(setup: Setup, registry: Registry) -> Result<Self, StartError> {
-        let Setup { settings, root, administrators, workloads, upstreams, listen: _ } = setup;
+        let Setup { settings, root, administrators, workloads, upstreams, .. } = setup;
         let layout = settings.layout()?;
         let issuing = issuer::Settings {
             names: settings.core_names(),
@@ -73,7 +74,10 @@ impl LocalState {
         let policies = evaluator::start(&settings.policies).await?;
         let sinks = settings.sinks().await?;
         let Reloadable { rules, admission } = Reloadable::read(&settings, &policies)?;
-        let access = Access::with(rules, &settings.access.tokens, administrators, Some(identity.clone()));
+        let access = Access::with(rules, &settings.access.tokens, administrators, Some(identity.clone()))
+            .storing_in(registry.clone())
+            .watching_authorities(settings.tls.client_authorities.as_deref())
+            .map_err(TlsError::from)?;
         access.read_blobs_from(Arc::new(RegistryLookups::new(registry.clone())));
         let decisions = Arc::new(Decisions::open(&settings.decisions).map_err(|source| {
             StartError::Data { path: settings.decisions.log.file.clone().unwrap_or_default(), source }

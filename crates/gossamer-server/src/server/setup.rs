@@ -27,6 +27,7 @@ pub struct Setup {
     pub(super) settings: Settings,
     /// The three addresses to listen on, resolved.
     pub(super) listen: Addresses,
+    pub(super) metrics_listen: Option<SocketAddr>,
     pub(super) root: Option<SuppliedRoot>,
     pub(super) administrators: Option<Administrators>,
     pub(super) workloads: Workloads,
@@ -84,6 +85,7 @@ impl Setup {
         Self {
             settings,
             listen,
+            metrics_listen: None,
             root: None,
             administrators: None,
             workloads: Workloads::default(),
@@ -111,7 +113,8 @@ impl Setup {
             settings.access.admin_token_file.as_deref().map(Administrators::supplied).transpose()?;
         let workloads = settings.join.workloads().open()?;
         let upstreams = cache::open(&settings.caches)?;
-        Ok(Self { settings, listen, root, administrators, workloads, upstreams })
+        let metrics_listen = settings.metrics_listen.as_ref().map(resolve).transpose()?;
+        Ok(Self { settings, listen, metrics_listen, root, administrators, workloads, upstreams })
     }
 
     /// Reads every other file that a start would, and compiles the policies. Writes nothing, listens nowhere and

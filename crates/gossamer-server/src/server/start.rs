@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::LocalBoxFuture;
+use futures::future::{LocalBoxFuture, OptionFuture};
 use gossamer_node::Node;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -59,7 +59,10 @@ impl Setup {
             }
             None => settings.enter(entering::token(token, settings.join_file.as_deref())?, own).await?,
         }
-        serve(LocalState::open(self, registry).await?, listen, public_kind).await
+        let metrics = OptionFuture::from(self.metrics_listen.map(|address| bind(settings, address)))
+            .await
+            .transpose()?;
+        serve(LocalState::open(self, registry).await?, listen, public_kind, metrics).await
     }
 }
 
@@ -68,11 +71,13 @@ async fn serve(
     mut local: LocalState,
     listen: Addresses,
     public_kind: ListenerKind,
+    metrics: Option<Listener>,
 ) -> Result<Server, StartError> {
     let background = Background::new();
     let place = membership::locate(&local, listen.cluster).await?;
     let has_seeds = !place.network.seeds.is_empty();
-    let public = bind(&local.settings, place.bind_for(Some(listen.http))).await?;
+    let public =
+        bind(&local.settings, place.bind_for(Some(listen.http))).await?.behind(local.settings.proxies());
     let mesh = bind(&local.settings, place.bind_for(Some(listen.mesh))).await?;
     let Node { presence, cores, .. } = membership::join(&local, place, &background).await?;
     let cluster = presence.cluster().clone();
@@ -91,7 +96,18 @@ async fn serve(
         (background.tasks(), background.closing()),
     );
 
-    let [for_clients, for_nodes, for_cores] = http::routers(state, local.admission.as_ref(), caches.as_ref());
+    let [for_clients, for_nodes, for_cores] =
+        http::routers(state.clone(), local.admission.as_ref(), caches.as_ref(), metrics.is_none());
+    if let Some(metrics) = metrics {
+        info!(address = %metrics.address(), "Serving metrics");
+        let tasks = background.tasks();
+        tasks.spawn(metrics.serve(
+            ListenerKind::Public,
+            http::monitoring(&state),
+            tasks.clone(),
+            background.closing(),
+        ));
+    }
     let admin = Arc::new(for_cores);
     drop(local.admin.set(Arc::downgrade(&admin))); // set only here
     let accepting = CancellationToken::new();
@@ -134,11 +150,12 @@ async fn bind(settings: &Settings, address: SocketAddr) -> Result<Listener, Star
     bound.map_err(|source| StartError::Listen { address, source })
 }
 
-/// Starts the periodic maintenance of the metrics and the registry.
+/// Starts the periodic maintenance of credentials, the metrics and the registry.
 fn start_maintenance(local: &LocalState, background: &Background) {
     let registry = &local.registry;
     let settings = &local.settings.registry;
     let tasks = background.tasks();
+    background.run(Arc::clone(&local.access).maintain());
     tasks.spawn(http::metrics::count(background.closing()));
     tasks.spawn(maintenance::end_idle_uploads(registry.clone(), background.closing()));
     tasks.spawn(maintenance::finish_deferred(registry.clone(), background.closing()));

@@ -76,6 +76,7 @@ impl Settings {
         for issuer in self.access.issuers.iter_mut().chain(&mut self.join.issuers) {
             optional.extend([&mut issuer.base.ca, &mut issuer.extra.token_file]);
         }
+        optional.extend(self.access.sso.iter_mut().map(|sso| &mut sso.client_secret_file));
         if let Some(admission) = &mut self.admission {
             files.push(&mut admission.policy);
             files.extend(admission.keys.values_mut());

@@ -4,6 +4,19 @@ use clap::Subcommand;
 
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum Repo {
+    /// List the repositories that you may pull.
+    List {
+        /// Only those whose names contain these words.
+        words: Vec<String>,
+    },
+    /// Delete a repository with everything in it. Repositories below its name stay.
+    Delete {
+        /// Its name as `repo list` shows it: `team/app`, `artifacts/yum/testing`.
+        repository: String,
+        /// Do not ask. Needed without a terminal.
+        #[arg(long, short)]
+        yes: bool,
+    },
     /// Add the files of one repository to another of the same format. No bytes are copied.
     Promote {
         /// The source, with its plugin: `yum/testing`.

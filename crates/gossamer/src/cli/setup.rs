@@ -46,12 +46,18 @@ pub(crate) struct Login {
     /// The core, such as `https://registry.example.org`. Default: that of `--address`.
     pub url: Option<String>,
     /// Your name in the core's accounts file.
-    #[arg(short, long, required_unless_present = "token_file")]
+    #[arg(short, long, required_unless_present_any = ["token_file", "sso"])]
     pub user: Option<String>,
     /// File whose first line is the password; `-` reads standard input. Default: prompt on the terminal.
     #[arg(long, value_name = "FILE", requires = "user")]
     pub password_file: Option<PathBuf>,
-    /// File with the administrator's token, instead of a user.
+    /// Sign in with a browser, which `BROWSER` may name, instead of with a password.
+    #[arg(long, conflicts_with_all = ["user", "token_file"])]
+    pub sso: bool,
+    /// Where to sign in, if the core has several issuers for that.
+    #[arg(long, requires = "sso", conflicts_with_all = ["user", "token_file"])]
+    pub issuer: Option<String>,
+    /// File with an access token or the administrator's token, instead of a user.
     #[arg(long, value_name = "FILE", conflicts_with = "user")]
     pub token_file: Option<PathBuf>,
     /// The core's self-signed certificate or its certificate authority, in PEM.

@@ -1,11 +1,15 @@
-//! `gossamer login` and `gossamer logout`.
+//! `gossamer login`, `logout` and `whoami`.
+
+mod sso;
 
 use std::path::Path;
 
 use anyhow::Context as _;
+use gossamer_server::api::Session;
 use reqwest::Method;
 use serde_json::json;
 
+use super::answer::date;
 use super::user::password;
 use crate::api::{self, Api};
 use crate::cli::{self, Output};
@@ -15,8 +19,8 @@ use crate::print;
 
 /// Remembers nothing that the core has not accepted.
 pub(super) async fn log_in(options: cli::Login, address: &str, output: Output) -> anyhow::Result<()> {
-    let cli::Login { url, user, password_file, token_file, ca } = options;
-    let (address, mut logins) = (api::normal(url.as_deref().unwrap_or(address)), Logins::read()?);
+    let cli::Login { url, user, password_file, token_file, ca, sso, issuer } = options;
+    let (address, logins) = (api::normal(url.as_deref().unwrap_or(address)), Logins::read()?);
     let read = |path: &Path| {
         gossamer_disk::text::read(path).with_context(|| format!("cannot read {}", path.display()))
     };
@@ -29,12 +33,19 @@ pub(super) async fn log_in(options: cli::Login, address: &str, output: Output) -
     if address.starts_with("http://") && !api::is_loopback(&address) {
         eprintln!("gossamer: {address} has no TLS, so others in the network can read the credentials");
     }
-    let login = Login { token, ca };
+    let mut login = Login { token, ca, is_session: sso };
+    if sso {
+        login.token = Some(sso::sign_in(&Api::with(&address, login.clone())?, issuer).await?);
+    }
     let api = Api::with(&address, login.clone())?;
     api.send(api.request(Method::GET, "/api/v1/version")).await?;
-    logins.cores.insert(address.clone(), login);
+    let mut logins = Logins::read()?; // a sign-in can take minutes
+    let earlier = logins.cores.insert(address.clone(), login);
     logins.current = Some(address.clone());
     let file = logins.write()?;
+    if let Err(error) = end_session(&address, earlier.unwrap_or_default()).await {
+        eprintln!("gossamer: {error:#}");
+    }
     match output {
         Output::Text => println!("Logged in to {address}. The credentials are in {}.", file.display()),
         Output::Json => print::json(&json!({ "address": address, "file": file }))?,
@@ -42,17 +53,57 @@ pub(super) async fn log_in(options: cli::Login, address: &str, output: Output) -
     Ok(())
 }
 
-pub(super) fn log_out(address: &str, output: Output) -> anyhow::Result<()> {
+pub(super) async fn log_out(address: &str, output: Output) -> anyhow::Result<()> {
     let (address, mut logins) = (api::normal(address), Logins::read()?);
-    logins
+    let login = logins
         .cores
         .remove(&address)
         .ok_or_else(|| Failure::new(Class::NotFound, format!("not logged in to {address}")))?;
     logins.current.take_if(|current| *current == address);
     logins.write()?;
+    end_session(&address, login).await?;
     match output {
         Output::Text => println!("Logged out of {address}."),
         Output::Json => print::json(&json!({ "address": address }))?,
     }
     Ok(())
+}
+
+async fn end_session(address: &str, login: Login) -> anyhow::Result<()> {
+    if !login.is_session {
+        return Ok(());
+    }
+    let api = Api::with(address, login)?;
+    let has_ended = |error: &anyhow::Error| {
+        error.downcast_ref::<Failure>().is_some_and(|failure| failure.class == Class::Refused)
+    };
+    match api.send(api.request(Method::DELETE, "/api/v1/session")).await {
+        Err(error) if !has_ended(&error) => {
+            Err(error.context("the session is forgotten here, but the core has not ended it"))
+        }
+        Ok(_) | Err(_) => Ok(()),
+    }
+}
+
+pub(super) async fn who_am_i(api: &Api, output: Output) -> anyhow::Result<()> {
+    api.read("/api/v1/session").await?.print(output, |session: &Session| {
+        let token = session.access_token.as_ref();
+        let admin = [(session.may_administer, "administer"), (session.may_observe, "observe")];
+        let facts = [
+            ("core", Some(api.address().to_owned())),
+            ("groups", Some(session.groups.join(", "))),
+            ("namespace", session.namespace.clone()),
+            ("admin API", admin.iter().find(|(has, _)| *has).map(|(_, right)| (*right).to_owned())),
+            ("access token", token.map(|token| format!("{} ({})", token.name, token.id))),
+            ("rights", token.map(|token| token.rights.join(", "))),
+            ("repositories", token.map(|token| token.repositories.join(", "))),
+            ("expires", session.expires.map(date)),
+        ];
+        println!("{}", session.principal);
+        for (name, value) in facts {
+            if let Some(value) = value.filter(|value| !value.is_empty()) {
+                println!("  {name:14}{value}");
+            }
+        }
+    })
 }

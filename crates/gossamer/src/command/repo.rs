@@ -1,4 +1,6 @@
-//! `gossamer repo`: promotion, snapshots and retention, which the plugins of all formats have.
+//! `gossamer repo`: lists, deletes, promotion, snapshots and retention, for all formats.
+
+mod catalog;
 
 use anyhow::Context as _;
 use reqwest::Method;
@@ -12,6 +14,11 @@ use crate::print;
 
 pub(super) async fn run(command: Repo, api: &Api, output: Output) -> anyhow::Result<()> {
     let (answer, sentence) = match &command {
+        Repo::List { words } => return catalog::list(api, words, output).await,
+        Repo::Delete { repository, yes } => {
+            catalog::delete(api, repository.trim_matches('/'), *yes).await?;
+            (json!({ "deleted": repository }), format!("Deleted {repository}."))
+        }
         Repo::Promote { from, to, names, force, dry_run } => {
             let (from, to) = pair(api, from, to)?;
             let fields = json!({ "from": from.name, "names": names, "force": force, "dry_run": dry_run });

@@ -70,7 +70,8 @@ pub(super) fn begin(request: &Request<Body>) -> Record {
 /// Asks with OPTIONS, which no handler takes: the router checks the right, and then lists the path's methods.
 async fn admin_api(admin: &Arc<Admin>, mut request: Request<Body>) -> Record {
     let mut record = begin(&request);
-    *request.method_mut() = Method::OPTIONS;
+    let method = std::mem::replace(request.method_mut(), Method::OPTIONS);
+    request.extensions_mut().insert(method);
     let response = send(super::router(Arc::clone(admin)), request).await;
     let allowed = response.headers().get(header::ALLOW).and_then(|methods| methods.to_str().ok());
     let is_taken = response.status() == StatusCode::METHOD_NOT_ALLOWED

@@ -31,11 +31,12 @@ pub(super) async fn recent(
     wanted: QueryOf<api::DecisionsQuery>,
 ) -> Result<Json<api::Decisions>, Problem> {
     let limit = query(wanted)?.limit.unwrap_or(RECENT).min(RECENT_MAX);
+    let decisions = &admin.gateway.decisions;
+    let summary =
+        |record: Record| record::summary(&Record { target: decisions.masked_target(&record), ..record });
     Ok(Json(
-        Fields::<api::Decisions> {
-            decisions: admin.gateway.decisions.newest(limit).iter().map(record::summary).collect(),
-        }
-        .build(),
+        Fields::<api::Decisions> { decisions: decisions.newest(limit).into_iter().map(summary).collect() }
+            .build(),
     ))
 }
 
@@ -115,7 +116,7 @@ pub(super) async fn decision(
     admission: Option<Extension<Admission>>,
     question: QueryOf<api::DecisionQuery>,
     head: http::request::Parts,
-) -> Result<Json<api::Explanation>, Problem> {
+) -> Result<Json<serde_json::Value>, Problem> {
     let why_not: Option<PluginName> = field("why_not", &query(question)?.why_not)?;
     let id: DecisionId =
         id.parse().map_err(|error| Problem::new(StatusCode::BAD_REQUEST, format!("{id:?}: {error}")))?;
@@ -125,7 +126,10 @@ pub(super) async fn decision(
         let detail = format!("decision {id} is not known to any core, or is no longer kept{silent}");
         return found.pop().map(Json).ok_or_else(|| Problem::new(StatusCode::NOT_FOUND, detail));
     };
-    Ok(Json(shown(&admin.gateway, admission.as_deref(), &record, why_not.as_ref()).await))
+    let mut shown =
+        serde_json::json!(shown(&admin.gateway, admission.as_deref(), &record, why_not.as_ref()).await);
+    admin.gateway.decisions.mask(&record, &mut shown);
+    Ok(Json(shown))
 }
 
 /// Describes a record. The decision is replayed in the policy that made it, active or not, with the rules that held. If

@@ -1,46 +1,70 @@
-//! `/api/v1/session`: who a client is, and a token that the console keeps in place of the password.
+//! `/api/v1/session`: who a client is, and a token that it keeps in place of its credential.
 
 use std::sync::Arc;
 
+use axum::Json;
 use axum::extract::State;
-use axum::{Extension, Json};
-use gossamer_server_access::access::{Action, Principal};
+use gossamer_server_access::access::{Access, Action, Login, Principal};
 use gossamer_server_api::{Fields, api};
-use http::StatusCode;
+use http::{Extensions, StatusCode};
 
-use super::Admin;
-use crate::http::authenticate::Until;
+use super::input::bad;
+use super::{Admin, access_tokens};
+use crate::http::authenticate::login;
 use crate::http::problem::Problem;
 
-pub(super) async fn show(
-    State(admin): State<Arc<Admin>>,
-    Extension(principal): Extension<Principal>,
-) -> Json<api::Session> {
-    let may = |action| admin.gateway.access.may_everywhere(&principal, action);
-    Json(
-        Fields::<api::Session> {
-            principal: principal.name().into_owned(),
-            may_administer: may(Action::Administer).await,
-            may_list: may(Action::List).await,
-            token: None,
-            seconds: None,
-        }
-        .build(),
-    )
+pub(super) async fn show(State(admin): State<Arc<Admin>>, extensions: Extensions) -> Json<api::Session> {
+    let access = &admin.gateway.access;
+    Json(describe(access, &login(access, &extensions)).await)
 }
 
 pub(super) async fn begin(
-    admin: State<Arc<Admin>>,
-    principal: Extension<Principal>,
-    until: Option<Extension<Until>>,
+    State(admin): State<Arc<Admin>>,
+    extensions: Extensions,
 ) -> Result<Json<api::Session>, Problem> {
-    let issued = admin.gateway.access.begin_session(&principal, until.map(|until| until.0.0));
-    let issued =
-        issued.map_err(|error| Problem::new(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))?;
-    let issued = issued
+    let access = &admin.gateway.access;
+    issue(access, &login(access, &extensions)).await.map(Json)
+}
+
+pub(super) async fn end(
+    State(admin): State<Arc<Admin>>,
+    extensions: Extensions,
+) -> Result<Json<api::Session>, Problem> {
+    let access = &admin.gateway.access;
+    match access.end_session(&login(access, &extensions)).await {
+        Ok(true) => Ok(Json(describe(access, &access.login_of(Principal::Anonymous, None)).await)),
+        Ok(false) => Err(bad("send the token of the session that is to end")),
+        Err(error) => {
+            Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, format!("the session has not ended: {error}")))
+        }
+    }
+}
+
+pub(super) async fn issue(access: &Access, login: &Login) -> Result<api::Session, Problem> {
+    let issued = access
+        .begin_session(login)
+        .map_err(|error| Problem::new(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))?
         .ok_or_else(|| Problem::new(StatusCode::UNAUTHORIZED, "a session needs the credentials of a user"))?;
-    let mut session = show(admin, principal).await;
+    let mut session = describe(access, login).await;
     session.token = Some(issued.token);
     session.seconds = Some(issued.seconds);
     Ok(session)
+}
+
+async fn describe(access: &Access, login: &Login) -> api::Session {
+    let principal = &login.principal;
+    Fields::<api::Session> {
+        principal: principal.name().into_owned(),
+        groups: principal.groups().to_vec(),
+        namespace: principal.own_namespace(),
+        may_administer: access.may_everywhere(principal, Action::Administer).await,
+        may_observe: access.may_observe(principal).await,
+        may_list: access.may_everywhere(principal, Action::List).await,
+        expires: login.until,
+        access_token: access.access_token_of(principal).await.map(access_tokens::describe),
+        sso: access.sso_issuers(),
+        token: None,
+        seconds: None,
+    }
+    .build()
 }

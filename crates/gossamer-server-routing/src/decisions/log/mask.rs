@@ -1,7 +1,9 @@
-//! What a line of the log contains, and what is masked.
+//! What is masked wherever a decision is shown, and what a line of the log contains.
 
 use std::collections::BTreeSet;
 
+use gossamer_node::traces::without_secrets;
+use gossamer_server_base::pattern;
 use serde_json::{Value, json};
 use url::form_urlencoded;
 
@@ -13,25 +15,30 @@ const MASKED: &str = "***";
 /// The fields of a record that reveal its path. They are masked together with the path.
 const TELLING: [&str; 4] = ["detail", "failure", "replicas", "input"];
 
+/// Parameters and headers whose names end so are masked whatever the configuration says.
+const SECRET_ENDINGS: [&str; 11] = [
+    "token",
+    "secret",
+    "password",
+    "passwd",
+    "signature",
+    "credential",
+    "authorization",
+    "auth",
+    "key",
+    "sig",
+    "jwt",
+];
+
+/// A shorter secret would also be found by chance.
+const REPEATED_BYTES_MIN: usize = 8;
+
 /// What must not be written.
 #[derive(Debug)]
-pub(super) struct Mask {
+pub(in crate::decisions) struct Mask {
     headers: BTreeSet<String>,
     query: BTreeSet<String>,
-    paths: Vec<Pattern>,
-}
-
-/// A path pattern, split into pieces.
-#[derive(Debug)]
-struct Pattern(Vec<Piece>);
-
-#[derive(Debug)]
-enum Piece {
-    Byte(u8),
-    /// `*`: anything without a slash.
-    Segment,
-    /// `**`: anything.
-    Anything,
+    paths: Vec<String>,
 }
 
 // === impl Mask ===
@@ -41,7 +48,7 @@ impl Mask {
         Self {
             headers: headers.iter().map(|name| name.to_ascii_lowercase()).collect(),
             query: query.iter().map(|name| name.to_ascii_lowercase()).collect(),
-            paths: paths.iter().map(|text| Pattern::parse(text)).collect(),
+            paths: paths.to_vec(),
         }
     }
 
@@ -51,11 +58,10 @@ impl Mask {
         let Ok(mut value) = serde_json::to_value(record) else { return };
         let Value::Object(fields) = &mut value else { return };
         fields.insert("outcome".to_owned(), json!(record.outcome()));
-        fields.insert("target".to_owned(), Value::String(self.target(&record.target)));
         let path = record
             .input()
             .map_or_else(|| record.target.split('?').next().unwrap_or_default(), |input| input.path.as_str());
-        if self.paths.iter().any(|pattern| pattern.matches(path)) {
+        if self.paths.iter().any(|pattern| pattern::matches(pattern, path)) {
             let action = record.decision.get().and_then(|decision| serde_json::to_value(decision).ok());
             let action = action.and_then(|decision| decision.get("action").cloned());
             fields.insert(
@@ -67,93 +73,59 @@ impl Mask {
             fields.remove("attempt");
             TELLING.iter().for_each(|name| drop(fields.remove(*name)));
         }
-        for pointer in ["/trail/input", "/attempt/input", "/input"] {
-            if let Some(input) = value.pointer_mut(pointer) {
-                self.input(input);
-            }
-        }
+        self.secrets(record, &mut value);
         if serde_json::to_writer(&mut *lines, &value).is_ok() {
             lines.push(b'\n');
         }
     }
 
-    fn input(&self, input: &mut Value) {
-        for (field, names) in [("headers", &self.headers), ("query", &self.query)] {
-            let Some(Value::Object(map)) = input.get_mut(field) else { continue };
-            let masked = map.iter_mut().filter(|(name, _)| names.contains(&name.to_ascii_lowercase()));
-            masked.for_each(|(_, value)| *value = Value::from(MASKED));
+    /// Masks the secrets of a request wherever a description of its record has them.
+    pub(in crate::decisions) fn secrets(&self, record: &Record, description: &mut Value) {
+        let mut secrets = Vec::new();
+        for pointer in ["/trail/input", "/attempt/input", "/input"] {
+            for (field, names) in [("headers", &self.headers), ("query", &self.query)] {
+                let map =
+                    description.pointer_mut(pointer).and_then(|input| input.get_mut(field)?.as_object_mut());
+                for (_, value) in map.into_iter().flatten().filter(|(name, _)| is_secret(names, name)) {
+                    each_text(value, &mut |text| secrets.push(text.clone()));
+                    *value = Value::from(MASKED);
+                }
+            }
+        }
+        let target = self.target(&record.target);
+        if let Some(shown) = description.get_mut("target").filter(|shown| *shown != MASKED) {
+            *shown = Value::String(target);
+        }
+        // A policy can repeat them in its reason, its location or the value of a rule.
+        for secret in secrets.iter().filter(|secret| secret.len() >= REPEATED_BYTES_MIN) {
+            each_text(description, &mut |text| *text = text.replace(secret, MASKED));
         }
     }
 
-    fn target(&self, target: &str) -> String {
-        let Some((path, query)) = target.split_once('?') else { return target.to_owned() };
+    pub(in crate::decisions) fn target(&self, target: &str) -> String {
+        let Some((path, query)) = target.split_once('?') else { return without_secrets(target).to_owned() };
         let parts = query.split('&').map(|part| {
-            let name =
-                form_urlencoded::parse(part.as_bytes()).next().map(|(name, _)| name.to_ascii_lowercase());
-            match (name, part.split_once('=')) {
-                (Some(name), Some((written, _))) if self.query.contains(&name) => {
+            match form_urlencoded::parse(part.as_bytes()).next().zip(part.split_once('=')) {
+                Some(((name, _), (written, _))) if is_secret(&self.query, &name) => {
                     format!("{written}={MASKED}")
                 }
-                (Some(_) | None, _) => part.to_owned(),
+                Some(_) | None => part.to_owned(),
             }
         });
-        format!("{path}?{}", parts.collect::<Vec<_>>().join("&"))
+        format!("{}?{}", without_secrets(path), parts.collect::<Vec<_>>().join("&"))
     }
 }
 
-// === impl Pattern ===
+fn is_secret(configured: &BTreeSet<String>, name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    configured.contains(&name) || name == "code" || SECRET_ENDINGS.iter().any(|ending| name.ends_with(ending))
+}
 
-impl Pattern {
-    fn parse(text: &str) -> Self {
-        let mut pieces = Vec::new();
-        let mut bytes = text.bytes().peekable();
-        while let Some(byte) = bytes.next() {
-            pieces.push(match byte {
-                b'*' if bytes.next_if_eq(&b'*').is_some() => Piece::Anything,
-                b'*' => Piece::Segment,
-                byte => Piece::Byte(byte),
-            });
-        }
-        Self(pieces)
-    }
-
-    /// Whether it matches the whole of `path`. Takes time proportional to the length of both.
-    fn matches(&self, path: &str) -> bool {
-        // Whether the first n pieces can match what was read so far.
-        let mut reached = vec![false; self.0.len() + 1];
-        if let Some(start) = reached.first_mut() {
-            *start = true;
-        }
-        self.skip(&mut reached);
-        for byte in path.bytes() {
-            let mut next = vec![false; reached.len()];
-            for (at, piece) in self.0.iter().enumerate().filter(|(at, _)| reached.get(*at) == Some(&true)) {
-                let to = match piece {
-                    Piece::Byte(literal) if *literal == byte => at + 1,
-                    Piece::Segment if byte != b'/' => at,
-                    Piece::Anything => at,
-                    Piece::Byte(_) | Piece::Segment => continue,
-                };
-                if let Some(place) = next.get_mut(to) {
-                    *place = true;
-                }
-            }
-            self.skip(&mut next);
-            reached = next;
-        }
-        reached.last() == Some(&true)
-    }
-
-    /// Stars may match nothing.
-    fn skip(&self, reached: &mut [bool]) {
-        for (at, piece) in self.0.iter().enumerate() {
-            let is_star = matches!(piece, Piece::Segment | Piece::Anything);
-            if is_star
-                && reached.get(at) == Some(&true)
-                && let Some(next) = reached.get_mut(at + 1)
-            {
-                *next = true;
-            }
-        }
+fn each_text(value: &mut Value, visit: &mut impl FnMut(&mut String)) {
+    match value {
+        Value::String(text) => visit(text),
+        Value::Array(values) => values.iter_mut().for_each(|value| each_text(value, visit)),
+        Value::Object(fields) => fields.values_mut().for_each(|value| each_text(value, visit)),
+        Value::Null | Value::Bool(_) | Value::Number(_) => {}
     }
 }

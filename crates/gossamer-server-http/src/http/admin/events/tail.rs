@@ -11,8 +11,11 @@ use axum::response::{IntoResponse, Response};
 use futures::stream::unfold;
 use gossamer_events::{EventId, EventLog as _, History, Sequence, Span, SubscriberName};
 use gossamer_registry::EventsFilter;
+use gossamer_server_access::access::Login;
 use gossamer_server_api::{Fields, api};
+use gossamer_server_base::headers::X_ACCEL_BUFFERING;
 use gossamer_server_base::warn;
+use http::request::Parts;
 use http::{HeaderMap, StatusCode, header};
 use metrics::{counter, gauge};
 use time::OffsetDateTime;
@@ -23,6 +26,7 @@ use super::types::{Moment, Repositories, listed};
 use super::{failed, listing};
 use crate::http::admin::Admin;
 use crate::http::admin::input::{QueryOf, bad, field, query};
+use crate::http::authenticate::who;
 use crate::http::problem::Problem;
 
 /// Where the stream begins. If it breaks before its first event, the reader can continue from there.
@@ -41,6 +45,9 @@ const HEARTBEAT: Duration = Duration::from_secs(10);
 /// How often a stream checks whether the core is stopping.
 const LOOK: Duration = Duration::from_millis(500);
 
+/// A stream must not outlast its credentials, or its right, by more than this.
+const CHECK_EVERY: Duration = Duration::from_secs(2);
+
 /// Events read from the log at once.
 const READ_MAX: usize = 256;
 
@@ -54,6 +61,9 @@ struct Tail {
     head: watch::Receiver<Sequence>,
     leaving: Arc<AtomicBool>,
     spoken: Instant,
+    request: Parts,
+    /// When its credentials were last checked.
+    checked: Instant,
     _open: Open,
 }
 
@@ -62,7 +72,7 @@ struct Open(#[expect(dead_code, reason = "released on drop")] OwnedSemaphorePerm
 
 pub(super) async fn tail(
     State(admin): State<Arc<Admin>>,
-    headers: HeaderMap,
+    request: Parts,
     wanted: QueryOf<api::TailQuery>,
 ) -> Result<Response, Problem> {
     let Fields::<api::TailQuery> { subscriber, repository, after, since } = query(wanted)?.into();
@@ -77,7 +87,7 @@ pub(super) async fn tail(
         (None, None) => *head.borrow(),
     };
     let history = history(&admin).await?;
-    let after = history.resume_after(&seen(&headers)?).unwrap_or(after);
+    let after = history.resume_after(&seen(&request.headers)?).unwrap_or(after);
     let seen = history.through(after, SEEN_MAX);
     let ends: Vec<_> = seen.spans().iter().map(|span| span.end().to_string()).collect();
     let mut filter = EventsFilter { from: Some(after), ..EventsFilter::default() };
@@ -85,7 +95,18 @@ pub(super) async fn tail(
         repository.narrow(&mut filter);
     }
     let leaving = Arc::clone(&admin.events.leaving);
-    let tail = Tail { admin, filter, seen, subscriber, head, leaving, spoken: Instant::now(), _open: open };
+    let tail = Tail {
+        admin,
+        filter,
+        seen,
+        subscriber,
+        head,
+        leaving,
+        spoken: Instant::now(),
+        request,
+        checked: Instant::now(),
+        _open: open,
+    };
     let lines = unfold(tail, |mut tail| async move {
         let lines = tail.next().await?;
         Some((Ok::<_, Infallible>(lines), tail))
@@ -93,6 +114,7 @@ pub(super) async fn tail(
     let headers = [
         (header::CONTENT_TYPE.as_str(), "application/x-ndjson".to_owned()),
         (header::CACHE_CONTROL.as_str(), "no-store".to_owned()),
+        (X_ACCEL_BUFFERING, "no".to_owned()),
         (BEGINS, after.get().to_string()),
         (SEEN, ends.join(",")),
     ];
@@ -121,9 +143,22 @@ async fn before(admin: &Admin, moment: Moment) -> Result<Sequence, Problem> {
 // === impl Tail ===
 
 impl Tail {
+    async fn is_still_allowed(&mut self) -> bool {
+        // Without a login, an embedding program has authenticated the request in its own way.
+        if self.checked.elapsed() < CHECK_EVERY || self.request.extensions.get::<Login>().is_none() {
+            return true;
+        }
+        self.checked = Instant::now();
+        let access = &self.admin.gateway.access;
+        let Ok(login) = who(access, &self.request.headers, &self.request.extensions).await else {
+            return false;
+        };
+        access.may_observe(&login.principal).await
+    }
+
     /// The next lines; `None` when the stream is over.
     async fn next(&mut self) -> Option<Bytes> {
-        while !self.leaving.load(Ordering::Relaxed) {
+        while !self.leaving.load(Ordering::Relaxed) && self.is_still_allowed().await {
             self.head.mark_unchanged();
             let before = self.filter.from;
             let read =

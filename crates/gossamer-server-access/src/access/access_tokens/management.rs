@@ -1,0 +1,222 @@
+//! Who may create, list and revoke which access tokens.
+
+use gossamer_access::accounts::Name;
+use gossamer_oci::Digest;
+
+use super::{AccessToken, DAY_SECONDS, Secret, is_id};
+use crate::access::login::Credential;
+use crate::access::principal::ROBOT;
+use crate::access::store::{PAGE_MAX, Stored};
+use crate::access::{
+    Access, Action, Login, Missing, Principal, RefusalKind, StoreError, UserKind, now, token_scope,
+};
+
+const DEFAULT_DAYS: u64 = 90;
+
+/// What is asked for.
+pub struct NewToken {
+    pub name: String,
+    /// The owner, if that is not who asks.
+    pub robot: Option<String>,
+    pub repositories: Vec<String>,
+    pub rights: Vec<String>,
+    pub ttl_seconds: Option<u64>,
+}
+
+/// Whose tokens are listed.
+pub enum Owners {
+    All,
+    One(Principal),
+}
+
+pub struct Listed {
+    pub id: String,
+    pub token: AccessToken,
+    /// Why it does not work at present.
+    pub ended: Option<String>,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum TokenError {
+    #[error("{0}")]
+    Invalid(String),
+    #[error("{0}")]
+    Conflict(String),
+    #[error("{0}")]
+    Forbidden(String),
+    #[error("there is no such access token: see `gossamer access-token list`")]
+    Unknown,
+    #[error("{0}")]
+    Unavailable(String),
+}
+
+impl From<StoreError> for TokenError {
+    fn from(error: StoreError) -> Self {
+        Self::Unavailable(error.to_string())
+    }
+}
+
+fn lacking(principal: &Principal, purpose: &str) -> TokenError {
+    TokenError::Forbidden(Missing::new(principal, Action::Administer, None).needed_to(purpose).to_string())
+}
+
+/// A token that could manage its owner's tokens could outlive its revocation and widen its scope.
+fn is_in_person(principal: &Principal, owner: &str) -> bool {
+    matches!(principal, Principal::Admin | Principal::User(_)) && principal.name() == owner
+}
+
+impl Access {
+    /// Returns the token with its text, which is stored nowhere.
+    #[doc(hidden)]
+    pub async fn create_access_token(
+        &self,
+        login: &Login,
+        new: NewToken,
+    ) -> Result<(Listed, String), TokenError> {
+        let NewToken { name, robot, repositories, rights, ttl_seconds } = new;
+        let (owner, stamp) = match &robot {
+            Some(robot) if self.may_everywhere(&login.principal, Action::Administer).await => {
+                ([ROBOT, robot].concat(), String::new())
+            }
+            Some(_) => return Err(lacking(&login.principal, "create a token for a robot")),
+            None => (login.principal.name().into_owned(), self.owner_stamp(login).await?),
+        };
+        for text in robot.iter().chain([&name]) {
+            text.parse::<Name>().map_err(|error| TokenError::Invalid(format!("{text:.80}: {error}")))?;
+        }
+        token_scope::check(&repositories, &rights).map_err(TokenError::Invalid)?;
+        let days_max = u64::from(self.rules.load().token_days_max);
+        let seconds = ttl_seconds.unwrap_or(DEFAULT_DAYS.min(days_max) * DAY_SECONDS);
+        if !(1..=days_max * DAY_SECONDS).contains(&seconds) {
+            return Err(TokenError::Invalid(format!(
+                "a token lasts from a second to {days_max} days (access.token_days_max)"
+            )));
+        }
+        self.make_room(&owner, &name).await?;
+        let (id, text) = Secret::generate()
+            .ok_or_else(|| TokenError::Unavailable("the system returned no random bytes".to_owned()))?;
+        let created = now();
+        let token = AccessToken {
+            name,
+            owner,
+            created_by: login.principal.name().into_owned(),
+            repositories,
+            rights,
+            created,
+            expires: created + seconds,
+            last_used: None,
+            hash: Digest::sha256(text.as_bytes()),
+            stamp,
+        };
+        self.store.put(&id, token.clone()).await?;
+        Ok((Listed { id, token, ended: None }, text))
+    }
+
+    /// Only those can own tokens of whom a core can find out, without their request, whether they still exist.
+    async fn owner_stamp(&self, login: &Login) -> Result<String, TokenError> {
+        let forbidden = |reason: &str| Err(TokenError::Forbidden(reason.to_owned()));
+        match (&login.principal, &login.credential) {
+            (Principal::Scoped(_), _) => {
+                forbidden("a token cannot create another for its owner: log in without it")
+            }
+            (Principal::Admin, Credential::Stamped(Some(stamp))) => Ok(stamp.to_string()),
+            (Principal::User(user), Credential::Stamped(Some(stamp))) if user.kind == UserKind::Password => {
+                Ok(stamp.to_string())
+            }
+            (principal, Credential::SignIn(_)) => match self.signed_in(&principal.name()).await {
+                Ok(user) => Ok(user.stamp.clone()),
+                Err(refusal) => forbidden(&refusal.into_reason()),
+            },
+            (_, Credential::Stamped(_)) => {
+                forbidden("log in with a password or by single sign-on, or have a token created for a robot")
+            }
+        }
+    }
+
+    /// An expired token gives way to one with its name, and when its owner has too many.
+    async fn make_room(&self, owner: &str, name: &str) -> Result<(), TokenError> {
+        let tokens = self.store.page::<AccessToken>(Some(owner), "").await?;
+        let namesake = tokens.iter().find(|stored| stored.record.name == name);
+        let oldest =
+            tokens.iter().min_by_key(|stored| stored.record.expires).filter(|_| tokens.len() >= PAGE_MAX);
+        match namesake.or(oldest) {
+            None => Ok(()),
+            Some(stored) if stored.record.expires <= now() => {
+                Ok(self.store.remove::<AccessToken>(&stored.id).await?)
+            }
+            Some(Stored { id, .. }) if namesake.is_some() => Err(TokenError::Conflict(format!(
+                "{owner} has a token named {name}: choose another name, or revoke {id}"
+            ))),
+            Some(_) => Err(TokenError::Conflict(format!("{owner} has {PAGE_MAX} tokens: revoke some"))),
+        }
+    }
+
+    /// One page in the order of the ids, and the id after which the next begins.
+    #[doc(hidden)]
+    pub async fn access_tokens(
+        &self,
+        principal: &Principal,
+        owners: Owners,
+        after: Option<&str>,
+    ) -> Result<(Vec<Listed>, Option<String>), TokenError> {
+        let owner = match owners {
+            Owners::All => None,
+            Owners::One(owner) => Some(owner.name()),
+        };
+        let is_own = owner.as_ref().is_some_and(|owner| is_in_person(principal, owner));
+        if !is_own && !self.may_observe(principal).await {
+            return Err(lacking(principal, "list these access tokens"));
+        } else if after.is_some_and(|id| !is_id(id)) {
+            return Err(TokenError::Invalid("after: this is not the id of a token".to_owned()));
+        }
+        let mut listed = Vec::new();
+        for Stored { id, record, .. } in self.store.page(owner.as_deref(), after.unwrap_or_default()).await? {
+            let ended = match self.token_owner(&record).await {
+                Ok(_) => None,
+                Err(refusal) if refusal.kind == RefusalKind::Unavailable => {
+                    return Err(TokenError::Unavailable(refusal.into_reason()));
+                }
+                Err(refusal) => Some(refusal.into_reason()),
+            };
+            listed.push(Listed { id, token: record, ended });
+        }
+        let next = listed.last().filter(|_| listed.len() == PAGE_MAX).map(|last| last.id.clone());
+        Ok((listed, next))
+    }
+
+    /// The access token with which `principal` has come.
+    #[doc(hidden)]
+    pub async fn access_token_of(&self, principal: &Principal) -> Option<Listed> {
+        let id = principal.token_scope()?.id();
+        let token = self.store.recent::<AccessToken>(id).await.ok()??;
+        Some(Listed { id: id.to_owned(), token: AccessToken::clone(&token), ended: None })
+    }
+
+    /// Its owner, an administrator and the token itself may revoke it. For others it does not exist.
+    #[doc(hidden)]
+    pub async fn revoke_access_token(
+        &self,
+        principal: &Principal,
+        id: &str,
+    ) -> Result<AccessToken, TokenError> {
+        if principal.is_anonymous() && !self.may_observe(principal).await {
+            return Err(lacking(principal, "revoke the access tokens of others"));
+        } else if !is_id(id) {
+            return Err(TokenError::Unknown);
+        }
+        let token = self.store.get::<AccessToken>(id).await?.ok_or(TokenError::Unknown)?.record;
+        let is_itself =
+            principal.token_scope().is_some_and(|scope| scope.id() == id) && !principal.is_of_token_server();
+        if is_itself
+            || is_in_person(principal, &token.owner)
+            || self.may_everywhere(principal, Action::Administer).await
+        {
+            self.store.remove::<AccessToken>(id).await?;
+            Ok(token)
+        } else if self.may_observe(principal).await {
+            Err(lacking(principal, "revoke the access tokens of others"))
+        } else {
+            Err(TokenError::Unknown)
+        }
+    }
+}

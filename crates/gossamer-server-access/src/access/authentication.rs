@@ -1,0 +1,181 @@
+//! Finds out who has sent credentials.
+
+use std::net::IpAddr;
+use std::path::Path;
+use std::sync::Arc;
+
+use gossamer_access::accounts::Name;
+use gossamer_access::jws::{Refused, TOKEN_BYTES_MAX, Unverified};
+use gossamer_access::oidc::Issuer;
+use gossamer_access::{TooBusy, WatchError, Watched, token};
+use tokio::time::{Instant, sleep_until};
+
+use super::access_tokens::Secret;
+use super::admin_token::TOKEN_CHARACTERS_MIN;
+use super::login::stamp;
+use super::throttle::Attempt;
+use super::{
+    Access, AdminToken, Administrators, Authenticated, AuthenticationError, Credentials, Login, Principal,
+    Refusal, RefusalKind, Rules, TOKEN_USER, User, UserKind, now, user,
+};
+
+impl Access {
+    /// The principal for the value of an `Authorization` header. This is [`Principal::Admin`] if the admin token was
+    /// sent, either as a bearer token or as the password of any basic user.
+    pub async fn authenticate(&self, authorization: &str) -> Result<Authenticated, AuthenticationError> {
+        self.identify(authorization, None).await.map(Into::into).map_err(Refusal::into_released)
+    }
+
+    /// The principal with this name and password.
+    pub async fn log_in(&self, name: &str, password: &str) -> Result<Authenticated, AuthenticationError> {
+        self.by_password(name, password, None).await.map(Into::into).map_err(Refusal::into_released)
+    }
+
+    /// Like [`authenticate`](Self::authenticate). The caller logs a refusal.
+    #[doc(hidden)]
+    pub async fn identify(&self, authorization: &str, client: Option<IpAddr>) -> Result<Login, Refusal> {
+        match Credentials::parse(authorization) {
+            Some(Credentials::Bearer(token)) => self.by_token(&token).await,
+            // This is how podman and skopeo answer a basic challenge if they have no credentials.
+            Some(Credentials::Basic { name, password }) if name.is_empty() && password.is_empty() => {
+                Ok(Login::stamped(Principal::Anonymous, None))
+            }
+            Some(Credentials::Basic { name, password }) => self.by_password(&name, &password, client).await,
+            // cargo and gem send a token without a scheme.
+            None if !authorization.contains(' ') => self.by_token(authorization).await,
+            None => Err(Refusal::wrong(
+                "scheme",
+                "Authorization is malformed, too long, or neither Basic nor Bearer",
+            )),
+        }
+    }
+
+    #[doc(hidden)]
+    pub async fn by_password(
+        &self,
+        name: &str,
+        password: &str,
+        client: Option<IpAddr>,
+    ) -> Result<Login, Refusal> {
+        let rules = self.rules.load_full();
+        if self.administrators.accept(password) {
+            return Ok(administrator(password));
+        } else if let Some(secret) = Secret::parse(if password.is_empty() { name } else { password }) {
+            return self.by_access_token(&secret).await;
+        } else if name == TOKEN_USER && !rules.issuers.is_empty() {
+            return self.by_issuer(&parse(password)?).await;
+        }
+        let checked = self.by_account(&rules, Attempt::new(name, password, client)).await;
+        checked.map_err(|refusal| refusal.of_account(loggable(&rules, name, password)))
+    }
+
+    async fn by_account(&self, rules: &Rules, attempt: Attempt<'_>) -> Result<Login, Refusal> {
+        let wrong = |reason| Refusal::wrong("password", reason);
+        let busy = |reason| Refusal::new(RefusalKind::Busy, "busy", reason);
+        let logins = rules
+            .logins
+            .as_ref()
+            .ok_or_else(|| wrong("it is no valid token, and there is no accounts file"))?;
+        let now = Instant::now();
+        match self.throttle.turn(&attempt, now.into_std()) {
+            Some(turn) if turn > now.into_std() => sleep_until(turn.into()).await,
+            Some(_) => {}
+            None => {
+                return Err(busy(
+                    "too many wrong passwords come from this address: wait, or use an access token",
+                ));
+            }
+        }
+        let checked = logins.check(attempt.name, attempt.password).await;
+        let known = checked.map_err(|TooBusy| busy("too many passwords are waiting to be checked"))?;
+        self.throttle.note(&attempt, known.is_some(), Instant::now().into_std());
+        match known {
+            Some(known) => Ok(Login::stamped(Principal::User(user(&known)), Some(known.stamp()))),
+            None if logins.find(attempt.name).is_some() => Err(wrong("the password is wrong")),
+            None => Err(wrong("there is no such account")),
+        }
+    }
+
+    async fn by_token(&self, text: &str) -> Result<Login, Refusal> {
+        if self.administrators.accept(text) {
+            return Ok(administrator(text));
+        } else if let Some(secret) = Secret::parse(text) {
+            return self.by_access_token(&secret).await;
+        }
+        let token = parse(text)?;
+        if token::is_ours(&token) { self.by_issued_token(text).await } else { self.by_issuer(&token).await }
+    }
+
+    async fn by_issuer(&self, token: &Unverified<'_>) -> Result<Login, Refusal> {
+        let rules = self.rules.load_full();
+        let holder = rules.issuers.verify(token, now()).await?;
+        let source = rules.issuers.source(&holder.issuer).ok_or(Refused::Issuer)?;
+        let stamp = issuer_stamp(source.issuer()) + token.header("kid").unwrap_or_default();
+        let until = Some(holder.expires);
+        Ok(Login { until, ..Login::stamped(Principal::User(Arc::new(User::of_issuer(holder))), Some(stamp)) })
+    }
+
+    /// The login of a principal that is known already, such as by a client certificate.
+    #[doc(hidden)]
+    pub fn login_of(&self, principal: Principal, until: Option<u64>) -> Login {
+        let stamp = if let Principal::User(user) = &principal {
+            match user.kind {
+                UserKind::Password => self.rules.load().find(&user.name).map(|known| known.stamp()),
+                UserKind::Certificate => {
+                    self.client_authorities.as_ref().map(|file| String::clone(&file.get()))
+                }
+                UserKind::Oidc => None,
+            }
+        } else {
+            None
+        };
+        Login { until, ..Login::stamped(principal, stamp) }
+    }
+
+    /// Ends the sessions of client certificates whenever this file of their authorities changes.
+    #[doc(hidden)]
+    pub fn watching_authorities(self, path: Option<&Path>) -> Result<Self, WatchError> {
+        let parse = |files: &[Vec<u8>]| Ok::<_, String>(stamp([&*String::from_utf8_lossy(&files.concat())]));
+        let client_authorities = path.map(|path| Watched::open(vec![path.to_owned()], parse)).transpose()?;
+        Ok(Self { client_authorities, ..self })
+    }
+}
+
+/// Changes with the settings that decide who the users of an issuer are.
+pub(super) fn claims_stamp(issuer: &Issuer) -> String {
+    let required = issuer.require.iter().flat_map(|(claim, value)| [claim.as_str(), value]);
+    let groups_claim = issuer.groups_claim.as_deref().unwrap_or_default();
+    stamp([&issuer.issuer, &issuer.subject_claim, groups_claim].into_iter().chain(required))
+}
+
+/// Changes with the settings that decide which tokens of an issuer are valid.
+pub(super) fn issuer_stamp(issuer: &Issuer) -> String {
+    stamp(issuer.audience.iter().map(String::as_str).chain([&*claims_stamp(issuer)]))
+}
+
+fn administrator(token: &str) -> Login {
+    Login::stamped(Principal::Admin, Some(Administrators::stamp(&AdminToken::of(token))))
+}
+
+fn parse(text: &str) -> Result<Unverified<'_>, Refusal> {
+    let malformed = Refused::Malformed.word();
+    if text.len() > TOKEN_BYTES_MAX {
+        let reason =
+            format!("the token has more than {TOKEN_BYTES_MAX} bytes: have its issuer name fewer groups");
+        return Err(Refusal::new(RefusalKind::Ended, malformed, reason));
+    } else if !text.contains('.') {
+        return Err(Refusal::wrong(
+            malformed,
+            "it is not the administrator's token, a whole access token or a JWT",
+        ));
+    }
+    Ok(Unverified::parse(text)?)
+}
+
+/// The name, unless it may be a token, or a password in the wrong field.
+fn loggable<'a>(rules: &Rules, name: &'a str, password: &str) -> &'a str {
+    let is_like_name =
+        name.parse::<Name>().is_ok() && (name.len() < TOKEN_CHARACTERS_MIN || name.contains('@'));
+    let is_misplaced = password.is_empty() || rules.find(password).is_some();
+    if rules.find(name).is_some() || (is_like_name && !is_misplaced) { name } else { "***" }
+}

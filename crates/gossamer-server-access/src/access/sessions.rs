@@ -1,0 +1,261 @@
+//! Issues sessions and the tokens of the token server, and ends them with the credential for which they were issued.
+
+use std::sync::Arc;
+
+use gossamer_access::jws::Refused;
+use gossamer_access::scope::{Kind, Scope, Verb};
+use gossamer_access::token::{Claims, Use};
+use serde::{Deserialize, Serialize};
+
+use super::authentication::issuer_stamp;
+use super::login::Credential;
+use super::store::Record;
+use super::tokens::{self, Bearer};
+use super::{
+    Access, Action, AuthenticationError, IssueError, Issued, Login, Principal, Refusal, StoreError, User,
+    UserKind, now, user,
+};
+
+/// Values of the claim `kind`. They are no principal's, so older cores, which cannot check such tokens, refuse them.
+const OF_ACCESS_TOKEN: &str = "access_token";
+const OF_SIGN_IN: &str = "sign_in";
+
+/// How long a logout is kept after the end of its session, for cores whose clocks are behind.
+const LOGOUT_KEPT_SECONDS: u64 = 24 * 60 * 60;
+
+#[derive(Serialize, Deserialize)]
+struct Logout {
+    owner: String,
+    until: u64,
+}
+
+impl Record for Logout {
+    const KIND: &str = "logout";
+    const OUTLASTS_OUTAGE: bool = true;
+
+    fn owner(&self) -> &str {
+        &self.owner
+    }
+
+    fn kept_until(&self) -> u64 {
+        self.until.saturating_add(LOGOUT_KEPT_SECONDS)
+    }
+}
+
+// === issuing ===
+
+impl Access {
+    /// Reduces the requested scopes to what `principal` may do. The protocol leaves the rest out instead of refusing
+    /// it.
+    #[doc(hidden)]
+    pub async fn grant(&self, principal: &Principal, asked: Vec<Scope>) -> Vec<Scope> {
+        let mut granted = Vec::new();
+        for scope in asked {
+            let mut actions = Vec::new();
+            for verb in &scope.actions {
+                if self.may_in_scope(principal, &scope, *verb).await {
+                    actions.push(*verb);
+                }
+            }
+            if !actions.is_empty() {
+                granted.push(Scope { actions, ..scope });
+            }
+        }
+        granted
+    }
+
+    async fn may_in_scope(&self, principal: &Principal, scope: &Scope, verb: Verb) -> bool {
+        let needed: &[Action] = match (scope.kind, verb) {
+            (Kind::Registry, _) => return self.may_everywhere(principal, Action::List).await,
+            (Kind::Repository, Verb::Pull) => &[Action::Pull],
+            (Kind::Repository, Verb::Push) => &[Action::Push],
+            (Kind::Repository, Verb::Delete) => &[Action::Delete],
+            (Kind::Repository, Verb::All) => &[Action::Pull, Action::Push, Action::Delete],
+        };
+        let Ok(repository) = scope.name.parse() else { return false };
+        self.require(principal, needed, &repository).await.is_ok()
+    }
+
+    /// Issues a token for `principal`. Returns `None` if there is no token server, or if `principal` cannot have a
+    /// token.
+    pub fn issue(
+        &self,
+        principal: &Principal,
+        until: Option<u64>,
+        wanted: (Use, Vec<Scope>),
+    ) -> Result<Option<Issued>, IssueError> {
+        self.issue_to(&self.login_of(principal.clone(), until), wanted.0, wanted.1)
+    }
+
+    /// Like [`issue`](Self::issue). The token ends with the login's credential and session.
+    #[doc(hidden)]
+    pub fn issue_to(
+        &self,
+        login: &Login,
+        usage: Use,
+        access: Vec<Scope>,
+    ) -> Result<Option<Issued>, IssueError> {
+        let Some((tokens, bearer)) = self.token_server().zip(bearer(login)) else { return Ok(None) };
+        // Refresh tokens are for passwords only: other credentials expire, and must be presented again.
+        if usage == Use::Refresh && !(is_account(&login.principal) && tokens.refreshes()) {
+            return Ok(None);
+        }
+        tokens.issue(usage, bearer, access).map(Some)
+    }
+
+    /// A token with all rights of a login, which ends with its credential.
+    #[doc(hidden)]
+    pub fn begin_session(&self, login: &Login) -> Result<Option<Issued>, IssueError> {
+        let tokens = self.tokens.as_ref().filter(|_| !login.principal.is_anonymous());
+        let Some((tokens, mut bearer)) = tokens.zip(bearer(login)) else { return Ok(None) };
+        if bearer.session.is_none() {
+            let id = gossamer_server_base::random::hex(tokens::ID_BYTES).ok_or(IssueError::NoRandomness)?;
+            // An operator must be able to open the console while the catalog is away.
+            self.store.note_absent::<Logout>(&id);
+            bearer.session = Some(id);
+        }
+        tokens.issue(Use::Access, bearer, vec![tokens::session()]).map(Some)
+    }
+
+    /// Ends a session at every core, with the tokens that were issued to it. False if the login is no session.
+    #[doc(hidden)]
+    pub async fn end_session(&self, login: &Login) -> Result<bool, StoreError> {
+        let session = login.session.as_ref().filter(|_| !login.principal.is_of_token_server());
+        let Some((id, until)) = session.zip(login.until) else { return Ok(false) };
+        self.store.put(id, Logout { owner: login.principal.name().into_owned(), until }).await.map(|()| true)
+    }
+}
+
+fn is_account(principal: &Principal) -> bool {
+    matches!(principal, Principal::User(user) if user.kind == UserKind::Password)
+}
+
+/// What a token says about a login; `None` if it cannot have one.
+fn bearer(Login { principal, until, credential, session }: &Login) -> Option<Bearer> {
+    // A token of the token server cannot be exchanged for another one, and nodes of the mesh have certificates.
+    principal.as_holder().filter(|_| !principal.is_of_token_server())?;
+    let (kind, stamp, groups) = match (credential, principal.token_scope()) {
+        (_, Some(scope)) => (OF_ACCESS_TOKEN, Some(scope.id()), &[][..]),
+        (Credential::SignIn(id), None) => (OF_SIGN_IN, Some(id.as_str()), &[][..]),
+        (Credential::Stamped(stamp), None) if is_account(principal) => {
+            (principal.kind(), Some(stamp.as_deref()?), &[][..])
+        }
+        (Credential::Stamped(stamp), None) => (principal.kind(), stamp.as_deref(), principal.groups()),
+    };
+    Some(Bearer {
+        name: principal.name().into_owned(),
+        kind: kind.to_owned(),
+        groups: groups.to_vec(),
+        stamp: stamp.map(str::to_owned),
+        until: *until,
+        session: session.clone(),
+        session_seconds: until.filter(|_| kind == OF_SIGN_IN).map(|until| until.saturating_sub(now())),
+    })
+}
+
+// === checking ===
+
+impl Access {
+    /// Authenticates with a token that a core of this mesh has signed.
+    pub(super) async fn by_issued_token(&self, text: &str) -> Result<Login, Refusal> {
+        let claims = self.tokens.as_ref().ok_or(Refused::Issuer)?.verify(text, Use::Access)?;
+        let login = self.issued_to(&claims).await.map_err(|refusal| refusal.of_account(&claims.sub))?;
+        if claims.access.iter().any(tokens::is_session) {
+            return Ok(login);
+        }
+        self.token_server().ok_or(Refused::Issuer)?;
+        Ok(Login {
+            principal: login.principal.scoped_to(&claims.access).ok_or(Refused::Claim("kind"))?,
+            ..login
+        })
+    }
+
+    /// Like [`refresh`](Self::refresh), also for a token that was issued to a session.
+    #[doc(hidden)]
+    pub async fn by_refresh_token(&self, text: &str) -> Result<Login, Refusal> {
+        let claims = self.token_server().ok_or(Refused::Issuer)?.verify(text, Use::Refresh)?;
+        let login = self.issued_to(&claims).await.map_err(|refusal| refusal.of_account(&claims.sub))?;
+        Ok(Login { until: login.until.filter(|_| login.session.is_some()), ..login })
+    }
+
+    /// The principal that a refresh token was issued to.
+    pub fn refresh(&self, text: &str) -> Result<Principal, AuthenticationError> {
+        let checked = || {
+            let claims = self.token_server().ok_or(Refused::Issuer)?.verify(text, Use::Refresh)?;
+            // Whether a session has ended cannot be found out without waiting.
+            let name = claims.sub.strip_prefix("user/").filter(|_| tokens::session_id(&claims).is_none());
+            self.stamped_account(name.ok_or(Refused::Claim("sub"))?, claims.stamp.as_deref())
+        };
+        checked().map_err(Refusal::into_released)
+    }
+
+    /// The login to which a verified token was issued, as it is now.
+    async fn issued_to(&self, claims: &Claims) -> Result<Login, Refusal> {
+        let session = tokens::session_id(claims);
+        if let Some(id) = session
+            && (now() >= claims.exp || self.store.recent::<Logout>(id).await?.is_some())
+        {
+            return Err(Refusal::ended("the session has expired, or was ended by a logout"));
+        }
+        let stamp = claims.stamp.as_deref().unwrap_or_default();
+        let login = match claims.kind.as_str() {
+            OF_ACCESS_TOKEN => self.resume_access_token(stamp).await?,
+            OF_SIGN_IN => self.resume_sign_in(&claims.sub, stamp).await?,
+            _ => Login::stamped(self.stamped_principal(claims).await?, claims.stamp.clone()),
+        };
+        Ok(Login { until: Some(claims.exp), session: session.map(str::to_owned), ..login })
+    }
+
+    async fn stamped_principal(&self, claims: &Claims) -> Result<Principal, Refusal> {
+        let named: Principal = claims.sub.parse().map_err(|_| Refused::Claim("sub"))?;
+        let stamp = claims.stamp.as_deref();
+        let is_session = tokens::session_id(claims).is_some();
+        if named.kind() != claims.kind {
+            return Err(Refused::Claim("kind").into());
+        } else if stamp.is_none() && is_session {
+            // The token server's tokens of an older core have no stamp either, but last only minutes.
+            return Err(Refusal::ended("the session is from an earlier release: log in again"));
+        }
+        let read = match &named {
+            Principal::User(read) => read,
+            Principal::Anonymous => return Ok(named),
+            Principal::Admin => return stamp.map_or(Ok(named), |stamp| self.stamped_administrator(stamp)),
+            Principal::Plugin(_) | Principal::Core | Principal::Scoped(_) => {
+                return Err(Refused::Claim("kind").into());
+            }
+        };
+        let holds = match read.kind {
+            UserKind::Password => return self.stamped_account(&read.name, stamp),
+            UserKind::Oidc => self.is_issuer_unchanged(read, stamp).await?,
+            UserKind::Certificate => {
+                !is_session
+                    || self.client_authorities.as_ref().is_some_and(|file| Some(file.get().as_str()) == stamp)
+            }
+        };
+        let user = holds.then(|| Arc::new(User { groups: claims.groups.clone(), ..User::clone(read) }));
+        user.map(Principal::User)
+            .ok_or_else(|| Refusal::ended("the issuer of the credential, or its key, has changed"))
+    }
+
+    async fn is_issuer_unchanged(&self, user: &User, stamp: Option<&str>) -> Result<bool, Refused> {
+        let rules = self.rules.load_full();
+        let source = user.name.split_once('/').and_then(|(issuer, _)| rules.issuers.source(issuer));
+        let Some((source, stamp)) = source.zip(stamp) else { return Ok(source.is_some()) };
+        let Some(key) = stamp.strip_prefix(&issuer_stamp(source.issuer())) else { return Ok(false) };
+        source.publishes(Some(key).filter(|key| !key.is_empty())).await.ok_or(Refused::NoKeys)
+    }
+
+    pub(super) fn stamped_administrator(&self, stamp: &str) -> Result<Principal, Refusal> {
+        let administrator = self.administrators.have(stamp).then_some(Principal::Admin);
+        administrator.ok_or_else(|| Refusal::ended("the administrator's token has been replaced"))
+    }
+
+    /// An account as it is now. One that was removed and added again has another stamp, as after a new password.
+    pub(super) fn stamped_account(&self, name: &str, stamp: Option<&str>) -> Result<Principal, Refusal> {
+        match self.rules.load().find(name) {
+            Some(known) if stamp == Some(&known.stamp()) => Ok(Principal::User(user(&known))),
+            Some(_) => Err(Refusal::ended("the password of the account has changed")),
+            None => Err(Refusal::ended("the account has been removed")),
+        }
+    }
+}

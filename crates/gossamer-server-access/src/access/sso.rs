@@ -1,0 +1,191 @@
+//! Single sign-on: signs people in at a provider, and keeps what it has last said of them for their sessions and tokens.
+
+mod config;
+mod recheck;
+
+use std::sync::Arc;
+
+pub use gossamer_access::oidc::code_flow::Flow;
+use gossamer_access::oidc::code_flow::{FlowError, GrantedUser};
+use gossamer_node::Chain;
+use gossamer_server_base::{random, warn};
+use serde::{Deserialize, Serialize};
+use url::Url;
+
+pub use config::Config;
+pub(super) use config::Provider;
+
+use super::login::{Credential, stamp};
+use super::store::Record;
+use super::tokens::ID_BYTES;
+use super::{Access, Login, Principal, Refusal, RefusalKind, Rules, User, UserKind, now};
+
+/// What a provider has last said of a user. Times are in seconds since 1970.
+#[derive(Serialize, Deserialize)]
+pub(super) struct SignedIn {
+    /// The name of the principal.
+    name: String,
+    groups: Vec<String>,
+    /// Of the provider's own id for the person.
+    pub(super) stamp: String,
+    /// Of the issuer's settings, by which the claims were read.
+    claims_stamp: String,
+    /// Sessions name it. None once the provider has withdrawn the sign-in, so that they stay ended after the next.
+    id: Option<String>,
+    sessions_end: u64,
+    confirmed: u64,
+    kept_until: u64,
+    /// Of no use without the client's secret.
+    refresh_token: Option<String>,
+    next_check: u64,
+}
+
+/// What a provider sends the browser back with.
+pub struct Callback<'a> {
+    pub code: &'a str,
+    /// The provider's name for itself (RFC 9207).
+    pub iss: Option<&'a str>,
+}
+
+impl Record for SignedIn {
+    const KIND: &str = "user";
+    const OUTLASTS_OUTAGE: bool = true;
+
+    fn owner(&self) -> &str {
+        &self.name
+    }
+
+    fn kept_until(&self) -> u64 {
+        self.kept_until
+    }
+}
+
+impl SignedIn {
+    fn confirmed_now(provider: &Provider, GrantedUser { holder, id }: GrantedUser) -> Self {
+        let now = now();
+        let user = User::of_issuer(holder);
+        Self {
+            name: format!("oidc/{}", user.name),
+            groups: user.groups,
+            stamp: stamp([&*provider.client.issuer().issuer, &id]),
+            claims_stamp: provider.claims_stamp.clone(),
+            id: None,
+            sessions_end: now + u64::from(provider.config.session_seconds),
+            confirmed: now,
+            kept_until: now + u64::from(provider.config.unconfirmed_seconds_max),
+            refresh_token: None,
+            next_check: now + provider.config.recheck_seconds().unwrap_or_default(),
+        }
+    }
+
+    pub(super) fn principal(&self) -> Principal {
+        let name = self.name.strip_prefix("oidc/").unwrap_or_default().to_owned();
+        Principal::User(Arc::new(User { kind: UserKind::Oidc, name, groups: self.groups.clone() }))
+    }
+
+    fn login(&self, id: String) -> Login {
+        Login {
+            principal: self.principal(),
+            until: Some(self.sessions_end),
+            credential: Credential::SignIn(id),
+            session: None,
+        }
+    }
+
+    fn holds(&self, provider: &Provider) -> bool {
+        self.id.is_some()
+            && self.claims_stamp == provider.claims_stamp
+            && now().saturating_sub(self.confirmed) < provider.config.unconfirmed_seconds_max.into()
+    }
+}
+
+impl From<FlowError> for Refusal {
+    fn from(error: FlowError) -> Self {
+        match error {
+            FlowError::Provider(_) => Self::new(RefusalKind::Unavailable, "provider", Chain(&error)),
+            FlowError::Claims(reason) => Self::ended(Self::from(reason).into_reason()),
+            FlowError::Ended => Self::ended(error),
+        }
+    }
+}
+
+impl Rules {
+    fn provider(&self, issuer: &str) -> Result<&Provider, Refusal> {
+        let provider = self.providers.iter().find(|provider| provider.config.issuer == issuer);
+        provider.ok_or_else(|| Refusal::ended("access.sso does not have this issuer"))
+    }
+
+    fn provider_of(&self, principal: &str) -> Result<&Provider, Refusal> {
+        self.provider(principal.split('/').nth(1).unwrap_or_default())
+    }
+}
+
+impl Access {
+    /// The names of the issuers at which people can sign in.
+    #[doc(hidden)]
+    pub fn sso_issuers(&self) -> Vec<String> {
+        self.rules.load().providers.iter().map(|provider| provider.config.issuer.clone()).collect()
+    }
+
+    /// Where a browser signs in.
+    #[doc(hidden)]
+    pub async fn sign_in_url(&self, issuer: &str, flow: Flow<'_>, state: &str) -> Result<Url, Refusal> {
+        let rules = self.rules.load_full();
+        let Provider { client, config, .. } = rules.provider(issuer)?;
+        Ok(client.authorization_url(flow, &config.scopes, state).await?)
+    }
+
+    /// Finishes a sign-in. From now on, all sessions and access tokens of the user have the groups that it names.
+    #[doc(hidden)]
+    pub async fn sign_in(
+        &self,
+        issuer: &str,
+        flow: Flow<'_>,
+        callback: Callback<'_>,
+    ) -> Result<Login, Refusal> {
+        let rules = self.rules.load_full();
+        let provider = rules.provider(issuer)?;
+        if callback.iss.is_some_and(|iss| iss != provider.client.issuer().issuer) {
+            return Err(Refusal::ended("the code is from another provider"));
+        }
+        let grant = provider.client.exchange(flow, callback.code).await?;
+        let mut user =
+            SignedIn::confirmed_now(provider, provider.client.user(&grant, Some(flow), now()).await?);
+        if provider.config.recheck_seconds().is_some() {
+            user.refresh_token = grant.refresh_token;
+            if user.refresh_token.is_none() {
+                warn!(
+                    user = user.name,
+                    "The provider gave no refresh token, so it cannot be asked about the user again"
+                );
+            }
+        }
+        let earlier = self.store.get::<SignedIn>(&user.name).await?.map(|stored| stored.record);
+        let earlier = earlier.filter(|earlier| earlier.stamp == user.stamp && earlier.holds(provider));
+        user.id = earlier.and_then(|earlier| earlier.id).or_else(|| random::hex(ID_BYTES));
+        let login =
+            user.login(user.id.clone().ok_or_else(|| Refusal::ended("the system returned no random bytes"))?);
+        self.store.put(&user.name.clone(), user).await?;
+        Ok(login)
+    }
+
+    /// For a token that was issued to a sign-in.
+    pub(super) async fn resume_sign_in(&self, name: &str, id: &str) -> Result<Login, Refusal> {
+        let user = self.signed_in(name).await?;
+        let login = user.id.clone().filter(|current| current == id).map(|id| user.login(id));
+        login.ok_or_else(|| Refusal::ended("the sign-in has ended at the provider"))
+    }
+
+    /// The user with this principal, if the provider still confirms them.
+    pub(super) async fn signed_in(&self, name: &str) -> Result<Arc<SignedIn>, Refusal> {
+        let rules = self.rules.load_full();
+        let provider = rules.provider_of(name)?;
+        self.store.recent::<SignedIn>(name).await?.filter(|user| user.holds(provider)).ok_or_else(|| {
+            // The user may be about to sign in at another core, and to come here next.
+            self.store.forget::<SignedIn>(name);
+            Refusal::ended(format_args!(
+                "{name} must sign in again, in the console or with `gossamer login --sso`"
+            ))
+        })
+    }
+}

@@ -1,0 +1,111 @@
+//! The entries of `[[access.sso]]`.
+
+use std::error::Error;
+use std::num::NonZeroU32;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use gossamer_access::oidc::code_flow::{Client, OFFLINE_ACCESS};
+use gossamer_access::oidc::{InvalidIssuer, Issuers};
+use serde::Deserialize;
+
+use crate::access::authentication::claims_stamp;
+
+const RECHECK_SECONDS: u64 = 300;
+
+/// An issuer at which people sign in.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Config {
+    /// Its name in `access.issuers`.
+    pub issuer: String,
+    pub client_id: String,
+    /// None for a public client.
+    pub client_secret_file: Option<PathBuf>,
+    #[serde(default = "default_scopes")]
+    pub scopes: Vec<String>,
+    #[serde(default = "default_session_seconds")]
+    pub session_seconds: u32,
+    /// How often the provider is asked about each user, with the scope `offline_access`.
+    pub recheck_seconds: Option<NonZeroU32>,
+    /// How long a user's sessions and access tokens work after the provider has last confirmed the user.
+    #[serde(default = "default_unconfirmed_seconds_max")]
+    pub unconfirmed_seconds_max: u32,
+}
+
+/// An entry that has been checked.
+#[derive(Debug)]
+pub(in crate::access) struct Provider {
+    pub(super) config: Config,
+    pub(super) client: Client,
+    pub(super) claims_stamp: String,
+}
+
+impl Config {
+    /// None if the provider is not asked again.
+    pub(super) fn recheck_seconds(&self) -> Option<u64> {
+        let is_offline = self.scopes.iter().any(|scope| scope == OFFLINE_ACCESS);
+        is_offline.then(|| self.recheck_seconds.map_or(RECHECK_SECONDS, |seconds| seconds.get().into()))
+    }
+
+    fn mistake(&self) -> Option<&'static str> {
+        let recheck = self.recheck_seconds();
+        let mistakes = [
+            (self.client_id.is_empty(), "client_id is empty"),
+            (!self.scopes.iter().any(|scope| scope == "openid"), "scopes must include openid"),
+            (self.scopes.iter().any(|scope| scope.contains(' ')), "each of scopes must be one word"),
+            (self.session_seconds == 0, "session_seconds must be positive"),
+            (
+                u64::from(self.unconfirmed_seconds_max) <= recheck.unwrap_or(0),
+                "unconfirmed_seconds_max must be positive, and more than recheck_seconds",
+            ),
+            (
+                recheck.is_none() && self.recheck_seconds.is_some(),
+                "recheck_seconds needs the scope offline_access",
+            ),
+            (
+                recheck.is_some() && self.client_secret_file.is_none(),
+                "offline_access needs client_secret_file, or the refresh tokens in the catalog would work by themselves",
+            ),
+        ];
+        mistakes.into_iter().find(|(applies, _)| *applies).map(|(_, text)| text)
+    }
+}
+
+impl Provider {
+    pub(in crate::access) fn all(configs: &[Config], issuers: &Issuers) -> Result<Vec<Self>, InvalidIssuer> {
+        let open = |config: &Config| {
+            let name = config.issuer.clone();
+            if configs.iter().filter(|other| other.issuer == name).count() > 1 {
+                return Err(InvalidIssuer::Repeated(name));
+            }
+            Self::new(config, issuers).map_err(|source| InvalidIssuer::Authorities {
+                name,
+                path: "access.sso".into(),
+                source,
+            })
+        };
+        configs.iter().map(open).collect()
+    }
+
+    fn new(config: &Config, issuers: &Issuers) -> Result<Self, Box<dyn Error + Send + Sync>> {
+        let source = issuers.source(&config.issuer).ok_or("access.issuers has no issuer with this name")?;
+        config.mistake().map_or(Ok(()), Err)?;
+        let client =
+            Client::new(Arc::clone(source), config.client_id.clone(), config.client_secret_file.clone())?;
+        Ok(Self { config: config.clone(), client, claims_stamp: claims_stamp(source.issuer()) })
+    }
+}
+
+fn default_scopes() -> Vec<String> {
+    ["openid", "profile", "email"].map(str::to_owned).to_vec()
+}
+
+fn default_session_seconds() -> u32 {
+    8 * 60 * 60
+}
+
+fn default_unconfirmed_seconds_max() -> u32 {
+    14 * 24 * 60 * 60
+}

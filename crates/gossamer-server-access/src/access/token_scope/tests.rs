@@ -1,0 +1,77 @@
+//! Compares access tokens with the rules that say the same.
+
+use rand::SeedableRng as _;
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom as _;
+use serde_json::json;
+
+use super::*;
+use crate::access::{Config, Delegation, Principal};
+
+const PATTERNS: [&str; 7] = ["**", "*", "a/**", "a/*", "a**", "artifacts/p/a/**", "artifacts/*/b/**"];
+const RIGHTS: [&str; 7] = ["pull", "push", "create", "update", "delete", "administer", "*"];
+const NAMES: [&str; 7] =
+    ["a", "ab/c", "a/b", "a/b/c", "artifacts/p/a", "artifacts/p/a/files", "artifacts/p/b"];
+
+fn with_token(owner: &Principal, repositories: &[String], rights: &[String]) -> Principal {
+    owner.clone().restricted_to(entries("1", repositories, rights)).unwrap()
+}
+
+#[tokio::test]
+async fn a_token_allows_what_both_its_owner_and_a_rule_with_its_scope_may_do() {
+    let mut random = StdRng::seed_from_u64(7);
+    let mut some = |all: &[&str]| [(); 2].map(|()| (*all.choose(&mut random).unwrap()).to_owned());
+    let scopes: Vec<_> = (0..8).map(|_| (some(&PATTERNS), some(&RIGHTS))).collect();
+    let robot = |number: usize| format!("robot/{number}").parse::<Principal>().unwrap();
+    let rule = |(number, (repositories, rights)): (usize, &(_, _))| json!({ "principals": [robot(number).name()], "repositories": repositories, "actions": rights });
+    let rules = serde_json::from_value(scopes.iter().enumerate().map(rule).collect()).unwrap();
+    let access = crate::testing::access(&Config { rules, ..Config::default() }).await;
+    let names = NAMES.map(|name| name.parse().unwrap());
+    let tag = "1".parse().unwrap();
+    let places = names.iter().flat_map(|name| [(Some(name), None), (Some(name), Some(&tag))]);
+    let actions = [Action::Pull, Action::Push, Action::Create, Action::Update, Action::Delete];
+    let asked = places.flat_map(|place| actions.map(|action| (action, place)));
+    for (action, (repository, tag)) in asked.chain([(Action::Administer, (None, None))]) {
+        let may = async |who: &Principal| {
+            access.answer(who, Question { tag, ..Question::of(who, action, repository) }).await
+        };
+        for (number, (repositories, rights)) in scopes.iter().enumerate() {
+            for owner in [Principal::Admin, robot(0), robot(1)] {
+                let token = with_token(&owner, repositories, rights);
+                let expected = may(&owner).await && may(&robot(number)).await;
+                assert_eq!(may(&token).await, expected, "{token:?} {action:?} {repository:?} {tag:?}");
+                assert_eq!(token.holder(), token);
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_delegation_keeps_the_scope_and_restricts_an_older_core_to_one_repository() {
+    let access = crate::testing::access(&Config::default()).await;
+    let token = with_token(&Principal::Admin, &["artifacts/p/a/**".into()], &["pull".into()]);
+    let delegation =
+        Delegation::new(&token, "artifacts/p/a".parse().unwrap()).with_client("[::1]:0".parse().ok());
+    let text = delegation.encode(&access);
+    assert!(text.contains("&scope=pull&"), "{text}");
+    assert_eq!(Delegation::decode(&access, text.as_bytes()), Some(delegation));
+}
+
+#[test]
+fn a_scope_that_would_not_work_is_refused() {
+    let words = |text: &str| text.split_whitespace().map(str::to_owned).collect::<Vec<_>>();
+    for (repositories, rights, cause) in [
+        ("a", "", "name rights"),
+        ("a", "write", "name rights"),
+        ("", "pull", "name the repositories"),
+        ("a", "observe", "whole mesh"),
+        ("team/app:1", "pull", "matches no repository"),
+        ("artifacts/yum/el9", "pull", "el9/**"),
+        (&"team/app ".repeat(200), "pull", "too many"),
+    ] {
+        assert!(
+            check(&words(repositories), &words(rights)).unwrap_err().contains(cause),
+            "{repositories} {rights}"
+        );
+    }
+}

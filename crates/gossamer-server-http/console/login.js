@@ -1,0 +1,36 @@
+// Logging in, with a password, a token or single sign-on.
+
+import { beginSignIn, finishSignIn, logIn } from "./api.js";
+import { failure, field, form, h } from "./dom.js";
+
+/** @import { View } from "./dom.js" */
+
+/** @param {string[]} issuers @param {unknown} [earlier] Why the last attempt has failed. */
+export function login(issuers, earlier) {
+  const said = h("div", {}, earlier ? failure(earlier) : null);
+  const say = (/** @type {unknown} */ error) => said.replaceChildren(failure(error));
+  const go = () => (location.hash === "#/login" ? location.replace("#/") : dispatchEvent(new Event("hashchange")));
+  /** @param {URLSearchParams} values */
+  const send = (values) => logIn(values.get("user") ?? "", values.get("password") ?? "").then(go, say);
+  /** @param {string} issuer */
+  const signIn = (issuer) => h("button", { type: "button", click: () => beginSignIn(issuer).catch(say) }, `Sign in with ${issuer}`);
+  return [
+    h("h1", {}, "Log in"),
+    form({ class: "login" }, send,
+      issuers.map(signIn),
+      field("User (empty for a token)", { name: "user", autocomplete: "username", autofocus: "" }),
+      field("Password or token", { name: "password", type: "password", autocomplete: "current-password", required: "" }),
+      h("button", { type: "submit" }, "Log in"), said),
+  ];
+}
+
+/** Where the provider's answer arrives. @param {View} view */
+export async function signedIn({ query, session }) {
+  history.replaceState(null, "", "#/login");
+  try {
+    location.replace(await finishSignIn(query));
+    return h("h1", {}, "Signed in");
+  } catch (error) {
+    return login(session.sso, error);
+  }
+}

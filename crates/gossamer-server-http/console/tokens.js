@@ -1,0 +1,55 @@
+// The user's access tokens; for operators, those of all people and robots.
+
+import { get, post, send } from "./api.js";
+import { action, badge, card, command, empty, failure, field, form, h, nodes, path, table, when } from "./dom.js";
+
+/** @import { Json, View } from "./dom.js" */
+
+const DAY_SECONDS = 86400;
+
+/** @param {Record<string, string>} query @returns {Promise<Json[]>} */
+async function all(query) {
+  const { tokens, next } = await get(`access-tokens?${new URLSearchParams(query)}`);
+  return next ? [...tokens, ...(await all({ ...query, after: next }))] : tokens;
+}
+
+/** @param {Json} session */
+async function list(session) {
+  /** @param {Json} token */
+  const row = ({ id, name, owner, rights, repositories, expires, last_used, ended }) => [
+    name, path(owner), rights.join(", "), path(repositories.join(", ")),
+    ended ? [badge("ended"), ` ${ended}`] : when(expires), when(last_used) ?? "never",
+    (session.may_administer || owner === session.principal) &&
+      action("Revoke", `Revoke the token ${name} of ${owner}?`, () => send(`api/v1/access-tokens/${id}`, { method: "DELETE" })),
+  ];
+  const rows = (await all(session.may_observe ? { owner: "*" } : {})).sort((one, other) => other.created - one.created).map(row);
+  return table(["Name", "Owner", "Rights", "Repositories", "Expires", "Last used", "End"], rows, empty("There is no token yet."));
+}
+
+/** @param {View} view */
+export async function tokens({ session }) {
+  const said = h("div", { "aria-live": "polite" });
+  const listed = h("div", {}, await list(session));
+  /** @param {URLSearchParams} values */
+  const create = async (values) => {
+    const words = (/** @type {string} */ name) => values.get(name)?.split(/[\s,]+/).filter(Boolean) ?? [];
+    const { token } = await post("access-tokens", {
+      name: values.get("name"), robot: values.get("robot"), repositories: words("repositories"), rights: words("rights"),
+      ttl_seconds: values.has("days") ? Number(values.get("days")) * DAY_SECONDS : null,
+    });
+    said.replaceChildren(card("good", "Copy the token now: it cannot be shown again."), command(token));
+    listed.replaceChildren(...nodes(await list(session).catch(failure)));
+  };
+  return [
+    h("h1", {}, "Access tokens"),
+    h("p", { class: "faint" }, "A token works as the password of any user name, and allows no more than its owner may do."),
+    form({}, (values) => create(values).catch((error) => said.replaceChildren(failure(error))),
+      field("Name", { name: "name", required: "", autofocus: "" }),
+      field("Repositories", { name: "repositories", placeholder: "team/**, artifacts/yum/el9/**" }, true),
+      field("Rights", { name: "rights", required: "", placeholder: "pull, push, delete" }),
+      field("Days", { name: "days", type: "number", min: 1, placeholder: 90 }),
+      session.may_administer && field("Robot (empty for yourself)", { name: "robot" }),
+      h("button", { type: "submit" }, "Create")),
+    said, listed,
+  ];
+}

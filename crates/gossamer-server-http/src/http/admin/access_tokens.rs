@@ -1,0 +1,92 @@
+//! `/api/v1/access-tokens`: creates, lists and revokes the tokens of people and robots.
+
+use std::sync::Arc;
+
+use axum::extract::{Path, State};
+use axum::response::{IntoResponse as _, Response};
+use axum::{Extension, Json};
+use gossamer_server_access::access::Principal;
+use gossamer_server_access::access::access_tokens::{AccessToken, Listed, NewToken, Owners, TokenError};
+use gossamer_server_api::{Fields, api};
+use http::{Extensions, StatusCode};
+
+use super::Admin;
+use super::input::{BodyOf, QueryOf, bad, body, query};
+use crate::http::authenticate::login;
+use crate::http::logs::Change;
+use crate::http::problem::Problem;
+
+pub(super) async fn create(
+    State(admin): State<Arc<Admin>>,
+    extensions: Extensions,
+    wanted: BodyOf<api::NewAccessToken>,
+) -> Result<Response, Problem> {
+    let access = &admin.gateway.access;
+    let login = login(access, &extensions);
+    let Fields::<api::NewAccessToken> { name, robot, repositories, rights, ttl_seconds } =
+        body(wanted)?.into();
+    let created =
+        access.create_access_token(&login, NewToken { name, robot, repositories, rights, ttl_seconds }).await;
+    let (listed, text) = created.map_err(|error| problem(&login.principal, &error))?;
+    let mut answer = describe(listed);
+    let change = Change::of(&answer);
+    answer.token = Some(text);
+    Ok((StatusCode::CREATED, Extension(change), Json(answer)).into_response())
+}
+
+pub(super) async fn list(
+    State(admin): State<Arc<Admin>>,
+    Extension(principal): Extension<Principal>,
+    wanted: QueryOf<api::AccessTokensQuery>,
+) -> Result<Json<api::AccessTokens>, Problem> {
+    let Fields::<api::AccessTokensQuery> { owner, after } = query(wanted)?.into();
+    let owners = match owner.as_deref() {
+        None => Owners::One(principal.clone()),
+        Some("*") => Owners::All,
+        Some(owner) => Owners::One(owner.parse().map_err(|error| bad(format!("owner: {error}")))?),
+    };
+    let listed = admin.gateway.access.access_tokens(&principal, owners, after.as_deref()).await;
+    let (tokens, next) = listed.map_err(|error| problem(&principal, &error))?;
+    Ok(Json(Fields::<api::AccessTokens> { tokens: tokens.into_iter().map(describe).collect(), next }.build()))
+}
+
+pub(super) async fn revoke(
+    State(admin): State<Arc<Admin>>,
+    Extension(principal): Extension<Principal>,
+    Path(id): Path<String>,
+) -> Result<Response, Problem> {
+    let revoked = admin.gateway.access.revoke_access_token(&principal, &id).await;
+    let token = revoked.map_err(|error| problem(&principal, &error))?;
+    let answer = describe(Listed { id, token, ended: Some("revoked".to_owned()) });
+    Ok((Extension(Change::of(&answer)), Json(answer)).into_response())
+}
+
+pub(super) fn describe(Listed { id, token, ended }: Listed) -> api::AccessToken {
+    let AccessToken { name, owner, created_by, repositories, rights, created, expires, last_used, .. } =
+        token;
+    Fields::<api::AccessToken> {
+        id,
+        name,
+        owner,
+        created_by,
+        repositories,
+        rights,
+        created,
+        expires,
+        last_used,
+        ended,
+        token: None,
+    }
+    .build()
+}
+
+fn problem(principal: &Principal, error: &TokenError) -> Problem {
+    let status = match error {
+        TokenError::Forbidden(reason) => return Problem::lacking(principal, reason),
+        TokenError::Invalid(_) => StatusCode::BAD_REQUEST,
+        TokenError::Conflict(_) => StatusCode::CONFLICT,
+        TokenError::Unknown => StatusCode::NOT_FOUND,
+        TokenError::Unavailable(_) => StatusCode::SERVICE_UNAVAILABLE,
+    };
+    Problem::new(status, error.to_string())
+}

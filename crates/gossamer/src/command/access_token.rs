@@ -1,0 +1,101 @@
+//! `gossamer access-token`: creates, lists and revokes the tokens of people and robots.
+
+use gossamer_server::api::{self, AccessTokens, AccessTokensQuery, NewAccessToken};
+use reqwest::Method;
+use serde_json::json;
+
+use super::answer::date;
+use crate::api::Api;
+use crate::cli::{AccessToken, AccessTokenCreate, Output};
+use crate::duration::seconds;
+use crate::exit::{Class, Failure};
+use crate::print;
+
+const PATH: &str = "/api/v1/access-tokens";
+const ID_LENGTH: usize = 16;
+
+pub(super) async fn run(command: AccessToken, api: &Api, output: Output) -> anyhow::Result<()> {
+    match command {
+        AccessToken::Create(options) => create(options, api, output).await,
+        AccessToken::List { owner, all } => {
+            list(&read(api, owner.or(all.then(|| "*".to_owned()))).await?, output)
+        }
+        AccessToken::Revoke { token, owner } => {
+            let request = api.request(Method::DELETE, &format!("{PATH}/{}", id(api, token, owner).await?));
+            api.call(request).await?.print(output, |api::AccessToken { name, owner, .. }| {
+                println!("Revoked the token {name} of {owner}.");
+            })
+        }
+    }
+}
+
+async fn create(options: AccessTokenCreate, api: &Api, output: Output) -> anyhow::Result<()> {
+    let mut wanted = NewAccessToken::default();
+    wanted.name = options.name;
+    wanted.robot = options.robot.map(|name| name.trim_start_matches("robot/").to_owned());
+    wanted.repositories = options.repositories;
+    wanted.rights = options.rights;
+    wanted.ttl_seconds = options.ttl.as_deref().map(seconds).transpose()?;
+    let created = api.call(api.request(Method::POST, PATH).json(&wanted)).await?;
+    created.print(output, |api::AccessToken { id, owner, expires, token, .. }| {
+        eprintln!(
+            "Created {id}, valid until {}. It allows no more than the access rules give {owner}.",
+            date(*expires)
+        );
+        println!("{}", token.as_deref().unwrap_or_default());
+    })
+}
+
+async fn read(api: &Api, owner: Option<String>) -> anyhow::Result<Vec<api::AccessToken>> {
+    let mut query = AccessTokensQuery::default();
+    query.owner = owner;
+    let mut all = Vec::new();
+    loop {
+        let AccessTokens { tokens, next, .. } =
+            api.call(api.request(Method::GET, PATH).query(&query)).await?.typed;
+        all.extend(tokens);
+        query.after = next;
+        if query.after.is_none() {
+            all.sort_by(|one, other| (&one.owner, &one.name).cmp(&(&other.owner, &other.name)));
+            return Ok(all);
+        }
+    }
+}
+
+fn list(tokens: &[api::AccessToken], output: Output) -> anyhow::Result<()> {
+    let row = |token: &api::AccessToken| {
+        [
+            token.id.clone(),
+            token.owner.clone(),
+            token.name.clone(),
+            token.rights.join(","),
+            token.repositories.join(","),
+            date(token.expires),
+            token.last_used.map_or("never".to_owned(), date),
+            token.ended.as_deref().unwrap_or("valid").to_owned(),
+        ]
+    };
+    let head = ["ID", "OWNER", "NAME", "RIGHTS", "REPOSITORIES", "EXPIRES", "LAST USED", "STATE"];
+    match output {
+        Output::Json => print::json(&json!({ "tokens": tokens }))?,
+        Output::Text => print::table(head, &tokens.iter().map(row).collect::<Vec<_>>()),
+    }
+    Ok(())
+}
+
+/// What was given is neither sent nor repeated unless it is an id: it may be the token itself.
+async fn id(api: &Api, given: String, owner: Option<String>) -> anyhow::Result<String> {
+    if owner.is_none() && given.len() == ID_LENGTH && given.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+        return Ok(given);
+    }
+    let mut named =
+        read(api, owner).await?.into_iter().filter(|token| token.name == given || token.id == given);
+    let failure = match (named.next(), named.next()) {
+        (Some(token), None) => return Ok(token.id),
+        (Some(_), Some(_)) => Failure::new(Class::Failed, "several tokens have this name"),
+        (None, _) => Failure::new(Class::NotFound, "the owner has no token with this name"),
+    };
+    Err(failure
+        .advise("Give its id, which `gossamer access-token list` shows; for a robot's, add --all.")
+        .into())
+}

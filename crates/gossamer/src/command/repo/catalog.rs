@@ -1,0 +1,103 @@
+//! Lists and deletes repositories as users know them: a plugin stores each of its own in several OCI repositories.
+
+use std::collections::BTreeMap;
+use std::io::IsTerminal as _;
+
+use anyhow::{Context as _, bail, ensure};
+use gossamer_events::owner_key;
+use gossamer_oci::RepositoryName;
+use gossamer_server::api::{Artifacts, Repositories, RepositoriesQuery};
+use reqwest::Method;
+use serde_json::json;
+
+use crate::api::Api;
+use crate::cli::Output;
+use crate::command::managed::Managed;
+use crate::exit::{Class, Failure};
+use crate::print;
+
+/// The plugins that have Beskar's call for deleting a repository. To another, that request could mean a file.
+const DELETING: [&str; 4] = ["static", "yum", "ostree", "mirror"];
+
+/// The repositories whose names contain the words, each with the OCI repositories that store it.
+async fn search(api: &Api, words: &str) -> anyhow::Result<BTreeMap<String, Vec<RepositoryName>>> {
+    let mut query = RepositoriesQuery::default();
+    query.search = Some(words.to_owned());
+    let mut found = BTreeMap::<_, Vec<_>>::new();
+    loop {
+        let page: Repositories =
+            api.call(api.request(Method::GET, "/api/v1/browse").query(&query)).await?.typed;
+        for name in page.repositories {
+            let part: RepositoryName = name.parse().context("the core has listed an invalid name")?;
+            found.entry(owner_key(&part).to_owned()).or_default().push(part);
+        }
+        query.offset = page.next;
+        if query.offset.is_none() {
+            return Ok(found);
+        }
+    }
+}
+
+fn format(parts: &[RepositoryName]) -> String {
+    parts.first().and_then(RepositoryName::plugin).map_or("oci".to_owned(), |plugin| plugin.to_string())
+}
+
+pub(super) async fn list(api: &Api, words: &[String], output: Output) -> anyhow::Result<()> {
+    let found = search(api, &words.join(" ")).await?;
+    let rows: Vec<_> = found.into_iter().map(|(name, parts)| [name, format(&parts)]).collect();
+    let described = rows.iter().map(|[name, format]| json!({ "name": name, "format": format }));
+    match output {
+        Output::Json => print::json(&json!({ "repositories": described.collect::<Vec<_>>() }))?,
+        Output::Text => print::table(["NAME", "FORMAT"], &rows),
+    }
+    Ok(())
+}
+
+pub(super) async fn delete(api: &Api, name: &str, is_confirmed: bool) -> anyhow::Result<()> {
+    let mut found = search(api, name).await?;
+    let Some(parts) = found.remove(name) else {
+        let advice = found
+            .keys()
+            .next()
+            .map_or("See `gossamer repo list`.".to_owned(), |like| format!("Did you mean {like}?"));
+        bail!(
+            Failure::new(Class::NotFound, format!("there is no repository {name} that you may pull"))
+                .advise(advice)
+        );
+    };
+    if !is_confirmed {
+        confirm(name)?;
+    }
+    let format = format(&parts);
+    if DELETING.contains(&&*format) {
+        let everything = json!({ "delete_files": true, "delete_packages": true });
+        Managed::new(api, &format, name).call(Method::DELETE, "", everything).await?;
+    } else {
+        for (done, part) in parts.iter().enumerate() {
+            let deleted =
+                api.find(api.request(Method::DELETE, &format!("/api/v1/repositories/{part}"))).await;
+            deleted.with_context(|| {
+                format!("cannot delete {part}; {done} of {} parts are deleted", parts.len())
+            })?;
+        }
+    }
+    for part in search(api, name).await?.remove(name).unwrap_or_default() {
+        let Some(answer) = api.find(api.request(Method::GET, &format!("/api/v1/browse/{part}"))).await?
+        else {
+            continue;
+        };
+        ensure!(
+            answer.json::<Artifacts>().await?.artifacts.is_empty(),
+            "{part} has content again: repeat the command"
+        );
+    }
+    Ok(())
+}
+
+fn confirm(name: &str) -> anyhow::Result<()> {
+    ensure!(std::io::stdin().is_terminal(), "deleting {name} cannot be undone: confirm it with --yes");
+    eprint!("Delete {name} with everything in it? [y/N] ");
+    let answer = std::io::stdin().lines().next().transpose()?.unwrap_or_default();
+    ensure!(["y", "yes"].contains(&&*answer.trim().to_lowercase()), "nothing was deleted");
+    Ok(())
+}

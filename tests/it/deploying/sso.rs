@@ -1,0 +1,132 @@
+//! Single sign-on as the manual sets it up, with a real provider and behind a proxy.
+
+use gossamer_tests::process::Process;
+use gossamer_tests::site::Site;
+use gossamer_tests::tool;
+use serde_json::json;
+
+use super::browser::Browser;
+use super::{LOOPBACK, core, plain_proxy, site};
+
+const HOST: &str = "host";
+const URL: &str = "http://registry.example.org";
+
+/// Fills in the provider's two forms.
+const BROWSER: &str = r#"#!/bin/sh
+rm -f cookies
+open() { curl -sSL -b cookies -c cookies -o page -w '%{url_effective}' "$@"; }
+open -d prompt=consent "$(open -d prompt=login -d login=ann -d password=any "$(open "$1")")"
+"#;
+
+const SIGN_IN: &str = "BROWSER=./browser timeout 60 gossamer login --sso http://registry.example.org";
+const WITH_TOKEN: &str = "GOSSAMER_TOKEN_FILE=token gossamer";
+
+/// The provider comes last.
+fn start(programs: &[&str], change: impl Fn(String) -> String) -> Option<(Vec<Process>, Site)> {
+    let tools = tool::find_node("oidc-provider")?;
+    let site = site(&[HOST], programs)?;
+    site.write("provider.mjs", include_str!("../../fixtures/oidc/provider.mjs"));
+    site.write("sso.secret", "a+b%c/d:e\r\n");
+    site.write("users.json", r#"{"ann": ["dev", "support"]}"#);
+    site.write("browser", BROWSER);
+    site.run(HOST, &format!("chmod +x browser; ln -s {tools:?}/node_modules; echo a >a"));
+    let provider = site.start(
+        HOST,
+        "provider.log",
+        &format!("exec {tools:?}/bin/node provider.mjs {URL}/api/v1/sso/callback"),
+    );
+    let manual =
+        include_str!("../../../docs/sso.md").split("```").nth(1).unwrap().strip_prefix("toml").unwrap();
+    let settings =
+        manual.replace("https://sso.example.org", "http://127.0.0.1:3000").replace("https:", "http:");
+    let all = vec![
+        core(&site, HOST, &format!("{LOOPBACK}{}", change(settings))),
+        plain_proxy(&site, HOST),
+        provider,
+    ];
+    site.until(HOST, "curl -f 127.0.0.1:3000/jwks");
+    Some((all, site))
+}
+
+fn push(repository: &str) -> String {
+    format!("oras push --plain-http -u any --password-stdin registry.example.org/{repository}:1 a <token")
+}
+
+#[test]
+fn sessions_and_tokens_follow_the_provider() {
+    let Some((mut all, site)) = start(&["nginx", "oras"], |manual| manual + "recheck_seconds = 1") else {
+        return;
+    };
+    let refuses = |script: &str, cause: &str| {
+        let said = site.fails(HOST, script);
+        assert!(said.contains(cause), "{script}: {said}");
+    };
+    site.run(HOST, SIGN_IN);
+    let me = site.json(HOST, "gossamer whoami --output json");
+    assert_eq!(
+        json!([me["principal"], me["groups"]]),
+        json!(["oidc/company/ann", ["company/dev", "company/support"]])
+    );
+    site.run(HOST, "gossamer access-token create laptop --repositories '**' --rights pull,push >token; gossamer mesh members");
+    refuses("gossamer gc", "`administer`");
+    refuses(&format!("{WITH_TOKEN} mesh members"), "with this access token");
+    let mut tail = site.start(HOST, "tail.log", "exec gossamer events tail --since 1h");
+    site.run(HOST, &[push("team/app"), push("users/ann/app")].join("\n"));
+    refuses(&push("users/bob/app"), "403");
+    site.until(HOST, "grep users/ann/app tail.log");
+
+    let many: Vec<_> = (0..1000).map(|number| format!("department-{number}")).collect();
+    site.write("users.json", json!({ "ann": many }).to_string());
+    site.until(HOST, &format!("{WITH_TOKEN} whoami | grep company/department-999"));
+    refuses(&push("team/app"), "403");
+    assert!(!tail.wait().success());
+
+    let keep_session = format!("jq -r '.cores[\"{URL}\"].token' .config/gossamer/logins.json >session");
+    site.write("users.json", "{}");
+    site.until(HOST, &format!("{keep_session}; ! gossamer whoami"));
+    refuses(&format!("{WITH_TOKEN} whoami"), "must sign in again");
+    site.write("users.json", json!({ "ann": many }).to_string());
+    site.run(HOST, SIGN_IN);
+    refuses("GOSSAMER_TOKEN_FILE=session gossamer whoami", "has ended at the provider");
+
+    all.pop();
+    site.until(HOST, "grep 'Cannot ask the provider' host.log");
+    site.run(HOST, &format!("{}; gossamer whoami; {keep_session}; gossamer logout", push("users/ann/app")));
+    refuses("GOSSAMER_TOKEN_FILE=session gossamer whoami", "logout");
+}
+
+#[test]
+fn the_console_signs_in_as_a_public_client_and_manages_tokens() {
+    let public = |manual: String| {
+        manual
+            .replace("id = \"gossamer", "id = \"public")
+            .replace("client_secret", "#")
+            .replace(", \"offline_access\"", "")
+    };
+    let Some((_all, site)) = start(&["nginx", "oras", "chromium", "chromedriver", "unshare"], public) else {
+        return;
+    };
+    let browser = Browser::start(&site);
+    browser.post("/url", &json!({ "url": format!("{URL}/api/v1/sso/callback?code=theirs&state=theirs") }));
+    browser.find("div", "This sign-in did not begin in this tab");
+    browser.post("/url", &json!({ "url": format!("{URL}/console/?#/tokens") }));
+    browser.click("button", "Sign in with company");
+    browser.find("button", "Sign-in");
+    browser.script("document.forms[0].login.value = 'ann'; document.forms[0].password.value = 'any'");
+    browser.click("button", "Sign-in");
+    browser.click("button", "Continue");
+    browser.find("p", "There is no token yet");
+    browser.press("laptop\tteam/**\tpull, push\n");
+    browser.shows("tokens", "td", "laptop");
+    site.write("token", browser.script("return document.querySelector('pre').textContent").as_str().unwrap());
+    site.run(HOST, &push("team/app"));
+    browser.confirm("Revoke");
+    browser.find("p", "There is no token yet");
+    site.fails(HOST, &push("team/app"));
+    browser.click("a", "Mesh");
+    browser.find("td", "core");
+    site.write("session", browser.script("return sessionStorage['gossamer-token']").as_str().unwrap());
+    browser.click("button", "Log out");
+    browser.shows("sso", "h1", "Log in");
+    assert!(site.fails(HOST, "GOSSAMER_TOKEN_FILE=session gossamer whoami").contains("logout"));
+}
