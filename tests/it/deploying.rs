@@ -2,6 +2,7 @@
 
 mod absence;
 mod addresses;
+mod browser;
 mod chart;
 mod checking;
 mod console;
@@ -16,6 +17,7 @@ mod nomad;
 mod programs;
 mod providers;
 mod routes;
+mod sso;
 
 use gossamer_tests::process::Process;
 use gossamer_tests::site::Site;
@@ -48,6 +50,12 @@ fn core(site: &Site, host: &str, settings: &str) -> Process {
     let core = site.start(host, &format!("{host}.log"), &format!("exec gossamer core --config {host}.toml"));
     site.until(host, "curl -sf 127.0.0.1:5000/livez && gossamer login --token-file admin.token");
     core
+}
+
+/// The core at http://registry.example.org, behind nginx's default settings.
+fn plain_proxy(site: &Site, host: &str) -> Process {
+    site.name(&[("registry.example.org", "127.0.0.1".to_owned())]);
+    site.nginx(host, "server { listen 80; location / { proxy_pass http://127.0.0.1:5000; } }")
 }
 
 /// For a core whose plugins run on its own host.

@@ -44,7 +44,13 @@ impl Yum {
         self.mirrors.refresh(repository).await?;
         let name = repository.to_string();
         self.context.database.write(move |c| logs::clear(c, &name)).await?;
-        self.publisher.until_visible(repository).await.map(drop)
+        self.publisher.until_visible(repository).await?;
+        // A publication that had begun leaves blobs, which would keep the repository listed.
+        let registry = &self.context.registry;
+        if !self.has_packages(repository).await? && registry.tags(repository.metadata()).await?.is_empty() {
+            registry.delete_repository(repository.metadata()).await?;
+        }
+        Ok(())
     }
 
     /// Waits until the metadata lists a push, which is durable already. False if another instance publishes it.

@@ -1,5 +1,6 @@
 //! Serves one HTTP connection, from its first byte to its last request.
 
+use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -24,8 +25,10 @@ use tower::Service as _;
 use super::answers::Answers;
 use super::idle::Idle;
 use super::pace::{Paced, Patience};
+use super::proxies::Hop;
 use super::screen::{Screen, Verdict, screen};
-use super::{Config, Secured};
+use super::unread::Unread;
+use super::{CertificateEnd, Config, Secured};
 use crate::responses::problem::Problem;
 
 /// The default of 64 KiB throttles uploads to one window per round trip.
@@ -50,6 +53,8 @@ pub(super) struct Origin {
     pub(super) client: SocketAddr,
     pub(super) is_secured: bool,
     pub(super) principal: Option<Principal>,
+    pub(super) certificate_end: Option<CertificateEnd>,
+    pub(super) hop: Option<Hop>,
 }
 
 /// An accepted connection, with all that is needed to serve it.
@@ -58,6 +63,28 @@ pub(super) struct Connection {
     pub(super) app: Router,
     pub(super) config: Arc<Config>,
     pub(super) closing: CancellationToken,
+}
+
+// === impl Origin ===
+
+impl Origin {
+    fn describe(&self, request: &mut Request<Incoming>) {
+        let client = self.hop.as_ref().map_or(self.client, |hop| hop.client(self.client, request.headers()));
+        let extensions = request.extensions_mut();
+        extensions.insert(ClientAddress(client));
+        if let Some(principal) = self.principal.clone() {
+            extensions.insert(principal);
+        }
+        if let Some(end) = self.certificate_end {
+            extensions.insert(end);
+        }
+        if let Some(hop) = self.hop.clone() {
+            extensions.insert(hop);
+        }
+        if self.is_secured {
+            extensions.insert(Secured);
+        }
+    }
 }
 
 // === impl Connection ===
@@ -97,32 +124,26 @@ async fn converse(
     let service = service_fn(move |mut request: Request<Incoming>| {
         let refusal = state.refusal(&request);
         let measure = super::measure::Measure::begin(&mut request);
-        let extensions = request.extensions_mut();
-        extensions.insert(ClientAddress(state.origin.client));
-        extensions.insert(state.login.clone());
-        if let Some(principal) = state.origin.principal.clone() {
-            extensions.insert(principal);
-        }
-        if state.origin.is_secured {
-            extensions.insert(Secured);
-        }
+        state.origin.describe(&mut request);
+        request.extensions_mut().insert(state.login.clone());
         let patience = state.patience;
         let answers = state.answers.clone();
         let awaited = state.answers.begin();
         let mut app = app.clone();
         async move {
             let is_http2 = request.version() == Version::HTTP_2;
-            let answered = match refusal {
+            let mut request = request.map(|body| paced(body, patience));
+            let unread = refusal.is_none().then(|| Unread::watch(&mut request)).flatten();
+            let Ok(mut response) = match refusal {
                 Some(refusal) => Ok(refusal),
-                None => app.call(request.map(|body| paced(body, patience))).await,
+                None => app.call(request).await,
             };
             drop(awaited);
-            let answered = answered.inspect(|response| measure.end(response.status()));
-            if is_http2 {
-                answered.map(|response| response.map(|body| answers.track(body)))
-            } else {
-                answered
+            measure.end(response.status());
+            if let Some(unread) = unread {
+                unread.announce(response.headers_mut());
             }
+            Ok::<_, Infallible>(if is_http2 { response.map(|body| answers.track(body)) } else { response })
         }
     });
     let connection = builder.serve_connection(stream, service);

@@ -1,7 +1,7 @@
 //! Foresees the failures that a core meets only when it writes, listens or connects, none of which a check may do.
 
 use std::io::ErrorKind;
-use std::net::UdpSocket;
+use std::net::{SocketAddr, UdpSocket};
 use std::path::Path;
 
 use gossamer_identity::{Identity, Pin};
@@ -67,13 +67,11 @@ impl Setup {
     fn impossible_values(&self) -> Vec<String> {
         let settings = &self.settings;
         let Addresses { http, mesh, .. } = self.listen;
-        let overlap = http.ip() == mesh.ip()
-            || (http.is_ipv4() == mesh.is_ipv4()
-                && (http.ip().is_unspecified() || mesh.ip().is_unspecified()));
         let rules = [
+            (collide(http, mesh), "listen and mesh_listen need different ports"),
             (
-                overlap && http.port() == mesh.port() && http.port() != 0,
-                "listen and mesh_listen need different ports",
+                self.metrics_listen.is_some_and(|metrics| collide(metrics, http) || collide(metrics, mesh)),
+                "metrics_listen needs a port of its own",
             ),
             (settings.certificate_seconds == 0, "certificate_seconds must be more than 0"),
             (settings.connections.open_max == 0, "connections.open_max = 0 accepts no connection"),
@@ -128,6 +126,12 @@ impl Setup {
             None => Ok(()),
         }
     }
+}
+
+fn collide(one: SocketAddr, other: SocketAddr) -> bool {
+    let is_any =
+        one.is_ipv4() == other.is_ipv4() && (one.ip().is_unspecified() || other.ip().is_unspecified());
+    (one.ip() == other.ip() || is_any) && one.port() == other.port() && one.port() != 0
 }
 
 fn check_authorities(file: Option<&Path>) -> Result<(), String> {

@@ -11,6 +11,7 @@ use super::row;
 use crate::api::Api;
 use crate::cli::{EventsTail, Output};
 use crate::duration::moment;
+use crate::exit::{Class, Failure};
 
 /// The core sends an empty line at least every ten seconds; a connection without one is dead.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
@@ -50,7 +51,7 @@ struct Tail {
 pub(super) async fn run(options: EventsTail, api: &Api, output: Output) -> anyhow::Result<()> {
     let after = options.after;
     let mut tail = Tail { options, output, after, seen: Vec::new(), printed: 0 };
-    // Only the first connection may fail. Later failures are retried.
+    // Only the first connection may fail. Later failures are retried, unless the credentials are refused.
     let mut stream = Some(tail.open(api).await?);
     let mut pause = PAUSE_MIN;
     loop {
@@ -65,7 +66,14 @@ pub(super) async fn run(options: EventsTail, api: &Api, output: Output) -> anyho
         }
         sleep(pause).await;
         pause = gossamer_failure::backoff(pause, PAUSE_MAX, 1);
-        stream = tail.open(api).await.ok();
+        stream = match tail.open(api).await {
+            Err(error)
+                if error.downcast_ref::<Failure>().is_some_and(|failure| failure.class == Class::Refused) =>
+            {
+                return Err(error);
+            }
+            opened => opened.ok(),
+        };
     }
 }
 
