@@ -197,7 +197,9 @@ async fn a_full_target_is_pruned_by_the_next_backup_or_without_a_configuration()
     assert!(said.contains("Stored snapshot 4") && said.contains("Removed 2 older"), "{said}");
 
     fs::write(core.path("backups/snapshots/5.db"), "unfinished").unwrap();
-    let mut prune = core.command(&["backup", "backups", "--keep", "1"]);
+    let mut unconfigured = core.command(&["backup", "backups", "--keep", "1"]);
+    assert_eq!(unconfigured.env_remove("GOSSAMER_CONFIG").output().unwrap().status.code(), Some(2));
+    let mut prune = core.command(&["backup", "backups", "--prune", "--keep", "1"]);
     tool::run(prune.env_remove("GOSSAMER_CONFIG").env("TMPDIR", core.path("missing")));
     assert_eq!(fs::read_dir(core.path("backups/snapshots")).unwrap().count(), 2);
     assert_eq!(core.run(&["verify", "backups"])["snapshot"], 4);

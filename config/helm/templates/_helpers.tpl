@@ -93,7 +93,7 @@ affinity: {{ toJson . }}
 
 {{/* After `helm upgrade --reuse-values`, the values of a newer chart are missing: hence the parentheses. */}}
 {{- define "gossamer.publicUrl" -}}
-{{- if .Values.core.publicUrl }}{{ .Values.core.publicUrl }}{{ else if (.Values.ingress).host }}https://{{ .Values.ingress.host }}{{ end }}
+{{- if .Values.core.publicUrl }}{{ .Values.core.publicUrl }}{{ else if and (.Values.ingress).host (not (contains "*" .Values.ingress.host)) }}https://{{ .Values.ingress.host }}{{ end }}
 {{- end }}
 
 {{- define "gossamer.coreConfig" -}}

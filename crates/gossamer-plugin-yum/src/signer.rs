@@ -1,6 +1,6 @@
 //! Keeps signed metadata from being replaced by unsigned, and remembers for which repositories the key is lacking.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -20,6 +20,9 @@ use crate::table::repositories;
 /// How soon a finding ends after the key is back, or the repository is gone.
 const RECHECK_EVERY: Duration = Duration::from_secs(10);
 
+/// Requests can name repositories that do not exist.
+const TRIED_MAX: usize = 65_536;
+
 const ADVICE: &str = "Give every instance the key in GOSSAMER_YUM_SIGNING_KEY. Until then the metadata stays as it is, \
     and changes are refused. To stop signing a repository, name it in GOSSAMER_YUM_UNSIGNED.";
 
@@ -31,12 +34,13 @@ pub(crate) struct Signer {
     unsigned: Arc<str>,
     /// Why the last attempt to sign failed. Bounded by the number of repositories.
     failures: Arc<Mutex<BTreeMap<Repository, String>>>,
+    tried: Arc<Mutex<BTreeSet<Repository>>>,
 }
 
 impl Signer {
     pub(crate) fn from_env() -> Self {
         let unsigned = std::env::var("GOSSAMER_YUM_UNSIGNED").unwrap_or_default().into();
-        Self { keys: SigningKeys::from_env(), unsigned, failures: Arc::default() }
+        Self { keys: SigningKeys::from_env(), unsigned, failures: Arc::default(), tried: Arc::default() }
     }
 
     /// Signs the document that is to replace `present`. `None` if it may go without a signature.
@@ -78,6 +82,7 @@ impl Signer {
 
     /// Refuses a change that could not be published, before it is stored.
     pub(crate) async fn admit(&self, context: &Context, repository: &Repository) -> Result<(), ApiError> {
+        self.try_key_once(context, repository).await;
         // Any other failure is left to the change itself to report.
         if matches!(self.recheck(context, repository).await, Err(PublishError::Sign(_))) {
             return Err(refusal(repository, "nothing was changed"));
@@ -93,16 +98,14 @@ impl Signer {
 
     /// Tries the key of each known repository once, so that `doctor` need not wait for a push, and then those that failed.
     pub(crate) async fn watch(self, context: Context) {
-        let mut untried = context.database.read(repositories::all).await.unwrap_or_else(|error| {
-            warn!(%error, "Cannot read which repositories need a signing key");
-            Vec::new()
-        });
         loop {
-            for repository in std::mem::take(&mut untried) {
-                if let Err(error) = self.try_key(&context, &repository).await {
-                    debug!(%repository, %error, "Cannot read whether the metadata is signed, will retry");
-                    untried.push(repository);
-                }
+            // An instance with a new disk learns of its repositories only after it has started.
+            let known = context.database.read(repositories::all).await.unwrap_or_else(|error| {
+                warn!(%error, "Cannot read which repositories need a signing key");
+                Vec::new()
+            });
+            for repository in known {
+                self.try_key_once(&context, &repository).await;
             }
             tokio::time::sleep(RECHECK_EVERY).await;
             let failed: Vec<_> = self.failures().keys().cloned().collect();
@@ -110,6 +113,21 @@ impl Signer {
                 drop(self.recheck(&context, &repository).await); // it records the outcome
             }
         }
+    }
+
+    async fn try_key_once(&self, context: &Context, repository: &Repository) {
+        let tried = || self.tried.lock().unwrap_or_else(PoisonError::into_inner);
+        if tried().contains(repository) {
+            return;
+        }
+        if let Err(error) = self.try_key(context, repository).await {
+            return debug!(%repository, %error, "Cannot read whether the metadata is signed, will retry");
+        }
+        let mut tried = tried();
+        if tried.len() >= TRIED_MAX {
+            tried.clear();
+        }
+        tried.insert(repository.clone());
     }
 
     async fn try_key(&self, context: &Context, repository: &Repository) -> Result<(), PublishError> {

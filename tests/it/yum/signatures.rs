@@ -83,6 +83,12 @@ async fn without_its_key_the_plugin_keeps_signed_metadata_and_refuses_uploads() 
     assert_eq!(mesh.get(&signature).await.text().await.unwrap(), signed);
 
     mesh.process("yum-1").stop();
+    start_with(&mut mesh, "new-disk", &[]).await;
+    let delete = mesh.request(Method::DELETE, &format!("{EPEL}/{}", Rpm::new("hello", "1.0").file()));
+    let refused = delete.send().await.unwrap().text().await.unwrap();
+    assert!(refused.contains("nothing was changed"), "{refused}");
+
+    mesh.process("new-disk").stop();
     start_with(&mut mesh, "yum-2", &[("GOSSAMER_YUM_UNSIGNED", "tools, epel/9")]).await;
     put(&mesh, &next).await;
     mesh.eventually(&signature, StatusCode::NOT_FOUND).await;

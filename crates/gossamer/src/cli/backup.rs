@@ -15,7 +15,7 @@ pub(crate) struct Backup {
     #[arg(long, value_name = "FILE")]
     pub options_file: Option<PathBuf>,
     /// Configuration file of the core.
-    #[arg(long, env = "GOSSAMER_CONFIG", required_unless_present_any = ["list", "keep"])]
+    #[arg(long, env = "GOSSAMER_CONFIG", required_unless_present_any = ["list", "prune"])]
     pub config: Option<PathBuf>,
     /// Afterwards, remove all but this many snapshots. Default: remove none.
     #[arg(long, value_name = "COUNT")]
@@ -23,7 +23,7 @@ pub(crate) struct Backup {
     /// Only list the snapshots.
     #[arg(long, conflicts_with = "keep")]
     pub list: bool,
-    /// Only remove snapshots, as --keep does without a configuration. Needs no free space.
+    /// Only remove snapshots. Needs no configuration and no free space.
     #[arg(long, requires = "keep", conflicts_with = "list")]
     pub prune: bool,
 }

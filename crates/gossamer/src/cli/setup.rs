@@ -29,8 +29,7 @@ pub(crate) struct Init {
     /// Bundled plugins to run; `--plugins ''` for none.
     #[arg(long, value_delimiter = ',', default_value = "static,yum,pypi")]
     pub plugins: Vec<String>,
-    /// Write for the packaged systemd units: the configuration to /etc/gossamer, the data to /var/lib. This is the default
-    /// for that directory where systemd runs.
+    /// Write for the packaged systemd units: the configuration to /etc/gossamer, the data to /var/lib.
     #[arg(long)]
     pub systemd: bool,
     /// Only issue the self-signed certificate of an earlier `init` again, for the same hosts and those of `--host`.

@@ -147,6 +147,7 @@ impl Restorer {
         let mut progress =
             Progress { stage: "restore", done: 0, total: plan.values().flatten().count() as u64 };
         for (phase, items) in plan {
+            let failed_before = report.failures.len();
             let mut outcomes = stream::iter(items)
                 .map(|item| async move { (item, self.push(item).await) })
                 .buffered(AT_ONCE);
@@ -167,7 +168,7 @@ impl Restorer {
                 (self.show)(progress);
             }
             // Later phases rely on earlier ones. But one lost manifest must not hold back the tags that do not need it.
-            if !report.failures.is_empty() && *phase != Phase::Untagged {
+            if report.failures.len() > failed_before && *phase != Phase::Untagged {
                 return;
             }
         }

@@ -26,14 +26,12 @@ pub(super) struct Layout {
 
 impl Layout {
     /// `directory` is absolute.
-    pub(super) fn choose(directory: &Path, wants_units: bool) -> Result<Self, Failure> {
+    pub(super) fn choose(directory: &Path, is_for_units: bool) -> Result<Self, Failure> {
         let suits_units = directory == Path::new(SETTINGS) && rustix::process::geteuid().is_root();
-        if wants_units && !suits_units {
+        if is_for_units && !suits_units {
             let failure = Failure::new(Class::Failed, format!("the units need files of root in {SETTINGS}"));
             return Err(failure.advise("Run `gossamer init --systemd` as root, without a directory."));
         }
-        // In a container, /etc/gossamer may be the only volume.
-        let is_for_units = wants_units || (suits_units && Path::new("/run/systemd/system").is_dir());
         let is_used = |data: &&str| fs::read_dir(data).is_ok_and(|mut entries| entries.next().is_some());
         if is_for_units
             && let Some(used) = [CORE_DATA, CORE_DATA_PRIVATE, AGENT_DATA].into_iter().find(is_used)
