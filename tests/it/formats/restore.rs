@@ -40,3 +40,23 @@ fn running_plugins_serve_restored_repositories_and_a_snapshot_stays_one() {
     assert_eq!(new.get(frozen), old.get(frozen));
     new.refuses("gossamer push yum --repo then rpms", "is a snapshot");
 }
+
+#[test]
+fn a_restore_lists_all_refs_and_neither_freezes_other_files_nor_takes_over_jobs() {
+    let Some(world) = World::new(&["ostree", "oras"]) else { return };
+    let world = world.with_core("", &["static", "ostree"]);
+    world.sh("gossamer login --token-file admin.token; mkdir tree; echo a >tree/a
+        push() { ostree init --repo=$1 --mode=archive; ostree commit --repo=$1 -b $1 tree; gossamer push ostree --repo os $1; }
+        push first-ref; gossamer push static --repo now tree; gossamer repo snapshot static/now static/then
+        oras push --plain-http -u admin --password-stdin 127.0.0.1:5000/artifacts/jobs/demo/project:old tree/a <admin.token
+        gossamer backup backups --config core.toml
+        push second-ref; gossamer repo delete-snapshot static/then; gossamer push static --repo then password");
+    let restore = "gossamer restore backups --overwrite --repository artifacts";
+    world.sh(&format!(
+        "{restore}/ostree/os; curl -fLO {CORE}/artifacts/ostree/os/repo/summary; grep -q first-ref summary; grep -q second-ref summary"
+    ));
+    world.refuses(&format!("{restore}/static/then"), "delete it first");
+    world.sh(&format!("gossamer repo delete -y artifacts/static/then; {restore}/static/then"));
+    world.refuses(&format!("{restore}/jobs/demo"), "gossamer job deploy");
+    world.refuses("gossamer repo delete -y artifacts/jobs/demo", "would keep running");
+}

@@ -171,7 +171,12 @@ impl Access {
 
     /// For a token that was issued to a sign-in.
     pub(super) async fn resume_sign_in(&self, name: &str, id: &str) -> Result<Login, Refusal> {
-        let user = self.signed_in(name).await?;
+        let mut user = self.signed_in(name).await?;
+        if user.id.as_deref() != Some(id) {
+            // The sign-in may have been made at another core a moment ago.
+            self.store.forget::<SignedIn>(name);
+            user = self.signed_in(name).await?;
+        }
         let login = user.id.clone().filter(|current| current == id).map(|id| user.login(id));
         login.ok_or_else(|| Refusal::ended("the sign-in has ended at the provider"))
     }

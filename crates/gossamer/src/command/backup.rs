@@ -1,5 +1,6 @@
 //! `gossamer backup`, `restore` and `verify`.
 
+mod formats;
 mod order;
 mod repository;
 

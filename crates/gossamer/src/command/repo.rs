@@ -1,6 +1,6 @@
 //! `gossamer repo`: lists, deletes, promotion, snapshots and retention, for all formats.
 
-mod catalog;
+pub(super) mod catalog;
 
 use anyhow::Context as _;
 use reqwest::Method;

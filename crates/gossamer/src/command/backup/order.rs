@@ -11,7 +11,7 @@ const PAGE_TYPES: [&str; 2] = [
 ];
 
 /// The part that marks a plugin's repository as a snapshot.
-const MARKS: &str = "gossamer.snapshot";
+pub(super) const MARKS: &str = "gossamer.snapshot";
 
 /// Each begins when the one before it is complete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -17,7 +17,7 @@ use serde::Serialize;
 use tokio::runtime::Handle;
 
 use super::order::{Phase, phases};
-use super::with_progress;
+use super::{formats, with_progress};
 use crate::api::Api;
 use crate::cli::{Output, Restore};
 use crate::command::transfer::{push_blob, resolve};
@@ -99,12 +99,17 @@ impl Restorer {
             Failure::new(Class::NotFound, format!("snapshot {number} has nothing in or below {name}"))
                 .advise("Choose an earlier one with --snapshot. A plugin's repository is named like artifacts/yum/tools.")
         );
+        formats::check(&self.api, &entries).await?;
         let repositories = entries.iter().map(|entry| entry.repository.clone()).collect();
         let mut report =
             Report { snapshot: number, dry_run: self.options.dry_run, repositories, ..Report::default() };
         let plan = self.plan(entries, &mut report).await?;
         if report.conflicts.is_empty() {
             self.apply(&plan, &mut report).await;
+            if report.failures.is_empty() && !report.dry_run {
+                let summarised = formats::summarise(&self.api, &report.repositories).await;
+                report.failures.extend(summarised.err().map(|error| format!("{error:#}")));
+            }
         }
         Ok(report)
     }

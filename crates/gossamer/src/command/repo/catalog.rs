@@ -19,7 +19,10 @@ use crate::print;
 const DELETING: [&str; 4] = ["static", "yum", "ostree", "mirror"];
 
 /// The repositories whose names contain the words, each with the OCI repositories that store it.
-async fn search(api: &Api, words: &str) -> anyhow::Result<BTreeMap<String, Vec<RepositoryName>>> {
+pub(in crate::command) async fn search(
+    api: &Api,
+    words: &str,
+) -> anyhow::Result<BTreeMap<String, Vec<RepositoryName>>> {
     let mut query = RepositoriesQuery::default();
     query.search = Some(words.to_owned());
     let mut found = BTreeMap::<_, Vec<_>>::new();
@@ -64,6 +67,10 @@ pub(super) async fn delete(api: &Api, name: &str, is_confirmed: bool) -> anyhow:
                 .advise(advice)
         );
     };
+    ensure!(
+        format(&parts) != "jobs",
+        "{name} is a project, whose jobs would keep running: deploy it without them instead"
+    );
     // Who may pull only some parts does not see the others, and would be told that all are deleted.
     api.find(api.request(Method::GET, &format!("/api/v1/browse/{name}"))).await?;
     if !is_confirmed {
