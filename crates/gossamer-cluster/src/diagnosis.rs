@@ -176,6 +176,20 @@ impl Observations {
         }
         by_accused
     }
+
+    /// Without the nodes whose only accuser is often accused by several. That one is cut off at times, and then
+    /// accuses all.
+    fn telling_suspicions(&self) -> BTreeMap<NodeId, Vec<&Accusation>> {
+        let accusers = |all: &[&Accusation]| all.iter().map(|one| one.accuser).collect::<BTreeSet<_>>();
+        let mut suspicions = self.suspicions();
+        let cut_off: BTreeSet<NodeId> = suspicions
+            .iter()
+            .filter(|(_, all)| all.len() >= nodes::FLAPS_MIN && accusers(all).len() > 1)
+            .map(|(node, _)| *node)
+            .collect();
+        suspicions.retain(|_, all| accusers(all).len() > 1 || accusers(all).is_disjoint(&cut_off));
+        suspicions
+    }
 }
 
 // === impl Accusation ===

@@ -200,7 +200,7 @@ pub(super) fn services(observations: &Observations) -> Vec<Finding> {
 /// A node that one member suspects again and again while others hear it: the path between the two is the cause.
 pub(super) fn accused_by_one(observations: &Observations, explained: &BTreeSet<NodeId>) -> Vec<Finding> {
     let mut findings = Vec::new();
-    for (accused, accusations) in observations.suspicions() {
+    for (accused, accusations) in observations.telling_suspicions() {
         let refuted: Vec<_> =
             accusations.iter().filter(|accusation| accusation.outcome == Verdict::Refuted).collect();
         let accusers: BTreeSet<NodeId> = accusations.iter().map(|accusation| accusation.accuser).collect();

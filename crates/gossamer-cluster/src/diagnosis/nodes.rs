@@ -22,7 +22,7 @@ const SKEW_MS_MAX: i64 = 5_000;
 const MOVES_MIN: usize = 3;
 
 /// How many deaths, or refuted suspicions, count as flapping.
-const FLAPS_MIN: usize = 3;
+pub(super) const FLAPS_MIN: usize = 3;
 
 /// Two processes with one data directory keep outbidding each other: the node jumps between two addresses.
 pub(super) fn duplicates(observations: &Observations) -> Vec<Finding> {
@@ -202,7 +202,7 @@ pub(super) fn flapping(observations: &Observations, explained: &BTreeSet<NodeId>
         let most = deaths.entry(life.node).or_default();
         *most = life.deaths.max(*most);
     }
-    let suspicions = observations.suspicions();
+    let suspicions = observations.telling_suspicions();
     let nodes: BTreeSet<NodeId> = deaths.keys().chain(suspicions.keys()).copied().collect();
     for node in nodes.difference(explained) {
         let died = deaths.get(node).copied().unwrap_or_default();

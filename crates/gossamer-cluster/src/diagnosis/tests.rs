@@ -229,6 +229,18 @@ fn a_node_that_accuses_all_while_it_is_accused_flaps_and_is_not_starved() {
 }
 
 #[test]
+fn a_node_that_has_flapped_for_long_has_no_one_way_links() {
+    let mut observations = well(4);
+    let outage = |at| {
+        [1, 2, 4]
+            .into_iter()
+            .flat_map(move |peer| [refuted(peer, 3, at), refuted(3, peer, at + 20 * u64::from(peer))])
+    };
+    report(&mut observations, 1).suspicions = [0, 100, 200, 300].into_iter().flat_map(outage).collect();
+    assert_eq!(found(&observations), [(Cause::FlappingLink, node(3))]);
+}
+
+#[test]
 fn one_suspicion_that_many_have_heard_of_counts_once() {
     let mut observations = well(4);
     for number in 1..=4 {
