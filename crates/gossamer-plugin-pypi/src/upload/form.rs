@@ -3,8 +3,11 @@
 use std::collections::HashMap;
 use std::path::Path;
 
+use axum::body::Body;
 use axum::extract::Request;
 use axum::http::header;
+use bytes::Bytes;
+use futures::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use multer::{Constraints, Field, Multipart, SizeLimit};
 use pep440_rs::Version;
 
@@ -21,6 +24,9 @@ const FIELD_BYTES_MAX: u64 = 8 * 1024 * 1024;
 
 /// The whole form, in bytes.
 const FORM_BYTES_MAX: u64 = FILE_BYTES_MAX + 4 * FIELD_BYTES_MAX;
+
+/// Before the first field, in bytes. Clients send nothing there.
+const PREAMBLE_BYTES_MAX: usize = 64 * 1024;
 
 /// The field with the file.
 const CONTENT: &str = "content";
@@ -43,7 +49,7 @@ pub(super) async fn read(request: Request, directory: &Path) -> Result<(FileName
         multer::parse_boundary(content_type.unwrap_or_default()).map_err(|error| form_error(&error))?;
     let sizes = SizeLimit::new().whole_stream(FORM_BYTES_MAX).per_field(FIELD_BYTES_MAX);
     let constraints = Constraints::new().size_limit(sizes.for_field(CONTENT, FILE_BYTES_MAX));
-    let stream = request.into_body().into_data_stream();
+    let stream = with_first_boundary(request.into_body(), &boundary).await?;
     let mut fields = Multipart::with_constraints(stream, boundary, constraints);
 
     let (mut form, mut file) = (Form::default(), None);
@@ -63,6 +69,27 @@ pub(super) async fn read(request: Request, directory: &Path) -> Result<(FileName
     form.check_name(&name)?;
     form.check_hashes(&spooled.hashes)?;
     Ok((name, spooled))
+}
+
+/// The body, once its first boundary has arrived. multer 3.1 calls a form incomplete that ends while it waits for that
+/// boundary, and keeps all that precedes it in memory.
+async fn with_first_boundary(
+    body: Body,
+    boundary: &str,
+) -> Result<impl Stream<Item = Result<Bytes, axum::Error>> + use<>, ApiError> {
+    let delimiter = format!("--{boundary}").into_bytes();
+    let (mut head, mut rest) = (Vec::new(), body.into_data_stream());
+    while head.len() < PREAMBLE_BYTES_MAX {
+        let chunk = rest.try_next().await;
+        let chunk = chunk.map_err(|error| form_error(&multer::Error::StreamReadFailed(error.into())))?;
+        let Some(chunk) = chunk else { break };
+        let searched = head.len().saturating_sub(delimiter.len());
+        head.extend_from_slice(&chunk);
+        if head.windows(delimiter.len()).skip(searched).any(|window| window == delimiter) {
+            return Ok(stream::iter([Ok(head.into())]).chain(rest));
+        }
+    }
+    Err(ApiError::Invalid("the form does not begin with the boundary that Content-Type names".to_owned()))
 }
 
 async fn spool(mut field: Field<'_>, directory: &Path) -> Result<Spooled, ApiError> {
@@ -152,3 +179,6 @@ fn file_type(kind: Kind) -> &'static str {
         Kind::Source => "sdist",
     }
 }
+
+#[cfg(test)]
+mod tests;
