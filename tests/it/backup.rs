@@ -4,6 +4,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use gossamer_test_stores::{Postgres, S3};
 use gossamer_tests::private_core::PrivateCore;
@@ -217,6 +218,22 @@ async fn a_core_without_the_root_key_continues_the_backups_and_keeps_that_key_in
     second.fails(&["backup", &backups], 1, "no core has run in");
     second.start();
     assert_eq!(second.run(&["backup", &backups, "--keep", "1"])["identity_from"], 1);
+
+    second.run(&["backup", &backups]);
+    fs::write(first.path("backups/snapshots/3.db"), "damaged").unwrap();
+    assert_eq!(second.run(&["backup", &backups])["identity_from"], 2);
+
+    first.run(&["ca", "rotate"]);
+    let roots = |core: &PrivateCore| fs::read(core.path("data/identity/ca.roots.crt")).ok();
+    let is_known = async {
+        while roots(&first) != roots(&second) {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), is_known).await.unwrap();
+    second.fails(&["backup", &backups], 6, "from before the last `ca rotate`");
+    first.run(&["backup", &backups]);
+    assert_eq!(second.run(&["backup", &backups])["identity_from"], 6);
 
     let key = fs::read(first.path("data/identity/ca.key")).unwrap();
     first.lose("data");

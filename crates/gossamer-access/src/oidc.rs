@@ -139,6 +139,7 @@ pub fn verify(token: &Unverified<'_>, issuer: &Issuer, keys: &Keys, now: u64) ->
     let claims = signed_claims(token, issuer, keys)?;
     jws::check_audience(&claims, &issuer.audience)?;
     let expires = jws::check_times(&claims, now, issuer.leeway_seconds)?;
+    check_required(&claims, issuer)?;
     holder(&claims, issuer, expires)
 }
 
@@ -165,12 +166,16 @@ fn signed_claims(
     Ok(claims)
 }
 
-fn holder(claims: &Map<String, Value>, issuer: &Issuer, expires: u64) -> Result<Holder, Refused> {
+fn check_required(claims: &Map<String, Value>, issuer: &Issuer) -> Result<(), Refused> {
     for (claim, expected) in &issuer.require {
         if find(claims, claim).and_then(claims::scalar).as_ref() != Some(expected) {
             return Err(Refused::Claim("require"));
         }
     }
+    Ok(())
+}
+
+fn holder(claims: &Map<String, Value>, issuer: &Issuer, expires: u64) -> Result<Holder, Refused> {
     let subject = find(claims, &issuer.subject_claim).and_then(Value::as_str);
     let subject =
         subject.filter(|text| is_plain(text, SUBJECT_BYTES_MAX)).ok_or(Refused::Claim("subject"))?;

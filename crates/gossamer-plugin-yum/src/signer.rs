@@ -90,6 +90,11 @@ impl Signer {
         Ok(())
     }
 
+    /// For a repository that shows its upstream's own metadata, and so needs no key.
+    pub(crate) fn forget(&self, repository: &Repository) {
+        self.failures().remove(repository);
+    }
+
     pub(crate) fn findings(&self) -> Option<Finding> {
         let evidence: Vec<_> =
             self.failures().iter().map(|(repository, reason)| format!("{repository}: {reason}")).collect();

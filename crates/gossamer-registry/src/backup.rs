@@ -66,6 +66,9 @@ pub struct BackupReport {
     /// The earlier snapshot whose identity this one has, because the core that was backed up lacks the root key.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub identity_from: Option<u64>,
+    /// The root has been rotated since that snapshot.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub identity_is_outdated: bool,
 }
 
 // === impl Config ===
@@ -80,7 +83,7 @@ impl Config {
         keep: Option<NonZeroUsize>,
         on_progress: &ProgressCallback,
     ) -> Result<BackupReport, BackupError> {
-        let core = CoreState { name: core, attachments, lacks_root: false };
+        let core = CoreState { name: core, attachments, lacks_root: false, is_outdated: &|_| false };
         Target::parse(directory, None)?.back_up(self, core, keep, on_progress)
     }
 }

@@ -236,11 +236,10 @@ impl Inner {
         {
             return Ok(Some(known));
         }
-        let Some(row) = self.catalog.manifest(repository, &Reference::Digest(digest))? else {
-            return Ok(None);
-        };
+        // Not by the digest: the tag may have moved on meanwhile, and that manifest be deleted.
+        let Some(row) = self.catalog.manifest(repository, reference)? else { return Ok(None) };
         let manifest = Arc::new(StoredManifest::from_row(row)?);
-        self.index.remember(key, Value::Manifest(manifest.clone()));
+        self.index.remember(Key::manifest(repository, &manifest.digest), Value::Manifest(manifest.clone()));
         Ok(Some(manifest))
     }
 }

@@ -43,6 +43,7 @@ use gossamer_policy::{Policies, Policy, Trail};
 use gossamer_registry::Registry;
 use serde::Serialize;
 use time::OffsetDateTime;
+use tokio_util::sync::CancellationToken;
 
 pub use admin_token::{AdminToken, AdminTokenError};
 pub use administrators::Administrators;
@@ -149,6 +150,7 @@ pub struct Access {
     store: Store,
     throttle: Throttle,
     uses: access_tokens::Uses,
+    creating_token: tokio::sync::Mutex<()>,
     /// Changes with `tls.client_authorities`.
     client_authorities: Option<Watched<String>>,
 }
@@ -196,6 +198,7 @@ impl Access {
             store: Store::default(),
             throttle: Throttle::default(),
             uses: access_tokens::Uses::default(),
+            creating_token: tokio::sync::Mutex::default(),
             client_authorities: None,
         }
     }
@@ -207,10 +210,10 @@ impl Access {
         Self { store: Store::of(registry), ..self }
     }
 
-    /// Records when access tokens were used, and asks providers about their users. Never returns.
+    /// Records when access tokens were used, and asks providers about their users.
     #[doc(hidden)]
-    pub async fn maintain(self: Arc<Self>) {
-        tokio::join!(self.record_uses(), self.recheck_users());
+    pub async fn maintain(self: Arc<Self>, closing: CancellationToken) {
+        tokio::join!(closing.run_until_cancelled(self.record_uses()), self.recheck_users(&closing));
     }
 
     /// Decides by `rules` from now on.

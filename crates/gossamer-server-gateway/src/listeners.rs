@@ -173,6 +173,7 @@ impl Listener {
                     principal: None,
                     certificate_end: None,
                     hop: proxies.hop(client.ip()),
+                    tasks: connections.clone(),
                 },
                 app: app.clone(),
                 config: Arc::clone(&config),

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use gossamer_events::{self as events, Event, Origin};
 use gossamer_oci::{Digest, Manifest, Reference, RepositoryName, Tag, media_type};
 use gossamer_registry::{Author, Condition, DigestMatch, Error, EventsFilter, PutManifest, Registry};
-use gossamer_server_access::access::{Principal, TokenScope, User, UserKind, deferred};
+use gossamer_server_access::access::{Principal, TokenScope, UserKind, deferred};
 use gossamer_server_base::debug;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -36,6 +36,13 @@ pub(crate) struct Deployment {
     pub(crate) bundle: Digest,
 }
 
+/// A user as they were when they deployed.
+pub(crate) struct Deployer {
+    pub(crate) user: Principal,
+    /// Present if they were signed in by single sign-on.
+    pub(crate) stamp: Option<String>,
+}
+
 #[derive(Serialize, Deserialize)]
 struct Record {
     deployment: Deployment,
@@ -45,6 +52,8 @@ struct Record {
     /// The scope of the access token with which the user has deployed. Jobs must not reach beyond it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     token: Vec<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    stamp: Option<String>,
 }
 
 /// Whether the jobs plugin would take this manifest for its own state. A user who could store one could choose the
@@ -69,30 +78,31 @@ impl Deployment {
         is_checked.then(|| Self { project: put.repository.clone(), bundle: layer.digest })
     }
 
-    /// Stores that `user` deploys this, in place of whoever has deployed the same files before.
-    pub(crate) async fn record(&self, registry: &Registry, user: &Principal) -> Result<(), Error> {
-        self.store(registry, user, Condition::default()).await
+    /// Stores that `deployer` deploys this, in place of whoever has deployed the same files before.
+    pub(crate) async fn record(&self, registry: &Registry, deployer: &Deployer) -> Result<(), Error> {
+        self.store(registry, deployer, Condition::default()).await
     }
 
-    /// The deployer as they were then. `manifest` is the one that was pushed.
+    /// `manifest` is the one that was pushed.
     pub(crate) async fn deployer(
         &self,
         registry: &Registry,
         manifest: Digest,
-    ) -> Result<Option<Principal>, Error> {
-        if let Some(user) = self.recorded(registry).await? {
-            return Ok(Some(user));
+    ) -> Result<Option<Deployer>, Error> {
+        if let Some(deployer) = self.recorded(registry).await? {
+            return Ok(Some(deployer));
         }
         let Some(user) = self.pusher(registry, manifest).await? else { return Ok(None) };
+        let deployer = Deployer { user, stamp: None };
         // The event will be trimmed. Until then, the next question finds it again if this fails.
         let is_absent = Condition { if_match: None, if_none_match: Some(DigestMatch::Anything) };
-        if let Err(error) = self.store(registry, &user, is_absent).await {
+        if let Err(error) = self.store(registry, &deployer, is_absent).await {
             debug!(project = %self.project, %error, "Cannot record the deployer that an event names");
         }
-        Ok(Some(user))
+        Ok(Some(deployer))
     }
 
-    pub(crate) async fn recorded(&self, registry: &Registry) -> Result<Option<Principal>, Error> {
+    pub(crate) async fn recorded(&self, registry: &Registry) -> Result<Option<Deployer>, Error> {
         let Some((repository, tag)) = self.place() else { return Ok(None) };
         let stored = match registry.manifest(&repository, &Reference::Tag(tag)).await {
             Err(Error::ManifestUnknown(_)) => return Ok(None),
@@ -102,7 +112,7 @@ impl Deployment {
         let is_by_core = annotations.get(deferred::ANNOTATION).is_some_and(|text| text == ONLY_CORES);
         let text = annotations.get(RECORD).filter(|_| is_by_core);
         let record = text.and_then(|text| serde_json::from_str::<Record>(text).ok());
-        Ok(record.filter(|record| record.deployment == *self).and_then(Record::principal))
+        Ok(record.filter(|record| record.deployment == *self).and_then(Record::deployer))
     }
 
     /// A core of 0.1.0 records nothing, but its event names the user. It does not name groups, so that is enough only
@@ -127,11 +137,23 @@ impl Deployment {
         Ok(principal.parse().ok().filter(|user| !brings_groups(user)))
     }
 
-    async fn store(&self, registry: &Registry, user: &Principal, condition: Condition) -> Result<(), Error> {
+    async fn store(
+        &self,
+        registry: &Registry,
+        deployer: &Deployer,
+        condition: Condition,
+    ) -> Result<(), Error> {
+        let Deployer { user, stamp } = deployer;
         let Some((repository, tag)) = self.place() else { return Ok(()) };
         let groups = if brings_groups(user) { user.groups().to_vec() } else { Vec::new() };
         let token = user.token_scope().into_iter().flat_map(TokenScope::entries).map(str::to_owned).collect();
-        let record = Record { deployment: self.clone(), user: user.name().into_owned(), groups, token };
+        let record = Record {
+            deployment: self.clone(),
+            user: user.name().into_owned(),
+            groups,
+            token,
+            stamp: stamp.clone(),
+        };
         let index = json!({
             "schemaVersion": 2,
             "mediaType": media_type::IMAGE_INDEX,
@@ -160,10 +182,12 @@ impl Deployment {
 }
 
 impl Record {
-    fn principal(self) -> Option<Principal> {
-        let named: Principal = self.user.parse().ok()?;
-        let Principal::User(user) = &named else { return named.restricted_to(self.token) };
-        Principal::User(Arc::new(User { groups: self.groups, ..User::clone(user) })).restricted_to(self.token)
+    fn deployer(self) -> Option<Deployer> {
+        let mut named: Principal = self.user.parse().ok()?;
+        if let Principal::User(user) = &mut named {
+            Arc::make_mut(user).groups = self.groups;
+        }
+        Some(Deployer { user: named.restricted_to(self.token)?, stamp: self.stamp })
     }
 }
 

@@ -9,7 +9,7 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Component, Path, PathBuf};
 
 use gossamer_disk::Readers;
-use gossamer_identity::{KeyError, NodeKey};
+use gossamer_identity::{Authority, KeyError, NodeKey, Pin};
 use gossamer_registry::backup::{Attachments, CoreState};
 #[doc(hidden)]
 pub use gossamer_registry::backup::{BackupError, SnapshotEntry, Target};
@@ -44,6 +44,8 @@ pub struct RestoreReport {
     /// False if the data directory still had the core's identity, which is newer and was kept, or if the snapshot has none.
     pub identity: bool,
     pub registry: Option<RelocationReport>,
+    /// Files that the configuration names, and that do not exist.
+    pub missing: Vec<PathBuf>,
 }
 
 /// Why a core was not backed up or restored.
@@ -97,19 +99,21 @@ impl Settings {
     ) -> Result<BackupReport, Error> {
         let layout = Layout::at(&self.data).map_err(BackupError::at(&self.data))?;
         let (name, attachments) = match self.core(&layout)? {
-            Some(core) => (core, read_state(&layout).map_err(BackupError::at(&self.data))?),
+            Some(core) => {
+                (core, read_state(&layout, self.files_in_data()).map_err(BackupError::at(&self.data))?)
+            }
             // Such cores make their identities from the root, so none has to be kept.
             None if self.ca.is_some() && self.registry.postgres.is_some() => {
                 (format!("{}/any", self.mesh), Attachments::new())
             }
             None => return Err(Error::NoCore(self.data.clone())),
         };
-        let holds_root =
-            matches!(self.authority(&layout.identity()), Ok(Some(authority)) if authority.is_root());
+        let authority = self.authority(&layout.identity()).ok().flatten();
         let core = CoreState {
             name: &name,
             attachments: &attachments,
-            lacks_root: self.ca.is_none() && !holds_root,
+            lacks_root: self.ca.is_none() && !authority.as_ref().is_some_and(Authority::is_root),
+            is_outdated: &|files| authority.as_ref().is_some_and(|authority| !has_roots(files, authority)),
         };
         Ok(target.back_up(&self.stores(&layout), core, keep, on_progress)?)
     }
@@ -133,7 +137,7 @@ impl Settings {
         if !snapshot.core().starts_with(&format!("{}/", self.mesh)) {
             return Err(Error::OtherMesh { core: snapshot.core().to_owned(), mesh: self.mesh.to_string() });
         }
-        let files = snapshot.attachments()?;
+        let mut files = snapshot.attachments()?;
         if files.is_empty() && (self.ca.is_none() || scope == Scope::Identity) {
             return Err(Error::NoIdentity);
         }
@@ -148,6 +152,10 @@ impl Settings {
             layout.generation().exists() && matches!(self.authority(&layout.identity()), Ok(Some(_)));
         let writes_identity = !is_whole && !is_other && !files.is_empty();
         let info = snapshot.info().clone();
+        // What the operator has put back already may be newer.
+        for name in self.files_in_data().iter().filter(|name| layout.root().join(name).exists()) {
+            files.remove(&name.display().to_string());
+        }
         let write = || {
             if writes_identity {
                 write_state(&layout, &files).map_err(BackupError::at(&self.data))
@@ -164,7 +172,12 @@ impl Settings {
         if matches!(registry, Err(BackupError::Restore(RelocationError::Occupied))) {
             return Err(Error::Occupied);
         }
-        Ok(RestoreReport { snapshot: info, identity: writes_identity, registry: registry? })
+        Ok(RestoreReport {
+            snapshot: info,
+            identity: writes_identity,
+            registry: registry?,
+            missing: self.missing_files(),
+        })
     }
 
     /// Whether the core in this data directory can serve the snapshot's registry as it is.
@@ -178,7 +191,15 @@ impl Settings {
     }
 }
 
-fn read_state(layout: &Layout) -> io::Result<Attachments> {
+/// Whether the files have the certificates of all roots that are trusted now.
+fn has_roots(files: &Attachments, authority: &Authority) -> bool {
+    let certificates = files.iter().filter(|(name, _)| name.ends_with(".crt"));
+    let pins: Vec<_> =
+        certificates.filter_map(|(_, pem)| Pin::all_in(str::from_utf8(pem).ok()?)).flatten().collect();
+    authority.roots().iter().all(|root| Pin::of(root).is_ok_and(|pin| pins.contains(&pin)))
+}
+
+fn read_state(layout: &Layout, named: Vec<PathBuf>) -> io::Result<Attachments> {
     let read = |paths: &[PathBuf]| {
         let mut files = Attachments::new();
         paths.iter().try_for_each(|path| read_tree(layout.root(), path, &mut files)).map(|()| files)
@@ -186,7 +207,8 @@ fn read_state(layout: &Layout) -> io::Result<Attachments> {
     for _ in 0..READS_MAX {
         let mut files = read(&[layout.identity()])?;
         if files == read(&[layout.identity()])? {
-            files.extend(read(&layout.state())?);
+            let named = named.into_iter().map(|name| layout.root().join(name));
+            files.extend(read(&Vec::from_iter(named.chain(layout.state())))?);
             return Ok(files);
         }
     }

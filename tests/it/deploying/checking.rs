@@ -81,6 +81,8 @@ fn what_its_reader_cannot_use_is_not_valid() {
             "{text}: {said}"
         );
     }
+    site.write("core.toml", "mesh = 'a'\ndata = 'data'\ntrusted_proxies = ['0.0.0.0/0']");
+    assert!(site.run(HOST, "gossamer config check core.toml").contains("every client chooses the address"));
     site.write("yum.env", "GOSSAMER_YUM_SINGING_KEY=a");
     site.write("agent.toml", "data = 'data'");
     let said = site.run(HOST, "gossamer config check yum.env agent.toml");

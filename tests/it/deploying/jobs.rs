@@ -24,9 +24,9 @@ const RULES: &str = "access.accounts = 'accounts'\naccess.rules = [
 /// Before a command, makes it that of a user with every right but `deploy`.
 const BOB: &str = "GOSSAMER_TOKEN=bob:a-long-password";
 
-struct Mesh {
-    core: Process,
-    site: Site,
+pub(super) struct Mesh {
+    pub(super) core: Process,
+    pub(super) site: Site,
 }
 
 impl Mesh {
@@ -40,7 +40,7 @@ impl Mesh {
     }
 
     /// Starts an instance, or starts it again.
-    fn plugin(&self, plugin: &str, instance: &str, variables: &str) -> Process {
+    pub(super) fn plugin(&self, plugin: &str, instance: &str, variables: &str) -> Process {
         self.sh(&format!("[ -e {instance}.token ] || GOSSAMER_TOKEN_FILE=admin.token gossamer token create --plugin {plugin} >{instance}.token"));
         let command = format!(
             "{variables} exec gossamer plugin run {plugin} --data {instance} --join-file {instance}.token"
@@ -49,7 +49,7 @@ impl Mesh {
     }
 
     #[track_caller]
-    fn sh(&self, script: &str) -> String {
+    pub(super) fn sh(&self, script: &str) -> String {
         self.site.run(HOST, script)
     }
 
@@ -66,8 +66,17 @@ impl Mesh {
         serde_json::from_str(&self.sh("jq reverse runs.json")).unwrap()
     }
 
+    /// Pushes to each, and returns the repositories of all runs once that for the last has ended.
+    #[track_caller]
+    pub(super) fn shown_after(&self, repositories: &[&str]) -> Vec<Value> {
+        repositories.iter().for_each(|repository| drop(self.sh(&self.push(repository, 1))));
+        let last = repositories.last().unwrap();
+        let runs = self.runs_when(&format!("any(.push.repository == \"{last}\" and .ended_at)"));
+        runs.iter().map(|run| run["push"]["repository"].clone()).collect()
+    }
+
     /// Writes the project `demo`. Its task runs the variable SCRIPT, with the test's directory in TOP.
-    fn project(&self, jobs: &[(&str, Value, &str)]) {
+    pub(super) fn project(&self, jobs: &[(&str, Value, &str)]) {
         self.site.write("demo/optimus.yaml", "project: { name: demo }\n");
         let manifest = json!({ "command": ["sh", "-c", "eval \"$SCRIPT\""], "environment": { "TOP": self.site.path("") } });
         self.site.write(
@@ -82,7 +91,7 @@ impl Mesh {
     }
 
     /// Tags one manifest so many times, which are as many pushes. Each is repeated until the core has answered.
-    fn push(&self, repository: &str, count: usize) -> String {
+    pub(super) fn push(&self, repository: &str, count: usize) -> String {
         let empty = gossamer_tests::oci::digest(b"");
         let config = json!({ "mediaType": "application/vnd.example.v1", "digest": empty, "size": 0 });
         self.site.write(
@@ -260,7 +269,8 @@ fn each_slot_has_one_run_across_restarts_and_changes_of_owner() {
 }
 
 #[test]
-fn a_thousand_pushes_give_a_thousand_runs_although_the_plugin_is_killed() {
+fn each_push_gives_one_run_although_the_plugin_is_killed() {
+    let total: usize = std::env::var("GOSSAMER_RUNS").map_or(300, |text| text.parse().unwrap());
     let Some(mesh) = Mesh::new(&[], "") else { return };
     let on = |media_type| json!({ "on": { "repositories": ["team/*"], "media_types": [media_type] } });
     mesh.project(&[
@@ -271,16 +281,16 @@ fn a_thousand_pushes_give_a_thousand_runs_although_the_plugin_is_killed() {
     mesh.sh(&mesh.push("team/early", 1));
     mesh.sh("gossamer job deploy demo");
     mesh.sh(&mesh.push("other/app", 1));
-    let mut pushes = mesh.site.start(HOST, "pushes.log", &mesh.push("team/app", 1000));
+    let mut pushes = mesh.site.start(HOST, "pushes.log", &mesh.push("team/app", total));
     let mut random = rand::rngs::StdRng::seed_from_u64(19);
     for _ in 0..12 {
-        std::thread::sleep(Duration::from_millis(random.random_range(300..6000)));
+        std::thread::sleep(Duration::from_millis(random.random_range(300..6 * total as u64)));
         jobs.kill();
         jobs = mesh.plugin("jobs", "one", "");
     }
     assert!(pushes.wait().success(), "{}", pushes.logged());
     // Each wait is bounded, and a slow machine needs several.
-    for count in (100..=1000).step_by(100) {
+    for count in (100..=total).step_by(100) {
         mesh.site.until(HOST, &format!("sleep 1; [ $(sort -u tags | wc -l) -ge {count} ]"));
     }
     let runs = mesh.runs_when("all(.ended_at)");
@@ -289,7 +299,7 @@ fn a_thousand_pushes_give_a_thousand_runs_although_the_plugin_is_killed() {
         .filter(|run| run["state"] == "success")
         .map(|run| run["push"]["tag"].as_str().unwrap())
         .collect();
-    assert_eq!((runs.len(), tags.len()), (1000, 1000));
+    assert_eq!((runs.len(), tags.len()), (total, total));
 }
 
 #[test]

@@ -8,7 +8,7 @@ use gossamer_tests::site::Site;
 
 use super::{CONFIG, CURL, site};
 
-pub(super) const HOST: &str = "nomad";
+pub(super) const HOST: &str = "host";
 
 /// The fingerprints on the list would call the metadata addresses of clouds.
 pub(super) const AGENT: &str = r#"

@@ -6,6 +6,7 @@ use gossamer_tests::tool;
 use serde_json::json;
 
 use super::browser::Browser;
+use super::jobs::Mesh;
 use super::{LOOPBACK, core, plain_proxy, site};
 
 const HOST: &str = "host";
@@ -129,4 +130,58 @@ fn the_console_signs_in_as_a_public_client_and_manages_tokens() {
     browser.click("button", "Log out");
     browser.shows("sso", "h1", "Log in");
     assert!(site.fails(HOST, "GOSSAMER_TOKEN_FILE=session gossamer whoami").contains("logout"));
+}
+
+#[test]
+fn a_pasted_address_signs_in_and_a_refusal_by_require_ends_what_the_user_has() {
+    let strict = |manual: String| {
+        manual
+            .replace("groups_claim", "require.employed = true\ngroups_claim")
+            .replace(", \"offline_access\"", "")
+            + "parameters = { login_hint = 'a&b' }"
+    };
+    let Some((_all, site)) = start(&["nginx", "script"], strict) else { return };
+    // As on another machine, this browser reaches the provider and the proxy, and not the terminal's port.
+    let elsewhere = "curl --connect-to :3000::3000 --connect-to :80::80 --connect-to :::1";
+    site.write("remote", BROWSER.replace("curl", elsewhere));
+    site.run(
+        HOST,
+        &format!(
+            r"{{ timeout 60 sh -c 'until grep -qs Paste terminal; do sleep 0.1; done'; sh remote $(grep -o 'http://127.0.0.1:3000[!-~]*' terminal) || echo; }} |
+            BROWSER=true timeout 60 script -qefc 'gossamer login --sso {URL}' terminal
+            grep -F login_hint=a%26b terminal; gossamer access-token create laptop --repositories a >token"
+        ),
+    );
+    site.write("users.json", r#"{"ann": ["former"]}"#);
+    site.run(HOST, &format!("{WITH_TOKEN} whoami"));
+    assert!(site.fails(HOST, SIGN_IN).contains("`require`"));
+    for program in ["gossamer", WITH_TOKEN] {
+        assert!(site.fails(HOST, &format!("{program} whoami")).contains("must sign in again"));
+    }
+}
+
+#[test]
+fn jobs_follow_the_provider_within_the_scope_of_the_token_that_deployed_them() {
+    let rule = "access.rules = [{ principals = ['oidc/**'], repositories = ['artifacts/jobs/**'], actions = ['deploy'] },";
+    let change = |manual: String| manual.replace("access.rules = [", rule) + "recheck_seconds = 1";
+    let Some((mut all, site)) = start(&["nginx"], change) else { return };
+    let mesh = Mesh { core: all.remove(0), site };
+    mesh.project(&[("show", json!({ "on": { "repositories": ["team/*", "users/**"] } }), "true")]);
+    let _jobs = mesh.plugin("jobs", "one", "");
+    mesh.sh(&format!(
+        "{SIGN_IN}
+        gossamer access-token create ci --repositories 'artifacts/jobs/**,team/in*,users/**' --rights deploy >token
+        {WITH_TOKEN} job deploy demo"
+    ));
+    assert_eq!(mesh.shown_after(&["team/outside", "team/inside"]), ["team/inside"]);
+
+    mesh.site.write("users.json", "{}");
+    mesh.site.until(
+        HOST,
+        "GOSSAMER_TOKEN_FILE=admin.token gossamer job status | grep 'pushes wait.*ann must sign in again'",
+    );
+    mesh.sh(&[mesh.push("team/inner", 1), mesh.push("users/ann/held", 1)].join("\n"));
+    mesh.site.write("users.json", r#"{"ann": []}"#);
+    mesh.sh(SIGN_IN);
+    assert_eq!(mesh.shown_after(&["users/ann/last"]), ["team/inside", "users/ann/held", "users/ann/last"]);
 }

@@ -55,6 +55,11 @@ fn a_restore_lists_all_refs_and_neither_freezes_other_files_nor_takes_over_jobs(
     world.sh(&format!(
         "{restore}/ostree/os; curl -fLO {CORE}/artifacts/ostree/os/repo/summary; grep -q first-ref summary; grep -q second-ref summary"
     ));
+    world.sh(&format!(
+        "ostree pull-local --repo=second-ref first-ref; ostree summary --repo=second-ref -u; echo signature >second-ref/summary.sig
+        gossamer push ostree --repo os second-ref; {restore}/ostree/os
+        curl -fL {CORE}/artifacts/ostree/os/repo/summary | cmp second-ref/summary"
+    ));
     world.refuses(&format!("{restore}/static/then"), "delete it first");
     world.sh(&format!("gossamer repo delete -y artifacts/static/then; {restore}/static/then"));
     world.refuses(&format!("{restore}/jobs/demo"), "gossamer job deploy");

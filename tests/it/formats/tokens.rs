@@ -121,6 +121,8 @@ fn a_token_stays_within_its_scope_and_its_owner_and_survives_a_restore() {
         world.sh(&format!("{WITH_TOKEN} repo list; curl -fu any:$(cat token) 127.0.0.1:5000/v2/_catalog"));
     assert!(seen.contains("static/open/files") && !seen.contains("secret"), "{seen}");
     world.refuses("gossamer access-token create ci --repositories a", "has a token named ci");
+    world.sh("for _ in $(seq 8); do gossamer access-token create same --repositories a >>same & done; wait");
+    assert_eq!(world.sh("wc -l <same; gossamer access-token list | grep -c same"), "1\n1");
     world.refuses("gossamer access-token create long --repositories a --ttl 367d", "token_days_max");
     let bob = "GOSSAMER_TOKEN=bob:a-long-password gossamer access-token";
     world.refuses(&format!("{bob} revoke $(cut -d_ -f2 token)"), "404");
@@ -135,12 +137,16 @@ fn a_token_stays_within_its_scope_and_its_owner_and_survives_a_restore() {
     world.refuses(&format!("GOSSAMER_TOKEN=$({bob} create all --repositories '**' --rights '*') gossamer push static --repo bob a"), "user/bob lacks");
     world.eventually("GOSSAMER_TOKEN_FILE=brief gossamer whoami 2>&1 | grep 'brief has expired'");
 
+    world.sh("cp accounts core; sed -i \"/accounts *=/s|=.*|= '$PWD/core/accounts'|\" core.toml");
     world.sh("gossamer backup backups --config core.toml");
     world.fails(HOST, "grep -rq $(cut -d_ -f3 token) core core.log backups");
     world.processes.clear();
-    world.sh("rm -r core; gossamer restore backups --config core.toml");
+    let said = world.sh(
+        "rm -r core; mv admin.token kept; gossamer restore backups --config core.toml; mv kept admin.token",
+    );
+    assert!(said.contains("admin.token, which is not in the backup") && !said.contains("accounts"), "{said}");
     world.processes.push(world.listen("core", 5000, "gossamer core --config core.toml"));
     world.eventually(&format!("{WITH_TOKEN} whoami | grep user/ada"));
-    world.sh("gossamer user remove ada --accounts accounts; gossamer user add ada --accounts accounts --password-file password");
+    world.sh("gossamer user remove ada --accounts core/accounts; gossamer user add ada --accounts core/accounts --password-file password");
     world.eventually(&format!("{WITH_TOKEN} whoami 2>&1 | grep 'password of the account has changed'"));
 }

@@ -74,6 +74,12 @@ async fn a_core_reports_the_loss_of_the_primary_and_finds_the_next_one() {
     let (s3, port) = (S3::start(), ports::reserve());
     let mesh = core(&[port, primary.port()], &s3).await.plugin("static").await;
     mesh.put(FILE, "kept").await;
+    let create = ["access-token", "create", "ci", "--robot", "ci", "--repositories", "**"];
+    let token = tool::run(mesh.command().args(create));
+    let with_token = async || {
+        let request = mesh.client().get(format!("{}/api/v1/session", mesh.base()));
+        request.bearer_auth(token.trim()).send().await.unwrap()
+    };
     let standby = primary.standby(port);
     drop(primary);
 
@@ -90,8 +96,11 @@ async fn a_core_reports_the_loss_of_the_primary_and_finds_the_next_one() {
     ] {
         assert_unavailable(mesh.get(path).await, reason).await;
     }
+    mesh.until("the token is looked up again", async || with_token().await.status() != StatusCode::OK).await;
+    assert_unavailable(with_token().await, reason).await;
     standby.ask(DATABASE, "SELECT pg_promote()");
     assert_recovers(&mesh).await;
+    assert!(with_token().await.text().await.unwrap().contains("robot/ci"));
     assert_eq!(mesh.get(FILE).await.text().await.unwrap(), "kept");
 
     standby.set("default_transaction_read_only", "on");

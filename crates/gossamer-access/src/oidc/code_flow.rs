@@ -47,7 +47,7 @@ pub struct Grant {
 }
 
 /// Whom a grant is for.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct GrantedUser {
     pub holder: Holder,
     /// The claim `sub`, which a provider never gives to another person, unlike a name.
@@ -60,6 +60,13 @@ pub enum FlowError {
     Ended,
     #[error("what the provider says of the user is refused: {0}")]
     Claims(Refused),
+    #[error("the claims of the user are not those that `require` of the issuer demands")]
+    Excluded(Box<GrantedUser>),
+    #[error(
+        "the provider has sent a link in place of the user's groups, as it does if there are many: have it send only \
+         those that are assigned to this application"
+    )]
+    TooManyGroups,
     /// It says nothing about the user.
     #[error("cannot use the provider")]
     Provider(#[source] Cause),
@@ -151,11 +158,7 @@ impl Client {
                 "it has sent no ID token, and UserInfo lacks a configured claim".into(),
             ));
         }
-        let id = claims.get("sub").and_then(Value::as_str).ok_or(FlowError::Claims(Refused::Claim("sub")))?;
-        Ok(GrantedUser {
-            id: id.to_owned(),
-            holder: super::holder(&claims, issuer, now).map_err(FlowError::Claims)?,
-        })
+        granted_user(&claims, issuer, now)
     }
 
     async fn id_claims(&self, token: &str, now: u64) -> Result<Map<String, Value>, Refused> {
@@ -236,6 +239,27 @@ impl Client {
         let fresh = Arc::new((self.source.fetcher.document(None).await?, Instant::now()));
         self.discovered.store(Some(Arc::clone(&fresh)));
         Ok(fresh)
+    }
+}
+
+pub(super) fn granted_user(
+    claims: &Map<String, Value>,
+    issuer: &Issuer,
+    now: u64,
+) -> Result<GrantedUser, FlowError> {
+    let id = claims.get("sub").and_then(Value::as_str).ok_or(FlowError::Claims(Refused::Claim("sub")))?;
+    // OpenID Connect Core 1.0, section 5.6.2.
+    let is_elsewhere = |claim: &String| {
+        find(claims, claim).is_none() && find(claims, &format!("_claim_names.{claim}")).is_some()
+    };
+    if issuer.groups_claim.as_ref().is_some_and(is_elsewhere) {
+        return Err(FlowError::TooManyGroups);
+    }
+    let holder = super::holder(claims, issuer, now).map_err(FlowError::Claims)?;
+    let user = GrantedUser { id: id.to_owned(), holder };
+    match super::check_required(claims, issuer) {
+        Ok(()) => Ok(user),
+        Err(_) => Err(FlowError::Excluded(Box::new(user))),
     }
 }
 

@@ -366,3 +366,14 @@ fn the_numbers_of_a_key_may_be_padded() {
         assert!(fixture.verify(&token).is_ok(), "{key}");
     }
 }
+
+#[test]
+fn a_link_in_place_of_the_groups_is_not_taken_for_no_groups() {
+    let issuer = Issuer { groups_claim: Some("groups".to_owned()), ..Fixture::new().issuer };
+    let user = |elsewhere: &str| {
+        let claims = json!({ "sub": "ann", "_claim_names": { elsewhere: "src1" } });
+        code_flow::granted_user(claims.as_object().unwrap(), &issuer, NOW)
+    };
+    assert!(matches!(user("groups"), Err(code_flow::FlowError::TooManyGroups)));
+    assert!(user("address").unwrap().holder.groups.is_empty());
+}

@@ -61,6 +61,8 @@ pub enum BackupError {
     Registry(#[from] Error),
     #[error(transparent)]
     Restore(#[from] RelocationError),
+    #[error("all snapshots with the root key are damaged; back up the core that holds it")]
+    NoRootKey,
 }
 
 // === impl BackupError ===

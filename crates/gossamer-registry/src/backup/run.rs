@@ -25,6 +25,8 @@ pub struct CoreState<'a> {
     /// Whether only another core has the root key. Its files are then taken over from the newest snapshot, or pruning
     /// would in time remove the last copy of that key.
     pub lacks_root: bool,
+    /// Whether such files are from before the last rotation of the root.
+    pub is_outdated: &'a dyn Fn(&Attachments) -> bool,
 }
 
 struct Run<'a> {
@@ -83,10 +85,9 @@ impl Target {
 impl Run<'_> {
     fn take(&self, backups: &mut Directory) -> Result<BackupReport, BackupError> {
         let scratch = backups.prepare()?;
-        let identity_from = self.identity_from(backups)?;
-        let (core, files) = match identity_from {
-            Some(number) => (backups.core(number)?, attachments(&*backups.inspect(number)?)?),
-            None => (self.core.name.to_owned(), self.core.attachments.clone()),
+        let (identity_from, core, files) = match self.earlier_identity(backups)? {
+            Some((number, files)) => (Some(number), backups.core(number)?, files),
+            None => (None, self.core.name.to_owned(), self.core.attachments.clone()),
         };
         let copied = Copied::default();
         let mut suspects = BTreeSet::new();
@@ -102,6 +103,7 @@ impl Run<'_> {
                     removed: Vec::new(),
                     freed_bytes: 0,
                     identity_from,
+                    identity_is_outdated: identity_from.is_some() && (self.core.is_outdated)(&files),
                 });
             }
             suspects = lacking;
@@ -110,13 +112,24 @@ impl Run<'_> {
     }
 
     /// The snapshot whose attachments are kept in place of this core's.
-    fn identity_from(&self, backups: &Directory) -> Result<Option<u64>, BackupError> {
-        match backups.target.numbers()?.pop() {
-            Some(newest) if self.core.lacks_root && backups.core(newest)? != self.core.name => {
-                Ok(Some(newest))
+    fn earlier_identity(&self, backups: &Directory) -> Result<Option<(u64, Attachments)>, BackupError> {
+        let mut is_damaged = false;
+        for number in backups.target.numbers()?.into_iter().rev() {
+            if !self.core.lacks_root || backups.core(number)? == self.core.name {
+                break;
             }
-            Some(_) | None => Ok(None),
+            match backups.inspect(number) {
+                Err(BackupError::Damaged(_)) => {
+                    warn!(
+                        number,
+                        "The catalog of a snapshot is damaged, so the identity is taken from an earlier one"
+                    );
+                    is_damaged = true;
+                }
+                catalog => return Ok(Some((number, attachments(&*catalog?)?))),
+            }
         }
+        if is_damaged { Err(BackupError::NoRootKey) } else { Ok(None) }
     }
 
     /// Returns the blobs that the registry's store does not have whole.

@@ -185,6 +185,15 @@ fn why_nobody(settings: &Settings, pattern: &str) -> Option<String> {
         {
             format!("access.issuers has no issuer named {first:?}")
         }
+        "group/"
+            if is_nested
+                && settings
+                    .issuers
+                    .iter()
+                    .any(|issuer| issuer.base.name == first && issuer.base.groups_claim.is_none()) =>
+        {
+            format!("the issuer {first} has no groups_claim")
+        }
         "plugin/" if !name.contains('*') && name.parse::<gossamer_oci::PluginName>().is_err() => {
             "no plugin can have this name".to_owned()
         }

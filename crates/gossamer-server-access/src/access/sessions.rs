@@ -216,10 +216,8 @@ impl Access {
         let is_session = tokens::session_id(claims).is_some();
         if named.kind() != claims.kind {
             return Err(Refused::Claim("kind").into());
-        } else if stamp.is_none() && is_session {
-            // The token server's tokens of an older core have no stamp either, but last only minutes.
-            return Err(Refusal::ended("the session is from an earlier release: log in again"));
         }
+        // Cores of 0.1.0 stamp only what they issue for passwords. Their other sessions last their time, as they do there.
         let stamp = stamp.filter(|stamp| *stamp != UNKNOWN_CREDENTIAL);
         let read = match &named {
             Principal::User(read) => read,

@@ -1,6 +1,7 @@
 //! Single sign-on: signs people in at a provider, and keeps what it has last said of them for their sessions and tokens.
 
 mod config;
+mod deployers;
 mod recheck;
 
 use std::sync::Arc;
@@ -18,7 +19,7 @@ pub(super) use config::Provider;
 use super::login::{Credential, stamp};
 use super::store::Record;
 use super::tokens::ID_BYTES;
-use super::{Access, Login, Principal, Refusal, RefusalKind, Rules, User, UserKind, now};
+use super::{Access, Login, Principal, Refusal, RefusalKind, Rules, StoreError, User, UserKind, now};
 
 /// What a provider has last said of a user. Times are in seconds since 1970.
 #[derive(Serialize, Deserialize)]
@@ -104,7 +105,7 @@ impl From<FlowError> for Refusal {
         match error {
             FlowError::Provider(_) => Self::new(RefusalKind::Unavailable, "provider", Chain(&error)),
             FlowError::Claims(reason) => Self::ended(Self::from(reason).into_reason()),
-            FlowError::Ended => Self::ended(error),
+            FlowError::Ended | FlowError::Excluded(_) | FlowError::TooManyGroups => Self::ended(error),
         }
     }
 }
@@ -149,8 +150,11 @@ impl Access {
             return Err(Refusal::ended("the code is from another provider"));
         }
         let grant = provider.client.exchange(flow, callback.code).await?;
-        let mut user =
-            SignedIn::confirmed_now(provider, provider.client.user(&grant, Some(flow), now()).await?);
+        let granted = provider.client.user(&grant, Some(flow), now()).await;
+        if let Err(FlowError::Excluded(user)) = &granted {
+            self.exclude(SignedIn::confirmed_now(provider, GrantedUser::clone(user))).await?;
+        }
+        let mut user = SignedIn::confirmed_now(provider, granted?);
         if provider.config.recheck_seconds().is_some() {
             user.refresh_token = grant.refresh_token;
             if user.refresh_token.is_none() {
@@ -167,6 +171,16 @@ impl Access {
             user.login(user.id.clone().ok_or_else(|| Refusal::ended("the system returned no random bytes"))?);
         self.store.put(&user.name.clone(), user).await?;
         Ok(login)
+    }
+
+    /// Ends what an earlier sign-in of this person has begun.
+    async fn exclude(&self, user: SignedIn) -> Result<(), StoreError> {
+        match self.store.get::<SignedIn>(&user.name).await? {
+            Some(earlier) if earlier.record.stamp == user.stamp => {
+                self.store.remove::<SignedIn>(&user.name).await
+            }
+            Some(_) | None => Ok(()),
+        }
     }
 
     /// For a token that was issued to a sign-in.

@@ -141,8 +141,9 @@ impl Store {
         let Some(registry) = &self.registry else { return Ok(Vec::new()) };
         let parse = |CredentialRow { key, record: text, .. }| {
             // The parser's own message could quote a refresh token.
-            let damaged =
-                |_| Error::Catalog(format!("the row {key} of the table credentials is damaged").into());
+            let damaged = |_| {
+                Error::Catalog(format!("the row {key} of the table credentials is damaged: delete it").into())
+            };
             let record = serde_json::from_str(&text).map_err(damaged)?;
             Ok(Stored { id: key.split_once('/').unwrap_or_default().1.to_owned(), record, text })
         };
@@ -158,10 +159,12 @@ impl Store {
     /// Stores a changed record. Returns false if another change came first.
     pub(super) async fn update<T: Record>(&self, stored: &mut Stored<T>) -> Result<bool, StoreError> {
         let row = row(&stored.id, &stored.record);
-        let expected = std::mem::replace(&mut stored.text, row.record.clone());
-        self.change(CredentialChange::Replace { row, expected })
-            .await
-            .inspect(|_| self.forget::<T>(&stored.id))
+        let text = row.record.clone();
+        let is_changed =
+            self.change(CredentialChange::Replace { row, expected: stored.text.clone() }).await?;
+        stored.text = text;
+        self.forget::<T>(&stored.id);
+        Ok(is_changed)
     }
 
     pub(super) async fn remove<T: Record>(&self, id: &str) -> Result<(), StoreError> {

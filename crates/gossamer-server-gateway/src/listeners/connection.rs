@@ -20,6 +20,7 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
 use tower::Service as _;
 
 use super::answers::Answers;
@@ -55,6 +56,8 @@ pub(super) struct Origin {
     pub(super) principal: Option<Principal>,
     pub(super) certificate_end: Option<CertificateEnd>,
     pub(super) hop: Option<Hop>,
+    /// For changes that outlive the connection. A core that stops waits for them.
+    pub(super) tasks: TaskTracker,
 }
 
 /// An accepted connection, with all that is needed to serve it.
@@ -70,6 +73,9 @@ pub(super) struct Connection {
 impl Origin {
     fn describe(&self, request: &mut Request<Incoming>) {
         let client = self.hop.as_ref().map_or(self.client, |hop| hop.client(self.client, request.headers()));
+        if !request.method().is_safe() {
+            request.extensions_mut().insert(self.tasks.clone());
+        }
         let extensions = request.extensions_mut();
         extensions.insert(ClientAddress(client));
         if let Some(principal) = self.principal.clone() {

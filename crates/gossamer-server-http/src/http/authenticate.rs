@@ -17,6 +17,7 @@ use gossamer_server_routing::decisions::{self, Decisions, Refusal};
 use http::header::{self, HeaderValue};
 use http::{Extensions, HeaderMap, StatusCode};
 use time::OffsetDateTime;
+use tokio_util::task::TaskTracker;
 
 use super::challenge::{Challenge, Needed};
 use super::denied::Denials;
@@ -33,15 +34,11 @@ pub struct Until(pub u64);
 /// request is.
 pub async fn authenticate(State(gateway): State<Arc<Gateway>>, request: Request, next: Next) -> Response {
     let is_detached = is_admin_change(&request) && !gateway.is_on_mounted_host(&request);
+    let tasks = is_detached.then(|| request.extensions().get::<TaskTracker>().cloned().unwrap_or_default());
     let answer = async move { authenticated(&gateway, request, |request| next.run(request)).await };
-    if !is_detached {
-        return answer.await;
-    }
-    #[expect(
-        clippy::disallowed_methods,
-        reason = "it must outlive its connection, to be made whole and audited"
-    )]
-    tokio::spawn(answer).await.unwrap_or_else(|_| StatusCode::INTERNAL_SERVER_ERROR.into_response())
+    let Some(tasks) = tasks else { return answer.await };
+    // It must outlive its connection, to be made whole and audited.
+    tasks.spawn(answer).await.unwrap_or_else(|_| StatusCode::INTERNAL_SERVER_ERROR.into_response())
 }
 
 /// A collection takes long and can be interrupted; the registry audits what it removes.

@@ -75,6 +75,10 @@ trait Guard: Send + Sync {
     fn can_protect_tags(&self) -> bool {
         true
     }
+
+    fn deployer_stamp<'a>(&'a self, _: &'a Principal) -> BoxFuture<'a, Result<Option<String>, String>> {
+        Box::pin(std::future::ready(Ok(None)))
+    }
 }
 
 /// What a right is needed on.
@@ -177,6 +181,10 @@ impl From<V2> for Shared {
 impl Guard for Access {
     fn can_protect_tags(&self) -> bool {
         self.has_own_policy()
+    }
+
+    fn deployer_stamp<'a>(&'a self, user: &'a Principal) -> BoxFuture<'a, Result<Option<String>, String>> {
+        Box::pin(Self::deployer_stamp(self, user))
     }
 
     fn allows<'a>(

@@ -54,6 +54,14 @@ impl Setup {
                 ));
             }
         }
+        for all in ["0.0.0.0/0", "::/0"] {
+            if all.parse().is_ok_and(|all| self.settings.trusted_proxies.contains(&all)) {
+                doubts.push(format!(
+                    "trusted_proxies: with {all}, every client chooses the address that is logged for it, and can guess \
+                     passwords without being slowed; name only the networks of the proxies"
+                ));
+            }
+        }
         if let Some(file) = &self.settings.join_file
             && self.root.is_none()
             && matches!(entering::token(None, Some(file)), Ok(None))

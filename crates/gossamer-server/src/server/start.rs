@@ -167,7 +167,7 @@ fn start_maintenance(local: &LocalState, background: &Background) {
     let registry = &local.registry;
     let settings = &local.settings.registry;
     let tasks = background.tasks();
-    background.run(Arc::clone(&local.access).maintain());
+    tasks.spawn(Arc::clone(&local.access).maintain(background.closing()));
     tasks.spawn(http::metrics::count(background.closing()));
     tasks.spawn(maintenance::end_idle_uploads(registry.clone(), background.closing()));
     tasks.spawn(maintenance::finish_deferred(registry.clone(), background.closing()));

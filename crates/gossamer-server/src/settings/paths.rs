@@ -58,6 +58,19 @@ impl Settings {
         paths
     }
 
+    /// The accounts and the TLS key, relative to `data`, if they lie there as after `init --systemd`.
+    pub(crate) fn files_in_data(&self) -> Vec<PathBuf> {
+        let files = [&self.access.accounts, &self.tls.key].into_iter().flatten();
+        let names = files.filter_map(|file| file.strip_prefix(&self.data).ok());
+        names.filter(|name| name.iter().all(|part| part != "..")).map(Path::to_owned).collect()
+    }
+
+    /// Except the join token, which is needed only once.
+    pub(crate) fn missing_files(&self) -> Vec<PathBuf> {
+        let mut settings = Self { join_file: None, ..self.clone() };
+        settings.files().into_iter().filter(|file| !file.exists()).map(|file| file.clone()).collect()
+    }
+
     /// The files that a core reads.
     fn files(&mut self) -> Vec<&mut PathBuf> {
         let mut files = Vec::new();

@@ -74,7 +74,13 @@ pub(super) async fn back_up(options: Backup, output: Output) -> anyhow::Result<(
         report.damaged.len(),
         "the snapshot lacks blobs that are damaged in the registry",
         PUSH_AGAIN,
-    )
+    )?;
+    anyhow::ensure!(
+        !report.identity_is_outdated,
+        Failure::new(Class::Ailing, "the snapshot has a root key from before the last `ca rotate`")
+            .advise("Back up the core that holds the root key.")
+    );
+    Ok(())
 }
 
 async fn prune(target: Target, keep: NonZeroUsize, output: Output) -> anyhow::Result<()> {
@@ -122,6 +128,9 @@ pub(super) async fn restore(options: Restore, address: &str, output: Output) -> 
     } else {
         if let Some(registry) = &report.registry {
             println!("Restored {} to {}.", describe(&report.snapshot), registry.place);
+            println!(
+                "Access tokens that were revoked after that time work again: revoke them once the core runs."
+            );
         }
         if has_identity {
             let identity = if report.identity { "Restored" } else { "Kept" };
@@ -130,6 +139,9 @@ pub(super) async fn restore(options: Restore, address: &str, output: Output) -> 
             println!("The snapshot has no identity: each core makes its own from the root in `ca`.");
         }
         damaged.iter().for_each(|digest| println!("damaged: {digest}"));
+        for file in &report.missing {
+            println!("The configuration names {}, which is not in the backup: put it back.", file.display());
+        }
         println!("Start the core with `gossamer core --config {}`.", path.display());
     }
     unless_damaged(damaged.len(), "the registry lacks blobs that are damaged in the backup", PUSH_AGAIN)

@@ -1,6 +1,6 @@
 //! What a deployed job is given: the pushes that its deployer may pull, and the secrets of its project, masked.
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{CONFIG, CURL, HOST, Mesh};
 
@@ -53,15 +53,6 @@ fn restart_core(mesh: &mut Mesh, log: &str) {
     mesh.site.until(HOST, "curl -sf 127.0.0.1:5000/readyz");
 }
 
-/// Pushes to each, and returns the repositories of all runs once that for the last has ended.
-#[track_caller]
-fn shown_after(mesh: &Mesh, repositories: &[&str]) -> Vec<Value> {
-    repositories.iter().for_each(|repository| drop(mesh.sh(&mesh.push(repository, 1))));
-    let last = repositories.last().unwrap();
-    let runs = mesh.runs_when(&format!("any(.push.repository == \"{last}\" and .ended_at)"));
-    runs.iter().map(|run| run["push"]["repository"].clone()).collect()
-}
-
 /// A script that stores a manifest of the project again, changed by jq.
 fn rewrite(user: &str, path: &str, change: &str) -> String {
     format!(
@@ -81,12 +72,12 @@ fn a_job_sees_and_reaches_only_what_its_deployer_may_now() {
     let Some(mesh) = mesh() else { return };
     let _jobs = mesh.plugin("jobs", "one", "");
     mesh.sh("GOSSAMER_TOKEN=$(cat admin.token) gossamer job deploy demo");
-    assert_eq!(shown_after(&mesh, &["finance/before"]), ["finance/before"]);
+    assert_eq!(mesh.shown_after(&["finance/before"]), ["finance/before"]);
 
     // A push that fails changes nothing.
     let failing = rewrite("eve:a-long-password -H 'If-None-Match: *'", "project/manifests/latest", ".");
     mesh.refuses(&failing, &["412"]);
-    assert_eq!(shown_after(&mesh, &["finance/before2"]), ["finance/before", "finance/before2"]);
+    assert_eq!(mesh.shown_after(&["finance/before2"]), ["finance/before", "finance/before2"]);
 
     // The administrator's manifest, stored again by eve, is hers. So is what is replayed.
     mesh.sh(&rewrite("eve:a-long-password", "project/manifests/latest", "."));
@@ -99,7 +90,7 @@ fn a_job_sees_and_reaches_only_what_its_deployer_may_now() {
     let first = mesh.runs_when("true")[0]["id"].as_str().unwrap().to_owned();
     mesh.sh(&format!("{EVE} gossamer job replay {first}"));
     mesh.runs_when(".[0] | .state == \"cancelled\" and (.reason | contains(\"`pull` on finance/before\"))");
-    let mut shown = shown_after(&mesh, &["finance/payroll", "team/app"]);
+    let mut shown = mesh.shown_after(&["finance/payroll", "team/app"]);
     // She may pull her own project, and its manifests are pushes like any other.
     shown.retain(|repository| repository != "artifacts/jobs/demo/project");
     assert_eq!(shown, ["finance/before", "finance/before2", "team/app"]);
@@ -121,7 +112,7 @@ fn a_job_sees_and_reaches_only_what_its_deployer_may_now() {
     mesh.site.until(HOST, "gossamer job logs show | grep 'password \\*\\*\\*'");
     mesh.sh("gossamer user groups eve --accounts accounts");
     mesh.runs_when("all(.ended_at)");
-    let shown = shown_after(&mesh, &["team/later", "artifacts/jobs/demo/mark"]);
+    let shown = mesh.shown_after(&["team/later", "artifacts/jobs/demo/mark"]);
     assert!(!shown.contains(&json!("team/later")), "{shown:?}");
     mesh.sh("gossamer user remove eve --accounts accounts");
     mesh.site
@@ -137,17 +128,17 @@ fn the_deployer_outlasts_restarts_and_pushes_wait_while_nobody_knows_who_it_is()
     assert!(jobs.stop().success());
     restart_core(&mut mesh, "third.log");
     jobs = mesh.plugin("jobs", "one", "");
-    assert_eq!(shown_after(&mesh, &["finance/a", "team/a"]), ["team/a"]);
+    assert_eq!(mesh.shown_after(&["finance/a", "team/a"]), ["team/a"]);
 
     // As after a push through a core of 0.1.0, only the event is left, which has no groups.
     delete_records(&mesh);
     mesh.site.until(HOST, "gossamer job status | grep 'pushes wait until the project is deployed again'");
     mesh.sh(&mesh.push("team/b", 1));
     mesh.sh(&format!("{EVE} gossamer job deploy demo"));
-    assert_eq!(shown_after(&mesh, &["team/c"]), ["team/a", "team/b", "team/c"]);
+    assert_eq!(mesh.shown_after(&["team/c"]), ["team/a", "team/b", "team/c"]);
     // For a user with an account, the event is enough.
     delete_records(&mesh);
-    assert_eq!(shown_after(&mesh, &["finance/d", "team/d"]), ["team/a", "team/b", "team/c", "team/d"]);
+    assert_eq!(mesh.shown_after(&["finance/d", "team/d"]), ["team/a", "team/b", "team/c", "team/d"]);
 
     // A policy that fails is no refusal. Two values for one rule make it fail for eve.
     let file = format!("{HOST}.toml");
@@ -169,7 +160,7 @@ fn the_deployer_outlasts_restarts_and_pushes_wait_while_nobody_knows_who_it_is()
     let released = r#".annotations["dev.gossamer.jobs.record"] |= (fromjson | del(.limit) | tojson)"#;
     mesh.sh(&rewrite("admin:$(cat admin.token)", "state/manifests/deployed", released));
     let _jobs = mesh.plugin("jobs", "one", "");
-    assert_eq!(shown_after(&mesh, &["finance/e"]).len(), 6);
+    assert_eq!(mesh.shown_after(&["finance/e"]).len(), 6);
     mesh.site.until(
         HOST,
         "GOSSAMER_TOKEN=$(cat admin.token) gossamer doctor | grep 'the project demo see all pushes'",

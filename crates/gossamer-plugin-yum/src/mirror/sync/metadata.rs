@@ -172,6 +172,7 @@ impl SyncRun<'_> {
                     present,
                 )
                 .await
+                .inspect(|()| self.mirrors.signer.forget(self.repository))
             }
             Prepared::Rewritten { records, is_signed } => {
                 publish::publish_records(

@@ -97,7 +97,6 @@ impl Access {
                 "a token lasts from a second to {days_max} days (access.token_days_max)"
             )));
         }
-        self.make_room(&owner, &name, &stamp).await?;
         let (id, text) = Secret::generate()
             .ok_or_else(|| TokenError::Unavailable("the system returned no random bytes".to_owned()))?;
         let created = now();
@@ -113,7 +112,7 @@ impl Access {
             hash: Digest::sha256(text.as_bytes()),
             stamp,
         };
-        self.store.put(&id, token.clone()).await?;
+        self.insert(&id, &token).await?;
         Ok((Listed { id, token, ended: None }, text))
     }
 
@@ -133,6 +132,22 @@ impl Access {
                 forbidden("log in with a password or by single sign-on, or have a token created for a robot")
             }
         }
+    }
+
+    async fn insert(&self, id: &str, token: &AccessToken) -> Result<(), TokenError> {
+        let AccessToken { owner, name, stamp, .. } = token;
+        let _alone = self.creating_token.lock().await;
+        self.make_room(owner, name, stamp).await?;
+        self.store.put(id, token.clone()).await?;
+        // Of two cores that create one name at the same time, at least one sees both.
+        let tokens = self.store.page::<AccessToken>(Some(owner), "").await?;
+        if tokens.iter().any(|other| other.id != id && other.record.name == *name) {
+            self.store.remove::<AccessToken>(id).await?;
+            return Err(TokenError::Conflict(format!(
+                "another token named {name} was asked for at the same time"
+            )));
+        }
+        Ok(())
     }
 
     /// A token that has ended for good gives way to one with its name, and when its owner has too many.
@@ -170,6 +185,10 @@ impl Access {
         };
         let is_own = owner.as_ref().is_some_and(|owner| is_in_person(principal, owner));
         if !is_own && !self.may_observe(principal).await {
+            if owner.is_some_and(|owner| owner == principal.name()) {
+                let advice = "log in with a password or by single sign-on to list your access tokens";
+                return Err(TokenError::Forbidden(advice.to_owned()));
+            }
             return Err(lacking(principal, "list these access tokens"));
         } else if after.is_some_and(|id| !is_id(id)) {
             return Err(TokenError::Invalid("after: this is not the id of a token".to_owned()));

@@ -3,7 +3,7 @@
 use super::*;
 
 const SOURCES: &str = r#"accounts = "accounts"
-issuers = [{ name = "github", issuer = "https://issuer.test", audience = ["a"] }]"#;
+issuers = [{ name = "github", issuer = "https://issuer.test", audience = ["a"], groups_claim = "teams" }]"#;
 
 fn reported(sources: &str, (principal, repositories, actions): (&str, &[&str], &[&str])) -> String {
     let rule =
@@ -14,7 +14,7 @@ fn reported(sources: &str, (principal, repositories, actions): (&str, &[&str], &
 
 #[test]
 fn principals_that_can_never_match_are_reported() {
-    let of = |sources, principal| reported(sources, (principal, &["**"], &["pull"]));
+    let of = |sources: &str, principal| reported(sources, (principal, &["**"], &["pull"]));
     let right = "anonymous authenticated admin core user/ann user/ci-* user/* user/** group/dev group/dev-* group/** \
                  group/github/ops group/*/ops group/certificate/build oidc/github/repo:a/b oidc/github/** oidc/*/x \
                  oidc/** certificate/spiffe://a/b plugin/yum plugin/* ** */ci us*/ann";
@@ -26,6 +26,8 @@ fn principals_that_can_never_match_are_reported() {
     for principal in wrong.split(' ') {
         assert!(of(SOURCES, principal).contains(&format!("{principal:?} can never match")), "{principal}");
     }
+    let without_groups = SOURCES.replace("groups_claim", "subject_claim");
+    assert!(of(&without_groups, "group/github/ops").contains("github has no groups_claim"));
     for principal in ["certificate/robot", "group/certificate/build"] {
         assert!(of("", principal).contains("tls.client_authorities"), "{principal}");
     }
@@ -47,7 +49,12 @@ fn repositories_that_can_never_match_are_reported() {
 
 #[test]
 fn rights_that_do_not_apply_as_written_are_reported() {
-    let rows: [(&str, &[&str], &[&str], &str); 6] = [
+    let rows: [(&str, &[&str], &[&str], &str); 11] = [
+        ("user/ann", &[], &["observe"], ""),
+        ("user/ann", &["team/**"], &["observe"], "shows the whole mesh"),
+        ("user/*", &["users/${user}/**"], &["*"], ""),
+        ("user/*", &["users/{user}/**"], &["*"], "matches the word user"),
+        ("authenticated", &["users/${user}/**"], &["*"], "share its `${user}`"),
         ("user/ann", &[], &["administer", "list"], ""),
         ("user/ann", &["**"], &["administer", "*"], ""),
         (

@@ -1,4 +1,4 @@
-//! Asks providers again about the users who have a session or an access token, so that these follow the directory.
+//! Asks providers again about the users who have a session, an access token or jobs, so that these follow the directory.
 
 use std::time::Duration;
 
@@ -6,6 +6,8 @@ use futures::future::join_all;
 use gossamer_access::oidc::code_flow::FlowError;
 use gossamer_node::Chain;
 use gossamer_server_base::{info, warn};
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
 
 use super::{Provider, SignedIn};
 use crate::access::access_tokens::AccessToken;
@@ -15,27 +17,30 @@ use crate::access::{Access, Rules, StoreError, now};
 /// How long the other cores leave a user to the one that asks. Providers end a grant whose refresh token is used twice.
 const LEASE_SECONDS: u64 = 60;
 
+const STORE_AGAIN: Duration = Duration::from_secs(2);
+
 const LOOK_SECONDS_MAX: u64 = 30;
 
 /// Users about whom a core asks at the same time.
 const PARALLEL_MAX: usize = 8;
 
 impl Access {
-    pub(in crate::access) async fn recheck_users(&self) {
-        loop {
+    /// Finishes the questions that it has begun, because their answers replace the refresh tokens.
+    pub(in crate::access) async fn recheck_users(&self, closing: &CancellationToken) {
+        while !closing.is_cancelled() {
             let rules = self.rules.load_full();
             let shortest =
                 rules.providers.iter().filter_map(|provider| provider.config.recheck_seconds()).min();
             if shortest.is_some() {
-                let _logged = self.recheck_due(&rules).await;
+                let _logged = self.recheck_due(&rules, closing).await;
             }
             let seconds =
                 shortest.map_or(LOOK_SECONDS_MAX, |seconds| (seconds / 4).clamp(1, LOOK_SECONDS_MAX));
-            tokio::time::sleep(Duration::from_secs(seconds)).await;
+            closing.run_until_cancelled(sleep(Duration::from_secs(seconds))).await;
         }
     }
 
-    async fn recheck_due(&self, rules: &Rules) -> Result<(), StoreError> {
+    async fn recheck_due(&self, rules: &Rules, closing: &CancellationToken) -> Result<(), StoreError> {
         let mut after = String::new();
         loop {
             let mut page = self.store.page::<SignedIn>(None, &after).await?;
@@ -43,7 +48,9 @@ impl Access {
             after.clone_from(&last.id);
             page.retain(|stored| stored.record.next_check <= now());
             for users in page.chunks_mut(PARALLEL_MAX) {
-                // Each must finish, because its refresh token may have been replaced.
+                if closing.is_cancelled() {
+                    return Ok(());
+                }
                 let rechecks: Vec<_> = users.iter_mut().map(|stored| self.recheck(rules, stored)).collect();
                 join_all(rechecks).await.into_iter().collect::<Result<(), _>>()?;
             }
@@ -57,7 +64,9 @@ impl Access {
         else {
             return Ok(());
         };
-        let is_needed = now() < stored.record.sessions_end || self.has_valid_token(&stored.id).await?;
+        let is_needed = now() < stored.record.sessions_end
+            || self.has_valid_token(&stored.id).await?
+            || self.has_jobs(&stored.id).await?;
         stored.record.next_check = now() + LEASE_SECONDS;
         if !is_needed {
             stored.record.end();
@@ -71,14 +80,24 @@ impl Access {
             Err(error @ FlowError::Provider(_)) => {
                 warn!(user = user.name, error = %Chain(&error), "Cannot ask the provider about a user");
             }
-            Err(error @ (FlowError::Ended | FlowError::Claims(_))) => {
+            Err(
+                error @ (FlowError::Ended
+                | FlowError::Claims(_)
+                | FlowError::Excluded(_)
+                | FlowError::TooManyGroups),
+            ) => {
                 info!(user = user.name, reason = %error, "Ended the sessions of a user, and suspended the access tokens");
                 user.end();
             }
         }
-        user.next_check = now() + seconds;
+        let lease_end = std::mem::replace(&mut user.next_check, now() + seconds);
         // It gives way to a sign-in that came meanwhile.
-        self.store.update(stored).await.map(drop)
+        loop {
+            match self.store.update(stored).await {
+                Err(_) if now() < lease_end => sleep(STORE_AGAIN).await,
+                stored => return stored.map(drop),
+            }
+        }
     }
 
     async fn has_valid_token(&self, owner: &str) -> Result<bool, StoreError> {

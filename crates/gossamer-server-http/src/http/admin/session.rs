@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
+use gossamer_access::jws::TOKEN_BYTES_MAX;
 use gossamer_server_access::access::{Access, Action, Login, Principal};
 use gossamer_server_api::{Fields, api};
 use http::{Extensions, StatusCode};
@@ -45,6 +46,11 @@ pub(super) async fn issue(access: &Access, login: &Login) -> Result<api::Session
         .begin_session(login)
         .map_err(|error| Problem::new(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))?
         .ok_or_else(|| Problem::new(StatusCode::UNAUTHORIZED, "a session needs the credentials of a user"))?;
+    if issued.token.len() > TOKEN_BYTES_MAX {
+        return Err(bad(
+            "this user has too many groups for a session: use the token itself, or single sign-on",
+        ));
+    }
     let mut session = describe(access, login).await;
     session.token = Some(issued.token);
     session.seconds = Some(issued.seconds);

@@ -9,7 +9,7 @@ use gossamer_wire::feed::{DeployerQuery, DeployerRights, PUSHES_MAX};
 use http::StatusCode;
 
 use super::{Feed, Problem};
-use crate::deployers::Deployment;
+use crate::deployers::{Deployer, Deployment};
 
 pub(super) async fn answer(
     State(feed): State<Feed>,
@@ -36,9 +36,14 @@ pub(super) async fn answer(
         Problem::of_registry(&error, "cannot read who deployed the project")
     })?;
     let mut rights = DeployerRights::default();
-    let Some(deployer) = deployer else { return Ok(Json(rights)) };
-    rights.deployer = Some(deployer.name().into_owned());
-    let Some(deployer) = feed.access.current(&deployer) else {
+    let Some(Deployer { user, stamp }) = deployer else { return Ok(Json(rights)) };
+    rights.deployer = Some(user.name().into_owned());
+    let current = match stamp {
+        Some(stamp) => feed.access.current_signed_in(&user, &stamp).await,
+        None => Ok(feed.access.current(&user)),
+    };
+    let Some(deployer) = current.map_err(|reason| Problem::new(StatusCode::SERVICE_UNAVAILABLE, reason))?
+    else {
         rights.is_removed = true;
         return Ok(Json(rights));
     };

@@ -77,7 +77,7 @@ pub(in crate::http) enum Failure {
     /// A precondition of a commit.
     #[error("{1}")]
     Unmet(Unmet, String),
-    /// A list of files that is still being filled.
+    /// Worth repeating, such as the request for a list of files that is still being filled.
     #[error("{0}")]
     NotYet(String),
     #[error("{reason}")]

@@ -14,7 +14,7 @@ use super::guards::pushes::{kept, not_stored, require_content, require_push};
 use super::guards::{deletes, pulls};
 use super::headers::{DOCKER_CONTENT_DIGEST, OCI_SUBJECT, OCI_TAG, value};
 use super::{Call, conditions};
-use crate::deployers::Deployment;
+use crate::deployers::{Deployer, Deployment};
 use crate::http::{author, content};
 
 /// The maximum number of tags in one push by digest. The specification requires at least 10. Each is a row of the
@@ -57,17 +57,20 @@ async fn put(call: &Call<'_>, put: PutManifest) -> Result<Response, Failure> {
     // The plugin must find a record when it learns of the push. But a push that fails must replace none.
     let mut redeployed = None;
     if let Some(deployment) = Deployment::of_push(&put) {
+        let user = call.user().holder();
+        let stamp = call.state.guard.deployer_stamp(&user).await.map_err(Failure::NotYet)?;
+        let deployer = Deployer { user, stamp };
         match Box::pin(deployment.recorded(call.registry())).await? {
-            Some(_) => redeployed = Some(deployment),
-            None => Box::pin(deployment.record(call.registry(), &call.user().holder())).await?,
+            Some(_) => redeployed = Some((deployment, deployer)),
+            None => Box::pin(deployment.record(call.registry(), &deployer)).await?,
         }
     }
     let stored = match call.registry().put_manifest(put).await {
         Ok(stored) => stored,
         Err(error) => return Err(not_stored(call, &repository, error).await),
     };
-    if let Some(deployment) = redeployed {
-        Box::pin(deployment.record(call.registry(), &call.user().holder())).await?;
+    if let Some((deployment, deployer)) = redeployed {
+        Box::pin(deployment.record(call.registry(), &deployer)).await?;
     }
     let mut response = created(&repository, &stored, &tags);
     name_event(response.headers_mut(), call, stored.sequence);

@@ -11,6 +11,7 @@ use super::order::MARKS;
 use crate::api::Api;
 use crate::command::managed::Managed;
 use crate::command::repo::catalog::search;
+use crate::command::transfer::resolve;
 
 pub(super) async fn check(api: &Api, entries: &[SnapshotEntry]) -> anyhow::Result<()> {
     let parts: BTreeSet<_> = entries.iter().filter_map(|entry| entry.repository.rsplit_once('/')).collect();
@@ -29,6 +30,25 @@ pub(super) async fn check(api: &Api, entries: &[SnapshotEntry]) -> anyhow::Resul
         }
     }
     Ok(())
+}
+
+/// Leaves out each unsigned summary that would replace a signed one, whose signature would stay and no longer fit.
+pub(super) async fn sparing_signed_summaries(
+    api: &Api,
+    mut entries: Vec<SnapshotEntry>,
+) -> anyhow::Result<Vec<SnapshotEntry>> {
+    let is = |entry: &SnapshotEntry, tag| {
+        entry.repository.starts_with("artifacts/ostree/") && entry.tag.as_deref() == Some(tag)
+    };
+    let [summarised, signed]: [BTreeSet<_>; 2] = ["summary", "summary.sig"].map(|tag| {
+        entries.iter().filter(|entry| is(entry, tag)).map(|entry| entry.repository.clone()).collect()
+    });
+    for unsigned in summarised.difference(&signed) {
+        if resolve(api, unsigned, "summary.sig").await?.is_some() {
+            entries.retain(|entry| entry.repository != *unsigned || !is(entry, "summary"));
+        }
+    }
+    Ok(entries)
 }
 
 /// Has the summaries list the refs that were there and those that were restored. That of a snapshot cannot change.

@@ -103,6 +103,7 @@ impl Restorer {
         let repositories = entries.iter().map(|entry| entry.repository.clone()).collect();
         let mut report =
             Report { snapshot: number, dry_run: self.options.dry_run, repositories, ..Report::default() };
+        let entries = formats::sparing_signed_summaries(&self.api, entries).await?;
         let plan = self.plan(entries, &mut report).await?;
         if report.conflicts.is_empty() {
             self.apply(&plan, &mut report).await;

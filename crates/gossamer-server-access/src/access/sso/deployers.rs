@@ -1,0 +1,83 @@
+//! Gives the jobs that a user of single sign-on has deployed the groups that the provider names now.
+
+use serde::{Deserialize, Serialize};
+
+use crate::access::store::Record;
+use crate::access::{Access, Principal, Refusal, RefusalKind, StoreError, TokenScope, UserKind, now};
+
+/// How long the provider is asked about a user after their jobs have last needed their rights.
+const ASKED_SECONDS: u64 = 30 * 24 * 60 * 60;
+
+/// A record of its own, because a change of the user's would make a running recheck drop its refresh token.
+#[derive(Serialize, Deserialize)]
+struct HasJobs {
+    owner: String,
+    until: u64,
+}
+
+impl Record for HasJobs {
+    const KIND: &str = "jobs";
+    const OUTLASTS_OUTAGE: bool = true;
+
+    fn owner(&self) -> &str {
+        &self.owner
+    }
+
+    fn kept_until(&self) -> u64 {
+        self.until
+    }
+}
+
+impl Access {
+    /// What tells a deployer who is signed in from a later namesake. None for all other deployers.
+    #[doc(hidden)]
+    pub async fn deployer_stamp(&self, principal: &Principal) -> Result<Option<String>, String> {
+        if !matches!(principal.owner(), Principal::User(user) if user.kind == UserKind::Oidc) {
+            return Ok(None);
+        }
+        match self.signed_in(&principal.name()).await {
+            Ok(user) => {
+                self.note_jobs(&user.name).await.map_err(|error| error.to_string())?;
+                Ok(Some(user.stamp.clone()))
+            }
+            Err(refusal) if refusal.kind == RefusalKind::Unavailable => Err(refusal.into_reason()),
+            Err(_) => Ok(None),
+        }
+    }
+
+    /// Like [`current`](Self::current), for a deployer with that stamp. Fails while the provider does not confirm them,
+    /// since they may sign in again.
+    #[doc(hidden)]
+    pub async fn current_signed_in(
+        &self,
+        deployer: &Principal,
+        stamp: &str,
+    ) -> Result<Option<Principal>, String> {
+        let name = deployer.name();
+        if self.rules.load().provider_of(&name).is_err() {
+            return Ok(None);
+        }
+        let user = self.signed_in(&name).await.map_err(Refusal::into_reason)?;
+        if user.stamp != stamp {
+            return Ok(None);
+        }
+        let _logged = self.note_jobs(&name).await;
+        Ok(user.principal().restricted_to(deployer.token_scope().into_iter().flat_map(TokenScope::entries)))
+    }
+
+    pub(super) async fn has_jobs(&self, owner: &str) -> Result<bool, StoreError> {
+        Ok(self.store.get::<HasJobs>(owner).await?.is_some_and(|stored| now() < stored.record.until))
+    }
+
+    async fn note_jobs(&self, owner: &str) -> Result<(), StoreError> {
+        if self
+            .store
+            .recent::<HasJobs>(owner)
+            .await?
+            .is_some_and(|known| now() + ASKED_SECONDS / 2 < known.until)
+        {
+            return Ok(());
+        }
+        self.store.put(owner, HasJobs { owner: owner.to_owned(), until: now() + ASKED_SECONDS }).await
+    }
+}
