@@ -37,15 +37,23 @@ fn on_path(program: &str) -> Option<PathBuf> {
 /// Environment variables that set a process's wall clock ahead by `ahead`, such as `+90d`, without changing its timers.
 /// `None` without faketime.
 pub fn clock(ahead: &str) -> Option<[(&'static str, String); 3]> {
-    // The faketime program would keep running next to its child, and would outlive it if the child is killed, so only
-    // its library is used.
-    let environment = run(Command::new(find("faketime")?).args(["-m", "-f", "+0", "env"]));
-    let library = environment.lines().find_map(|line| line.strip_prefix("LD_PRELOAD=")).unwrap();
+    // Only the library is used. The program would outlive a child that is killed, and fails if an earlier process with
+    // its id has left a semaphore behind.
+    let libraries =
+        ["lib".to_owned(), "lib64".to_owned(), format!("lib/{}-linux-gnu", std::env::consts::ARCH)];
+    let mut files = libraries.iter().map(|directory| format!("/usr/{directory}/faketime/libfaketimeMT.so.1"));
+    let library =
+        files.find(|file| PathBuf::from(file).exists()).or_else(|| skip("faketime is not installed"))?;
     Some([
-        ("LD_PRELOAD", library.to_owned()),
+        ("LD_PRELOAD", library),
         ("FAKETIME", ahead.to_owned()),
         ("FAKETIME_DONT_FAKE_MONOTONIC", "1".to_owned()),
     ])
+}
+
+/// The same variables, to stand before a command in a script.
+pub fn clock_prefix(ahead: &str) -> Option<String> {
+    Some(clock(ahead)?.map(|(name, value)| format!("{name}='{value}'")).join(" "))
 }
 
 /// Runs `command` to its end and expects success.

@@ -13,8 +13,7 @@ const SECOND: &str = "gossamer core --own-registry --config second.toml";
 
 /// A script that runs `command` some days from now.
 fn after(days: u32, command: &str) -> String {
-    let clock = tool::clock(&format!("+{days}d")).unwrap().map(|(name, value)| format!("{name}='{value}'"));
-    format!("{} exec {command}", clock.join(" "))
+    format!("{} exec {command}", tool::clock_prefix(&format!("+{days}d")).unwrap())
 }
 
 fn first_core_after(site: &Site, days: u32) -> Process {

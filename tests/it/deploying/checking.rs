@@ -1,5 +1,7 @@
 //! `config check` on every kind of file, and the end of the certificate that clients see.
 
+use gossamer_tests::tool::clock_prefix;
+
 use super::{CONFIG, site};
 
 const HOST: &str = "host";
@@ -40,7 +42,10 @@ fn what_its_reader_cannot_use_is_not_valid() {
     let Some(site) = site(&[HOST], &["faketime"]) else { return };
     site.run(
         HOST,
-        &format!("faketime -f -9d {CERTIFY} -keyout old.key -out old.crt; cat ca.crt old.crt >chain.crt"),
+        &format!(
+            "{} {CERTIFY} -keyout old.key -out old.crt; cat ca.crt old.crt >chain.crt",
+            clock_prefix("-9d").unwrap()
+        ),
     );
     site.write("plain.json", r#"{ "name": "a", "command": ["true"] }"#);
     site.write("secret.json", r#"{ "name": "a", "command": ["true"], "credentials": { "A": "db" } }"#);
@@ -96,7 +101,7 @@ fn the_end_of_the_clients_certificate_is_told_until_it_is_renewed() {
     let days_ago = |days: u32, options: &str| {
         site.run(
             HOST,
-            &format!("FAKETIME_DONT_FAKE_MONOTONIC=1 faketime -m -f -{days}d gossamer init depot {options}"),
+            &format!("{} gossamer init depot {options}", clock_prefix(&format!("-{days}d")).unwrap()),
         )
     };
     days_ago(821, "--host depot.test --plugins '' --password-file admin.token");

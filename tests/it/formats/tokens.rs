@@ -63,8 +63,12 @@ fn podman_twine_and_dnf_work_with_a_token_behind_nginx_until_it_is_revoked() {
         podman push -q app registry.example.org/team/app:1; podman pull -q --creds any:$(cat robot-token) registry.example.org/team/app:1
         {twine}/team/; echo machine registry.example.org login token password $(cat token) >.netrc
         pip install --cert ca.crt --index-url {URL}/artifacts/pypi/team/simple/ app; rm .netrc
-        {WITH_TOKEN} push yum --repo team rpms
-        dnf -qy --repofrompath=r,{URL}/artifacts/yum/team/repo --setopt=sslcacert=$HOME/ca.crt --setopt=r.username=token \
+        {WITH_TOKEN} push yum --repo team rpms"
+    ));
+    // The first push to a repository may be answered before an instance owns it and publishes.
+    world.eventually(&format!("curl -fu any:$(cat token) {URL}/artifacts/yum/team/repo/repodata/repomd.xml"));
+    world.sh(&format!(
+        "dnf -qy --repofrompath=r,{URL}/artifacts/yum/team/repo --setopt=sslcacert=$HOME/ca.crt --setopt=r.username=token \
             --setopt=r.password=$(cat token) --nogpgcheck install tool"
     ));
     world.refuses(&format!("{podman} push app registry.example.org/other:1"), "denied");

@@ -82,8 +82,9 @@ impl Issuer {
         if self.has_supplied_root() || self.state.authority.load().is_root() {
             return;
         }
-        sleep(MEETING).await;
+        let mut pause = MEETING;
         loop {
+            sleep(pause).await;
             let holders = self.state.authority.load().root_holders();
             let sees_holder = holders.iter().any(|holder| cluster.view().get(*holder).is_some());
             let identity = self.state.identity.get().filter(|_| !sees_holder);
@@ -96,7 +97,7 @@ impl Issuer {
                 error!(%core, advice, "Another core shows an unknown root; this one may have missed a rotation");
             }
             self.state.has_met_unknown_root.store(foreign.is_some(), Ordering::Relaxed);
-            sleep(REFUSED).await;
+            pause = if foreign.is_some() { REFUSED } else { (2 * pause).min(REFUSED) };
         }
     }
 
