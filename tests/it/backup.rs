@@ -217,6 +217,10 @@ async fn a_core_without_the_root_key_continues_the_backups_and_keeps_that_key_in
     first.run(&["backup", &backups]);
     second.fails(&["backup", &backups], 1, "no core has run in");
     second.start();
+    for (core, accounts) in [(&first, "# old"), (&second, "# new")] {
+        fs::write(core.path("data/accounts"), accounts).unwrap();
+        core.configure(&format!("access.accounts = {:?}\n{stores}", core.path("data/accounts")));
+    }
     assert_eq!(second.run(&["backup", &backups, "--keep", "1"])["identity_from"], 1);
 
     second.run(&["backup", &backups]);
@@ -239,4 +243,5 @@ async fn a_core_without_the_root_key_continues_the_backups_and_keeps_that_key_in
     first.lose("data");
     first.run(&["restore", &backups, "--identity-only"]);
     assert!(fs::read(first.path("data/identity/ca.key")).unwrap() == key);
+    assert_eq!(fs::read(first.path("data/accounts")).unwrap(), b"# new");
 }

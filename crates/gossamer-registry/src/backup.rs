@@ -83,7 +83,13 @@ impl Config {
         keep: Option<NonZeroUsize>,
         on_progress: &ProgressCallback,
     ) -> Result<BackupReport, BackupError> {
-        let core = CoreState { name: core, attachments, lacks_root: false, is_outdated: &|_| false };
+        let core = CoreState {
+            name: core,
+            attachments,
+            lacks_root: false,
+            is_of_identity: &|_| true,
+            is_outdated: &|_| false,
+        };
         Target::parse(directory, None)?.back_up(self, core, keep, on_progress)
     }
 }

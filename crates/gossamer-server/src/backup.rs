@@ -113,6 +113,13 @@ impl Settings {
             name: &name,
             attachments: &attachments,
             lacks_root: self.ca.is_none() && !authority.as_ref().is_some_and(Authority::is_root),
+            is_of_identity: &|name| {
+                layout
+                    .state()
+                    .into_iter()
+                    .chain([layout.identity()])
+                    .any(|own| layout.root().join(name).starts_with(own))
+            },
             is_outdated: &|files| authority.as_ref().is_some_and(|authority| !has_roots(files, authority)),
         };
         Ok(target.back_up(&self.stores(&layout), core, keep, on_progress)?)

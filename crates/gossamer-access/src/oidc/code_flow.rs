@@ -150,12 +150,13 @@ impl Client {
         }
         // In this flow, a provider may keep the claims of all scopes out of the ID token.
         let mut needed = issuer.require.keys().chain(&issuer.groups_claim).chain([&issuer.subject_claim]);
-        if needed.clone().any(|claim| find(&claims, claim).is_none()) {
+        if needed.any(|claim| find(&claims, claim).is_none()) {
             self.add_user_info(&grant.access_token, &mut claims).await?;
         }
-        if grant.id_token.is_none() && needed.any(|claim| find(&claims, claim).is_none()) {
+        // Other claims may be absent because they have become empty.
+        if grant.id_token.is_none() && find(&claims, &issuer.subject_claim).is_none() {
             return Err(FlowError::Provider(
-                "it has sent no ID token, and UserInfo lacks a configured claim".into(),
+                "it has sent no ID token, and UserInfo lacks the subject_claim".into(),
             ));
         }
         granted_user(&claims, issuer, now)

@@ -25,6 +25,8 @@ pub struct CoreState<'a> {
     /// Whether only another core has the root key. Its files are then taken over from the newest snapshot, or pruning
     /// would in time remove the last copy of that key.
     pub lacks_root: bool,
+    /// Whether a file is one of those. The others, such as the accounts, are always this core's.
+    pub is_of_identity: &'a dyn Fn(&str) -> bool,
     /// Whether such files are from before the last rotation of the root.
     pub is_outdated: &'a dyn Fn(&Attachments) -> bool,
 }
@@ -86,7 +88,12 @@ impl Run<'_> {
     fn take(&self, backups: &mut Directory) -> Result<BackupReport, BackupError> {
         let scratch = backups.prepare()?;
         let (identity_from, core, files) = match self.earlier_identity(backups)? {
-            Some((number, files)) => (Some(number), backups.core(number)?, files),
+            Some((number, mut files)) => {
+                let CoreState { attachments, is_of_identity, .. } = self.core;
+                files.retain(|name, _| is_of_identity(name));
+                files.extend(attachments.clone().into_iter().filter(|(name, _)| !is_of_identity(name)));
+                (Some(number), backups.core(number)?, files)
+            }
             None => (None, self.core.name.to_owned(), self.core.attachments.clone()),
         };
         let copied = Copied::default();

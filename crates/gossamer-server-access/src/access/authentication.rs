@@ -79,8 +79,8 @@ impl Access {
         let now = Instant::now();
         // A password that was right skips the queue. Without this, it could be guessed as fast as requests are refused.
         let admitted = self.throttle.admission(&attempt, now.into_std());
-        let admitted =
-            admitted.ok_or_else(|| busy("too many passwords for this account come from this address"))?;
+        let admitted = admitted
+            .ok_or_else(|| busy("too many passwords come from this address: wait, or use an access token"))?;
         if admitted > now.into_std() {
             sleep_until(admitted.into()).await;
         }

@@ -20,7 +20,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// An attempt that would wait longer is refused.
 const WAIT_MAX: Duration = Duration::from_secs(8);
 
-/// While somebody guesses, all attempts for that account from that address are this far apart, about as hashes are.
+/// While somebody guesses, all attempts for the accounts that are guessed from that address are this far apart, about as hashes are.
 const ADMISSION_PAUSE: Duration = Duration::from_millis(25);
 
 /// Failures are forgotten after this long without another.
@@ -74,9 +74,9 @@ impl Throttle {
     /// When the attempt may ask for its turn, whatever its password is; `None` if too many wait already.
     pub(super) fn admission(&self, attempt: &Attempt<'_>, now: Instant) -> Option<Instant> {
         let mut tables = self.lock();
-        let [own, _] = self.keys(attempt).map(|(key, _)| key);
-        let is_guessed = |failures: &&mut Failures| failures.turn > now;
-        let Some(failures) = tables.failures.get_mut(&own).filter(is_guessed) else { return Some(now) };
+        let is_guessed = |key: &u64| tables.failures.get(key).is_some_and(|failures| failures.turn > now);
+        let guessed = self.keys(attempt).into_iter().map(|(key, _)| key).find(is_guessed);
+        let Some(failures) = guessed.and_then(|key| tables.failures.get_mut(&key)) else { return Some(now) };
         let next = now.max(failures.admission + ADMISSION_PAUSE);
         (next <= now + WAIT_MAX).then(|| {
             failures.admission = next;

@@ -15,7 +15,7 @@ use gossamer_server_gateway::gateway::input::used_url;
 use gossamer_server_gateway::listeners::CertificateEnd;
 use gossamer_server_routing::decisions::{self, Decisions, Refusal};
 use http::header::{self, HeaderValue};
-use http::{Extensions, HeaderMap, StatusCode};
+use http::{Extensions, HeaderMap, Method, StatusCode};
 use time::OffsetDateTime;
 use tokio_util::task::TaskTracker;
 
@@ -100,8 +100,11 @@ async fn identified<F: Future<Output = Response>>(
     if let Some(until) = login.until {
         request.extensions_mut().insert(Until(until));
     }
-    // Only these issue tokens, and a download is spared the allocation.
-    if request.uri().path().starts_with("/api/") || request.uri().path() == "/token" {
+    // Only these issue tokens or deploy jobs, and a download is spared the allocation.
+    if request.uri().path().starts_with("/api/")
+        || request.uri().path() == "/token"
+        || request.method() == Method::PUT
+    {
         request.extensions_mut().insert(login);
     }
     let asked = needed.as_ref().map(|_| (Denials::default(), decisions::asked(&request)));

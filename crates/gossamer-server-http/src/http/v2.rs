@@ -12,7 +12,7 @@ use axum::routing::any;
 use futures::future::BoxFuture;
 use gossamer_oci::{RepositoryName, Tag};
 use gossamer_registry::Registry;
-use gossamer_server_access::access::{Access, Action, Missing, Principal};
+use gossamer_server_access::access::{Access, Action, Login, Missing, Principal};
 use gossamer_server_base::headers;
 use http::request::Parts;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
@@ -76,7 +76,11 @@ trait Guard: Send + Sync {
         true
     }
 
-    fn deployer_stamp<'a>(&'a self, _: &'a Principal) -> BoxFuture<'a, Result<Option<String>, String>> {
+    fn deployer_stamp<'a>(
+        &'a self,
+        _: &'a Principal,
+        _: Option<&'a Login>,
+    ) -> BoxFuture<'a, Result<Option<String>, String>> {
         Box::pin(std::future::ready(Ok(None)))
     }
 }
@@ -183,8 +187,12 @@ impl Guard for Access {
         self.has_own_policy()
     }
 
-    fn deployer_stamp<'a>(&'a self, user: &'a Principal) -> BoxFuture<'a, Result<Option<String>, String>> {
-        Box::pin(Self::deployer_stamp(self, user))
+    fn deployer_stamp<'a>(
+        &'a self,
+        user: &'a Principal,
+        login: Option<&'a Login>,
+    ) -> BoxFuture<'a, Result<Option<String>, String>> {
+        Box::pin(Self::deployer_stamp(self, user, login))
     }
 
     fn allows<'a>(

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::access::login::{Credential, Login};
 use crate::access::store::Record;
 use crate::access::{Access, Principal, Refusal, RefusalKind, StoreError, TokenScope, UserKind, now};
 
@@ -29,10 +30,19 @@ impl Record for HasJobs {
 }
 
 impl Access {
-    /// What tells a deployer who is signed in from a later namesake. None for all other deployers.
+    /// What tells a deployer who has used single sign-on from a later namesake. None for all other deployers. There is no
+    /// login if a plugin acts for the user.
     #[doc(hidden)]
-    pub async fn deployer_stamp(&self, principal: &Principal) -> Result<Option<String>, String> {
-        if !matches!(principal.owner(), Principal::User(user) if user.kind == UserKind::Oidc) {
+    pub async fn deployer_stamp(
+        &self,
+        principal: &Principal,
+        login: Option<&Login>,
+    ) -> Result<Option<String>, String> {
+        let is_of_issuer = matches!(principal.owner(), Principal::User(user) if user.kind == UserKind::Oidc);
+        // Only those who have signed in can have access tokens.
+        let has_signed_in = principal.token_scope().is_some()
+            || login.is_some_and(|login| matches!(login.credential, Credential::SignIn(_)));
+        if !is_of_issuer || (login.is_some() && !has_signed_in) {
             return Ok(None);
         }
         match self.signed_in(&principal.name()).await {
@@ -40,7 +50,9 @@ impl Access {
                 self.note_jobs(&user.name).await.map_err(|error| error.to_string())?;
                 Ok(Some(user.stamp.clone()))
             }
-            Err(refusal) if refusal.kind == RefusalKind::Unavailable => Err(refusal.into_reason()),
+            Err(refusal) if has_signed_in || refusal.kind == RefusalKind::Unavailable => {
+                Err(refusal.into_reason())
+            }
             Err(_) => Ok(None),
         }
     }

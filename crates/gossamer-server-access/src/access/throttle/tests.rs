@@ -10,7 +10,7 @@ fn attempt<'a>(name: &'a str, password: &'a str, address: &str) -> Attempt<'a> {
 }
 
 #[test]
-fn guesses_at_any_pace_are_bounded_and_the_owner_never_waits() {
+fn guesses_at_any_pace_are_bounded_and_the_owner_skips_their_queue() {
     for (seed, accounts) in [(1, 1), (2, 1), (3, 100_000)] {
         let mut random = StdRng::seed_from_u64(seed);
         let (throttle, began) = (Throttle::default(), tokio::time::Instant::now().into_std());
@@ -33,7 +33,7 @@ fn guesses_at_any_pace_are_bounded_and_the_owner_never_waits() {
         }
         assert!((100..140).contains(&checked), "{checked}");
         let admitted = (0..1000).filter_map(|_| throttle.admission(&beside, now)).count();
-        assert!(accounts > 1 || admitted == 321, "{admitted}");
+        assert_eq!(admitted, 321);
         let later = now + FORGET_AFTER;
         assert_eq!(throttle.turn(&attempt("0", "new", "2001:db8::1"), later), Some(later));
     }

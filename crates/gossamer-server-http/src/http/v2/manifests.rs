@@ -58,7 +58,12 @@ async fn put(call: &Call<'_>, put: PutManifest) -> Result<Response, Failure> {
     let mut redeployed = None;
     if let Some(deployment) = Deployment::of_push(&put) {
         let user = call.user().holder();
-        let stamp = call.state.guard.deployer_stamp(&user).await.map_err(Failure::NotYet)?;
+        let stamp = call
+            .state
+            .guard
+            .deployer_stamp(&user, call.parts.extensions.get())
+            .await
+            .map_err(Failure::NotYet)?;
         let deployer = Deployer { user, stamp };
         match Box::pin(deployment.recorded(call.registry())).await? {
             Some(_) => redeployed = Some((deployment, deployer)),

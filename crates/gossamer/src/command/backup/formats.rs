@@ -32,20 +32,22 @@ pub(super) async fn check(api: &Api, entries: &[SnapshotEntry]) -> anyhow::Resul
     Ok(())
 }
 
-/// Leaves out each unsigned summary that would replace a signed one, whose signature would stay and no longer fit.
+/// Leaves out each summary that would replace a signed one. That may list later refs, and nobody here can sign another.
 pub(super) async fn sparing_signed_summaries(
     api: &Api,
     mut entries: Vec<SnapshotEntry>,
 ) -> anyhow::Result<Vec<SnapshotEntry>> {
-    let is = |entry: &SnapshotEntry, tag| {
-        entry.repository.starts_with("artifacts/ostree/") && entry.tag.as_deref() == Some(tag)
+    let is_summary = |entry: &SnapshotEntry| {
+        entry.repository.starts_with("artifacts/ostree/")
+            && matches!(entry.tag.as_deref(), Some("summary" | "summary.sig"))
     };
-    let [summarised, signed]: [BTreeSet<_>; 2] = ["summary", "summary.sig"].map(|tag| {
-        entries.iter().filter(|entry| is(entry, tag)).map(|entry| entry.repository.clone()).collect()
-    });
-    for unsigned in summarised.difference(&signed) {
-        if resolve(api, unsigned, "summary.sig").await?.is_some() {
-            entries.retain(|entry| entry.repository != *unsigned || !is(entry, "summary"));
+    let parts: BTreeSet<_> =
+        entries.iter().filter(|entry| is_summary(entry)).map(|entry| entry.repository.clone()).collect();
+    for part in parts {
+        if resolve(api, &part, "summary").await?.is_some()
+            && resolve(api, &part, "summary.sig").await?.is_some()
+        {
+            entries.retain(|entry| entry.repository != part || !is_summary(entry));
         }
     }
     Ok(entries)

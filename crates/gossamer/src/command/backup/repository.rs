@@ -154,6 +154,10 @@ impl Restorer {
             Progress { stage: "restore", done: 0, total: plan.values().flatten().count() as u64 };
         for (phase, items) in plan {
             let failed_before = report.failures.len();
+            // What has failed could not be added afterwards.
+            if *phase == Phase::Freeze && failed_before > 0 {
+                return;
+            }
             let mut outcomes = stream::iter(items)
                 .map(|item| async move { (item, self.push(item).await) })
                 .buffered(AT_ONCE);
