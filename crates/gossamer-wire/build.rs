@@ -2,8 +2,13 @@
 
 use std::error::Error;
 
-const FILES: [&str; 4] =
-    ["proto/mesh.proto", "proto/join.proto", "proto/event.proto", "proto/handshake.proto"];
+const FILES: [&str; 5] = [
+    "proto/mesh.proto",
+    "proto/join.proto",
+    "proto/event.proto",
+    "proto/handshake.proto",
+    "proto/backlog.proto",
+];
 
 fn main() -> Result<(), Box<dyn Error>> {
     for file in FILES {

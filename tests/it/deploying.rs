@@ -18,6 +18,7 @@ mod programs;
 mod providers;
 mod routes;
 mod sso;
+mod unruly;
 
 use gossamer_tests::process::Process;
 use gossamer_tests::site::Site;

@@ -444,6 +444,10 @@ impl Owner {
 
     /// Passes an input to the supervision core and carries out its outputs.
     fn step(&mut self, input: Input) {
+        // A run sends this too, and must not undo what an operator has done meanwhile.
+        if matches!(&input, Input::Start(seat) if self.stopped.contains(seat)) {
+            return;
+        }
         if let Input::Ended { run, .. } = &input
             && let Some(LiveRun { record, handle, .. }) = self.runs.remove(run)
         {

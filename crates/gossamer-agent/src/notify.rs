@@ -23,6 +23,8 @@ pub(crate) enum Notification {
     Ready,
     /// The run is healthy, and will report that again in time.
     Watchdog,
+    /// The previous run has crashed while it handled an event, which the plugin has counted against that event.
+    CrashedByEvent,
     /// A status line for people.
     Status(String),
 }
@@ -81,6 +83,7 @@ fn read(datagram: &[u8]) -> Vec<Notification> {
     let notification = |line: &str| match line.split_once('=')? {
         ("READY", "1") => Some(Notification::Ready),
         ("WATCHDOG", "1") => Some(Notification::Watchdog),
+        ("X_CRASHED_BY_EVENT", "1") => Some(Notification::CrashedByEvent),
         ("STATUS", status) => Some(Notification::Status(status.to_owned())),
         _ => None,
     };

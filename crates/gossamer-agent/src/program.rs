@@ -8,7 +8,7 @@ use gossamer_drivers::manifest::{InvalidManifest, Node, Problem};
 use serde_json::Value;
 use tracing::warn;
 
-use crate::sidecar::{InvalidMeshConfig, MeshConfig, MeshDocument};
+use crate::sidecar::{InvalidMeshConfig, MeshConfig, MeshDocument, Probes};
 
 /// A parsed manifest, with the files that it names.
 #[derive(Clone, Debug)]
@@ -19,6 +19,7 @@ pub struct Program {
     /// The manifest's original text.
     pub(crate) text: String,
     mesh_files: Vec<PathBuf>,
+    pub(crate) probes: Probes,
 }
 
 /// Why a manifest cannot be used.
@@ -71,18 +72,18 @@ impl Program {
             let here = || directory.display().to_string().into();
             manifest.config.entry("working_directory").or_insert_with(here);
         }
-        let mut mesh_files = Vec::new();
+        let (mut mesh_files, mut probes) = (Vec::new(), Probes::default());
         let mesh_config = match mesh {
             Some(mesh) => {
                 let mesh: MeshDocument = serde_json::from_value(mesh)
                     .map_err(|source| InvalidProgram::Mesh { path: at(), source })?;
-                mesh_files = mesh.files(directory);
+                (mesh_files, probes) = (mesh.files(directory), mesh.probes);
                 let mesh_config = MeshConfig::read(mesh, &manifest.name.to_string(), directory);
                 Some(mesh_config.map_err(|source| InvalidProgram::MeshConfig { path: at(), source })?)
             }
             None => None,
         };
-        Ok(Self { manifest, mesh_config, text, mesh_files })
+        Ok(Self { manifest, mesh_config, text, mesh_files, probes })
     }
 
     /// The files that the `mesh` section names. Whoever changes them changes the plugin's policy.

@@ -163,7 +163,7 @@ impl Run {
             task.environment.entry("GOSSAMER_ADVERTISE".to_owned()).or_insert(host);
         }
         if workload.claim.is_some() {
-            pass_on_tracing(&mut task);
+            pass_on_variables(&mut task);
         }
         if let Some(confinement) = &self.confinement {
             let confined = confinement.apply(task, &self.home, self.notify.directory());
@@ -217,8 +217,8 @@ impl Run {
         let goodbye = self.until_dead();
         let (exit, is_gone) = tokio::join!(self.until_over(&task), goodbye);
         for notification in self.notify.receive_pending() {
-            if let Notification::Status(status) = notification {
-                self.facts.send_modify(|facts| facts.status = Some(status));
+            if notification != Notification::Ready {
+                self.handle_notification(notification).await;
             }
         }
         let is_asked = self.stop.borrow().is_some();
@@ -304,6 +304,8 @@ impl Run {
         match notification {
             Notification::Ready => self.get_ready().await,
             Notification::Watchdog => {}
+            // Forgets the failures of the seat.
+            Notification::CrashedByEvent => self.tell(Input::Start(self.record.seat.clone())).await,
             Notification::Status(status) => self.facts.send_modify(|facts| facts.status = Some(status)),
         }
     }
@@ -428,14 +430,16 @@ impl crate::supervision::SeatName {
 #[cfg(test)]
 mod tests;
 
-/// Gives a plugin the agent's variables of OpenTelemetry that its manifest does not set; as secrets, because headers
-/// may have a key. It keeps its own name.
-fn pass_on_tracing(task: &mut Task) {
+/// Gives a plugin the agent's variables of OpenTelemetry and of the container daemon that its manifest does not set; as
+/// secrets, because headers may have a key. It keeps its own name.
+fn pass_on_variables(task: &mut Task) {
     let variables =
         std::env::vars_os().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
-    for (name, value) in
-        variables.filter(|(name, _)| name.starts_with("OTEL_") && name != "OTEL_SERVICE_NAME")
-    {
+    let is_passed = |name: &str| {
+        (name.starts_with("OTEL_") && name != "OTEL_SERVICE_NAME")
+            || ["DOCKER_HOST", "CONTAINER_HOST"].contains(&name)
+    };
+    for (name, value) in variables.filter(|(name, _)| is_passed(name)) {
         if !task.environment.contains_key(&name) {
             task.credentials.entry(name).or_insert(Secret::new(value));
         }

@@ -12,29 +12,32 @@
 mod address;
 mod client;
 mod endpoint;
+mod health;
 mod mesh_config;
+mod monitor;
 mod output;
 mod proxy;
 mod running;
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, Either, LocalBoxFuture, select};
 use gossamer_drivers::{Driver, Manifest, Secrets};
-use gossamer_sdk::{Context, Ending, Options, PluginError, RunError, run_declared, tell_status};
+use gossamer_sdk::{Context, Ending, Inbox, Options, PluginError, RunError, run_declared, tell_status};
 use gossamer_sinks::envelope::Envelope;
 
 use crate::program::{InvalidProgram, Program};
 use crate::restarts::{GivenUp, RETRY_POLICY, RunOutcome, Stop, now, run_with_restarts};
-use crate::supervision::{End, RetryPolicy, RunId};
+use crate::supervision::{End, EndKind, RetryPolicy, RunId};
 pub use address::{Address, InvalidAddress};
-use client::ProgramClient;
 use endpoint::Endpoint;
 use gossamer_node::Health;
+pub(crate) use health::Probes;
 pub use mesh_config::{EventsAt, InvalidMeshConfig, MeshConfig, MeshDocument, default_policy};
+use monitor::Monitor;
 use proxy::PluginProxy;
 pub(crate) use running::passed_as;
 use running::{Launch, Running};
@@ -46,6 +49,7 @@ pub struct Sidecar {
     pub mesh_config: MeshConfig,
     /// The program is already running, and something else looks after it.
     is_attached: bool,
+    probes: Probes,
     /// The sidecar exits with the program, because something else restarts both.
     pub is_supervised: bool,
 }
@@ -98,11 +102,11 @@ impl Sidecar {
     /// Reads the manifest at `path`. With an `address`, the program already runs there; otherwise the manifest's
     /// command is run.
     pub fn read(path: &Path, address: Option<Address>) -> Result<Self, SidecarError> {
-        let Program { manifest, mesh_config, .. } = Program::read(path)?;
+        let Program { manifest, mesh_config, probes, .. } = Program::read(path)?;
         let mesh_config = mesh_config.ok_or_else(|| SidecarError::NoMeshSection(path.to_owned()))?;
         let is_attached = address.is_some();
         let mesh_config = MeshConfig { address: address.or(mesh_config.address.clone()), ..mesh_config };
-        Ok(Self { manifest, mesh_config, is_attached, is_supervised: false })
+        Ok(Self { manifest, mesh_config, is_attached, probes, is_supervised: false })
     }
 
     /// Runs the program and represents it in the mesh, until `stop` is ready or the program is given up.
@@ -178,7 +182,8 @@ impl Sidecar {
     async fn run_once(&self, attempt: &Attempt<'_>, stop: Stop) -> Result<RunOutcome, SidecarError> {
         // 1. Start the program, and wait until it is healthy.
         attempt.health.not_serving("waits for the program to be healthy");
-        let started = Running::start(self.launch(attempt), &self.mesh_config, &*attempt.tools.driver);
+        let started =
+            Running::start(self.launch(attempt), &self.mesh_config, self.probes, &*attempt.tools.driver);
         // A driver that is interrupted while it creates something may leave it behind.
         let given_up = async { stop.clone().then(|_| tokio::time::sleep(START_GRACE)).await };
         let program = match select(std::pin::pin!(started), std::pin::pin!(given_up)).await {
@@ -215,11 +220,21 @@ impl Sidecar {
                 Either::Right(_) => Ending::Drained,
             }
         };
-        let client = ProgramClient::to(program.address());
-        let make =
-            async |context| plugin_proxy((client, attempt.endpoint.clone()), &self.mesh_config, &context);
+        let (monitor, inbox) = (Arc::clone(&program.monitor), OnceLock::new());
+        let make = async |context: Context| {
+            inbox.get_or_init(|| context.inbox.clone());
+            plugin_proxy((monitor, attempt.endpoint.clone()), &self.mesh_config, &context)
+        };
         run_declared(self.mesh_config.declaration.clone(), attempt.options.clone(), make, ending).await?;
         attempt.endpoint.connect(None);
+        // It counts against the event. An agent learns that from the next run.
+        if let RunOutcome::Ended { end, .. } = &mut outcome
+            && end.kind != EndKind::ForGood
+            && !self.is_supervised
+            && inbox.get().is_some_and(Inbox::has_crashed)
+        {
+            end.kind = EndKind::NotYet;
+        }
         Ok(outcome)
     }
 
@@ -238,7 +253,7 @@ impl Sidecar {
 }
 
 fn plugin_proxy(
-    (client, endpoint): (ProgramClient, Endpoint),
+    (monitor, endpoint): (Arc<Monitor>, Endpoint),
     mesh_config: &MeshConfig,
     context: &Context,
 ) -> Result<PluginProxy, PluginError> {
@@ -248,5 +263,5 @@ fn plugin_proxy(
         (at, envelope)
     });
     endpoint.connect(Some(context.registry.clone()));
-    Ok(PluginProxy { endpoint, client, inbox: context.inbox.clone(), events })
+    Ok(PluginProxy { endpoint, monitor, inbox: context.inbox.clone(), events })
 }

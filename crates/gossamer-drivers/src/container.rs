@@ -42,7 +42,7 @@ pub(crate) use runner::main as runner_main;
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Config {
-    /// The socket of dockerd, or of `podman system service`.
+    /// The socket of dockerd, or of `podman system service`. By default that of `DOCKER_HOST` or `CONTAINER_HOST`.
     pub socket: PathBuf,
     /// The registry for images whose references name none, such as `127.0.0.1:5000`. The default is Docker Hub.
     pub registry: Option<String>,
@@ -55,6 +55,8 @@ pub struct Container {
     registry: Option<String>,
     tasks: Tasks,
     fingerprint: watch::Sender<Fingerprint>,
+    /// Cancelled once something has needed the daemon, which is not asked before.
+    needed: CancellationToken,
     _pulse: DropGuard,
 }
 
@@ -76,7 +78,16 @@ const BEGINNING: Duration = Duration::from_millis(20);
 
 impl Default for Config {
     fn default() -> Self {
-        Self { socket: PathBuf::from("/var/run/docker.sock"), registry: None }
+        let mut named =
+            ["DOCKER_HOST", "CONTAINER_HOST"].into_iter().filter_map(|name| std::env::var(name).ok());
+        let url = named.find(|url| !url.is_empty()).unwrap_or_else(|| "/var/run/docker.sock".to_owned());
+        let socket = match url.split_once("://") {
+            Some(("unix", path)) => path.into(),
+            // It is refused when it is needed. The rest may have a password.
+            Some((scheme, _)) => format!("{scheme}://").into(),
+            None => url.into(),
+        };
+        Self { socket, registry: None }
     }
 }
 
@@ -86,13 +97,28 @@ impl Container {
     /// Asks the daemon for its version, and checks on it from time to time. `executor` is the same as for the `exec`
     /// driver.
     pub async fn new(config: Config, executor: executor::Config) -> Self {
+        let driver = Self::on_demand(config, executor);
+        let mut known = driver.fingerprint.subscribe();
+        driver.needed.cancel();
+        drop(known.changed().await); // the sender is the driver's
+        driver
+    }
+
+    /// Like [`new`](Self::new), but leaves the daemon alone until a task needs it.
+    pub(crate) fn on_demand(config: Config, executor: executor::Config) -> Self {
         let Config { socket, registry } = config;
         let api = Api::new(socket);
         let tasks = Tasks::new(executor);
-        let fingerprint = watch::Sender::new(fingerprint(&api).await);
-        let ended = CancellationToken::new();
-        let (pulse, known) = (api.clone(), fingerprint.clone());
+        let fingerprint = watch::Sender::new(Fingerprint {
+            health: Health::Undetected,
+            description: "the daemon is not asked until a manifest needs it".to_owned(),
+            attributes: BTreeMap::new(),
+        });
+        let (needed, ended) = (CancellationToken::new(), CancellationToken::new());
+        let (pulse, known, first_need) = (api.clone(), fingerprint.clone(), needed.clone().cancelled_owned());
         let beating = async move {
+            first_need.await;
+            known.send_replace(self::fingerprint(&pulse).await);
             loop {
                 let is_there = known.borrow().health == Health::Healthy;
                 tokio::time::sleep(if is_there { PULSE } else { SEARCH }).await;
@@ -105,7 +131,7 @@ impl Container {
             }
         };
         tasks.watchers.spawn(ended.clone().run_until_cancelled_owned(beating));
-        Self { api, registry, tasks, fingerprint, _pulse: ended.drop_guard() }
+        Self { api, registry, tasks, fingerprint, needed, _pulse: ended.drop_guard() }
     }
 
     /// Makes the daemon pull `image` unless it has it.
@@ -241,6 +267,7 @@ impl Driver for Container {
     }
 
     async fn start(&self, task: Task) -> Result<Handle, Error> {
+        self.needed.cancel();
         let claim = self.tasks.claim(&task.id)?;
         let handle = Handle::before_start(NAME, &task);
         let privileged = task.privileged;
@@ -268,6 +295,7 @@ impl Driver for Container {
 
     async fn recover(&self, handle: &Handle) -> Result<(), Error> {
         self.tasks.recover(handle)?;
+        self.needed.cancel();
         self.ensure_removal(&handle.task)
     }
 

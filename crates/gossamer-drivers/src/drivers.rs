@@ -70,7 +70,8 @@ impl Config {
             ["docker.sock", "podman/podman.sock", "containerd/containerd.sock"]
                 .map(|name| PathBuf::from(directory).join(name))
         });
-        usual.chain([self.container.socket.clone()]).collect()
+        let named = [self.container.socket.clone(), container::Config::default().socket];
+        usual.chain(named).collect()
     }
 }
 
@@ -79,10 +80,34 @@ impl Config {
 impl Drivers {
     /// Opens every driver of `config`. Returns the errors of those that fail; the others still work.
     pub async fn open(config: &Config, executor: exec::Config) -> (Self, Vec<SessionError>) {
+        Self::with(
+            container::Container::new(config.container.clone(), executor.clone()).await,
+            config,
+            executor,
+        )
+        .await
+    }
+
+    /// Like [`open`](Self::open), but the container daemon is not asked until a task needs it.
+    #[doc(hidden)]
+    pub async fn open_on_demand(config: &Config, executor: exec::Config) -> (Self, Vec<SessionError>) {
+        Self::with(
+            container::Container::on_demand(config.container.clone(), executor.clone()),
+            config,
+            executor,
+        )
+        .await
+    }
+
+    async fn with(
+        container: container::Container,
+        config: &Config,
+        executor: exec::Config,
+    ) -> (Self, Vec<SessionError>) {
         let ours: [Arc<dyn Driver>; 3] = [
             Arc::new(exec::Exec::new(executor.clone())),
             Arc::new(build_steps::driver(executor.clone())),
-            Arc::new(container::Container::new(config.container.clone(), executor.clone()).await),
+            Arc::new(container),
         ];
         let mut known: BTreeMap<_, _> =
             ours.into_iter().map(|driver| (driver.name().to_owned(), driver)).collect();

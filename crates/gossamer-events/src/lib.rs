@@ -1,5 +1,7 @@
 #![doc = include_str!("../README.md")]
 
+#[doc(hidden)]
+pub mod backlog;
 pub mod delivery;
 mod event;
 mod lane;

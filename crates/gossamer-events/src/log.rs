@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use gossamer_oci::RepositoryName;
 
+use crate::backlog::{Attempted, Range};
 use crate::{
     DeadLetter, Event, Head, History, Holding, Lane, LogId, Owner, Ownership, Sequence, SubscriberName,
     TimelineId,
@@ -112,6 +113,17 @@ pub trait EventLog: Send + Sync + 'static {
         events: Vec<(RepositoryName, Sequence)>,
     ) -> impl Future<Output = Result<(), Self::Error>> + Send;
 
+    /// Like [`EventLog::hand_back`]. The letters of some of the events keep the attempts at them.
+    #[doc(hidden)]
+    fn hand_back_attempted(
+        &self,
+        subscriber: &SubscriberName,
+        events: Vec<(RepositoryName, Sequence)>,
+        _attempted: Vec<Attempted>,
+    ) -> impl Future<Output = Result<(), Self::Error>> + Send {
+        self.hand_back(subscriber, events)
+    }
+
     // === Backfill ===
 
     /// Starts the backfill of a subscriber that is not known yet. Sets its low-water mark to the end of the log and
@@ -194,6 +206,18 @@ pub trait EventLog: Send + Sync + 'static {
         _receipt: u64,
     ) -> impl Future<Output = Result<(), Self::Error>> + Send {
         async { Ok(()) }
+    }
+
+    /// Like [`EventLog::keep_receipt`], and adds what was delivered since the last call to the instance's backlog.
+    #[doc(hidden)]
+    fn keep_receipt_for(
+        &self,
+        subscriber: &SubscriberName,
+        instance: Owner,
+        receipt: u64,
+        _delivered: Option<Range>,
+    ) -> impl Future<Output = Result<(), Self::Error>> + Send {
+        self.keep_receipt(subscriber, instance, receipt)
     }
 
     /// Completes when the store may have gone back since this call, as in a failover. All that was read from it is then

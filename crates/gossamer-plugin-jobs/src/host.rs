@@ -111,7 +111,7 @@ impl Host {
         let Program { executor, plugins, trusted_plugins, locations } =
             PROGRAM.get().ok_or("start this plugin with `main_with`")?.clone();
         let Settings { provider, address, parallel, config } = Settings::from_environment()?;
-        let (drivers, failures) = Drivers::open(&config, executor.clone()).await;
+        let (drivers, failures) = Drivers::open_on_demand(&config, executor.clone()).await;
         if let Some(failure) = failures.into_iter().next() {
             return Err(failure.into());
         }

@@ -407,7 +407,11 @@ impl Change {
                 | Self::Scrubbed { .. }
                 | Self::RemoveDeleted
                 | Self::ListFiles { .. }
-                | Self::Events(EventChange::TakeTurns { .. } | EventChange::KeepReceipt { .. })
+                | Self::Events(
+                    EventChange::TakeTurns { .. }
+                        | EventChange::KeepReceipt { .. }
+                        | EventChange::ReportBacklog { .. }
+                )
         )
     }
 }

@@ -3,6 +3,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use gossamer_events::backlog::{Attempted, Backlog, BacklogReport, Range};
 use gossamer_events::{
     Backfill, Cursors, DeadLetter, EventId, EventLog, Found, Head, History, Holding, Lane, LeaseRequest,
     LetterCause, LetterState, LogId, Owner, Ownership, Sequence, SubscriberName, TimelineId,
@@ -21,6 +22,9 @@ use crate::{Error, Listing, Registry, blocking};
 /// Events dropped per transaction: some milliseconds, during which all other writes wait. Each may need another
 /// statement that deletes the content of its manifest.
 const TRIM_EVENTS_MAX: usize = 500;
+
+/// Each instance has at most one.
+const BACKLOGS_MAX: usize = 10_000;
 
 /// The maximum number of gaps and damaged events returned at once; there are that many only if something is very wrong.
 const FINDINGS_MAX: usize = 1_000;
@@ -110,7 +114,22 @@ impl EventLog for Registry {
         subscriber: &SubscriberName,
         events: Vec<(RepositoryName, Sequence)>,
     ) -> Result<(), Error> {
-        self.make_due(subscriber, events, LetterCause::HandedBack).await.map(drop)
+        self.hand_back_attempted(subscriber, events, Vec::new()).await
+    }
+
+    async fn hand_back_attempted(
+        &self,
+        subscriber: &SubscriberName,
+        events: Vec<(RepositoryName, Sequence)>,
+        attempted: Vec<Attempted>,
+    ) -> Result<(), Error> {
+        let mut letters = letters(subscriber, events, LetterCause::HandedBack);
+        for Attempted { sequence, attempts, reason } in attempted {
+            if let Some(letter) = letters.iter_mut().find(|letter| letter.sequence == sequence) {
+                (letter.attempts, letter.reason) = (attempts, reason);
+            }
+        }
+        self.change(EventChange::MakeDue { letters }).await.map(drop)
     }
 
     async fn begin_backfill(&self, subscriber: &SubscriberName) -> Result<Option<Backfill>, Error> {
@@ -183,8 +202,18 @@ impl EventLog for Registry {
         instance: Owner,
         receipt: u64,
     ) -> Result<(), Error> {
+        self.keep_receipt_for(subscriber, instance, receipt, None).await
+    }
+
+    async fn keep_receipt_for(
+        &self,
+        subscriber: &SubscriberName,
+        instance: Owner,
+        receipt: u64,
+        delivered: Option<Range>,
+    ) -> Result<(), Error> {
         let (subscriber, at) = (subscriber.clone(), OffsetDateTime::now_utc());
-        self.change(EventChange::KeepReceipt { subscriber, instance, receipt, at }).await.map(drop)
+        self.change(EventChange::KeepReceipt { subscriber, instance, receipt, delivered, at }).await.map(drop)
     }
 
     fn interrupted(&self) -> impl Future<Output = ()> + Send {
@@ -255,6 +284,29 @@ impl Registry {
     ) -> Result<u64, Error> {
         let letters = letters(subscriber, events, cause);
         Ok(self.change(EventChange::MakeDue { letters }).await?.count)
+    }
+
+    /// What plugin instances may not have handled, the oldest first.
+    #[doc(hidden)]
+    pub async fn backlogs(&self) -> Result<Vec<Backlog>, Error> {
+        self.query(|catalog| catalog.backlogs(BACKLOGS_MAX)).await
+    }
+
+    #[doc(hidden)]
+    pub async fn report_backlog(
+        &self,
+        subscriber: SubscriberName,
+        report: BacklogReport,
+    ) -> Result<(), Error> {
+        self.change(EventChange::ReportBacklog { subscriber, report, at: OffsetDateTime::now_utc() })
+            .await
+            .map(drop)
+    }
+
+    /// Takes events out of the backlogs, since all of the range were made due.
+    #[doc(hidden)]
+    pub async fn note_replayed(&self, subscriber: SubscriberName, range: Range) -> Result<(), Error> {
+        self.change(EventChange::Replayed { subscriber, range }).await.map(drop)
     }
 
     /// All subscribers that have cursors, each with the sequence up to which it has received everything.

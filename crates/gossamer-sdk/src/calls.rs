@@ -29,6 +29,16 @@ impl Calls {
         self.examine.get_or_init(|| Arc::new(examine));
     }
 
+    async fn give_up(&self, request: &[u8]) -> Result<Bytes, Refusal> {
+        let repository = String::from_utf8_lossy(request).parse();
+        let repository =
+            repository.map_err(|_| Refusal::new(RefusalKind::Invalid, "not the name of a repository"))?;
+        let Some(inbox) = self.inbox.get() else { return Ok(Bytes::new()) };
+        let event = inbox.give_up(repository).await;
+        let event = event.map_err(|error| Refusal::new(RefusalKind::Unavailable, error.to_string()))?;
+        Ok(event.map(|event| event.sequence.to_string().into()).unwrap_or_default())
+    }
+
     async fn findings(&self) -> Result<Findings, Refusal> {
         let Some(examine) = self.examine.get().cloned() else { return Ok(Findings::default()) };
         let found = tokio::task::spawn_blocking(move || examine()).await;
@@ -37,13 +47,14 @@ impl Calls {
 }
 
 impl Answers for Calls {
-    async fn answer(&self, peer: Peer, method: &str, _request: Bytes) -> Result<Bytes, Refusal> {
+    async fn answer(&self, peer: Peer, method: &str, request: Bytes) -> Result<Bytes, Refusal> {
         match (method, peer.id.role) {
             (method::INBOX, Role::Core) => {
                 Ok(self.inbox.get().map(Inbox::report).unwrap_or_default().encode())
             }
             (method::FINDINGS, Role::Core) => Ok(self.findings().await?.encode()),
-            (method::INBOX | method::FINDINGS, _) => {
+            (method::GIVE_UP, Role::Core) => self.give_up(&request).await,
+            (method::INBOX | method::FINDINGS | method::GIVE_UP, _) => {
                 Err(Refusal::new(RefusalKind::Forbidden, "only cores may ask this"))
             }
             _ => Err(Refusal::new(RefusalKind::UnknownMethod, method)),

@@ -410,9 +410,14 @@ impl RegistryClient {
     /// Reports an event that its handler gave up to the core that delivered it. `Ok` means that the core keeps it as a
     /// dead letter.
     pub(crate) async fn give_up(&self, event: &GivenUpEvent) -> Result<(), ClientError> {
+        self.report_to_log(GIVEN_UP_PATH, event.encode()).await
+    }
+
+    /// Posts a report to the first core that has the log which it names.
+    pub(crate) async fn report_to_log(&self, path: &str, report: Bytes) -> Result<(), ClientError> {
         let mut refused = ClientError::Unreachable(None);
         for core in self.transport.cores().await {
-            let request = built(Request::post(GIVEN_UP_PATH).body(Body::from(event.encode())))?;
+            let request = built(Request::post(path).body(Body::from(report.clone())))?;
             match self.send_in_time(core, request).await {
                 Ok(answer) if answer.status().is_success() => return Ok(()),
                 Ok(answer) => refused = self::refused(answer).await, // the log of another core

@@ -8,11 +8,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use gossamer_events::{Event, EventId, LogId, Position, owner_key};
 use gossamer_oci::{Digest, RepositoryName};
+use gossamer_wire::backlog::split_attempts;
 use gossamer_wire::batch::Verdict;
 use gossamer_wire::handshake::split_timeline;
 use metrics::{counter, gauge};
 use rusqlite::Connection;
-use tokio::sync::{broadcast, mpsc};
+use tokio::sync::{Notify, broadcast, mpsc};
 use tokio::time::Instant;
 use tokio_util::task::TaskTracker;
 use tracing::error;
@@ -21,6 +22,9 @@ use crate::database::{Database, DatabaseError};
 use crate::{Effect, seen};
 
 mod attempts;
+mod backlog;
+mod crashes;
+mod failed;
 mod lanes;
 mod owned;
 mod recovery;
@@ -28,6 +32,8 @@ mod report;
 mod schedule;
 mod table;
 
+pub(crate) use backlog::Reporter;
+use failed::Failed;
 pub(crate) use lanes::{Failures, Handler, Lanes, Report};
 pub use owned::Tenure;
 use recovery::Handshakes;
@@ -60,6 +66,9 @@ pub struct Inbox {
     storing: TaskTracker,
     handshakes: Arc<Handshakes>,
     attempts: Arc<Mutex<attempts::Attempts>>,
+    crashes: Arc<crashes::Crashes>,
+    /// Notified when the receipt or the pending events may have changed.
+    changed: Arc<Notify>,
     is_ephemeral: bool,
 }
 
@@ -123,8 +132,12 @@ impl Incoming {
             }
             seen::add(connection, position.log, EventId::new(timeline, position.sequence).into())?;
         }
-        let fingerprint = Digest::sha256(event);
-        table::insert(connection, *position, repository, &fingerprint, encoded).map(Some)
+        let (event, attempted) = split_attempts(event).unwrap_or((event, Vec::new()));
+        let stored = table::insert(connection, *position, repository, &Digest::sha256(event), encoded)?;
+        for one in attempted {
+            table::note_failed(connection, *position, &Failed::inherited(one.attempts, one.reason))?;
+        }
+        Ok(Some(stored))
     }
 }
 
@@ -145,9 +158,11 @@ impl Inbox {
             storing: TaskTracker::new(),
             handshakes: Arc::new(Handshakes::new()),
             attempts: Arc::default(),
+            crashes: Arc::default(),
+            changed: Arc::default(),
             is_ephemeral: false,
         };
-        inbox.gauge();
+        inbox.note_change();
         Ok((inbox, arrived))
     }
 
@@ -209,7 +224,7 @@ impl Inbox {
             counter!("gossamer_inbox_events_total").increment(1);
             self.arrivals.send(repository).await.ok();
         }
-        self.gauge();
+        self.note_change();
         Ok((verdicts, receipt))
     }
 
@@ -230,7 +245,7 @@ impl Inbox {
             }
         }
         counter!("gossamer_inbox_events_total").increment(1);
-        self.gauge();
+        self.note_change();
         // A closed channel means that the lanes have stopped; the event is handled at the next start.
         self.arrivals.send(repository).await.ok();
         Ok(())
@@ -328,13 +343,14 @@ impl Inbox {
             }
             self.pending.fetch_sub(1, Ordering::Relaxed);
             counter!("gossamer_inbox_handled_total").increment(1);
-            self.gauge();
+            self.note_change();
             self.settled.send((event, outcome)).ok(); // there may be no waiter
         }
         Ok(())
     }
 
-    pub(crate) fn gauge(&self) {
+    pub(crate) fn note_change(&self) {
+        self.changed.notify_one();
         let pending = u32::try_from(self.pending.load(Ordering::Relaxed)).unwrap_or(u32::MAX);
         gauge!("gossamer_inbox_pending_events").set(f64::from(pending));
     }

@@ -124,6 +124,12 @@ pub trait Handlers: Send + Sync + Sized + 'static {
     fn findings(&self) -> Vec<Finding> {
         Vec::new()
     }
+
+    /// Whether what answers the requests does not at present. Cores then prefer other instances.
+    #[doc(hidden)]
+    fn is_program_silent(&self) -> bool {
+        false
+    }
 }
 
 /// [`Handlers`] of any type. The runtime knows a plugin only as this, so that it is compiled once for all plugins.
@@ -134,6 +140,7 @@ pub(crate) trait AnyHandlers: Send + Sync {
     fn on_start<'a>(&'a self, key: &'a str) -> BoxFuture<'a, ()>;
     fn on_stop<'a>(&'a self, key: &'a str) -> BoxFuture<'a, ()>;
     fn findings(&self) -> Vec<Finding>;
+    fn is_program_silent(&self) -> bool;
 }
 
 /// Creates a plugin of any type.
@@ -212,6 +219,10 @@ impl<H: Handlers> AnyHandlers for H {
 
     fn findings(&self) -> Vec<Finding> {
         Handlers::findings(self)
+    }
+
+    fn is_program_silent(&self) -> bool {
+        Handlers::is_program_silent(self)
     }
 }
 

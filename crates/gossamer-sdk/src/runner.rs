@@ -12,6 +12,7 @@ use axum::http::Uri;
 use axum::routing::get;
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, LocalBoxFuture};
+use gossamer_events::Owner;
 use gossamer_events::delivery::FailurePolicy;
 use gossamer_node::member::{Member, MemberError};
 use gossamer_node::readiness::Check;
@@ -28,7 +29,7 @@ use tracing::{info, warn};
 use crate::calls::Calls;
 use crate::context::Background;
 use crate::declaration::{Declaration, InvalidDeclaration};
-use crate::inbox::{Failures, Handler, Lanes, Report};
+use crate::inbox::{Failures, Handler, Lanes, Report, Reporter};
 use crate::listener::Listener;
 use crate::plugin::{AnyHandlers, Handlers, Make, PluginError, erase};
 use crate::request_counter::RequestCounter;
@@ -44,6 +45,9 @@ const DRAIN_MAX: Duration = Duration::from_secs(25);
 
 /// How long the plugin's background tasks may take to be dropped; only those that block a thread need any time.
 const BACKGROUND_MAX: Duration = Duration::from_secs(5);
+
+/// How long a stop waits for a core to learn what is left unhandled.
+const LAST_REPORT_MAX: Duration = Duration::from_secs(1);
 
 /// The argument with which a plugin's program prints its description.
 const DESCRIBE: &str = "--describe";
@@ -76,7 +80,8 @@ pub enum RunError {
 pub enum Ending {
     /// Other instances take over, requests and events in progress are finished, then the plugin leaves.
     Drained,
-    /// The plugin leaves at once, so that no more requests arrive: whatever would answer them is gone.
+    /// The plugin leaves at once, so that no more requests arrive: whatever would answer them is gone. For events that
+    /// are being handled, this counts as a crash.
     AtOnce,
 }
 
@@ -93,6 +98,7 @@ struct Running {
     member: Arc<Member>,
     database: Database,
     inbox: Inbox,
+    reporter: Reporter,
     request_counter: RequestCounter,
     accepting: CancellationToken,
     handling: CancellationToken,
@@ -205,6 +211,11 @@ async fn serve(
     let database = Database::open(&member.home.database())?;
     let (inbox, arrivals) = Inbox::open(database.clone()).await?;
     let inbox = calls.inbox.get_or_init(|| inbox.ephemeral(member.deployment.is_ephemeral)).clone();
+    let notifier = Notifier::from_environment();
+    if inbox.watch_crashes(&member.home.database().with_file_name("handling")).await {
+        // The event has been counted, so an agent need not count the process.
+        notifier.try_notify("X_CRASHED_BY_EVENT=1");
+    }
     // 3. The plugin itself.
     let registry =
         RegistryClient::of_mesh(cluster.clone(), &identity, TaskTracker::new()).recording(database.seen());
@@ -226,22 +237,27 @@ async fn serve(
     let lanes = Lanes::new(inbox.clone(), arrivals, handler(Arc::clone(&plugin)), failures);
     requests.spawn(lanes.with_group_commit(plugin.allows_group_commit()).run(handling.clone()));
     let request_counter = RequestCounter::default();
-    let health = member.health.clone();
     let bound = listener.address();
-    let router: Router = service::router(inbox.clone(), on_change(Arc::clone(&plugin)), plugin.router());
-    let router =
-        request_counter.counting(router.route("/readyz", get(async move |uri: Uri| health.answer(&uri))));
+    let router = request_counter.counting(router(&member, inbox.clone(), Arc::clone(&plugin)));
+    let reporter =
+        Reporter { inbox: inbox.clone(), registry, instance: Owner::from_bytes(*id.node.as_bytes()) };
+    requests.spawn(handling.clone().run_until_cancelled_owned(reporter.clone().follow()));
     requests.spawn(listener.serve(identity, router, requests.clone(), accepting.clone()));
     // 5. Only now is the plugin announced. The supervisor learns when requests arrive here, and that all is well.
-    let notifier = Notifier::from_environment();
     let announcing = TaskTracker::new();
-    let announced =
-        announce(Arc::clone(&member), declaration.clone(), bound, inbox.clone(), notifier.clone())?;
+    let announced = announce(
+        Arc::clone(&member),
+        declaration.clone(),
+        bound,
+        checks(inbox.clone(), &plugin),
+        notifier.clone(),
+    )?;
     announcing.spawn(handling.clone().run_until_cancelled_owned(announced));
     Ok(Running {
         member,
         database,
         inbox,
+        reporter,
         request_counter,
         accepting,
         handling,
@@ -250,6 +266,25 @@ async fn serve(
         notifier,
         own,
     })
+}
+
+fn router(member: &Member, inbox: Inbox, plugin: Arc<dyn AnyHandlers>) -> Router {
+    let health = member.health.clone();
+    let (on_change, own) = (on_change(Arc::clone(&plugin)), Arc::clone(&plugin).router());
+    service::router(inbox, on_change, own, move || plugin.is_program_silent())
+        .route("/readyz", get(async move |uri: Uri| health.answer(&uri)))
+}
+
+/// Whether requests are answered, and whether events are handled.
+fn checks(inbox: Inbox, plugin: &Arc<dyn AnyHandlers>) -> impl Fn() -> [Check; 2] + use<> {
+    // The listener for health outlives the plugin.
+    let plugin = Arc::downgrade(plugin);
+    move || match plugin.upgrade() {
+        Some(plugin) if plugin.is_program_silent() => {
+            [Check::failed("serving", "the program does not answer"), inbox.check()]
+        }
+        Some(_) | None => [Check::ok("serving", "takes requests"), inbox.check()],
+    }
 }
 
 async fn listen(member: &Member, wanted: Option<SocketAddr>) -> Result<Listener, RunError> {
@@ -264,7 +299,7 @@ fn announce(
     member: Arc<Member>,
     declaration: Declaration,
     bound: SocketAddr,
-    inbox: Inbox,
+    checks: impl Fn() -> [Check; 2] + Send + Sync + 'static,
     notifier: Notifier,
 ) -> Result<impl Future<Output = ()>, RunError> {
     let cluster = member.cluster().clone();
@@ -282,11 +317,8 @@ fn announce(
     };
     publish(*moves.borrow_and_update())?;
     health.report(move || {
-        vec![
-            Check::ok("serving", "takes requests"),
-            standing::check(&known.borrow(), &views.borrow()),
-            inbox.check(),
-        ]
+        let [serving, inbox] = checks();
+        vec![serving, standing::check(&known.borrow(), &views.borrow()), inbox]
     });
     Ok(async move {
         let moved =
@@ -392,7 +424,10 @@ impl Running {
         let deadline = Instant::now() + DRAIN_MAX;
         match ending {
             Ending::Drained => self.drain().await,
-            Ending::AtOnce => self.member.leave().await, // step 5 comes first, because there is nothing to drain
+            // Step 5 comes first, because there is nothing to drain.
+            Ending::AtOnce => {
+                tokio::join!(biased; self.inbox.abort(), self.member.leave());
+            }
         }
         // 2. No new connections. Existing ones close, with GOAWAY, after the requests that they have begun.
         self.accepting.cancel();
@@ -406,7 +441,8 @@ impl Running {
         if timeout(BACKGROUND_MAX, self.own.end()).await.is_err() {
             warn!("Background tasks did not stop in time");
         }
-        // 5. Leaving the cluster.
+        // 5. Leaving the cluster, which learns what is left unhandled.
+        let _ = timeout(LAST_REPORT_MAX, self.reporter.report()).await;
         self.member.leave().await;
         self.announcing.close();
         self.announcing.wait().await;

@@ -1,5 +1,6 @@
 //! What a plugin process serves: its health, the inbox and, for all other paths, the plugin's own router.
 
+use std::future::ready;
 use std::sync::Arc;
 
 use axum::Router;
@@ -13,6 +14,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use gossamer_events::{LogId, Position};
 use gossamer_oci::RepositoryName;
+use gossamer_wire::backlog::with_attempts;
 use gossamer_wire::batch::{
     self, BATCH_PATH, Delivery, HandedBack, OWNERSHIP_PATH, OwnershipChange, Verdict,
 };
@@ -32,12 +34,24 @@ const FULL_RETRY_SECONDS: u32 = 1;
 pub(crate) type OnChange = Arc<dyn Fn(String, bool) -> BoxFuture<'static, ()> + Send + Sync>;
 
 /// Everything that the plugin's listener answers.
-pub(crate) fn router(inbox: Inbox, on_change: OnChange, plugin: Router) -> Router {
+pub(crate) fn router(
+    inbox: Inbox,
+    on_change: OnChange,
+    plugin: Router,
+    is_silent: impl Fn() -> bool + Clone + Send + Sync + 'static,
+) -> Router {
+    let live = move || {
+        ready(if is_silent() {
+            (StatusCode::SERVICE_UNAVAILABLE, "the program does not answer\n")
+        } else {
+            (StatusCode::OK, "ok\n")
+        })
+    };
     let owned = Router::new().route(OWNERSHIP_PATH, post(change)).with_state((inbox.clone(), on_change));
     let events = Router::new().route(EVENTS_PATH, post(receive)).route(BATCH_PATH, post(receive_batch));
     let events = events.with_state(inbox).merge(owned);
     let plugin = plugin.layer(from_fn(delegation::serve));
-    Router::new().route("/livez", get(|| async { "ok\n" })).merge(events).fallback_service(plugin)
+    Router::new().route("/livez", get(live)).merge(events).fallback_service(plugin)
 }
 
 /// 200 means that the event is on disk.
@@ -119,12 +133,16 @@ async fn acknowledged(
 
 /// Handles START, STOP and the handshake. The answer to a STOP means that none of its events is still being handled.
 async fn change(State((inbox, on_change)): State<(Inbox, OnChange)>, body: Bytes) -> Response {
+    // An event that may have crashed the program stays here, so that the other instances keep serving.
+    if inbox.has_crashed() {
+        return StatusCode::SERVICE_UNAVAILABLE.into_response();
+    }
     let answer = match (Step::decode(&body), OwnershipChange::decode(&body)) {
         (Ok(Some((log, step))), _) => {
             let answer = handshake(&inbox, &on_change, log, step).await;
             answer.map(|answer| answer.map(Answer::encode).unwrap_or_default())
         }
-        (Ok(None), Ok(change)) => apply(&inbox, &on_change, change).await.map(|back| back.encode()),
+        (Ok(None), Ok(change)) => apply(&inbox, &on_change, change).await,
         (Err(error), _) | (_, Err(error)) => {
             return (StatusCode::BAD_REQUEST, format!("{error}\n")).into_response();
         }
@@ -167,11 +185,14 @@ async fn apply(
     inbox: &Inbox,
     on_change: &OnChange,
     OwnershipChange { log, start, stop, kept }: OwnershipChange,
-) -> Result<HandedBack, DatabaseError> {
-    let mut back = HandedBack::default();
+) -> Result<Bytes, DatabaseError> {
+    let (mut back, mut attempted) = (HandedBack::default(), Vec::new());
     for (key, fence) in stop {
         let fences = inbox.fences(&key).await?;
         let (was_owned, events) = inbox.disown(log, &key, kept).await?;
+        if !events.is_empty() {
+            attempted.extend(inbox.attempted(log, key.clone()).await?);
+        }
         back.events.extend(events);
         if was_owned {
             info!(key, fence, handed_back = back.events.len(), "This instance no longer owns a key");
@@ -184,7 +205,7 @@ async fn apply(
             client::fenced(inbox.fences(&key).await?, on_change(key, true)).await;
         }
     }
-    Ok(back)
+    Ok(with_attempts(&back.encode(), &attempted))
 }
 
 #[cfg(test)]

@@ -108,8 +108,12 @@ impl InProcess {
                 runner::failures(failures, &registry),
             );
             tasks.spawn(lanes.with_group_commit(plugin.allows_group_commit()).run(handling.clone()));
-            let service =
-                service::router(inbox.clone(), runner::on_change(Arc::clone(&plugin)), plugin.router());
+            let service = service::router(
+                inbox.clone(),
+                runner::on_change(Arc::clone(&plugin)),
+                plugin.router(),
+                || false,
+            );
             Ok(Self { service, inbox, database, handling, tasks, background })
         })
     }

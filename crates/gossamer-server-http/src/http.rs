@@ -11,13 +11,13 @@ mod delegated;
 mod denied;
 mod feed;
 mod forgery;
-mod given_up;
 mod handler;
 pub mod health;
 mod logs;
 pub mod metrics;
 mod seen;
 pub mod token;
+mod unhandled;
 pub mod v2;
 
 use std::sync::Arc;
@@ -93,7 +93,7 @@ fn for_users(state: AppState) -> Router {
 /// The router for nodes of the mesh, which are identified by their certificates: the registry and the gateway.
 pub fn mesh(state: AppState) -> Router {
     let AppState { v2, gateway, admin: _, health } = state;
-    let given_up = given_up::router(v2.registry.clone());
+    let given_up = unhandled::router(v2.registry.clone());
     let contents = contents::router(&v2);
     let feed = feed::router(&v2);
     let seen = from_fn_with_state(v2.registry.clone(), seen::name);

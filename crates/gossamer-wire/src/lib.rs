@@ -4,6 +4,8 @@ mod admission_status;
 mod agent_announcement;
 pub mod alpn;
 mod announcement;
+#[doc(hidden)]
+pub mod backlog;
 pub mod batch;
 mod codec;
 pub mod contents;

@@ -55,3 +55,8 @@ pub const FINDINGS: &str = "findings";
 
 /// [`crate::AdminRequest`] to [`crate::AdminResponse`], between cores.
 pub const ADMIN: &str = "admin";
+
+/// The name of a repository to the sequence of the event that the instance has given up there, both as text, from cores
+/// to plugins. The answer is empty if no event holds up the repository.
+#[doc(hidden)]
+pub const GIVE_UP: &str = "give-up";

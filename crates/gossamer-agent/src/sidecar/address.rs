@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
 use serde::Deserialize;
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::{TcpStream, UnixStream};
 
 /// Where a program speaks plain HTTP: on the loopback interface or on a unix socket, where nobody else can eavesdrop.
@@ -64,6 +65,21 @@ impl Address {
             Self::Loopback(address) => TcpStream::connect(address).await.map(drop),
             Self::Socket(path) => UnixStream::connect(path).await.map(drop),
         }
+    }
+
+    /// Completes once the program itself has taken a connection, and not only the kernel for it. It gets no request, which
+    /// it might not expect: every server closes a connection that its client has ended.
+    pub(super) async fn accepts(&self) -> std::io::Result<()> {
+        async fn until_closed(mut stream: impl AsyncRead + AsyncWrite + Unpin) {
+            // A reset shows as much as an orderly end.
+            drop(stream.shutdown().await);
+            drop(stream.read_u8().await);
+        }
+        match self {
+            Self::Loopback(address) => until_closed(TcpStream::connect(address).await?).await,
+            Self::Socket(path) => until_closed(UnixStream::connect(path).await?).await,
+        }
+        Ok(())
     }
 
     /// The environment variable that tells the program where to listen: `PORT`, as on most platforms, or `SOCKET`.

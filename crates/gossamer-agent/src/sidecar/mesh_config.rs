@@ -13,6 +13,7 @@ use semver::Version;
 use serde::Deserialize;
 
 use super::address::Address;
+use super::health::Probes;
 
 /// A program's role in the mesh, and how its sidecar talks to it.
 #[derive(Clone, Debug)]
@@ -22,7 +23,7 @@ pub struct MeshConfig {
     /// which one.
     pub address: Option<Address>,
     /// The path that returns 2xx while the program is healthy. Without it, the program is healthy while it accepts
-    /// connections.
+    /// connections and answers its requests.
     pub health: Option<PathAndQuery>,
     pub events: Option<EventsAt>,
     /// How long the program may take to get ready.
@@ -58,6 +59,8 @@ pub struct MeshDocument {
     policy_data: Option<PathBuf>,
     address: Option<Address>,
     health: Option<String>,
+    #[serde(default)]
+    pub(crate) probes: Probes,
     events: Option<EventsDocument>,
     #[serde(default = "ready_seconds")]
     ready_seconds: u64,
@@ -158,6 +161,7 @@ impl MeshConfig {
             policy_data,
             address,
             health,
+            probes: _,
             events,
             ready_seconds,
         } = document;

@@ -9,16 +9,16 @@ use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
 use futures::StreamExt as _;
 use gossamer_events::{Event, LogId, Position};
-use gossamer_sdk::{Chain, Effect, Handlers, Inbox, Retry};
+use gossamer_sdk::{Chain, Effect, Finding, Handlers, Inbox, Retry};
 use gossamer_sinks::envelope::Envelope;
 use http::{Request, StatusCode, header};
 use http_body_util::BodyExt as _;
 use hyper_util::client::legacy;
 use tracing::warn;
 
-use super::client::ProgramClient;
 use super::endpoint::Endpoint;
 use super::mesh_config::EventsAt;
+use super::monitor::{Kind, Monitor};
 
 /// Maximum length of the program's reason for refusing an event, in bytes.
 const REASON_BYTES_MAX: usize = 400;
@@ -29,7 +29,7 @@ const RETRY_AFTER_SECONDS: &str = "1";
 /// The program as a plugin.
 pub(super) struct PluginProxy {
     pub(super) endpoint: Endpoint,
-    pub(super) client: ProgramClient,
+    pub(super) monitor: Arc<Monitor>,
     pub(super) inbox: Inbox,
     /// `None` if the program wants no events. Each then counts as accepted.
     pub(super) events: Option<(EventsAt, Envelope)>,
@@ -38,6 +38,17 @@ pub(super) struct PluginProxy {
 impl Handlers for PluginProxy {
     fn router(self: Arc<Self>) -> Router {
         Router::new().fallback(forward).with_state(self)
+    }
+
+    fn is_program_silent(&self) -> bool {
+        self.monitor.silence().is_some()
+    }
+
+    fn findings(&self) -> Vec<Finding> {
+        let advice = "See the program's log. Other instances get its requests meanwhile. If it is only slow, give its manifest \
+                      a `mesh.health` path that it answers during its work, or raise `mesh.probes`.";
+        let finding = |reason| Finding::new("program-silent", vec![format!("the program: {reason}")], advice);
+        self.monitor.silence().map(finding).into_iter().collect()
     }
 
     async fn on_event(&self, log: LogId, event: &Event) -> Result<Effect, Retry> {
@@ -53,9 +64,13 @@ impl Handlers for PluginProxy {
         let mut request = request.body(Body::from(message.body)).map_err(Retry::never)?;
         let url = self.endpoint.scoped();
         url.tell(request.headers_mut());
-        match tokio::time::timeout(at.answer_max, self.client.send(request)).await {
-            Ok(Ok(answer)) => judge(answer.map(Body::new)).await,
-            Ok(Err(error)) => Err(Retry::later(Chain(&error).to_string())),
+        let asking = async { Ok(judge(self.monitor.send(Kind::Event, request).await?).await) };
+        match tokio::time::timeout(at.answer_max, asking).await {
+            Ok(Ok(judged)) => judged,
+            Ok(Err(error)) => {
+                self.monitor.await_crash(&error).await;
+                Err(Retry::later(Chain(&error).to_string()))
+            }
             Err(_) => Err(Retry::later(format_args!("no response within {} s", at.answer_max.as_secs()))),
         }
     }
@@ -99,7 +114,7 @@ async fn forward(State(proxy): State<Arc<PluginProxy>>, mut request: Request<Bod
     let (method, path) = (request.method().clone(), request.uri().path().to_owned());
     let url = proxy.endpoint.scoped();
     url.tell(request.headers_mut());
-    match proxy.client.send(request).await {
+    match proxy.monitor.send(Kind::Request, request).await {
         // Connection headers are not forwarded: HTTP/2, which cores use, does not have them.
         Ok(answer) => answer.map(|body| {
             Body::new(body.map_err(move |error| {

@@ -3,32 +3,24 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
-use axum::body::Body;
 use gossamer_drivers::manifest::Credential;
 use gossamer_drivers::{Driver, Error, Exit, Manifest, Secret, Secrets, Signal, Task, TaskId};
 use gossamer_sdk::Chain;
-use http::Request;
-use http::uri::PathAndQuery;
 use tokio::time::{sleep, timeout};
 
 use super::address::Address;
-use super::client::ProgramClient;
+use super::health::{Probed, Probes};
 use super::mesh_config::MeshConfig;
+use super::monitor::Monitor;
 use super::output::Output;
 use crate::places;
 use crate::supervision::{End, EndKind};
 
 /// How often the health of a starting program is checked.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
-
-/// How often the health of a running program is checked, and how many consecutive checks may fail.
-const PROBE_EVERY: Duration = Duration::from_secs(5);
-const PROBES_MAX: u32 = 3;
-
-/// Time limit for one check.
-const ANSWER_MAX: Duration = Duration::from_secs(3);
 
 /// The time from SIGTERM to SIGKILL. The program has answered its requests by then.
 const GRACE: Duration = Duration::from_secs(10);
@@ -38,8 +30,7 @@ pub(super) struct Running<'a> {
     driver: &'a dyn Driver,
     /// `None` for a program that something else looks after.
     task: Option<(TaskId, Output)>,
-    address: Address,
-    health: Option<PathAndQuery>,
+    pub(super) monitor: Arc<Monitor>,
 }
 
 /// What to start, and where its state is kept.
@@ -72,6 +63,7 @@ impl<'a> Running<'a> {
     pub(super) async fn start(
         launch: Option<Launch<'_>>,
         mesh_config: &MeshConfig,
+        probes: Probes,
         driver: &'a dyn Driver,
     ) -> Result<Self, RunningError> {
         let address = match &mesh_config.address {
@@ -82,22 +74,21 @@ impl<'a> Running<'a> {
             Some(launch) => Some(launch.by(driver, &address).await?),
             None => None,
         };
-        Ok(Self { driver, task, address, health: mesh_config.health.clone() })
-    }
-
-    pub(super) fn address(&self) -> &Address {
-        &self.address
+        Ok(Self {
+            driver,
+            task,
+            monitor: Arc::new(Monitor::new(address, mesh_config.health.clone(), probes)),
+        })
     }
 
     /// Waits up to `patience` until the program is healthy.
     pub(super) async fn until_well(&self, patience: Duration) -> Result<(), RunningError> {
-        let client = ProgramClient::to(&self.address);
         let mut last = "it does not listen".to_owned();
         let well = async {
             loop {
-                match self.probe(&client).await {
-                    Ok(()) => return,
-                    Err(reason) => last = reason,
+                match self.monitor.probe().await {
+                    Probed::Well => return,
+                    Probed::Refused(reason) | Probed::Unanswered(reason) => last = reason,
                 }
                 sleep(LOOK_EVERY).await;
             }
@@ -113,7 +104,7 @@ impl<'a> Running<'a> {
     pub(super) async fn over(&self) -> End {
         tokio::select! {
             exit = self.exited() => RunningError::Exited(exit).into(),
-            reason = self.unwell() => End { reason: format!("does not respond: {reason}"), kind: EndKind::Failed },
+            reason = self.monitor.until_unwell() => End { reason: format!("does not respond: {reason}"), kind: EndKind::Failed },
         }
     }
 
@@ -124,36 +115,6 @@ impl<'a> Running<'a> {
             return exit;
         }
         std::future::pending().await
-    }
-
-    async fn unwell(&self) -> String {
-        let client = ProgramClient::to(&self.address);
-        let mut missed = 0;
-        loop {
-            sleep(PROBE_EVERY).await;
-            match self.probe(&client).await {
-                Ok(()) => missed = 0,
-                Err(reason) => {
-                    missed += 1;
-                    if missed >= PROBES_MAX {
-                        return reason;
-                    }
-                }
-            }
-        }
-    }
-
-    async fn probe(&self, client: &ProgramClient) -> Result<(), String> {
-        let Some(health) = &self.health else {
-            return self.address.listens().await.map_err(|error| error.to_string());
-        };
-        let request = Request::get(health.as_str()).body(Body::empty()).map_err(|error| error.to_string())?;
-        match timeout(ANSWER_MAX, client.send(request)).await {
-            Ok(Ok(answer)) if answer.status().is_success() => Ok(()),
-            Ok(Ok(answer)) => Err(format!("{health} returns {}", answer.status())),
-            Ok(Err(error)) => Err(Chain(&error).to_string()),
-            Err(_) => Err(format!("{health} does not respond within {} s", ANSWER_MAX.as_secs())),
-        }
     }
 
     pub(super) async fn stop(self) {

@@ -39,7 +39,7 @@ pub struct Life {
     pub service: Option<SocketAddr>,
     /// How often it was given up without a goodbye.
     pub deaths: usize,
-    /// How often its address changed suddenly.
+    /// How often it has moved between its last two addresses.
     pub moves: usize,
     /// How long it has been away, in seconds, if it was given up and has not returned.
     pub dead_seconds: Option<u64>,
@@ -48,6 +48,8 @@ pub struct Life {
 #[derive(Debug)]
 struct Page {
     address: SocketAddr,
+    /// Where it was before its last move.
+    earlier: Option<SocketAddr>,
     service: Option<SocketAddr>,
     leaving: bool,
     present: bool,
@@ -98,6 +100,7 @@ impl Page {
     fn new(member: &Member) -> Self {
         Self {
             address: member.address,
+            earlier: None,
             service: service(member),
             leaving: member.is_leaving(),
             present: true,
@@ -108,6 +111,10 @@ impl Page {
 
     fn see(&mut self, member: &Member, now: Instant) {
         if self.address != member.address {
+            // A process that restarts gets a new port each time. Only two that run take turns.
+            if self.earlier.replace(self.address) != Some(member.address) {
+                self.moves.clear();
+            }
             note(&mut self.moves, now);
         }
         self.address = member.address;

@@ -36,6 +36,10 @@ pub(super) enum ApiError {
     Refused { status: StatusCode, message: String },
     #[error("cannot talk to the daemon at {socket}")]
     Unreachable { socket: String, source: io::Error },
+    #[error(
+        "only a daemon of this machine can run tasks, not one at {0}: name a unix:// socket in DOCKER_HOST or CONTAINER_HOST"
+    )]
+    Remote(String),
     #[error("the daemon's answer is incomplete")]
     Broken(#[from] hyper::Error),
     #[error("cannot parse the daemon's answer: {0}")]
@@ -134,6 +138,9 @@ impl Api {
     }
 
     async fn connect(&self) -> Result<(SendRequest<Full<Bytes>>, Connection), ApiError> {
+        if let Some(scheme) = self.socket.to_str().filter(|text| text.ends_with("://")) {
+            return Err(ApiError::Remote(scheme.to_owned()));
+        }
         let unreachable =
             |source| ApiError::Unreachable { socket: self.socket.display().to_string(), source };
         let stream = UnixStream::connect(&self.socket).await.map_err(unreachable)?;

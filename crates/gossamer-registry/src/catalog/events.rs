@@ -12,6 +12,7 @@
 use std::ops::RangeInclusive;
 
 use futures::future::BoxFuture;
+use gossamer_events::backlog::{Backlog, BacklogReport, Range};
 use gossamer_events::{
     Backfill, Cursors, DeadLetter, Event, Found, Head, History, Holding, Lane, LeaseRequest, Owner,
     Ownership, Sequence, SubscriberName, TimelineId,
@@ -89,6 +90,8 @@ pub(crate) trait EventCatalog: Send + Sync + 'static {
 
     fn receipt(&self, subscriber: &SubscriberName, instance: Owner) -> Result<u64, Error>;
 
+    fn backlogs(&self, limit: usize) -> Result<Vec<Backlog>, Error>;
+
     /// See [`EventLog::interrupted`](gossamer_events::EventLog::interrupted). Does not block.
     fn interrupted(&self) -> BoxFuture<'static, ()>;
 }
@@ -162,7 +165,19 @@ pub(crate) enum EventChange {
         subscriber: SubscriberName,
         instance: Owner,
         receipt: u64,
+        /// Is added to the backlog of the instance.
+        delivered: Option<Range>,
         at: OffsetDateTime,
+    },
+    ReportBacklog {
+        subscriber: SubscriberName,
+        report: BacklogReport,
+        at: OffsetDateTime,
+    },
+    /// Shortens the backlogs that begin in this range.
+    Replayed {
+        subscriber: SubscriberName,
+        range: Range,
     },
     /// Ends an interruption of delivery. A change, so that it stays behind those that have to be refused.
     Resume,

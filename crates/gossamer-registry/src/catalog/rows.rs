@@ -91,7 +91,7 @@ const TABLES: [Table; 21] = [
     Table { name: "timelines", columns: &["first", "id"], key: "first" },
     Table {
         name: "receipts",
-        columns: &["subscriber", "instance", "receipt", "at"],
+        columns: &["subscriber", "instance", "receipt", "at", "first", "last", "reported"],
         key: "subscriber, instance",
     },
     Table { name: "gaps", columns: &["id", "subscriber", "first", "last", "events", "at"], key: "id" },

@@ -6,6 +6,9 @@ use std::time::{Duration, Instant};
 use gossamer_events::Position;
 use gossamer_oci::RepositoryName;
 use gossamer_wire::StuckEvent;
+use tokio_util::sync::CancellationToken;
+
+use super::failed::Failed;
 
 /// An event whose handler has failed is stuck after this long: a restarting core or database is back by then.
 const FAILING_MAX: Duration = Duration::from_secs(10);
@@ -23,16 +26,52 @@ struct Attempt {
     since: Instant,
     failures: u32,
     reason: String,
+    is_held: bool,
+    /// Cancelled when an operator gives the event up.
+    given_up: CancellationToken,
 }
 
 impl Attempts {
-    pub(super) fn begin(&mut self, repository: &RepositoryName, event: Position, now: Instant) {
-        if self.0.get(repository).is_none_or(|attempt| attempt.event != event) {
-            self.0.insert(
-                repository.clone(),
-                Attempt { event, since: now, failures: 0, reason: String::new() },
-            );
+    /// `stored` may lack the last failures, if the disk is full. Returns all, and the operator's order to give up.
+    pub(super) fn begin(
+        &mut self,
+        repository: &RepositoryName,
+        event: Position,
+        stored: &Failed,
+        now: Instant,
+    ) -> (u32, CancellationToken) {
+        let fresh = || Attempt {
+            event,
+            since: now,
+            failures: stored.attempts,
+            reason: stored.reason.clone(),
+            is_held: false,
+            given_up: CancellationToken::new(),
+        };
+        let attempt = self.0.entry(repository.clone()).or_insert_with(fresh);
+        if attempt.event != event {
+            *attempt = fresh();
         }
+        attempt.failures = attempt.failures.max(stored.attempts);
+        (attempt.failures, attempt.given_up.clone())
+    }
+
+    pub(super) fn hold(&mut self, repository: &RepositoryName) {
+        if let Some(attempt) = self.0.get_mut(repository) {
+            attempt.is_held = true;
+        }
+    }
+
+    /// Orders that the event is given up, unless it has only just begun its first attempt.
+    pub(super) fn give_up(&self, repository: &RepositoryName, now: Instant) -> Option<Position> {
+        let attempt =
+            self.0.get(repository).filter(|one| one.failures > 0 || now >= one.since + FAILING_MAX)?;
+        attempt.given_up.cancel();
+        Some(attempt.event)
+    }
+
+    pub(super) fn is_given_up(&self, repository: &RepositoryName) -> bool {
+        self.0.get(repository).is_some_and(|attempt| attempt.given_up.is_cancelled())
     }
 
     pub(super) fn fail(&mut self, repository: &RepositoryName, reason: &str) {
@@ -52,20 +91,22 @@ impl Attempts {
 
     /// The oldest first.
     pub(super) fn stuck(&self, now: Instant) -> Vec<StuckEvent> {
-        let stuck = self.0.iter().filter_map(|(repository, Attempt { event, since, failures, reason })| {
-            let (limit, reason) = match failures {
-                0 => (RUNNING_MAX, "the handler has not returned"),
-                _ => (FAILING_MAX, reason.as_str()),
-            };
-            let age = now.saturating_duration_since(*since);
-            (age >= limit).then(|| StuckEvent {
-                repository: repository.clone(),
-                sequence: event.sequence,
-                attempts: *failures,
-                seconds: age.as_secs(),
-                reason: reason.to_owned(),
-            })
-        });
+        let stuck = self.0.iter().filter_map(
+            |(repository, Attempt { event, since, failures, reason, is_held, .. })| {
+                let (limit, reason) = match failures {
+                    0 => (RUNNING_MAX, "the handler has not returned"),
+                    _ => (FAILING_MAX, reason.as_str()),
+                };
+                let age = now.saturating_duration_since(*since);
+                (*is_held || age >= limit).then(|| StuckEvent {
+                    repository: repository.clone(),
+                    sequence: event.sequence,
+                    attempts: *failures,
+                    seconds: age.as_secs(),
+                    reason: reason.to_owned(),
+                })
+            },
+        );
         let mut stuck: Vec<_> = stuck.collect();
         stuck.sort_by_key(|event| (std::cmp::Reverse(event.seconds), event.sequence));
         stuck
@@ -83,14 +124,14 @@ mod tests {
         let (mut attempts, start) = (Attempts::default(), tokio::time::Instant::now().into_std());
         let (repository, event) =
             ("a".parse().unwrap(), |n| Position { log: LogId::UNNAMED, sequence: Sequence::new(n) });
-        attempts.begin(&repository, event(1), start);
+        attempts.begin(&repository, event(1), &Failed::default(), start);
         assert!(attempts.stuck(start + FAILING_MAX).is_empty());
         assert_eq!(attempts.stuck(start + RUNNING_MAX)[0].reason, "the handler has not returned");
         attempts.fail(&repository, "locked");
-        attempts.begin(&repository, event(1), start + FAILING_MAX / 2);
+        attempts.begin(&repository, event(1), &Failed::default(), start + FAILING_MAX / 2);
         assert!(attempts.stuck(start + FAILING_MAX / 2).is_empty());
         assert_eq!(attempts.stuck(start + FAILING_MAX)[0].reason, "locked");
-        attempts.begin(&repository, event(2), start + FAILING_MAX);
+        attempts.begin(&repository, event(2), &Failed::default(), start + FAILING_MAX);
         assert!(attempts.stuck(start + 3 * FAILING_MAX).is_empty() && !attempts.is_failing(&repository));
     }
 }

@@ -1,15 +1,15 @@
 //! Handles the events in the inbox: one at a time per repository, many repositories concurrently.
 
+mod attempt;
+
 use std::mem::take;
-use std::panic::AssertUnwindSafe;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use futures::FutureExt as _;
 use futures::future::{BoxFuture, join};
-use gossamer_events::delivery::{FailurePolicy, GivenUp};
-use gossamer_events::{Event, LogId, Position};
+use gossamer_events::delivery::FailurePolicy;
+use gossamer_events::{Event, LogId};
 use gossamer_oci::RepositoryName;
 use gossamer_wire::batch::GivenUpEvent;
 use metrics::counter;
@@ -19,8 +19,9 @@ use tokio_util::sync::CancellationToken;
 use tracing::{Instrument as _, info_span, warn};
 
 use super::schedule::{Schedule, Turn};
-use super::{Arrivals, Handled, Inbox, table};
-use crate::{ClientError, Effect, Retry, client};
+use super::{Arrivals, Handled, Inbox};
+use crate::{ClientError, Effect, Retry};
+use attempt::Halt;
 
 /// Lanes that run concurrently. Each holds one event, with a manifest of at most 4 MiB, or a few small ones.
 const RUNNING_MAX: usize = 64;
@@ -84,13 +85,20 @@ impl Lanes {
             self.start_ready(&shutdown);
             tokio::select! {
                 () = shutdown.cancelled() => break,
-                Some(repository) = self.arrivals.recv() => self.schedule.wake(repository),
+                Some(repository) = self.arrivals.recv() => self.wake(repository),
                 Some(ended) = self.running.join_next() => self.finished(ended),
                 () = sleep_until(self.schedule.deadline()) => {}
             }
             self.schedule.expire(now());
         }
         while self.running.join_next().await.is_some() {}
+    }
+
+    fn wake(&mut self, repository: RepositoryName) {
+        if self.inbox.attempts().is_given_up(&repository) {
+            self.schedule.hurry(&repository, now());
+        }
+        self.schedule.wake(repository);
     }
 
     fn start_ready(&mut self, shutdown: &CancellationToken) {
@@ -140,18 +148,22 @@ impl Work {
             if shutdown.is_cancelled() {
                 break;
             }
-            let (settled, outcome) = self.run_next(&repository, attempts).await;
+            let (settled, outcome) = self.run_next(&repository).await;
             if settled > 0 {
                 (attempts, progress) = (1, true);
             }
             match &outcome {
                 Ok(_) => self.inbox.attempts().end(&repository),
-                Err(retry) => self.inbox.attempts().fail(&repository, &retry.reason),
+                Err(Halt::Failed(retry)) => self.inbox.attempts().fail(&repository, &retry.reason),
+                Err(Halt::Postponed(_)) => {}
             }
             match outcome {
                 Ok(true) => {}
                 Ok(false) => return (repository, Turn::Done),
-                Err(Retry { reason, after, never: _ }) => {
+                Err(Halt::Postponed(pause)) => {
+                    return (repository, Turn::Retry { after: Some(pause), progress });
+                }
+                Err(Halt::Failed(Retry { reason, after, never: _ })) => {
                     counter!("gossamer_inbox_retries_total").increment(1);
                     warn!(error = reason, attempts, "Handling an event failed, will retry");
                     let after = after.or_else(|| self.pause(attempts));
@@ -172,17 +184,17 @@ impl Work {
     }
 
     /// Handles the next events of a lane, up to one that fails. Returns how many are settled, and false if there was none.
-    async fn run_next(&self, repository: &RepositoryName, attempts: u32) -> (usize, Result<bool, Retry>) {
+    async fn run_next(&self, repository: &RepositoryName) -> (usize, Result<bool, Halt>) {
         let recoveries = self.inbox.recoveries();
         let group = match self.inbox.next(repository, self.group_max).await {
             Ok(group) => group,
-            Err(error) => return (0, Err(Retry::later(error))),
+            Err(error) => return (0, Err(Halt::Failed(Retry::later(error)))),
         };
         let (mut handled, mut outcome) = (Vec::new(), Ok(!group.is_empty()));
         let (mut settled, deadline) = (0, now() + GROUP_TIME_MAX);
         for pending in group {
-            let (position, is_rerun) = (pending.position, pending.is_rerun);
-            let mut handling = pin!(self.call_handler(repository, pending));
+            let position = pending.position;
+            let mut handling = pin!(self.attempt(repository, pending, recoveries));
             let answer = match timeout_at(deadline.into(), &mut handling).await {
                 Ok(answer) => answer,
                 Err(_) if handled.is_empty() => handling.await,
@@ -191,27 +203,18 @@ impl Work {
                     let (stored, answer) =
                         join(self.inbox.settle(take(&mut handled), recoveries), handling).await;
                     if let Err(error) = stored {
-                        return (settled, Err(Retry::later(error)));
+                        return (settled, Err(Halt::Failed(Retry::later(error))));
                     }
                     settled += count;
                     answer
                 }
             };
-            let effect = match answer {
+            match answer {
                 // The event, or what its handler read and wrote, may be lost.
                 _ if self.inbox.recoveries() != recoveries => return (0, Ok(true)),
-                Ok(Ok(_)) if is_rerun => Ok((table::Outcome::Handled, Effect::none())),
-                Ok(Ok(effect)) => Ok((table::Outcome::Handled, effect)),
-                Ok(Err(retry)) => {
-                    let given_up = self.given_up(repository, position, (attempts, retry)).await;
-                    given_up.map(|()| (table::Outcome::GivenUp, Effect::none()))
-                }
-                Err(unreadable) => Err(unreadable),
-            };
-            match effect {
                 Ok((outcome, effect)) => handled.push(Handled { position, outcome, effect }),
-                Err(retry) => {
-                    outcome = Err(retry);
+                Err(halt) => {
+                    outcome = Err(halt);
                     break;
                 }
             }
@@ -219,53 +222,7 @@ impl Work {
         let count = handled.len();
         match self.inbox.settle(handled, recoveries).await {
             Ok(()) => (settled + count, outcome),
-            Err(error) => (settled, Err(Retry::later(error))),
-        }
-    }
-
-    /// What the handler says, or why the event cannot be passed to it.
-    async fn call_handler(
-        &self,
-        repository: &RepositoryName,
-        table::Pending { position, encoded, fences, is_rerun: _ }: table::Pending,
-    ) -> Result<Result<Effect, Retry>, Retry> {
-        self.inbox.attempts().begin(repository, position, now());
-        let (log, event) = gossamer_wire::event::decode(&encoded).map_err(Retry::never)?;
-        let handling = client::fenced(fences, async { (self.handler)(log, Arc::new(event)).await });
-        let effect = AssertUnwindSafe(handling).catch_unwind().await;
-        Ok(effect.unwrap_or_else(|_| Err(Retry::later(format_args!("handling {position} panicked")))))
-    }
-
-    /// An event that was given up has no effect and is settled once the core has it as a dead letter. Until then, or if
-    /// the plugin's policy is to hold, it is tried again.
-    async fn given_up(
-        &self,
-        repository: &RepositoryName,
-        position: Position,
-        (attempts, retry): (u32, Retry),
-    ) -> Result<(), Retry> {
-        let FailurePolicy { attempts_max, then, backoff_max, .. } = self.failures.policy;
-        let is_over = retry.never || attempts_max.is_some_and(|max| attempts >= max.get());
-        if !is_over {
-            return Err(retry);
-        }
-        if then == GivenUp::Hold {
-            counter!("gossamer_inbox_held_total").increment(1);
-            return Err(Retry { after: Some(backoff_max), ..retry });
-        }
-        let Position { log, sequence } = position;
-        let (repository, reason) = (repository.clone(), retry.reason.clone());
-        let report = GivenUpEvent { log, repository, sequence, attempts, reason };
-        match (self.failures.report)(report).await {
-            Ok(()) => {
-                counter!("gossamer_inbox_given_up_total").increment(1);
-                warn!(%position, attempts, reason = retry.reason, "An event became a dead letter");
-                Ok(())
-            }
-            Err(error) => {
-                warn!(%position, error = &error as &dyn std::error::Error, "Cannot report a dead letter to any core");
-                Err(retry)
-            }
+            Err(error) => (settled, Err(Halt::Failed(Retry::later(error)))),
         }
     }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use gossamer_events::backlog::Attempted;
 use gossamer_events::{LogId, Sequence, owner_key};
 use gossamer_oci::RepositoryName;
 use gossamer_wire::batch::BACK_MAX;
@@ -11,7 +12,7 @@ use metrics::counter;
 use rusqlite::{Connection, OptionalExtension, params};
 use tokio::time::{Instant, timeout};
 
-use super::Inbox;
+use super::{Inbox, table};
 use crate::database::DatabaseError;
 use crate::{Migration, Schema, client};
 
@@ -311,7 +312,7 @@ impl Inbox {
         let owning = async move {
             let (is_news, revived) = inbox.database.write(move |c| start(c, log, &key, fence)).await?;
             inbox.pending.fetch_add(revived.len() as u64, Ordering::Relaxed);
-            inbox.gauge();
+            inbox.note_change();
             for repository in revived {
                 inbox.arrivals.send(repository).await.ok(); // without lanes they are handled at the next start
             }
@@ -335,6 +336,11 @@ impl Inbox {
         self.storing.spawn(disowning).await.unwrap_or(Err(DatabaseError::Closed))
     }
 
+    /// The attempts at the events that [`disown`](Self::disown) hands back.
+    pub(crate) async fn attempted(&self, log: LogId, key: String) -> Result<Vec<Attempted>, DatabaseError> {
+        self.database.read(move |c| table::attempted(c, log, &key)).await
+    }
+
     async fn end(
         &self,
         log: LogId,
@@ -356,7 +362,7 @@ impl Inbox {
         let (back, news) = self.database.write(move |c| hand_back(c, log, &name, kept)).await?;
         self.pending.fetch_sub(news, Ordering::Relaxed);
         counter!("gossamer_inbox_handed_back_total").increment(news);
-        self.gauge();
+        self.note_change();
         Ok((was_owned, back))
     }
 }

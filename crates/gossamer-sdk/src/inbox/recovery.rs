@@ -130,7 +130,7 @@ impl Inbox {
             inbox.pending.fetch_sub(dropped.await?, Ordering::Relaxed);
             inbox.handshakes.recoveries.fetch_add(recoveries, Ordering::SeqCst);
             inbox.handshakes.confirmed.send_if_modified(|logs| logs.insert(log));
-            inbox.gauge();
+            inbox.note_change();
             Ok(())
         };
         self.storing.spawn(confirming).await.unwrap_or(Err(DatabaseError::Closed))

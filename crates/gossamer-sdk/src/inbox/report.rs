@@ -15,6 +15,7 @@ use super::{Inbox, WaitError};
 
 /// How long a delivery waits for its handler if the disk does not last. Other repositories may be in the same batch.
 const HANDLED_WITHIN: Duration = Duration::from_secs(5);
+const GIVEN_UP_WITHIN: Duration = Duration::from_secs(3);
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 impl Inbox {
@@ -36,6 +37,18 @@ impl Inbox {
                     if began.elapsed() < HANDLED_WITHIN && !self.attempts().is_failing(repository) => {}
                 Err(WaitError::TimedOut(_) | WaitError::Database(_)) => return false,
             }
+        }
+    }
+
+    /// Makes a dead letter of the event that holds up a repository. None if there is none, or it was handled after all.
+    pub(crate) async fn give_up(&self, repository: RepositoryName) -> Result<Option<Position>, WaitError> {
+        let Some(event) = self.attempts().give_up(&repository, Instant::now().into_std()) else {
+            return Ok(None);
+        };
+        self.arrivals.send(repository).await.ok(); // without lanes, the wait below fails
+        match self.handled(event, GIVEN_UP_WITHIN).await {
+            Err(WaitError::GivenUp(_)) => Ok(Some(event)),
+            handled => handled.map(|()| None),
         }
     }
 

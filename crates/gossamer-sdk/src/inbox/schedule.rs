@@ -63,6 +63,14 @@ impl Schedule {
         }
     }
 
+    /// Ends the sleep of a lane.
+    pub(super) fn hurry(&mut self, repository: &RepositoryName, now: Instant) {
+        if self.lanes.get(repository).is_some_and(|lane| lane.state == State::Sleeping) {
+            self.sleeping.retain(|Reverse((_, other))| other != repository);
+            self.sleeping.push(Reverse((now, repository.clone())));
+        }
+    }
+
     /// The next lane, if fewer than `limit` run, and how often its first event has failed. It counts as running until
     /// `finished`.
     pub(super) fn start_next(&mut self, limit: usize) -> Option<(RepositoryName, u32)> {

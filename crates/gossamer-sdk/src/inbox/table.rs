@@ -1,10 +1,12 @@
 //! The inbox's table of events, and every statement on it.
 
 use bytes::Bytes;
+use gossamer_events::backlog::{Attempted, Range};
 use gossamer_events::{LogId, Position, Sequence, owner_key};
 use gossamer_oci::{Digest, RepositoryName};
 use rusqlite::{Connection, OptionalExtension, params};
 
+use super::failed::Failed;
 use super::{owned, recovery};
 use crate::{Migration, Schema};
 
@@ -17,6 +19,15 @@ pub(super) const REMEMBERED_MAX: i64 = 65_536;
 const GROUP_BYTES: usize = 256 << 10;
 
 const SCHEMA: Schema = Schema::new("sdk.inbox", &[Migration::Code(first_version)]);
+
+/// A schema of its own, so that an earlier release still opens the table.
+const ATTEMPTS: Schema = Schema::new("sdk.attempts", &[Migration::Sql(ATTEMPT_COLUMNS)]);
+
+const ATTEMPT_COLUMNS: &str = "
+    ALTER TABLE inbox_events ADD COLUMN attempts INTEGER NOT NULL DEFAULT 0;
+    ALTER TABLE inbox_events ADD COLUMN crashes INTEGER NOT NULL DEFAULT 0;
+    ALTER TABLE inbox_events ADD COLUMN reason TEXT NOT NULL DEFAULT '';
+";
 
 const TABLES: &str = "
     CREATE TABLE IF NOT EXISTS inbox_events (
@@ -74,6 +85,7 @@ pub(super) struct Pending {
     pub(super) fences: String,
     /// Its effect was committed when it was handled before.
     pub(super) is_rerun: bool,
+    pub(super) failed: Failed,
 }
 
 /// What storing an event changed.
@@ -99,6 +111,7 @@ pub(super) enum Outcome {
 pub(super) fn create(connection: &Connection) -> rusqlite::Result<()> {
     SCHEMA.migrate(connection)?;
     recovery::SCHEMA.migrate(connection)?;
+    ATTEMPTS.migrate(connection)?;
     // The last run had no confirmation that the log keeps them.
     connection.execute_batch("UPDATE inbox_events SET handed_back = 0 WHERE handed_back = 1")?;
     owned::create(connection)
@@ -192,14 +205,20 @@ pub(super) fn next(
     repository: &RepositoryName,
     limit: usize,
 ) -> rusqlite::Result<Vec<Pending>> {
-    let select = "SELECT log, sequence, event, rerun FROM inbox_events
+    let select = "SELECT log, sequence, event, rerun, attempts, crashes, reason FROM inbox_events
         WHERE repository = ?1 AND event IS NOT NULL AND handed_back = 0 ORDER BY sequence, log";
     let fences = owned::last_fences(connection, owner_key(repository))?;
     let read = |row: &rusqlite::Row<'_>| {
         let log: LogId = row.get::<_, String>(0)?.parse().map_err(|error| mistyped(Box::new(error)))?;
-        let sequence = Sequence::new(row.get::<_, i64>(1)?.cast_unsigned());
+        let sequence = sequence(row.get(1)?);
         let (position, encoded) = (Position { log, sequence }, row.get::<_, Vec<u8>>(2)?.into());
-        Ok(Pending { position, encoded, fences: fences.clone(), is_rerun: row.get(3)? })
+        Ok(Pending {
+            position,
+            encoded,
+            fences: fences.clone(),
+            is_rerun: row.get(3)?,
+            failed: read_failed(row)?,
+        })
     };
     let (mut group, mut bytes) = (Vec::new(), 0);
     for pending in connection.prepare_cached(select)?.query_map([repository.as_str()], read)?.take(limit) {
@@ -211,6 +230,54 @@ pub(super) fn next(
         }
     }
     Ok(group)
+}
+
+pub(super) fn failed(connection: &Connection, position: Position) -> rusqlite::Result<Failed> {
+    let select = "SELECT attempts, crashes, reason FROM inbox_events WHERE log = ?1 AND sequence = ?2";
+    connection.query_row(select, key(position), read_failed).optional().map(Option::unwrap_or_default)
+}
+
+fn read_failed(row: &rusqlite::Row<'_>) -> rusqlite::Result<Failed> {
+    Ok(Failed { attempts: row.get("attempts")?, crashes: row.get("crashes")?, reason: row.get("reason")? })
+}
+
+/// Never lowers the attempts: a delivery that is repeated has those of the former owner.
+pub(super) fn note_failed(
+    connection: &Connection,
+    position: Position,
+    failed: &Failed,
+) -> rusqlite::Result<()> {
+    let note = "UPDATE inbox_events SET attempts = ?3, crashes = ?4, reason = substr(?5, 1, 1024)
+        WHERE log = ?1 AND sequence = ?2 AND event IS NOT NULL AND attempts <= ?3";
+    let (log, sequence) = key(position);
+    connection
+        .prepare_cached(note)?
+        .execute((log, sequence, failed.attempts, failed.crashes, &failed.reason))
+        .map(drop)
+}
+
+/// The unhandled events under an owner's key that have failed.
+pub(super) fn attempted(connection: &Connection, log: LogId, key: &str) -> rusqlite::Result<Vec<Attempted>> {
+    let select = "SELECT sequence, attempts, reason FROM inbox_events INDEXED BY inbox_by_key
+        WHERE log = ?1 AND key = ?2 AND event IS NOT NULL AND (attempts > 0 OR reason <> '') ORDER BY sequence";
+    let read = |row: &rusqlite::Row<'_>| {
+        Ok(Attempted { sequence: sequence(row.get(0)?), attempts: row.get(1)?, reason: row.get(2)? })
+    };
+    connection.prepare_cached(select)?.query_map([log.to_string().as_str(), key], read)?.collect()
+}
+
+/// The receipt for each log, and the range of its unhandled events. Those that were handed back count until the log has them.
+pub(super) fn backlogs(connection: &Connection) -> rusqlite::Result<Vec<(LogId, u64, Option<Range>)>> {
+    let select = "SELECT log, receipt, first, last FROM inbox_logs LEFT JOIN
+        (SELECT log, min(sequence) AS first, max(sequence) AS last FROM inbox_events INDEXED BY inbox_by_key
+            WHERE event IS NOT NULL GROUP BY log) USING (log)";
+    let read = |row: &rusqlite::Row<'_>| {
+        let (log, receipt, first, last): (String, i64, Option<i64>, Option<i64>) = row.try_into()?;
+        let range =
+            first.zip(last).map(|(first, last)| Range { first: sequence(first), last: sequence(last) });
+        Ok((log.parse().map_err(|error| mistyped(Box::new(error)))?, receipt.cast_unsigned(), range))
+    };
+    connection.prepare_cached(select)?.query_map([], read)?.collect()
 }
 
 /// None if the event is pending, unknown or forgotten.
@@ -227,6 +294,7 @@ pub(super) fn outcome(connection: &Connection, position: Position) -> rusqlite::
 pub(super) fn settle(connection: &Connection, position: Position, outcome: Outcome) -> rusqlite::Result<()> {
     let mark = "UPDATE inbox_events SET event = NULL, given_up = ?3, handled = 1 + coalesce(
             (SELECT handled FROM inbox_events WHERE handled IS NOT NULL ORDER BY handled DESC LIMIT 1), 0),
+            attempts = 0, crashes = 0, reason = '',
             rerun = 0, written = coalesce((SELECT written FROM inbox_logs WHERE log = ?1), 0)
         WHERE log = ?1 AND sequence = ?2 AND handed_back = 0 RETURNING handled";
     let (log, sequence) = key(position);
@@ -239,6 +307,10 @@ pub(super) fn settle(connection: &Connection, position: Position, outcome: Outco
 /// SQLite's integers are signed; a sequence is stored with the same bits.
 fn key(position: Position) -> (String, i64) {
     (position.log.to_string(), position.sequence.get().cast_signed())
+}
+
+fn sequence(stored: i64) -> Sequence {
+    Sequence::new(stored.cast_unsigned())
 }
 
 fn mistyped(error: Box<dyn std::error::Error + Send + Sync>) -> rusqlite::Error {

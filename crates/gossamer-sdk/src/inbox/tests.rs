@@ -350,8 +350,12 @@ async fn an_inbox_that_is_full_or_closing_says_so_and_not_that_an_event_failed()
 
     let directory = tempfile::tempdir().unwrap();
     let (database, inbox, _arrivals) = open(directory.path()).await;
-    let service =
-        crate::service::router(inbox.clone(), Arc::new(|_, _| Box::pin(async {})), axum::Router::new());
+    let service = crate::service::router(
+        inbox.clone(),
+        Arc::new(|_, _| Box::pin(async {})),
+        axum::Router::new(),
+        || false,
+    );
     let post = async || {
         let event = gossamer_wire::event::encode(LogId::UNNAMED, &event(1, "a"));
         let batch = batch::encode(&[batch::Delivery { event, fence: 1 }]);
@@ -495,4 +499,48 @@ async fn a_tenure_lasts_from_start_to_stop_and_outlives_the_process() {
     assert_eq!(inbox.tenure(&docs).await.unwrap(), None);
     inbox.own(LogId::UNNAMED, "artifacts/static/docs", 3).await.unwrap();
     assert_ne!(inbox.tenure(&docs).await.unwrap(), Some(first));
+}
+
+#[test]
+fn an_event_that_ends_the_process_is_held_and_can_be_given_up_while_its_neighbour_is_handled() {
+    let directory = tempfile::tempdir().unwrap();
+    let [noted, at_crash] = ["handling", "at-crash"].map(|name| directory.path().join(name));
+    for run in 0..5 {
+        tokio::runtime::Runtime::new().unwrap().block_on(async {
+            let (database, inbox, arrivals) = open(directory.path()).await;
+            assert_eq!(inbox.watch_crashes(&noted).await, run > 0);
+            for (sequence, repository) in [(1, "bad"), (2, "good"), (3, "bad")] {
+                enqueue(&inbox, &event(sequence, repository)).await.unwrap();
+            }
+            let (begin, mut begun) = tokio::sync::mpsc::channel(2);
+            let record = recorder(|_| Ok(()));
+            // The first crash takes both events, and so counts for neither.
+            let handler: Handler = Arc::new(move |log, event| {
+                if run > 0 && event.sequence.get() > 1 {
+                    return record(log, event);
+                }
+                begin.try_send(()).unwrap();
+                std::future::pending().boxed()
+            });
+            let _lanes = work(&inbox, arrivals, handler);
+            if run < 4 {
+                for _ in 0..if run == 0 { 2 } else { 1 } {
+                    tokio::time::timeout(SOON, begun.recv()).await.unwrap();
+                }
+                std::fs::copy(&noted, &at_crash).unwrap();
+                return database.close().await;
+            }
+            inbox.handled(at(2), SOON).await.unwrap();
+            while inbox.report().stuck.is_empty() {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+            assert!(inbox.report().stuck[0].attempts == 3 && begun.is_empty());
+            assert_eq!(inbox.give_up("good".parse().unwrap()).await.unwrap(), None);
+            assert_eq!(inbox.give_up("bad".parse().unwrap()).await.unwrap(), Some(at(1)));
+            inbox.handled(at(3), SOON).await.unwrap();
+            assert_eq!([seen(&database, "bad").await, seen(&database, "good").await], [[3], [2]]);
+        });
+        // A process that crashes runs no destructors.
+        std::fs::copy(&at_crash, &noted).unwrap();
+    }
 }

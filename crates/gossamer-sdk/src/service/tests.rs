@@ -16,7 +16,7 @@ async fn service(directory: &tempfile::TempDir) -> (Router, inbox::Arrivals) {
     let database = Database::open(&directory.path().join("plugin.db")).unwrap();
     let (inbox, arrivals) = Inbox::open(database).await.unwrap();
     let plugin = Router::new().route("/artifacts/test/hello", get(|| async { "hello" }));
-    (router(inbox, Arc::new(|_, _| Box::pin(async {})), plugin), arrivals)
+    (router(inbox, Arc::new(|_, _| Box::pin(async {})), plugin, || false), arrivals)
 }
 
 async fn status(service: &Router, request: Request<Body>) -> StatusCode {

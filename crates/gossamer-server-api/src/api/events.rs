@@ -55,6 +55,17 @@ answers! {
         subscribers: Vec<Subscriber>,
         gaps: Vec<Gap>,
         damaged: Vec<Damage>,
+        unhandled: Vec<Unhandled>,
+    }
+
+    /// An instance that is not in the mesh has acknowledged events in this range, and may not have handled them.
+    struct Unhandled {
+        subscriber: String,
+        node: String,
+        first: u64,
+        last: u64,
+        /// The command that delivers them again.
+        replay: String,
     }
 
     struct Log {

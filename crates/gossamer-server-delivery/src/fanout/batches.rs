@@ -3,6 +3,7 @@
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use gossamer_events::backlog::Range;
 use gossamer_events::delivery::Failure;
 use gossamer_server_routing::directory::Instance;
 use gossamer_wire::NodeId;
@@ -38,6 +39,7 @@ struct Queue {
 /// Successive events of one lane. They stay in one request, because requests can overtake each other.
 struct Waiting {
     run: Vec<Delivery>,
+    range: Range,
     answer: oneshot::Sender<Result<Vec<Verdict>, Failure>>,
 }
 
@@ -61,12 +63,17 @@ impl<T: Transport> Batches<T> {
     }
 
     /// Sends the run together with others that are ready. Returns a verdict for each of its events.
-    pub(super) async fn deliver(&self, to: &Instance, run: Vec<Delivery>) -> Result<Vec<Verdict>, Failure> {
+    pub(super) async fn deliver(
+        &self,
+        to: &Instance,
+        run: Vec<Delivery>,
+        range: Range,
+    ) -> Result<Vec<Verdict>, Failure> {
         let (answer, answered) = oneshot::channel();
         let begins = {
             let mut queues = self.queues.lock().unwrap_or_else(PoisonError::into_inner);
             let queue = queues.entry(to.node).or_default();
-            queue.waiting.push_back(Waiting { run, answer });
+            queue.waiting.push_back(Waiting { run, range, answer });
             let begins = queue.requests < REQUESTS_MAX;
             queue.requests += usize::from(begins);
             begins
@@ -85,14 +92,15 @@ impl<T: Transport> Batches<T> {
             let Some(batch) = self.take(to.node) else { return };
             let mut deliveries = Vec::new();
             let mut answers = Vec::new();
-            for Waiting { run, answer } in batch {
+            let range = batch.iter().map(|waiting| waiting.range).reduce(Range::union);
+            for Waiting { run, answer, range: _ } in batch {
                 answers.push((answer, run.len()));
                 deliveries.extend(run);
             }
             metrics::batch(&to.plugin, deliveries.len());
             match self.transport.post_batch_for_receipt(&to, deliveries).await {
                 Ok((verdicts, receipt)) => {
-                    self.receipts.received((&to.plugin).into(), seat(&to).owner, receipt);
+                    self.receipts.received((&to.plugin).into(), seat(&to).owner, receipt, range);
                     let mut verdicts = verdicts.into_iter();
                     for (answer, events) in answers {
                         drop(answer.send(Ok(verdicts.by_ref().take(events).collect()))); // the caller may be gone

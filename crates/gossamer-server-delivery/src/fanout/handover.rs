@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use gossamer_events::backlog::Attempted;
 use gossamer_events::delivery::Failure;
 use gossamer_events::owners::{Input, Seat};
 use gossamer_events::{EventLog, Holding, Lane, Owner, Ownership, Sequence, SubscriberName};
@@ -83,12 +84,13 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
             let change = OwnershipChange { log: self.log.id(), start: Vec::new(), stop, kept };
             let told = match &departed {
                 Some(instance) => {
-                    let telling = timeout(DEPARTED_MAX, self.transport.change_ownership(instance, change));
+                    let telling =
+                        timeout(DEPARTED_MAX, self.transport.change_ownership_for_attempts(instance, change));
                     telling.await.unwrap_or(Err(Failure::Unreachable))
                 }
                 None => self.tell(&holding, seat, change, &*destinations).await,
             };
-            let HandedBack { events } = match told {
+            let (HandedBack { events }, attempted) = match told {
                 Ok(back) => back,
                 Err(failure) => {
                     debug!(%holding, owner = %seat.owner, ?failure, "A former owner could not be stopped");
@@ -103,7 +105,7 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
             info!(%holding, owner = %seat.owner, events = events.len(), "A former owner handed events back");
             let lane = |repository| Lane { subscriber: holding.subscriber.clone(), repository };
             lanes.extend(events.iter().map(|(repository, _)| lane(repository.clone())));
-            if let Err(error) = self.log.hand_back(&holding.subscriber, events).await {
+            if let Err(error) = self.log.hand_back_attempted(&holding.subscriber, events, attempted).await {
                 warn_log(&error, format_args!("store what was handed back of {holding}"));
                 break StopOutcome::NotStored;
             }
@@ -118,12 +120,12 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
         seat: Seat,
         change: OwnershipChange,
         destinations: &impl Destinations,
-    ) -> Result<HandedBack, Failure> {
+    ) -> Result<(HandedBack, Vec<Attempted>), Failure> {
         let instance = instance(holding, seat, destinations).ok_or(Failure::Unreachable)?;
         match destinations.protocol(&instance) {
             // Plugins with this protocol are never told: how they handle events is between them and their registry.
-            EventProtocol::Single => Ok(HandedBack::default()),
-            EventProtocol::Batches => self.transport.change_ownership(&instance, change).await,
+            EventProtocol::Single => Ok((HandedBack::default(), Vec::new())),
+            EventProtocol::Batches => self.transport.change_ownership_for_attempts(&instance, change).await,
         }
     }
 

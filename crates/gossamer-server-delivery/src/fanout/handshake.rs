@@ -83,7 +83,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Handshake<'_, L, D, T> {
         }
         let receipt = finding.receipt;
         self.ask(Step::Confirm(finding)).await?.ok_or_else(unexpected)?;
-        receipts.received(self.subscriber.clone(), owner, receipt);
+        receipts.received(self.subscriber.clone(), owner, receipt, None);
         receipts.keep(log, &self.subscriber).await.map_err(failed)?;
         let owned = self.align_holdings().await?;
         if self.has_recovered {

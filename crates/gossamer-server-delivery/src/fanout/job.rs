@@ -5,6 +5,7 @@ use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
+use gossamer_events::backlog::{Attempted, Range};
 use gossamer_events::delivery::{Failure, Input, Parking};
 use gossamer_events::owners::{self, Seat};
 use gossamer_events::{
@@ -15,6 +16,7 @@ use gossamer_node::Chain;
 use gossamer_oci::RepositoryName;
 use gossamer_server_base::{debug, info, warn};
 use gossamer_wire::EventProtocol;
+use gossamer_wire::backlog::with_attempts;
 use gossamer_wire::batch::{BATCH_EVENTS_MAX, Delivery, Verdict};
 use gossamer_wire::handshake::with_timeline;
 use time::OffsetDateTime;
@@ -356,12 +358,19 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
         let lane = &delivery.lane;
         let holding = Holding::of(lane.subscriber.clone(), &lane.repository);
         let owner = handover::instance(&holding, seat, destinations).ok_or(Failure::Unreachable)?;
+        let (first, timeline, attempted) = self.read(delivery).await?;
         let encode = |(event, timeline): &(Event, TimelineId)| {
             let encoded = gossamer_wire::event::encode(self.log.id(), event);
             // Other inboxes would not recognise an event that they have received without its timeline.
-            if knows_timelines { with_timeline(&encoded, *timeline) } else { encoded }
+            match &attempted {
+                _ if !knows_timelines => encoded,
+                Some(one) if one.sequence == event.sequence => {
+                    with_timeline(&with_attempts(&encoded, attempted.as_slice()), *timeline)
+                }
+                Some(_) | None => with_timeline(&encoded, *timeline),
+            }
         };
-        let mut events = vec![self.read(delivery).await?];
+        let mut events = vec![(first, timeline)];
         let verdicts = match (destinations.protocol(&owner), events.first()) {
             (EventProtocol::Single, Some(event)) => {
                 self.transport.post(&owner, encode(event)).await.map(|()| vec![Verdict::Stored])?
@@ -372,7 +381,8 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
                     self.read_following(delivery, &mut events).await;
                 }
                 let run = events.iter().map(|event| Delivery { event: encode(event), fence });
-                self.batches.deliver(&owner, run.collect()).await?
+                let last = events.last().map_or(delivery.sequence, |(event, _)| event.sequence);
+                self.batches.deliver(&owner, run.collect(), Range { first: delivery.sequence, last }).await?
             }
         };
         let stored = verdicts.iter().take_while(|verdict| **verdict == Verdict::Stored).count();
@@ -406,7 +416,7 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
     pub(super) async fn hand_to(self, delivery: PendingDelivery, sink: Arc<dyn Subscriber>) -> JobResult {
         let began = Instant::now();
         let result = match self.read(&delivery).await {
-            Ok((event, timeline)) => {
+            Ok((event, timeline, _)) => {
                 let event = Arc::new(event);
                 let result = sink.deliver_in(self.log.id(), timeline, Arc::clone(&event)).await;
                 if result.is_ok() {
@@ -424,7 +434,10 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
         })
     }
 
-    async fn read(&self, delivery: &PendingDelivery) -> Result<(Event, TimelineId), Failure> {
+    async fn read(
+        &self,
+        delivery: &PendingDelivery,
+    ) -> Result<(Event, TimelineId, Option<Attempted>), Failure> {
         let PendingDelivery { lane, sequence, is_letter, .. } = delivery;
         let failed = |error: &L::Error| {
             warn_log(error, format_args!("read event {sequence} of {lane}"));
@@ -439,12 +452,16 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
             Found::Damaged { reason } => return Err(Failure::Damaged { reason }),
             Found::Gone => return Err(Failure::Gone),
         };
+        let mut attempted = None;
         if *is_letter {
             let due = self.log.due(lane, sequence.previous(), 1).await.map_err(|error| failed(&error))?;
             let letter = due.into_iter().find(|letter| letter.sequence == *sequence).ok_or(Failure::Gone)?;
             event.occasion = occasion(&letter);
+            let DeadLetter { sequence, cause, attempts, reason, .. } = letter;
+            let was_attempted = cause == LetterCause::HandedBack && (attempts > 0 || !reason.is_empty());
+            attempted = was_attempted.then_some(Attempted { sequence, attempts, reason });
         }
-        Ok((event, timeline))
+        Ok((event, timeline, attempted))
     }
 
     /// Records that events were delivered, after the receipts for them.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use gossamer_events::backlog::Range;
 use gossamer_events::{EventLog, Owner, Sequence, SubscriberName};
 
 /// Receipts are written when a cursor is, so that a delivery waits for no commit.
@@ -22,6 +23,12 @@ struct OfSubscriber {
 
 #[derive(Clone, Copy, Default)]
 struct Receipt {
+    highest: u64,
+    /// The events that the log does not have in the instance's backlog yet.
+    delivered: Option<Range>,
+    /// Those of them that were delivered since the last write began.
+    meanwhile: Option<Range>,
+    /// Counts the answers of the instance, which can overtake each other.
     received: u64,
     kept: u64,
 }
@@ -29,8 +36,23 @@ struct Receipt {
 // === impl Receipts ===
 
 impl Receipts {
-    pub(super) fn received(&self, subscriber: SubscriberName, instance: Owner, receipt: u64) {
-        self.change(subscriber, instance, |known| known.received = known.received.max(receipt));
+    pub(super) fn received(
+        &self,
+        subscriber: SubscriberName,
+        instance: Owner,
+        receipt: u64,
+        batch: Option<Range>,
+    ) {
+        if receipt == 0 {
+            return;
+        }
+        self.change(subscriber, instance, |known| {
+            known.highest = known.highest.max(receipt);
+            for range in [&mut known.delivered, &mut known.meanwhile] {
+                *range = range.take().into_iter().chain(batch).reduce(Range::union);
+            }
+            known.received += 1;
+        });
     }
 
     pub(super) fn delivered(&self, subscriber: SubscriberName, sequence: Sequence) {
@@ -50,7 +72,7 @@ impl Receipts {
         subscriber: &SubscriberName,
         instance: Owner,
     ) -> Result<u64, L::Error> {
-        let received = self.of(subscriber).get(&instance).map_or(0, |receipt| receipt.received);
+        let received = self.of(subscriber).get(&instance).map_or(0, |receipt| receipt.highest);
         Ok(log.receipt(subscriber, instance).await?.max(received))
     }
 
@@ -63,10 +85,19 @@ impl Receipts {
         let unkept = self.of(subscriber).into_iter().filter(|(_, receipt)| receipt.kept < receipt.received);
         for (instance, needed) in unkept.collect::<Vec<_>>() {
             let _writing = self.writing.lock().await;
-            let latest = self.of(subscriber).remove(&instance);
-            if let Some(Receipt { received, .. }) = latest.filter(|latest| latest.kept < needed.received) {
-                log.keep_receipt(subscriber, instance, received).await?;
-                self.change(subscriber.clone(), instance, |known| known.kept = received);
+            let latest = self.lock().get_mut(subscriber).and_then(|known| {
+                let known = known.instances.get_mut(&instance)?;
+                known.meanwhile = None;
+                Some(*known)
+            });
+            if let Some(Receipt { highest, delivered, received, .. }) =
+                latest.filter(|latest| latest.kept < needed.received)
+            {
+                log.keep_receipt_for(subscriber, instance, highest, delivered).await?;
+                self.change(subscriber.clone(), instance, |known| {
+                    known.kept = received;
+                    known.delivered = known.meanwhile.take();
+                });
             }
         }
         Ok(())
@@ -74,6 +105,7 @@ impl Receipts {
 
     /// Drops the receipts that the log has, so that those of former instances do not add up.
     pub(super) fn trim(&self) {
+        let Ok(_no_write) = self.writing.try_lock() else { return };
         for known in self.lock().values_mut() {
             known.instances.retain(|_, receipt| receipt.kept < receipt.received);
         }

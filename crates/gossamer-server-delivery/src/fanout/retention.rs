@@ -95,8 +95,13 @@ impl Trimmer {
             // Only cursors have to be considered here: a backfill reads what still exists, and events with other
             // letters are never trimmed.
             if let Some(may_go) = may_go {
-                let plan = plan(*may_go.end(), &marks, (&extent, unpassed_events));
-                held_by = plan.held_by.clone();
+                // What an instance has not handled is kept for a replay. It has received it, so a trim leaves no gap.
+                let backlogs = self.registry.backlogs().await?.into_iter();
+                let handled: Vec<_> =
+                    backlogs.map(|one| (one.subscriber, one.range.first.previous())).collect();
+                let outer = plan(*may_go.end(), &handled, (&extent, unpassed_events));
+                let plan = plan(outer.through, &marks, (&extent, unpassed_events));
+                held_by = plan.held_by.clone().or(outer.held_by);
                 self.trim(plan, *may_go.start(), now).await?;
             }
         }

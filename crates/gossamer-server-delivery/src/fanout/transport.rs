@@ -5,11 +5,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use gossamer_events::LogId;
+use gossamer_events::backlog::Attempted;
 use gossamer_events::delivery::Failure;
 use gossamer_node::Chain;
 use gossamer_server_routing::directory::Instance;
 use gossamer_server_routing::proxy::{Pool, SendError};
 use gossamer_wire::InvalidMessage;
+use gossamer_wire::backlog::split_attempts;
 use gossamer_wire::batch::{self, Delivery, HandedBack, OwnershipChange, Verdict};
 use gossamer_wire::handshake::{self, Answer, Step};
 use http::header::CONTENT_TYPE;
@@ -44,6 +46,16 @@ pub trait Transport: Clone + Send + Sync + 'static {
         to: &Instance,
         change: OwnershipChange,
     ) -> impl Future<Output = Result<HandedBack, Failure>> + Send;
+
+    /// As [`change_ownership`](Self::change_ownership), with the attempts at the events that are handed back.
+    #[doc(hidden)]
+    fn change_ownership_for_attempts(
+        &self,
+        to: &Instance,
+        change: OwnershipChange,
+    ) -> impl Future<Output = Result<(HandedBack, Vec<Attempted>), Failure>> + Send {
+        async move { Ok((self.change_ownership(to, change).await?, Vec::new())) }
+    }
 
     /// As [`post_batch`](Self::post_batch), with the instance's [receipt](gossamer_events::recovery), or 0.
     fn post_batch_for_receipt(
@@ -89,8 +101,17 @@ impl Transport for Pool {
     }
 
     async fn change_ownership(&self, to: &Instance, change: OwnershipChange) -> Result<HandedBack, Failure> {
+        self.change_ownership_for_attempts(to, change).await.map(|(back, _)| back)
+    }
+
+    async fn change_ownership_for_attempts(
+        &self,
+        to: &Instance,
+        change: OwnershipChange,
+    ) -> Result<(HandedBack, Vec<Attempted>), Failure> {
         let answer = ask(self, to, batch::OWNERSHIP_PATH, change.encode()).await?;
-        HandedBack::decode(&answer).map_err(nonsense)
+        let (back, attempted) = split_attempts(&answer).map_err(nonsense)?;
+        Ok((HandedBack::decode(back).map_err(nonsense)?, attempted))
     }
 
     async fn handshake(&self, to: &Instance, log: LogId, step: Step) -> Result<Option<Answer>, Failure> {

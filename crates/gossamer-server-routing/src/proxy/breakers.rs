@@ -129,6 +129,8 @@ struct Breaker {
     is_probed: bool,
     /// The last probe failed, and the instance has answered nothing since.
     is_unresponsive: bool,
+    /// A sidecar has answered the last probe that its program is silent.
+    is_silent: bool,
     window: Window,
 }
 
@@ -166,7 +168,7 @@ impl Config {
         )
     }
 
-    fn stall(&self) -> Duration {
+    pub(super) fn stall(&self) -> Duration {
         Duration::from_millis(self.stall_ms)
     }
 }
@@ -195,6 +197,13 @@ impl Breakers {
             Input::Ended(incarnation, outcome) => self.ended(incarnation, outcome, now),
             Input::Wanted(incarnation) => self.wanted(incarnation, now),
             Input::Probed { incarnation, is_alive } => self.probed(incarnation, is_alive, now),
+        }
+    }
+
+    /// Precedes [`Input::Probed`]. Such an instance is stalled, but clients that give up on it do not eject it.
+    pub(super) fn note_silence(&mut self, incarnation: Incarnation, is_silent: bool) {
+        if let Some(breaker) = self.of(incarnation) {
+            breaker.is_silent = is_silent;
         }
     }
 
@@ -278,7 +287,8 @@ impl Breakers {
             return Vec::new();
         }
         breaker.is_unresponsive = !is_alive;
-        breaker.quiet_since = (breaker.is_unresponsive || breaker.waiting > 0).then_some(now);
+        breaker.quiet_since =
+            (breaker.is_unresponsive || breaker.is_silent || breaker.waiting > 0).then_some(now);
         match breaker.state {
             State::Ejected { until } if until <= now && is_alive => {
                 breaker.state = State::Trial { is_busy: false };
@@ -336,6 +346,7 @@ impl Breaker {
             quiet_since: None,
             is_probed: false,
             is_unresponsive: false,
+            is_silent: false,
             window: Window::new(now),
         }
     }
@@ -343,7 +354,9 @@ impl Breaker {
     fn standing(&self) -> InstanceHealth {
         match self.state {
             State::Ejected { .. } | State::Trial { is_busy: true } => InstanceHealth::Ejected,
-            State::Closed { .. } | State::Trial { is_busy: false } if self.is_unresponsive => {
+            State::Closed { .. } | State::Trial { is_busy: false }
+                if self.is_unresponsive || self.is_silent =>
+            {
                 InstanceHealth::Stalled
             }
             State::Closed { .. } | State::Trial { is_busy: false } => InstanceHealth::Well,
@@ -372,7 +385,7 @@ impl Breaker {
     /// ejection.
     fn answered(&mut self, incarnation: Incarnation, is_error: bool, now: Instant) -> Vec<Output> {
         self.quiet_since = (self.waiting > 0).then_some(now);
-        self.is_unresponsive = false;
+        (self.is_unresponsive, self.is_silent) = (false, false);
         self.window.count(is_error, now);
         match self.state {
             State::Closed { .. } => {

@@ -164,7 +164,14 @@ impl Pool {
         pass: &Pass,
     ) -> Result<Response<Body>, Failed> {
         let guard = self.shared.breakers.begin(instance);
-        let tried = self.tried(instance, request, Some(pass)).await;
+        let mut trying = self.tried(instance, request, Some(pass));
+        let tried = loop {
+            match timeout(self.shared.config.ejection.stall() + PROBE_TIMEOUT, &mut trying).await {
+                Ok(tried) => break tried,
+                // Probes it, or the next request would be the one to find out.
+                Err(_) => self.wanted(instance),
+            };
+        };
         guard.end(tried.as_ref());
         if let (Ok(_), Some(cluster)) = (&tried, self.shared.cluster.get()) {
             cluster.seen(instance.node);
@@ -271,14 +278,16 @@ impl Pool {
         }
     }
 
-    /// Requests the liveness of an ejected or silent instance. Any answer will do, whatever its status.
+    /// Requests the liveness of an ejected or silent instance. Any answer shows that it is alive.
     async fn probe(&self, instance: &Instance) {
         let mut request = Request::new(Bytes::new());
         *request.uri_mut() = Uri::from_static(LIVENESS);
         let answered = timeout(PROBE_TIMEOUT, self.send(instance, request)).await;
         // An instance at its limit of requests cannot be probed, but this does not mean that it is dead.
         let is_alive = matches!(answered, Ok(Ok(_) | Err(SendError::Busy { .. })));
-        self.shared.breakers.probed(instance, is_alive);
+        let is_silent =
+            matches!(answered, Ok(Ok(answer)) if answer.status() == http::StatusCode::SERVICE_UNAVAILABLE);
+        self.shared.breakers.probed(instance, is_alive, is_silent);
     }
 
     /// Returns a sender on an open connection, opening one if necessary. Requests that need the same connection share

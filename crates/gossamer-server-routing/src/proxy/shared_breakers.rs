@@ -41,7 +41,8 @@ impl SharedBreakers {
         self.handle(Input::Wanted(incarnation(instance)))
     }
 
-    pub(super) fn probed(&self, instance: &Instance, is_alive: bool) {
+    pub(super) fn probed(&self, instance: &Instance, is_alive: bool, is_silent: bool) {
+        self.breakers().note_silence(incarnation(instance), is_silent);
         self.handle(Input::Probed { incarnation: incarnation(instance), is_alive });
     }
 

@@ -43,11 +43,15 @@ pub(super) fn executor() -> anyhow::Result<exec::Config> {
 /// The drivers in `file`, and those that are always available.
 pub(super) async fn open(file: Option<&Path>) -> anyhow::Result<(Config, Drivers)> {
     let config = read(file)?;
-    let (drivers, failures) = Drivers::open(&config, executor()?).await;
-    for failure in failures {
-        eprintln!("gossamer: skipping a driver: {:#}", anyhow::Error::from(failure));
-    }
+    let drivers = usable(Drivers::open_on_demand(&config, executor()?).await);
     Ok((config, drivers))
+}
+
+fn usable((drivers, failures): (Drivers, Vec<impl Into<anyhow::Error>>)) -> Drivers {
+    for failure in failures {
+        eprintln!("gossamer: skipping a driver: {:#}", failure.into());
+    }
+    drivers
 }
 
 pub(super) fn read(file: Option<&Path>) -> anyhow::Result<Config> {
@@ -57,7 +61,7 @@ pub(super) fn read(file: Option<&Path>) -> anyhow::Result<Config> {
 }
 
 async fn list(file: Option<&Path>, output: Output) -> anyhow::Result<ExitCode> {
-    let (_, drivers) = open(file).await?;
+    let drivers = usable(Drivers::open(&read(file)?, executor()?).await);
     let known = drivers.all().map(|driver| (driver.name().to_owned(), driver.fingerprint().borrow().clone()));
     match output {
         Output::Json => {

@@ -152,7 +152,7 @@ async fn lanes(plugin: Option<&str>, api: &Api, output: Output) -> anyhow::Resul
     api.call(api.request(Method::GET, "/api/v1/events/lanes").query(&query)).await?.print(output, show_lanes)
 }
 
-fn show_lanes(Lanes { log, subscribers, gaps, damaged, .. }: &Lanes) {
+fn show_lanes(Lanes { log, subscribers, gaps, damaged, unhandled, .. }: &Lanes) {
     let head = [
         "NAME",
         "STATE",
@@ -188,6 +188,11 @@ fn show_lanes(Lanes { log, subscribers, gaps, damaged, .. }: &Lanes) {
     gaps.iter().for_each(|gap| {
         println!("Events {} to {} were dropped before {} received them.", gap.first, gap.last, gap.subscriber)
     });
+    for api::Unhandled { subscriber, node, first, last, replay, .. } in unhandled {
+        println!(
+            "{subscriber} on {node} is away, and may not have handled events {first} to {last}. If its disk is lost: {replay}"
+        );
+    }
     if !damaged.is_empty() {
         println!("{} events are damaged: list them with `gossamer events verify`.", damaged.len());
     }

@@ -6,7 +6,7 @@ use crate::catalog::binding;
 use crate::catalog::fault::Fault;
 
 /// The migration from each version to the next. Append only; never edit a released one.
-const STEPS: [&str; 9] = [
+const STEPS: [&str; 10] = [
     include_str!("schema.sql"),
     include_str!("../residence.sql"),
     include_str!("usage.sql"),
@@ -16,6 +16,7 @@ const STEPS: [&str; 9] = [
     include_str!("timelines.sql"),
     include_str!("files.sql"),
     include_str!("credentials.sql"),
+    include_str!("backlogs.sql"),
 ];
 
 /// The version that this program requires.

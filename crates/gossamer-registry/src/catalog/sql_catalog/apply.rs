@@ -12,6 +12,7 @@ use crate::catalog::sql::{self, Connection, Optional, params};
 use crate::catalog::{Applied, Change, credentials};
 use crate::index::{Key, Value};
 
+mod backlogs;
 mod blobs;
 mod collect;
 mod cursors;

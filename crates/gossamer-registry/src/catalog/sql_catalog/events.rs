@@ -3,6 +3,7 @@
 use std::ops::RangeInclusive;
 
 use futures::future::BoxFuture;
+use gossamer_events::backlog::Backlog;
 use gossamer_events::{
     Backfill, Cursors, DeadLetter, Found, Head, History, Holding, Lane, Owner, Ownership, Sequence,
     SubscriberName, TimelineId,
@@ -123,6 +124,10 @@ impl EventCatalog for SqlCatalog {
 
     fn history(&self) -> Result<History, Error> {
         self.readers.with(|connection| read::history(connection, self.log))
+    }
+
+    fn backlogs(&self, limit: usize) -> Result<Vec<Backlog>, Error> {
+        self.readers.with(|connection| read::backlogs(connection, limit))
     }
 
     fn receipt(&self, subscriber: &SubscriberName, instance: Owner) -> Result<u64, Error> {

@@ -29,7 +29,7 @@ pub(super) use letters::{
     backfill, backfill_heads, cursors, due, due_lanes, letter_counts, letters, low_water_marks, owner, owners,
 };
 pub(super) use replaced::{is_replaced, leave_out_replaced, replaced};
-pub(super) use timelines::{history, receipt, timeline};
+pub(super) use timelines::{backlogs, history, receipt, timeline};
 
 /// The maximum size of the descriptors on one page of referrers, unless the first one alone is larger. A page is an
 /// image index, and clients accept no larger ones.

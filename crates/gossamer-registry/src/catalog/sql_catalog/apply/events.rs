@@ -8,7 +8,7 @@ use time::Duration;
 
 use super::collect::LeaseTerms;
 use super::cursors::{commit_cursor, commit_low};
-use super::{collect, letters, owners};
+use super::{backlogs, collect, letters, owners};
 use crate::catalog::column::{limit, microseconds, parsed, signed, unsigned};
 use crate::catalog::fault::Fault;
 use crate::catalog::sql::{self, Connection, params};
@@ -44,9 +44,17 @@ pub(super) fn apply(connection: &Connection, change: &EventChange) -> Result<App
         EventChange::Trim { through, limit, gaps } => return trim(connection, *through, *limit, gaps),
         EventChange::Forget { subscriber } => forget(connection, subscriber)?,
         EventChange::Damaged(damage) => note_damage(connection, damage)?,
-        EventChange::KeepReceipt { subscriber, instance, receipt, at } => {
+        EventChange::KeepReceipt { subscriber, instance, receipt, delivered, at } => {
             owners::keep_receipt(connection, (subscriber, *instance), *receipt, *at)?;
+            if let Some(range) = delivered {
+                backlogs::widen(connection, (subscriber, *instance), *receipt, *range)?;
+            }
         }
+        EventChange::ReportBacklog { subscriber, report, at } => {
+            owners::keep_receipt(connection, (subscriber, report.instance), report.receipt, *at)?;
+            backlogs::replace(connection, subscriber, report)?;
+        }
+        EventChange::Replayed { subscriber, range } => backlogs::shorten(connection, subscriber, *range)?,
         EventChange::Resume => {}
     }
     Ok(Applied::default())

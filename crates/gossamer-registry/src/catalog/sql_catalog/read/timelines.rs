@@ -1,9 +1,10 @@
-//! Reads timelines and receipts.
+//! Reads timelines, and receipts with their backlogs.
 
+use gossamer_events::backlog::{Backlog, Range};
 use gossamer_events::{EventId, History, LogId, Owner, Sequence, SubscriberName, TimelineId};
 
-use crate::catalog::column::{parsed, signed, unsigned};
-use crate::catalog::sql::{self, Connection, Optional, params};
+use crate::catalog::column::{invalid, limit, parsed, signed, unsigned};
+use crate::catalog::sql::{self, Connection, Optional, Row, params};
 
 pub(in crate::catalog::sql_catalog) fn timeline(
     connection: &Connection,
@@ -36,4 +37,24 @@ pub(in crate::catalog::sql_catalog) fn receipt(
     let found = connection
         .query_row(sql, params![subscriber.as_str(), instance.to_string()], |row| unsigned(row, "receipt"));
     Ok(found.optional()?.unwrap_or_default())
+}
+
+pub(in crate::catalog::sql_catalog) fn backlogs(
+    connection: &Connection,
+    rows: usize,
+) -> sql::Result<Vec<Backlog>> {
+    let sql = "SELECT subscriber, instance, first, last FROM receipts
+        WHERE first IS NOT NULL AND reported IS NOT NULL ORDER BY first LIMIT ?1";
+    let backlog = |row: &Row<'_>| {
+        let instance: String = row.get("instance")?;
+        Ok(Backlog {
+            subscriber: parsed(row, "subscriber")?,
+            instance: Owner::parse(&instance).ok_or_else(|| invalid("not the ID of a node".into()))?,
+            range: Range {
+                first: Sequence::new(unsigned(row, "first")?),
+                last: Sequence::new(unsigned(row, "last")?),
+            },
+        })
+    };
+    connection.prepare_cached(sql)?.query_map([limit(rows)], backlog)?.collect()
 }

@@ -11,6 +11,7 @@ use crate::http::admin::{Admin, inboxes};
 pub(super) async fn findings(admin: &Admin) -> Vec<api::Finding> {
     let inboxes = inboxes::ask(admin).await;
     let mut findings: Vec<_> = inboxes.iter().filter_map(stuck).collect();
+    findings.extend(inboxes::unhandled(admin).await.unwrap_or_default().iter().map(unhandled));
     let marks = admin.gateway.registry.low_water_marks().await.unwrap_or_default();
     for (name, plugin) in admin.gateway.directory.snapshot().plugins() {
         findings.extend(refused(name, plugin));
@@ -25,20 +26,34 @@ pub(super) async fn findings(admin: &Admin) -> Vec<api::Finding> {
     findings
 }
 
-/// Whether what a plugin reports about itself is more than a warning, because it refuses changes meanwhile.
+/// Whether what a plugin reports about itself is more than a warning, because requests fail meanwhile.
 pub(super) fn is_fault(reported: &api::Finding) -> bool {
-    ["signing-key-missing", "signed-summary-outdated"].iter().any(|cause| reported.cause == *cause)
+    ["signing-key-missing", "signed-summary-outdated", "program-silent"]
+        .iter()
+        .any(|cause| reported.cause == *cause)
 }
 
 fn stuck((instance, report): &(Instance, InboxReport)) -> Option<api::Finding> {
-    report.stuck.first()?;
+    let oldest = report.stuck.first()?;
     let events = report.stuck.iter().map(|StuckEvent { repository, sequence, attempts, seconds, reason }| {
         format!("event {sequence} of {repository}, for {seconds} s and {attempts} attempts: {reason}")
     });
     let backlog = format!("{} has {} events in its inbox", instance.plugin, report.pending);
     let evidence: Vec<_> = std::iter::once(backlog).chain(events).collect();
-    let advice = "Remove the cause; see the plugin's log. Later events of these repositories wait meanwhile.";
-    Some(finding_of(&[instance.node], "plugin-stuck", &evidence, advice))
+    let advice = format!(
+        "Remove the cause; see the plugin's log. Later events of these repositories wait meanwhile. To go on without \
+         the first event, run `gossamer events give-up --plugin {} --repository {}`.",
+        instance.plugin, oldest.repository
+    );
+    Some(finding_of(&[instance.node], "plugin-stuck", &evidence, &advice))
+}
+
+fn unhandled(api::Unhandled { subscriber, node, first, last, replay, .. }: &api::Unhandled) -> api::Finding {
+    let evidence = format!(
+        "an instance of {subscriber} is away, and may not have handled its events from {first} to {last}"
+    );
+    let advice = format!("Start it again with its data directory. If that is lost, run `{replay}`.");
+    finding_of(node.parse().ok().as_slice(), "events-unhandled", &[evidence], &advice)
 }
 
 fn refused<'a>(name: &'a PluginName, plugin: &'a Plugin) -> impl Iterator<Item = api::Finding> + 'a {

@@ -63,6 +63,7 @@ pub(super) async fn list(
             subscribers,
             gaps: gaps.iter().map(gap).collect(),
             damaged: damaged.iter().map(damage).collect(),
+            unhandled: inboxes::unhandled(&admin).await.map_err(|error| failed(&error))?,
         }
         .build(),
     ))
@@ -162,7 +163,7 @@ fn held(all: &[Parking], name: &SubscriberName) -> Vec<api::HeldLane> {
 
 // === giving up ===
 
-/// Resumes a held lane. The event that held it becomes a dead letter.
+/// Resumes a lane that is held at a core or in an inbox. The event that held it becomes a dead letter.
 pub(super) async fn give_up(
     State(admin): State<Arc<Admin>>,
     held: BodyOf<api::Lane>,
@@ -171,11 +172,15 @@ pub(super) async fn give_up(
     let lane =
         Lane { subscriber: field("subscriber", &subscriber)?, repository: field("repository", &repository)? };
     let state = admin.events.fanout.state_of_all(&admin.cluster).await;
-    let Some(parking) = state.held.iter().find(|parking| parking.lane == lane) else {
-        let detail = format!("{lane} is not held");
-        return Err(Problem::new(StatusCode::NOT_FOUND, detail));
+    let sequence = match state.held.iter().find(|parking| parking.lane == lane) {
+        Some(parking) => {
+            admin.events.fanout.give_up(&admin.cluster, lane.clone()).await;
+            Some(parking.sequence.get())
+        }
+        None => inboxes::give_up(&admin, &lane).await?,
     };
-    admin.events.fanout.give_up(&admin.cluster, lane.clone()).await;
-    let answer = Fields::<api::GivenUp> { subscriber, repository, sequence: parking.sequence.get() }.build();
+    let detail = || format!("{lane} is not held; `gossamer events lanes` names the repositories that are");
+    let sequence = sequence.ok_or_else(|| Problem::new(StatusCode::NOT_FOUND, detail()))?;
+    let answer = Fields::<api::GivenUp> { subscriber, repository, sequence }.build();
     Ok((StatusCode::ACCEPTED, Extension(Change::of(&answer)), Json(answer)))
 }

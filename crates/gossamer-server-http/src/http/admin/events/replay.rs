@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::{Extension, Json};
+use gossamer_events::backlog::Range;
 use gossamer_events::{LetterCause, Sequence, SubscriberName};
 use gossamer_registry::EventsFilter;
 use gossamer_server_api::{Fields, api};
@@ -36,6 +37,7 @@ pub(super) async fn replay(
     let registry = &admin.gateway.registry;
     let head = *registry.events_head().borrow();
     let through = through.map_or(head, |through| head.min(Sequence::new(through)));
+    let all_after = after.filter(|_| repository.is_none() && since.is_none()).map(Sequence::new);
     let mut filter = EventsFilter {
         from: after.map(Sequence::new),
         since: since.map(|moment| moment.resolve(OffsetDateTime::now_utc())),
@@ -50,6 +52,10 @@ pub(super) async fn replay(
     let events: Vec<_> = wanted.filter_map(|item| Some((item.event?.repository, item.sequence))).collect();
     let replayed = registry.make_due(&subscriber, events, LetterCause::Replay).await;
     let replayed = replayed.map_err(|error| failed(&error))?;
+    if let Some(after) = all_after {
+        let range = Range { first: after.next(), last: next.unwrap_or(through) };
+        registry.note_replayed(subscriber.clone(), range).await.map_err(|error| failed(&error))?;
+    }
     admin.events.fanout.redriven(subscriber).await;
     Ok((
         Extension(change),

@@ -1,4 +1,4 @@
-//! `POST /gossamer/v1/events/given-up`, for plugins: stores events that a handler gave up as dead letters.
+//! What plugins report of events that they have not handled: those that they gave up, and those that wait.
 
 use axum::Router;
 use axum::body::Bytes;
@@ -10,6 +10,7 @@ use gossamer_node::Chain;
 use gossamer_registry::Registry;
 use gossamer_server_access::access::Principal;
 use gossamer_server_base::warn;
+use gossamer_wire::backlog::{self, BACKLOG_PATH};
 use gossamer_wire::batch::{GIVEN_UP_PATH, GivenUpEvent};
 use http::StatusCode;
 use metrics::counter;
@@ -19,7 +20,27 @@ use super::handler::boxed;
 use crate::http::problem::Problem;
 
 pub(super) fn router(registry: Registry) -> Router {
-    Router::new().route(GIVEN_UP_PATH, post(boxed(&registry, keep))).with_state(())
+    Router::new()
+        .route(GIVEN_UP_PATH, post(boxed(&registry, keep)))
+        .route(BACKLOG_PATH, post(boxed(&registry, keep_backlog)))
+        .with_state(())
+}
+
+async fn keep_backlog(
+    State(registry): State<Registry>,
+    principal: Option<Extension<Principal>>,
+    body: Bytes,
+) -> Result<(), Problem> {
+    let Some(Extension(Principal::Plugin(plugin))) = principal else {
+        return Err(Problem::new(StatusCode::FORBIDDEN, "only plugins have backlogs"));
+    };
+    let report =
+        backlog::decode(&body).map_err(|error| Problem::new(StatusCode::BAD_REQUEST, error.to_string()))?;
+    if report.log != registry.log() {
+        return Err(Problem::new(StatusCode::MISDIRECTED_REQUEST, "the backlog belongs to another log"));
+    }
+    let kept = registry.report_backlog((&plugin).into(), report).await;
+    kept.map_err(|error| Problem::of_registry(&error, "cannot store the backlog"))
 }
 
 /// Answers 200 if the dead letter is stored, or 421 if the event belongs to another core's log.

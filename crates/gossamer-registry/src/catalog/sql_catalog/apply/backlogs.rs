@@ -1,0 +1,54 @@
+//! Keeps the backlogs of plugin instances beside their receipts. Reports and receipts arrive in any order.
+
+use gossamer_events::backlog::{BacklogReport, Range};
+use gossamer_events::{Owner, SubscriberName};
+
+use crate::catalog::column::signed;
+use crate::catalog::sql::{self, Connection, params};
+
+/// Does nothing if a report has covered this receipt already.
+pub(super) fn widen(
+    connection: &Connection,
+    (subscriber, instance): (&SubscriberName, Owner),
+    receipt: u64,
+    Range { first, last }: Range,
+) -> sql::Result<()> {
+    let sql = "UPDATE receipts SET first = CASE WHEN first < ?4 THEN first ELSE ?4 END,
+            last = CASE WHEN last > ?5 THEN last ELSE ?5 END
+        WHERE subscriber = ?1 AND instance = ?2 AND (reported IS NULL OR reported < ?3)";
+    let [receipt, first, last] = [receipt, first.get(), last.get()].map(signed);
+    connection
+        .prepare_cached(sql)?
+        .execute(params![subscriber.as_str(), instance.to_string(), receipt, first, last])
+        .map(drop)
+}
+
+/// Keeps the range if the instance has stored another batch since the report.
+pub(super) fn replace(
+    connection: &Connection,
+    subscriber: &SubscriberName,
+    report: &BacklogReport,
+) -> sql::Result<()> {
+    let sql = "UPDATE receipts SET first = CASE WHEN receipt = ?3 THEN ?4 ELSE first END,
+            last = CASE WHEN receipt = ?3 THEN ?5 ELSE last END,
+            reported = CASE WHEN receipt = ?3 THEN receipt ELSE coalesce(reported, 0) END
+        WHERE subscriber = ?1 AND instance = ?2";
+    let (first, last) =
+        report.range.map(|range| (signed(range.first.get()), signed(range.last.get()))).unzip();
+    let (instance, receipt) = (report.instance.to_string(), signed(report.receipt));
+    connection
+        .prepare_cached(sql)?
+        .execute(params![subscriber.as_str(), instance, receipt, first, last])
+        .map(drop)
+}
+
+pub(super) fn shorten(
+    connection: &Connection,
+    subscriber: &SubscriberName,
+    replayed: Range,
+) -> sql::Result<()> {
+    let sql = "UPDATE receipts SET first = CASE WHEN last >= ?3 THEN ?3 END, last = CASE WHEN last >= ?3 THEN last END
+        WHERE subscriber = ?1 AND first >= ?2 AND first < ?3";
+    let [first, next] = [replayed.first.get(), replayed.last.next().get()].map(signed);
+    connection.prepare_cached(sql)?.execute(params![subscriber.as_str(), first, next]).map(drop)
+}

@@ -1,0 +1,5 @@
+-- The range of the events that a plugin instance may have stored and not handled. NULL if there are none.
+ALTER TABLE receipts ADD COLUMN first INTEGER;
+ALTER TABLE receipts ADD COLUMN last INTEGER;
+-- The receipt for which the instance has last reported that range. NULL for an instance that makes no reports.
+ALTER TABLE receipts ADD COLUMN reported INTEGER;

@@ -1,0 +1,57 @@
+//! Tells the cores which of the acknowledged events are not handled yet, in case this instance and its disk are lost.
+
+use std::time::Duration;
+
+use gossamer_events::Owner;
+use gossamer_events::backlog::BacklogReport;
+use gossamer_wire::backlog::{self, BACKLOG_PATH};
+use tokio::time::sleep;
+use tracing::debug;
+
+use super::{Inbox, table};
+use crate::RegistryClient;
+
+/// Between two reports. The pause grows while no core takes them, as those of 0.1.0 do not.
+const PAUSE_MIN: Duration = Duration::from_millis(250);
+const PAUSE_MAX: Duration = Duration::from_secs(30);
+
+#[derive(Clone)]
+pub(crate) struct Reporter {
+    pub(crate) inbox: Inbox,
+    pub(crate) registry: RegistryClient,
+    pub(crate) instance: Owner,
+}
+
+impl Reporter {
+    /// Never returns.
+    pub(crate) async fn follow(self) {
+        let mut pause = PAUSE_MIN;
+        loop {
+            let is_taken = self.report().await;
+            pause = if is_taken { PAUSE_MIN } else { (2 * pause).min(PAUSE_MAX) };
+            sleep(PAUSE_MIN).await;
+            tokio::select! {
+                () = self.inbox.changed.notified() => {}
+                () = sleep(pause), if !is_taken => {}
+            }
+        }
+    }
+
+    /// Returns whether every log has its report.
+    pub(crate) async fn report(&self) -> bool {
+        // It acknowledges nothing that it has not handled.
+        if self.inbox.is_ephemeral {
+            return true;
+        }
+        let Ok(backlogs) = self.inbox.database.read(table::backlogs).await else { return false };
+        let mut is_taken = true;
+        for (log, receipt, range) in backlogs {
+            let report = backlog::encode(BacklogReport { log, instance: self.instance, receipt, range });
+            if let Err(error) = self.registry.report_to_log(BACKLOG_PATH, report).await {
+                debug!(%log, %error, "No core has taken the report of the backlog");
+                is_taken = false;
+            }
+        }
+        is_taken
+    }
+}
