@@ -479,7 +479,8 @@ async fn the_mesh_lists_the_drivers_of_agents_and_their_changes() {
     let socket = agent.path("docker.sock");
     std::fs::write(agent.path("drivers.toml"), format!("[container]\nsocket = {socket:?}\n")).unwrap();
     agent.config.insert_str(0, "drivers = \"drivers.toml\"\n");
-    std::fs::write(agent.path("image.json"), r#"{ "name": "image", "image_and_tag": "none.test/image:1" }"#).unwrap();
+    std::fs::write(agent.path("image.json"), r#"{ "name": "image", "image_and_tag": "none.test/image:1" }"#)
+        .unwrap();
     agent.config.push_str("[[process]]\nname = \"image\"\nmanifest = \"image.json\"\n");
     agent.start();
     let container = async || {

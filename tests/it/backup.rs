@@ -244,4 +244,10 @@ async fn a_core_without_the_root_key_continues_the_backups_and_keeps_that_key_in
     first.run(&["restore", &backups, "--identity-only"]);
     assert!(fs::read(first.path("data/identity/ca.key")).unwrap() == key);
     assert_eq!(fs::read(first.path("data/accounts")).unwrap(), b"# new");
+    fs::write(first.path("data/accounts"), "# newer").unwrap();
+    let again = first.run(&["restore", &backups, "--identity-only"]);
+    assert!(
+        again["kept"][0].as_str().unwrap().ends_with("data/accounts") && again["lacks_root_key"].is_null()
+    );
+    assert_eq!(second.run(&["backup", &format!("{backups}-new")])["lacks_root_key"], true);
 }

@@ -139,7 +139,9 @@ pub fn verify(token: &Unverified<'_>, issuer: &Issuer, keys: &Keys, now: u64) ->
     let claims = signed_claims(token, issuer, keys)?;
     jws::check_audience(&claims, &issuer.audience)?;
     let expires = jws::check_times(&claims, now, issuer.leeway_seconds)?;
-    check_required(&claims, issuer)?;
+    if unmet_requirement(&claims, issuer).is_some() {
+        return Err(Refused::Claim("require"));
+    }
     holder(&claims, issuer, expires)
 }
 
@@ -166,13 +168,9 @@ fn signed_claims(
     Ok(claims)
 }
 
-fn check_required(claims: &Map<String, Value>, issuer: &Issuer) -> Result<(), Refused> {
-    for (claim, expected) in &issuer.require {
-        if find(claims, claim).and_then(claims::scalar).as_ref() != Some(expected) {
-            return Err(Refused::Claim("require"));
-        }
-    }
-    Ok(())
+fn unmet_requirement<'a>(claims: &Map<String, Value>, issuer: &'a Issuer) -> Option<&'a String> {
+    let differs = |claim, expected| find(claims, claim).and_then(claims::scalar).as_ref() != Some(expected);
+    issuer.require.iter().find_map(|(claim, expected)| differs(claim, expected).then_some(claim))
 }
 
 fn holder(claims: &Map<String, Value>, issuer: &Issuer, expires: u64) -> Result<Holder, Refused> {

@@ -69,6 +69,9 @@ pub struct BackupReport {
     /// The root has been rotated since that snapshot.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub identity_is_outdated: bool,
+    /// Neither this core nor an earlier snapshot has the root key.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_root_key: bool,
 }
 
 // === impl Config ===

@@ -159,7 +159,7 @@ impl ClientError {
         let said = || {
             let (Self::Refused { message, .. } | Self::Conflict { message }) = self else { return None };
             let body: serde_json::Value = serde_json::from_str(message).ok()?;
-            body.pointer("/errors/0/message")?.as_str().map(str::to_owned)
+            body.pointer("/errors/0/message").or(body.get("detail"))?.as_str().map(str::to_owned)
         };
         said().unwrap_or_else(|| self.to_string())
     }

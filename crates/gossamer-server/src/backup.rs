@@ -46,6 +46,12 @@ pub struct RestoreReport {
     pub registry: Option<RelocationReport>,
     /// Files that the configuration names, and that do not exist.
     pub missing: Vec<PathBuf>,
+    /// Files that the configuration names, and that were kept although the snapshot has other content for them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub kept: Vec<PathBuf>,
+    /// This core has joined the one with the root key, and needs it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_root_key: bool,
 }
 
 /// Why a core was not backed up or restored.
@@ -160,9 +166,12 @@ impl Settings {
         let writes_identity = !is_whole && !is_other && !files.is_empty();
         let info = snapshot.info().clone();
         // What the operator has put back already may be newer.
-        for name in self.files_in_data().iter().filter(|name| layout.root().join(name).exists()) {
-            files.remove(&name.display().to_string());
-        }
+        let kept = self.files_in_data().into_iter().filter_map(|name| {
+            let path = Some(layout.root().join(&name)).filter(|path| path.exists())?;
+            let saved = files.remove(&name.display().to_string())?;
+            (fs::read(&path).ok() != Some(saved)).then_some(path)
+        });
+        let kept = kept.collect();
         let write = || {
             if writes_identity {
                 write_state(&layout, &files).map_err(BackupError::at(&self.data))
@@ -184,6 +193,9 @@ impl Settings {
             identity: writes_identity,
             registry: registry?,
             missing: self.missing_files(),
+            kept,
+            lacks_root_key: self.ca.is_none()
+                && matches!(self.authority(&layout.identity()), Ok(Some(own)) if !own.is_root()),
         })
     }
 

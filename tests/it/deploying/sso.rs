@@ -76,6 +76,8 @@ fn sessions_and_tokens_follow_the_provider() {
     refuses(&push("users/bob/app"), "403");
     site.until(HOST, "grep users/ann/app tail.log");
 
+    site.write("slow", "");
+    site.until(HOST, "! test -e slow");
     let many: Vec<_> = (0..1000).map(|number| format!("department-{number}")).collect();
     site.write("users.json", json!({ "ann": many }).to_string());
     site.until(HOST, &format!("{WITH_TOKEN} whoami | grep company/department-999"));
@@ -92,6 +94,10 @@ fn sessions_and_tokens_follow_the_provider() {
 
     all.pop();
     site.until(HOST, "grep 'Cannot ask the provider' host.log");
+    site.run(
+        HOST,
+        "{ GOSSAMER_TOKEN_FILE=admin.token gossamer doctor || true; } | grep provider-unavailable",
+    );
     site.run(HOST, &format!("{}; gossamer whoami; {keep_session}; gossamer logout", push("users/ann/app")));
     refuses("GOSSAMER_TOKEN_FILE=session gossamer whoami", "logout");
 }
@@ -154,7 +160,7 @@ fn a_pasted_address_signs_in_and_a_refusal_by_require_ends_what_the_user_has() {
     );
     site.write("users.json", r#"{"ann": ["former"]}"#);
     site.run(HOST, &format!("{WITH_TOKEN} whoami"));
-    assert!(site.fails(HOST, SIGN_IN).contains("`require`"));
+    assert!(site.fails(HOST, SIGN_IN).contains("of ann is not what `require`"));
     for program in ["gossamer", WITH_TOKEN] {
         assert!(site.fails(HOST, &format!("{program} whoami")).contains("must sign in again"));
     }

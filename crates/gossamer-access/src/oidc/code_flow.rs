@@ -21,6 +21,10 @@ use super::fetch::{Cause, Discovery, in_file, read_token};
 use super::{FetchError, Holder, Issuer, Source, key_id, signed_claims};
 use crate::jws::{self, Refused, Unverified};
 
+/// For the answer of the token endpoint. The provider may have spent the refresh token by then, so a client that leaves
+/// early has lost the sign-in.
+const GRANT_TIMEOUT: Duration = Duration::from_secs(60);
+
 /// The cores of a registry, as a provider knows them.
 #[derive(Debug)]
 pub struct Client {
@@ -60,8 +64,8 @@ pub enum FlowError {
     Ended,
     #[error("what the provider says of the user is refused: {0}")]
     Claims(Refused),
-    #[error("the claims of the user are not those that `require` of the issuer demands")]
-    Excluded(Box<GrantedUser>),
+    #[error("the claim {claim:?} of {} is not what `require` of the issuer demands", user.holder.subject)]
+    Excluded { user: Box<GrantedUser>, claim: String },
     #[error(
         "the provider has sent a link in place of the user's groups, as it does if there are many: have it send only \
          those that are assigned to this application"
@@ -95,6 +99,11 @@ impl Client {
 
     pub fn issuer(&self) -> &Issuer {
         self.source.issuer()
+    }
+
+    /// Whether the provider responds now.
+    pub async fn probe(&self) -> Result<(), FlowError> {
+        Ok(self.source.fetcher.document(None).await.map(drop)?)
     }
 
     /// Where the user's browser begins.
@@ -209,7 +218,10 @@ impl Client {
                 form.append_pair("client_id", &self.id)
                     .extend_pairs(secret.map(|secret| ("client_secret", secret)));
             }
-            request.header(CONTENT_TYPE, "application/x-www-form-urlencoded").body(form.finish())
+            request
+                .timeout(GRANT_TIMEOUT)
+                .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
+                .body(form.finish())
         };
         let (status, body) = self.source.fetcher.send(Method::POST, &url, complete).await?;
         let answer: Value = serde_json::from_slice(&body).unwrap_or_default();
@@ -258,9 +270,9 @@ pub(super) fn granted_user(
     }
     let holder = super::holder(claims, issuer, now).map_err(FlowError::Claims)?;
     let user = GrantedUser { id: id.to_owned(), holder };
-    match super::check_required(claims, issuer) {
-        Ok(()) => Ok(user),
-        Err(_) => Err(FlowError::Excluded(Box::new(user))),
+    match super::unmet_requirement(claims, issuer) {
+        None => Ok(user),
+        Some(claim) => Err(FlowError::Excluded { user: Box::new(user), claim: claim.clone() }),
     }
 }
 

@@ -15,7 +15,7 @@ const ROOTS_MAX: usize = 2;
 /// Why there is no new root. Nothing was changed, unless stated otherwise.
 #[derive(Debug, thiserror::Error)]
 pub enum RotateError {
-    #[error("the root is held by another core")]
+    #[error("the root is held by another core: send this to the first core of the mesh")]
     NotTheRoot,
     #[error("the last rotation is not finished: the mesh still trusts the previous root")]
     Overlapping,

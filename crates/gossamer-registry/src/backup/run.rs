@@ -110,6 +110,7 @@ impl Run<'_> {
                     removed: Vec::new(),
                     freed_bytes: 0,
                     identity_from,
+                    lacks_root_key: self.core.lacks_root && identity_from.is_none(),
                     identity_is_outdated: identity_from.is_some() && (self.core.is_outdated)(&files),
                 });
             }

@@ -25,7 +25,14 @@ pub(super) fn mistakes(settings: &Settings, accepts_certificates: bool) -> Vec<S
         };
         found.into_iter().map(move |mistake| format!("rule {number} of access.rules: {mistake}"))
     });
-    numbered.collect()
+    let unmet = settings.issuers.iter().map(|issuer| &issuer.base).filter_map(|issuer| {
+        let claim = issuer.groups_claim.as_ref().filter(|claim| issuer.require.contains_key(*claim))?;
+        Some(format!(
+            "the issuer {}: `require` never matches a list, which {claim:?} usually is; name the group in rules",
+            issuer.name
+        ))
+    });
+    numbered.chain(unmet).collect()
 }
 
 /// An operator's policy may read rules in any way, but is often a copy of an earlier `authz.rego`.

@@ -105,7 +105,7 @@ impl From<FlowError> for Refusal {
         match error {
             FlowError::Provider(_) => Self::new(RefusalKind::Unavailable, "provider", Chain(&error)),
             FlowError::Claims(reason) => Self::ended(Self::from(reason).into_reason()),
-            FlowError::Ended | FlowError::Excluded(_) | FlowError::TooManyGroups => Self::ended(error),
+            FlowError::Ended | FlowError::Excluded { .. } | FlowError::TooManyGroups => Self::ended(error),
         }
     }
 }
@@ -126,6 +126,14 @@ impl Access {
     #[doc(hidden)]
     pub fn sso_issuers(&self) -> Vec<String> {
         self.rules.load().providers.iter().map(|provider| provider.config.issuer.clone()).collect()
+    }
+
+    /// Why providers cannot be used: they do not respond, or the last question about a user has failed.
+    #[doc(hidden)]
+    pub async fn provider_outages(&self) -> Vec<String> {
+        let rules = self.rules.load_full();
+        let outages: Vec<_> = rules.providers.iter().map(Provider::outage).collect();
+        futures::future::join_all(outages).await.into_iter().flatten().collect()
     }
 
     /// Where a browser signs in.
@@ -151,7 +159,7 @@ impl Access {
         }
         let grant = provider.client.exchange(flow, callback.code).await?;
         let granted = provider.client.user(&grant, Some(flow), now()).await;
-        if let Err(FlowError::Excluded(user)) = &granted {
+        if let Err(FlowError::Excluded { user, .. }) = &granted {
             self.exclude(SignedIn::confirmed_now(provider, GrantedUser::clone(user))).await?;
         }
         let mut user = SignedIn::confirmed_now(provider, granted?);

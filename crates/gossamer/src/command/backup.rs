@@ -20,6 +20,9 @@ use crate::{logging, print};
 
 const PUSH_AGAIN: &str = "Push them again. `gossamer verify --config FILE` names their repositories.";
 
+const NO_ROOT_KEY: &str =
+    "Warning: the root key is not included, and without it no core can join or be renewed.";
+
 pub(super) async fn back_up(options: Backup, output: Output) -> anyhow::Result<()> {
     let Backup { directory, options_file, config, keep, list: only_list, prune: only_prune } = options;
     let target = Target::parse(&directory, options_file.as_deref())?;
@@ -60,6 +63,9 @@ pub(super) async fn back_up(options: Backup, output: Output) -> anyhow::Result<(
         println!("{} blobs ({}) were new.", report.copied_blobs, HumanBytes(report.copied_bytes));
         if let Some(number) = report.identity_from {
             println!("This core lacks the root key, so the identity is still that of snapshot {number}.");
+        }
+        if report.lacks_root_key {
+            println!("{NO_ROOT_KEY} Back up the first core of the mesh, which holds it.");
         }
         if !report.removed.is_empty() {
             println!(
@@ -141,6 +147,12 @@ pub(super) async fn restore(options: Restore, address: &str, output: Output) -> 
         damaged.iter().for_each(|digest| println!("damaged: {digest}"));
         for file in &report.missing {
             println!("The configuration names {}, which is not in the backup: put it back.", file.display());
+        }
+        for file in &report.kept {
+            println!("Kept {}, which differs from the file in the snapshot.", file.display());
+        }
+        if report.lacks_root_key {
+            println!("{NO_ROOT_KEY} Start or restore the first core of the mesh, which holds it.");
         }
         println!("Start the core with `gossamer core --config {}`.", path.display());
     }

@@ -6,11 +6,14 @@ use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use arc_swap::ArcSwapOption;
 use gossamer_access::oidc::code_flow::Client;
 use gossamer_access::oidc::{InvalidIssuer, Issuers};
+use gossamer_node::Chain;
 use serde::Deserialize;
 
 use crate::access::authentication::claims_stamp;
+use crate::access::now;
 
 /// The scope that asks for a refresh token.
 const OFFLINE_ACCESS: &str = "offline_access";
@@ -46,6 +49,8 @@ pub(in crate::access) struct Provider {
     pub(super) config: Config,
     pub(super) client: Client,
     pub(super) claims_stamp: String,
+    /// Why the last recheck has failed, and until when that counts: the next may be another core's.
+    pub(super) failure: ArcSwapOption<(String, u64)>,
 }
 
 impl Config {
@@ -107,7 +112,20 @@ impl Provider {
         config.mistake().map_or(Ok(()), Err)?;
         let client =
             Client::new(Arc::clone(source), config.client_id.clone(), config.client_secret_file.clone())?;
-        Ok(Self { config: config.clone(), client, claims_stamp: claims_stamp(source.issuer()) })
+        Ok(Self {
+            config: config.clone(),
+            client,
+            claims_stamp: claims_stamp(source.issuer()),
+            failure: ArcSwapOption::empty(),
+        })
+    }
+
+    pub(super) async fn outage(&self) -> Option<String> {
+        let reason = match self.client.probe().await {
+            Ok(()) => self.failure.load_full().filter(|failure| now() < failure.1)?.0.clone(),
+            Err(error) => Chain(&error).to_string(),
+        };
+        Some(format!("{}: {reason}", self.config.issuer))
     }
 }
 

@@ -15,7 +15,7 @@ use crate::access::store::Stored;
 use crate::access::{Access, Rules, StoreError, now};
 
 /// How long the other cores leave a user to the one that asks. Providers end a grant whose refresh token is used twice.
-const LEASE_SECONDS: u64 = 60;
+const LEASE_SECONDS: u64 = 120;
 
 const STORE_AGAIN: Duration = Duration::from_secs(2);
 
@@ -76,14 +76,16 @@ impl Access {
         }
         let user = &mut stored.record;
         match user.refresh(provider, &token).await {
-            Ok(()) => {}
+            Ok(()) => provider.failure.store(None),
             Err(error @ FlowError::Provider(_)) => {
                 warn!(user = user.name, error = %Chain(&error), "Cannot ask the provider about a user");
+                let until = now() + seconds + LEASE_SECONDS;
+                provider.failure.store(Some((Chain(&error).to_string(), until).into()));
             }
             Err(
                 error @ (FlowError::Ended
                 | FlowError::Claims(_)
-                | FlowError::Excluded(_)
+                | FlowError::Excluded { .. }
                 | FlowError::TooManyGroups),
             ) => {
                 info!(user = user.name, reason = %error, "Ended the sessions of a user, and suspended the access tokens");

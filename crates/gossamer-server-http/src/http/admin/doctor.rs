@@ -30,10 +30,11 @@ pub(super) async fn examine(
     let examiner = admin.examiner_slot.examiner().ok_or_else(|| {
         Problem::new(StatusCode::SERVICE_UNAVAILABLE, "this core has not joined the cluster yet")
     })?;
-    let (observations, mut findings, of_plugins, mut warnings) = tokio::join!(
+    let (observations, mut findings, of_plugins, providers, mut warnings) = tokio::join!(
         consult(&admin.cluster, examiner),
         storage(&admin),
         plugins::findings(&admin),
+        admin.gateway.access.provider_outages(),
         members::warnings(&admin.cluster, caches.as_ref().and_then(|caches| caches.client()).cloned())
     );
     findings.extend(warnings.extract_if(.., |warning| plugins::is_fault(warning)));
@@ -41,6 +42,10 @@ pub(super) async fn examine(
     findings.extend(admin.events.sinks.outages().into_iter().map(|(sink, reason)| {
         let advice = "Check that the receiver runs, and its address and credentials. Events wait meanwhile.";
         finding(&admin, "sink-unavailable", &format!("{sink}: {reason}"), advice)
+    }));
+    findings.extend(providers.iter().map(|outage| {
+        let advice = "Check the provider, and `access.sso`. Users who were disabled there keep their access meanwhile.";
+        finding(&admin, "provider-unavailable", outage, advice)
     }));
     findings.extend(admin.gateway.access.mistakes().iter().map(|mistake| {
         finding(
