@@ -58,7 +58,19 @@ impl Config {
         record: Record,
         calls: impl Calls,
     ) -> Result<Cluster, StartError> {
-        self.start(&identity, record, Box::new(calls))
+        self.start(&identity, record, Box::new(calls), false)
+    }
+
+    /// Like [`join`](Self::join). A supervised node probes less while nothing happens.
+    #[doc(hidden)]
+    pub fn join_supervised(
+        self,
+        identity: &Identity,
+        record: Record,
+        calls: impl Calls,
+        is_supervised: bool,
+    ) -> Result<Cluster, StartError> {
+        self.start(identity, record, Box::new(calls), is_supervised)
     }
 
     /// Neither generic nor `async`, so that it and the tasks that it spawns are compiled in this crate only.
@@ -67,6 +79,7 @@ impl Config {
         identity: &Identity,
         mut record: Record,
         calls: Box<dyn AnyCalls>,
+        is_supervised: bool,
     ) -> Result<Cluster, StartError> {
         self.tuning.check()?;
         if record.node != identity.node() {
@@ -83,7 +96,10 @@ impl Config {
 
         let presence = Presence::new(record.node, address, record.generation.get());
         let start = Start { presence, record: record.clone(), seeds, remembered: remembered.clone(), tuning };
-        let core = Membership::new(start, StdRng::from_rng(&mut rand::rng()), shell::now());
+        let mut core = Membership::new(start, StdRng::from_rng(&mut rand::rng()), shell::now());
+        if is_supervised {
+            core.set_supervised();
+        }
 
         let (views, view) = watch::channel(Arc::clone(core.view()));
         let (remembered, to_keep) = watch::channel(Arc::new(remembered));

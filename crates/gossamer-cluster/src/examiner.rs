@@ -32,9 +32,11 @@ use crate::{
     view::View,
 };
 
-/// How often the node checks whether it is late. Four wake-ups a second cost nothing, and every pause that matters to a
-/// probe is noticed.
+/// How often the node checks whether it is late. Every pause that matters to a probe is noticed.
 const TICK: Duration = Duration::from_millis(250);
+
+/// The same for one of many processes, whose agent notices a starved machine.
+const SUPERVISED_TICK: Duration = Duration::from_secs(10);
 
 /// How long a late tick is remembered.
 const LATE_REMEMBERED: Duration = Duration::from_secs(60);
@@ -64,6 +66,7 @@ pub struct Examiner {
     lateness: Arc<Lateness>,
     /// Addresses that the operator configured, whichever node is there.
     seeds: Arc<[SocketAddr]>,
+    tick: Duration,
 }
 
 /// An examiner that becomes available once the node has joined the cluster. All clones share it.
@@ -91,7 +94,13 @@ struct Lateness {
 impl Examiner {
     pub fn new(identity: Identity, views: watch::Receiver<Arc<View>>, seeds: Vec<SocketAddr>) -> Self {
         let (chronicle, lateness) = (Arc::default(), Arc::default());
-        Self { identity, views, chronicle, lateness, seeds: seeds.into() }
+        Self { identity, views, chronicle, lateness, seeds: seeds.into(), tick: TICK }
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn supervised(self, is_supervised: bool) -> Self {
+        Self { tick: if is_supervised { SUPERVISED_TICK } else { TICK }, ..self }
     }
 
     /// Watches the views and the delays of this node until the cluster ends.
@@ -108,9 +117,9 @@ impl Examiner {
                     }
                     Err(_) => return, // every handle on the cluster was dropped
                 },
-                () = sleep(TICK) => {}
+                () = sleep(self.tick) => {}
             }
-            self.lateness.note(now() - before);
+            self.lateness.note((now() - before).saturating_sub(self.tick));
             if now() - spell >= LATE_REMEMBERED / 2 {
                 spell = now();
                 self.lateness.turn();
@@ -229,8 +238,8 @@ impl TimedReport {
 // === impl Lateness ===
 
 impl Lateness {
-    fn note(&self, took: Duration) {
-        let late = took.saturating_sub(TICK).as_millis();
+    fn note(&self, late: Duration) {
+        let late = late.as_millis();
         self.current_ms.fetch_max(u64::try_from(late).unwrap_or(u64::MAX), Ordering::Relaxed);
     }
 

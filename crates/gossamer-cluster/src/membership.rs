@@ -13,6 +13,7 @@ mod exchange;
 mod golden_tests;
 mod greeter;
 mod health;
+mod idling;
 mod judging;
 mod letter;
 mod lives;
@@ -53,6 +54,7 @@ use self::{
     ended_runs::EndedRuns,
     greeter::Greeter,
     health::{Health, JoinBurst, turn},
+    idling::{IDLE_EXCHANGES, Idling},
     lives::Lives,
     records::{Rumour, Rumours},
     roster::{Roster, Touched},
@@ -76,6 +78,8 @@ pub struct Membership<R> {
     suspicions: suspicions::Log,
     greeter: Greeter,
     watch: Watch,
+    /// None unless this member is supervised.
+    idling: Option<Idling>,
     lives: Lives,
     ended_runs: EndedRuns,
     health: Health,
@@ -196,6 +200,7 @@ impl<R: Rng + SeedableRng> Membership<R> {
             suspicions: suspicions::Log::default(),
             greeter: Greeter::new(seeds, remembered, &tuning, now),
             watch: Watch::default(),
+            idling: None,
             lives: Lives::default(),
             ended_runs: EndedRuns::default(),
             health: Health::default(),
@@ -272,6 +277,8 @@ impl<R: Rng + SeedableRng> Membership<R> {
     pub fn deadline(&self) -> Instant {
         let own = self.greeter.deadline().min(self.exchange_at);
         let watch = self.watch.deadline().map(|deadline| self.swim.when(deadline));
+        // The rest can wait until an idle member wakes up for its successor.
+        let own = watch.filter(|_| self.is_idle()).unwrap_or(own);
         self.swim.deadline().into_iter().chain(watch).fold(own, Instant::min)
     }
 
@@ -310,6 +317,8 @@ impl<R: Rng + SeedableRng> Membership<R> {
         self.lives.spoke(parsed.sender, &self.roster, self.swim.clock(now));
         if let Some(answerer) = &parsed.answerer {
             self.watch.answered(answerer);
+        } else {
+            self.note_unasked(from, now);
         }
         let censored = self.censored(&mut parsed, now);
         self.rumours.heard().backlog = self.swim.rumours_waiting();
@@ -383,6 +392,9 @@ impl<R: Rng + SeedableRng> Membership<R> {
     fn expire(&mut self, now: Instant) {
         self.swim.slow_down(self.slack(now), self.gossip_slack(now));
         while let Some(timer) = self.swim.due(now) {
+            if self.is_idle() && self.swim.suspend(&timer) {
+                continue;
+            }
             let rest = self
                 .swim
                 .own_suspicion(&timer)
@@ -395,12 +407,15 @@ impl<R: Rng + SeedableRng> Membership<R> {
         self.keep_watch(now);
         if self.exchange_at <= now {
             let jitter = self.rng.random_range(0.9..1.1);
-            self.exchange_at = now + self.tuning.exchange().mul_f64(jitter * turn(self.neighbours));
+            let rarer = if self.is_idle() { IDLE_EXCHANGES } else { 1.0 };
+            self.exchange_at = now + self.tuning.exchange().mul_f64(jitter * rarer * turn(self.neighbours));
             self.rumours.heard().accusations.age(now);
             let doubted = self.rumours.heard().records.take_doubted();
             let doubted = doubted.and_then(|node| self.roster.get(&node)).map(|seen| seen.presence);
             let anybody = self.roster.iter().map(|seen| seen.presence);
-            let partner = doubted.or_else(|| anybody.choose(&mut self.rng));
+            let successor = self.roster.after(self.swim.me().node()).next().filter(|_| self.is_idle());
+            let partner =
+                doubted.or(successor.map(|seen| seen.presence)).or_else(|| anybody.choose(&mut self.rng));
             if let Some(partner) = partner {
                 self.open_exchange(Destination::of(&partner));
             }

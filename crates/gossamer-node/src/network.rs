@@ -20,6 +20,9 @@ const ELSEWHERE: [SocketAddr; 2] = [
 /// How often a node checks its address. That takes a few system calls, and a query only if it advertises a name.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
 
+/// The same for one of an agent's many processes, while it sees a core.
+const SUPERVISED_CHECK_EVERY: Duration = Duration::from_secs(10);
+
 /// Every how many checks a node that waits for a network says so.
 const WARN_EVERY: u32 = 10;
 
@@ -154,8 +157,14 @@ impl Place {
         if !is_named && (advertise.is_some() || !is_bound) {
             return std::future::pending().await;
         }
+        let (is_supervised, mut views) = (crate::settings::is_supervised(), cluster.watch());
         loop {
-            sleep(CHECK_EVERY).await;
+            let next = tokio::time::Instant::now() + CHECK_EVERY;
+            if is_supervised {
+                let lost = views.wait_for(|view| view.having(&Role::Core).next().is_none());
+                drop(tokio::time::timeout(SUPERVISED_CHECK_EVERY, lost).await);
+            }
+            tokio::time::sleep_until(next).await;
             let present = cluster.local_addr();
             let is_cut_off = !is_core && cluster.view().having(&Role::Core).next().is_none();
             // A new route, such as a VPN's, is no reason to leave an address that works.

@@ -71,8 +71,10 @@ impl Start {
             route_table: None,
             leaving: false,
         };
-        let cluster = config.join(identity.clone(), record.clone(), calls).await?;
-        let examining = examiner_slot.begin(Examiner::new(identity, cluster.watch(), seeds));
+        let is_supervised = record.role.plugin().is_some() && crate::settings::is_supervised();
+        let cluster = config.join_supervised(&identity, record.clone(), calls, is_supervised)?;
+        let examining =
+            examiner_slot.begin(Examiner::new(identity, cluster.watch(), seeds).supervised(is_supervised));
         let (descriptions, cores) = watch::channel(Descriptions::new());
         let node = Node { presence: Presence::new(cluster.clone(), record), place: place.clone(), cores };
         let following = follow(cluster, place, &directory, descriptions);

@@ -107,6 +107,11 @@ impl Settings {
     }
 }
 
+/// Whether an agent has started this process, and tells the cores of its death.
+pub(crate) fn is_supervised() -> bool {
+    Environment::of_process().get("GOSSAMER_SUPERVISED").is_some_and(|value| value == "1" || value == "true")
+}
+
 fn advertise(environment: Environment<'_>) -> Result<Option<Address>, InvalidOptions> {
     let Some(text) = environment.text(ADVERTISE)? else { return Ok(None) };
     let address =

@@ -27,6 +27,7 @@ pub struct Host {
     pub address: SocketAddr,
     pub core: Option<Membership<CoreRng>>,
     pub faults: Vec<Fault>,
+    is_supervised: bool,
     /// Number of starts.
     pub(super) run: u64,
     /// The earliest queued wake-up.
@@ -50,12 +51,17 @@ impl Host {
             address,
             core: None,
             faults: Vec::new(),
+            is_supervised: false,
             run: 0,
             wake: None,
             lag: Duration::ZERO,
             record: record(node, role),
             remembered: BTreeMap::new(),
         }
+    }
+
+    pub(super) fn make_plugin(&mut self, is_supervised: bool) {
+        (self.is_supervised, self.record.role) = (is_supervised, Role::Plugin("notes".parse().unwrap()));
     }
 
     pub fn role(&self) -> Role {
@@ -96,7 +102,10 @@ impl Host {
             remembered: self.remembered.clone(),
             tuning: Tuning::default(),
         };
-        self.core = Some(Membership::new(start, rng, now));
+        let core = self.core.insert(Membership::new(start, rng, now));
+        if self.is_supervised {
+            core.set_supervised();
+        }
     }
 
     /// What hosts that have met it know about it.

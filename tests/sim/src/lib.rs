@@ -114,6 +114,13 @@ impl Sim {
         sim
     }
 
+    /// Makes all hosts but the core and one agent plugins: the first on its own, and the others of that agent.
+    #[must_use]
+    pub fn supervised(mut self) -> Self {
+        self.hosts.iter_mut().enumerate().skip(2).for_each(|(index, host)| host.make_plugin(index > 2));
+        self
+    }
+
     pub fn seed(&self) -> u64 {
         self.seed
     }

@@ -94,6 +94,50 @@ fn fifty_on_one_machine_usually_notice_a_silent_death_within_five_seconds() {
     assert!(took[took.len() / 2] < secs(5), "{took:?}");
 }
 
+#[test]
+fn idle_plugins_of_an_agent_send_little_and_notice_the_death_of_others_as_soon() {
+    let [usual, idle] = [std::convert::identity, Sim::supervised].map(|kind| {
+        let mut sim = kind(Sim::on_one_machine(1, quiet(30), 2));
+        sim.join_all();
+        let (mut packets, mut took) = (0, Duration::ZERO);
+        for host in (0..3).cycle().take(18) {
+            sim.run_for(secs(20));
+            let before = sim.traffic();
+            sim.run_for(secs(10));
+            packets += (sim.traffic() - before).packets;
+            sim.kill(host);
+            took += agreed(&mut sim, secs(4));
+            sim.start(host);
+        }
+        assert_eq!(sim.false_deaths(), 0);
+        in_order(&sim);
+        (packets, took)
+    });
+    println!("packets, and the time for all deaths: {usual:?} as usual, {idle:?} if supervised");
+    assert!(idle.0 * 3 < usual.0 && idle.1 < usual.1.mul_f64(1.1));
+}
+
+#[test]
+fn idle_plugins_pass_on_news_and_agree_after_a_split_or_the_loss_of_most() {
+    Seeds::from_env(0..8).each(|seed| {
+        let mut sim = Sim::new(seed, noisy(26)).supervised();
+        sim.join_all();
+        sim.run_for(secs(40));
+        sim.publish(7);
+        agreed(&mut sim, secs(1));
+        sim.run_for(secs(20));
+        sim.partition(&Vec::from_iter(0..13), &Vec::from_iter(13..26));
+        sim.run_for(secs(90));
+        assert_eq!(sim.seen_by(20), 12, "GOSSAMER_SEED={seed}");
+        sim.heal();
+        agreed(&mut sim, AGREEMENT);
+        sim.run_for(secs(40));
+        (0..20).for_each(|host| sim.kill(host));
+        agreed(&mut sim, AGREEMENT);
+        in_order(&sim);
+    });
+}
+
 /// If only chance decided who is probed, several of these would take longer.
 #[test]
 fn every_one_of_many_deaths_among_thirty_is_noticed_within_four_seconds() {

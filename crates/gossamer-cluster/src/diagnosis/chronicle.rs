@@ -23,6 +23,9 @@ const NODES_MAX: usize = 1_024;
 /// How many events are remembered for each node: one that comes and goes every second reaches this in a minute.
 const MOMENTS_MAX: usize = 64;
 
+/// Gossip of a goodbye can overtake it by so much, and is taken for a suspicion until then.
+const GOODBYE_MAX: Duration = Duration::from_millis(250);
+
 /// What the views of the last ten minutes showed. Must be given every view, in order.
 #[derive(Debug, Default)]
 pub struct Chronicle {
@@ -53,6 +56,9 @@ struct Page {
     service: Option<SocketAddr>,
     leaving: bool,
     present: bool,
+    /// When its last life began, and whether that has ended without a goodbye.
+    since: Instant,
+    is_dead: bool,
     deaths: Vec<Instant>,
     moves: Vec<Instant>,
 }
@@ -64,7 +70,8 @@ impl Chronicle {
         for (node, page) in &mut self.pages {
             if page.present && view.get(*node).is_none() {
                 page.present = false;
-                if !page.leaving && was_given_up(view, *node) {
+                page.is_dead = !page.leaving && was_given_up(view, *node, page.since, now);
+                if page.is_dead {
                     note(&mut page.deaths, now);
                 }
             }
@@ -104,6 +111,8 @@ impl Page {
             service: service(member),
             leaving: member.is_leaving(),
             present: true,
+            since: member.since,
+            is_dead: false,
             deaths: Vec::new(),
             moves: Vec::new(),
         }
@@ -120,11 +129,11 @@ impl Page {
         self.address = member.address;
         self.service = service(member).or(self.service);
         self.leaving = member.is_leaving();
-        self.present = true;
+        (self.present, self.since, self.is_dead) = (true, member.since, false);
     }
 
     fn dead_since(&self) -> Option<Instant> {
-        self.deaths.last().copied().filter(|_| !self.present)
+        self.deaths.last().copied().filter(|_| self.is_dead)
     }
 
     fn is_recent(&self, now: Instant) -> bool {
@@ -133,9 +142,11 @@ impl Page {
 }
 
 /// After a goodbye there is no suspicion, or none that was confirmed.
-fn was_given_up(view: &View, node: NodeId) -> bool {
+fn was_given_up(view: &View, node: NodeId, since: Instant, now: Instant) -> bool {
     let last = view.suspicions().rev().find(|suspicion| suspicion.accused == node);
-    last.is_some_and(|suspicion| suspicion.outcome == Outcome::Confirmed)
+    last.is_some_and(|suspicion| {
+        suspicion.outcome == Outcome::Confirmed && since <= suspicion.at && suspicion.at + GOODBYE_MAX <= now
+    })
 }
 
 fn service(member: &Member) -> Option<SocketAddr> {

@@ -174,7 +174,10 @@ fn death(observations: &Observations, life: &Life) -> Finding {
     let mut evidence = vec![format!("{} at {} fell silent {seconds} s ago", short(life.node), life.address)];
     let (confidence, advice) = if port(Port::Refused) {
         evidence.push("its host is up, but nothing listens on its service port".to_owned());
-        (95, "The process exited without a goodbye. Check its log and start it again.")
+        (
+            95,
+            "The process exited without a goodbye. Check its log and start it again, or wait ten minutes if it is gone for good.",
+        )
     } else if port(Port::Open) {
         evidence.push("something still listens on its service port".to_owned());
         (
@@ -223,7 +226,7 @@ pub(super) fn flapping(observations: &Observations, explained: &BTreeSet<NodeId>
             nodes: vec![*node],
             evidence: vec![
                 format!("{} was given up {died} times in ten minutes, and came back", short(*node)),
-                format!("it refuted {} suspicions, by {}", refuted.len(), names(accusers)),
+                match refuted.len() { 0 => "it refuted no suspicion".to_owned(), count => format!("it refuted {count} suspicions, by {}", names(accusers)) },
             ],
             advice: "The path to this node loses packets at times. Check the errors of its interface, its cable and \
                      its virtual switch, and whether the process is restarted again and again."

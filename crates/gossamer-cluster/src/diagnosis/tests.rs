@@ -281,13 +281,17 @@ fn the_chronicle_counts_moves_and_deaths_but_not_goodbyes() {
         now += Duration::from_secs(1);
     }
     let given_up = Suspicion { accused: node(3), accuser: node(1), at: now, outcome: Outcome::Confirmed };
-    chronicle.observe(&view(&[(1, 1), (2, 7)], &[given_up], now), now);
+    now += Duration::from_secs(2);
+    let overtaken = Suspicion { accused: node(4), at: now, ..given_up };
+    chronicle.observe(&view(&[(1, 1), (2, 7)], &[given_up, overtaken], now), now);
     now += Duration::from_secs(5);
     let moved = Life { moves: 3, address: address(7), ..life(2) };
     let died = Life { deaths: 1, dead_seconds: Some(5), ..life(3) };
     assert_eq!(chronicle.lives(now), [moved, died]);
     chronicle.observe(&view(&[(1, 1), (2, 7), (3, 3)], &[given_up], now), now);
     assert_eq!(chronicle.lives(now)[1].dead_seconds, None);
+    chronicle.observe(&view(&[(1, 1), (2, 7)], &[given_up], now), now);
+    assert_eq!(chronicle.lives(now)[1], Life { deaths: 1, ..life(3) }, "its next life has ended in order");
     now += Duration::from_secs(11 * 60);
     assert_eq!(chronicle.lives(now), [], "what is long ago is forgotten");
 }

@@ -34,16 +34,20 @@ impl<R: Rng + SeedableRng> Membership<R> {
             Err(error) => self.check(Err(error)),
         }
         let mut said = self.rumours.heard().records.take_changed();
+        // The first sight of a certificate is no news: among many members, random probes bring such for minutes.
+        let mut has_news = !said.is_empty();
         said.append(&mut self.certified);
         if !self.touched.is_empty() || !said.is_empty() {
             let touched = std::mem::take(&mut self.touched);
             let changes = self.roster.look(self.swim.live(), &touched, now);
+            has_news |= !changes.is_empty();
             self.follow(&changes, witness, now);
             let fitted = self.swim.fit_to_size(self.neighbours);
             self.check(fitted);
             self.show(&changes, said);
             self.rumours.heard().records.trim(self.roster.len());
         }
+        self.adjust_pace(has_news, now);
         for (to, bytes) in self.swim.take_packets() {
             self.outbox.push(Output::Packet { to: Destination::of(&to), bytes });
         }

@@ -40,6 +40,8 @@ pub(super) struct Swim<R> {
     /// The cluster for which foca's settings were made.
     size: Size,
     runtime: FocaRuntime,
+    /// Periodic timers that came due while this member was idle.
+    suspended: Vec<Timer<Presence>>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -124,7 +126,7 @@ impl<R: Rng> Swim<R> {
             stirred: Vec::new(),
             renewed: false,
         };
-        Self { foca, tuning: tuning.clone(), size, runtime }
+        Self { foca, tuning: tuning.clone(), size, runtime, suspended: Vec::new() }
     }
 
     pub(super) fn me(&self) -> Presence {
@@ -270,6 +272,22 @@ impl<R: Rng> Swim<R> {
     pub(super) fn due(&mut self, now: Instant) -> Option<Timer<Presence>> {
         let now = self.clock(now);
         self.runtime.timers.pop_due(now)
+    }
+
+    /// Keeps a timer for [`resume`](Self::resume) if it is a periodic one, and returns whether it is.
+    pub(super) fn suspend(&mut self, timer: &Timer<Presence>) -> bool {
+        let is_periodic = matches!(
+            timer,
+            Timer::ProbeRandomMember(_) | Timer::PeriodicGossip(_) | Timer::PeriodicAnnounce(_)
+        );
+        self.suspended.extend(is_periodic.then(|| timer.clone()));
+        is_periodic
+    }
+
+    pub(super) fn resume(&mut self, now: Instant) {
+        // Not at once: news would cross a machine in one burst of handshakes.
+        let at = self.clock(now) + self.tuning.gossip().mul_f64(self.runtime.gossip_slack / 2.0);
+        self.suspended.drain(..).for_each(|timer| self.runtime.timers.submit(at, timer));
     }
 
     /// Runs a timer that is due.

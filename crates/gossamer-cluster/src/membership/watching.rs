@@ -11,7 +11,7 @@ use std::{collections::BTreeMap, time::Instant};
 use gossamer_wire::NodeId;
 use rand::{Rng, SeedableRng};
 
-use super::{Membership, presence::Presence, roster::Seen};
+use super::{Membership, idling::REMIND_EVERY, presence::Presence, roster::Seen};
 
 /// Up to how many members nobody is watched: each probes all others in turn, which is soon enough among so few.
 const UNWATCHED_MAX: usize = 10;
@@ -27,6 +27,7 @@ const PERIODS: u32 = 2;
 pub(super) struct Watch {
     /// When our successor is probed next. `None` in a small cluster.
     next: Option<Instant>,
+    rounds: u8,
     unanswered: BTreeMap<NodeId, Probe>,
 }
 
@@ -51,6 +52,14 @@ impl Watch {
         self.unanswered.values().map(|probe| probe.until).chain(self.next).min()
     }
 
+    pub(super) fn hurry(&mut self, latest: Instant) {
+        self.next = self.next.min(Some(latest));
+    }
+
+    pub(super) fn is_on(&self) -> bool {
+        self.next.is_some()
+    }
+
     /// A member has answered a probe, directly or through another.
     pub(super) fn answered(&mut self, node: &NodeId) {
         self.unanswered.remove(node);
@@ -70,11 +79,17 @@ impl<R: Rng + SeedableRng> Membership<R> {
             self.escalate(probe, now);
         }
         if self.watch.next.is_none_or(|next| next <= clock) {
-            let successor = self.watched().next().map(|seen| seen.member.node);
+            let successor = self.watched().next();
+            let periods = successor.and_then(|seen| self.idle_periods(seen, now)).unwrap_or(PERIODS);
+            let successor = successor.map(|seen| seen.member.node);
             self.watch.next =
-                successor.map(|_| clock + (self.tuning.probe() * PERIODS).mul_f64(self.slack(now)));
+                successor.map(|_| clock + (self.tuning.probe() * periods).mul_f64(self.slack(now)));
             if let Some(successor) = successor {
                 self.probe_if_watched(successor, now);
+                self.watch.rounds = (self.watch.rounds + 1) % REMIND_EVERY;
+                if self.watch.rounds == 0 {
+                    self.remind_predecessor();
+                }
             }
         }
     }
