@@ -2,12 +2,13 @@
 
 use std::error::Error;
 
-const FILES: [&str; 5] = [
+const FILES: [&str; 6] = [
     "proto/mesh.proto",
     "proto/join.proto",
     "proto/event.proto",
     "proto/handshake.proto",
     "proto/backlog.proto",
+    "proto/rollout.proto",
 ];
 
 fn main() -> Result<(), Box<dyn Error>> {

@@ -1,5 +1,8 @@
 //! The agent: a task that owns the supervision core and the runs, and a handle to it.
 
+mod reporting;
+mod upgrading;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::SocketAddr;
@@ -11,14 +14,17 @@ use futures::future::join_all;
 use gossamer_drivers::{Driver, Drivers, Error, ExecInputs, ExecOutputs, Handle, Secrets, Survival};
 use gossamer_node::SyncBoxFuture;
 use gossamer_sdk::Chain;
+use gossamer_wire::Finding;
+use gossamer_wire::rollout::Rollouts;
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use tokio::sync::{mpsc, oneshot};
+use tokio::task::JoinSet;
 use tokio::time::{interval, sleep_until, timeout};
 use tokio_util::task::TaskTracker;
 use tracing::{info, warn};
 
-use crate::config::{Config, Desired, InvalidConfig};
+use crate::config::{Config, InvalidConfig, Loaded};
 use crate::confinement::{Confining, Rules};
 use crate::control::Control;
 use crate::homes;
@@ -27,10 +33,13 @@ use crate::logs;
 use crate::mesh::{self, Mesh, RequestHandler};
 use crate::notify::NotifySocket;
 use crate::places;
-use crate::report::{Entry, Report};
+use crate::report::Report;
 use crate::restarts::now;
 use crate::run::{Run, RunContext, RunHandle};
 use crate::supervision::{End, EndKind, Home, Input, Output, RunId, SeatName, Step, StopMode, Supervisor};
+use crate::upgrades::{Seats, Upgrades};
+use crate::workload::Workload;
+use upgrading::{Changes, Kept};
 
 /// Capacity of the queue of commands and events: enough for all processes ending at once, each of which waits its turn.
 const WAITING_MAX: usize = 256;
@@ -53,6 +62,7 @@ pub struct Agent {
     commands: mpsc::Sender<Command>,
     config: PathBuf,
     drivers: Drivers,
+    mesh: Mesh,
     ended: TaskTracker,
 }
 
@@ -66,11 +76,13 @@ pub(crate) enum Command {
     Find(Target, oneshot::Sender<Option<Handle>>),
     /// Returns what would change, and changes it if `is_meant`.
     Want {
-        desired: Desired,
-        rules: Box<Rules>,
+        loaded: Box<Loaded>,
+        rollouts: Option<Rollouts>,
         is_meant: bool,
-        steps: oneshot::Sender<Vec<Step>>,
+        changes: oneshot::Sender<Result<Changes, InvalidConfig>>,
     },
+    Kept(Target, oneshot::Sender<Vec<Kept>>),
+    Findings(oneshot::Sender<Vec<Finding>>),
     /// Drains all processes first.
     Stop,
     /// Leaves all processes running, for the next agent to find.
@@ -132,7 +144,11 @@ pub enum ReloadError {
 struct Owner {
     data: PathBuf,
     supervisor: Supervisor<StdRng>,
-    desired: Desired,
+    loaded: Loaded,
+    upgrades: Upgrades,
+    /// What the supervision was last told.
+    seats: Seats,
+    asking: JoinSet<Option<Rollouts>>,
     confining: Confining,
     drivers: Drivers,
     context: RunContext,
@@ -171,17 +187,18 @@ impl Agent {
     }
 
     async fn launch(path: PathBuf, tools: Tools) -> Result<Self, StartError> {
-        let (config, desired, rules) = Config::load(&path)?;
+        let (config, loaded) = Config::load(&path)?;
         let data = config.data.clone();
         let at = |path: &Path| {
             let path = path.to_owned();
             |source| StartError::Directory { path, source }
         };
         let lock = take(&data)?;
-        for directory in ["runs", "notify", "logs", "mesh"] {
-            places::private(&data.join(directory)).map_err(at(&data))?;
-        }
-        rules.record();
+        ["runs", "notify", "logs", "mesh"]
+            .iter()
+            .try_for_each(|part| places::private(&data.join(part)))
+            .map_err(at(&data))?;
+        loaded.rules.record();
         let (ledger, saved) = Ledger::open(data.join("runs")).map_err(at(&data))?;
         let (commands, asked) = mpsc::channel(WAITING_MAX);
         let (tell, news) = mpsc::channel(WAITING_MAX);
@@ -200,8 +217,11 @@ impl Agent {
         let owner = Owner {
             data,
             supervisor: Supervisor::new(saved.last, StdRng::from_rng(&mut rand::rng())),
-            desired: Desired::default(),
-            confining: Confining::new(tools.program, rules),
+            loaded: Loaded::default(),
+            upgrades: Upgrades::default(),
+            seats: Seats::default(),
+            asking: JoinSet::new(),
+            confining: Confining::new(tools.program, Arc::clone(&loaded.rules)),
             drivers: tools.drivers.clone(),
             context,
             runs: BTreeMap::new(),
@@ -217,23 +237,27 @@ impl Agent {
             commands: commands.clone(),
             config: path,
             drivers: tools.drivers,
+            mesh: mesh.clone(),
             ended: TaskTracker::new(),
         };
-        let mut control = Control::bind(&config.control(), agent.clone()).map_err(at(&config.control()))?;
-        if let Some(address) = config.metrics_listen {
-            control = control
-                .with_metrics(address)
-                .await
-                .map_err(|source| StartError::Listen { address, source })?;
-        }
+        let control = agent.bind(&config).await?;
         if mesh.is_wanted() {
             // Ends with the process: an agent that never joins still looks after its processes.
             let handler = RequestHandler { commands, confining: owner.confining.clone() };
-            owner.tasks.spawn(mesh.join(mesh_data, config.join_file.clone(), handler, owner.drivers.clone()));
+            mesh.set_join_file(config.join_file.clone());
+            owner.tasks.spawn(mesh.join(mesh_data, handler, owner.drivers.clone()));
         }
-        agent.ended.spawn(owner.run(saved, desired, control));
+        agent.ended.spawn(owner.run(saved, loaded, control));
         agent.ended.close();
         Ok(agent)
+    }
+
+    async fn bind(&self, config: &Config) -> Result<Control, StartError> {
+        let path = config.control();
+        let control =
+            Control::bind(&path, self.clone()).map_err(|source| StartError::Directory { path, source })?;
+        let Some(address) = config.metrics_listen else { return Ok(control) };
+        control.with_metrics(address).await.map_err(|source| StartError::Listen { address, source })
     }
 
     pub async fn report(&self) -> Result<Report, Stopping> {
@@ -260,16 +284,28 @@ impl Agent {
 
     /// Reads the configuration and its manifests again. Returns what changes, and applies it if `is_meant`.
     pub async fn reload(&self, is_meant: bool) -> Result<Vec<Step>, ReloadError> {
+        Ok(self.changes(is_meant).await?.steps)
+    }
+
+    pub(crate) async fn changes(&self, is_meant: bool) -> Result<Changes, ReloadError> {
         let path = self.config.clone();
         let read = tokio::task::spawn_blocking(move || {
-            Config::load(&path).inspect(|(_, _, rules)| {
+            Config::load(&path).inspect(|(_, loaded)| {
                 if is_meant {
-                    rules.record()
+                    loaded.rules.record()
                 }
             })
         });
-        let (_, desired, rules) = read.await.map_err(|_| Stopping)??;
-        Ok(self.ask(|steps| Command::Want { desired, rules: rules.into(), is_meant, steps }).await?)
+        let (config, loaded) = read.await.map_err(|_| Stopping)??;
+        if is_meant {
+            self.mesh.set_join_file(config.join_file);
+        }
+        let rollouts = self.mesh.rollouts().await;
+        Ok(self.ask(|changes| Command::Want { loaded: loaded.into(), rollouts, is_meant, changes }).await??)
+    }
+
+    pub(crate) async fn kept(&self, target: Target) -> Result<Vec<Kept>, Stopping> {
+        self.ask(|answer| Command::Kept(target, answer)).await
     }
 
     /// Drains and stops every process, then stops the agent.
@@ -316,7 +352,7 @@ fn take(data: &Path) -> Result<std::fs::File, StartError> {
 // === impl Owner ===
 
 impl Owner {
-    async fn run(mut self, saved: SavedState, desired: Desired, control: Control) {
+    async fn run(mut self, saved: SavedState, loaded: Loaded, control: Control) {
         let serving = control.serve();
         for (seat, home) in saved.homes {
             self.step(Input::Lived { seat, home });
@@ -331,7 +367,8 @@ impl Owner {
         // Before other runs take over the homes and the names in the mesh.
         let farewells = gone.iter().map(|home| self.context.mesh.farewell(home));
         drop(timeout(FAREWELLS_MAX, join_all(farewells)).await);
-        self.want(desired);
+        self.upgrades.served = saved.served;
+        self.adopt(loaded);
         let mut looks = interval(logs::LOOK_EVERY);
         let is_detached = loop {
             let deadline = self.supervisor.deadline().map(Into::into);
@@ -344,7 +381,11 @@ impl Owner {
                 Some(input) = self.news.recv() => self.step(input),
                 () = until(deadline) => self.step(Input::Time),
                 _ = looks.tick() => self.bound_logs(),
+                Some(answer) = self.asking.join_next() => {
+                    self.upgrades.rollouts = answer.ok().flatten().or(self.upgrades.rollouts.take());
+                }
             }
+            self.follow_rollouts(false);
         };
         self.end(is_detached).await;
         serving.stop().await;
@@ -390,13 +431,11 @@ impl Owner {
                 self.note_stopped();
                 drop(answer.send(seats));
             }
-            Command::Want { desired, rules, is_meant, steps } => {
-                drop(steps.send(self.supervisor.plan(&desired.seats)));
-                if is_meant {
-                    self.confining.adopt(*rules);
-                    self.want(desired);
-                }
+            Command::Want { loaded, rollouts, is_meant, changes } => {
+                drop(changes.send(self.reload(*loaded, rollouts, is_meant)))
             }
+            Command::Kept(target, answer) => drop(answer.send(self.kept_of(&target))),
+            Command::Findings(answer) => drop(answer.send(self.findings())),
             Command::Stop | Command::Detach => {} // handled earlier
         }
     }
@@ -429,17 +468,6 @@ impl Owner {
         if let Err(error) = self.context.ledger.keep_stopped(&self.stopped) {
             warn!(%error, "Cannot record which processes are stopped: the next agent will start them");
         }
-    }
-
-    fn want(&mut self, desired: Desired) {
-        let seats = desired.seats.clone();
-        self.stopped.retain(|seat| seats.contains_key(seat));
-        self.hurry(|record| {
-            let next = desired.workloads.get(&record.seat.process);
-            next.is_none_or(|next| next.revision != record.revision)
-        });
-        self.desired = desired;
-        self.step(Input::Want(seats));
     }
 
     /// Passes an input to the supervision core and carries out its outputs.
@@ -495,17 +523,24 @@ impl Owner {
     }
 
     fn launch(&mut self, seat: SeatName, run: RunId, home: Home) {
-        if let Err(reason) = self.try_launch(seat.clone(), run, home) {
-            warn!(%seat, reason, "Cannot begin a run");
-            let end = End { reason, kind: EndKind::Failed };
+        let failed = |reason| End { reason, kind: EndKind::Failed };
+        let next = self.next_in(&seat).map_err(|reason| End { reason, kind: EndKind::NotYet });
+        if let Err(end) = next.and_then(|next| self.try_launch(seat.clone(), run, home, next).map_err(failed))
+        {
+            warn!(%seat, reason = end.reason, "Cannot begin a run");
             let news = self.context.news.clone();
             // Not immediately, because the core is still handling the previous input.
             self.tasks.spawn(async move { drop(news.send(Input::Ended { run, end }).await) });
         }
     }
 
-    fn try_launch(&mut self, seat: SeatName, run: RunId, home: Home) -> Result<(), String> {
-        let workload = self.desired.workloads.get(&seat.process).cloned().ok_or("its manifest is gone")?;
+    fn try_launch(
+        &mut self,
+        seat: SeatName,
+        run: RunId,
+        home: Home,
+        (workload, rules): (Workload, Arc<Rules>),
+    ) -> Result<(), String> {
         let driver = self.drivers.get(&workload.driver).cloned().map_err(|error| error.to_string())?;
         let task = seat.task(run).map_err(|error| error.to_string())?;
         let mut record = Record {
@@ -525,12 +560,13 @@ impl Owner {
             watchdog: workload.watchdog,
             seat,
         };
+        self.begin_trial(&record).map_err(|error| error.to_string())?;
         let directory = self.home(&record);
         record.handle.directory = directory.join("run");
         let log = self.log(&record.seat);
         let serving = self.supervisor.homes().get(&record.seat).filter(|serving| **serving != home);
         let beside = serving.map(|serving| home_path(&self.data, &record.seat, *serving));
-        let confinement = self.confining.of(&record.seat.process);
+        let confinement = self.confining.of(&record.seat.process, rules);
         if confinement.is_some() {
             let notify = self.notify(run);
             // An earlier agent may have left a socket of this name.
@@ -597,8 +633,8 @@ impl Owner {
     }
 
     fn bound_logs(&self) {
-        let logs: Vec<_> = self.desired.seats.keys().map(|seat| self.log(seat)).collect();
-        let bytes_max = self.desired.log_bytes_max;
+        let logs: Vec<_> = self.seats.wanted.keys().map(|seat| self.log(seat)).collect();
+        let bytes_max = self.loaded.desired.log_bytes_max;
         self.tasks.spawn_blocking(move || {
             for log in logs {
                 if let Err(error) = logs::bound(&log, bytes_max) {
@@ -606,39 +642,6 @@ impl Owner {
                 }
             }
         });
-    }
-
-    fn report(&self) -> Report {
-        let now = now();
-        let entry = |(seat, condition): (&SeatName, crate::supervision::Condition)| {
-            let latest = condition.serving.map(|(run, _)| run).or(condition.coming);
-            let live = latest.and_then(|run| self.runs.get(&run));
-            let facts = live.map(|live| live.handle.facts.borrow().clone()).unwrap_or_default();
-            let workload = self.desired.workloads.get(&seat.process);
-            let since = condition.serving.map(|(_, since)| now.saturating_duration_since(since));
-            Entry {
-                seat: seat.clone(),
-                state: condition.state,
-                reason: condition.reason,
-                status: facts.status.or_else(|| self.last_words.get(seat).cloned().flatten()),
-                failures: condition.failures,
-                revision: condition
-                    .serving
-                    .and_then(|(run, _)| Some(self.runs.get(&run)?.record.revision.clone())),
-                wanted: condition.wanted,
-                driver: workload.map(|workload| workload.driver.clone()).unwrap_or_default(),
-                plugin: workload.and_then(|workload| Some(workload.claim.as_ref()?.plugin.to_string())),
-                node: live.and_then(|live| live.node),
-                pid: facts.pid,
-                running_seconds: since.unwrap_or_default().as_secs(),
-                memory_bytes: facts.memory_bytes,
-                cpu_percent: facts.cpu_percent,
-                log: self.log(seat),
-            }
-        };
-        let drivers = self.drivers.all();
-        let drivers = drivers.map(|driver| (driver.name().to_owned(), driver.fingerprint().borrow().clone()));
-        Report { processes: self.supervisor.conditions().map(entry).collect(), drivers: drivers.collect() }
     }
 }
 

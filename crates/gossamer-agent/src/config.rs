@@ -11,14 +11,18 @@ use gossamer_oci::{Digest, PluginName};
 use serde::Deserialize;
 use toml::de::{DeTable, DeValue, Deserializer};
 
-use crate::confinement::{Keys, Rules};
+use crate::confinement::Keys;
 use crate::installed;
 use crate::program::{InvalidProgram, Program};
 use crate::sidecar::MeshConfig;
 use crate::supervision::{Replacing, Restart, RetryPolicy, SeatName, Wanted};
 use crate::workload::{PluginClaim, Workload};
 
+mod origin;
 mod revision;
+
+use origin::Origins;
+pub(crate) use origin::{Loaded, Origin};
 
 /// The configuration of an agent; `config/agent.toml` documents every key.
 #[derive(Clone, Debug, Deserialize)]
@@ -154,14 +158,6 @@ impl Config {
         Ok(Self::read_with_keys(path)?.0)
     }
 
-    /// Reads the configuration in `path` and all that it names. Blocks.
-    pub(crate) fn load(path: &Path) -> Result<(Self, Desired, Rules), InvalidConfig> {
-        let (config, keys) = Self::read_with_keys(path)?;
-        let mut desired = config.desired()?;
-        let rules = Rules::new(path, &config, &keys, &mut desired);
-        Ok((config, desired, rules))
-    }
-
     fn read_with_keys(path: &Path) -> Result<(Self, Keys), InvalidConfig> {
         let text = gossamer_disk::text::read(path)
             .map_err(|source| InvalidConfig::File { path: path.to_owned(), source })?;
@@ -222,6 +218,20 @@ impl Config {
 
     /// Reads the manifests and returns the desired state.
     pub fn desired(&self) -> Result<Desired, InvalidConfig> {
+        Ok(self.desired_from(&Origins::new())?.0)
+    }
+
+    fn origin(&self, process: &Process) -> Result<Origin, InvalidConfig> {
+        let (process, text) = match &process.installed {
+            Some(installed) => installed::resolve(process, installed, self.plugins.as_deref())?,
+            None => (process.clone(), None),
+        };
+        Ok(Origin::of(process, text))
+    }
+
+    /// Prefers the origins in `earlier`, where their files can still be read.
+    fn desired_from(&self, earlier: &Origins) -> Result<(Desired, Origins), InvalidConfig> {
+        let mut origins = Origins::new();
         let mut desired = Desired { log_bytes_max: self.log_bytes_max, ..Desired::default() };
         let mut names = BTreeSet::new();
         for process in &self.processes {
@@ -231,13 +241,12 @@ impl Config {
             if !names.insert(&process.name) {
                 return Err(InvalidConfig::SameName(process.name.clone()));
             }
-            let workload = match &process.installed {
-                Some(installed) => {
-                    let (process, text) = installed::resolve(process, installed, self.plugins.as_deref())?;
-                    process.workload(text)?
-                }
-                None => process.workload(None)?,
+            let kept = earlier.get(&process.name).and_then(|origin| process.made_from(origin.clone()).ok());
+            let (workload, origin) = match kept {
+                Some(kept) => kept,
+                None => process.made_from(self.origin(process)?)?,
             };
+            origins.insert(process.name.clone(), origin);
             let wanted = process.wanted(&workload);
             for instance in 1..=process.instances.get() {
                 let seat = SeatName { process: process.name.clone(), instance };
@@ -245,7 +254,7 @@ impl Config {
             }
             desired.workloads.insert(process.name.clone(), workload);
         }
-        Ok(desired)
+        Ok((desired, origins))
     }
 }
 
@@ -271,14 +280,20 @@ impl Desired {
 // === impl Process ===
 
 impl Process {
-    /// `text` is the text of its manifest, if that is not in a file.
-    fn workload(&self, text: Option<String>) -> Result<Workload, InvalidConfig> {
-        let process = || self.name.clone();
-        let program = match text {
-            Some(text) => Program::parse(&self.manifest, text),
-            None => Program::read(&self.manifest),
+    fn made_from(&self, mut origin: Origin) -> Result<(Workload, Origin), InvalidConfig> {
+        let process = origin.applied_to(self);
+        let program = match origin.text.clone() {
+            Some(text) => Program::parse(&process.manifest, text),
+            None => Program::read(&process.manifest),
         };
-        let program = program.map_err(|source| InvalidConfig::Program { process: process(), source })?;
+        let program =
+            program.map_err(|source| InvalidConfig::Program { process: self.name.clone(), source })?;
+        origin.version = program.mesh_config.as_ref().map(|mesh| mesh.declaration.version.clone());
+        Ok((process.workload(program)?, origin))
+    }
+
+    fn workload(&self, program: Program) -> Result<Workload, InvalidConfig> {
+        let process = || self.name.clone();
         let revision = revision::of(self, &program);
         let Program { manifest, mesh_config, .. } = program;
         let has_sidecar = mesh_config.is_some();

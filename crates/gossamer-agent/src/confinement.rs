@@ -264,19 +264,18 @@ fn read_drivers(file: &Path) -> gossamer_drivers::Config {
 
 impl Confining {
     /// `program` is this binary.
-    pub(crate) fn new(program: PathBuf, rules: Rules) -> Self {
+    pub(crate) fn new(program: PathBuf, rules: Arc<Rules>) -> Self {
         let executor = exec::Config { executor: program, arguments: vec!["executor".into()] };
-        Self { executor, confiner: Arc::default(), rules: Arc::new(Mutex::new(Arc::new(rules))) }
+        Self { executor, confiner: Arc::default(), rules: Arc::new(Mutex::new(rules)) }
     }
 
     /// They hold for the runs that begin from now on.
-    pub(crate) fn adopt(&self, rules: Rules) {
-        *self.rules.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(rules);
+    pub(crate) fn adopt(&self, rules: Arc<Rules>) {
+        *self.rules.lock().unwrap_or_else(PoisonError::into_inner) = rules;
     }
 
     /// `None` if the process is not to be confined by the agent. A container has only what its manifest mounts.
-    pub(crate) fn of(&self, process: &str) -> Option<RunConfinement> {
-        let rules = self.rules();
+    pub(crate) fn of(&self, process: &str, rules: Arc<Rules>) -> Option<RunConfinement> {
         let is_process = |grant: &&Grant| Confiner::supports(&grant.driver) && grant.driver != "container";
         let grant = rules.grants.get(process).filter(is_process)?.clone();
         Some(RunConfinement { confining: self.clone(), rules, grant })

@@ -187,6 +187,12 @@ async fn act(State(agent): State<Agent>, Segments((target, verb)): Segments<(Str
             );
         }
     };
+    let kept = agent.kept(Target::of(&target)).await.unwrap_or_default();
+    if let Some(kept) = kept.iter().find(|kept| verb == Verb::Restart && !kept.startable) {
+        let reason =
+            "runs a pinned version whose files were replaced; `stop` and `start` would run the new one";
+        return problem(StatusCode::CONFLICT, format!("{} {reason}", kept.seat));
+    }
     match agent.act(verb, Target::of(&target)).await {
         Ok(seats) if seats.is_empty() => unknown(&target),
         Ok(seats) => Json(json!({ "seats": seats })).into_response(),
@@ -240,8 +246,8 @@ async fn read_to_end(
 }
 
 async fn reload(State(agent): State<Agent>, QueryParams(query): QueryParams<ReloadQuery>) -> Response {
-    match agent.reload(!query.dry_run).await {
-        Ok(steps) => Json(json!({ "steps": steps })).into_response(),
+    match agent.changes(!query.dry_run).await {
+        Ok(changes) => Json(changes).into_response(),
         Err(ReloadError::Config(error)) => refusal(StatusCode::UNPROCESSABLE_ENTITY, &error),
         Err(error @ ReloadError::Stopping(_)) => refusal(StatusCode::SERVICE_UNAVAILABLE, &error),
     }

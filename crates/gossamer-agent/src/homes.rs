@@ -90,6 +90,16 @@ pub(crate) fn warn_of_others(home: &Path) {
     }
 }
 
+/// Moves the homes of a seat away, or removes them if they have no state. The cores know what an inbox has left.
+pub(crate) fn set_aside(seat: &Path, to: &Path) -> io::Result<()> {
+    let Ok(mut homes) = fs::read_dir(seat) else { return Ok(()) };
+    if homes.all(|home| home.is_ok_and(|home| state(&home.path()).is_empty())) {
+        fs::remove_dir_all(seat)
+    } else {
+        fs::rename(seat, to)
+    }
+}
+
 /// Sockets and pipes hold nothing.
 fn has_files(directory: &Path, depth: u8) -> bool {
     let is_state = |entry: fs::DirEntry| match entry.file_type() {

@@ -4,14 +4,18 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
+use gossamer_drivers::manifest::Node;
 use gossamer_oci::PluginName;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::config::{InvalidConfig, Process};
 use crate::discovery::Found;
 
 /// The manifest of a plugin, unless the configuration names another one.
 const MANIFEST: &str = "manifest.json";
+
+/// What `gossamer plugin new` writes, and the same in YAML.
+const FOR_SIDECAR: [&str; 3] = ["plugin.json", "plugin.yaml", "plugin.yml"];
 
 /// Returns the process with the plugin's own manifest. A plugin that has none, but only one program, gets a manifest
 /// that runs it; its text is returned as well. A program of Optimus is bridged.
@@ -36,8 +40,16 @@ pub(crate) fn resolve(
     if !is_default || process.manifest.exists() {
         return Ok((process, None));
     }
-    let program = only_program(&directory).ok_or_else(|| {
-        invalid("the installed plugin has no manifest.json and not exactly one program: name its `manifest`")
+    let program = only_program(&directory);
+    // Beside a program, a file of such a name may be its own.
+    let is_manifest = |file: &PathBuf| {
+        gossamer_disk::text::read(file).is_ok_and(|text| program.is_none() || is_for_sidecar(&text))
+    };
+    if let Some(manifest) = FOR_SIDECAR.map(|name| directory.join(name)).into_iter().find(is_manifest) {
+        return Ok((Process { manifest, ..process }, None));
+    }
+    let program = program.ok_or_else(|| {
+        invalid("the installed plugin has no manifest.json, no plugin.json and not exactly one program: name its `manifest`")
     })?;
     let optimus = Found::named(&program).ok().flatten();
     let gossamer = std::env::current_exe();
@@ -52,6 +64,16 @@ pub(crate) fn resolve(
     Ok((process, Some(manifest.to_string())))
 }
 
+/// Also if it has a mistake, which is then reported.
+fn is_for_sidecar(text: &str) -> bool {
+    let document: Option<Value> =
+        serde_json::from_str(text).ok().or_else(|| Node::from_yaml(text).ok().map(Node::into_json));
+    let Some(document) = document else { return text.contains("\"mesh\"") || text.contains("\nmesh:") };
+    let keys = ["/name", "/command", "/mesh/version", "/mesh/media_types"];
+    keys.iter().filter(|key| document.pointer(key).is_some()).count() > 1
+        && document.get("mesh").is_some_and(Value::is_object)
+}
+
 fn only_program(directory: &Path) -> Option<PathBuf> {
     let files = fs::read_dir(directory).ok()?.flatten().map(|entry| entry.path());
     let is_program = |path: &PathBuf| {
@@ -59,4 +81,20 @@ fn only_program(directory: &Path) -> Option<PathBuf> {
     };
     let mut programs = files.filter(is_program);
     programs.next().filter(|_| programs.next().is_none())
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_manifest_with_a_mistake_is_one_and_a_programs_own_file_is_none() {
+        for (text, is_one) in [
+            (r#"{"name": "a", "comand": ["./a"], "mesh": {"version": "1.0.0"}}"#, true),
+            (r#"{"name": "a", "command": ["./a"], "mesh": {"version": "1.0.0"}"#, true),
+            ("name: a\nmesh:\n  version: 1.0.0", true),
+            (r#"{"name": "a", "command": "b", "mesh": "prod"}"#, false),
+            (r#"{"name": "a", "mesh": {"size": 3}}"#, false),
+        ] {
+            assert_eq!(super::is_for_sidecar(text), is_one, "{text}");
+        }
+    }
 }

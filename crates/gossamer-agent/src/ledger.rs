@@ -17,6 +17,7 @@ use tokio::task::block_in_place;
 use tracing::warn;
 
 use crate::supervision::{Home, RunId, SeatName};
+use crate::upgrades::Served;
 
 /// One run, with everything needed to find it and to look after it. Contains no secrets.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -57,12 +58,14 @@ pub(crate) struct SavedState {
     pub(crate) stopped: BTreeSet<SeatName>,
     /// The home of the last run that served in each seat.
     pub(crate) homes: BTreeMap<SeatName, Home>,
+    pub(crate) served: BTreeMap<String, Served>,
 }
 
 /// The file that holds the highest run number, even after that run has ended.
 const LAST: &str = "last";
 const STOPPED: &str = "stopped";
 const HOMES: &str = "homes";
+const SERVED: &str = "served";
 
 // === impl Ledger ===
 
@@ -70,6 +73,7 @@ impl Ledger {
     pub(crate) fn open(directory: PathBuf) -> io::Result<(Self, SavedState)> {
         let stopped = read_list(&directory.join(STOPPED), "starts the processes that were stopped")?;
         let homes: Vec<_> = read_list(&directory.join(HOMES), "may start processes without their state")?;
+        let served = read_served(&directory)?;
         let last = fs::read_to_string(directory.join(LAST)).ok().and_then(|text| text.trim().parse().ok());
         let noted = last.map(RunId).unwrap_or_default();
         let mut records: Vec<Record> = Vec::new();
@@ -87,7 +91,7 @@ impl Ledger {
         records.sort_by_key(|record| record.run);
         let last = records.iter().map(|record| record.run).max().unwrap_or_default().max(noted);
         let ledger = Self { directory, last: Arc::new(Mutex::new(noted)) };
-        Ok((ledger, SavedState { records, last, stopped, homes: homes.into_iter().collect() }))
+        Ok((ledger, SavedState { records, last, stopped, served, homes: homes.into_iter().collect() }))
     }
 
     /// Records the seats that an operator has stopped, so that they stay stopped under the next agent.
@@ -98,6 +102,18 @@ impl Ledger {
     /// Records the homes, so that a process finds its state again after both it and the agent have stopped.
     pub(crate) fn keep_homes(&self, homes: &BTreeMap<SeatName, Home>) -> io::Result<()> {
         self.replace(HOMES, &serde_json::to_vec(&homes.iter().collect::<Vec<_>>())?)
+    }
+
+    pub(crate) fn keep_served(&self, served: &BTreeMap<String, Served>) -> io::Result<()> {
+        self.replace(SERVED, &serde_json::to_vec(served)?)
+    }
+
+    pub(crate) fn keep_trial(&self, seat: &SeatName, revision: &str) -> io::Result<()> {
+        self.replace(&format!("{seat}.trial"), revision.as_bytes())
+    }
+
+    pub(crate) fn is_trial_of(&self, seat: &SeatName, revision: &str) -> bool {
+        fs::read_to_string(self.directory.join(format!("{seat}.trial"))).is_ok_and(|tried| tried == revision)
     }
 
     /// Writes a record atomically. It is not synced, because a crash of the machine ends the run, too.
@@ -140,6 +156,10 @@ fn on_disk<T>(work: impl FnOnce() -> T) -> T {
     let is_shared =
         Runtime::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread);
     if is_shared { block_in_place(work) } else { work() }
+}
+
+pub(crate) fn read_served(directory: &Path) -> io::Result<BTreeMap<String, Served>> {
+    read_list(&directory.join(SERVED), "may start a newer version of a plugin than is pinned")
 }
 
 fn name(run: RunId) -> String {

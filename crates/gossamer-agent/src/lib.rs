@@ -23,6 +23,8 @@ mod run;
 mod serve;
 pub mod sidecar;
 pub mod supervision;
+mod upgrades;
+mod variables;
 mod workload;
 
 pub use agent::{Agent, ExecError, ReloadError, StartError, Stopping, Target, Tools, Verb};

@@ -1,26 +1,29 @@
 //! The agent as a member of the mesh: it gets its processes admitted, says goodbye for those that could not, announces
 //! what it can run, and reports what it runs.
 
+mod joining;
+
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use gossamer_cluster::{Refusal, RefusalKind};
-use gossamer_drivers::{Drivers, Secret};
+use futures::future::join_all;
+use gossamer_cluster::{CallError, Cluster, Refusal, RefusalKind};
+use gossamer_drivers::Secret;
 use gossamer_identity::renewal::GRACE;
 use gossamer_identity::{GrantPattern, Identity, NodeKey, Peer};
 use gossamer_sdk::member::{Answers, Member};
-use gossamer_sdk::{Chain, NodeId, Options, RunError, farewell};
+use gossamer_sdk::{Chain, NodeId, farewell};
+use gossamer_wire::rollout::{self, Rollouts};
 use gossamer_wire::{EnrolRequest, EnrolResponse, Findings, Role, method};
 use time::OffsetDateTime;
 use tokio::sync::{mpsc, oneshot, watch};
-use tokio::time::{sleep, timeout};
-use tracing::{debug, info, warn};
+use tokio::time::timeout;
+use tracing::{debug, warn};
 
 use crate::agent::Command;
-use crate::announcing;
 use crate::confinement::Confining;
 use crate::workload::PluginClaim;
 
@@ -30,17 +33,16 @@ const TOKEN_MAX: Duration = Duration::from_secs(5);
 /// How often a core is told that a process is gone. The next run of the process waits for this.
 const FAREWELLS_MAX: u32 = 3;
 
-/// When an agent that could not join tries again, and how often it looks for a new token meanwhile.
-const JOIN_AGAIN: Duration = Duration::from_secs(60);
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const ROLLOUTS_MAX: Duration = Duration::from_secs(3);
 
 /// The agent's membership, once it has joined. Cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Mesh {
-    member: Arc<OnceLock<Member>>,
+    member: watch::Sender<Option<Arc<Member>>>,
+    join_file: watch::Sender<Option<PathBuf>>,
     /// Whether the agent is going to join.
     is_wanted: bool,
-    /// Why the last attempt to join has failed.
+    /// Why the last attempt to join, or to use a new token, has failed.
     failure: watch::Sender<Option<String>>,
 }
 
@@ -63,44 +65,30 @@ impl Mesh {
         self.is_wanted
     }
 
-    /// Joins, however long that takes, and then announces `drivers`. Processes are looked after in the meantime.
-    pub(crate) async fn join(
-        self,
-        data: PathBuf,
-        join_file: Option<PathBuf>,
-        handler: RequestHandler,
-        drivers: Drivers,
-    ) {
-        let Options { bind, health, .. } = Options::from_environment().unwrap_or_default(); // checked at the start
-        let options = Options { join_file, bind, health, ..Options::default() };
-        // Held across the attempts, so that /readyz can say what is missing. An attempt reports a failure to listen.
-        let health = gossamer_node::Health::hold(health).await.ok();
-        let member = loop {
-            let tried = token_text(&options).await;
-            let error = match Member::join(&data, &options, handler.clone()).await {
-                Ok(member) => break member,
-                // Its own text speaks of a plugin.
-                Err(RunError::Identity(error)) => Chain(&error).to_string(),
-                Err(error) => Chain(&error).to_string(),
-            };
-            warn!(error, "The agent cannot join the mesh, so its processes get no tokens");
-            let failure = format!("the agent cannot join the mesh: {error}");
-            health.iter().for_each(|health| health.not_serving(&failure));
-            gossamer_node::tell_status(&failure);
-            self.failure.send_replace(Some(failure));
-            let replaced = async {
-                while token_text(&options).await == tried {
-                    sleep(LOOK_EVERY).await;
-                }
-            };
-            let _ = timeout(JOIN_AGAIN, replaced).await;
+    /// What the cores say of pins and canaries. None if none answers.
+    pub(crate) async fn rollouts(&self) -> Option<Rollouts> {
+        let cluster = self.cluster()?;
+        let view = cluster.view();
+        let ask = |core| {
+            timeout(ROLLOUTS_MAX, cluster.call_having(core, Role::Core, method::ROLLOUTS, Bytes::new()))
         };
-        info!(node = %member.identity.node(), "The agent has joined the mesh");
-        if self.failure.borrow().is_some() {
-            gossamer_node::tell_status("has joined the mesh");
-        }
-        let ended = announcing::keep(self.member.get_or_init(|| member), &drivers).await;
-        debug!(error = %Chain(&ended), "The agent no longer announces its drivers");
+        let calls: Vec<_> = view.having(&Role::Core).map(|core| ask(core.node)).collect();
+        let answers = join_all(calls).await.into_iter().flatten().filter_map(|answer| match answer {
+            Err(CallError::Refused(Refusal { kind: RefusalKind::UnknownMethod, .. })) => {
+                Some(Rollouts::new())
+            }
+            answer => rollout::decode(&answer.ok()?).ok(),
+        });
+        // A plan takes a second to reach the other cores.
+        answers.reduce(|mut all, mut more| {
+            more.retain(|plugin, one| all.get(plugin).is_none_or(|known| known.generation < one.generation));
+            all.extend(more);
+            all
+        })
+    }
+
+    fn cluster(&self) -> Option<Cluster> {
+        self.member.borrow().as_ref().map(|member| member.cluster.clone())
     }
 
     /// Gets a token for a process whose node is stored in `data`. Returns `None` if the node's certificate is still
@@ -119,7 +107,7 @@ impl Mesh {
     /// that is assumed of an expired one: the process would only fail until it is given up.
     fn is_left_behind(&self, data: &Path) -> bool {
         let Ok(Some(identity)) = Identity::load(&data.join("identity")) else { return false };
-        match self.member.get() {
+        match &*self.member.borrow() {
             Some(member) => !member.identity.pins().iter().any(|pin| identity.pins().contains(pin)),
             None => {
                 self.failure.borrow().is_some() && identity.validity().not_after < OffsetDateTime::now_utc()
@@ -128,7 +116,7 @@ impl Mesh {
     }
 
     async fn enrol(&self, claim: &PluginClaim) -> Result<Secret, String> {
-        let Some(Member { cluster, .. }) = self.member.get() else {
+        let Some(cluster) = self.cluster() else {
             let failure = self.failure.borrow().clone();
             return Err(failure.unwrap_or_else(|| "waits for the agent to join the mesh".to_owned()));
         };
@@ -149,7 +137,11 @@ impl Mesh {
         };
         match timeout(TOKEN_MAX, asked).await {
             Ok(Some(token)) => Ok(Secret::new(token)),
-            Ok(None) => Err(format!("no core issued a token: {last}")),
+            Ok(None) => {
+                let failure =
+                    self.failure.borrow().as_ref().map(|failure| format!(" ({failure})")).unwrap_or_default();
+                Err(format!("no core issued a token: {last}{failure}"))
+            }
             Err(_) => Err("no core issued a token in time".to_owned()),
         }
     }
@@ -180,19 +172,15 @@ impl Mesh {
     }
 
     pub(crate) async fn leave(&self) {
-        if let Some(member) = self.member.get() {
+        if let Some(member) = self.member.send_replace(None) {
             member.leave().await;
         }
     }
 
     fn cores(&self) -> Vec<SocketAddr> {
-        let Some(Member { cluster, .. }) = self.member.get() else { return Vec::new() };
+        let Some(cluster) = self.cluster() else { return Vec::new() };
         cluster.view().having(&Role::Core).map(|core| core.address).collect()
     }
-}
-
-async fn token_text(options: &Options) -> Option<Vec<u8>> {
-    tokio::fs::read(options.join_file.as_ref()?).await.ok()
 }
 
 /// Where others reach this machine, if the agent was told. That holds for its processes too.
@@ -237,11 +225,15 @@ impl Answers for RequestHandler {
         if peer.id.role != Role::Core {
             return Err(Refusal::new(RefusalKind::Forbidden, "only cores may ask an agent for this"));
         }
+        let stopping = || Refusal::new(RefusalKind::Unavailable, "the agent is stopping");
         if method == method::FINDINGS {
-            return Ok(Findings::new(self.confining.findings().await).encode());
+            let (answer, answered) = oneshot::channel();
+            self.commands.send(Command::Findings(answer)).await.map_err(|_| stopping())?;
+            let mut findings = self.confining.findings().await;
+            findings.extend(answered.await.unwrap_or_default());
+            return Ok(Findings::new(findings).encode());
         }
         let (answer, answered) = oneshot::channel();
-        let stopping = || Refusal::new(RefusalKind::Unavailable, "the agent is stopping");
         self.commands.send(Command::Report(answer)).await.map_err(|_| stopping())?;
         Ok(answered.await.map_err(|_| stopping())?.processes().encode())
     }

@@ -6,9 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt as _;
-use gossamer_drivers::{
-    Driver, Ended, Error, Exit, Secret, Secrets, Signal, Survival, Task, TaskId, UsageStream,
-};
+use gossamer_drivers::{Driver, Ended, Error, Exit, Secrets, Signal, Survival, TaskId, UsageStream};
 use gossamer_goplugin::process::{Process, start_time};
 use gossamer_sdk::Chain;
 use rustix::process::Pid;
@@ -24,6 +22,7 @@ use crate::notify::{Notification, NotifySocket};
 use crate::places;
 use crate::sidecar::EXIT_NO_RESTART;
 use crate::supervision::{End, EndKind, Input, RunId, StopMode};
+use crate::variables;
 use crate::workload::{RunParameters, Workload};
 
 /// A run that sends no notifications counts as ready after this time.
@@ -163,7 +162,7 @@ impl Run {
             task.environment.entry("GOSSAMER_ADVERTISE".to_owned()).or_insert(host);
         }
         if workload.claim.is_some() {
-            pass_on_variables(&mut task);
+            variables::pass_on(&mut task, self.context.mesh.is_wanted());
         }
         if let Some(confinement) = &self.confinement {
             let confined = confinement.apply(task, &self.home, self.notify.directory());
@@ -240,7 +239,13 @@ impl Run {
         if self.record.is_sidecar && exit.ended == Ended::Code(EXIT_NO_RESTART.into()) {
             return End { reason: status.unwrap_or_else(|| exit.to_string()), kind: EndKind::ForGood };
         }
-        exit.into()
+        let end = End::from(exit);
+        let of_program = status.filter(|status| {
+            self.record.is_sidecar
+                && matches!(exit.ended, Ended::Code(_))
+                && status.starts_with("the program ")
+        });
+        End { reason: of_program.unwrap_or(end.reason), ..end }
     }
 
     /// Says goodbye for a plugin as soon as its process is dead, before its remains are cleaned up. Returns whether it
@@ -429,19 +434,3 @@ impl crate::supervision::SeatName {
 
 #[cfg(test)]
 mod tests;
-
-/// Gives a plugin the agent's variables of OpenTelemetry and of the container daemon that its manifest does not set; as
-/// secrets, because headers may have a key. It keeps its own name.
-fn pass_on_variables(task: &mut Task) {
-    let variables =
-        std::env::vars_os().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
-    let is_passed = |name: &str| {
-        (name.starts_with("OTEL_") && name != "OTEL_SERVICE_NAME")
-            || ["DOCKER_HOST", "CONTAINER_HOST"].contains(&name)
-    };
-    for (name, value) in variables.filter(|(name, _)| is_passed(name)) {
-        if !task.environment.contains_key(&name) {
-            task.credentials.entry(name).or_insert(Secret::new(value));
-        }
-    }
-}

@@ -276,6 +276,11 @@ impl<R: Rng> Supervisor<R> {
         outputs
     }
 
+    /// Calls off the replacement of the run that serves in a seat, which is of this revision.
+    pub(crate) fn keep(&mut self, seat: &SeatName, revision: &str) {
+        self.at(seat, |seat| seat.keep(revision));
+    }
+
     /// When [`Input::Time`] is next due, if ever.
     pub fn deadline(&self) -> Option<Instant> {
         self.seats.values().filter_map(Seat::deadline).min()

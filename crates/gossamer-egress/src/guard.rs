@@ -29,7 +29,9 @@ pub struct Network(IpNet);
 
 /// The address must not be reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{address} is {kind}; add its network to the allowed ones to reach it")]
+#[error(
+    "{address} is {kind}; add its network to the allowed ones to reach it: GOSSAMER_EGRESS_ALLOW of the plugin, its agent or the command, or `allow` of a webhook or cache"
+)]
 pub struct Forbidden {
     pub address: IpAddr,
     pub kind: &'static str,

@@ -126,6 +126,25 @@ pub trait EventLog: Send + Sync + 'static {
 
     // === Backfill ===
 
+    /// What [`EventLog::keep_selection`] was last given.
+    #[doc(hidden)]
+    fn selection(
+        &self,
+        _subscriber: &SubscriberName,
+    ) -> impl Future<Output = Result<Option<String>, Self::Error>> + Send {
+        async { Ok(None) }
+    }
+
+    /// Records of which events a known subscriber has had all that exists.
+    #[doc(hidden)]
+    fn keep_selection(
+        &self,
+        _subscriber: &SubscriberName,
+        _selection: String,
+    ) -> impl Future<Output = Result<(), Self::Error>> + Send {
+        async { Ok(()) }
+    }
+
     /// Starts the backfill of a subscriber that is not known yet. Sets its low-water mark to the end of the log and
     /// records the backfill, in one transaction. Returns the backfill in progress; `None` if the subscriber was already
     /// known and has none.
@@ -206,6 +225,16 @@ pub trait EventLog: Send + Sync + 'static {
         _receipt: u64,
     ) -> impl Future<Output = Result<(), Self::Error>> + Send {
         async { Ok(()) }
+    }
+
+    /// What the instance may have stored and not handled.
+    #[doc(hidden)]
+    fn backlog(
+        &self,
+        _subscriber: &SubscriberName,
+        _instance: Owner,
+    ) -> impl Future<Output = Result<Option<Range>, Self::Error>> + Send {
+        async { Ok(None) }
     }
 
     /// Like [`EventLog::keep_receipt`], and adds what was delivered since the last call to the instance's backlog.

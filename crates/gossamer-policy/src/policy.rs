@@ -87,6 +87,12 @@ impl Policy {
         self.routes().written()
     }
 
+    /// Whether the routes pass on requests for repositories whose names are of one segment, and know no others.
+    #[doc(hidden)]
+    pub fn has_flat_repositories(&self) -> bool {
+        self.routes().has_flat_repositories()
+    }
+
     pub(crate) fn routes(&self) -> &Routes {
         &self.facts.routes
     }

@@ -13,6 +13,8 @@ use std::time::Instant;
 use gossamer_oci::PluginName;
 use semver::Version;
 
+#[doc(hidden)]
+pub use guard::Attempts;
 pub use guard::{Guard, Outcome, Tally};
 pub use plan::{Canary, Ended, Plan, Unwanted, Verdict};
 pub use slice::{Percent, is_in_slice};
@@ -115,6 +117,20 @@ impl Rollouts {
     /// The counts of a canary and of the active version in the guard's window.
     pub fn tallies(&mut self, plugin: &PluginName, now: Instant) -> Option<(Tally, Tally)> {
         self.trials.get_mut(plugin).map(|trial| trial.tallies(now))
+    }
+
+    /// Counts what each instance of a plugin has done with events since the last call. The next tick judges it.
+    #[doc(hidden)]
+    pub fn count_events(&mut self, plugin: &PluginName, instances: &[(Version, Attempts)], now: Instant) {
+        if let Some(trial) = self.trials.get_mut(plugin) {
+            trial.count_events(instances, now);
+        }
+    }
+
+    /// Like [`tallies`](Self::tallies), for events.
+    #[doc(hidden)]
+    pub fn events(&self, plugin: &PluginName) -> [Attempts; 2] {
+        self.trials.get(plugin).map(Trial::events).unwrap_or_default()
     }
 
     fn asked(

@@ -124,6 +124,12 @@ impl Routes {
         self.routes.is_empty()
     }
 
+    pub(crate) fn has_flat_repositories(&self) -> bool {
+        let passes_on = |route: &Route| !matches!(route.action, Action::File { .. });
+        self.routes.iter().any(|route| route.path.has_repository() && passes_on(route))
+            && !self.routes.iter().any(|route| route.path.has_nested_repository())
+    }
+
     /// The first route that the request matches.
     pub(crate) fn find(&self, input: &Input) -> Option<Matched<'_>> {
         let below = input.path.strip_prefix("/artifacts/").filter(|_| !self.is_empty())?;

@@ -138,6 +138,15 @@ impl EventLog for Registry {
         self.query(move |catalog| catalog.backfill(&subscriber)).await
     }
 
+    async fn selection(&self, subscriber: &SubscriberName) -> Result<Option<String>, Error> {
+        let subscriber = subscriber.clone();
+        self.query(move |catalog| catalog.selection(&subscriber)).await
+    }
+
+    async fn keep_selection(&self, subscriber: &SubscriberName, selection: String) -> Result<(), Error> {
+        self.change(EventChange::KeepSelection { subscriber: subscriber.clone(), selection }).await.map(drop)
+    }
+
     async fn backfill_heads(&self, after: &Backfill, limit: usize) -> Result<Vec<Head>, Error> {
         let after = after.clone();
         self.query(move |catalog| catalog.backfill_heads(&after, limit)).await
@@ -203,6 +212,11 @@ impl EventLog for Registry {
         receipt: u64,
     ) -> Result<(), Error> {
         self.keep_receipt_for(subscriber, instance, receipt, None).await
+    }
+
+    async fn backlog(&self, subscriber: &SubscriberName, instance: Owner) -> Result<Option<Range>, Error> {
+        let mut all = self.backlogs().await?.into_iter();
+        Ok(all.find(|one| one.subscriber == *subscriber && one.instance == instance).map(|one| one.range))
     }
 
     async fn keep_receipt_for(

@@ -50,7 +50,7 @@ impl Answers for Calls {
     async fn answer(&self, peer: Peer, method: &str, request: Bytes) -> Result<Bytes, Refusal> {
         match (method, peer.id.role) {
             (method::INBOX, Role::Core) => {
-                Ok(self.inbox.get().map(Inbox::report).unwrap_or_default().encode())
+                Ok(self.inbox.get().map(Inbox::encoded_report).unwrap_or_default())
             }
             (method::FINDINGS, Role::Core) => Ok(self.findings().await?.encode()),
             (method::GIVE_UP, Role::Core) => self.give_up(&request).await,

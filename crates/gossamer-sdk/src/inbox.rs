@@ -1,7 +1,7 @@
 //! The inbox: events are acknowledged once they are on disk here, and handled in order per repository.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -69,6 +69,7 @@ pub struct Inbox {
     crashes: Arc<crashes::Crashes>,
     /// Notified when the receipt or the pending events may have changed.
     changed: Arc<Notify>,
+    has_stored: Arc<AtomicBool>,
     is_ephemeral: bool,
 }
 
@@ -160,6 +161,7 @@ impl Inbox {
             attempts: Arc::default(),
             crashes: Arc::default(),
             changed: Arc::default(),
+            has_stored: Arc::new(AtomicBool::new(pending > 0)),
             is_ephemeral: false,
         };
         inbox.note_change();
@@ -224,6 +226,7 @@ impl Inbox {
             counter!("gossamer_inbox_events_total").increment(1);
             self.arrivals.send(repository).await.ok();
         }
+        self.has_stored.store(true, Ordering::Relaxed);
         self.note_change();
         Ok((verdicts, receipt))
     }

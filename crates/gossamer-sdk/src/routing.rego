@@ -4,6 +4,9 @@ package router
 
 import rego.v1
 
+# Tells cores that a repository is one segment, so that the events of all below it go to the same instance.
+gossamer_routes := [{"path": "/{repository}/{rest*}", "action": "output"}]
+
 default output := {"repository": "", "redirect_url": "", "found": true}
 
 output := {"repository": repository, "redirect_url": "", "found": true} if {

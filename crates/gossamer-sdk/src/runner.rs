@@ -47,7 +47,7 @@ const DRAIN_MAX: Duration = Duration::from_secs(25);
 const BACKGROUND_MAX: Duration = Duration::from_secs(5);
 
 /// How long a stop waits for a core to learn what is left unhandled.
-const LAST_REPORT_MAX: Duration = Duration::from_secs(1);
+const LAST_REPORT_MAX: Duration = Duration::from_secs(4);
 
 /// The argument with which a plugin's program prints its description.
 const DESCRIBE: &str = "--describe";
@@ -442,7 +442,9 @@ impl Running {
             warn!("Background tasks did not stop in time");
         }
         // 5. Leaving the cluster, which learns what is left unhandled.
-        let _ = timeout(LAST_REPORT_MAX, self.reporter.report()).await;
+        if self.member.cluster().view().having(&Role::Core).next().is_some() {
+            let _ = timeout(LAST_REPORT_MAX, self.reporter.report()).await;
+        }
         self.member.leave().await;
         self.announcing.close();
         self.announcing.wait().await;

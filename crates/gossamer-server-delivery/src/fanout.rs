@@ -4,6 +4,7 @@
 //! [`Dispatcher`] is the one task that carries this out: it reads the log, posts to the owner of each lane, and records
 //! the progress. A plugin that is slow, absent or failing delays only its own lanes; a push never waits for a plugin.
 
+mod backfill;
 mod batches;
 mod destinations;
 mod dispatcher;

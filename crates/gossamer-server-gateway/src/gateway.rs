@@ -18,6 +18,7 @@ mod replicas;
 mod rewrite;
 mod small_files;
 pub mod store;
+mod unanswered;
 
 use std::sync::Arc;
 

@@ -3,6 +3,7 @@
 mod agreement;
 mod allowance;
 mod cache;
+mod canary_events;
 mod comparing;
 mod pull;
 mod roster;
@@ -19,8 +20,10 @@ use gossamer_cluster::View;
 use gossamer_node::Chain;
 use gossamer_node::Presence;
 use gossamer_oci::{Digest, PluginName};
+use gossamer_policy::rollout::Verdict;
 use gossamer_policy::{EvalError, Mount, Overlap, Policies, Policy, PolicySource, Refused};
 use gossamer_server_base::{debug, info, warn};
+use gossamer_wire::rollout::{Rollout, Rollouts};
 use gossamer_wire::{NodeId, Role};
 use semver::Version;
 use tokio::sync::{Semaphore, watch};
@@ -28,7 +31,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
-use crate::plans::{self, PlanTable, Plans};
+use crate::plans::{self, PlanTable, Plans, Retirement};
 use crate::proxy::Pool;
 
 use agreement::Agreement;
@@ -76,6 +79,8 @@ pub struct Directory {
     snapshot: watch::Receiver<Arc<Snapshot>>,
     dissent: watch::Receiver<Dissent>,
     overlaps: watch::Sender<Overlaps>,
+    plans: watch::Receiver<Arc<PlanTable>>,
+    pins: Arc<BTreeMap<PluginName, Version>>,
 }
 
 /// The cores that route differently from this one, and since when.
@@ -128,7 +133,8 @@ impl Config {
             config: self,
         };
         let overlaps = watch::Sender::default();
-        Ok((Directory { snapshot, dissent: dissenting, overlaps }, follower))
+        let (plans, pins) = (follower.plans.clone(), Arc::new(follower.config.pins.clone()));
+        Ok((Directory { snapshot, dissent: dissenting, overlaps, plans, pins }, follower))
     }
 }
 
@@ -138,6 +144,35 @@ impl Directory {
     /// Returns the current plugins.
     pub fn snapshot(&self) -> Arc<Snapshot> {
         Arc::clone(&self.snapshot.borrow())
+    }
+
+    /// The plugins that are pinned or have had a plan. A snapshot may not have a plan yet that was just acknowledged.
+    #[doc(hidden)]
+    pub fn rollouts(&self) -> Rollouts {
+        let (snapshot, plans) = (self.snapshot(), Arc::clone(&self.plans.borrow()));
+        let rollout = |plugin: &PluginName| {
+            let plan = plans.get(plugin).cloned().unwrap_or_default();
+            Rollout {
+                generation: plans.stamps().get(plugin).map_or(0, |stamp| stamp.generation),
+                pin: plan.pin.or_else(|| self.pins.get(plugin).cloned()),
+                canary: plan.canary.map(|canary| canary.version),
+                rolled_back: plan
+                    .ended
+                    .filter(|ended| ended.verdict == Verdict::RolledBack)
+                    .map(|ended| ended.version),
+                instances: snapshot
+                    .instances(plugin)
+                    .iter()
+                    .map(|one| (one.node, one.version.clone()))
+                    .collect(),
+            }
+        };
+        plans
+            .stamps()
+            .keys()
+            .chain(self.pins.keys())
+            .map(|plugin| (plugin.clone(), rollout(plugin)))
+            .collect()
     }
 
     /// Returns the cores that route differently.
@@ -191,6 +226,9 @@ impl Follower {
     /// Follows the cluster until `closing` is cancelled.
     pub async fn run(mut self, closing: CancellationToken) {
         self.view.mark_changed();
+        let cluster = self.config.presence.cluster().clone();
+        let counting = canary_events::count(cluster, self.snapshots.subscribe(), self.config.plans.clone());
+        self.spawn(counting.map(|()| Input::Tick));
         loop {
             let now = Instant::now().into_std();
             let deadlines = self.roster.deadline().into_iter().chain(self.agreement.deadline(now));
@@ -318,7 +356,20 @@ impl Follower {
         self.config.proxy.retain(&snapshot.nodes());
         self.allowances.retain(&snapshot.nodes(), Instant::now().into_std());
         metrics::gauge!("gossamer_directory_plugins").set(snapshot.plugins().len() as f64);
-        self.snapshots.send_replace(Arc::clone(&snapshot));
+        let before = self.snapshots.send_replace(Arc::clone(&snapshot));
+        // Not for an instance that was there before: this core may only be late to see it leave.
+        for (plugin, retirement) in &preferences.retired {
+            if snapshot.instances(plugin).iter().any(|instance| !before.instances(plugin).contains(instance))
+            {
+                self.config.plans.set_retirement(plugin, None);
+            } else if *retirement == Retirement::Forgotten
+                && before.plugins().contains_key(plugin)
+                && !snapshot.plugins().contains_key(plugin)
+            {
+                // It has a successor, and must not come back from another core's disk when that one goes.
+                self.config.plans.set_retirement(plugin, Some(Retirement::Removed));
+            }
+        }
         let digest = snapshot.digest();
         if self.told.replace(digest) != Some(digest) {
             info!(%digest, plugins = snapshot.plugins().len(), "Routes have changed");
@@ -367,7 +418,7 @@ fn preferences(pins: &BTreeMap<PluginName, Version>, plans: &PlanTable) -> Prefe
         .iter()
         .flat_map(|(plugin, plan)| plan.versions().map(|version| (plugin.clone(), version.clone())));
     let pins = plans::pins(pins, plans);
-    Preferences { named: named.chain(pins.clone()).collect(), pins }
+    Preferences { named: named.chain(pins.clone()).collect(), pins, retired: plans.retired.clone() }
 }
 
 /// Returns what nodes that are not leaving announce, according to gossip.

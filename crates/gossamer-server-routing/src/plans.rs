@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use gossamer_oci::PluginName;
 use gossamer_policy::rollout::{
-    Command, Ended, Input, Outcome, Output, Plan, Rollouts, Tally, Unwanted, Verdict, Versions,
+    Attempts, Command, Ended, Input, Outcome, Output, Plan, Rollouts, Tally, Unwanted, Verdict, Versions,
 };
 use gossamer_server_base::{info, warn};
 use gossamer_wire::{NodeId, VersionPlan};
@@ -21,7 +21,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, interval};
 use tokio_util::sync::CancellationToken;
 
-pub use table::{PlanTable, Stamp};
+pub use table::{PlanTable, Retirement, Stamp};
 
 /// How often canaries without requests are checked for promotion, which depends on time alone.
 const TICK: Duration = Duration::from_secs(1);
@@ -44,6 +44,7 @@ struct Shared {
 struct State {
     rollouts: Rollouts,
     stamps: BTreeMap<PluginName, Stamp>,
+    retired: BTreeMap<PluginName, Retirement>,
 }
 
 /// Stores what guards and other cores decide.
@@ -69,7 +70,7 @@ impl Plans {
         let kept = file::load(&file, me)?;
         let plans = kept.iter().map(|(plugin, plan)| (plugin.clone(), plan.clone()));
         let rollouts = Rollouts::resume(plans.collect(), Instant::now().into_std());
-        let state = State { rollouts, stamps: kept.stamps().clone() };
+        let state = State { rollouts, stamps: kept.stamps().clone(), retired: kept.retired.clone() };
         let (sender, table) = watch::channel(Arc::new(kept));
         let shared = Shared {
             me,
@@ -112,9 +113,49 @@ impl Plans {
             info!(%plugin, by = %stamp.by, "Adopting a plan of another core");
             let adopted = Input::Adopted { plugin: plugin.clone(), plan };
             state.rollouts.handle(adopted, Instant::now().into_std());
+            state.retired.remove(&plugin);
             state.stamps.insert(plugin, stamp);
-            self.publish(&state);
         }
+        // The plan itself may have come earlier, through an older core.
+        for VersionPlan { plugin, generation, by, plan } in told {
+            if state.stamps.get(plugin) == Some(&Stamp { generation: *generation, by: *by })
+                && let Ok(retirement) = serde_json::from_slice(plan)
+            {
+                state.retired.insert(plugin.clone(), retirement);
+            }
+        }
+        self.publish(&state);
+    }
+
+    /// It is on disk when this returns.
+    #[doc(hidden)]
+    pub async fn retire(&self, plugin: &PluginName, retirement: Retirement) -> Result<(), AskError> {
+        let earlier = self.table().retired.get(plugin).copied();
+        self.set_retirement(plugin, earlier.max(Some(retirement)));
+        self.save().await.map(drop).map_err(AskError::Kept)
+    }
+
+    pub(crate) fn set_retirement(&self, plugin: &PluginName, retirement: Option<Retirement>) {
+        let mut state = self.state();
+        if retirement == Some(Retirement::Removed) {
+            let withdrawn = Input::Adopted { plugin: plugin.clone(), plan: Plan::default() };
+            state.rollouts.handle(withdrawn, Instant::now().into_std());
+        }
+        state.retired.remove(plugin);
+        state.retired.extend(retirement.map(|retirement| (plugin.clone(), retirement)));
+        let stamp = Stamp::after(state.stamps.get(plugin).copied(), self.shared.me);
+        state.stamps.insert(plugin.clone(), stamp);
+        self.publish(&state);
+    }
+
+    pub(crate) fn count_events(&self, plugin: &PluginName, instances: &[(Version, Attempts)]) {
+        self.state().rollouts.count_events(plugin, instances, Instant::now().into_std());
+    }
+
+    /// Like [`tallies`](Self::tallies), for events.
+    #[doc(hidden)]
+    pub fn events(&self, plugin: &PluginName) -> [Attempts; 2] {
+        self.state().rollouts.events(plugin)
     }
 
     /// Counts how a request that `version` decided ended. Costs next to nothing if there is no canary.
@@ -155,8 +196,11 @@ impl Plans {
     }
 
     fn publish(&self, state: &State) {
-        let table = PlanTable::new(state.rollouts.plans().clone(), state.stamps.clone());
-        self.shared.table.send_replace(Arc::new(table));
+        let table =
+            PlanTable::new(state.rollouts.plans().clone(), state.stamps.clone(), state.retired.clone());
+        if *self.table() != table {
+            self.shared.table.send_replace(Arc::new(table));
+        }
     }
 
     async fn save(&self) -> io::Result<Arc<PlanTable>> {

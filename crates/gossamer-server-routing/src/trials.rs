@@ -15,12 +15,15 @@ use gossamer_oci::PluginName;
 use gossamer_policy::rollout::{Canary, Outcome, is_in_slice};
 use gossamer_policy::{Decision, Lookups, Policies, Trail};
 use gossamer_wire::NodeId;
+use semver::Version;
 use tokio_util::sync::CancellationToken;
 
-use crate::decisions::Record;
+use crate::decisions::{Record, Verdict};
 use crate::directory::{Active, Instance, Route, Snapshot};
 use crate::plans;
 
+#[doc(hidden)]
+pub use crate::plans::Retirement;
 pub use crate::plans::{AskError, PlanTable, Plans, Stamp, pins};
 pub use difference::Change;
 pub use difference::{Comparison, DifferenceGroup, Differences, Noted};
@@ -97,9 +100,15 @@ impl Trials {
     /// Counts how a request ended, if its plugin has a canary.
     pub fn answered(&self, record: &Record) {
         let Some(chosen) = &record.selected else { return };
+        // The client has got a good answer from another version, because the instances of this one gave none.
+        let own = || record.replicas.iter().filter(|replica| replica.version == chosen.version);
+        let has_failed_over = own().next().is_some()
+            && record.replicas.iter().any(|replica| {
+                matches!(replica.verdict, Verdict::Chosen { .. }) && replica.version != chosen.version
+            });
         let outcome = match record.decision.get() {
             None if record.failure.is_some() => Outcome::EvaluationFailed,
-            Some(_) if record.status.is_server_error() => Outcome::ServerError,
+            Some(_) if record.status.is_server_error() || has_failed_over => Outcome::ServerError,
             None | Some(_) => Outcome::Good,
         };
         self.plans.answered(&chosen.plugin, &chosen.version, outcome);
@@ -117,20 +126,23 @@ pub fn canary_for<'a>(
     plugin: &PluginName,
     key: &str,
 ) -> Option<(&'a Canary, &'a Active)> {
-    snapshot.canary(plugin).filter(|(canary, _)| is_in_slice(plugin, key, canary.percent))
+    snapshot
+        .canary(plugin)
+        .filter(|(canary, _)| is_in_slice(plugin, snapshot.placement_key(plugin, key), canary.percent))
 }
 
 /// Returns the live instance that is responsible for `key`. It is selected as for forwarded requests: an instance of the
-/// version that decides them, which may be a canary, while one is alive.
+/// version that decides them, which may be a canary, while one is alive, and else one of the active version.
 pub fn owner(snapshot: &Snapshot, plugin: &PluginName, key: &str) -> Option<Instance> {
     let instances = snapshot.instances(plugin);
     let routes = snapshot.table();
     let canary = canary_for(snapshot, plugin, key).map(|(canary, _)| &canary.version);
-    let version = canary.or_else(|| routes.plugin(plugin).map(|route| &route.version));
-    let is_current = |instance: &Instance| version == Some(&instance.version);
-    let any_current = instances.iter().any(is_current);
-    let able = || instances.iter().filter(|instance| is_current(instance) || !any_current);
-    let ranked = rank(able().map(|instance| instance.node), key);
+    let active = routes.plugin(plugin).map(|route| &route.version);
+    let is_alive = |version: &&Version| instances.iter().any(|instance| instance.version == **version);
+    let version = canary.filter(is_alive).or(active.filter(is_alive));
+    let able =
+        || instances.iter().filter(|instance| version.is_none_or(|version| instance.version == *version));
+    let ranked = rank(able().map(|instance| instance.node), snapshot.placement_key(plugin, key));
     let owner = ranked.first()?;
     able().find(|instance| instance.node == *owner).cloned()
 }

@@ -40,6 +40,11 @@ impl Calls for CoreCalls {
             method::DIAGNOSE => self.examiner_slot.answer(&peer).await,
             method::PULL => pull(told(&peer, &self.directory)?, &request),
             method::STANDING => standing(&peer, known(&self.directory)?, &request),
+            method::ROLLOUTS => {
+                let mut rollouts = known(&self.directory)?.rollouts();
+                rollouts.retain(|plugin, _| peer.grant.covers(plugin, &[]).is_ok());
+                Ok(gossamer_wire::rollout::encode(&rollouts))
+            }
             method::DESCRIBE => {
                 let admin_token = self.admin_token.filter(|_| peer.id.role == Role::Core);
                 Ok(CoreDescription { names: self.issuer.names().to_vec(), admin_token }.encode())

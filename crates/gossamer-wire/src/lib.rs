@@ -30,6 +30,8 @@ mod proto;
 mod pull;
 mod record;
 mod role;
+#[doc(hidden)]
+pub mod rollout;
 mod routes;
 mod trust;
 mod workload;

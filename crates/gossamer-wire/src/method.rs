@@ -60,3 +60,7 @@ pub const ADMIN: &str = "admin";
 /// to plugins. The answer is empty if no event holds up the repository.
 #[doc(hidden)]
 pub const GIVE_UP: &str = "give-up";
+
+/// An empty request to [`crate::rollout::Rollouts`], from agents to cores.
+#[doc(hidden)]
+pub const ROLLOUTS: &str = "rollouts";

@@ -20,6 +20,10 @@ use crate::logins::{Login, Logins};
 /// Long enough for a core that is starting, short enough for someone who is waiting.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// While an answer is awaited, the core is asked this often whether it lives, and has this long to say so.
+const PROBE_EVERY: Duration = Duration::from_secs(10);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(40);
+
 /// A client of one core. Has the user's credentials, if any are set, and never prints them.
 pub(crate) struct Api {
     http: reqwest::Client,
@@ -130,7 +134,11 @@ impl Api {
 
     /// Sends `request`. Any status but 2xx is a failure with the core's reason.
     pub(crate) async fn send(&self, request: RequestBuilder) -> anyhow::Result<Response> {
-        let response = request.send().await.map_err(|error| {
+        let response = tokio::select! {
+            response = request.send() => response,
+            failure = Box::pin(self.until_silent()) => return Err(failure.into()),
+        };
+        let response = response.map_err(|error| {
             let advice = if Chain(&error).to_string().contains("certificate") {
                 "To trust the core's certificate, give it to `gossamer login --ca FILE`, or set SSL_CERT_FILE."
             } else {
@@ -143,6 +151,18 @@ impl Api {
             return Ok(response);
         }
         Err(refusal(response).await.into())
+    }
+
+    /// Calls have no time limit, since some take hours. A core that is stopping refuses probes, and still answers its calls.
+    async fn until_silent(&self) -> Failure {
+        loop {
+            tokio::time::sleep(PROBE_EVERY).await;
+            let probe = self.http.get(format!("{}/livez", self.address)).timeout(PROBE_TIMEOUT).send().await;
+            if probe.is_err_and(|error| error.is_timeout() && !error.is_connect()) {
+                return Failure::new(Class::Unavailable, format!("{} does not answer", self.address))
+                    .advise("See whether the core hangs. It may still carry out the command.");
+            }
+        }
     }
 
     /// Like [`send`](Self::send), but none for 404.

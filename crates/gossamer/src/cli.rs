@@ -335,6 +335,11 @@ pub(crate) enum Plugin {
     Publish(PluginShare),
     /// Install exactly what was published in the core's registry.
     Sync(PluginShare),
+    /// Remove a stopped plugin from the mesh: its routes, pins, claims, waiting events and dead letters. Its artifacts stay.
+    Remove {
+        /// Name of the plugin, as in `/artifacts/NAME/…`.
+        name: String,
+    },
 }
 
 #[derive(Debug, Args)]

@@ -2,6 +2,7 @@
 
 import json
 import os
+from collections.abc import Iterator
 from functools import partial
 from http.client import HTTPConnection, HTTPResponse
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -10,10 +11,8 @@ from urllib.parse import quote, unquote, urlsplit
 
 class Plugin(BaseHTTPRequestHandler):
     def do_PUT(self) -> None:
-        if "Content-Length" not in self.headers:
-            return self.answer(411, b"the length is missing\n")
         repository, name = self.file()
-        stored = self.registry("PUT", f"/files/{repository}?name={quote(name)}", int(self.headers["Content-Length"]))
+        stored = self.registry("PUT", f"/files/{repository}?name={quote(name)}", self.body())
         self.answer(stored.status, stored.read())
 
     def do_DELETE(self) -> None:
@@ -23,7 +22,7 @@ class Plugin(BaseHTTPRequestHandler):
 
     def do_POST(self) -> None:
         """An event. Unless the answer is 2xx, it comes again, and later ones of its repository wait."""
-        event = json.loads(self.rfile.read(int(self.headers["Content-Length"])))["data"]
+        event = json.loads(b"".join(self.body()))["data"]
         layers = (event["manifest"] or {}).get("layers", []) if event["action"].endswith("-put") else []
         for layer in layers:
             blob = self.registry("GET", f"/v2/{event['repository']}/blobs/{layer['digest']}")
@@ -37,12 +36,25 @@ class Plugin(BaseHTTPRequestHandler):
         repository, name = unquote(urlsplit(self.path).path)[1:].rsplit("/", 1)
         return f"{repository}/files", name
 
-    def registry(self, method: str, path: str, length: int = 0) -> HTTPResponse:
-        """Asks the registry with the caller's rights, and passes on `length` bytes of the request."""
+    def body(self) -> Iterator[bytes]:
+        """The pieces of the request. Raises an error if it breaks off, so that no part of a file is stored."""
+        is_chunked = "Transfer-Encoding" in self.headers
+        sizes = iter(lambda: int(self.rfile.readline(), 16), 0)
+        for left in sizes if is_chunked else [int(self.headers.get("Content-Length", 0))]:
+            while left:
+                if not (piece := self.rfile.read(min(left, 1 << 16))):
+                    raise EOFError
+                left -= len(piece)
+                yield piece
+            self.rfile.read(2 if is_chunked else 0)
+        while is_chunked and self.rfile.readline().strip():
+            pass  # trailers
+
+    def registry(self, method: str, path: str, body: "Iterator[bytes] | None" = None) -> HTTPResponse:
+        """Asks the registry with the caller's rights."""
         url = urlsplit(self.headers["Gossamer-Registry"])
-        body = (self.rfile.read(min(1 << 16, length - sent)) for sent in range(0, length, 1 << 16))
         connection = HTTPConnection(url.netloc, timeout=300)
-        connection.request(method, url.path + path, body, {"Content-Length": str(length)})
+        connection.request(method, url.path + path, body)
         return connection.getresponse()
 
     def answer(self, status: int, body: bytes) -> None:

@@ -78,6 +78,7 @@ fn new_plugin_works(language: &str, program: &str) {
         &format!("head -c 3000000 /dev/urandom >large; {ann} -T large {file}; {ann} {file} | cmp large"),
     );
     site.until(HOST, "grep 'has 3000000 bytes' sidecar.log");
+    site.run(HOST, &format!("{ann} -T - {URL}/docs/chunked <large; {ann} {URL}/docs/chunked | cmp large"));
     for (request, right) in
         [(format!("-X PUT -d other {file}"), "update"), (format!("-X DELETE {file}"), "delete")]
     {

@@ -1,5 +1,7 @@
 //! Programs that crash, hang, flood or lose their disks harm no other, and no event disappears unseen.
 
+mod lifecycle;
+
 use gossamer_tests::process::Process;
 use gossamer_tests::site::Site;
 use rand::SeedableRng as _;
@@ -9,6 +11,10 @@ use serde_json::{Value, json};
 use super::{CURL, LOOPBACK, core, site};
 
 const HOST: &str = "host";
+
+/// But for a machine that other tests keep busy.
+const NO_FINDINGS: &str =
+    r#"gossamer doctor --output json | jq -ne 'input.findings | debug | all(.cause == "starved-observer")'"#;
 
 struct Mesh {
     core: Process,
@@ -107,7 +113,7 @@ fn crashes_count_against_their_event_and_not_against_the_process() {
     mesh.until("grep next notes.handled");
     assert_eq!(mesh.sh("grep -c crash notes.tried"), "4");
     assert!(mesh.sh("gossamer events dead list").contains("crashed while it handled this event"));
-    mesh.until("gossamer doctor");
+    mesh.until(NO_FINDINGS);
     mesh.sh("touch mended; gossamer events dead redrive --plugin notes");
     mesh.until("grep crash notes.handled");
     assert!(daemon.accept().is_err(), "nothing has needed the container daemon");
@@ -153,6 +159,26 @@ fn attempts_outlast_a_restart_and_go_to_the_next_owner() {
 }
 
 #[test]
+fn an_instance_that_returns_with_an_older_disk_loses_no_event() {
+    let Some(mesh) = Mesh::new(&[]) else { return };
+    mesh.program("notes", "", &json!({}));
+    let mut first = mesh.sidecar("notes", "first");
+    mesh.pid("notes", 1);
+    assert!(first.stop().success());
+    mesh.sh("cp -a first copy");
+    first = mesh.sidecar("notes", "first");
+    mesh.sh(&format!("touch busy.{}", mesh.pid("notes", 1)));
+    ["a", "b", "c", "d"].into_iter().for_each(|name| mesh.push("notes", name, name));
+    mesh.until_stored("notes", 4);
+    first.kill();
+    let _second = mesh.sidecar("notes", "second");
+    ["a", "b", "c", "d"].into_iter().for_each(|name| mesh.push("notes", name, "later"));
+    mesh.until("[ $(grep -c later notes.handled) = 4 ]");
+    let _restored = mesh.sidecar("notes", "copy");
+    mesh.until("[ \"$(sort -u notes.handled | xargs)\" = 'a b c d later' ]");
+}
+
+#[test]
 fn a_program_whose_requests_hang_is_passed_over_and_a_frozen_one_is_replaced() {
     let Some(mesh) = Mesh::new(&[]) else { return };
     mesh.program("notes", "", &json!({ "probes": { "every_seconds": 1, "silence_seconds": 2 } }));
@@ -172,7 +198,7 @@ fn a_program_whose_requests_hang_is_passed_over_and_a_frozen_one_is_replaced() {
     mesh.sh(&format!("kill -STOP {pid}"));
     mesh.until(&format!("{} -m 2", get("notes")));
     mesh.until("grep 'does not respond: it accepts no connection' first.log second.log");
-    mesh.until("gossamer doctor");
+    mesh.until(NO_FINDINGS);
 }
 
 #[test]

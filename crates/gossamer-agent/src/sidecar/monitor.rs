@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use axum::body::{Body, HttpBody};
 use bytes::Bytes;
-use gossamer_sdk::Chain;
+use gossamer_sdk::{Chain, tell_status};
 use http::uri::PathAndQuery;
 use http::{Request, Response, Uri};
 use http_body_util::BodyExt as _;
@@ -101,9 +101,9 @@ impl Monitor {
         drop(health);
         // A program with one thread answers nothing else while it sends a large file.
         Ok(answer.map(|body| {
-            Body::new(body.map_err(move |error| {
-                let _lasts_as_long_as_the_body = &work;
-                error
+            Body::new(body.map_frame(move |frame| {
+                lock(work.health()).answered();
+                frame
             }))
         }))
     }
@@ -125,11 +125,16 @@ impl Monitor {
     /// Probes the program until it is unwell, and returns why.
     pub(super) async fn until_unwell(&self) -> String {
         let probing = async {
+            let mut was_silent = false;
             loop {
                 let _ = timeout(self.probes.every(), self.doubted.notified()).await;
                 let probed = self.probe().await;
                 let mut health = lock(&self.health);
                 health.probed(probed);
+                let silence = health.silence(now());
+                if std::mem::replace(&mut was_silent, silence.is_some()) != silence.is_some() {
+                    tell_status(silence.unwrap_or("serving"));
+                }
                 if let Some(reason) = health.unwell(self.probes) {
                     return reason.to_owned();
                 }

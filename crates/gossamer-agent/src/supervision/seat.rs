@@ -114,6 +114,15 @@ impl Seat {
         self.is_due = true;
     }
 
+    pub(super) fn keep(&mut self, revision: &str) {
+        let mut next = self.revision.iter().chain(self.wanted.as_ref().map(|wanted| &wanted.revision));
+        if self.serving.is_some() && next.any(|next| next != revision) {
+            self.start();
+            (self.is_due, self.revision) = (false, Some(revision.to_owned()));
+            self.going.extend(self.coming.take().map(Going::drained));
+        }
+    }
+
     /// Stops all runs.
     fn clear(&mut self) {
         (self.is_due, self.is_interrupted) = (false, false);
@@ -150,6 +159,8 @@ impl Seat {
         let coming = self.coming.take_if(|coming| coming.id == run)?;
         let home = coming.home;
         self.is_interrupted = false;
+        // It has only had to wait.
+        self.reason.take_if(|_| self.failures == 0);
         let before = self.serving.replace(Run { since: now, ..coming });
         self.going.extend(before.map(Going::drained));
         Some(home)

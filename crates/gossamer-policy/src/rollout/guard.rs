@@ -49,6 +49,13 @@ pub struct Tally {
     pub server_errors: u64,
 }
 
+/// The attempts of one version at its events.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Attempts {
+    pub all: u64,
+    pub failed: u64,
+}
+
 /// A canary under observation.
 #[derive(Debug)]
 pub(super) struct Trial {
@@ -56,6 +63,8 @@ pub(super) struct Trial {
     version: Version,
     began: Instant,
     slots: VecDeque<Slot>,
+    /// It has no instance, so what seems to be its work is that of another version.
+    is_absent: bool,
 }
 
 /// What happens to a canary, and why.
@@ -70,10 +79,15 @@ struct Slot {
     began: Instant,
     canary: Tally,
     active: Tally,
+    /// Of the canary, and of the active version.
+    events: [Attempts; 2],
 }
 
 /// The window slides in steps of a tenth: ten slots take little memory, and a tenth is precise enough.
 const SLOTS: u32 = 10;
+
+/// Fewer failed attempts at events end no canary: a change of owner may cause some.
+const FAILED_EVENTS_MIN: u64 = 5;
 
 // === impl Guard ===
 
@@ -111,12 +125,20 @@ impl Tally {
     }
 }
 
+// === impl Attempts ===
+
+impl Attempts {
+    fn plus(self, other: Self) -> Self {
+        Self { all: self.all + other.all, failed: self.failed + other.failed }
+    }
+}
+
 // === impl Trial ===
 
 impl Trial {
     pub(super) fn begin(canary: &Canary, now: Instant) -> Self {
         let Canary { version, guard, percent: _ } = canary.clone();
-        Self { guard, version, began: now, slots: VecDeque::new() }
+        Self { guard, version, began: now, slots: VecDeque::new(), is_absent: false }
     }
 
     /// Counts a request that was decided by the canary, or by the version that decides for the other repositories.
@@ -137,30 +159,70 @@ impl Trial {
             .fold(start, |(canary, active), slot| (canary.plus(slot.canary), active.plus(slot.active)))
     }
 
+    /// Counts what each instance has done since the last call.
+    pub(super) fn count_events(&mut self, instances: &[(Version, Attempts)], now: Instant) {
+        self.slide(now);
+        self.is_absent =
+            !instances.is_empty() && instances.iter().all(|(version, _)| *version != self.version);
+        let Some(Slot { events: [canary, active], .. }) = self.slots.back_mut() else { return };
+        for (version, more) in instances {
+            let sum = if *version == self.version { &mut *canary } else { &mut *active };
+            *sum = sum.plus(*more);
+        }
+    }
+
+    pub(super) fn events(&self) -> [Attempts; 2] {
+        let slots = self.slots.iter().map(|slot| slot.events);
+        slots.fold(Default::default(), |[canary, active], [more, other]| {
+            [canary.plus(more), active.plus(other)]
+        })
+    }
+
     pub(super) fn judge(&mut self, now: Instant) -> Option<Judgement> {
         let (canary, active) = self.tallies(now);
         let Guard { requests_min, evaluation_failures_percent_max, server_errors_percent_max, .. } =
             self.guard;
-        if canary.requests < requests_min.max(1) {
+        let [events, events_beside] = self.events();
+        if canary.requests + events.all < requests_min.max(1) {
             return None;
         }
-        let failures = (canary.evaluation_failures, active.evaluation_failures);
-        let errors = (canary.server_errors, active.server_errors);
+        let of_requests = |bad: fn(Tally) -> u64| [canary, active].map(|tally| (bad(tally), tally.requests));
+        let of_events = [events, events_beside].map(|attempts| (attempts.failed, attempts.all));
+        let has_requests = canary.requests >= requests_min;
         let limits = [
-            ("evaluations failed", failures, evaluation_failures_percent_max),
-            ("responses were a 5xx", errors, server_errors_percent_max),
+            (
+                "evaluations failed",
+                of_requests(|tally| tally.evaluation_failures),
+                evaluation_failures_percent_max,
+                has_requests,
+            ),
+            (
+                "responses were a 5xx",
+                of_requests(|tally| tally.server_errors),
+                server_errors_percent_max,
+                has_requests,
+            ),
+            (
+                "attempts at events failed",
+                of_events,
+                server_errors_percent_max,
+                events.failed >= FAILED_EVENTS_MIN,
+            ),
         ];
-        for (what, (of_canary, of_active), percent_max) in limits {
-            if exceeds((of_canary, canary.requests), (of_active, active.requests), percent_max) {
+        let mut is_in_doubt = self.is_absent;
+        for (what, [(bad, all), (bad_beside, all_beside)], percent_max, is_enough) in limits {
+            let is_worse = exceeds((bad, all), (bad_beside, all_beside), percent_max);
+            if is_worse && is_enough {
                 return Some(Judgement::Bad(format!(
-                    "{of_canary} of {} {what}, against {of_active} of {} for the active version",
-                    canary.requests, active.requests
+                    "{bad} of {all} {what}, against {bad_beside} of {all_beside} for the active version"
                 )));
             }
+            is_in_doubt |= is_worse;
         }
         let after = Duration::from_millis(self.guard.promote_after_ms?);
-        let is_due = now.saturating_duration_since(self.began) >= after;
-        is_due.then(|| Judgement::Good(format!("no guard objected to {} requests", canary.requests)))
+        let is_due = !is_in_doubt && now.saturating_duration_since(self.began) >= after;
+        let events = if events.all == 0 { String::new() } else { format!(" and {} events", events.all) };
+        is_due.then(|| Judgement::Good(format!("no guard objected to {} requests{events}", canary.requests)))
     }
 
     /// Drops slots that are too old, and starts a new one if the last one is full.
@@ -171,7 +233,12 @@ impl Trial {
             self.slots.pop_front();
         }
         if self.slots.back().is_none_or(|slot| age(slot) >= window / SLOTS) {
-            self.slots.push_back(Slot { began: now, canary: Tally::default(), active: Tally::default() });
+            self.slots.push_back(Slot {
+                began: now,
+                canary: Tally::default(),
+                active: Tally::default(),
+                events: Default::default(),
+            });
         }
     }
 }

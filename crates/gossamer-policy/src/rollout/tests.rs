@@ -214,3 +214,26 @@ fn a_promotion_that_is_taken_back_says_so() {
     let ended = plan(&rollouts).ended.unwrap();
     assert_eq!((ended.verdict, ended.reason.as_str()), (Verdict::RolledBack, "slow"));
 }
+
+#[test]
+fn events_end_or_promote_a_canary_however_many_requests_succeed() {
+    let attempts = |(failed, all)| Attempts { all, failed };
+    for (requests, of_canary, of_active, verdict) in [
+        (1000, Some((5, 5)), (0, 50), Some(Verdict::RolledBack)),
+        (0, Some((20, 20)), (0, 0), Some(Verdict::RolledBack)),
+        (1000, Some((2, 3)), (0, 50), None),
+        (1000, None, (0, 50), None),
+        (0, Some((0, 19)), (0, 50), None),
+        (0, Some((0, 20)), (0, 50), Some(Verdict::Promoted)),
+        (0, Some((10, 20)), (25, 50), Some(Verdict::Promoted)),
+    ] {
+        let (mut rollouts, now) = (Rollouts::default(), start());
+        ask(&mut rollouts, canary(10, Guard { promote_after_ms: Some(0), ..Guard::default() }), "1.0.0", now);
+        (0..requests).for_each(|_| drop(answer(&mut rollouts, "2.0.0", Outcome::Good, now)));
+        let mut instances = vec![(version("1.0.0"), attempts(of_active))];
+        instances.extend(of_canary.map(|counts| (version("2.0.0"), attempts(counts))));
+        rollouts.count_events(&yum(), &instances, now);
+        rollouts.handle(Input::Tick, now);
+        assert_eq!(plan(&rollouts).ended.map(|ended| ended.verdict), verdict, "{requests} and {of_canary:?}");
+    }
+}

@@ -123,6 +123,11 @@ impl PathTemplate {
         self.has(REPOSITORY)
     }
 
+    pub(super) fn has_nested_repository(&self) -> bool {
+        let mut variables = self.segments.iter().filter(|segment| !matches!(segment, Segment::Literal(_)));
+        self.position(REPOSITORY).and_then(|position| variables.nth(position)) == Some(&Segment::Several)
+    }
+
     pub(super) fn repository<'p>(&self, values: &Values<'p>) -> Option<&'p str> {
         values.get(self.position(REPOSITORY)?).copied()
     }

@@ -90,6 +90,8 @@ pub(crate) trait EventCatalog: Send + Sync + 'static {
 
     fn receipt(&self, subscriber: &SubscriberName, instance: Owner) -> Result<u64, Error>;
 
+    fn selection(&self, subscriber: &SubscriberName) -> Result<Option<String>, Error>;
+
     fn backlogs(&self, limit: usize) -> Result<Vec<Backlog>, Error>;
 
     /// See [`EventLog::interrupted`](gossamer_events::EventLog::interrupted). Does not block.
@@ -130,6 +132,10 @@ pub(crate) enum EventChange {
     /// Does nothing if the subscriber is already known.
     BeginBackfill {
         subscriber: SubscriberName,
+    },
+    KeepSelection {
+        subscriber: SubscriberName,
+        selection: String,
     },
     AdvanceBackfill {
         letters: Vec<DeadLetter>,

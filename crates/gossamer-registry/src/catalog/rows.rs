@@ -75,7 +75,7 @@ const TABLES: [Table; 21] = [
         ],
         key: "sequence",
     },
-    Table { name: "low_water_marks", columns: &["plugin", "sequence"], key: "plugin" },
+    Table { name: "low_water_marks", columns: &["plugin", "sequence", "selection"], key: "plugin" },
     Table { name: "lane_cursors", columns: &["plugin", "repository", "sequence"], key: "plugin, repository" },
     Table {
         name: "letters",

@@ -219,13 +219,13 @@ impl Meter {
         Self(Arc::new(Mutex::new(Gauge { hasher, size: 0, end: None })))
     }
 
-    fn note_change(&self) -> MutexGuard<'_, Gauge> {
+    fn gauge(&self) -> MutexGuard<'_, Gauge> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The digest, if it was hashed here, and the size of the content. None unless all of it was read.
     fn finish(&self) -> Option<(Option<Digest>, u64)> {
-        let mut gauge = self.note_change();
+        let mut gauge = self.gauge();
         match gauge.end {
             Some(End::Whole) => Some((gauge.hasher.take().map(Hasher::finish), gauge.size)),
             Some(End::Broken) | None => None,
@@ -233,7 +233,7 @@ impl Meter {
     }
 
     fn is_broken(&self) -> bool {
-        matches!(self.note_change().end, Some(End::Broken))
+        matches!(self.gauge().end, Some(End::Broken))
     }
 }
 
@@ -244,7 +244,7 @@ impl Stream for Metered {
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let chunk = ready!(Pin::new(&mut self.content).poll_next(context));
-        let mut gauge = self.meter.note_change();
+        let mut gauge = self.meter.gauge();
         match &chunk {
             Some(Ok(chunk)) => {
                 gauge.size = gauge.size.saturating_add(chunk.len() as u64);

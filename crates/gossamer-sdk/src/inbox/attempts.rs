@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use gossamer_events::Position;
 use gossamer_oci::RepositoryName;
 use gossamer_wire::StuckEvent;
+use gossamer_wire::rollout::EventTally;
 use tokio_util::sync::CancellationToken;
 
 use super::failed::Failed;
@@ -18,7 +19,11 @@ const RUNNING_MAX: Duration = Duration::from_secs(10 * 60);
 
 /// The events that are being handled or wait for another attempt: one per lane.
 #[derive(Debug, Default)]
-pub(super) struct Attempts(HashMap<RepositoryName, Attempt>);
+pub(super) struct Attempts {
+    lanes: HashMap<RepositoryName, Attempt>,
+    /// Of the whole run.
+    pub(super) tally: EventTally,
+}
 
 #[derive(Debug)]
 struct Attempt {
@@ -48,7 +53,7 @@ impl Attempts {
             is_held: false,
             given_up: CancellationToken::new(),
         };
-        let attempt = self.0.entry(repository.clone()).or_insert_with(fresh);
+        let attempt = self.lanes.entry(repository.clone()).or_insert_with(fresh);
         if attempt.event != event {
             *attempt = fresh();
         }
@@ -56,8 +61,13 @@ impl Attempts {
         (attempt.failures, attempt.given_up.clone())
     }
 
+    pub(super) fn count(&mut self, more: EventTally) {
+        self.tally.attempts += more.attempts;
+        self.tally.failures += more.failures;
+    }
+
     pub(super) fn hold(&mut self, repository: &RepositoryName) {
-        if let Some(attempt) = self.0.get_mut(repository) {
+        if let Some(attempt) = self.lanes.get_mut(repository) {
             attempt.is_held = true;
         }
     }
@@ -65,33 +75,33 @@ impl Attempts {
     /// Orders that the event is given up, unless it has only just begun its first attempt.
     pub(super) fn give_up(&self, repository: &RepositoryName, now: Instant) -> Option<Position> {
         let attempt =
-            self.0.get(repository).filter(|one| one.failures > 0 || now >= one.since + FAILING_MAX)?;
+            self.lanes.get(repository).filter(|one| one.failures > 0 || now >= one.since + FAILING_MAX)?;
         attempt.given_up.cancel();
         Some(attempt.event)
     }
 
     pub(super) fn is_given_up(&self, repository: &RepositoryName) -> bool {
-        self.0.get(repository).is_some_and(|attempt| attempt.given_up.is_cancelled())
+        self.lanes.get(repository).is_some_and(|attempt| attempt.given_up.is_cancelled())
     }
 
     pub(super) fn fail(&mut self, repository: &RepositoryName, reason: &str) {
-        if let Some(attempt) = self.0.get_mut(repository) {
+        if let Some(attempt) = self.lanes.get_mut(repository) {
             attempt.failures = attempt.failures.saturating_add(1);
             reason.clone_into(&mut attempt.reason);
         }
     }
 
     pub(super) fn end(&mut self, repository: &RepositoryName) {
-        self.0.remove(repository);
+        self.lanes.remove(repository);
     }
 
     pub(super) fn is_failing(&self, repository: &RepositoryName) -> bool {
-        self.0.get(repository).is_some_and(|attempt| attempt.failures > 0)
+        self.lanes.get(repository).is_some_and(|attempt| attempt.failures > 0)
     }
 
     /// The oldest first.
     pub(super) fn stuck(&self, now: Instant) -> Vec<StuckEvent> {
-        let stuck = self.0.iter().filter_map(
+        let stuck = self.lanes.iter().filter_map(
             |(repository, Attempt { event, since, failures, reason, is_held, .. })| {
                 let (limit, reason) = match failures {
                     0 => (RUNNING_MAX, "the handler has not returned"),

@@ -1,11 +1,12 @@
 //! Tells the cores which of the acknowledged events are not handled yet, in case this instance and its disk are lost.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use gossamer_events::Owner;
 use gossamer_events::backlog::BacklogReport;
 use gossamer_wire::backlog::{self, BACKLOG_PATH};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use tracing::debug;
 
 use super::{Inbox, table};
@@ -25,15 +26,23 @@ pub(crate) struct Reporter {
 impl Reporter {
     /// Never returns.
     pub(crate) async fn follow(self) {
-        let mut pause = PAUSE_MIN;
         loop {
-            let is_taken = self.report().await;
-            pause = if is_taken { PAUSE_MIN } else { (2 * pause).min(PAUSE_MAX) };
-            sleep(PAUSE_MIN).await;
-            tokio::select! {
-                () = self.inbox.changed.notified() => {}
-                () = sleep(pause), if !is_taken => {}
+            self.until_taken().await;
+            // A core must know from the handshake on that this instance reports, since its first event may end it.
+            if self.inbox.has_stored.load(Ordering::Relaxed) {
+                sleep(PAUSE_MIN).await;
             }
+            self.inbox.changed.notified().await;
+        }
+    }
+
+    async fn until_taken(&self) {
+        let mut pause = PAUSE_MIN;
+        while !self.report().await {
+            sleep(PAUSE_MIN).await;
+            // A log that is gone for good must not delay the reports to another.
+            drop(timeout(pause, self.inbox.changed.notified()).await);
+            pause = (2 * pause).min(PAUSE_MAX);
         }
     }
 

@@ -6,6 +6,7 @@
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt as _;
+use std::panic::AssertUnwindSafe;
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -32,10 +33,13 @@ const HOLD: Duration = Duration::from_secs(60 * 60);
 const ISOLATED_MAX: Duration = Duration::from_secs(60);
 const QUEUED_MAX: Duration = Duration::from_secs(1);
 
+/// For how long after a crash other events let the suspects go first.
+const SUSPECTS_FIRST: Duration = Duration::from_secs(10);
+
 #[derive(Debug, Default)]
 pub(super) struct Crashes {
     state: Mutex<State>,
-    isolation: tokio::sync::Mutex<()>,
+    isolation: AssertUnwindSafe<tokio::sync::Mutex<()>>,
     /// Cancelled once whatever handles the events is gone.
     pub(super) aborted: CancellationToken,
 }
@@ -44,7 +48,8 @@ pub(super) struct Crashes {
 struct State {
     file: Option<File>,
     slots: Vec<Option<Position>>,
-    holds_until: Option<Instant>,
+    /// When this run began, if the last has crashed.
+    restarted: Option<Instant>,
     has_crashed: bool,
 }
 
@@ -63,7 +68,14 @@ impl Crashes {
     }
 
     pub(super) fn is_recent(&self) -> bool {
-        self.lock().holds_until.is_some_and(|until| Instant::now() < until)
+        self.lock().restarted.is_some_and(|at| at.elapsed() < HOLD)
+    }
+
+    /// A crash by a further event would count against the suspect that runs beside it.
+    pub(super) async fn after_suspects(&self) {
+        if self.lock().restarted.is_some_and(|at| at.elapsed() < SUSPECTS_FIRST) {
+            drop(timeout(QUEUED_MAX, self.isolation.lock()).await);
+        }
     }
 
     /// Runs `handling` while no other suspect is handled. None if its turn has not come.
@@ -115,10 +127,10 @@ impl Inbox {
                 return false;
             }
         };
-        let holds_until = (!events.is_empty()).then(|| Instant::now() + HOLD);
-        *self.crashes.lock() = State { file: Some(file), holds_until, ..State::default() };
+        let restarted = (!events.is_empty()).then(Instant::now);
+        *self.crashes.lock() = State { file: Some(file), restarted, ..State::default() };
         self.count_crash(events).await;
-        holds_until.is_some()
+        restarted.is_some()
     }
 
     /// Ends the running handlers and counts a crash for their events, since the program behind them is gone.

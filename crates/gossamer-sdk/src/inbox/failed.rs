@@ -1,6 +1,7 @@
 //! The failed attempts at an event, and what follows from those that crashed the process. Pure.
 
 use gossamer_events::delivery::{FailurePolicy, GivenUp};
+use gossamer_wire::rollout::EventTally;
 
 /// Without `attempts_max`, an event is held after so many crashes.
 const CRASHES_MAX: u32 = 3;
@@ -48,6 +49,16 @@ impl Failed {
         }
     }
 
+    /// What the guard of a canary learns when the handler has answered or the event is given up: the crashes just before,
+    /// which no run could report, and the first failure. Retries may be of an event that is older than the canary, and
+    /// `inherited` attempts were those of another instance.
+    pub(super) fn tally(&self, has_succeeded: Option<bool>, inherited: impl FnOnce() -> u32) -> EventTally {
+        let crashes =
+            if self.reason == CRASHED { self.crashes.saturating_sub(inherited()).into() } else { 0 };
+        let failures = crashes + u64::from(has_succeeded == Some(false) && self.attempts == 0);
+        EventTally { attempts: failures + u64::from(has_succeeded == Some(true)), failures }
+    }
+
     fn is_suspect(&self) -> bool {
         self.crashes > 0 || self.reason == SUSPECTED
     }
@@ -72,6 +83,21 @@ mod tests {
     use rand::{RngExt as _, SeedableRng as _};
 
     use super::*;
+
+    #[test]
+    fn a_canary_answers_for_its_own_crashes_and_first_failures() {
+        let crashed = Failed::inherited(3, CRASHED.to_owned());
+        let busy = Failed::inherited(3, "busy".to_owned());
+        for (failed, answer, inherited, (attempts, failures)) in [
+            (&crashed, Some(true), 3, (1, 0)),
+            (&crashed, Some(true), 1, (3, 2)),
+            (&crashed, None, 0, (3, 3)),
+            (&busy, Some(false), 0, (0, 0)),
+            (&Failed::default(), Some(false), 0, (1, 1)),
+        ] {
+            assert_eq!(failed.tally(answer, || inherited), EventTally { attempts, failures });
+        }
+    }
 
     #[test]
     fn a_crashing_event_is_stopped_soon_and_its_neighbours_lose_no_attempt() {

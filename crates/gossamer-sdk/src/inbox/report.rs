@@ -72,6 +72,11 @@ impl Inbox {
         InboxReport { pending: self.pending.load(Ordering::Relaxed), stuck }
     }
 
+    pub(crate) fn encoded_report(&self) -> bytes::Bytes {
+        let tally = self.attempts().tally;
+        tally.append_to(&self.report().encode())
+    }
+
     pub(super) fn attempts(&self) -> MutexGuard<'_, Attempts> {
         self.attempts.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -544,3 +544,6 @@ fn an_event_that_ends_the_process_is_held_and_can_be_given_up_while_its_neighbou
         std::fs::copy(&at_crash, &noted).unwrap();
     }
 }
+
+/// Programs of the releases may rely on it.
+const _: fn(&Inbox) -> &(dyn std::panic::UnwindSafe + std::panic::RefUnwindSafe) = |inbox| inbox;

@@ -153,6 +153,12 @@ answers! {
         forgotten: String,
     }
 
+    struct RemovedPlugin {
+        removed: String,
+        /// The cores that have not confirmed it.
+        unheard: Vec<String>,
+    }
+
     struct Replayed {
         replayed: u64,
         through: u64,

@@ -40,6 +40,10 @@ const OPERATIONS: &[Operation] = &[
     plain::<Members>("get members 200", "The members of the cluster"),
     plain::<Evicted>("post members/{node}/evict 200", "Removes a node from the mesh"),
     plain::<Plugins>("get plugins 200", "What plugins have announced, and what became of it"),
+    plain::<RemovedPlugin>(
+        "delete plugins/{name} 200",
+        "Drops the routes, plan, claims and lanes of a plugin",
+    ),
     plain::<Agents>("get processes 200", "The processes and drivers of agents"),
     plain::<Routes>("get routes 200", "The route table, and the cores whose tables differ"),
     plain::<Diagnosis>("get doctor 200", "The likely causes of problems"),

@@ -89,6 +89,8 @@ answers! {
     }
 
     struct Planned {
+        /// What keeps the plan from having its effect.
+        warning: Option<String>,
         name: String,
         plan: Plan,
     }
@@ -96,6 +98,13 @@ answers! {
     struct Tallies {
         canary: Tally,
         active: Tally,
+        canary_events: Option<EventTally>,
+        active_events: Option<EventTally>,
+    }
+
+    struct EventTally {
+        attempts: u64,
+        failures: u64,
     }
 
     struct Tally {

@@ -1,6 +1,6 @@
 //! Which plugins events are for.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use gossamer_events::owners::{Seat, Seats};
 use gossamer_events::{Head, Holding, Owner};
@@ -21,6 +21,12 @@ pub trait Destinations: Send + Sync + 'static {
 
     /// Returns how the plugin wants its events.
     fn wanted(&self, plugin: &PluginName) -> EventsWanted;
+
+    /// Returns what the plugin claims.
+    #[doc(hidden)]
+    fn media_types(&self, _plugin: &PluginName) -> BTreeSet<MediaType> {
+        BTreeSet::new()
+    }
 
     /// Returns the event protocol that this instance understands.
     fn protocol(&self, instance: &Instance) -> EventProtocol;
@@ -58,6 +64,10 @@ impl Destinations for Snapshot {
         active.map(|active| active.announcement.events.clone()).unwrap_or_default()
     }
 
+    fn media_types(&self, plugin: &PluginName) -> BTreeSet<MediaType> {
+        self.table().plugin(plugin).map(|route| route.media_types.clone()).unwrap_or_default()
+    }
+
     fn protocol(&self, instance: &Instance) -> EventProtocol {
         let announced = Snapshot::plugins(self).get(&instance.plugin).map(|plugin| plugin.announced.iter());
         let found = announced
@@ -93,7 +103,7 @@ impl Destinations for Snapshot {
     }
 }
 
-fn is_index(media_type: &MediaType) -> bool {
+pub(super) fn is_index(media_type: &MediaType) -> bool {
     [media_type::IMAGE_INDEX, media_type::DOCKER_MANIFEST_LIST].contains(&media_type.as_str())
 }
 

@@ -102,6 +102,8 @@ struct Known {
     handshakes: BTreeMap<Owner, handshakes::Handshake>,
     /// A handshake may have made events due that the delivery core does not know of.
     has_recovered: bool,
+    /// What it has selected when it was started, and whether with backfills.
+    selected: Option<(super::backfill::Selection, bool)>,
     policy: FailurePolicy,
 }
 

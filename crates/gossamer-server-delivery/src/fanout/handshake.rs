@@ -7,7 +7,7 @@ use std::error::Error;
 use std::sync::Arc;
 
 use gossamer_events::delivery::Failure;
-use gossamer_events::{Backfill, EventLog, Head, Sequence, SubscriberName, owner_key};
+use gossamer_events::{Backfill, EventLog, Head, Holding, Sequence, SubscriberName, owner_key};
 use gossamer_server_base::{info, warn};
 use gossamer_server_routing::directory::Instance;
 use gossamer_wire::EventProtocol;
@@ -81,6 +81,9 @@ impl<L: EventLog, D: Destinations, T: Transport> Handshake<'_, L, D, T> {
             warn!(subscriber = %self.subscriber, instance = %owner, "The {behind} went back in time, reconciling");
             counter!("gossamer_events_recoveries_total", "plugin" => self.subscriber.to_string(), "behind" => behind).increment(1);
         }
+        if status.receipt < receipt {
+            self.hand_on_backlog().await?;
+        }
         let receipt = finding.receipt;
         self.ask(Step::Confirm(finding)).await?.ok_or_else(unexpected)?;
         receipts.received(self.subscriber.clone(), owner, receipt, None);
@@ -92,6 +95,34 @@ impl<L: EventLog, D: Destinations, T: Transport> Handshake<'_, L, D, T> {
             info!(subscriber = %self.subscriber, instance = %owner, holdings = owned.len(), events, "An instance has recovered");
         }
         Ok(true)
+    }
+
+    /// Makes due what the instance may have lost unhandled in repositories that others own by now. Its next report will
+    /// say that nothing is left.
+    async fn hand_on_backlog(&self) -> Result<(), Failure> {
+        let (log, instance) = (&self.context.log, seat(self.instance).owner);
+        let Some(range) = log.backlog(&self.subscriber, instance).await.map_err(failed)? else {
+            return Ok(());
+        };
+        let mut after = range.first.previous();
+        while after < range.last {
+            let mut heads = log.heads(after, OFFERED_MAX).await.map_err(failed)?;
+            after = heads.last().map_or(range.last, |head| head.sequence);
+            heads.retain(|head| {
+                head.sequence <= range.last
+                    && self.destinations.plugin_of(head).as_ref() == Some(&self.instance.plugin)
+            });
+            let mut due = Vec::new();
+            for Head { repository, sequence, .. } in heads {
+                let holding =
+                    Holding { subscriber: self.subscriber.clone(), key: owner_key(&repository).to_owned() };
+                if log.owner(&holding).await.map_err(failed)?.is_some_and(|now| now.owner != instance) {
+                    due.push((repository, sequence));
+                }
+            }
+            log.hand_back(&self.subscriber, due).await.map_err(failed)?;
+        }
+        Ok(())
     }
 
     /// Makes the instance agree with the log on what it owns, and returns that.

@@ -9,8 +9,8 @@ use gossamer_events::backlog::{Attempted, Range};
 use gossamer_events::delivery::{Failure, Input, Parking};
 use gossamer_events::owners::{self, Seat};
 use gossamer_events::{
-    Backfill, Cursors, DeadLetter, Event, EventLog, Found, Head, Holding, Lane, LeaseRequest, LetterCause,
-    LetterState, Occasion, Owner, Ownership, Sequence, SubscriberName, TimelineId,
+    Cursors, DeadLetter, Event, EventLog, Found, Head, Holding, Lane, LeaseRequest, LetterCause, LetterState,
+    Occasion, Owner, Ownership, Sequence, SubscriberName, TimelineId,
 };
 use gossamer_node::Chain;
 use gossamer_oci::RepositoryName;
@@ -22,6 +22,7 @@ use gossamer_wire::handshake::with_timeline;
 use time::OffsetDateTime;
 use tokio::time::{Instant, sleep, timeout};
 
+use super::backfill::{self, Selection};
 use super::batches::Batches;
 use super::destinations::Destinations;
 use super::receipts::Receipts;
@@ -33,9 +34,6 @@ const CURSORS_RETRY: Duration = Duration::from_secs(1);
 
 /// How long a stopping core may take to end its turns. Otherwise other cores take over some seconds later.
 const ENDING_MAX: Duration = Duration::from_secs(1);
-
-/// How many events one step of a backfill makes due: one transaction of some milliseconds.
-const BACKFILL_STEP: usize = 256;
 
 /// Bytes of manifests in a run of several events.
 const RUN_BYTES_MAX: usize = 256 << 10;
@@ -191,9 +189,10 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
         subscriber: SubscriberName,
         is_there: bool,
         backfill: Option<impl Fn(&Head) -> bool + Send + Sync>,
+        selection: Option<Selection>,
     ) -> JobResult {
         loop {
-            match self.cursors(&subscriber, is_there, backfill.as_ref()).await {
+            match self.cursors(&subscriber, is_there, backfill.as_ref(), selection.as_ref()).await {
                 Ok(None) => return JobResult::Unknown { subscriber },
                 Ok(Some(cursors)) => {
                     info!(%subscriber, low = %cursors.low, "Starting to deliver events");
@@ -210,29 +209,23 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
         subscriber: &SubscriberName,
         is_there: bool,
         backfill: Option<&(impl Fn(&Head) -> bool + Send + Sync)>,
+        selection: Option<&Selection>,
     ) -> Result<Option<Cursors>, L::Error> {
         if !is_there && self.log.cursors(subscriber).await?.is_none() {
             return Ok(None);
         }
         if let Some(wants) = backfill {
-            let mut next = self.log.begin_backfill(subscriber).await?;
-            while let Some(from) = next {
-                let found = self.log.backfill_heads(&from, BACKFILL_STEP).await?;
-                let last = found.last().filter(|_| found.len() == BACKFILL_STEP);
-                let last = last.map(|head| (head.repository.clone(), head.sequence));
-                next = last.map(|reached| Backfill { through: from.through, reached: Some(reached) });
-                let wanted = found.into_iter().filter(|head| wants(head));
-                let due: Vec<_> = wanted.map(|head| (head.repository, head.sequence)).collect();
-                info!(%subscriber, events = due.len(), "Backfilling existing events");
-                self.log.advance_backfill(subscriber, due, next.as_ref()).await?;
-            }
+            backfill::run(&*self.log, subscriber, self.log.begin_backfill(subscriber).await?, wants).await?;
         }
-        if let Some(cursors) = self.log.cursors(subscriber).await? {
-            return Ok(Some(cursors));
+        let cursors = match self.log.cursors(subscriber).await? {
+            Some(cursors) => cursors,
+            // From now on the log keeps events for it, although it never received any.
+            None => self.log.commit_low(subscriber, Sequence::ZERO).await.map(|()| Cursors::default())?,
+        };
+        if let Some(selection) = selection {
+            backfill::extend(&*self.log, (subscriber, &cursors), selection, backfill).await?;
         }
-        // From now on the log keeps events for it, although it never received any.
-        self.log.commit_low(subscriber, Sequence::ZERO).await?;
-        Ok(Some(Cursors::default()))
+        Ok(Some(cursors))
     }
 
     /// Returns the age of the oldest event that each subscriber has not passed, whether or not the event is for it.

@@ -23,6 +23,7 @@ use super::input::{host, used_url};
 use super::record_builder::RecordBuilder;
 use super::replicas::{self, Candidate};
 use super::store::Stored;
+use super::unanswered::Unanswered;
 use crate::admission::Admission;
 use crate::listeners::Secured;
 use crate::responses::problem::Problem;
@@ -68,7 +69,11 @@ impl Gateway {
         request.headers_mut().insert(USER, escape(&principal.name()));
         request.headers_mut().extend(stored.map(|stored| (STORED, value(stored))));
         request.headers_mut().extend(is_judged.then_some((ADMISSION, HeaderValue::from_static("1"))));
+        let first = instances.first().filter(|_| record.is_counted());
+        let mut waiting =
+            first.and_then(|first| Unanswered::watch(self.trials.plans(), first, request.body_mut()));
         let mut answered = send(&self.proxy, record, plugin, instances, request).await;
+        waiting.iter_mut().for_each(|waiting| waiting.answered());
         let status = answered.as_ref().ok().map(Response::status);
         let reported = answered.as_mut().ok().and_then(|response| response.headers_mut().remove(REFUSAL));
         let reported = reported.map(|missing| Problem::lacking(&principal, unescape(&missing)));

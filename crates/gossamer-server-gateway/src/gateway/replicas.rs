@@ -35,9 +35,16 @@ pub(super) fn candidates(
 }
 
 /// The instances of the route's plugin in the order in which they are to be tried: by rendezvous hash of `key`, with
-/// those of the deciding version first. Without a key any instance will do, and `salt` spreads the requests.
+/// those of the deciding version first, then those of the active one.
+/// Without a key any instance will do, and `salt` spreads the requests.
 pub fn ranked(snapshot: &Snapshot, route: &Route, key: Option<&str>, salt: &str) -> Vec<Instance> {
-    order(snapshot.instances(&route.plugin), &route.version, key.unwrap_or(salt))
+    let key = key.map_or(salt, |key| snapshot.placement_key(&route.plugin, key));
+    let mut ranked = order(snapshot.instances(&route.plugin), &route.version, key);
+    let active = snapshot.plugins().get(&route.plugin).and_then(|plugin| plugin.active.as_ref());
+    let is_active =
+        |instance: &Instance| active.is_some_and(|active| active.announcement.version == instance.version);
+    ranked.sort_by_key(|instance| instance.version != route.version && !is_active(instance)); // stable
+    ranked
 }
 
 fn order(instances: &[Instance], version: &semver::Version, key: &str) -> Vec<Instance> {

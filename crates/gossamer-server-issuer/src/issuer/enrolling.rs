@@ -29,7 +29,9 @@ impl Issuer {
             return Err(Refusal::new(RefusalKind::Forbidden, "only agents may request tokens for others"));
         }
         if let Err(missing) = peer.grant.covers(&plugin, &media_types) {
-            let reason = format!("the agent was not granted {missing}; give it a new token that includes it");
+            let reason = format!(
+                "the agent was not granted {missing}; give it a new token that includes it, from `gossamer token create --agent`, in its join_file"
+            );
             return Err(Refusal::new(RefusalKind::Forbidden, reason));
         }
         info!(agent = %peer.id.node, %plugin, "An agent enrols a process");

@@ -17,6 +17,7 @@ use semver::Version;
 
 use self::claims::Claims;
 use self::last_good::LastGood;
+use crate::plans::Retirement;
 
 pub use self::claims::{Claim, Conflicts, Obstacle, Rules};
 pub(super) use self::last_good::Clock;
@@ -75,6 +76,7 @@ pub(super) struct Preferences {
     pub(super) pins: BTreeMap<PluginName, Version>,
     /// Versions that stay when their last instance leaves.
     pub(super) named: BTreeSet<(PluginName, Version)>,
+    pub(super) retired: BTreeMap<PluginName, Retirement>,
 }
 
 #[derive(Debug)]

@@ -143,6 +143,16 @@ impl Snapshot {
         self.plugins.get(plugin).map(|plugin| plugin.instances.as_slice()).unwrap_or_default()
     }
 
+    /// What selects the instance for a request's or a repository's key. Where requests are told apart by one segment, all
+    /// that is stored below it goes with them.
+    #[doc(hidden)]
+    pub fn placement_key<'k>(&self, plugin: &PluginName, key: &'k str) -> &'k str {
+        let below = key.strip_prefix("artifacts/").and_then(|rest| rest.splitn(3, '/').nth(2));
+        let active = || self.plugins.get(plugin)?.active.as_ref();
+        let below = below.filter(|_| active().is_some_and(|active| active.policy.has_flat_repositories()));
+        below.and_then(|below| key.strip_suffix(below)?.strip_suffix('/')).unwrap_or(key)
+    }
+
     /// Returns the one plugin that claims a media type; `None` if there is none, or several.
     pub fn claimant(&self, media_type: &MediaType) -> Option<&PluginName> {
         match self.table.claim(media_type) {

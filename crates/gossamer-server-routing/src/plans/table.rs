@@ -25,12 +25,22 @@ pub struct Stamp {
     pub by: NodeId,
 }
 
+/// What an operator has said of a plugin that is gone for good. It holds until an instance appears.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Retirement {
+    /// Its routes stay until another plugin claims one of its media types.
+    Forgotten,
+    Removed,
+}
+
 /// The plan of every plugin that has one. Withdrawn plans are remembered too, or a core that was away would bring them
 /// back.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PlanTable {
     plans: BTreeMap<PluginName, Plan>,
     stamps: BTreeMap<PluginName, Stamp>,
+    pub(crate) retired: BTreeMap<PluginName, Retirement>,
 }
 
 // === impl Stamp ===
@@ -46,8 +56,12 @@ impl Stamp {
 // === impl PlanTable ===
 
 impl PlanTable {
-    pub(super) fn new(plans: BTreeMap<PluginName, Plan>, stamps: BTreeMap<PluginName, Stamp>) -> Self {
-        Self { plans, stamps }
+    pub(super) fn new(
+        plans: BTreeMap<PluginName, Plan>,
+        stamps: BTreeMap<PluginName, Stamp>,
+        retired: BTreeMap<PluginName, Retirement>,
+    ) -> Self {
+        Self { plans, stamps, retired }
     }
 
     pub fn get<Q>(&self, plugin: &Q) -> Option<&Plan>
@@ -80,7 +94,17 @@ impl PlanTable {
                 plan: plan.map(Bytes::from).unwrap_or_default(),
             }
         });
-        entries.collect()
+        // Entries of their own, which older cores skip.
+        let retired = self.retired.iter().filter_map(|(plugin, retirement)| {
+            let Stamp { generation, by } = *self.stamps.get(plugin)?;
+            Some(VersionPlan {
+                plugin: plugin.clone(),
+                generation,
+                by,
+                plan: serde_json::to_vec(retirement).ok()?.into(),
+            })
+        });
+        entries.chain(retired).collect()
     }
 
     /// Returns what another core told that takes precedence over what is known here. Plans that cannot be parsed are

@@ -32,6 +32,9 @@ pub(crate) enum AgentCommand {
         /// Only print what would be done.
         #[arg(long)]
         dry_run: bool,
+        /// Stop waiting when no process has got ready for so long. The agent goes on.
+        #[arg(long, default_value_t = 900, value_name = "SECONDS")]
+        timeout_seconds: u32,
     },
     /// Print the log of a process.
     Logs(AgentLogs),

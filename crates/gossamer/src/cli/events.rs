@@ -31,7 +31,7 @@ pub(crate) enum Events {
         repository: String,
     },
     /// Forget a retired plugin, or a sink that is no longer configured, so that the log stops keeping events for it. If
-    /// it comes back, it is treated as new.
+    /// it comes back, it is treated as new. Another plugin may then claim its media types.
     Forget {
         /// The plugin, or `sink:NAME`.
         name: String,

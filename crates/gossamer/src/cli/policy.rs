@@ -74,14 +74,15 @@ pub(crate) struct PolicyCanary {
     /// Time window over which the two versions are compared.
     #[arg(long, default_value_t = 60)]
     pub window_seconds: u64,
-    /// Minimum number of requests before the versions are compared.
+    /// Minimum number of requests and events before the versions are compared.
     #[arg(long, default_value_t = 20)]
     pub requests_min: u64,
     /// Roll back if the share of failed evaluations exceeds the active version's by more than this, in percentage
     /// points.
     #[arg(long, default_value_t = 1)]
     pub evaluation_failures_percent_max: u8,
-    /// Roll back if the share of 5xx responses exceeds the active version's by more than this, in percentage points.
+    /// Roll back if the share of 5xx responses, or of failed events, exceeds the active version's by more than this,
+    /// in percentage points.
     #[arg(long, default_value_t = 5)]
     pub server_errors_percent_max: u8,
     /// Also count requests without credentials. In a public registry they may be all there are, but then anybody can

@@ -32,7 +32,9 @@ pub(super) async fn run(options: cli::Agent, output: Output) -> anyhow::Result<E
         AgentCommand::Start(WhichProcess { name }) => act(&client, &name, "start", output).await,
         AgentCommand::Stop(WhichProcess { name }) => act(&client, &name, "stop", output).await,
         AgentCommand::Restart(WhichProcess { name }) => act(&client, &name, "restart", output).await,
-        AgentCommand::Upgrade { dry_run } => upgrade::run(&client, dry_run, output).await,
+        AgentCommand::Upgrade { dry_run, timeout_seconds } => {
+            upgrade::run(&client, dry_run, timeout_seconds, output).await
+        }
         AgentCommand::Logs(options) => logs(&client, options, output).await,
         AgentCommand::Detach => detach(&client, output).await,
     };

@@ -5,6 +5,7 @@ mod call;
 mod install;
 mod installed;
 mod new;
+mod remove;
 mod share;
 mod steps;
 
@@ -35,6 +36,7 @@ pub(super) fn run(command: Plugin, address: &str, output: Output) -> anyhow::Res
         Plugin::Verify(options) => super::block_on(installed::verify(options, output)),
         Plugin::Publish(options) => super::block_on(share::publish(options, &Api::new(address)?, output)),
         Plugin::Sync(options) => super::block_on(share::sync(options, &Api::new(address)?, output)),
+        Plugin::Remove { name } => super::block_on(remove::run(&name, &Api::new(address)?, output)),
         Plugin::Test(options) => super::runtime()?.block_on(contract::run(options, output)),
     }
 }

@@ -39,7 +39,10 @@ pub(super) async fn run(command: Policy, api: &Api, output: Output) -> anyhow::R
         Policy::Test(_) => anyhow::bail!("tests run without a core"),
     };
     let answer = api.call::<Planned>(api.request(Method::POST, &path(&plugin)).json(&command)).await?;
-    answer.print(output, |planned| print!("{}", show::plan(&planned.plan)))
+    answer.print(output, |planned| {
+        print!("{}", show::plan(&planned.plan));
+        planned.warning.iter().for_each(|warning| eprintln!("warning: {warning}"));
+    })
 }
 
 fn canary(options: PolicyCanary) -> PolicyCommand {

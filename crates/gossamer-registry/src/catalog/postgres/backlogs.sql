@@ -3,3 +3,5 @@ ALTER TABLE receipts ADD COLUMN first BIGINT;
 ALTER TABLE receipts ADD COLUMN last BIGINT;
 -- The receipt for which the instance has last reported that range. NULL for an instance that makes no reports.
 ALTER TABLE receipts ADD COLUMN reported BIGINT;
+-- The media types and repositories of which a plugin has had what exists. NULL if that is unknown.
+ALTER TABLE low_water_marks ADD COLUMN selection TEXT;

@@ -126,6 +126,10 @@ impl EventCatalog for SqlCatalog {
         self.readers.with(|connection| read::history(connection, self.log))
     }
 
+    fn selection(&self, subscriber: &SubscriberName) -> Result<Option<String>, Error> {
+        self.readers.with(|connection| read::selection(connection, subscriber))
+    }
+
     fn backlogs(&self, limit: usize) -> Result<Vec<Backlog>, Error> {
         self.readers.with(|connection| read::backlogs(connection, limit))
     }

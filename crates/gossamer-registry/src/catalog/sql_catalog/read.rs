@@ -26,7 +26,8 @@ pub(super) use collect::{
 };
 pub(super) use events::{NO_LETTERS, damages, extent, gaps, heads, list, one, trimmable};
 pub(super) use letters::{
-    backfill, backfill_heads, cursors, due, due_lanes, letter_counts, letters, low_water_marks, owner, owners,
+    backfill, backfill_heads, cursors, due, due_lanes, letter_counts, letters, low_water_marks, owner,
+    owners, selection,
 };
 pub(super) use replaced::{is_replaced, leave_out_replaced, replaced};
 pub(super) use timelines::{backlogs, history, receipt, timeline};

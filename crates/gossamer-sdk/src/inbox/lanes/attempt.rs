@@ -8,7 +8,9 @@ use futures::FutureExt as _;
 use gossamer_events::Position;
 use gossamer_events::delivery::{FailurePolicy, GivenUp};
 use gossamer_oci::RepositoryName;
+use gossamer_wire::backlog::split_attempts;
 use gossamer_wire::batch::GivenUpEvent;
+use gossamer_wire::handshake::split_timeline;
 use metrics::counter;
 use tracing::warn;
 
@@ -46,6 +48,9 @@ impl Work {
             () = given_up.cancelled() => None,
             answer = self.carry_out(next, repository, &pending) => answer?,
         };
+        self.inbox.attempts().count(
+            failed.tally(answer.as_ref().map(Result::is_ok), || inherited(&pending.encoded).unwrap_or(0)),
+        );
         match answer {
             // The position may mean another event now.
             _ if self.inbox.recoveries() != recoveries => Err(Halt::Postponed(Duration::ZERO)),
@@ -70,7 +75,10 @@ impl Work {
     ) -> Result<Option<Result<Effect, Retry>>, Halt> {
         let handling = self.call_handler(pending);
         match next {
-            Next::Handle => handling.await.map(Some),
+            Next::Handle => {
+                self.inbox.crashes.after_suspects().await;
+                handling.await.map(Some)
+            }
             Next::Isolate => {
                 self.inbox.crashes.isolated(handling).await.ok_or(Halt::Postponed(Duration::ZERO))?.map(Some)
             }
@@ -134,4 +142,9 @@ impl Work {
         warn!(%position, attempts, reason, "An event became a dead letter");
         Some((Outcome::GivenUp, Effect::none()))
     }
+}
+
+/// The attempts with which an event came from its former owner.
+fn inherited(encoded: &[u8]) -> Option<u32> {
+    Some(split_attempts(split_timeline(encoded).ok()?.0).ok()?.1.first()?.attempts)
 }

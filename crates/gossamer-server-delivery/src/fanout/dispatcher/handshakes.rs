@@ -127,7 +127,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
     }
 
     /// A subscriber that starts reads its due letters first, so they come before the events that were waiting.
-    fn start_again(&mut self, subscriber: SubscriberName) {
+    pub(super) fn start_again(&mut self, subscriber: SubscriberName) {
         let Some(known) = self.subscribers.get_mut(&subscriber) else { return };
         let mut done = std::mem::take(&mut known.handshakes);
         done.retain(|_, one| matches!(one.state, State::Done { .. }));

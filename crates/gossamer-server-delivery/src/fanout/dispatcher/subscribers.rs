@@ -9,6 +9,7 @@ use gossamer_server_routing::directory::Instance;
 use tokio::time::Instant;
 
 use super::{CoreInput, Dispatcher, Known, MOVING_MAX, Stopping};
+use crate::fanout::backfill::Selection;
 use crate::fanout::destinations::{Destinations, seat};
 use crate::fanout::job::JobResult;
 use crate::fanout::metrics;
@@ -33,7 +34,12 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
             let plugin = claiming.get(&name);
             let instances = plugin.map(|plugin| current.instances(plugin)).unwrap_or_default();
             let policy = plugin.and_then(|plugin| current.wanted(plugin).failure);
-            self.change(name, instances, policy);
+            self.change(name.clone(), instances, policy);
+            if self.has_new_selection(&name)
+                && self.subscribers.get(&name).is_some_and(|known| known.is_started)
+            {
+                self.start_again(name);
+            }
         }
         for (name, plugin) in claiming {
             if !self.subscribers.contains_key(&name) {
@@ -57,6 +63,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
             instances,
             handshakes: BTreeMap::new(),
             has_recovered: false,
+            selected: None,
             policy,
         };
         self.subscribers.insert(name.clone(), known);
@@ -165,17 +172,32 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
         let broken_off = JobResult::NotStarted { subscriber: subscriber.clone() };
         if let Some(sink) = self.sinks.get(&subscriber).cloned() {
             let backfill = sink.wants_backfill().then_some(move |head: &Head| sink.wants(head));
-            return self.send(broken_off, context.start(subscriber, is_there, backfill));
+            return self.send(broken_off, context.start(subscriber, is_there, backfill, None));
         }
         let Some(plugin) = subscriber.plugin() else { return };
         let current = self.current.clone();
         let wants_backfill = current.wanted(&plugin).backfill;
+        let selection = Selection::of(&*current, &plugin);
+        if let Some(known) = self.subscribers.get_mut(&subscriber) {
+            known.selected = selection.clone().zip(Some(wants_backfill));
+        }
         let backfill =
             wants_backfill.then_some(move |head: &Head| current.plugin_of(head).as_ref() == Some(&plugin));
-        self.send(broken_off, context.start(subscriber, is_there, backfill));
+        self.send(broken_off, context.start(subscriber, is_there, backfill, selection));
+    }
+
+    /// Whether a plugin selects other events than when it was started.
+    fn has_new_selection(&self, subscriber: &SubscriberName) -> bool {
+        let Some(plugin) = subscriber.plugin() else { return false };
+        let selected =
+            Selection::of(&*self.current, &plugin).zip(Some(self.current.wanted(&plugin).backfill));
+        selected.is_some() && self.subscribers.get(subscriber).is_some_and(|known| known.selected != selected)
     }
 
     pub(super) fn started(&mut self, subscriber: SubscriberName, cursors: Cursors) {
+        if self.has_new_selection(&subscriber) {
+            return self.start(subscriber);
+        }
         let Some(known) = self.subscribers.get_mut(&subscriber) else { return };
         known.is_started = true;
         let policy = known.policy;

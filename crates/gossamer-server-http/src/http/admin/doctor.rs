@@ -38,6 +38,7 @@ pub(super) async fn examine(
         members::warnings(&admin.cluster, caches.as_ref().and_then(|caches| caches.client()).cloned())
     );
     findings.extend(warnings.extract_if(.., |warning| plugins::is_fault(warning)));
+    warnings.extend(plugins::absent_versions(&admin));
     findings.extend(of_plugins.into_iter().chain(authorities(&admin)));
     findings.extend(admin.events.sinks.outages().into_iter().map(|(sink, reason)| {
         let advice = "Check that the receiver runs, and its address and credentials. Events wait meanwhile.";

@@ -53,6 +53,7 @@ pub(super) fn router(admin: &Arc<Admin>) -> Router {
         .route("/api/v1/events/lanes", get(boxed(admin, lanes::list)))
         .route("/api/v1/events/lanes/give-up", post(boxed(admin, lanes::give_up)))
         .route("/api/v1/events/subscribers/{name}", delete(boxed(admin, subscribers::forget)))
+        .route("/api/v1/plugins/{name}", delete(boxed(admin, subscribers::remove)))
         .route("/api/v1/events/replay", post(boxed(admin, replay::replay)))
         .route("/api/v1/events/verify", post(boxed(admin, verify::verify)))
         .route("/api/v1/events/dead", get(boxed(admin, dead::list)))

@@ -53,7 +53,11 @@ pub(super) async fn give_up(admin: &Admin, lane: &Lane) -> Result<Option<u64>, P
     }
     match (sequences.into_iter().min(), failure) {
         (None, Some(failure)) => Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, failure)),
-        (sequence, _) => Ok(sequence),
+        (Some(sequence), Some(failure)) => Err(Problem::new(
+            StatusCode::SERVICE_UNAVAILABLE,
+            format!("event {sequence} is given up, but {failure}"),
+        )),
+        (sequence, None) => Ok(sequence),
     }
 }
 

@@ -34,18 +34,8 @@ pub(super) struct Answers<T> {
 
 /// Makes the same call at every other core, unless it came from one. The caller must be an administrator.
 pub(super) async fn ask<T: DeserializeOwned>(cluster: &Cluster, head: &Parts) -> Answers<T> {
-    let target = head.uri.path_and_query().map(ToString::to_string).unwrap_or_default();
-    let request = AdminRequest { method: head.method.to_string(), target }.encode();
-    let view = cluster.view();
-    let is_relayed = head.extensions.get::<Relayed>().is_some();
-    let cores: Vec<NodeId> = view
-        .having(&Role::Core)
-        .map(|core| core.node)
-        .filter(|core| !is_relayed && *core != view.me())
-        .collect();
-    let calls = cores.into_iter().map(|core| call(cluster, core, request.clone()));
     let mut answers = Answers { found: Vec::new(), unheard: Vec::new() };
-    for (core, answer) in join_all(calls.collect::<Vec<_>>()).await {
+    for (core, answer) in relay(cluster, head).await {
         match answer.map(|AdminResponse { status, body }| (status, serde_json::from_slice(&body))) {
             Some((200, Ok(found))) => answers.found.push(found),
             Some((404, _)) => {}
@@ -53,6 +43,32 @@ pub(super) async fn ask<T: DeserializeOwned>(cluster: &Cluster, head: &Parts) ->
         }
     }
     answers
+}
+
+/// The same for a change that all must make. Returns those that have not, such as older ones without that route.
+pub(super) async fn tell(cluster: &Cluster, head: &Parts) -> Vec<NodeId> {
+    let answers = relay(cluster, head).await.into_iter();
+    answers
+        .filter(|(_, answer)| answer.as_ref().is_none_or(|answer| answer.status != 200))
+        .map(|(core, _)| core)
+        .collect()
+}
+
+pub(super) fn is_relayed(head: &Parts) -> bool {
+    head.extensions.get::<Relayed>().is_some()
+}
+
+async fn relay(cluster: &Cluster, head: &Parts) -> Vec<(NodeId, Option<AdminResponse>)> {
+    let target = head.uri.path_and_query().map(ToString::to_string).unwrap_or_default();
+    let request = AdminRequest { method: head.method.to_string(), target }.encode();
+    let view = cluster.view();
+    let cores: Vec<NodeId> = view
+        .having(&Role::Core)
+        .map(|core| core.node)
+        .filter(|core| !is_relayed(head) && *core != view.me())
+        .collect();
+    let calls = cores.into_iter().map(|core| call(cluster, core, request.clone()));
+    join_all(calls.collect::<Vec<_>>()).await
 }
 
 async fn call(cluster: &Cluster, core: NodeId, request: Bytes) -> (NodeId, Option<AdminResponse>) {

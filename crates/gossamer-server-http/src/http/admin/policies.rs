@@ -71,7 +71,16 @@ async fn show(
         Fields::<api::PolicyDetails> {
             policy: outline(name, plugin, &plan),
             guard: trials.plans().tallies(name).map(|(canary, active)| {
-                Fields::<api::Tallies> { canary: canary.into(), active: active.into() }.build()
+                let [canary_events, active_events] = trials.plans().events(name).map(|events| {
+                    Some(Fields::<api::EventTally> { attempts: events.all, failures: events.failed }.build())
+                });
+                Fields::<api::Tallies> {
+                    canary: canary.into(),
+                    active: active.into(),
+                    canary_events,
+                    active_events,
+                }
+                .build()
             }),
             shadows: trials.shadows().comparisons(name).iter().map(shadow).collect(),
             sources: plugin.versions.values().map(source).collect(),
@@ -100,7 +109,14 @@ async fn ask(
     match asked {
         Ok(plan) => Ok((
             Extension(change),
-            Json(Fields::<api::Planned> { name: name.to_string(), plan: (&plan).into() }.build()),
+            Json(
+                Fields::<api::Planned> {
+                    name: name.to_string(),
+                    plan: (&plan).into(),
+                    warning: absence(plugin, &plan),
+                }
+                .build(),
+            ),
         )),
         Err(AskError::Unwanted(unwanted)) => Err(Problem::new(StatusCode::CONFLICT, unwanted.to_string())),
         Err(error @ AskError::Kept(_)) => {
@@ -108,6 +124,13 @@ async fn ask(
             Err(Problem::new(StatusCode::INSUFFICIENT_STORAGE, error.to_string()))
         }
     }
+}
+
+fn absence(plugin: &Plugin, plan: &Plan) -> Option<String> {
+    let mut chosen = plan.pin.iter().chain(plan.canary.as_ref().map(|canary| &canary.version));
+    let absent =
+        chosen.find(|version| plugin.instances.iter().all(|instance| instance.version != **version))?;
+    Some(format!("no instance of {absent} runs, so only its policy is used until you start one"))
 }
 
 /// The sources of two versions, and the recent requests that they decide differently.

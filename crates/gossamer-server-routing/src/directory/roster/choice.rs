@@ -9,6 +9,7 @@ use semver::Version;
 
 use super::claims::{Holders, Made};
 use super::{Active, AnnouncementState, Entry, Hint, Judgement, Kept, Part, Roster, UnroutedVersion};
+use crate::plans::Retirement;
 
 /// How many passes one choice takes at most. A pass can free a media type that held another plugin back, at most once
 /// for each version that gives way. The rest is left to the next change.
@@ -29,6 +30,7 @@ impl<P: Clone> Roster<P> {
     pub(super) fn choose(&mut self) {
         self.keep_planned();
         let mut offered = self.judged_offers();
+        self.drop_retired(&mut offered);
         let mut before = None;
         for _ in 0..PASSES_MAX {
             let routed = self.pass(&mut offered);
@@ -39,6 +41,24 @@ impl<P: Clone> Roster<P> {
             before = Some(routed);
         }
         self.forget_policies();
+    }
+
+    /// Drops what is remembered of the plugins that were removed, and of the forgotten ones that have a successor.
+    fn drop_retired(&mut self, offered: &mut Vec<(Kept, Active<P>)>) {
+        if self.preferences.retired.is_empty() {
+            return;
+        }
+        let made = self.made(&self.candidates(), offered);
+        for (plugin, retirement) in &self.preferences.retired {
+            let has_successor =
+                made.values().any(|claimants| claimants.len() > 1 && claimants.contains(plugin));
+            if has_successor || *retirement == Retirement::Removed {
+                self.last_good.forget(plugin);
+                self.last_unrouted.remove(plugin);
+                self.planned.retain(|(name, _), _| name != plugin);
+                offered.retain(|(_, active)| active.announcement.plugin != *plugin);
+            }
+        }
     }
 
     /// Chooses once for each plugin, and returns what is routed now.

@@ -31,7 +31,7 @@ fn announce(node: u8, version: &str, module: &str) -> Announcement {
 fn roster(pins: BTreeMap<PluginName, Version>) -> Roster<String> {
     let named = pins.clone().into_iter().collect();
     let clock = Clock { at: start(), since: Since::from_millis(1_000) };
-    Roster::new(Preferences { pins, named }, Rules::default(), clock)
+    Roster::new(Preferences { pins, named, ..Preferences::default() }, Rules::default(), clock)
 }
 
 fn hint(announcement: &Announcement) -> Hint {

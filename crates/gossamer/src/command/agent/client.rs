@@ -1,6 +1,7 @@
 //! A client for the agent: HTTP over the socket that its configuration names.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use anyhow::Context;
 use gossamer_agent::Config;
@@ -9,6 +10,9 @@ use reqwest::{Body, Method, Response, StatusCode};
 use serde_json::Value;
 
 use crate::exit::{Class, Failure};
+
+/// Until an answer begins.
+const ANSWER_MAX: Duration = Duration::from_secs(60);
 
 pub(super) struct AgentClient {
     http: reqwest::Client,
@@ -52,7 +56,11 @@ impl AgentClient {
     }
 
     async fn send(&self, method: Method, path: &str, body: Body) -> anyhow::Result<Response> {
-        let sent = self.http.request(method, format!("http://agent{path}")).body(body).send().await;
+        let sent = self.http.request(method, format!("http://agent{path}")).body(body).send();
+        let sent = tokio::time::timeout(ANSWER_MAX, sent).await.map_err(|_| {
+            Failure::new(Class::Unavailable, format!("the agent at {} does not answer", self.path.display()))
+                .advise("See its log.")
+        })?;
         let answer = sent.map_err(|error| {
             let failure =
                 Failure::new(Class::Unavailable, format!("no agent answers at {}", self.path.display()))

@@ -33,13 +33,18 @@ pub(super) fn plugin(PolicyDetails { policy, guard, shadows, overlaps, .. }: &Po
         let _ = writeln!(page, "  version {} with policy {}", version.version, version.policy);
     }
     rollout(policy, &mut page);
-    for (who, tally) in guard.iter().flat_map(|guard| [("canary", &guard.canary), ("active", &guard.active)])
-    {
+    for (who, tally, events) in guard.iter().flat_map(|guard| {
+        [("canary", &guard.canary, &guard.canary_events), ("active", &guard.active, &guard.active_events)]
+    }) {
         let Tally { requests, evaluation_failures, server_errors, .. } = tally;
         let _ = writeln!(
             page,
             "  {who}: {requests} requests, {evaluation_failures} failed evaluations, {server_errors} 5xx responses"
         );
+        if let Some(events) = events.as_ref().filter(|events| events.attempts > 0) {
+            let _ =
+                writeln!(page, "  {who}: {} attempts at events, {} failed", events.attempts, events.failures);
+        }
     }
     for Shadow { shadow, active, different, requests, differences, .. } in shadows {
         let _ = writeln!(

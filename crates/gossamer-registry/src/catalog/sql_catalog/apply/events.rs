@@ -28,6 +28,10 @@ pub(super) fn apply(connection: &Connection, change: &EventChange) -> Result<App
         EventChange::Drop { filter } => return Ok(counted(letters::discard(connection, filter)?)),
         EventChange::MakeDue { letters } => return Ok(counted(letters::make_due(connection, letters)?)),
         EventChange::BeginBackfill { subscriber } => letters::begin_backfill(connection, subscriber)?,
+        EventChange::KeepSelection { subscriber, selection } => {
+            let sql = "UPDATE low_water_marks SET selection = ?2 WHERE plugin = ?1";
+            connection.prepare_cached(sql)?.execute([subscriber.as_str(), selection.as_str()])?;
+        }
         EventChange::AdvanceBackfill { letters, subscriber, reached } => {
             let due = letters::make_due(connection, letters)?;
             letters::advance_backfill(connection, subscriber, reached.as_ref())?;

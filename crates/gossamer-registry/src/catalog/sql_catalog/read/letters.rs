@@ -140,6 +140,16 @@ pub(in crate::catalog::sql_catalog) fn backfill(
         .optional()
 }
 
+pub(in crate::catalog::sql_catalog) fn selection(
+    connection: &Connection,
+    subscriber: &SubscriberName,
+) -> sql::Result<Option<String>> {
+    connection
+        .prepare_cached("SELECT selection FROM low_water_marks WHERE plugin = ?1 AND selection IS NOT NULL")?
+        .query_row([subscriber.as_str()], |row| row.get("selection"))
+        .optional()
+}
+
 /// One repository after the other, so that each is read through its own index.
 pub(in crate::catalog::sql_catalog) fn backfill_heads(
     connection: &Connection,

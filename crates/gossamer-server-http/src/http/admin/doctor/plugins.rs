@@ -19,11 +19,31 @@ pub(super) async fn findings(admin: &Admin) -> Vec<api::Finding> {
         let is_subscribed = marks.iter().any(|(subscriber, _)| subscriber.plugin().as_ref() == Some(name));
         if plugin.announced.is_empty() && (is_subscribed || admin.gateway.decisions.has_failed_for(name)) {
             let evidence = [format!("{name} has no instance, so its requests fail and its events wait")];
-            let advice = format!("Start it. If it is gone for good, run `gossamer events forget {name}`.");
+            let advice = format!(
+                "Start it. If it is gone for good, run `gossamer plugin remove {name}`, or `gossamer events forget {name}` to keep its downloads."
+            );
             findings.push(finding_of(&[], "plugin-absent", &evidence, &advice));
         }
     }
     findings
+}
+
+/// A warning only, since a policy may be pinned on purpose while newer programs run.
+pub(super) fn absent_versions(admin: &Admin) -> Vec<api::Finding> {
+    let advice =
+        "Start that version, or choose another with `gossamer policy pin`, `pin --off` or `rollback`.";
+    let mut warnings = Vec::new();
+    for (name, rollout) in admin.gateway.directory.rollouts() {
+        for version in rollout.pin.iter().chain(&rollout.canary) {
+            if !rollout.instances.is_empty() && rollout.instances.values().all(|running| running != version) {
+                let evidence = format!(
+                    "{name} {version} has no instance, so other versions get its requests and events"
+                );
+                warnings.push(finding_of(&[], "version-absent", &[evidence], advice));
+            }
+        }
+    }
+    warnings
 }
 
 /// Whether what a plugin reports about itself is more than a warning, because requests fail meanwhile.
@@ -52,7 +72,9 @@ fn unhandled(api::Unhandled { subscriber, node, first, last, replay, .. }: &api:
     let evidence = format!(
         "an instance of {subscriber} is away, and may not have handled its events from {first} to {last}"
     );
-    let advice = format!("Start it again with its data directory. If that is lost, run `{replay}`.");
+    let advice = format!(
+        "Start it again with its data directory. If that is lost, or it was a canary that was rolled back, run `{replay}`."
+    );
     finding_of(node.parse().ok().as_slice(), "events-unhandled", &[evidence], &advice)
 }
 

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::{Extension, Json};
-use gossamer_events::backlog::Range;
-use gossamer_events::{LetterCause, Sequence, SubscriberName};
-use gossamer_registry::EventsFilter;
+use gossamer_events::backlog::{Backlog, Range};
+use gossamer_events::{EventLog as _, LetterCause, Sequence, SubscriberName};
+use gossamer_registry::{EventsFilter, Gap, Registry};
 use gossamer_server_api::{Fields, api};
 use time::OffsetDateTime;
 
@@ -54,6 +54,7 @@ pub(super) async fn replay(
     let replayed = replayed.map_err(|error| failed(&error))?;
     if let Some(after) = all_after {
         let range = Range { first: after.next(), last: next.unwrap_or(through) };
+        note_trimmed(registry, &subscriber, range).await.map_err(|error| failed(&error))?;
         registry.note_replayed(subscriber.clone(), range).await.map_err(|error| failed(&error))?;
     }
     admin.events.fanout.redriven(subscriber).await;
@@ -61,4 +62,35 @@ pub(super) async fn replay(
         Extension(change),
         Json(Fields::<api::Replayed> { replayed, through: through.get(), next: number(next) }.build()),
     ))
+}
+
+/// Makes a gap of the part of a backlog that the replay could not deliver, because the log no longer has it.
+async fn note_trimmed(
+    registry: &Registry,
+    subscriber: &SubscriberName,
+    replayed: Range,
+) -> Result<(), gossamer_registry::Error> {
+    let mut backlogs = registry.backlogs().await?;
+    backlogs.retain(|one| {
+        one.subscriber == *subscriber && (replayed.first..=replayed.last).contains(&one.range.first)
+    });
+    for Backlog { subscriber, range: Range { first, last }, .. } in backlogs {
+        // Dead letters stay among trimmed events, so the first that is there says nothing of the rest.
+        let (last, mut after, mut present) = (last.min(replayed.last), first.previous(), 0);
+        while after < last {
+            let heads = registry.heads(after, REPLAYED_MAX).await?;
+            present += heads.iter().filter(|head| head.sequence <= last).count() as u64;
+            after = heads.last().map_or(last, |head| head.sequence);
+        }
+        let events = last.next().get().saturating_sub(first.get() + present);
+        if events > 0 {
+            registry
+                .trim(
+                    Sequence::ZERO,
+                    vec![Gap { subscriber, first, last, events, at: OffsetDateTime::now_utc() }],
+                )
+                .await?;
+        }
+    }
+    Ok(())
 }

@@ -64,7 +64,7 @@ impl Template {
             Some(interpreter) => vec![located(interpreter), self.file.to_owned()],
             None => vec!["./plugin".to_owned()],
         };
-        let mesh = json!({ "version": "0.1.0", "media_types": media_types, "policy": "policy.rego", "events": "/events" });
+        let mesh = json!({ "version": "0.1.0", "media_types": media_types, "policy": "policy.rego", "events": "/events", "backfill": true });
         fs::create_dir_all(directory)?;
         fs::write(
             directory.join(MANIFEST),

@@ -1,0 +1,100 @@
+//! Makes events due for what exists: all of it for a new subscriber, and for a known plugin what it has not selected before.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use gossamer_events::{Backfill, Cursors, EventLog, Head, RepositoryPattern, SubscriberName};
+use gossamer_oci::{MediaType, PluginName};
+use gossamer_server_base::info;
+
+use super::destinations::{Destinations, is_index};
+
+/// How many events one step makes due: one transaction of some milliseconds.
+const STEP: usize = 256;
+
+/// The events that a plugin asks for. It is stored as two lines of words.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Selection {
+    media_types: BTreeSet<MediaType>,
+    repositories: Vec<RepositoryPattern>,
+}
+
+impl Selection {
+    /// None while the plugin claims nothing.
+    pub(super) fn of(destinations: &impl Destinations, plugin: &PluginName) -> Option<Self> {
+        let media_types = Some(destinations.media_types(plugin)).filter(|types| !types.is_empty())?;
+        Some(Self { media_types, repositories: destinations.wanted(plugin).repositories })
+    }
+
+    fn parse(text: &str) -> Self {
+        let (media_types, repositories) = text.split_once('\n').unwrap_or_default();
+        Self {
+            media_types: media_types.split_whitespace().flat_map(str::parse).collect(),
+            repositories: repositories.split_whitespace().flat_map(str::parse).collect(),
+        }
+    }
+
+    fn covers(&self, Head { repository, media_type, .. }: &Head) -> bool {
+        let is_claimed =
+            |own| self.media_types.contains(own) || (is_index(own) && repository.plugin().is_some());
+        media_type.as_ref().is_none_or(is_claimed)
+            && (self.repositories.is_empty()
+                || self.repositories.iter().any(|pattern| pattern.matches(repository)))
+    }
+}
+
+impl fmt::Display for Selection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.media_types.iter().try_for_each(|media_type| write!(f, "{media_type} "))?;
+        writeln!(f)?;
+        self.repositories.iter().try_for_each(|pattern| write!(f, "{pattern} "))
+    }
+}
+
+pub(super) async fn run<L: EventLog>(
+    log: &L,
+    subscriber: &SubscriberName,
+    mut next: Option<Backfill>,
+    wants: &(dyn Fn(&Head) -> bool + Sync),
+) -> Result<(), L::Error> {
+    while let Some(from) = next {
+        let found = log.backfill_heads(&from, STEP).await?;
+        let last = found.last().filter(|_| found.len() == STEP);
+        let last = last.map(|head| (head.repository.clone(), head.sequence));
+        next = last.map(|reached| Backfill { through: from.through, reached: Some(reached) });
+        let wanted = found.into_iter().filter(|head| wants(head));
+        let due: Vec<_> = wanted.map(|head| (head.repository, head.sequence)).collect();
+        info!(%subscriber, events = due.len(), "Backfilling existing events");
+        log.advance_backfill(subscriber, due, next.as_ref()).await?;
+    }
+    Ok(())
+}
+
+/// Backfills what the cursors have passed while it was not selected. An interrupted one begins again, which changes
+/// nothing, since none of it was delivered. Without `wants`, it is left until the plugin asks for backfills.
+pub(super) async fn extend<L: EventLog>(
+    log: &L,
+    (subscriber, cursors): (&SubscriberName, &Cursors),
+    selection: &Selection,
+    wants: Option<&(impl Fn(&Head) -> bool + Sync)>,
+) -> Result<(), L::Error> {
+    if let Some(mut earlier) = log.selection(subscriber).await?.as_deref().map(Selection::parse) {
+        if earlier == *selection {
+            return Ok(());
+        }
+        let Some(wants) = wants else {
+            earlier.media_types.retain(|media_type| selection.media_types.contains(media_type));
+            if earlier.repositories.is_empty() {
+                earlier.repositories.clone_from(&selection.repositories);
+            }
+            return log.keep_selection(subscriber, earlier.to_string()).await;
+        };
+        let lanes: BTreeMap<_, _> = cursors.lanes.iter().cloned().collect();
+        let through = lanes.values().copied().fold(cursors.low, Ord::max);
+        let is_passed =
+            |head: &Head| head.sequence <= cursors.low || Some(&head.sequence) <= lanes.get(&head.repository);
+        let is_missed = |head: &Head| is_passed(head) && wants(head) && !earlier.covers(head);
+        run(log, subscriber, Some(Backfill { through, reached: None }), &is_missed).await?;
+    }
+    log.keep_selection(subscriber, selection.to_string()).await
+}
