@@ -262,7 +262,8 @@ impl Upgrade {
         let plugin = &self.plugin;
         match self.stage {
             Stage::Asking => "waits for a core to say whether its version is pinned".to_owned(),
-            Stage::Starting | Stage::Trial | Stage::Replacing => format!(
+            Stage::Starting => "its version is pinned; if the new program has another, that runs beside it for `gossamer policy canary`".to_owned(),
+Stage::Trial | Stage::Replacing => format!(
                 "its version is pinned, so the new one runs beside it; go on with `gossamer policy canary {plugin} {to}`, \
                  then `promote` or `rollback`"
             ),
