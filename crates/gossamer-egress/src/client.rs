@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use reqwest::header::{AUTHORIZATION, CONTENT_LENGTH, LOCATION, RETRY_AFTER};
+use reqwest::header::{AUTHORIZATION, CONTENT_LENGTH, LOCATION};
 use reqwest::redirect::{Attempt, Policy};
 use reqwest::{ClientBuilder, Method, Request, RequestBuilder, Response, StatusCode};
 use url::Url;
 
 use crate::netrc::Netrc;
+use crate::rate_limits::RateLimits;
 use crate::routes::check_literal;
 use crate::{Forbidden, Guard, GuardedResolver, InvalidSettings, Login, Routes, Settings, Status, Trust};
 
@@ -24,8 +25,17 @@ const IDLE_MAX: Duration = Duration::from_secs(15);
 /// The slowest upload, in bytes per second.
 const UPLOAD_RATE_MIN: u64 = 16 << 10;
 
-/// How long a request waits in total for a server that answers 429.
-const PATIENCE: Duration = Duration::from_secs(180);
+/// In the reason for a lost connection, these show that a setting or a name is wrong. rustls and the system's resolver
+/// tell that only in words once their errors have passed through hyper.
+const LASTING: [&str; 7] = [
+    "certificate",
+    "Certificate",
+    "corrupt message",
+    "GOSSAMER_EGRESS_ALLOW",
+    "is not public",
+    "not known",
+    "proxy authorization required",
+];
 
 /// Download servers redirect clients to a mirror, which may redirect them again.
 const REDIRECTS_MAX: usize = 5;
@@ -37,6 +47,7 @@ pub struct Client {
     pub(crate) routes: Routes,
     /// Without a limit on silence, which counts from the beginning of a request.
     uploads: Routes,
+    pub(crate) limits: RateLimits,
 }
 
 /// Why a request was not sent.
@@ -94,7 +105,12 @@ impl Client {
 
     fn routed(http: reqwest::Client, guard: Guard, settings: Settings) -> Self {
         let uploads = Routes::new(guard.clone(), settings.clone(), None, unlimited);
-        Self { http, routes: Routes::new(guard, settings, None, builder), uploads }
+        Self {
+            http,
+            routes: Routes::new(guard, settings, None, builder),
+            uploads,
+            limits: RateLimits::default(),
+        }
     }
 
     /// With the guard and the settings of the environment.
@@ -127,11 +143,7 @@ impl Client {
     /// Sends a request and follows its redirects, each on its own route. A host gets only its own credentials.
     /// [`Status::of`] a refusal says if any were withheld.
     pub async fn send(&self, request: RequestBuilder) -> Result<Response, SendError> {
-        let request = request.build();
-        let mut request = request.map_err(|error| SendError::Connection {
-            host: "the server".to_owned(),
-            reason: innermost(&error),
-        })?;
+        let mut request = built(request.build())?;
         let (first, netrc) = (request.url().clone(), self.routes.settings.netrc().await?);
         for _ in 0..=REDIRECTS_MAX {
             let url = request.url().clone();
@@ -210,25 +222,9 @@ impl Client {
     }
 }
 
-/// Sends a request again while the answer is 429, when the server says or after growing pauses. For commands: it may
-/// take minutes.
-pub async fn patiently<E, F: Future<Output = Result<Response, E>>>(
-    send: impl Fn() -> F,
-) -> Result<Response, E> {
-    let (mut waited, mut least) = (Duration::ZERO, Duration::from_millis(500));
-    loop {
-        let answer = send().await?;
-        let said = answer
-            .headers()
-            .get(RETRY_AFTER)
-            .and_then(|seconds| seconds.to_str().ok()?.trim().parse::<u32>().ok());
-        let pause = Duration::from_secs(said.unwrap_or_default().into()).max(least);
-        (waited, least) = (waited + pause, 2 * least);
-        if answer.status() != StatusCode::TOO_MANY_REQUESTS || waited > PATIENCE {
-            return Ok(answer);
-        }
-        tokio::time::sleep(pause).await;
-    }
+pub(crate) fn built(request: reqwest::Result<Request>) -> Result<Request, SendError> {
+    request
+        .map_err(|error| SendError::Connection { host: "the server".to_owned(), reason: innermost(&error) })
 }
 
 /// The whole body of an answer that must not be longer than this.
@@ -297,6 +293,11 @@ impl SendError {
     pub fn lost(url: &Url, error: &reqwest::Error) -> Self {
         Self::connection(url, why_lost(error))
     }
+
+    /// Whether another attempt may succeed.
+    pub fn may_pass(&self) -> bool {
+        matches!(self, Self::Connection { reason, .. } if !LASTING.iter().any(|words| reason.contains(words)))
+    }
 }
 
 fn why_lost(error: &reqwest::Error) -> String {
@@ -310,7 +311,7 @@ fn why_lost(error: &reqwest::Error) -> String {
 }
 
 /// The cause of an error without the URL.
-fn innermost(error: &reqwest::Error) -> String {
+pub(crate) fn innermost(error: &reqwest::Error) -> String {
     let mut cause: &dyn std::error::Error = error;
     while let Some(next) = cause.source() {
         cause = next;

@@ -2,10 +2,15 @@
 
 mod binding;
 mod client;
+mod fetch;
 mod findings;
+mod flights;
 mod guard;
+mod health;
 mod netrc;
+mod rate_limits;
 mod registry;
+mod retry;
 mod routes;
 mod settings;
 mod spool;
@@ -13,10 +18,14 @@ mod status;
 mod trust;
 mod tunnel;
 
-pub use client::{Client, RequestError, SendError, patiently, read};
+pub use client::{Client, RequestError, SendError, read};
+pub use fetch::{DOWNLOADS_MAX, patiently};
+pub use flights::{Flight, Flights, Reporter};
 pub use guard::{Forbidden, Guard, GuardedResolver, InvalidNetwork, Network};
+pub use health::Health;
 pub use netrc::Login;
-pub use registry::{MANIFEST_TYPES, RemoteRegistry, authorization};
+pub use registry::{MANIFEST_TYPES, RemoteRegistry, authorization, is_manifest_type, read_manifest};
+pub use retry::{Fetch, Retries};
 pub use routes::Routes;
 pub use settings::{InvalidSettings, Settings};
 pub use spool::{Follower, Spool};

@@ -1,68 +1,43 @@
 //! Requests to an OCI registry, with the tokens that it asks for.
 
-use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+mod lists;
+mod tokens;
+
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::{fmt, io};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use reqwest::header::{ACCEPT, AUTHORIZATION, LINK, WWW_AUTHENTICATE};
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use reqwest::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, WWW_AUTHENTICATE};
 use reqwest::{Method, RequestBuilder, Response, StatusCode};
-use serde::Deserialize;
-use serde::de::DeserializeOwned;
-use serde_json::Value;
+use tokio::time::Instant;
 use url::Url;
 
+use self::tokens::{Challenge, Scope, Token, Tokens};
 use crate::client::Credentials;
-use crate::{Client, Login, SendError, Status, patiently, read};
+use crate::fetch::Repeatable;
+use crate::{Client, Fetch, Login, SendError, Status, patiently, read};
 
 /// The value of `Accept` for every kind of manifest that a core stores.
 pub const MANIFEST_TYPES: &str = "application/vnd.oci.image.manifest.v1+json, application/vnd.oci.image.index.v1+json, \
      application/vnd.docker.distribution.manifest.v2+json, application/vnd.docker.distribution.manifest.list.v2+json";
 
-/// Repositories whose tokens are remembered. Beyond this number, all are forgotten.
-const TOKENS_MAX: usize = 1024;
-
 const TOKEN_BYTES_MAX: usize = 1 << 20;
 
-/// All pages of a list together: millions of names.
-const LIST_BYTES_MAX: usize = 256 << 20;
+const BLOBS: &str = "/blobs/";
 
 /// A registry, and one user of it.
 pub struct RemoteRegistry {
     client: Client,
     base: Url,
     /// The value of `Authorization`.
-    credentials: Option<String>,
-    tokens: Arc<Mutex<HashMap<TokenKey, Issued>>>,
+    credentials: Arc<Mutex<Option<String>>>,
+    credentials_file: Option<PathBuf>,
+    tokens: Tokens,
     is_patient: bool,
-}
-
-/// A token has the rights of the credentials that it was issued for, so local repositories share none.
-#[derive(PartialEq, Eq, Hash)]
-struct TokenKey {
-    local: Option<Arc<str>>,
-    remote: String,
-}
-
-struct Issued {
-    /// The value of `Authorization`.
-    token: String,
-    /// The token is used only while the settings give this login, so that a new binding holds at once.
-    login: Option<Login>,
-}
-
-/// The answer of a token server. Some give the token under both names.
-#[derive(Deserialize)]
-struct Token {
-    token: Option<String>,
-    access_token: Option<String>,
-}
-
-/// `Bearer realm="…",service="…",scope="…"`: where to get a token, and for what.
-struct Challenge {
-    realm: Url,
-    query: Vec<(String, String)>,
 }
 
 /// The value of `Authorization` for `user:password` or for a token, which never has a colon (RFC 6750).
@@ -70,15 +45,49 @@ pub fn authorization(secret: &str) -> String {
     if secret.contains(':') { format!("Basic {}", BASE64.encode(secret)) } else { format!("Bearer {secret}") }
 }
 
+/// Whether this is one of [`MANIFEST_TYPES`]. An index may list blobs, too.
+pub fn is_manifest_type(media_type: &str) -> bool {
+    MANIFEST_TYPES.split(", ").any(|known| known == media_type)
+}
+
+/// A manifest and its media type. The one in the manifest comes first: some servers send all as plain JSON.
+pub async fn read_manifest(answer: Response, bytes_max: usize) -> Result<(Bytes, String), SendError> {
+    #[derive(serde::Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Typed {
+        media_type: String,
+    }
+    let header = answer.headers().get(CONTENT_TYPE).and_then(|value| value.to_str().ok()?.split(';').next());
+    let header = header.unwrap_or_default().trim().to_owned();
+    let content = read(answer, bytes_max).await?;
+    let media_type = serde_json::from_slice(&content).map_or(header, |Typed { media_type }| media_type);
+    Ok((content, media_type))
+}
+
 // === impl RemoteRegistry ===
 
 impl RemoteRegistry {
     /// `credentials` is the value of `Authorization`. Without it, those of the client's settings count.
     pub fn new(client: Client, base: Url, credentials: Option<String>) -> Self {
-        Self { client, base, credentials, tokens: Arc::default(), is_patient: false }
+        let credentials = Arc::new(Mutex::new(credentials));
+        Self {
+            client,
+            base,
+            credentials,
+            credentials_file: None,
+            tokens: Tokens::default(),
+            is_patient: false,
+        }
     }
 
-    /// Sends every request [`patiently`].
+    /// Reads `user:password` or a token from this file for each request, so that a new one needs no restart. While it
+    /// has none, as in the middle of its replacement, the last one counts. A pipe is not read again.
+    #[must_use]
+    pub fn rotated_in(self, file: Option<&Path>) -> Self {
+        Self { credentials_file: file.filter(|file| file.is_file()).map(Path::to_owned), ..self }
+    }
+
+    /// Sends every request [`patiently`], and fetches with [`Fetch::PATIENT`].
     #[must_use]
     pub fn patient(self) -> Self {
         Self { is_patient: true, ..self }
@@ -87,11 +96,16 @@ impl RemoteRegistry {
     /// The same registry, asked by [`Client::for_repository`].
     #[must_use]
     pub fn for_repository(&self, repository: &str) -> Self {
+        self.with_client(self.client.for_repository(repository))
+    }
+
+    fn with_client(&self, client: Client) -> Self {
         Self {
-            client: self.client.for_repository(repository),
+            client,
             base: self.base.clone(),
-            credentials: self.credentials.clone(),
-            tokens: Arc::clone(&self.tokens),
+            credentials: Arc::clone(&self.credentials),
+            credentials_file: self.credentials_file.clone(),
+            tokens: self.tokens.clone(),
             is_patient: self.is_patient,
         }
     }
@@ -112,12 +126,107 @@ impl RemoteRegistry {
         path: &str,
         finish: impl Fn(RequestBuilder) -> io::Result<RequestBuilder>,
     ) -> Result<Response, SendError> {
-        let Credentials { login, withheld } = match self.credentials {
-            Some(_) => Credentials::default(),
-            None => self.client.credentials(self.base.host_str().unwrap_or_default()).await?,
+        let url = self.url(path)?;
+        let send = || self.send_once(&method, &url, &finish);
+        if self.is_patient { patiently(send).await } else { send().await }
+    }
+
+    /// Like [`send`](Self::send) for a request that changes nothing, which is repeated and continued as by
+    /// [`Client::fetch`]. The caller compares a blob with its digest.
+    pub fn fetch(
+        &self,
+        method: Method,
+        path: &str,
+        finish: impl Fn(RequestBuilder) -> RequestBuilder + Send + Sync + 'static,
+    ) -> BoxFuture<'static, Result<Response, SendError>> {
+        self.with_client(self.client.clone()).fetch_url(method, self.url(path), Box::new(finish))
+    }
+
+    fn fetch_url(
+        self,
+        method: Method,
+        url: Result<Url, SendError>,
+        finish: Box<dyn Fn(RequestBuilder) -> RequestBuilder + Send + Sync>,
+    ) -> BoxFuture<'static, Result<Response, SendError>> {
+        Box::pin(async move {
+            let url = url?;
+            let kind = split(url.path()).1;
+            let how = if self.is_patient { Fetch::PATIENT } else { Fetch::BRIEF };
+            let how = if kind == BLOBS { how.verified() } else { how };
+            // Registries that limit pulls count only a user's `GET`s of manifests, and go on answering the rest.
+            let user = self.logins().await?.1.login.map(|login| login.user);
+            let limit = format!("{:?} {user:?} {method} {kind}", url.origin());
+            let limits = self.client.limits.clone();
+            let shared = Arc::new((self, method.clone(), url.clone(), finish));
+            let attempt = Box::new(move |headers: http::HeaderMap| -> BoxFuture<'static, _> {
+                let shared = Arc::clone(&shared);
+                Box::pin(async move {
+                    let (this, method, url, finish) = &*shared;
+                    this.send_once(method, url, &|request| Ok(finish(request).headers(headers.clone()))).await
+                })
+            });
+            Repeatable { method, url, how, attempt, limits, limit }.fetch().await
+        })
+    }
+
+    /// Asks for a manifest of any kind, by its tag or digest.
+    pub async fn manifest(
+        &self,
+        method: Method,
+        repository: &str,
+        reference: &impl fmt::Display,
+    ) -> Result<Response, SendError> {
+        let path = format!("/v2/{repository}/manifests/{reference}");
+        self.fetch(method, &path, |request| request.header(ACCEPT, MANIFEST_TYPES)).await
+    }
+
+    fn url(&self, path: &str) -> Result<Url, SendError> {
+        self.base.join(path).map_err(|error| SendError::answer(&self.base, error))
+    }
+
+    /// Its own value of `Authorization`, or else what the client's settings have.
+    async fn logins(&self) -> Result<(Option<String>, Credentials), SendError> {
+        let mut current = None;
+        if let Some(file) = self.credentials_file.clone() {
+            let read = tokio::task::spawn_blocking(|| gossamer_disk::text::read_value(file).ok()).await;
+            current =
+                read.ok().flatten().filter(|secret| !secret.is_empty() && !secret.contains(char::is_control));
+        }
+        let own = {
+            let mut own = self.credentials.lock().unwrap_or_else(PoisonError::into_inner);
+            *own = current.as_deref().map(authorization).or(own.take());
+            own.clone()
         };
-        let send = || self.send_once(&method, path, login.as_ref(), &finish);
-        let mut answer = if self.is_patient { patiently(send).await } else { send().await }?;
+        match own {
+            Some(_) => Ok((own, Credentials::default())),
+            None => Ok((None, self.client.credentials(self.base.host_str().unwrap_or_default()).await?)),
+        }
+    }
+
+    async fn send_once(
+        &self,
+        method: &Method,
+        url: &Url,
+        finish: &impl Fn(RequestBuilder) -> io::Result<RequestBuilder>,
+    ) -> Result<Response, SendError> {
+        let (own, Credentials { login, withheld }) = self.logins().await?;
+        let prepare = |authorization: Option<String>| {
+            let mut request = self.client.request(method.clone(), url)?;
+            // An upload may continue on another host, which must not see the credentials.
+            if let Some(value) =
+                authorization.or_else(|| own.clone()).filter(|_| url.origin() == self.base.origin())
+            {
+                request = request.header(AUTHORIZATION, value);
+            }
+            finish(request).map_err(|error| SendError::connection(url, error))
+        };
+        let login = login.map(|Login { user, password }| authorization(&format!("{user}:{password}")));
+        let scope = Scope {
+            local: self.client.routes.settings.repository.clone(),
+            remote: split(url.path()).0.to_owned(),
+            credentials: own.clone().or(login),
+        };
+        let mut answer = self.send_with_token(scope, &prepare).await?;
         // A request with a token carries no note, although the token was asked for without the login.
         if withheld.is_some() {
             Status::note(&mut answer, withheld);
@@ -130,176 +239,60 @@ impl RemoteRegistry {
         Ok(answer)
     }
 
-    async fn send_once(
+    async fn send_with_token(
         &self,
-        method: &Method,
-        path: &str,
-        login: Option<&Login>,
-        finish: &impl Fn(RequestBuilder) -> io::Result<RequestBuilder>,
+        scope: Scope,
+        prepare: &impl Fn(Option<String>) -> Result<RequestBuilder, SendError>,
     ) -> Result<Response, SendError> {
-        let url = self.base.join(path).map_err(|error| SendError::answer(&self.base, error))?;
-        let end = ["/manifests/", "/blobs/", "/tags/", "/referrers/"]
-            .iter()
-            .filter_map(|kind| url.path().rfind(kind))
-            .max();
-        let repository = end.and_then(|end| url.path().get(..end)).unwrap_or(url.path());
-        let prepare = |authorization: Option<String>| {
-            let mut request = self.client.request(method.clone(), &url)?;
-            // An upload may continue on another host, which must not see the credentials.
-            if let Some(value) = authorization.filter(|_| url.origin() == self.base.origin()) {
-                request = request.header(AUTHORIZATION, value);
+        let mut known = self.tokens.get(&scope);
+        let (challenge, refused) = loop {
+            let has_token = known.is_some();
+            let answer = self.client.send(prepare(known.take())?).await?;
+            match self.challenge(&answer) {
+                Some(challenge) => break (challenge, answer),
+                // Not every registry says where to get a token when it refuses one that has expired.
+                None if has_token && matches!(answer.status().as_u16(), 400 | 401 | 403) => {
+                    self.tokens.remove(&scope)
+                }
+                None => return Ok(answer),
             }
-            finish(request).map_err(|error| SendError::connection(&url, error))
         };
-        let key =
-            TokenKey { local: self.client.routes.settings.repository.clone(), remote: repository.to_owned() };
-        let known = self.token(&key, login).or_else(|| self.credentials.clone());
-        let answer = self.client.send(prepare(known)?).await?;
-        let is_challenge =
-            answer.status() == StatusCode::UNAUTHORIZED && answer.url().origin() == self.base.origin();
-        let mut challenges = answer.headers().get_all(WWW_AUTHENTICATE).iter().filter(|_| is_challenge);
-        let Some(challenge) = challenges.find_map(|value| Challenge::parse(value.to_str().ok()?)) else {
-            return Ok(answer);
-        };
-        let issued = self.ask_for_token(&challenge, login).await?;
-        if !issued.status().is_success() {
-            return Ok(issued);
-        }
-        let token: Option<Token> = serde_json::from_slice(&read(issued, TOKEN_BYTES_MAX).await?).ok();
-        let token = token.and_then(|Token { token, access_token }| {
-            token.filter(|token| !token.is_empty()).or(access_token)
-        });
-        let token = format!(
-            "Bearer {}",
-            token.ok_or_else(|| SendError::answer(&challenge.realm, "it has no token"))?
-        );
-        {
-            let mut tokens = self.tokens();
-            if tokens.len() >= TOKENS_MAX {
-                tokens.clear();
-            }
-            tokens.insert(key, Issued { token: token.clone(), login: login.cloned() });
-        }
-        self.client.send(prepare(Some(token))?).await
-    }
-
-    /// Asks for a manifest of any kind, by its tag or digest.
-    pub async fn manifest(
-        &self,
-        method: Method,
-        repository: &str,
-        reference: &impl fmt::Display,
-    ) -> Result<Response, SendError> {
-        let path = format!("/v2/{repository}/manifests/{reference}");
-        self.send(method, &path, |request| Ok(request.header(ACCEPT, MANIFEST_TYPES))).await
-    }
-
-    /// What all pages of a list have under `key`, or the status with which it was refused.
-    pub async fn list<T: DeserializeOwned>(
-        &self,
-        path: &str,
-        key: &str,
-    ) -> Result<Result<Vec<T>, StatusCode>, SendError> {
-        let (mut items, mut next, mut room) = (Vec::new(), Some(path.to_owned()), LIST_BYTES_MAX);
-        while let Some(path) = next {
-            let answer = self.send(Method::GET, &path, Ok).await?;
-            if !answer.status().is_success() {
-                return Ok(Err(answer.status()));
-            }
-            next = next_page(&answer).filter(|next| *next != path);
-            let content = read(answer, room).await?;
-            room -= content.len();
-            let invalid =
-                |error| SendError::answer(&self.base, format!("it is not a list of {key}: {error}"));
-            let mut page: HashMap<String, Value> = serde_json::from_slice(&content).map_err(invalid)?;
-            let page: Option<Vec<T>> =
-                serde_json::from_value(page.remove(key).unwrap_or_default()).map_err(invalid)?;
-            items.extend(page.into_iter().flatten());
-        }
-        Ok(Ok(items))
-    }
-
-    async fn ask_for_token(
-        &self,
-        challenge: &Challenge,
-        login: Option<&Login>,
-    ) -> Result<Response, SendError> {
         let mut request = self.client.request(Method::GET, &challenge.realm)?.query(&challenge.query);
-        if challenge.realm.scheme() == "https" || self.base.scheme() == "http" {
-            if let Some(credentials) = &self.credentials {
-                request = request.header(AUTHORIZATION, credentials);
-            } else if let Some(Login { user, password }) = login {
-                request = request.basic_auth(user, Some(password));
-            }
+        let is_safe = challenge.realm.scheme() == "https" || self.base.scheme() == "http";
+        if let Some(credentials) = scope.credentials.as_ref().filter(|_| is_safe) {
+            request = request.header(AUTHORIZATION, credentials);
         }
+        let asked = Instant::now();
+        let issued = self.client.send(request).await?;
+        match issued.status().as_u16() {
+            200..=299 => {}
+            401 | 403 | 408 | 429 | 500 | 502..=599 => return Ok(issued),
+            // Callers would conclude from another status that the registry lacks what they have asked for.
+            _ => return Ok(refused),
+        }
+        let token = Token::parse(&read(issued, TOKEN_BYTES_MAX).await?, asked);
+        let token = token.ok_or_else(|| SendError::answer(&challenge.realm, "it has no token"))?;
+        let request = prepare(Some(token.header.clone()))?;
+        self.tokens.insert(scope, token);
         self.client.send(request).await
     }
 
-    fn token(&self, key: &TokenKey, login: Option<&Login>) -> Option<String> {
-        self.tokens()
-            .get(key)
-            .filter(|issued| issued.login.as_ref() == login)
-            .map(|issued| issued.token.clone())
-    }
-
-    fn tokens(&self) -> MutexGuard<'_, HashMap<TokenKey, Issued>> {
-        self.tokens.lock().unwrap_or_else(PoisonError::into_inner)
+    fn challenge(&self, answer: &Response) -> Option<Challenge> {
+        let is_challenge =
+            answer.status() == StatusCode::UNAUTHORIZED && answer.url().origin() == self.base.origin();
+        let mut challenges = answer.headers().get_all(WWW_AUTHENTICATE).iter().filter(|_| is_challenge);
+        challenges.find_map(|value| Challenge::parse(value.to_str().ok()?))
     }
 }
 
-fn next_page(answer: &Response) -> Option<String> {
-    let mut links = answer
-        .headers()
-        .get_all(LINK)
-        .iter()
-        .filter_map(|value| value.to_str().ok())
-        .flat_map(|text| text.split('<'));
-    let (target, _) =
-        links.find_map(|link| link.split_once('>').filter(|(_, relation)| relation.contains("next")))?;
-    answer.url().join(target).ok().map(String::from)
+/// The part of a path that names the repository, and the kind of what is asked of it.
+fn split(path: &str) -> (&str, &'static str) {
+    let kinds = ["/manifests/", BLOBS, "/tags/", "/referrers/"].into_iter();
+    kinds.filter_map(|kind| Some((path.rsplit_once(kind)?.0, kind))).max().unwrap_or((path, ""))
 }
 
 impl fmt::Debug for RemoteRegistry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("RemoteRegistry").field("host", &self.base.host_str()).finish_non_exhaustive()
-    }
-}
-
-// === impl Challenge ===
-
-impl Challenge {
-    fn parse(text: &str) -> Option<Self> {
-        let (scheme, mut rest) = text.split_once(' ')?;
-        if !scheme.eq_ignore_ascii_case("bearer") {
-            return None;
-        }
-        let (mut realm, mut query) = (None, Vec::new());
-        while let Some((key, after)) = rest.split_once("=\"") {
-            let (value, after) = after.split_once('"')?;
-            match key.trim_matches([',', ' ']) {
-                "realm" => realm = value.parse().ok(),
-                key @ ("service" | "scope") => query.push((key.to_owned(), value.to_owned())),
-                _ => {}
-            }
-            rest = after;
-        }
-        Some(Self { realm: realm?, query })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_challenge_says_where_to_get_a_token() {
-        let text = "Bearer realm=\"https://auth.test/token\",service=\"registry.test\",scope=\"repository:a/b:pull\"";
-        let challenge = Challenge::parse(text).unwrap();
-        assert_eq!(challenge.realm.as_str(), "https://auth.test/token");
-        let expected = [("service", "registry.test"), ("scope", "repository:a/b:pull")];
-        assert_eq!(challenge.query, expected.map(|(key, value)| (key.to_owned(), value.to_owned())));
-        for text in ["Basic realm=\"x\"", "Bearer", "Bearer realm=\"nowhere\"", "Bearer realm=\"https://a"] {
-            assert!(Challenge::parse(text).is_none(), "{text}");
-        }
     }
 }

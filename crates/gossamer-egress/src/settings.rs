@@ -7,6 +7,8 @@ use std::sync::Arc;
 use std::{fmt, fs};
 
 use hyper_util::client::proxy::matcher::{Intercept, Matcher};
+use rustls::SignatureScheme;
+use rustls::client::ResolvesClientCert;
 use rustls::crypto::aws_lc_rs::default_provider;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -41,9 +43,17 @@ pub struct Settings {
 pub(crate) struct Certificates {
     pub(crate) trust: Option<Trust>,
     /// The client's certificate.
-    own: Option<Arc<SingleCertAndKey>>,
+    own: Option<Arc<dyn ResolvesClientCert>>,
     /// Who may present it. Without a binding, everyone may.
     binding: Option<Binding>,
+}
+
+/// A client's certificate that is read again for each connection, so that a new one needs no restart.
+#[derive(Debug)]
+struct Rotated {
+    directory: PathBuf,
+    /// For the moment in which only one of certificate and key has been replaced.
+    first: Arc<dyn ResolvesClientCert>,
 }
 
 /// A variable of the environment cannot be used.
@@ -134,7 +144,7 @@ impl Settings {
     }
 
     /// The client certificate for this URL, if the repository may present it.
-    pub(crate) fn own_certificate(&self, url: &Url) -> Option<&Arc<SingleCertAndKey>> {
+    pub(crate) fn own_certificate(&self, url: &Url) -> Option<&Arc<dyn ResolvesClientCert>> {
         let (_, Certificates { own, binding, .. }) = self.certificates(url)?;
         own.as_ref()
             .filter(|_| binding.as_ref().is_none_or(|binding| binding.covers(self.repository.as_deref())))
@@ -179,7 +189,10 @@ fn variable(name: &str) -> Option<OsString> {
 fn hosts(directory: &Path) -> Result<BTreeMap<String, Certificates>, InvalidSettings> {
     let mut hosts = BTreeMap::new();
     for (name, path) in entries(directory).map_err(InvalidSettings::in_file(CERTS, directory))? {
-        let certificates = Certificates::read(&path).map_err(InvalidSettings::in_file(CERTS, &path))?;
+        let mut certificates = Certificates::read(&path).map_err(InvalidSettings::in_file(CERTS, &path))?;
+        if let Some(first) = certificates.own {
+            certificates.own = Some(Arc::new(Rotated { directory: path, first }));
+        }
         hosts.insert(name.to_ascii_lowercase(), certificates);
     }
     Ok(hosts)
@@ -243,12 +256,32 @@ impl Certificates {
         if chain.is_empty() {
             return Ok(Self { trust, own: None, binding: None });
         }
-        let certificates = CertificateDer::pem_slice_iter(chain.as_bytes()).collect::<Result<_, _>>()?;
-        let parsed = PrivateKeyDer::from_pem_slice(key.as_bytes())
-            .map_err(|_| "its *.key has no key without a passphrase")?;
-        let certified = CertifiedKey::from_der(certificates, parsed, &default_provider())?;
+        let certified = certified(chain, key)?;
         let trust = trust.or_else(Trust::of_process).map_or_else(Trust::of_system, Ok)?;
-        Ok(Self { trust: Some(trust), own: Some(Arc::new(certified.into())), binding: None })
+        Ok(Self { trust: Some(trust), own: Some(Arc::new(SingleCertAndKey::from(certified))), binding: None })
+    }
+}
+
+fn certified(chain: &str, key: &str) -> Result<CertifiedKey, Cause> {
+    let certificates = CertificateDer::pem_slice_iter(chain.as_bytes()).collect::<Result<_, _>>()?;
+    let key = PrivateKeyDer::from_pem_slice(key.as_bytes())
+        .map_err(|_| "its *.key has no key without a passphrase")?;
+    Ok(CertifiedKey::from_der(certificates, key, &default_provider())?)
+}
+
+// === impl Rotated ===
+
+impl ResolvesClientCert for Rotated {
+    fn resolve(&self, issuers: &[&[u8]], schemes: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
+        let files = entries(&self.directory).unwrap_or_default();
+        let read =
+            |ending| gossamer_disk::text::read(files.iter().find(|(name, _)| name.ends_with(ending))?.1).ok();
+        let current = read(".cert").zip(read(".key")).and_then(|(chain, key)| certified(&chain, &key).ok());
+        current.map(Arc::new).or_else(|| self.first.resolve(issuers, schemes))
+    }
+
+    fn has_certs(&self) -> bool {
+        true
     }
 }
 

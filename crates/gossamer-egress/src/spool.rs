@@ -71,7 +71,12 @@ impl Follower {
 
     /// The content from its beginning.
     pub fn into_stream(self) -> impl Stream<Item = io::Result<Bytes>> + Send + 'static {
-        stream::try_unfold((self, 0), async |(mut follower, at)| {
+        self.stream_from(0)
+    }
+
+    /// The content from this offset to its end.
+    pub fn stream_from(self, offset: u64) -> impl Stream<Item = io::Result<Bytes>> + Send + 'static {
+        stream::try_unfold((self, offset), async |(mut follower, at)| {
             let length = follower.available(at).await?.min(CHUNK_BYTES);
             let (file, mut chunk) = (Arc::clone(&follower.file), vec![0; length as usize]);
             let chunk = spawn_blocking(move || file.read_exact_at(&mut chunk, at).map(|()| chunk)).await??;
@@ -81,7 +86,10 @@ impl Follower {
 
     /// How many bytes can be read at this offset; 0 at the end.
     async fn available(&mut self, at: u64) -> io::Result<u64> {
-        let reached = self.progress.wait_for(|progress| progress.is_whole || progress.written > at + 1).await;
+        let reached = self
+            .progress
+            .wait_for(|progress| progress.is_whole || progress.written.saturating_sub(1) > at)
+            .await;
         let Progress { written, is_whole } =
             *reached.map_err(|_| io::Error::other("the download has failed"))?;
         Ok(written.saturating_sub(at + u64::from(!is_whole)))

@@ -73,7 +73,7 @@ impl Trust {
     }
 
     /// The same, with a certificate of the client.
-    pub(crate) fn presenting(&self, own: Arc<rustls::sign::SingleCertAndKey>) -> Self {
+    pub(crate) fn presenting(&self, own: Arc<dyn rustls::client::ResolvesClientCert>) -> Self {
         let mut config = self.0.clone();
         config.client_auth_cert_resolver = own;
         // Servers on OpenSSL that ask for certificates fail a resumption unless they were set up for it.

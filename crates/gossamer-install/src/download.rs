@@ -2,11 +2,10 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use futures::stream::{BoxStream, StreamExt as _, TryStreamExt as _};
-use gossamer_egress::Client;
+use gossamer_egress::{Client, Fetch};
 use gossamer_oci::{Digest, RepositoryName};
 use object_store::ObjectStore;
 use reqwest::header::{AUTHORIZATION, CONTENT_RANGE, ETAG, HeaderMap, IF_RANGE, LAST_MODIFIED, RANGE};
@@ -24,12 +23,11 @@ use crate::{Cause, Error, objects};
 /// The largest artifact. Plugins with a Python interpreter and models have some hundred MiB.
 const BYTES_MAX: u64 = 4 << 30;
 
-/// Attempts in a row that bring nothing, with pauses that double from the first one.
-const FRUITLESS_MAX: u32 = 4;
-const PAUSE: Duration = Duration::from_millis(250);
-
-/// Attempts in total, for a connection that always breaks after a while.
+/// Attempts at an object of a bucket, whose connection may always break after a while.
 const ATTEMPTS_MAX: u32 = 100;
+
+/// The same over HTTP, where each attempt repeats and continues by itself. Another helps if the content has changed.
+const FETCHES_MAX: u32 = 3;
 
 /// Told the bytes that are there, and the total if it is known.
 pub(crate) type Watch<'a> = &'a dyn Fn(u64, Option<u64>);
@@ -76,16 +74,21 @@ impl Remote {
             return export.run(to).await.map(Some);
         }
         let mut partial = Partial::open(to, is_pinned).await.map_err(Error::files("write", to))?;
-        let (mut fruitless, mut attempts) = (0, 0);
+        let is_fetched = matches!(self, Self::Http { .. } | Self::Blob { .. });
+        let how = if is_pinned { Fetch::PATIENT.verified() } else { Fetch::PATIENT };
+        let (mut retries, mut attempts) = (how.retries(), 0);
         loop {
             let before = partial.length;
-            let result = self.attempt(&mut partial, to, watch).await;
+            let result = self.attempt(&mut partial, to, how, watch).await;
             attempts += 1;
-            fruitless = if partial.length > before { 0 } else { fruitless + 1 };
+            let has_progressed = partial.length != before;
+            if has_progressed {
+                retries.reset();
+            }
+            let is_worth_it =
+                if is_fetched { has_progressed && attempts < FETCHES_MAX } else { attempts < ATTEMPTS_MAX };
             match result {
-                Err(Error::Download { .. }) if fruitless < FRUITLESS_MAX && attempts < ATTEMPTS_MAX => {
-                    tokio::time::sleep(gossamer_failure::backoff(PAUSE, Duration::MAX, fruitless)).await;
-                }
+                Err(Error::Download { .. }) if is_worth_it && retries.wait().await => {}
                 result => return result.map(|()| None),
             }
             if !is_pinned && partial.validator.is_none() {
@@ -94,10 +97,16 @@ impl Remote {
         }
     }
 
-    async fn attempt(&self, partial: &mut Partial, to: &Path, watch: Watch<'_>) -> Result<(), Error> {
+    async fn attempt(
+        &self,
+        partial: &mut Partial,
+        to: &Path,
+        how: Fetch,
+        watch: Watch<'_>,
+    ) -> Result<(), Error> {
         let place = self.place();
         let Reply { offset, total, validator, mut body } =
-            self.open(partial.length, partial.validator.as_deref()).await?;
+            self.open(partial.length, partial.validator.as_deref(), how).await?;
         if offset != partial.length {
             partial.cut(offset).await.map_err(Error::files("write", to))?;
         }
@@ -118,7 +127,7 @@ impl Remote {
         Ok(())
     }
 
-    async fn open(&self, from: u64, validator: Option<&str>) -> Result<Reply, Error> {
+    async fn open(&self, from: u64, validator: Option<&str>, how: Fetch) -> Result<Reply, Error> {
         match self {
             Self::Http { http, url, credentials } => {
                 let place = self.place();
@@ -128,11 +137,14 @@ impl Remote {
                     if let Some(credentials) = credentials {
                         request = request.header(AUTHORIZATION, credentials.header());
                     }
-                    http.send(range(request, from, validator)).await.map_err(Error::unsent(&place))
+                    http.fetch(range(request, from, validator), how).await.map_err(Error::unsent(&place))
                 };
-                let mut response = gossamer_egress::patiently(|| ask(from)).await?;
-                // The content has become shorter.
-                if response.status() == StatusCode::RANGE_NOT_SATISFIABLE {
+                let mut response = ask(from).await?;
+                // The content has become shorter, or it has changed and the server ignores `If-Range`.
+                let is_other = validator.is_some() && validator_of(&response).as_deref() != validator;
+                if response.status() == StatusCode::RANGE_NOT_SATISFIABLE
+                    || (is_other && response.status() == StatusCode::PARTIAL_CONTENT)
+                {
                     response = ask(0).await?;
                 }
                 reply(response, from, &place)
@@ -191,11 +203,15 @@ pub(crate) fn reply(response: Response, from: u64, place: &str) -> Result<Reply,
         status => return Err(Error::Refused { place: place.to_owned(), status: status.as_u16() }),
     };
     let total = response.content_length().map(|length| offset + length);
-    let text = |name| response.headers().get(name)?.to_str().ok().map(str::to_owned);
-    // A weak tag does not promise the same bytes.
-    let validator = text(ETAG).filter(|tag| !tag.starts_with("W/")).or_else(|| text(LAST_MODIFIED));
+    let validator = validator_of(&response);
     let body = response.bytes_stream().map_err(|error| Cause::from(error.without_url())).boxed();
     Ok(Reply { offset, total, validator, body })
+}
+
+fn validator_of(response: &Response) -> Option<String> {
+    let text = |name| response.headers().get(name)?.to_str().ok().map(str::to_owned);
+    // A weak tag does not promise the same bytes.
+    text(ETAG).filter(|tag| !tag.starts_with("W/")).or_else(|| text(LAST_MODIFIED))
 }
 
 /// The first byte of `bytes 100-199/200`.

@@ -5,10 +5,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 use futures::StreamExt as _;
-use gossamer_egress::{MANIFEST_TYPES, RemoteRegistry};
+use gossamer_egress::RemoteRegistry;
 use gossamer_oci::push::{BlobPush, Step};
 use gossamer_oci::{Descriptor, Digest, Manifest, MediaType, Reference, RepositoryName};
-use reqwest::header::{ACCEPT, CONTENT_LENGTH, CONTENT_TYPE, HeaderMap, LOCATION};
+use reqwest::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderMap, LOCATION};
 use reqwest::{Body, Method, RequestBuilder, Response};
 use serde::Deserialize;
 use tokio_util::io::ReaderStream;
@@ -93,9 +93,8 @@ impl Registry {
         reference: &Reference,
     ) -> Result<(Digest, Manifest, Vec<u8>), Error> {
         let place = format!("{}v2/{repository}/manifests/{reference}", self.base);
-        let path = format!("/v2/{repository}/manifests/{reference}");
-        let response =
-            self.send(Method::GET, &path, |request| Ok(request.header(ACCEPT, MANIFEST_TYPES))).await?;
+        let response = self.remote.manifest(Method::GET, repository.as_str(), reference).await;
+        let response = response.map_err(Error::unsent(&place))?;
         let media_type: Option<MediaType> = header(response.headers(), CONTENT_TYPE.as_str())
             .and_then(|text| text.split(';').next()?.parse().ok());
         let content = read(reply(response, 0, &place)?, Manifest::SIZE_MAX, &place).await?;
@@ -117,8 +116,9 @@ impl Registry {
         from: u64,
     ) -> Result<Reply, Error> {
         let path = format!("/v2/{repository}/blobs/{digest}");
-        let response = self.send(Method::GET, &path, |request| Ok(range(request, from, None))).await?;
-        reply(response, from, &format!("{repository}@{digest}"))
+        let place = format!("{repository}@{digest}");
+        let response = self.remote.fetch(Method::GET, &path, move |request| range(request, from, None)).await;
+        reply(response.map_err(Error::unsent(&place))?, from, &place)
     }
 
     /// The whole content of a small blob.

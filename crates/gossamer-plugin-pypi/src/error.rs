@@ -45,6 +45,11 @@ pub(crate) enum ApiError {
     Withheld(String),
     #[error("cannot read the stored upstream, so nothing is fetched until it is set again: {0}")]
     UnreadableSetting(String),
+    #[error("the upstream index is slow or busy; try again")]
+    UpstreamBusy,
+    /// Of work that several requests have waited for.
+    #[error(transparent)]
+    Shared(#[from] std::sync::Arc<ApiError>),
     #[error("internal error")]
     Internal(#[source] Box<dyn std::error::Error + Send + Sync>),
 }
@@ -65,7 +70,8 @@ impl ApiError {
             Self::Denied(_) => StatusCode::FORBIDDEN,
             Self::Full(_) => StatusCode::INSUFFICIENT_STORAGE,
             Self::Unavailable(_) => StatusCode::SERVICE_UNAVAILABLE,
-            Self::Busy | Self::NotStoredYet => StatusCode::SERVICE_UNAVAILABLE,
+            Self::Busy | Self::NotStoredYet | Self::UpstreamBusy => StatusCode::SERVICE_UNAVAILABLE,
+            Self::Shared(error) => error.status(),
             Self::Upstream | Self::Withheld(_) => StatusCode::BAD_GATEWAY,
             Self::UnreadableSetting(_) | Self::Internal(_) => StatusCode::INTERNAL_SERVER_ERROR,
         }

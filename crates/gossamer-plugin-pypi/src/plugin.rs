@@ -55,7 +55,7 @@ impl Plugin for Pypi {
     }
 
     fn findings(&self) -> Vec<Finding> {
-        self.upstreams.client.findings(Finding::new)
+        self.upstreams.findings()
     }
 
     async fn on_start(&self, key: &str) {

@@ -5,13 +5,12 @@ mod page_cache;
 mod pull;
 mod setting;
 
-use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
-use axum::response::{IntoResponse as _, Response};
-use gossamer_egress::{Client, InvalidSettings};
-use gossamer_sdk::{Checksum, Context, RegistryClient, Tag};
+use axum::response::Response;
+use gossamer_egress::{Client, Flights, Health, InvalidSettings, Status};
+use gossamer_sdk::{Checksum, Context, Digest, Finding, RegistryClient, Tag};
 use tokio::sync::Semaphore;
 use tokio_util::task::TaskTracker;
 use url::Url;
@@ -21,8 +20,7 @@ use crate::keyed_state::KeyedState;
 use crate::names::Place;
 use crate::page::{Entry, ProjectPage};
 use crate::page_format::PageFormat;
-use page_cache::CacheEntry;
-use pull::{Pull, Wanted};
+use pull::{Stage, Wanted};
 pub(crate) use setting::Setting;
 
 /// The type of the manifests that hold content from an upstream. No plugin claims it, so they create no events.
@@ -30,6 +28,9 @@ const CONFIG_TYPE: &str = "application/vnd.gossamer.pypi.upstream.v1.config+json
 
 /// Concurrent downloads. Others wait.
 const FETCHES_MAX: usize = 16;
+
+/// Pages, and files, that are being fetched or wait for that. Beyond this number, clients are told to try again later.
+const FLIGHTS_MAX: usize = 256;
 
 /// The suffix of a file's name that refers to its metadata (PEP 658).
 const METADATA: &str = ".metadata";
@@ -41,11 +42,15 @@ pub(crate) struct Upstreams {
     registry: RegistryClient,
     /// For the settings, which users read and change, and for files that a policy judges.
     for_user: RegistryClient,
-    pub(crate) client: Client,
+    client: Client,
+    health: Health,
     /// For files being downloaded.
     directory: PathBuf,
-    page_cache: KeyedState<tokio::sync::Mutex<CacheEntry>>,
-    pulls: Mutex<HashMap<String, Pull>>,
+    /// The digests under which the registry has the pages.
+    pages: Flights<String, Result<Digest, Arc<ApiError>>>,
+    /// The upstream's entity tag for each page.
+    etags: KeyedState<Mutex<Option<(Digest, String)>>>,
+    pulls: Flights<String, Stage>,
     fetches: Semaphore,
     tasks: TaskTracker,
 }
@@ -59,11 +64,17 @@ impl Upstreams {
             for_user: context.registry.clone(),
             client: Client::from_env()?,
             directory: context.directory.clone(),
-            page_cache: KeyedState::default(),
-            pulls: Mutex::default(),
+            health: Health::new("pypi".to_owned()),
+            pages: Flights::new(FLIGHTS_MAX),
+            etags: KeyedState::default(),
+            pulls: Flights::new(FLIGHTS_MAX),
             fetches: Semaphore::new(FETCHES_MAX),
             tasks: TaskTracker::new(),
         })
+    }
+
+    pub(crate) fn findings(&self) -> Vec<Finding> {
+        self.health.finding(Finding::new).into_iter().chain(self.client.findings(Finding::new)).collect()
     }
 
     /// The client with the credentials of the project's repository.
@@ -72,7 +83,11 @@ impl Upstreams {
     }
 
     /// The page of a project that does not exist locally, in the requested format.
-    pub(crate) async fn page(&self, place: &Place, format: PageFormat) -> Result<Response, ApiError> {
+    pub(crate) async fn page(
+        self: &Arc<Self>,
+        place: &Place,
+        format: PageFormat,
+    ) -> Result<Response, ApiError> {
         let setting = self.setting(&place.repository).await?;
         let page = self.upstream_page(place, &setting).await?.relative();
         format.answer(&page)
@@ -91,9 +106,19 @@ impl Upstreams {
         let wanted = wanted(&page, name).ok_or_else(|| ApiError::NotFound(name.to_owned()))?;
         let pull = self.pull(place, &setting, wanted)?;
         if is_judged {
-            return Ok(pull.answer_from(&self.for_user, place).await?.into_response());
+            pull.stored(&self.for_user, place).await
+        } else {
+            pull.streamed(&self.registry, place).await
         }
-        Ok(pull.answer().await?.into_response())
+    }
+}
+
+/// What a client is told if the upstream has not sent something, with its answer if there was one.
+fn refusal(status: Option<&Status>) -> ApiError {
+    match (status.and_then(Status::withheld), status.map(Status::code)) {
+        (Some(withheld), _) => ApiError::Withheld(withheld.to_owned()),
+        (None, Some(reqwest::StatusCode::TOO_MANY_REQUESTS)) => ApiError::UpstreamBusy,
+        (None, _) => ApiError::Upstream,
     }
 }
 

@@ -64,6 +64,7 @@ fn only_the_repositories_of_a_binding_get_its_login_or_certificate_and_doctor_na
         "caches = [{{ prefix = 'hub', url = '{URL}', allow = ['127.0.0.1'], default_namespace = 'library' }}]"
     );
     let world = world.with_web().with_rsync().with_core(&cache, &["yum", "mirror", "ostree", "pypi"]);
+    names_what_is_unbound_or_invalid(&world);
 
     // The bound repository comes first, so that its connections and tokens are there to be taken.
     let yum = |url: &str| format!("gossamer yum mirror $r {url}; gossamer yum sync $r");
@@ -99,7 +100,8 @@ fn only_the_repositories_of_a_binding_get_its_login_or_certificate_and_doctor_na
     world
         .sh(&format!("tail -c +4 netrc | tr -d '\\r' >plain; curl -f --netrc-file plain {URL}/rpms/ -o got"));
 
-    names_what_is_unbound_or_invalid(&world);
+    let page = world.fails(super::HOST, "GOSSAMER_TOKEN_FILE=admin.token gossamer doctor");
+    assert!(page.contains("upstream-failing") && !page.contains("secret"), "{page}");
     world.sh("sed -i 's|,hub/library/..||' netrc");
     world.refuses(&manifest("library/app"), &withheld("hub/library/app"));
     assert!(!world.sh("cat core.log yum.log mirror.log ostree.log pypi.log").contains("-secret"));

@@ -38,5 +38,8 @@ fn mirrors_use_the_proxy_the_certificates_and_the_passwords_of_their_process_and
     );
     assert!(!proxied.contains("registry.example.org") && !proxied.contains("127.0.0.2"), "{proxied}");
     assert!(!(world.read("yum.log") + &world.read("mirror.log")).contains("secret"));
+    // A new client certificate holds without a restart, and this one is not trusted.
+    world.sh("cd certs/mirror*; openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=other -keyout own.key -out own.cert");
+    world.refuses(&sync("https://mirror.example.org:8443"), "mirror.example.org");
     world.refuses("sed -i s/the-/another-/ netrc; gossamer mirror sync os", "auth failed");
 }

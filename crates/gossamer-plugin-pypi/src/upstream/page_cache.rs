@@ -1,17 +1,17 @@
 //! The upstream's page of a project: requested again when it is outdated, and remembered in case the upstream is down.
 
 use std::collections::BTreeMap;
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use axum::body::to_bytes;
 use bytes::Bytes;
-use gossamer_egress::{RequestError, SendError, Status, read};
+use gossamer_egress::{Fetch, RequestError, SendError, Status, read};
 use gossamer_sdk::{Chain, Descriptor, Digest, Image, Precondition, Reference};
 use reqwest::{Method, StatusCode, header};
-use tokio::time::Instant;
 use tracing::warn;
 
-use super::{CONFIG_TYPE, Setting, Upstreams, tag};
+use super::{CONFIG_TYPE, Setting, Upstreams, refusal, tag};
 use crate::error::ApiError;
 use crate::names::Place;
 use crate::page::{PAGE_BYTES_MAX, ProjectPage};
@@ -32,36 +32,23 @@ const NOTHING_FRESH: Duration = Duration::from_secs(60);
 /// How long an upstream that did not answer is left alone.
 const SILENCE_FRESH: Duration = Duration::from_secs(10);
 
-/// From the request to the last byte of the answer. Installers give up after 15 s.
-const ANSWER_MAX: Duration = Duration::from_secs(10);
+/// How long a client waits for a page if an older one is stored, and if none is. Installers give up after 15 s.
+const REVALIDATION_MAX: Duration = Duration::from_secs(3);
+const WAIT_MAX: Duration = Duration::from_secs(10);
 
-/// The last answer about a project.
-#[derive(Debug, Default)]
-pub(super) struct CacheEntry {
-    /// When to ask again.
-    until: Option<Instant>,
-    page: CachedPage,
-    etag: Option<String>,
-    /// The credentials that were withheld from the last request, if that was refused.
-    withheld: Option<String>,
-}
-
-#[derive(Clone, Copy, Debug, Default)]
-enum CachedPage {
-    /// An unusable answer.
-    #[default]
-    Unusable,
-    /// The project does not exist.
-    Nothing,
-    /// The page, as stored in the registry.
-    Page(Digest),
-}
+/// From the request to the last byte of the answer, with or without a client.
+const ANSWER_MAX: Duration = Duration::from_secs(120);
 
 /// One answer.
 enum Answer {
     Same,
     Nothing,
-    Page { page: ProjectPage, etag: Option<String> },
+    Page {
+        page: ProjectPage,
+        etag: Option<String>,
+        /// It is HTML without a link to a file, like a proxy's page for logging in.
+        is_blank: bool,
+    },
 }
 
 /// Why there is no usable answer.
@@ -73,6 +60,8 @@ enum NoAnswer {
     Forbidden(#[from] RequestError),
     #[error("it redirects from https to http")]
     Downgrade,
+    #[error("its page no longer lists any file")]
+    Blank,
     #[error("it answered {0}")]
     Status(Status),
     #[error("its page is neither HTML nor JSON as specified by PEP 691")]
@@ -84,63 +73,68 @@ enum NoAnswer {
 impl Upstreams {
     /// The upstream's page of a project, with the upstream's URLs.
     pub(super) async fn upstream_page(
-        &self,
+        self: &Arc<Self>,
         place: &Place,
         setting: &Setting,
     ) -> Result<ProjectPage, ApiError> {
-        let slot = self.page_cache.of(&format!("{place} {}", setting.digest));
-        let mut entry = slot.lock().await;
-        if entry.until.is_none_or(|until| until <= Instant::now()) {
-            self.refresh(place, setting, &mut entry).await?;
-        }
-        let page = match entry.page {
-            CachedPage::Unusable => {
-                return Err(entry.withheld.clone().map_or(ApiError::Upstream, ApiError::Withheld));
-            }
-            CachedPage::Nothing => return Err(ApiError::NotFound(place.to_string())),
-            CachedPage::Page(digest) => self.remembered(place, &digest).await?,
+        let key = format!("{place} {}", setting.digest);
+        let flight = self.pages.join(key.clone(), |reporter| {
+            let (this, place, setting, key) = (Arc::clone(self), place.clone(), setting.clone(), key.clone());
+            self.tasks.spawn(async move {
+                let refreshed = this.refresh(&place, &setting, &key).await;
+                let (page, fresh) = refreshed.unwrap_or_else(|error| (Err(error), Duration::ZERO));
+                reporter.finish(page.map_err(Arc::new), fresh);
+            });
+        });
+        let within = async |patience| flight.clone()?.result_within(patience).await;
+        let digest = match within(REVALIDATION_MAX).await {
+            Some(digest) => digest?,
+            None => match self.last(place, setting).await? {
+                Some(last) => last,
+                None => within(WAIT_MAX).await.ok_or(ApiError::UpstreamBusy)??,
+            },
         };
+        let page = self.remembered(place, &digest).await?;
         if page.is_none() {
-            *entry = CacheEntry::default(); // it was deleted from the registry
+            self.pages.forget(&key); // it was deleted from the registry
         }
         page.ok_or(ApiError::Upstream)
     }
 
+    /// What clients get, and for how long.
     async fn refresh(
         &self,
         place: &Place,
         setting: &Setting,
-        entry: &mut CacheEntry,
-    ) -> Result<(), ApiError> {
-        entry.withheld = None;
-        let (page, fresh) = match self.fetch(place, setting, entry.etag.as_deref()).await {
-            Ok(Answer::Same) => (entry.page, PAGE_FRESH),
-            Ok(Answer::Nothing) => (CachedPage::Nothing, NOTHING_FRESH),
-            Ok(Answer::Page { page, etag }) => {
-                entry.etag = etag;
-                (CachedPage::Page(self.remember(place, setting, &page).await?), PAGE_FRESH)
+        key: &str,
+    ) -> Result<(Result<Digest, ApiError>, Duration), ApiError> {
+        let (last, slot) = (self.last(place, setting).await?, self.etags.of(key));
+        let known = || slot.lock().unwrap_or_else(PoisonError::into_inner);
+        let etag = known().clone().filter(|(digest, _)| last == Some(*digest)).map(|(_, etag)| etag);
+        let answer = match (self.fetch(place, setting, etag.as_deref()).await, last) {
+            (Ok(Answer::Page { is_blank: true, .. }), Some(last))
+                if self.remembered(place, &last).await?.is_some_and(|page| !page.files().is_empty()) =>
+            {
+                Err(NoAnswer::Blank)
+            }
+            (answer, _) => answer,
+        };
+        let failure = answer.as_ref().err().map(|error| format!("{}: {}", place.project, Chain(error)));
+        self.health.record(&format!("pages of {}", place.repository), failure);
+        Ok(match answer {
+            Ok(Answer::Same) => (last.ok_or(ApiError::Upstream), PAGE_FRESH),
+            Ok(Answer::Nothing) => (Err(ApiError::NotFound(place.to_string())), NOTHING_FRESH),
+            Ok(Answer::Page { page, etag, .. }) => {
+                let digest = self.remember(place, setting, &page).await?;
+                *known() = etag.map(|etag| (digest, etag));
+                (Ok(digest), PAGE_FRESH)
             }
             Err(error) => {
-                if let NoAnswer::Status(status) = &error {
-                    entry.withheld = status.withheld().map(str::to_owned);
-                }
-                let last = match entry.page {
-                    CachedPage::Unusable | CachedPage::Nothing => self.last(place, setting).await?,
-                    CachedPage::Page(digest) => Some(digest),
-                };
-                warn!(
-                    %place, error = %Chain(&error), is_remembered = last.is_some(),
-                    "Cannot get a page from an upstream"
-                );
-                (last.map_or(CachedPage::Unusable, CachedPage::Page), SILENCE_FRESH)
+                warn!(%place, error = %Chain(&error), is_remembered = last.is_some(), "Cannot get a page from an upstream");
+                let status = if let NoAnswer::Status(status) = &error { Some(status) } else { None };
+                (last.ok_or_else(|| refusal(status)), SILENCE_FRESH)
             }
-        };
-        if !matches!(page, CachedPage::Page(_)) {
-            entry.etag = None; // it was the digest of a page
-        }
-        entry.page = page;
-        entry.until = Some(Instant::now() + fresh);
-        Ok(())
+        })
     }
 
     async fn fetch(&self, place: &Place, setting: &Setting, etag: Option<&str>) -> Result<Answer, NoAnswer> {
@@ -151,13 +145,13 @@ impl Upstreams {
         if let Some(etag) = etag {
             request = request.header(header::IF_NONE_MATCH, etag);
         }
-        let answer = client.send(request).await?;
+        let answer = client.fetch(request, Fetch::BRIEF).await?;
         if url.scheme() == "https" && answer.url().scheme() != "https" {
             return Err(NoAnswer::Downgrade); // anyone could have changed the hashes on the way
         }
         match answer.status() {
             StatusCode::OK => {}
-            StatusCode::NOT_MODIFIED => return Ok(Answer::Same),
+            StatusCode::NOT_MODIFIED if etag.is_some() => return Ok(Answer::Same),
             StatusCode::NOT_FOUND => return Ok(Answer::Nothing),
             _ => return Err(NoAnswer::Status(Status::of(&answer))),
         }
@@ -167,8 +161,16 @@ impl Upstreams {
             return Err(NoAnswer::Unreadable(None));
         }
         let (etag, base) = (text(header::ETAG).map(str::to_owned), answer.url().clone());
-        let page = super::foreign::parse(&read(answer, PAGE_BYTES_MAX).await?, &base, &place.project);
-        Ok(Answer::Page { page: page.map_err(|error| NoAnswer::Unreadable(Some(error)))?, etag })
+        let is_html = text(header::CONTENT_TYPE).unwrap_or_default().contains("html");
+        let content = read(answer, PAGE_BYTES_MAX).await?;
+        let is_of_index = || {
+            ["pypi:repository-version", "Links for"]
+                .iter()
+                .any(|mark| String::from_utf8_lossy(&content).contains(mark))
+        };
+        let page = super::foreign::parse(&content, &base, &place.project);
+        let page = page.map_err(|error| NoAnswer::Unreadable(Some(error)))?;
+        Ok(Answer::Page { is_blank: is_html && page.files().is_empty() && !is_of_index(), page, etag })
     }
 
     /// Stores a page in the registry and returns its digest.

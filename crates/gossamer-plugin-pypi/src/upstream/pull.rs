@@ -1,27 +1,25 @@
 //! Downloads from an upstream: each file is fetched once for all concurrent clients, and streamed to them as it
 //! arrives.
 
-use std::collections::HashMap;
-use std::sync::{Arc, MutexGuard, OnceLock, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::http::header;
-use axum::response::IntoResponse;
-use gossamer_egress::{Follower, SendError, Spool, Status};
+use axum::http::{Method, StatusCode, header};
+use axum::response::{IntoResponse as _, Response};
+use gossamer_egress::{Fetch, Flight, Follower, Reporter, SendError, Spool, Status};
 use gossamer_sdk::{Chain, Checksum, Digest, Image, PluginError, Precondition, RegistryClient, Verifier};
-use tokio::sync::watch;
 use tokio::time::timeout;
 use tracing::{info, warn};
 use url::Url;
 
-use super::{CONFIG_TYPE, Setting, Upstreams, tag};
+use super::{CONFIG_TYPE, Setting, Upstreams, refusal, tag};
 use crate::error::ApiError;
 use crate::file::FILE_TYPE;
 use crate::names::Place;
 
-/// Concurrent downloads, each with a file on disk; beyond this number, clients are told to try again later.
-const PULLS_MAX: usize = 256;
+/// How long the upstream is not asked again for a file that it lacks.
+const MISSING_FOR: Duration = Duration::from_secs(10);
 
 /// Largest file, in bytes. The largest existing wheels have about 3 GB.
 const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024 * 1024;
@@ -39,16 +37,18 @@ pub(super) struct Wanted {
     pub(super) size: Option<u64>,
 }
 
-/// A file being downloaded.
+/// How far the download of a file is.
 #[derive(Clone, Debug)]
-pub(super) struct Pull {
-    content: Follower,
-    size: Option<u64>,
-    /// The credentials that were withheld from the request, if that was refused.
-    withheld: Arc<OnceLock<String>>,
-    /// Its digest and size, once the registry has it.
-    stored: watch::Receiver<Option<(Digest, u64)>>,
+pub(super) enum Stage {
+    /// With its size.
+    Arriving(Follower, Option<u64>),
+    Stored(Digest, u64),
+    /// With the upstream's answer, if that was a refusal.
+    Failed(Option<Status>),
 }
+
+/// A client's part in a download.
+pub(super) struct Pull(Flight<Stage>);
 
 impl Upstreams {
     /// The download of a file, which the first request for it starts.
@@ -59,59 +59,53 @@ impl Upstreams {
         wanted: Wanted,
     ) -> Result<Pull, ApiError> {
         let key = format!("{place}/{} {} {:?}", wanted.name, setting.digest, wanted.checksum);
-        let mut pulls = self.pulls();
-        if let Some(pull) = pulls.get(&key) {
-            return Ok(pull.clone());
-        }
-        if pulls.len() >= PULLS_MAX {
-            return Err(ApiError::Busy);
-        }
-        let spool = Spool::new(&self.directory).map_err(ApiError::internal)?;
-        let (sender, stored) = watch::channel(None);
-        let pull = Pull { content: spool.follower(), size: wanted.size, withheld: Arc::default(), stored };
-        let withheld = Arc::clone(&pull.withheld);
-        pulls.insert(key.clone(), pull.clone());
-        drop(pulls);
-        let (upstreams, place, setting, content) =
-            (Arc::clone(self), place.clone(), setting.clone(), spool.follower());
-        self.tasks.spawn(async move {
-            // If it cannot be stored, the next request downloads it again.
-            let pulled = async {
-                upstreams.download(&place, &wanted, spool, &withheld).await?;
-                upstreams.keep((&place, &setting), &wanted.name, content).await
-            };
-            match pulled.await {
-                Ok((digest, size)) => {
-                    info!(%place, file = wanted.name, size, "Downloaded a file from its upstream");
-                    sender.send_replace(Some((digest, size)));
-                }
-                Err(error) => warn!(%place, file = wanted.name, error = %Chain(error.as_ref()), "Cannot get a file from its upstream"),
-            }
-            upstreams.pulls().remove(&key);
-        });
-        Ok(pull)
+        let start = |reporter| {
+            drop(self.tasks.spawn(Arc::clone(self).run(place.clone(), setting.clone(), wanted, reporter)))
+        };
+        self.pulls.join(key, start).map(Pull).ok_or(ApiError::Busy)
     }
 
-    fn pulls(&self) -> MutexGuard<'_, HashMap<String, Pull>> {
-        self.pulls.lock().unwrap_or_else(PoisonError::into_inner)
+    async fn run(self: Arc<Self>, place: Place, setting: Setting, wanted: Wanted, reporter: Reporter<Stage>) {
+        let mut refused = None;
+        let pulling = async {
+            let content = self.download(&place, &wanted, &reporter, &mut refused).await?;
+            self.keep((&place, &setting), &wanted.name, content).await
+        };
+        let pulled = pulling.await.map_err(|error| Chain(error.as_ref()).to_string());
+        let failure = pulled.as_ref().err().map(|error| format!("{}: {error}", wanted.name));
+        self.health.record(&format!("files of {}", place.repository), failure);
+        match pulled {
+            Ok((digest, size)) => {
+                info!(%place, file = wanted.name, size, "Downloaded a file from its upstream");
+                reporter.finish(Stage::Stored(digest, size), Duration::ZERO);
+            }
+            Err(error) => {
+                warn!(%place, file = wanted.name, error, "Cannot get a file from its upstream");
+                let is_missing =
+                    refused.as_ref().is_some_and(|status| status.code() == StatusCode::NOT_FOUND);
+                reporter
+                    .finish(Stage::Failed(refused), if is_missing { MISSING_FOR } else { Duration::ZERO });
+            }
+        }
     }
 
     async fn download(
         &self,
         place: &Place,
         wanted: &Wanted,
-        spool: Spool,
-        withheld: &OnceLock<String>,
-    ) -> Result<(), PluginError> {
+        reporter: &Reporter<Stage>,
+        refused: &mut Option<Status>,
+    ) -> Result<Follower, PluginError> {
         let _permit = self.fetches.acquire().await?;
-        let mut answer = self.client_for(place).get(&wanted.url).await?;
-        if !answer.status().is_success() {
-            let status = Status::of(&answer);
-            if let Some(note) = status.withheld() {
-                withheld.get_or_init(|| note.to_owned());
-            }
-            return Err(SendError::answer(&wanted.url, status).into());
+        let client = self.client_for(place);
+        let how = if wanted.checksum.is_some() { Fetch::BRIEF.verified() } else { Fetch::BRIEF };
+        let mut answer = client.fetch(client.request(Method::GET, &wanted.url)?, how).await?;
+        if answer.status() != StatusCode::OK {
+            return Err(SendError::answer(&wanted.url, refused.insert(Status::of(&answer))).into());
         }
+        let spool = Spool::new(&self.directory)?;
+        let content = spool.follower();
+        reporter.report(Stage::Arriving(content.clone(), wanted.size.or(answer.content_length())));
         let mut verifier = wanted.checksum.as_ref().map(Checksum::verifier);
         while let Some(chunk) = answer.chunk().await.map_err(|error| SendError::lost(&wanted.url, &error))? {
             if spool.written() + chunk.len() as u64 > wanted.size.unwrap_or(u64::MAX).min(FILE_BYTES_MAX) {
@@ -125,7 +119,7 @@ impl Upstreams {
             return Err("it does not match the upstream's page".into());
         }
         spool.finish();
-        Ok(())
+        Ok(content)
     }
 
     /// Stores a file in the registry, from where the core serves it. Returns its digest and size.
@@ -148,32 +142,37 @@ impl Upstreams {
 
 impl Pull {
     /// The answer once the file is stored. The core judges what `registry` reads for a user.
-    pub(super) async fn answer_from(
+    pub(super) async fn stored(
         mut self,
         registry: &RegistryClient,
         place: &Place,
-    ) -> Result<impl IntoResponse, ApiError> {
-        let storing = async { *self.stored.wait_for(Option::is_some).await.ok()? };
-        let stored = timeout(STORED_MAX, storing).await.map_err(|_| ApiError::NotStoredYet)?;
-        let (digest, size) = stored.ok_or_else(|| self.failure())?;
-        let content = registry.blob(place.upstream(), &digest).await?.ok_or(ApiError::NotStoredYet)?;
-        Ok(([(header::CONTENT_TYPE, "application/octet-stream")], [(header::CONTENT_LENGTH, size)], content))
-    }
-
-    fn failure(&self) -> ApiError {
-        self.withheld.get().cloned().map_or(ApiError::Upstream, ApiError::Withheld)
+    ) -> Result<Response, ApiError> {
+        match timeout(STORED_MAX, self.0.end()).await.map_err(|_| ApiError::NotStoredYet)? {
+            Some(Stage::Stored(digest, size)) => Ok(answer(
+                registry.blob(place.upstream(), &digest).await?.ok_or(ApiError::NotStoredYet)?,
+                Some(size),
+            )),
+            Some(Stage::Failed(status)) => Err(refusal(status.as_ref())),
+            Some(Stage::Arriving(..)) | None => Err(ApiError::Upstream),
+        }
     }
 
     /// The answer, as soon as part of the file is available.
-    pub(super) async fn answer(mut self) -> Result<impl IntoResponse, ApiError> {
-        if !self.content.has_begun().await {
-            return Err(self.failure());
+    pub(super) async fn streamed(
+        mut self,
+        registry: &RegistryClient,
+        place: &Place,
+    ) -> Result<Response, ApiError> {
+        if let Some(Stage::Arriving(mut content, size)) = self.0.result().await
+            && content.has_begun().await
+        {
+            return Ok(answer(Body::from_stream(content.into_stream()), size));
         }
-        let size = self.size.map(|size| [(header::CONTENT_LENGTH, size.to_string())]);
-        Ok((
-            [(header::CONTENT_TYPE, "application/octet-stream")],
-            size,
-            Body::from_stream(self.content.into_stream()),
-        ))
+        self.stored(registry, place).await
     }
+}
+
+fn answer(content: Body, size: Option<u64>) -> Response {
+    let size = size.map(|size| [(header::CONTENT_LENGTH, size)]);
+    ([(header::CONTENT_TYPE, "application/octet-stream")], size, content).into_response()
 }
