@@ -1,5 +1,7 @@
 //! Which files are versions of each other: those whose names differ only in a version number.
 
+use std::collections::HashSet;
+
 use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::files::{File, Files};
 use gossamer_sdk::layout::Layout as _;
@@ -24,8 +26,17 @@ impl Hosted for Versions {
     }
 
     async fn versions(&self, repository: &Repository, newest: &mut Newest<Vec<u64>>) -> Result<(), ApiError> {
+        // `1.2.26` is a version only if a file of its group has a number that cannot be a date.
+        let mut versioned = HashSet::new();
+        let look = |file: File| {
+            versioned.extend(
+                version(&file.name).filter(|(_, version)| !may_be_date(version)).map(|(group, _)| group),
+            );
+        };
+        self.0.each(repository, "", look).await?;
         let add = |file: File| {
             if let Some((group, version)) = version(&file.name).filter(|_| file.is_known_by_name::<Format>())
+                && versioned.contains(&group)
             {
                 newest.add(
                     group,
@@ -39,7 +50,7 @@ impl Hosted for Versions {
 }
 
 /// The name without its version, and the version: numbers joined by dots, at the beginning of a word. A name with two
-/// different ones has none, since nobody can tell which of them counts.
+/// different ones has none, since nobody can tell which of them counts. Nor has one whose number may be a date.
 fn version(name: &str) -> Option<(String, Vec<u64>)> {
     let (mut group, mut found) = (String::new(), None);
     for word in name.split_inclusive(['/', '-', '_', ' ']) {
@@ -50,6 +61,7 @@ fn version(name: &str) -> Option<(String, Vec<u64>)> {
             .trim_end_matches('.');
         let parsed: Option<Vec<u64>> = number.split('.').map(|part| part.parse().ok()).collect();
         match parsed.filter(|parts| parts.len() > 1) {
+            Some(_) if is_date(number) || ends_date(&group, number) => return None,
             Some(parts) if *found.get_or_insert_with(|| parts.clone()) != parts => return None,
             Some(_) => group.push_str(&word.replacen(number, "\0", 1)),
             None => group.push_str(word),
@@ -58,9 +70,65 @@ fn version(name: &str) -> Option<(String, Vec<u64>)> {
     Some((group, found?))
 }
 
+/// Day, month and a year of two digits in any usual order.
+fn may_be_date(version: &[u64]) -> bool {
+    matches!(version, [1..=31, 1..=12, 20..=39] | [1..=12, 1..=31, 20..=39] | [20..=39, 1..=12, 1..=31])
+}
+
+/// Whether numbers that are joined by dots are written like a date, in any usual order, or a time.
+fn is_date(number: &str) -> bool {
+    let parts: Vec<_> = number.split('.').collect();
+    let is_up_to =
+        |part: &str, max| part.len() <= 2 && part.parse().is_ok_and(|part: u8| (1..=max).contains(&part));
+    let is_day =
+        |one, other| (is_up_to(one, 31) && is_up_to(other, 12)) || (is_up_to(one, 12) && is_up_to(other, 31));
+    let is_padded = |part: &str| part.len() == 2 && part.starts_with('0');
+    match parts[..] {
+        // From six digits on, it is a whole date or a time stamp.
+        [first, ..] if is_year(first) || first.len() >= 6 || is_padded(first) => true,
+        [month, year, ..] if is_up_to(month, 12) && is_year(year) => true,
+        [one, other, year, ..] if is_day(one, other) && is_year(year) => true,
+        [one, other, year] if is_day(one, other) && is_padded(other) && year.len() == 2 => true,
+        [one, two, three, ..] => [one, two, three].iter().all(|part| part.len() == 2) && two < "60",
+        [one, other] => one.len() == 2 && other.len() == 2 && is_day(one, other),
+        _ => false,
+    }
+}
+
+/// Whether a number has the day of a date with dashes, as in `2026-01-15.1`, or is the time after a date.
+fn ends_date(before: &str, number: &str) -> bool {
+    let numbers =
+        before.split(|letter: char| !letter.is_ascii_digit()).filter(|digits| !digits.is_empty()).rev();
+    let numbers: Vec<_> = numbers.take(3).collect();
+    let has_date = (numbers.len() > 1 && numbers.iter().any(|digits| is_year(digits)))
+        || numbers.first().is_some_and(|digits| digits.len() == 8);
+    has_date && number.split('.').take(2).any(|part| part.len() == 2)
+}
+
+fn is_year(digits: &str) -> bool {
+    digits.len() == 4 && ("1900".."2100").contains(&digits)
+}
+
 #[cfg(test)]
 mod tests {
-    use super::version;
+    use super::{may_be_date, version};
+
+    #[test]
+    fn a_date_or_a_time_is_no_version() {
+        let dates = "2026.01.15 2026.1.5 15.01.2026 1.15.2026 2026.01 1.2026 26.01.15 15.12.26 5.01.26 01.15 31.01 20260115.1200 \
+            260115.2 1767225600.5 2026.01.15.1200 2026-01-15.1 2026/01/15.1 15-01-2026.1 2026-01-15_9.30.05 20260115-12.30 23.59.59";
+        for date in dates.split(' ') {
+            assert_eq!(version(&format!("report-{date}.pdf")), None, "{date}");
+            assert_eq!(version(&format!("{date}/app-1.2.zip")), None, "{date}");
+        }
+        for number in
+            "1.2 1.10 22.4 1.2.26 1.12.10 20.10.5 1.0.2000 1.0.20260115 120.0.6099.71 2019-1.10".split(' ')
+        {
+            assert!(version(&format!("app-{number}.zip")).is_some(), "{number}");
+        }
+        assert!([[31, 1, 26], [1, 2, 26], [26, 1, 15]].iter().all(|date| may_be_date(date)));
+        assert!(!may_be_date(&[1, 3, 0]) && !may_be_date(&[1, 2, 10]));
+    }
 
     #[test]
     fn a_version_is_the_only_dotted_number_of_a_name() {

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
-use super::{AnyLifecycle, Item, is_marked_as_snapshot};
+use super::{AnyLifecycle, Item, is_marked_as_snapshot, last, parts_of};
 use crate::beskar::ApiError;
 use crate::layout::AnyRepository;
 use crate::{Chain, Document, Precondition};
@@ -43,6 +43,20 @@ impl AnyLifecycle {
     }
 
     pub(super) async fn kept(&self, repository: &AnyRepository) -> Result<u32, ApiError> {
+        match self.setting(repository).await? {
+            0 => self.ensure_exists(repository, true).await.map(|()| 0),
+            kept => Ok(kept),
+        }
+    }
+
+    /// A setting for a misspelt name would protect nothing now, and delete from whoever takes that name later.
+    async fn ensure_exists(&self, repository: &AnyRepository, counts_setting: bool) -> Result<(), ApiError> {
+        let parts = parts_of(&self.context, repository.as_str()).await?;
+        let exists = parts.iter().any(|part| counts_setting || last(part) != PART);
+        exists.then_some(()).ok_or_else(|| ApiError::NotFound(repository.to_string()))
+    }
+
+    async fn setting(&self, repository: &AnyRepository) -> Result<u32, ApiError> {
         let Ok(part) = repository.part(PART) else { return Ok(0) };
         Ok(SETTING
             .read(&self.context.registry, &part)
@@ -56,6 +70,7 @@ impl AnyLifecycle {
         keep_versions: u32,
         is_dry_run: bool,
     ) -> Result<Vec<Item>, ApiError> {
+        self.ensure_exists(repository, keep_versions == 0).await?;
         let surplus = self.surplus(repository, keep_versions).await?;
         if !is_dry_run {
             SETTING
@@ -137,7 +152,7 @@ impl AnyLifecycle {
         if !self.context.inbox.owns(repository.content()).await? {
             return Ok(());
         }
-        let surplus = self.surplus(repository, self.kept(repository).await?).await?;
+        let surplus = self.surplus(repository, self.setting(repository).await?).await?;
         self.context.inbox.as_owner(repository.content(), self.delete(repository, &surplus)).await?
     }
 }
