@@ -1,14 +1,18 @@
 #![doc = include_str!("../README.md")]
 
+mod signing_keys;
+
 use std::io::{self, Read};
 
 use pgp::composed::{ArmorOptions, Deserializable as _, DetachedSignature, SignedPublicKey, SignedSecretKey};
 use pgp::crypto::hash::HashAlgorithm;
 use pgp::packet::{Packet, PacketParser, SignatureConfig, SignatureType, Subpacket, SubpacketData};
+use pgp::ser::Serialize as _;
 use pgp::types::{KeyDetails, KeyVersion, Password, SigningKey, Timestamp};
 use time::OffsetDateTime;
 
 pub use pgp::packet::Signature;
+pub use signing_keys::{SigningKeyError, SigningKeys};
 
 /// How an armoured public key begins. A file may contain several.
 const PUBLIC_KEY: &str = "-----BEGIN PGP PUBLIC KEY BLOCK-----";
@@ -51,6 +55,15 @@ pub struct Signed {
     pub public_key: String,
 }
 
+// === impl Signed ===
+
+impl Signed {
+    /// The signature without its armour.
+    pub fn packet(&self) -> Result<Vec<u8>, pgp::errors::Error> {
+        DetachedSignature::from_string(&self.signature)?.0.to_bytes()
+    }
+}
+
 // === impl NotTrusted ===
 
 impl NotTrusted {
@@ -83,7 +96,8 @@ impl Keyring {
         if let Ok(text) = std::str::from_utf8(content) {
             return Self::parse(text);
         }
-        Ok(Self(SignedPublicKey::from_bytes_many(content)?.collect::<Result<_, _>>()?))
+        let keys: Vec<_> = SignedPublicKey::from_bytes_many(content)?.collect::<Result<_, _>>()?;
+        if keys.is_empty() { Err(InvalidKey::None) } else { Ok(Self(keys)) }
     }
 
     /// Verifies `content` with the key that the signature names. The key's expiry date is ignored, as in rpm: packages

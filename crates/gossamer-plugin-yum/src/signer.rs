@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use gossamer_openpgp::Signed;
+use gossamer_openpgp::{Signed, SigningKeys};
 use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::lifecycle::is_snapshot;
 use gossamer_sdk::{Context, Finding, Manifest};
@@ -14,7 +14,7 @@ use tracing::{debug, warn};
 use crate::media_types::REPOMD_SIGNATURE_TYPE;
 use crate::publish::{PublishError, shown};
 use crate::repository::Repository;
-use crate::signing::{SignError, SigningKeys};
+use crate::signing::SignError;
 use crate::table::repositories;
 
 /// How soon a finding ends after the key is back, or the repository is gone.
@@ -40,7 +40,8 @@ pub(crate) struct Signer {
 impl Signer {
     pub(crate) fn from_env() -> Self {
         let unsigned = std::env::var("GOSSAMER_YUM_UNSIGNED").unwrap_or_default().into();
-        Self { keys: SigningKeys::from_env(), unsigned, failures: Arc::default(), tried: Arc::default() }
+        let keys = std::env::var_os("GOSSAMER_YUM_SIGNING_KEY").map(SigningKeys::new);
+        Self { keys, unsigned, failures: Arc::default(), tried: Arc::default() }
     }
 
     /// Signs the document that is to replace `present`. `None` if it may go without a signature.
@@ -53,7 +54,7 @@ impl Signer {
         let mut signed = Ok(None);
         if let Some(keys) = self.keys.clone() {
             let name = repository.clone();
-            let signing = tokio::task::spawn_blocking(move || keys.sign(&name, &document));
+            let signing = tokio::task::spawn_blocking(move || Ok(keys.sign(name.path(), &document)?));
             signed = signing.await.unwrap_or(Err(SignError::Interrupted));
         }
         let may_drop = self.unsigned.split(',').any(|name| name.trim() == repository.path());
