@@ -29,13 +29,14 @@ const LIST_BYTES_MAX: u64 = 32 << 20;
 const FOREIGN_BYTES_MAX: usize = 16 << 10;
 
 /// The settings of nodes and of bundled plugins that name something private.
-const VARIABLES: [&str; 10] = [
+const VARIABLES: [&str; 11] = [
     "CREDENTIALS_DIRECTORY",
     "GOSSAMER_DATA",
     "GOSSAMER_DRIVERS",
     "GOSSAMER_EGRESS_CERTS",
     "GOSSAMER_JOIN_FILE",
     "GOSSAMER_NETRC",
+    "GOSSAMER_OSTREE_SIGNING_KEY",
     "GOSSAMER_TOKEN_FILE",
     "GOSSAMER_WORKLOAD_TOKEN_FILE",
     "GOSSAMER_YUM_NETRC",

@@ -13,8 +13,12 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
-use crate::plugin::{Ostree, Repository};
+use crate::format::Repository;
+use crate::plugin::Ostree;
 use crate::settings::{Properties, Remote, Request, SETTINGS};
+use crate::store::Store;
+use crate::summaries::Summaries;
+use crate::{push, refs};
 
 /// The parameters of a call, whose `properties` are a `P`.
 #[derive(Debug, Deserialize)]
@@ -30,11 +34,20 @@ struct Remotes {
     remotes: Option<Vec<Remote>>,
 }
 
+/// A push whose files wait below `incoming/{id}/`.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Push {
+    id: String,
+    files: usize,
+}
+
 type Plugin = State<Arc<Ostree>>;
 
 pub(crate) fn router(plugin: Arc<Ostree>) -> Router {
     let api = Router::new()
         .route("/repository", get(read).post(create).delete(delete))
+        .route("/repository/push", get(async || done(())).post(finish_push))
         .route("/repository/refs", get(list_refs))
         .route("/repository/remote", post(add_remote).put(replace_remote).delete(delete_remote))
         .route("/repository/summary", post(summarise))
@@ -57,15 +70,20 @@ impl<P> Fields<P> {
 }
 
 impl Ostree {
+    fn store(&self, repository: &Repository) -> Store {
+        Store::new(&self.files, repository)
+    }
+
     async fn write(
         &self,
         repository: &Repository,
         properties: &Properties,
         precondition: Precondition,
     ) -> Result<(), ApiError> {
-        let written =
-            SETTINGS.write(self.store.registry(), repository.metadata(), properties, precondition).await?;
-        self.store.files.until_handled(repository, written).await
+        let written = SETTINGS
+            .write(&self.files.context().registry, repository.metadata(), properties, precondition)
+            .await?;
+        self.files.until_handled(repository, written).await
     }
 
     async fn change(
@@ -73,19 +91,15 @@ impl Ostree {
         repository: &Repository,
         change: impl FnOnce(&mut Properties) -> Result<(), ApiError>,
     ) -> Result<Answer, ApiError> {
-        let (mut properties, precondition) = self.store.properties(repository).await?;
+        let (mut properties, precondition) = self.store(repository).properties().await?;
         change(&mut properties)?;
         self.write(repository, &properties, precondition).await.map(done)
     }
 
     async fn refs(&self, repository: &Repository) -> Result<Value, ApiError> {
-        Ok(self
-            .store
-            .refs(repository)
-            .await?
-            .iter()
-            .map(|(name, id)| json!({ "name": name, "commit": id.hex() }))
-            .collect())
+        let store = self.store(repository);
+        let refs = store.refs(Summaries::read(&store).await?.refs()).await?;
+        Ok(refs.iter().map(|(path, id)| json!({ "name": refs::name(path), "commit": id.hex() })).collect())
     }
 
     /// In the words of Beskar, whose clients try again then.
@@ -112,16 +126,16 @@ async fn create(
             "remotes is missing; a repository without any is created by pushing it".to_owned(),
         ));
     }
-    match plugin.store.properties(&repository).await {
+    match plugin.store(&repository).properties().await {
         Err(ApiError::NotFound(_)) => plugin.write(&repository, &properties, Precondition::Nothing).await?,
         Err(error) => return Err(error),
         Ok(_) => return Err(ApiError::AlreadyExists(repository.to_string())),
     }
-    plugin.store.summarise(&repository).await.map(done)
+    push::summarise(&plugin.publisher, &plugin.store(&repository)).await.map(done)
 }
 
 async fn read(State(plugin): Plugin, Parameters(fields, _): Parameters<Fields>) -> Result<Answer, ApiError> {
-    Ok(Answer(json!({ "properties": plugin.store.properties(&fields.repository()?).await?.0 })))
+    Ok(Answer(json!({ "properties": plugin.store(&fields.repository()?).properties().await?.0 })))
 }
 
 async fn delete(
@@ -130,13 +144,13 @@ async fn delete(
 ) -> Result<(StatusCode, Answer), ApiError> {
     let repository = fields.repository()?;
     plugin.ensure_idle(&repository)?;
-    if let Err(missing @ ApiError::NotFound(_)) = plugin.store.properties(&repository).await
-        && !plugin.store.files.has_files(&repository).await?
+    if let Err(missing @ ApiError::NotFound(_)) = plugin.store(&repository).properties().await
+        && !plugin.files.has_files(&repository).await?
     {
         return Err(missing);
     }
-    plugin.store.files.delete_repository(&repository, true).await?;
-    plugin.store.outdated.forget(&repository);
+    plugin.files.delete_repository(&repository, true).await?;
+    plugin.publisher.notices.forget(&repository);
     Ok((StatusCode::ACCEPTED, plugin.scheduler.refresh(&repository).await.map(done)?))
 }
 
@@ -145,7 +159,7 @@ async fn list_refs(
     Parameters(fields, _): Parameters<Fields>,
 ) -> Result<Answer, ApiError> {
     let repository = fields.repository()?;
-    plugin.store.properties(&repository).await?;
+    plugin.store(&repository).properties().await?;
     Ok(Answer(json!({ "refs": plugin.refs(&repository).await? })))
 }
 
@@ -154,8 +168,16 @@ async fn summarise(
     Parameters(fields, _): Parameters<Fields>,
 ) -> Result<Answer, ApiError> {
     let repository = fields.repository()?;
-    plugin.store.properties(&repository).await?;
-    plugin.store.summarise(&repository).await.map(done)
+    plugin.store(&repository).properties().await?;
+    push::summarise(&plugin.publisher, &plugin.store(&repository)).await.map(done)
+}
+
+async fn finish_push(
+    State(plugin): Plugin,
+    Parameters(fields, _): Parameters<Fields<Push>>,
+) -> Result<Answer, ApiError> {
+    let (repository, Push { id, files }) = fields.with_properties()?;
+    push::finish(&plugin.publisher, &plugin.store(&repository), &id, files).await.map(done)
 }
 
 async fn add_remote(
@@ -199,7 +221,7 @@ async fn sync(
 ) -> Result<(StatusCode, Answer), ApiError> {
     let (repository, mut request) = fields.with_properties()?;
     plugin.ensure_idle(&repository)?;
-    let (mut properties, precondition) = plugin.store.properties(&repository).await?;
+    let (mut properties, precondition) = plugin.store(&repository).properties().await?;
     let every = properties.sync.as_ref().and_then(|sync| sync.sync_every_seconds).filter(|every| *every > 0);
     let remote = match request.ephemeral_remote.take() {
         Some(_) if request.sync_every_seconds.is_some() => {
@@ -233,7 +255,7 @@ async fn status(
     Parameters(fields, _): Parameters<Fields>,
 ) -> Result<Answer, ApiError> {
     let repository = fields.repository()?;
-    plugin.store.properties(&repository).await?;
+    plugin.store(&repository).properties().await?;
     let status = plugin.scheduler.status(&repository).await?;
     let refs = if status.is_syncing || status.last.succeeded.is_none() {
         json!([])
@@ -242,5 +264,8 @@ async fn status(
     };
     let mut record = status.record("objects");
     record.insert("synced_refs".to_owned(), refs);
+    record.extend(
+        plugin.publisher.notices.warning(&repository).map(|text| ("warning".to_owned(), text.into())),
+    );
     Ok(Answer(json!({ "sync_status": record })))
 }

@@ -1,13 +1,26 @@
 #![doc = include_str!("../README.md")]
 
 mod api;
+mod delta;
+mod download;
+mod format;
+mod hosted;
+mod keys;
+mod notices;
 mod object;
-mod outdated;
+mod plan;
 mod plugin;
+mod publish;
 mod pull;
+mod push;
 mod refs;
 mod settings;
+mod store;
+mod summaries;
+mod summary;
+mod upstream;
 mod variant;
+mod walk;
 
 pub use plugin::Ostree;
 

@@ -1,12 +1,11 @@
-//! OSTree's objects in a repository of the mode `archive`, and its summary.
+//! OSTree's objects in a repository of the mode `archive`.
 
-use std::collections::BTreeMap;
 use std::io::{self, BufRead, Read as _};
 
 use flate2::bufread::DeflateDecoder;
-use gossamer_sdk::{Checksum, Verifier};
+use gossamer_sdk::{Checksum, Digest, Verifier};
 
-use crate::variant::{PACKED, U32, U64, WIDE, array, text, tuple, write_array, write_tuple};
+use crate::variant::{Dictionary, PACKED, U32, U64, WIDE, array, big_endian, tuple, write_tuple};
 
 /// OSTree's own limit for an object that is not a file.
 pub(crate) const METADATA_BYTES_MAX: usize = 128 << 20;
@@ -15,11 +14,15 @@ pub(crate) const METADATA_BYTES_MAX: usize = 128 << 20;
 const HEADER_BYTES_MAX: u32 = 1 << 20;
 
 /// The SHA-256 of an object.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Id([u8; 32]);
 
 #[derive(Debug)]
 pub(crate) struct Commit {
+    pub(crate) id: Id,
+    pub(crate) size: u64,
+    pub(crate) time_seconds: u64,
+    pub(crate) metadata: Dictionary,
     pub(crate) parent: Option<Id>,
     pub(crate) root: Directory,
 }
@@ -31,13 +34,41 @@ pub(crate) struct Directory {
     pub(crate) meta: Id,
 }
 
+/// An object below a commit.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Object {
+    Tree(Id),
+    Meta(Id),
+    File(Id),
+}
+
+impl Directory {
+    pub(crate) fn objects(self) -> [Object; 2] {
+        [Object::Tree(self.tree), Object::Meta(self.meta)]
+    }
+}
+
+impl Object {
+    pub(crate) fn path(self) -> String {
+        match self {
+            Self::Tree(id) => id.path("dirtree"),
+            Self::Meta(id) => id.path("dirmeta"),
+            Self::File(id) => id.path("filez"),
+        }
+    }
+}
+
 impl Id {
     pub(crate) fn parse(hex: &str) -> Option<Self> {
         Self::of(&hex::decode(hex.trim()).ok()?)
     }
 
-    fn of(bytes: &[u8]) -> Option<Self> {
+    pub(crate) fn of(bytes: &[u8]) -> Option<Self> {
         bytes.try_into().ok().map(Self)
+    }
+
+    pub(crate) fn as_bytes(&self) -> &[u8] {
+        &self.0
     }
 
     pub(crate) fn hex(&self) -> String {
@@ -51,7 +82,21 @@ impl Id {
     }
 
     pub(crate) fn is_of(&self, metadata: &[u8]) -> bool {
-        gossamer_sdk::Digest::sha256(metadata).as_bytes() == self.0
+        self.is(&Digest::sha256(metadata))
+    }
+
+    pub(crate) fn is(&self, digest: &Digest) -> bool {
+        digest.as_bytes() == self.0
+    }
+
+    pub(crate) fn is_of_stream(&self, mut content: impl io::Read) -> io::Result<bool> {
+        let mut hasher = self.hasher()?;
+        io::copy(&mut content, &mut hasher)?;
+        Ok(hasher.0.matches())
+    }
+
+    fn hasher(&self) -> io::Result<Hashing> {
+        Ok(Hashing(Checksum::new("sha256", &self.hex()).map_err(io::Error::other)?.verifier()))
     }
 
     /// Whether this is the checksum of a `.filez`, which covers the file's attributes and its uncompressed content.
@@ -77,9 +122,9 @@ impl Id {
             (PACKED, link),
             (PACKED, attributes),
         ]);
-        let mut hasher = Hashing(Checksum::new("sha256", &self.hex()).map_err(io::Error::other)?.verifier());
+        let mut hasher = self.hasher()?;
         hasher.0.update(&[&(hashed.len() as u32).to_be_bytes(), &[0; 4][..], &hashed].concat());
-        let size = size.try_into().map_or(0, u64::from_be_bytes);
+        let size = big_endian(size);
         // A link has no content.
         let length = if link == [0] {
             io::copy(&mut DeflateDecoder::new(stored).take(size.saturating_add(1)), &mut hasher)?
@@ -105,48 +150,29 @@ impl io::Write for Hashing {
 
 /// `(a{sv}aya(say)sstayay)`
 pub(crate) fn commit(data: &[u8]) -> Option<Commit> {
-    let [_, parent, _, _, _, _, tree, meta] =
+    let [metadata, parent, _, _, _, time, tree, meta] =
         tuple(data, [WIDE, PACKED, PACKED, PACKED, PACKED, U64, PACKED, PACKED])?;
-    Some(Commit { parent: Id::of(parent), root: Directory { tree: Id::of(tree)?, meta: Id::of(meta)? } })
+    Some(Commit {
+        id: Id::of(Digest::sha256(data).as_bytes())?,
+        size: data.len() as u64,
+        time_seconds: big_endian(time),
+        metadata: Dictionary::read(metadata)?,
+        parent: Id::of(parent),
+        root: Directory { tree: Id::of(tree)?, meta: Id::of(meta)? },
+    })
 }
 
-/// `(a(say)a(sayay))`: the files and the directories in a directory.
-pub(crate) fn tree(data: &[u8]) -> Option<(Vec<Id>, Vec<Directory>)> {
+/// `(a(say)a(sayay))`: the objects of the directories and the files in a directory.
+pub(crate) fn tree(data: &[u8]) -> Option<Vec<Object>> {
     let [files, directories] = tuple(data, [PACKED; 2])?;
-    let file = |entry| tuple(entry, [PACKED; 2]).and_then(|[_, id]| Id::of(id));
-    let directory = |entry| {
-        tuple(entry, [PACKED; 3])
-            .and_then(|[_, tree, meta]| Some(Directory { tree: Id::of(tree)?, meta: Id::of(meta)? }))
-    };
-    Some((
-        array(files, 1)?.into_iter().map(file).collect::<Option<_>>()?,
-        array(directories, 1)?.into_iter().map(directory).collect::<Option<_>>()?,
-    ))
-}
-
-/// The OpenPGP signatures in the detached metadata of a commit, `a{sv}`.
-pub(crate) fn signatures(data: &[u8]) -> Option<Vec<&[u8]>> {
-    let entries = array(data, 8)?.into_iter().filter_map(|entry| tuple(entry, [PACKED, WIDE]));
-    let [_, value] = entries.into_iter().find(|[key, _]| text(key) == Some("ostree.gpgsigs"))?;
-    array(value.strip_suffix(b"\0aay")?, 1)
-}
-
-/// The refs in a summary, `(a(s(taya{sv}))a{sv})`.
-pub(crate) fn summary(data: &[u8]) -> Option<BTreeMap<String, Id>> {
-    let [refs, _] = tuple(data, [WIDE; 2])?;
-    let one = |entry| {
-        let [name, about] = tuple(entry, [PACKED, WIDE])?;
-        let [_, id, _] = tuple(about, [U64, PACKED, WIDE])?;
-        Some((text(name)?.to_owned(), Id::of(id)?))
-    };
-    array(refs, 8)?.into_iter().map(one).collect()
-}
-
-/// A summary of refs, each with its commit and the size of that. Clients search it by bisection.
-pub(crate) fn write_summary(refs: &BTreeMap<String, (Id, u64)>) -> Vec<u8> {
-    let one = |(name, (id, size)): (&String, &(Id, u64))| {
-        let about = write_tuple([(U64, &size.to_le_bytes()), (PACKED, &id.0), (WIDE, &[])]);
-        write_tuple([(PACKED, format!("{name}\0").as_bytes()), (WIDE, &about)])
-    };
-    write_tuple([(WIDE, &write_array(refs.iter().map(one), 8)), (WIDE, &[])])
+    let mut objects = Vec::new();
+    for entry in array(directories, 1)? {
+        let [_, tree, meta] = tuple(entry, [PACKED; 3])?;
+        objects.extend(Directory { tree: Id::of(tree)?, meta: Id::of(meta)? }.objects());
+    }
+    for entry in array(files, 1)? {
+        let [_, id] = tuple(entry, [PACKED; 2])?;
+        objects.push(Object::File(Id::of(id)?));
+    }
+    Some(objects)
 }

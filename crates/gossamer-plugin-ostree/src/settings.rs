@@ -49,6 +49,11 @@ pub(crate) struct Request {
     pub(crate) depth: i64,
     pub(crate) timeout: Option<Timeout>,
     pub(crate) sync_every_seconds: Option<u64>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) no_static_deltas: bool,
+    /// Deletes refs however many the upstream has dropped. It holds for one sync, and so is not stored.
+    #[serde(skip_serializing)]
+    pub(crate) allow_deletions: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]

@@ -3,6 +3,8 @@
 //! A container is its members, each aligned, and then the offsets at which those of variable size end. The size of an
 //! offset follows from that of the container.
 
+use std::collections::BTreeMap;
+
 /// A member of a tuple: its alignment, and its size if that is fixed.
 pub(crate) type Member = (usize, Option<usize>);
 
@@ -12,6 +14,52 @@ pub(crate) const PACKED: Member = (1, None);
 pub(crate) const WIDE: Member = (8, None);
 pub(crate) const U32: Member = (4, Some(4));
 pub(crate) const U64: Member = (8, Some(8));
+
+/// An `a{sv}`. Each value is serialised as a variant: its data, a zero, and its type.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Dictionary(BTreeMap<String, Vec<u8>>);
+
+impl Dictionary {
+    pub(crate) fn read(data: &[u8]) -> Option<Self> {
+        // Of equal keys the first counts, as in GLib.
+        Some(Self(
+            map(data)?.into_iter().rev().map(|(key, value)| (key.to_owned(), value.to_vec())).collect(),
+        ))
+    }
+
+    pub(crate) fn write(&self) -> Vec<u8> {
+        write_map(&self.0)
+    }
+
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &str> {
+        self.0.keys().map(String::as_str)
+    }
+
+    pub(crate) fn has(&self, key: &str) -> bool {
+        self.0.contains_key(key)
+    }
+
+    /// The value, if it has the type `kind`.
+    pub(crate) fn get(&self, key: &str, kind: &str) -> Option<&[u8]> {
+        self.0.get(key)?.strip_suffix(kind.as_bytes())?.strip_suffix(&[0])
+    }
+
+    pub(crate) fn text(&self, key: &str) -> Option<&str> {
+        text(self.get(key, "s")?)
+    }
+
+    pub(crate) fn set(&mut self, key: &str, kind: &str, value: &[u8]) {
+        self.0.insert(key.to_owned(), write_variant(kind, value));
+    }
+
+    pub(crate) fn merge(&mut self, prevailing: &Self) {
+        self.0.extend(prevailing.0.clone());
+    }
+
+    pub(crate) fn retain(&mut self, keep: impl Fn(&str) -> bool) {
+        self.0.retain(|key, _| keep(key));
+    }
+}
 
 fn offset_size(container: usize) -> usize {
     [1, 2, 4].into_iter().find(|size| (container as u64) < 1 << (8 * size)).unwrap_or(8)
@@ -52,8 +100,34 @@ pub(crate) fn array(data: &[u8], alignment: usize) -> Option<Vec<&[u8]>> {
     offsets.chunks(size).map(offset).map(element).collect()
 }
 
-pub(crate) fn text(data: &[u8]) -> Option<&str> {
+/// An array of strings, each with a [`WIDE`] value.
+pub(crate) fn map(data: &[u8]) -> Option<Vec<(&str, &[u8])>> {
+    let entry = |entry| tuple(entry, [PACKED, WIDE]).and_then(|[key, value]| Some((text(key)?, value)));
+    array(data, 8)?.into_iter().map(entry).collect()
+}
+
+pub(crate) fn big_endian(data: &[u8]) -> u64 {
+    data.try_into().map_or(0, u64::from_be_bytes)
+}
+
+fn text(data: &[u8]) -> Option<&str> {
     std::str::from_utf8(data.strip_suffix(&[0])?).ok()
+}
+
+pub(crate) fn write_text(text: &str) -> Vec<u8> {
+    [text.as_bytes(), &[0]].concat()
+}
+
+pub(crate) fn write_variant(kind: &str, value: &[u8]) -> Vec<u8> {
+    [value, &[0], kind.as_bytes()].concat()
+}
+
+/// In the order of the keys, since clients search by bisection.
+pub(crate) fn write_map(entries: &BTreeMap<impl AsRef<str>, Vec<u8>>) -> Vec<u8> {
+    write_array(
+        entries.iter().map(|(key, value)| write_tuple([(PACKED, &write_text(key.as_ref())), (WIDE, value)])),
+        8,
+    )
 }
 
 pub(crate) fn write_tuple<const N: usize>(members: [(Member, &[u8]); N]) -> Vec<u8> {

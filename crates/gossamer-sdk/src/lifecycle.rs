@@ -44,6 +44,31 @@ pub enum Role {
     Private,
 }
 
+/// What a promotion does with a tag of its source.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Treatment {
+    Skip,
+    /// Copied as its [`Role`] says.
+    Copy,
+    /// Whatever the target has there is as good, and is replaced only by force.
+    CopyIfAbsent,
+    /// Checked and counted, but written by [`Selection::publish`].
+    Publish,
+}
+
+/// One promotion of a format whose names stand for many files.
+#[doc(hidden)]
+pub trait Selection: Send + Sync {
+    /// Whether a pattern has selected anything, even if it matches no file's name.
+    fn matches(&self, pattern: &str) -> bool;
+
+    fn treatment(&self, entry: &TagEntry) -> Result<Treatment, ApiError>;
+
+    /// Called when all is copied.
+    fn publish(&self) -> BoxFuture<'_, Result<(), ApiError>>;
+}
+
 /// What is particular to one format.
 pub trait Hosted: Send + Sync + 'static {
     type Layout: Layout;
@@ -60,6 +85,17 @@ pub trait Hosted: Send + Sync + 'static {
         _repository: &Repository<Self::Layout>,
     ) -> impl Future<Output = Result<(), ApiError>> + Send {
         async { Ok(()) }
+    }
+
+    /// What a promotion of these patterns consists of, if not of the files that they match. It changes nothing.
+    #[doc(hidden)]
+    fn select(
+        &self,
+        _source: &Repository<Self::Layout>,
+        _target: &Repository<Self::Layout>,
+        _patterns: &[String],
+    ) -> impl Future<Output = Result<Option<Box<dyn Selection>>, ApiError>> + Send {
+        async { Ok(None) }
     }
 
     /// Refuses what an upload to `target` would be refused for, before anything is promoted from the part `from`.

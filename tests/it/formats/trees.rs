@@ -132,6 +132,10 @@ fn ostree_verifies_what_was_mirrored_and_a_damaged_or_unsigned_commit_moves_no_r
     );
     world.refuses(&format!("rm www/ostree/summary.sig; {push}"), "has a signed summary");
     assert_eq!(world.get("/artifacts/ostree/pushed/repo/summary.sig"), "signed");
+    world.sh(&format!(
+        "curl -fT www/ostree/refs/heads/unlisted {CORE}/artifacts/ostree/pushed/repo/refs/heads/"
+    ));
+    world.refuses(push, "no key to sign");
     world.sh("gossamer login --token-file admin.token");
     assert!(world.sh("gossamer doctor || true").contains("signed-summary-outdated"));
     world.refuses(

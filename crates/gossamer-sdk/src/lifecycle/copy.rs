@@ -7,7 +7,7 @@ use bytes::Bytes;
 use gossamer_oci::files::check::Usage;
 use serde::{Deserialize, Serialize};
 
-use super::{AnyLifecycle, Fields, Role, SNAPSHOT_PART, last, parts_of};
+use super::{AnyLifecycle, Fields, Role, SNAPSHOT_PART, Selection, Treatment, last, parts_of};
 use crate::beskar::ApiError;
 use crate::client::copy::Checked;
 use crate::layout::{AnyRepository, Layout, Repository, TITLE};
@@ -38,6 +38,8 @@ const INDEX_WAIT: Duration = Duration::from_secs(1);
 struct Mark {
     from: String,
 }
+
+type Treatments = BTreeMap<Tag, Treatment>;
 
 /// What a promotion copies of one role from one part.
 struct Step<'a> {
@@ -84,9 +86,11 @@ impl AnyLifecycle {
             return Err(ApiError::Aborted(format!("{target} is a snapshot, and does not change")));
         }
         self.format.ensure_hosted(target).await?;
+        let selection = self.format.select(source, target, &fields.names).await?;
         let pairs = self.pairs(source, target).await?;
         let mut counts = (0, 0);
         let mut unmatched = fields.names.iter().collect::<BTreeSet<_>>();
+        unmatched.retain(|pattern| !selection.as_ref().is_some_and(|selection| selection.matches(pattern)));
         let mut steps = Vec::new();
         let mut promoted = Vec::new();
         let mut complete = Vec::new();
@@ -96,19 +100,17 @@ impl AnyLifecycle {
             let mut present = Tags::of(&self.context, to);
             let before = counts;
             let mut roles = [Role::Content, Role::Pointer].map(|role| (role, BTreeSet::new()));
-            while let Some(mut page) = pages.next().await? {
-                page.retain(|(entry, _)| {
-                    matches!(self.role(from, entry), Role::Content | Role::Pointer)
-                        && is_named(entry, &fields.names)
-                });
+            while let Some(page) = pages.next().await? {
+                let (page, treatments) = self.selected(from, page, selection.as_deref(), &fields.names)?;
                 unmatched.retain(|pattern| {
                     !page.iter().any(|(entry, _)| matches_pattern(pattern, title(&entry.manifest)))
                 });
                 let named = page.len() as u64;
-                let due = self.due(page, &mut present, fields.force).await?;
+                let due = self.due(page, &treatments, &mut present, fields.force).await?;
                 for (role, tags) in &mut roles {
                     let its = due.iter().filter(|(entry, ..)| self.role(from, entry) == *role);
-                    tags.extend(its.map(|(entry, ..)| entry.tag.clone()));
+                    let its = its.map(|(entry, ..)| entry.tag.clone());
+                    tags.extend(its.filter(|tag| treatments.get(tag) != Some(&Treatment::Publish)));
                 }
                 counts = (counts.0 + due.len() as u64, counts.1 + named - due.len() as u64);
                 let due: Vec<_> = due.into_iter().map(|(entry, ..)| entry).collect();
@@ -137,9 +139,34 @@ impl AnyLifecycle {
         for step in steps {
             self.carry_out(step, fields).await?;
         }
+        if let Some(selection) = selection {
+            selection.publish().await?;
+        }
         // With nothing to copy, an earlier attempt may have ended before clients saw its files.
         let parts = if promoted.is_empty() { complete } else { promoted };
         self.format.settle(target, &parts).await.map(|()| counts)
+    }
+
+    /// Those of the entries that are promoted, and how.
+    fn selected(
+        &self,
+        from: &RepositoryName,
+        mut page: Vec<(TagEntry, Bytes)>,
+        selection: Option<&dyn Selection>,
+        patterns: &[String],
+    ) -> Result<(Vec<(TagEntry, Bytes)>, Treatments), ApiError> {
+        page.retain(|(entry, _)| matches!(self.role(from, entry), Role::Content | Role::Pointer));
+        let mut treatments = Treatments::new();
+        for (entry, _) in &page {
+            let treatment = match selection {
+                Some(selection) => selection.treatment(entry)?,
+                None if is_named(entry, patterns) => Treatment::Copy,
+                None => Treatment::Skip,
+            };
+            treatments.insert(entry.tag.clone(), treatment);
+        }
+        page.retain(|(entry, _)| treatments.get(&entry.tag) != Some(&Treatment::Skip));
+        Ok((page, treatments))
     }
 
     async fn carry_out(&self, step: Step<'_>, fields: &Fields) -> Result<(), ApiError> {
@@ -148,7 +175,7 @@ impl AnyLifecycle {
         let mut present = Tags::of(&self.context, to);
         while let Some(mut page) = pages.next().await? {
             page.retain(|(entry, _)| tags.remove(&entry.tag));
-            let due = self.due(page, &mut present, fields.force).await?;
+            let due = self.due(page, &Treatments::new(), &mut present, fields.force).await?;
             self.context.registry.copy((from, to), due).await?;
         }
         if !tags.is_empty() {
@@ -161,6 +188,7 @@ impl AnyLifecycle {
     async fn due(
         &self,
         page: Vec<(TagEntry, Bytes)>,
+        treatments: &Treatments,
         present: &mut Tags<'_>,
         force: bool,
     ) -> Result<Vec<(TagEntry, Bytes, Precondition)>, ApiError> {
@@ -172,6 +200,7 @@ impl AnyLifecycle {
             };
             let file = |manifest: &Manifest| manifest.layers().first().map(|layer| layer.digest);
             if other == entry.digest
+                || (!force && treatments.get(&entry.tag) == Some(&Treatment::CopyIfAbsent))
                 || self
                     .context
                     .registry

@@ -2,7 +2,7 @@
 
 use futures::future::BoxFuture;
 
-use super::{Hosted, Item, Newest, Role};
+use super::{Hosted, Item, Newest, Role, Selection};
 use crate::beskar::ApiError;
 use crate::layout::{AnyRepository, InvalidRepository, Layout};
 use crate::{RepositoryName, TagEntry};
@@ -14,6 +14,13 @@ pub(super) trait AnyHosted: Send + Sync {
     fn parse(&self, repository: &str) -> Result<AnyRepository, InvalidRepository>;
     fn role(&self, part: &str, entry: &TagEntry) -> Role;
     fn ensure_hosted(&self, repository: &AnyRepository) -> BoxFuture<'_, Result<(), ApiError>>;
+
+    fn select<'a>(
+        &'a self,
+        source: &AnyRepository,
+        target: &AnyRepository,
+        patterns: &'a [String],
+    ) -> BoxFuture<'a, Result<Option<Box<dyn Selection>>, ApiError>>;
 
     fn admit<'a>(
         &'a self,
@@ -58,6 +65,17 @@ impl<H: Hosted> AnyHosted for H {
     fn ensure_hosted(&self, repository: &AnyRepository) -> BoxFuture<'_, Result<(), ApiError>> {
         let repository = repository.typed();
         Box::pin(async move { Hosted::ensure_hosted(self, &repository).await })
+    }
+
+    fn select<'a>(
+        &'a self,
+        source: &AnyRepository,
+        target: &AnyRepository,
+        patterns: &'a [String],
+    ) -> BoxFuture<'a, Result<Option<Box<dyn Selection>>, ApiError>> {
+        let source = source.typed();
+        let target = target.typed();
+        Box::pin(async move { Hosted::select(self, &source, &target, patterns).await })
     }
 
     fn admit<'a>(

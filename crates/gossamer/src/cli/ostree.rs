@@ -15,6 +15,9 @@ pub(crate) enum Ostree {
         /// Start the synchronisation and return at once.
         #[arg(long)]
         detach: bool,
+        /// Delete the refs that the upstream has dropped, even if they are more than half.
+        #[arg(long)]
+        allow_deletions: bool,
     },
     /// Show the progress of a running synchronisation, or the result of the last one.
     Status {
@@ -40,12 +43,15 @@ pub(crate) struct OstreeMirror {
     /// How many parents of each commit to mirror; -1 for all.
     #[arg(long, default_value_t = 0, allow_negative_numbers = true, value_parser = clap::value_parser!(i64).range(-1..))]
     pub depth: i64,
-    /// File with the public keys that commits must be signed with. Default: those that ostree trusts on the plugin's machine.
+    /// File with the public keys that verify commits and the summary. Default: those that ostree trusts on the plugin's machine.
     #[arg(long, value_name = "FILE")]
     pub key: Option<PathBuf>,
     /// Accept commits without a signature.
     #[arg(long, conflicts_with = "key")]
     pub no_gpg_verify: bool,
+    /// Leave out the upstream's static deltas. Clients then download single objects.
+    #[arg(long)]
+    pub no_static_deltas: bool,
     /// Synchronise automatically, this long after each run, such as 90s, 1h30m or 1d.
     #[arg(long, value_name = "DURATION")]
     pub every: Option<String>,

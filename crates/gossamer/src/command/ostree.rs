@@ -1,7 +1,7 @@
 //! `gossamer ostree`: mirrors and refs of OSTree repositories, with the API of the ostree plugin.
 
 use reqwest::Method;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::answer::{items, text};
 use super::managed::{Managed, Syncs};
@@ -22,7 +22,7 @@ pub(super) async fn run(command: Ostree, api: &Api, output: Output) -> anyhow::R
     };
     match command {
         Ostree::Mirror(options) => mirror(&syncs(&options.repository), options, output).await,
-        Ostree::Sync { repository, detach } => {
+        Ostree::Sync { repository, detach, allow_deletions } => {
             let syncs = syncs(&repository);
             let answer = syncs.repository.read("").await?;
             let Some(last) = answer.pointer("/properties/sync").filter(|last| last.is_object()) else {
@@ -30,15 +30,22 @@ pub(super) async fn run(command: Ostree, api: &Api, output: Output) -> anyhow::R
                     Failure::new(Class::Failed, format!("{} has no sync to repeat", syncs.repository));
                 return Err(never.advise("Set one up with `gossamer ostree mirror`.").into());
             };
-            syncs
-                .run(
-                    syncs.repository.call(Method::POST, "/sync", json!({ "properties": last })),
-                    detach,
-                    output,
-                )
-                .await
+            let fields = json!({ "properties": with_flag(last.clone(), "allow_deletions", allow_deletions) });
+            let begin = syncs.repository.call(Method::POST, "/sync", fields);
+            if allow_deletions {
+                // A sync that is running already would not have that permission.
+                begin.await?;
+                syncs.watch(detach, output).await?;
+            } else {
+                syncs.run(begin, detach, output).await?;
+            }
+            warn(&syncs).await
         }
-        Ostree::Status { repository } => syncs(&repository).watch(true, output).await,
+        Ostree::Status { repository } => {
+            let syncs = syncs(&repository);
+            syncs.watch(true, output).await?;
+            warn(&syncs).await
+        }
         Ostree::Refs { repository } => {
             let answer = syncs(&repository).repository.read("/refs").await?;
             let refs: Vec<_> = items(&answer, "refs").collect();
@@ -55,7 +62,8 @@ pub(super) async fn run(command: Ostree, api: &Api, output: Output) -> anyhow::R
 }
 
 async fn mirror(syncs: &Syncs<'_>, options: OstreeMirror, output: Output) -> anyhow::Result<()> {
-    let OstreeMirror { repository: _, url, refs, depth, key, no_gpg_verify, every, detach } = options;
+    let OstreeMirror { repository: _, url, refs, depth, key, no_gpg_verify, no_static_deltas, every, detach } =
+        options;
     let (repository, key) = (&syncs.repository, key.as_deref().map(keys).transpose()?.unwrap_or_default());
     let every = every.as_deref().map(seconds).transpose()?.unwrap_or_default();
     let remote = json!({ "name": REMOTE, "remote_url": url, "no_gpg_verify": no_gpg_verify, "gpg_key": key });
@@ -68,6 +76,25 @@ async fn mirror(syncs: &Syncs<'_>, options: OstreeMirror, output: Output) -> any
         None => repository.call(Method::POST, "", json!({ "properties": { "remotes": [remote] } })).await?,
     };
     let sync = json!({ "remote": REMOTE, "refs": refs, "depth": depth, "sync_every_seconds": every });
+    let sync = with_flag(sync, "no_static_deltas", no_static_deltas);
     repository.call(Method::POST, "/sync", json!({ "properties": sync })).await?;
-    syncs.watch(detach, output).await
+    syncs.watch(detach, output).await?;
+    warn(syncs).await
+}
+
+/// Adds the key only if it is set, since older plugins refuse it.
+fn with_flag(mut sync: Value, key: &str, is_set: bool) -> Value {
+    if let Some(sync) = sync.as_object_mut().filter(|_| is_set) {
+        sync.insert(key.to_owned(), true.into());
+    }
+    sync
+}
+
+/// Says so if the mirror lacks a signature that its upstream has.
+async fn warn(syncs: &Syncs<'_>) -> anyhow::Result<()> {
+    let answer = syncs.repository.read(syncs.status).await?;
+    if let Some(warning) = answer.pointer("/sync_status/warning").and_then(Value::as_str) {
+        eprintln!("{warning}");
+    }
+    Ok(())
 }

@@ -12,8 +12,8 @@ use crate::{logging, print};
 /// What follows `GOSSAMER_` in the settings. The jobs plugin judges the names that begin with `JOBS_` itself.
 const NAMES: &str = "ACCOUNTS ADDRESS ADVERTISE AGENT_CONFIG BATCH_EXECUTION_ROLE BATCH_JOB_ROLE BATCH_QUEUE BIND CONFIG \
                      CORES DATA DRIVERS EGRESS_ALLOW EGRESS_CERTS EPHEMERAL HEALTH JOIN JOIN_FILE LISTEN LOG MESH_CA_FILE \
-                     MESH_CA_PIN NETRC OWN_REGISTRY PLUGINS POSTGRES_PASSWORD REGISTRY_FILE SUPERVISED TOKEN TOKEN_FILE \
-                     WORKLOAD_TOKEN_FILE YUM_NETRC YUM_SIGNING_KEY YUM_UNSIGNED";
+                     MESH_CA_PIN NETRC OSTREE_SIGNING_KEY OSTREE_UNSIGNED OWN_REGISTRY PLUGINS POSTGRES_PASSWORD \
+                     REGISTRY_FILE SUPERVISED TOKEN TOKEN_FILE WORKLOAD_TOKEN_FILE YUM_NETRC YUM_SIGNING_KEY YUM_UNSIGNED";
 
 pub(super) fn is_read(name: &str) -> bool {
     match name.strip_prefix("GOSSAMER_") {
@@ -36,8 +36,10 @@ fn check() -> Verdict {
             .context("cannot read GOSSAMER_WORKLOAD_TOKEN_FILE")?;
     }
     gossamer_plugin_jobs::check_environment().map_err(|error| anyhow!(error))?;
-    if let Some(keys) = path("GOSSAMER_YUM_SIGNING_KEY") {
-        check_signing_keys(&keys).context("GOSSAMER_YUM_SIGNING_KEY")?;
+    for variable in ["GOSSAMER_OSTREE_SIGNING_KEY", "GOSSAMER_YUM_SIGNING_KEY"] {
+        if let Some(keys) = path(variable) {
+            check_signing_keys(&keys).context(variable)?;
+        }
     }
     let guard = Guard::from_env().context("GOSSAMER_EGRESS_ALLOW")?;
     let client = Client::with(guard, Settings::from_env()?.netrc_in("GOSSAMER_YUM_NETRC")?)?;

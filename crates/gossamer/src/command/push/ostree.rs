@@ -1,17 +1,43 @@
-//! Uploads an OSTree repository, in an order in which clients never see a ref without its objects.
+//! Uploads an OSTree repository: first what no client knows of yet, and then refs and summary, which change together.
 
-use std::path::Path;
+use std::hash::{BuildHasher as _, RandomState};
+use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
+use gossamer_oci::{Algorithm, Digest, Hasher};
 use reqwest::Method;
+use reqwest::header::ETAG;
 use serde_json::json;
+use tokio_util::io::ReaderStream;
 
 use super::{JOBS, below, put, walk};
 use crate::api::Api;
 use crate::cli::Output;
 use crate::command::managed::Managed;
 use crate::print;
+
+/// What tells clients of new commits, each after what it names.
+const CHANGING: [&str; 8] = [
+    "delta-indexes",
+    "refs/heads",
+    "refs/mirrors",
+    "summaries",
+    "summary.idx",
+    "summary.idx.sig",
+    "summary",
+    "summary.sig",
+];
+
+/// A file, and its path in the repository.
+type File = (PathBuf, String);
+
+enum Addition {
+    Uploaded,
+    Present,
+    /// Clients would notice it, so it changes with the refs.
+    Deferred,
+}
 
 pub(super) async fn push(
     api: &Api,
@@ -30,40 +56,29 @@ pub(super) async fn push(
         "only a repository in archive mode can be served: make one with `ostree init --mode=archive`, and fill it with `ostree pull-local`"
     );
     let repository = Managed::new(api, "ostree", repository);
-    let (place, mut uploaded) = (format!("/{repository}/repo"), 0);
-    let signature = below(&place, "summary.sig");
-    anyhow::ensure!(
-        directory.join("summary.sig").is_file()
-            || api.find(api.request(Method::HEAD, &signature)).await?.is_none(),
-        "nothing was pushed, because {repository} has a signed summary and {} has none. Sign it with `ostree summary -u \
-         --gpg-sign=KEY`, or, to stop signing, DELETE {signature}",
-        directory.display()
-    );
-    api.send(api.request(Method::PUT, &below(&place, "config")).body(config)).await?;
-    for part in ["objects", "deltas", "delta-indexes", "refs/heads", "refs/mirrors"]
-        .into_iter()
-        .filter(|part| directory.join(part).is_dir())
-    {
-        let upload = |(file, name): (_, String)| {
-            let upload = (file, below(&place, &format!("{part}/{name}")));
-            // The name of an object is its checksum. Signatures are added to a commit later.
-            let is_immutable = part == "objects" && !name.ends_with(".commitmeta");
-            async move {
-                let is_present =
-                    is_immutable && api.find(api.request(Method::HEAD, &upload.1)).await?.is_some();
-                if is_present { Ok(0) } else { put(api, &upload).await.map(|()| 1) }
-            }
-        };
-        let counts = stream::iter(walk::files(&directory.join(part))?).map(upload).buffer_unordered(JOBS);
-        uploaded += counts.try_fold(0u64, async |sum, count| Ok(sum + count)).await?;
-    }
-    if directory.join("summary").is_file() {
-        api.find(api.request(Method::DELETE, &signature)).await?;
-        for name in ["summary", "summary.sig"].into_iter().filter(|name| directory.join(name).is_file()) {
-            put(api, &(directory.join(name), below(&place, name))).await?;
+    let place = format!("/{repository}/repo");
+    // Listed first, so that the objects of a build that ends meanwhile are not missed.
+    let mut changes = files(directory, &CHANGING)?;
+    let mut uploaded = 0;
+    let mut additions = stream::iter(files(directory, &["objects", "deltas"])?)
+        .map(|file| async { add(api, &place, &file).await.map(|outcome| (file, outcome)) })
+        .buffered(JOBS);
+    let mut replacements = Vec::new();
+    while let Some((file, outcome)) = additions.try_next().await? {
+        match outcome {
+            Addition::Uploaded => uploaded += 1,
+            Addition::Present => {}
+            Addition::Deferred => replacements.push(file),
         }
     }
-    repository.call(Method::POST, "/summary", json!({})).await?;
+    changes.splice(..0, replacements);
+    uploaded += changes.iter().filter(|(_, name)| !name.starts_with("summar")).count();
+    let probe = api.request(Method::GET, "/artifacts/ostree/api/v1/repository/push");
+    if api.find(probe.query(&[("repository", &repository.name)])).await?.is_some() {
+        publish(api, &repository, config, changes).await?;
+    } else {
+        publish_singly(api, &repository, config, changes).await?;
+    }
     match output {
         Output::Text => {
             println!("Uploaded {uploaded} files. The URL for clients is {}{place}", api.address())
@@ -71,6 +86,93 @@ pub(super) async fn push(
         Output::Json => print::json(&json!({ "path": place, "uploaded": uploaded }))?,
     }
     Ok(())
+}
+
+/// The files at or below those of the paths that exist.
+fn files(directory: &Path, paths: &[&str]) -> anyhow::Result<Vec<File>> {
+    let mut found = Vec::new();
+    for name in paths {
+        let path = directory.join(name);
+        if path.is_dir() {
+            found
+                .extend(walk::files(&path)?.into_iter().map(|(file, rest)| (file, format!("{name}/{rest}"))));
+        } else if path.try_exists().with_context(|| format!("cannot read {}", path.display()))? {
+            found.push((path, (*name).to_owned()));
+        }
+    }
+    Ok(found)
+}
+
+/// Uploads an object or a part of a delta, if the repository has none of that name.
+async fn add(api: &Api, place: &str, (file, name): &File) -> anyhow::Result<Addition> {
+    // The plugin checks a delta's parts when it gets the superblock.
+    if name.ends_with("/superblock") {
+        return Ok(Addition::Deferred);
+    }
+    let path = below(place, name);
+    let Some(answer) = api.find(api.request(Method::HEAD, &path)).await? else {
+        return put(api, &(file.clone(), path)).await.map(|()| Addition::Uploaded);
+    };
+    // The name of an object is its checksum. Signatures are added to a commit later.
+    if name.starts_with("objects/") && !name.ends_with(".commitmeta") {
+        return Ok(Addition::Present);
+    }
+    let digest = digest(file).await.with_context(|| format!("cannot read {}", file.display()))?;
+    let is_same = answer.headers().get(ETAG).is_some_and(|etag| *etag == format!("\"{digest}\""));
+    Ok(if is_same { Addition::Present } else { Addition::Deferred })
+}
+
+async fn digest(file: &Path) -> std::io::Result<Digest> {
+    let mut hasher = Hasher::new(Algorithm::Sha256);
+    let mut pieces = ReaderStream::with_capacity(tokio::fs::File::open(file).await?, 256 << 10);
+    while let Some(piece) = pieces.try_next().await? {
+        hasher.update(&piece);
+    }
+    Ok(hasher.finish())
+}
+
+/// Uploads the changes to a directory of their own, from which the plugin publishes all or none.
+async fn publish(
+    api: &Api,
+    repository: &Managed<'_>,
+    config: String,
+    changes: Vec<File>,
+) -> anyhow::Result<()> {
+    let id = format!("{:016x}", RandomState::new().hash_one(()));
+    let place = &format!("/{repository}/repo/incoming/{id}");
+    let fields = json!({ "properties": { "id": id, "files": changes.len() + 1 } });
+    api.send(api.request(Method::PUT, &below(place, "config")).body(config)).await?;
+    let upload = |(file, name): File| async move { put(api, &(file, below(place, &name))).await };
+    stream::iter(changes).map(upload).buffer_unordered(JOBS).try_collect::<()>().await?;
+    repository.call(Method::POST, "/push", fields).await.map(drop)
+}
+
+/// For a plugin of an earlier release.
+async fn publish_singly(
+    api: &Api,
+    repository: &Managed<'_>,
+    config: String,
+    mut changes: Vec<File>,
+) -> anyhow::Result<()> {
+    let place = format!("/{repository}/repo");
+    let has = async |name| {
+        api.find(api.request(Method::HEAD, &below(&place, name))).await.map(|found| found.is_some())
+    };
+    anyhow::ensure!(
+        changes.iter().any(|(_, name)| name == "summary.sig") || !has("summary.sig").await?,
+        "{repository} has a signed summary, and the push has none. Sign it with `ostree summary -u --gpg-sign=KEY`"
+    );
+    // Such a plugin would leave Flatpak's index behind when it writes a summary.
+    anyhow::ensure!(
+        !has("summary.idx").await?,
+        "{repository} has a summary.idx, which this ostree plugin cannot keep current: upgrade it"
+    );
+    changes.retain(|(_, name)| !name.starts_with("summary.idx") && !name.starts_with("summaries/"));
+    api.send(api.request(Method::PUT, &below(&place, "config")).body(config)).await?;
+    for (file, name) in changes {
+        put(api, &(file, below(&place, &name))).await?;
+    }
+    repository.call(Method::POST, "/summary", json!({})).await.map(drop)
 }
 
 /// The section `core` of a `config`. The others have the remotes, whose URLs may be secret.

@@ -1,0 +1,171 @@
+//! The keys with which a sync verifies, and the one with which the plugin signs summaries.
+
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+use bytes::Bytes;
+use gossamer_openpgp::{Keyring, NotTrusted, Signed, SigningKeys};
+use gossamer_sdk::Chain;
+
+use crate::format::Repository;
+use crate::plan::Key;
+use crate::settings::Remote;
+use crate::summaries::{SIGNATURE, Summaries};
+use crate::variant::{Dictionary, array, write_array};
+
+/// Where OSTree looks for the keys that it trusts for every remote.
+const TRUSTED: &str = "/usr/share/ostree/trusted.gpg.d";
+
+/// The OpenPGP signatures in a `.sig`, or in the detached metadata of a commit.
+const SIGNATURES: &str = "ostree.gpgsigs";
+
+#[derive(Debug)]
+pub(crate) struct Trusted(Vec<Keyring>);
+
+#[derive(Debug)]
+pub(crate) struct Signer {
+    keys: Option<SigningKeys>,
+    /// The repositories that may go without a signature, separated by commas.
+    unsigned: String,
+}
+
+// === impl Trusted ===
+
+impl Trusted {
+    /// The keys of a remote, or else those of the machine.
+    pub(crate) fn of(remote: &Remote) -> Result<Self, String> {
+        match remote.keys()? {
+            Some(keys) => Ok(Self(vec![keys])),
+            None => {
+                Self::read(&std::env::var_os("OSTREE_GPG_HOME").map_or_else(|| TRUSTED.into(), PathBuf::from))
+            }
+        }
+    }
+
+    fn read(directory: &Path) -> Result<Self, String> {
+        let unreadable = |path: &Path, error: &dyn std::error::Error| {
+            format!(
+                "cannot read the trusted keys in {}: {error}; repair that, or give keys with --key",
+                path.display()
+            )
+        };
+        let entries = match directory.read_dir().and_then(Iterator::collect::<Result<Vec<_>, _>>) {
+            Err(error) if error.kind() == ErrorKind::NotFound && directory == Path::new(TRUSTED) => {
+                Vec::new()
+            }
+            entries => entries.map_err(|error| unreadable(directory, &error))?,
+        };
+        let mut keys = Vec::new();
+        for path in entries.iter().map(std::fs::DirEntry::path) {
+            // A home of GnuPG has these two beside its public keys.
+            let is_other = path.ends_with("trustdb.gpg") || path.ends_with("secring.gpg");
+            if !is_other && path.extension().is_some_and(|ending| ending == "gpg" || ending == "asc") {
+                let content = std::fs::read(&path).map_err(|error| unreadable(&path, &error))?;
+                keys.push(Keyring::read(&content).map_err(|error| unreadable(&path, &error))?);
+            }
+        }
+        if keys.is_empty() {
+            return Err(format!(
+                "there is no key to verify commits with, in gpg_key or in {}; give one with --key, or use --no-gpg-verify",
+                directory.display()
+            ));
+        }
+        Ok(Self(keys))
+    }
+
+    pub(crate) fn verify(&self, content: &[u8], detached: &[u8]) -> Result<(), NotTrusted> {
+        let detached = Dictionary::read(detached).unwrap_or_default();
+        let mut refused = NotTrusted::Unsigned;
+        for packet in detached.get(SIGNATURES, "aay").and_then(|list| array(list, 1)).unwrap_or_default() {
+            for keys in &self.0 {
+                match gossamer_openpgp::signature(packet)
+                    .and_then(|signature| keys.verify(&signature, content))
+                {
+                    Ok(()) => return Ok(()),
+                    Err(error) => refused = error,
+                }
+            }
+        }
+        Err(refused)
+    }
+
+    pub(crate) fn verify_summaries(&self, summaries: &Summaries) -> Result<(), String> {
+        for (path, signature, content) in summaries.signatures() {
+            // Only clients have the keys for Ed25519 and the like.
+            let kinds = Dictionary::read(signature).unwrap_or_default();
+            if kinds.has(SIGNATURES) || !kinds.keys().any(|kind| kind.starts_with("ostree.sign.")) {
+                self.verify(content, signature)
+                    .map_err(|error| format!("the remote's {path} is refused: {error}"))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+// === impl Signer ===
+
+impl Signer {
+    pub(crate) fn from_env() -> Self {
+        let path = std::env::var_os("GOSSAMER_OSTREE_SIGNING_KEY");
+        let unsigned = std::env::var("GOSSAMER_OSTREE_UNSIGNED").unwrap_or_default();
+        Self { keys: path.map(SigningKeys::new), unsigned }
+    }
+
+    /// Tries the repository's key. The error is why a configured one is unusable.
+    pub(crate) async fn key(&self, repository: &Repository, present: &Summaries) -> Result<Key, String> {
+        let Some(signed) = self.sign(repository, Bytes::new()).await? else {
+            let is_waived = self.unsigned.split(',').any(|name| name.trim() == repository.path());
+            return Ok(if is_waived { Key::Waived } else { Key::Missing });
+        };
+        let own = Trusted(Keyring::parse(&signed.public_key).into_iter().collect());
+        let has_signed_present = present
+            .signatures()
+            .any(|(path, signature, content)| path == SIGNATURE && own.verify(content, signature).is_ok());
+        Ok(Key::Configured { has_signed_present })
+    }
+
+    /// The `summary.sig` for a summary.
+    pub(crate) async fn signature(&self, repository: &Repository, summary: Bytes) -> Result<Bytes, String> {
+        let signed = self.sign(repository, summary).await?.ok_or("the signing key has been removed")?;
+        let mut detached = Dictionary::default();
+        detached.set(
+            SIGNATURES,
+            "aay",
+            &write_array([signed.packet().map_err(|error| error.to_string())?], 1),
+        );
+        Ok(detached.write().into())
+    }
+
+    async fn sign(&self, repository: &Repository, document: Bytes) -> Result<Option<Signed>, String> {
+        let Some(keys) = self.keys.clone() else { return Ok(None) };
+        let name = repository.path().to_owned();
+        let signed = tokio::task::spawn_blocking(move || keys.sign(&name, &document)).await;
+        signed.map_err(|error| error.to_string())?.map_err(|error| Chain(&error).to_string())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unreadable_keys_are_named() {
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("vendor.gpg");
+        let is_named = |given: &Path| {
+            let error = Trusted::read(given).unwrap_err();
+            assert!(
+                error.starts_with(&format!("cannot read the trusted keys in {}", file.display())),
+                "{error}"
+            );
+        };
+        is_named(&file);
+        std::os::unix::fs::symlink("target", &file).unwrap();
+        is_named(directory.path());
+        for content in [&b""[..], b"text", b"\x99\x01\x0d\x04", b"\xca\x03PGP", b"\0\xff"] {
+            std::fs::write(&file, content).unwrap();
+            is_named(directory.path());
+        }
+        is_named(&file);
+    }
+}

@@ -1,0 +1,69 @@
+//! What the last change of each repository has found wrong with the signature of its summary.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use gossamer_sdk::Finding;
+
+use crate::format::Repository;
+
+pub(crate) const ADVICE: &str = "Give the plugin a key in GOSSAMER_OSTREE_SIGNING_KEY. Or push, promote or mirror the whole of a \
+    repository whose signed summary is current, after a DELETE of each ref that this lacks. To do without a signature, name the \
+    repository in GOSSAMER_OSTREE_UNSIGNED.";
+
+const KEY_ADVICE: &str =
+    "Give every instance the key in GOSSAMER_OSTREE_SIGNING_KEY, and repeat the push, promotion or sync.";
+
+#[derive(Clone, Debug)]
+pub(crate) enum Notice {
+    /// Refs were uploaded one by one, and the signed summary lists others.
+    Outdated,
+    UnusableKey(String),
+    /// Why the summary is unsigned although that of its source is signed.
+    Unsigned(String),
+}
+
+/// Bounded by the number of repositories.
+#[derive(Debug, Default)]
+pub(crate) struct Notices(Mutex<BTreeMap<Repository, Notice>>);
+
+impl Notices {
+    pub(crate) fn set(&self, repository: &Repository, notice: Notice) {
+        self.lock().insert(repository.clone(), notice);
+    }
+
+    pub(crate) fn forget(&self, repository: &Repository) {
+        self.lock().remove(repository);
+    }
+
+    /// For the user who has synced.
+    pub(crate) fn warning(&self, repository: &Repository) -> Option<String> {
+        let Notice::Unsigned(reason) = self.lock().get(repository)?.clone() else { return None };
+        Some(format!(
+            "The summary of {repository} is not signed, so clients that verify it will fail: {reason}. {ADVICE}"
+        ))
+    }
+
+    pub(crate) fn findings(&self) -> Vec<Finding> {
+        let mut outdated = Vec::new();
+        let mut keys = Vec::new();
+        for (repository, notice) in self.lock().iter() {
+            match notice {
+                Notice::Outdated => {
+                    outdated.push(format!("{repository}: its signed summary does not list its refs"))
+                }
+                Notice::UnusableKey(reason) => keys.push(format!("{repository}: {reason}")),
+                Notice::Unsigned(_) => {}
+            }
+        }
+        [("signed-summary-outdated", outdated, ADVICE), ("signing-key-missing", keys, KEY_ADVICE)]
+            .into_iter()
+            .filter(|(_, evidence, _)| !evidence.is_empty())
+            .map(|(cause, evidence, advice)| Finding::new(cause, evidence, advice))
+            .collect()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<Repository, Notice>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,321 @@
+//! Reads and changes the files of one repository in the registry.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use axum::body::to_bytes;
+use axum::http::StatusCode;
+use bytes::Bytes;
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use gossamer_sdk::beskar::ApiError;
+use gossamer_sdk::files::calls::{Change, Commit, DeleteFile, Expected, Name, PutFile};
+use gossamer_sdk::files::{File, FileFormat as _, Files};
+use gossamer_sdk::layout::InvalidFileName;
+use gossamer_sdk::sync::Inventory;
+use gossamer_sdk::{ClientError, Context, Digest, Image, Precondition, RegistryClient, RepositoryName, Tag};
+use serde_json::{Value, json};
+use tokio::sync::OnceCell;
+
+use crate::delta::{Delta, Deltas};
+use crate::format::{Format, NAMED, Repository};
+use crate::object::{self, Id, METADATA_BYTES_MAX};
+use crate::refs::{self, Refs};
+use crate::settings::{Properties, SETTINGS};
+use crate::summaries::Source;
+
+/// Requests to the registry at a time.
+pub(crate) const AT_ONCE: usize = 16;
+
+/// The annotation of a directory's object that says in which repository all below it is stored. A sync stops there.
+pub(crate) const COMPLETE: &str = "dev.gossamer.ostree.complete";
+
+/// The annotation of a layer in which the cores keep a file's facts.
+const FACTS: &str = "dev.gossamer.file.facts";
+
+/// Takes the place of a file in a registry that deletes nothing. Cores do not serve this type.
+const REMOVED_TYPE: &str = "application/vnd.gossamer.ostree.removed.v1";
+
+/// One repository, for the time of one request or sync.
+pub(crate) struct Store {
+    files: Files<Format>,
+    pub(crate) repository: Repository,
+    tags: OnceCell<Inventory<()>>,
+}
+
+/// Content that the registry has.
+#[derive(Clone, Debug)]
+pub(crate) struct Blob {
+    pub(crate) digest: Digest,
+    pub(crate) size: u64,
+    pub(crate) part: RepositoryName,
+}
+
+#[derive(Debug)]
+pub(crate) struct Stored {
+    pub(crate) manifest: Digest,
+    pub(crate) blob: Blob,
+    /// The remote from which a sync has set this ref.
+    pub(crate) remote: Option<String>,
+    /// Whether all below this directory is stored.
+    pub(crate) is_complete: bool,
+}
+
+/// The change of one file.
+#[derive(Clone, Debug)]
+pub(crate) struct Edit {
+    pub(crate) path: String,
+    /// None removes the file, with the plugin's rights.
+    pub(crate) blob: Option<Blob>,
+    pub(crate) remote: Option<String>,
+    /// The manifest that the file must still have.
+    pub(crate) replaces: Option<Digest>,
+}
+
+pub(crate) fn tag(path: &str) -> Result<Tag, ApiError> {
+    Ok(Format::tag(path).ok_or(InvalidFileName)?)
+}
+
+// === impl Store ===
+
+impl Store {
+    pub(crate) fn new(files: &Files<Format>, repository: &Repository) -> Self {
+        Self { files: files.clone(), repository: repository.clone(), tags: OnceCell::new() }
+    }
+
+    pub(crate) fn context(&self) -> &Context {
+        self.files.context()
+    }
+
+    fn registry(&self) -> &RegistryClient {
+        &self.context().registry
+    }
+
+    fn part(&self) -> &RepositoryName {
+        self.repository.content()
+    }
+
+    pub(crate) fn blob(&self, digest: Digest, size: u64) -> Blob {
+        Blob { digest, size, part: self.part().clone() }
+    }
+
+    pub(crate) async fn find(&self, path: &str) -> Result<Option<Stored>, ApiError> {
+        let Some((digest, manifest)) = self.registry().manifest(self.part(), &tag(path)?.into()).await?
+        else {
+            return Ok(None);
+        };
+        let Some(layer) = manifest.layers().iter().find(|layer| layer.media_type == Format::FILE_TYPE) else {
+            return Ok(None);
+        };
+        let facts = layer.annotations.get(FACTS).and_then(|facts| serde_json::from_str::<Value>(facts).ok());
+        // Promotions copy the mark, but may be interrupted. Earlier releases named no repository in it.
+        let mark = manifest.annotations().get(COMPLETE);
+        Ok(Some(Stored {
+            manifest: digest,
+            blob: self.blob(layer.digest, layer.size),
+            remote: facts.and_then(|facts| Some(facts.get("remote")?.as_str()?.to_owned())),
+            is_complete: mark.is_some_and(|mark| mark == "true" || mark == self.repository.as_str()),
+        }))
+    }
+
+    /// Those of the files that exist.
+    pub(crate) async fn find_all(&self, paths: Vec<String>) -> Result<BTreeMap<String, Stored>, ApiError> {
+        let find =
+            |path: String| async move { Ok::<_, ApiError>(self.find(&path).await?.map(|file| (path, file))) };
+        let found: Vec<_> = stream::iter(paths).map(find).buffer_unordered(AT_ONCE).try_collect().await?;
+        Ok(found.into_iter().flatten().collect())
+    }
+
+    /// Whether an object was there at the first such call, which lists them all.
+    pub(crate) async fn had(&self, path: &str) -> Result<bool, ApiError> {
+        let list = || async {
+            let tags = Inventory::new(self.context())?;
+            let mut page = self.registry().digests(self.part(), None).await?;
+            while let Some((last, _)) = page.last_key_value() {
+                page.keys().try_for_each(|tag| tags.insert(tag.as_str(), &()))?;
+                page = self.registry().digests(self.part(), Some(last)).await?;
+            }
+            Ok::<_, ApiError>(tags)
+        };
+        Ok(self.tags.get_or_try_init(list).await?.get(tag(path)?.as_str())?.is_some())
+    }
+
+    pub(crate) async fn content(&self, blob: &Blob) -> Result<Option<Bytes>, ApiError> {
+        let Some(content) = self.registry().blob(&blob.part, &blob.digest).await? else { return Ok(None) };
+        to_bytes(content, METADATA_BYTES_MAX).await.map(Some).map_err(ApiError::internal)
+    }
+
+    /// None if it is missing or damaged.
+    pub(crate) async fn commit(&self, id: Id) -> Result<Option<object::Commit>, ApiError> {
+        let content = self.read(&id.path("commit")).await?;
+        Ok(content.and_then(|content| object::commit(&content)).filter(|commit| commit.id == id))
+    }
+
+    /// The files below a directory. What `beskarctl` has pushed is not among them: its titles have no directories.
+    pub(crate) async fn list(&self, directory: &str) -> Result<Vec<File>, ApiError> {
+        self.files.recheck(&self.repository).await?;
+        let mut files = Vec::new();
+        self.files.each(&self.repository, directory, |file| files.push(file)).await?;
+        Ok(files)
+    }
+
+    /// The properties, and what their tag must point at for them to be replaced. Pushing creates a repository, too.
+    pub(crate) async fn properties(&self) -> Result<(Properties, Precondition), ApiError> {
+        if let Some((manifest, properties)) =
+            SETTINGS.read(self.registry(), self.repository.metadata()).await?
+        {
+            return Ok((properties, Precondition::Only(manifest)));
+        }
+        let config =
+            self.read("config").await?.ok_or_else(|| ApiError::NotFound(self.repository.to_string()))?;
+        Ok((Properties::of_config(&String::from_utf8_lossy(&config)), Precondition::Nothing))
+    }
+
+    /// The refs that have a file. `listed` are those of the summary, which alone names what `beskarctl` has pushed.
+    pub(crate) async fn refs(&self, listed: &Refs) -> Result<Refs, ApiError> {
+        let files = self.list("refs/").await?.into_iter().filter(|file| refs::is_ref(&file.name));
+        let mut blobs: BTreeMap<_, _> =
+            files.map(|file| (file.name, self.blob(file.id, file.size))).collect();
+        let others = listed.keys().filter(|path| !blobs.contains_key(*path)).cloned().collect();
+        blobs.extend(self.find_all(others).await?.into_iter().map(|(path, file)| (path, file.blob)));
+        let mut refs = Refs::new();
+        for (path, blob) in blobs {
+            let id = match listed.get(&path) {
+                Some(id) if Digest::sha256(refs::content(id).as_bytes()) == blob.digest => Some(*id),
+                Some(_) | None => self.content(&blob).await?.and_then(|content| refs::parse(&content)),
+            };
+            refs.extend(id.map(|id| (path, id)));
+        }
+        Ok(refs)
+    }
+
+    /// The deltas to these commits that have a superblock. `listed` is as for [`refs`](Self::refs).
+    pub(crate) async fn deltas(&self, commits: &BTreeSet<Id>, listed: Deltas) -> Result<Deltas, ApiError> {
+        let mut files: BTreeMap<_, _> =
+            self.list("deltas/").await?.into_iter().map(|file| (file.name, file.id)).collect();
+        let wanted = listed.keys().filter(|delta| commits.contains(&delta.to)).map(Delta::superblock);
+        let others = wanted.filter(|path| !files.contains_key(path)).collect();
+        files.extend(self.find_all(others).await?.into_iter().map(|(path, file)| (path, file.blob.digest)));
+        let deltas = files
+            .iter()
+            .filter_map(|(path, digest)| Delta::of_superblock(path).zip(Id::of(digest.as_bytes())));
+        Ok(deltas.filter(|(delta, _)| commits.contains(&delta.to)).collect())
+    }
+
+    pub(crate) async fn upload(&self, content: Bytes) -> Result<Blob, ApiError> {
+        let (digest, size) = self.registry().push_blob(self.part(), content.into()).await?;
+        Ok(self.blob(digest, size))
+    }
+
+    /// Makes the edits in their order. The last thousand are one commit, unless the cores are too old.
+    pub(crate) async fn apply(&self, edits: &[Edit]) -> Result<(), ApiError> {
+        for edits in edits.rchunks(Commit::CHANGES_MAX).rev() {
+            let mut outcome = self.registry().commit_files(self.part(), &self.changes(edits, None)?).await;
+            if let Err(ClientError::Refused { status: StatusCode::METHOD_NOT_ALLOWED, .. }) = outcome {
+                let empty = self.upload(Bytes::new()).await?;
+                outcome =
+                    self.registry().commit_files(self.part(), &self.changes(edits, Some(&empty))?).await;
+            }
+            if let Err(ClientError::Refused { status: StatusCode::NOT_IMPLEMENTED, .. }) = outcome {
+                for edit in edits {
+                    self.apply_singly(edit).await?;
+                }
+            } else {
+                outcome?;
+            }
+        }
+        Ok(())
+    }
+
+    /// With a `placeholder`, files are replaced by that instead of being deleted.
+    fn changes(&self, edits: &[Edit], placeholder: Option<&Blob>) -> Result<Commit, ApiError> {
+        let mut commit = Commit::new(Format::CONFIG_TYPE.parse().map_err(ApiError::internal)?);
+        for edit in edits {
+            let name: Name = edit.path.parse().map_err(|_| InvalidFileName)?;
+            let change: Change = if let Some(blob) = edit.blob.as_ref().or(placeholder) {
+                let mut put = PutFile::new(name, blob.digest, blob.size);
+                put.tag = Some(tag(&edit.path)?);
+                put.from = Some(blob.part.clone()).filter(|part| part != self.part());
+                put.media_type = edit.media_type().parse().ok();
+                put.facts = edit.facts().and_then(|facts| facts.parse().ok());
+                put.expected = edit.replaces.map(Expected::Manifest);
+                put.as_plugin = edit.blob.is_none();
+                put.into()
+            } else {
+                let mut delete = DeleteFile::new(name);
+                delete.tag = Some(tag(&edit.path)?);
+                delete.expected = edit.replaces.map(Expected::Manifest);
+                delete.as_plugin = true;
+                delete.into()
+            };
+            commit.changes.push(change);
+        }
+        Ok(commit)
+    }
+
+    async fn apply_singly(&self, edit: &Edit) -> Result<(), ApiError> {
+        let tag = tag(&edit.path)?;
+        let plugin = self.registry().as_plugin();
+        let blob = match &edit.blob {
+            Some(blob) => blob.clone(),
+            None => match plugin.delete(self.part(), &tag.clone().into()).await {
+                Err(ClientError::Refused { status: StatusCode::METHOD_NOT_ALLOWED, .. }) => {
+                    self.upload(Bytes::new()).await?
+                }
+                deleted => return Ok(deleted.map(drop)?),
+            },
+        };
+        if blob.part != *self.part() {
+            let content = self.registry().blob(&blob.part, &blob.digest).await?;
+            self.registry()
+                .push_stream(self.part(), content.ok_or_else(|| ApiError::NotFound(edit.path.clone()))?)
+                .await?;
+        }
+        let types = (Format::CONFIG_TYPE, edit.media_type());
+        let mut image =
+            Image::of_file(types, &edit.path, (blob.digest, blob.size)).map_err(ApiError::internal)?;
+        for layer in &mut image.layers {
+            layer.annotations.extend(edit.facts().map(|facts| (FACTS.to_owned(), facts)));
+        }
+        let precondition = edit.replaces.map_or(Precondition::Anything, Precondition::Only);
+        let new = self.registry().put_image(self.part(), &tag, &image, precondition).await?.manifest;
+        // Other files may share a manifest, if they were pushed with only their last component as the title.
+        if let Some(old) = edit.replaces.filter(|old| *old != new && NAMED.contains(&edit.path.as_str())) {
+            drop(plugin.delete_manifest(self.part(), &old).await); // it only takes space
+        }
+        Ok(())
+    }
+
+    /// Removes files that only take space, so a failure is no error.
+    pub(crate) async fn clean(&self, directory: &str, is_unused: impl Fn(&File) -> bool + Send) {
+        let mut files = self.list(directory).await.unwrap_or_default();
+        files.retain(is_unused);
+        let edits: Vec<_> = files.into_iter().map(|file| Edit::remove(file.name, file.manifest)).collect();
+        if let Err(error) = self.apply(&edits).await {
+            tracing::warn!(repository = %self.repository, directory, %error, "Cannot remove unused files");
+        }
+    }
+}
+
+impl Source for Store {
+    type Error = ApiError;
+
+    async fn read(&self, path: &str) -> Result<Option<Bytes>, ApiError> {
+        let Some(file) = self.find(path).await? else { return Ok(None) };
+        self.content(&file.blob).await
+    }
+}
+
+// === impl Edit ===
+
+impl Edit {
+    pub(crate) fn remove(path: String, manifest: Digest) -> Self {
+        Self { path, blob: None, remote: None, replaces: Some(manifest) }
+    }
+
+    fn media_type(&self) -> &'static str {
+        if self.blob.is_some() { Format::FILE_TYPE } else { REMOVED_TYPE }
+    }
+
+    fn facts(&self) -> Option<String> {
+        self.remote.as_ref().map(|remote| json!({ "remote": remote }).to_string())
+    }
+}
