@@ -2,7 +2,7 @@
 
 use gossamer_tests::rpms::{Packager, Rpm};
 
-use super::{CORE, HOST, World};
+use super::{CORE, HOST, UNRELIABLE, World};
 use crate::registry::image_layout;
 
 /// An open core beside the first one.
@@ -32,11 +32,42 @@ fn an_import_continues_where_it_failed_and_replaces_a_tag_only_on_request() {
 
     world.sh("crane tag registry.example.org/team/app:3 1");
     assert_eq!(world.sh(&import("team/app")), r#"[0,2,["team/app:1"]]"#);
+    world.refuses("gossamer import registry.example.org team/app", "--overwrite");
+    world.refuses("gossamer import registry.example.org team/misspelt", "no such repository");
     assert_eq!(world.sh(&import("team/app --overwrite")), "[1,2,[]]");
     assert_eq!(
         world.get("/v2/team/app/manifests/1"),
         world.sh("crane manifest registry.example.org/team/app:3")
     );
+}
+
+#[test]
+fn every_kind_of_manifest_arrives_and_so_do_referrers_that_came_later() {
+    let Some(world) = World::new(&["oras"]) else { return };
+    world.write("second.toml", SECOND);
+    world.sh("mkdir second");
+    let _source = world.listen("second", 6000, "gossamer core --config second.toml");
+    let _upstream = world.unreliable("http://127.0.0.1:6000");
+    let world = world.with_core("", &[]);
+    world.write("env", world.read("env") + r#"
+        app=127.0.0.1:6000/app oci=application/vnd.oci.image
+        blob() { echo $1 >blob; oras blob push --plain-http --descriptor --media-type $1 $app blob; }
+        put() { echo "{\"schemaVersion\":2,\"mediaType\":\"$oci.$2.v1+json\",$3}" | oras manifest push --plain-http --descriptor $app$1 -; }
+        image() { put "$1" manifest "\"config\":$(blob example/$2),\"layers\":[$3]${4:+,\"subject\":$4}"; }
+    "#);
+    world.sh(r#"oras push --plain-http 127.0.0.1:6000/a:1 env
+        put :cache index "\"manifests\":[$(blob $oci.layer.v1.tar | tee -a blobs)]"
+        image :foreign foreign "$(blob $oci.layer.nondistributable.v1.tar | tee -a blobs)"
+        put :index index "\"manifests\":[$(image '' platform | tee platform)]"
+        image :about report '' "$(image '' untagged | tee -a manifests)"
+        printf '{"schemaVersion":2,"manifests":[]}' >long; long=sha512:$(sha512sum <long | cut -c-128); echo "{\"digest\":\"$long\"}" >>manifests
+        curl -fsS -T long -H "Content-Type: $oci.index.v1+json" "127.0.0.1:6000/v2/app/manifests/$long?tag=long""#);
+    let import = format!("gossamer import {UNRELIABLE}");
+    world.write("rules", "/a/referrers/ 404");
+    world.sh(&format!(r#"{import}; image '' signature '' "$(cat platform)" >>manifests; {import}
+        for kind in blobs manifests; do for digest in $(jq -r .digest $kind); do curl -fsS {CORE}/v2/app/$kind/$digest; done; done"#));
+    world.write("rules", "/app/referrers/ 403");
+    world.refuses(&import, "403 Forbidden for its referrers");
 }
 
 #[test]

@@ -13,7 +13,7 @@ pub(crate) struct Import {
     /// File with user:password or a token for the source. Default: the entry in the file that `GOSSAMER_NETRC` names.
     #[arg(long, value_name = "FILE")]
     pub credentials_file: Option<PathBuf>,
-    /// Move tags that point at something else here. By default they stay, and are reported.
+    /// Move tags that point at something else here. By default they stay, and the command lists them and fails.
     #[arg(long)]
     pub overwrite: bool,
     /// Only list the repositories, with the number of their tags.

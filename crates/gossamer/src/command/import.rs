@@ -2,26 +2,24 @@
 
 mod beskar;
 mod copy;
+mod report;
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use anyhow::Context as _;
-use futures::{StreamExt as _, stream};
 use gossamer_egress::{Client, Guard, RemoteRegistry, SendError, Settings, authorization};
 use gossamer_plugin_mirror::Record;
-use gossamer_server::backup::{Progress, ProgressCallback};
-use serde::Serialize;
 use serde_json::json;
 
-use self::copy::{Copier, Outcome};
-use super::stages;
+use self::copy::Copier;
+use self::report::Report;
 use crate::api::{Api, normal};
 use crate::cli::{Import, Output};
 use crate::exit::{Class, Failure};
 use crate::print;
 
-/// With this many failures, one of the registries is gone, or refuses everything.
-const FAILURES_MAX: usize = 100;
+/// How often the source is gone through. Only a pass that finds nothing new shows that all is here.
+const PASSES_MAX: usize = 4;
 
 /// What to copy into one repository.
 struct Work {
@@ -35,45 +33,47 @@ enum Item {
     Entry(Box<Record>),
 }
 
-#[derive(Default, Serialize)]
-struct Report {
-    copied: u64,
-    present: u64,
-    /// Tags that point at something else here.
-    kept: Vec<String>,
-    failures: Vec<String>,
-    warnings: Vec<String>,
-}
-
 pub(super) async fn run(options: Import, api: &Api, output: Output) -> anyhow::Result<()> {
     let (copier, mut report) = (Copier::new(source(&options)?, api, options.overwrite), Report::default());
-    let names = repositories(&copier.source, &options.repositories).await?;
-    let mut works = Vec::new();
-    // A snapshot takes nothing once it is marked as one.
-    let (marks, names): (Vec<_>, Vec<_>) =
-        names.iter().partition(|name| name.ends_with("/gossamer.snapshot"));
-    let mut plugins = beskar::Plugins::new(&copier, options.dry_run);
-    for name in names.into_iter().chain(marks) {
-        match plugins.work(name, &mut report.warnings).await {
-            Ok(work) => works.extend(work),
-            Err(error) => report.fail(name, &error)?,
+    for pass in 1..=PASSES_MAX {
+        let works = works(&copier, &options, &mut report).await?;
+        if options.dry_run {
+            list(&works, output)?;
+            return report.end();
+        }
+        report.copy(&copier, &works, options.jobs.into()).await;
+        match copier.changed.take().filter(|_| !report.has_failed()) {
+            Some(name) if pass == PASSES_MAX => {
+                report.fail(
+                    &name,
+                    &anyhow::anyhow!("the source is still being pushed to, so it may have more"),
+                );
+            }
+            Some(_) => {}
+            None => break,
         }
     }
-    if options.dry_run {
-        list(&works, output)?;
-        return report.end();
-    }
-    report.copy(&copier, &works, (options.jobs.into(), stages::show())).await?;
-    match output {
-        Output::Json => print::json(&report)?,
-        Output::Text => println!(
-            "Copied {} tags into {} repositories, which had {} already.",
-            report.copied,
-            works.len(),
-            report.present
-        ),
-    }
+    report.print(output)?;
     report.end()
+}
+
+/// What the source has now.
+async fn works(copier: &Copier<'_>, options: &Import, report: &mut Report) -> anyhow::Result<Vec<Work>> {
+    let names = repositories(&copier.source, &options.repositories, report).await?;
+    // A snapshot takes nothing once it is marked as one.
+    let (marks, names): (Vec<_>, Vec<_>) =
+        names.iter().partition(|(name, _)| name.ends_with("/gossamer.snapshot"));
+    let (mut plugins, mut works) = (beskar::Plugins::new(copier, options.dry_run), Vec::new());
+    for (name, is_listed) in names.into_iter().chain(marks) {
+        match plugins.work(name, *is_listed, &mut report.warnings).await {
+            Ok(work) => works.extend(work),
+            Err(error) => report.fail(name, &error),
+        }
+        if report.has_given_up() {
+            break;
+        }
+    }
+    Ok(works)
 }
 
 fn source(options: &Import) -> anyhow::Result<RemoteRegistry> {
@@ -95,18 +95,38 @@ fn source(options: &Import) -> anyhow::Result<RemoteRegistry> {
         .transpose()
         .context("cannot read --credentials-file")?;
     let client = Client::with(Guard::open(), Settings::from_env()?.loopback_direct())?;
-    Ok(RemoteRegistry::new(client, url, secret.as_deref().map(authorization)).patient())
+    let source = RemoteRegistry::new(client, url, secret.as_deref().map(authorization));
+    Ok(source.rotated_in(options.credentials_file.as_deref()).patient())
 }
 
-/// The repositories that are asked for. Many registries show no catalog, and a new mirror of Beskar is not in it.
-async fn repositories(source: &RemoteRegistry, asked: &[String]) -> anyhow::Result<BTreeSet<String>> {
+/// The repositories that are asked for, and whether the catalog lists each. Many registries show none, and a new mirror
+/// of Beskar is not in it.
+async fn repositories(
+    source: &RemoteRegistry,
+    asked: &[String],
+    report: &mut Report,
+) -> anyhow::Result<BTreeMap<String, bool>> {
     let listed = match source.list("/v2/_catalog", "repositories").await {
         Err(SendError::Withheld { status, .. }) if !asked.is_empty() => Err(status.code()),
+        Err(error @ SendError::Answer { .. }) if !asked.is_empty() => {
+            report.fail("the catalog", &error.into());
+            Ok(Vec::new())
+        }
         listed => listed?,
     };
     let catalog: Vec<String> = match listed {
         Ok(catalog) => catalog,
-        Err(_) if !asked.is_empty() => Vec::new(),
+        Err(status) if matches!(status.as_u16(), 408 | 429 | 500 | 502..) => {
+            report.fail(
+                "the catalog",
+                &anyhow::anyhow!("the source answers {status}, so only named repositories are copied"),
+            );
+            Vec::new()
+        }
+        Err(status) if !asked.is_empty() => {
+            report.warnings.push(format!("the source answers {status} for its catalog, so nothing below the named repositories is copied"));
+            Vec::new()
+        }
         Err(status) => {
             let refused =
                 Failure::new(Class::Refused, format!("the source answers {status} for its catalog"));
@@ -116,15 +136,15 @@ async fn repositories(source: &RemoteRegistry, asked: &[String]) -> anyhow::Resu
         }
     };
     if asked.is_empty() {
-        return Ok(catalog.into_iter().collect());
+        return Ok(catalog.into_iter().map(|name| (name, true)).collect());
     }
     let below = |asked: &String| {
         let asked = asked.trim_matches('/');
         let is_below = |name: &&String| {
             name.strip_prefix(asked).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
         };
-        let found: Vec<_> = catalog.iter().filter(is_below).cloned().collect();
-        if found.is_empty() { vec![asked.to_owned()] } else { found }
+        let found: Vec<_> = catalog.iter().filter(is_below).map(|name| (name.clone(), true)).collect();
+        if found.is_empty() { vec![(asked.to_owned(), false)] } else { found }
     };
     Ok(asked.iter().flat_map(below).collect())
 }
@@ -146,74 +166,4 @@ fn list(works: &[Work], output: Output) -> anyhow::Result<()> {
         ),
     }
     Ok(())
-}
-
-impl Item {
-    /// Returns its name, too.
-    async fn copy(&self, copier: &Copier<'_>, repository: &str) -> (String, anyhow::Result<Outcome>) {
-        match self {
-            Self::Tag(tag) => (format!("{repository}:{tag}"), copier.tag(repository, tag).await),
-            Self::Entry(record) => {
-                (format!("{repository}: {}", record.name()), beskar::entry(copier, repository, record).await)
-            }
-        }
-    }
-}
-
-impl Report {
-    async fn copy(
-        &mut self,
-        copier: &Copier<'_>,
-        works: &[Work],
-        (jobs, show): (usize, ProgressCallback),
-    ) -> anyhow::Result<()> {
-        let (total, mut done) = (works.iter().map(|work| work.items.len() as u64).sum(), 0);
-        for Work { repository, items } in works {
-            // An index must not name what is missing, and a snapshot must be whole.
-            if self.failures.iter().any(|failure| beskar::is_needed_by(failure, repository)) {
-                self.warnings.push(format!("{repository} waits until the rest of its repository is here"));
-                continue;
-            }
-            let jobs = if repository.ends_with("/gossamer.snapshot") { 1 } else { jobs };
-            let mut outcomes =
-                stream::iter(items).map(|item| item.copy(copier, repository)).buffer_unordered(jobs);
-            while let Some((name, outcome)) = outcomes.next().await {
-                match outcome {
-                    Ok(Outcome::Copied) => self.copied += 1,
-                    Ok(Outcome::Present) => self.present += 1,
-                    Ok(Outcome::Kept) => self.kept.push(name),
-                    Err(error) => self.fail(&name, &error)?,
-                }
-                done += 1;
-                show(Progress { stage: "import", done, total });
-            }
-        }
-        Ok(())
-    }
-
-    fn fail(&mut self, name: &str, error: &anyhow::Error) -> anyhow::Result<()> {
-        eprintln!("Cannot import {name}: {error:#}");
-        self.failures.push(format!("{name}: {error:#}"));
-        anyhow::ensure!(
-            self.failures.len() < FAILURES_MAX,
-            "stopped after {FAILURES_MAX} failures; run the command again to continue"
-        );
-        Ok(())
-    }
-
-    fn end(self) -> anyhow::Result<()> {
-        self.warnings.iter().for_each(|warning| eprintln!("Warning: {warning}"));
-        self.kept.iter().for_each(|name| {
-            eprintln!("Kept {name}, which differs from the source's; to replace it, use --overwrite.")
-        });
-        let incomplete = Failure::new(
-            Class::Failed,
-            format!("the import is incomplete: {} failures", self.failures.len()),
-        );
-        if self.failures.is_empty() {
-            Ok(())
-        } else {
-            Err(incomplete.advise("Run the command again to continue.").into())
-        }
-    }
 }

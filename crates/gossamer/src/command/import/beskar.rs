@@ -51,10 +51,12 @@ impl<'a> Plugins<'a> {
         Self { copier, is_dry_run, prepared: BTreeMap::new() }
     }
 
-    /// What to copy for an OCI repository of the source. Settings come first: keys must be there before packages.
+    /// What to copy for an OCI repository of the source, which its catalog may not have listed. Settings come first:
+    /// keys must be there before packages.
     pub(super) async fn work(
         &mut self,
         name: &str,
+        is_listed: bool,
         warnings: &mut Vec<String>,
     ) -> anyhow::Result<Option<Work>> {
         let mut kind = Kind::Plain;
@@ -62,8 +64,10 @@ impl<'a> Plugins<'a> {
             let is_first = !self.prepared.contains_key(&owner);
             if is_first {
                 self.prepared.insert(owner.clone(), None);
-                let kind =
-                    self.settings((plugin, &owner), warnings).await.context("cannot import its settings")?;
+                let kind = self
+                    .settings((plugin, &owner), is_listed || name != owner, warnings)
+                    .await
+                    .context("cannot import its settings")?;
                 self.prepared.insert(owner.clone(), Some(kind));
             }
             match self.prepared.get(&owner).copied().flatten() {
@@ -76,6 +80,9 @@ impl<'a> Plugins<'a> {
         let mut tags: Vec<String> =
             match self.copier.source.list(&format!("/v2/{name}/tags/list"), "tags").await? {
                 Ok(tags) => tags,
+                Err(StatusCode::NOT_FOUND) if !is_listed => {
+                    anyhow::bail!("the source has no such repository")
+                }
                 Err(StatusCode::NOT_FOUND) => {
                     warnings.push(format!("the source has no tags in {name}"));
                     return Ok(None);
@@ -90,9 +97,11 @@ impl<'a> Plugins<'a> {
     async fn settings(
         &self,
         (plugin, owner): (&str, &str),
+        may_have_tags: bool,
         warnings: &mut Vec<String>,
     ) -> anyhow::Result<Kind> {
         let Some((Properties { mut properties }, is_beskar)) = self.ask(plugin, "", owner).await? else {
+            anyhow::ensure!(may_have_tags, "the source has no such repository");
             warnings.push(format!(
                 "the source's {plugin} plugin does not know {owner}, so it comes without settings"
             ));
@@ -148,7 +157,7 @@ impl<'a> Plugins<'a> {
     ) -> anyhow::Result<Option<(T, bool)>> {
         let (path, body) =
             (format!("/artifacts/{plugin}/api/v1/repository{call}"), json!({ "repository": owner }));
-        let answer = self.copier.source.send(Method::GET, &path, |request| Ok(request.json(&body))).await?;
+        let answer = self.copier.source.fetch(Method::GET, &path, move |request| request.json(&body)).await?;
         if answer.status() == StatusCode::NOT_FOUND {
             return Ok(None);
         }
@@ -166,7 +175,7 @@ pub(super) async fn entry(copier: &Copier<'_>, files: &str, record: &Record) -> 
     let mut content = None;
     if let Some((directory, tag)) = record.stored_at() {
         let from = format!("{}{directory}", files.strip_suffix("files").unwrap_or(files));
-        let (_, manifest) = copier.fetch(&from, &tag).await?;
+        let manifest = copier.fetch(&from, tag.as_str()).await?.manifest;
         // Beskar stores one file for all names that differ only in case.
         let layer = manifest.layers().first().filter(|layer| layer.size == record.size()).cloned();
         content = Some((
@@ -195,7 +204,7 @@ pub(super) async fn entry(copier: &Copier<'_>, files: &str, record: &Record) -> 
         for (from, blob) in content.iter().chain([&(files.to_owned(), empty)]) {
             copier.blob(from, files, blob).await?;
         }
-        copier.put(files, &tag, media_type::IMAGE_MANIFEST, manifest.into()).await?;
+        copier.put(files, (&tag, None), media_type::IMAGE_MANIFEST, manifest.into()).await?;
     }
     Ok(outcome)
 }
@@ -223,6 +232,22 @@ fn owner(name: &str) -> Option<(&'static str, String)> {
         "yum",
         format!("artifacts/yum/{}", path.rsplit_once('/').filter(is_part).map_or(path, |(path, _)| path)),
     ))
+}
+
+/// Whether a plugin here writes this tag itself, so that it differs from the source's although nothing is missing.
+pub(super) fn is_state(repository: &str, tag: &str) -> bool {
+    let is_page =
+        repository.starts_with("artifacts/pypi/") && (tag == "simple" || repository.ends_with(".upstream"));
+    is_page || (is_setting(repository, tag) && tag == "sync")
+}
+
+/// Settings that a repository has here stay.
+pub(super) fn is_setting(repository: &str, tag: &str) -> bool {
+    let is_part =
+        ["/settings", "/gossamer.retention", "/simple.index"].iter().any(|part| repository.ends_with(part));
+    repository.starts_with("artifacts/")
+        && is_part
+        && ["properties", "retention", "sync", "upstream"].contains(&tag)
 }
 
 fn is_made_here(kind: Kind, repository: &str, tag: &str) -> bool {

@@ -1,14 +1,17 @@
 //! Copies tags from another registry, with all that they refer to and all that refers to them.
 
 use std::cell::Cell;
-use std::fmt::Display;
+use std::collections::HashSet;
+use std::fmt;
+use std::sync::{Arc, OnceLock};
 
 use anyhow::Context as _;
-use gossamer_egress::{RemoteRegistry, read};
+use futures::TryStreamExt as _;
+use gossamer_egress::{RemoteRegistry, SendError, Status, is_manifest_type, read_manifest};
 use gossamer_oci::push::Step;
-use gossamer_oci::{Algorithm, Descriptor, Digest, Manifest, MediaType};
-use reqwest::header::{CONTENT_TYPE, IF_NONE_MATCH};
-use reqwest::{Body, Method, Response};
+use gossamer_oci::{Algorithm, Descriptor, Digest, Manifest};
+use reqwest::header::{IF_MATCH, IF_NONE_MATCH};
+use reqwest::{Body, Method, Response, StatusCode};
 
 use crate::api::Api;
 use crate::command::transfer::{self, digest};
@@ -20,8 +23,8 @@ pub(super) struct Copier<'a> {
     pub(super) source: RemoteRegistry,
     pub(super) target: &'a Api,
     overwrite: bool,
-    /// Until the source shows that it lacks that API. Its referrers have tags then.
-    has_referrers: Cell<bool>,
+    /// The repository into which a manifest was last copied.
+    pub(super) changed: Cell<Option<String>>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -32,28 +35,61 @@ pub(super) enum Outcome {
     Kept,
 }
 
+pub(super) struct Fetched {
+    digest: Digest,
+    content: Vec<u8>,
+    pub(super) manifest: Manifest,
+}
+
+/// The way through the manifests that one tag leads to.
+struct Walk<'a> {
+    copier: &'a Copier<'a>,
+    repository: &'a str,
+    /// The manifests that are here with all their parts.
+    whole: HashSet<Digest>,
+    /// Those of them whose referrers and subject have yet to be looked at, with their depth.
+    open: Vec<(Digest, Option<Digest>, u8)>,
+}
+
+#[derive(Debug)]
+struct Refusal(Status);
+
+impl fmt::Display for Refusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the source answers {}", self.0)
+    }
+}
+
 impl<'a> Copier<'a> {
     pub(super) fn new(source: RemoteRegistry, target: &'a Api, overwrite: bool) -> Self {
-        Self { source, target, overwrite, has_referrers: Cell::new(true) }
+        Self { source, target, overwrite, changed: Cell::default() }
     }
 
-    pub(super) async fn tag(&self, repository: &str, tag: &str) -> anyhow::Result<Outcome> {
-        let mut outcome = Outcome::Copied;
-        if let Some(here) = self.digest_here(repository, tag).await? {
-            let there = match digest(&succeeded(self.source.manifest(Method::HEAD, repository, &tag).await?)?)
-            {
-                Some(there) => there,
-                None => Digest::sha256(&self.fetch(repository, &tag).await?.0),
-            };
-            outcome = self.compare(here, there);
-            if outcome == Outcome::Present {
-                self.referrers(repository, &here, 0).await?;
+    /// Also returns what the tag names at the source. If it names `earlier` here, this command may move it.
+    pub(super) async fn tag(
+        &self,
+        repository: &str,
+        tag: &str,
+        earlier: Option<Digest>,
+    ) -> anyhow::Result<(Outcome, Digest)> {
+        let mut walk = Walk { copier: self, repository, whole: HashSet::new(), open: Vec::new() };
+        let here = self.digest_here(repository, tag).await?;
+        if let Some(here) = here {
+            let there = self.digest_there(repository, tag, here.algorithm()).await?;
+            match self.compare(here, there) {
+                // It may have got a signature since, or lost a blob.
+                Outcome::Present => {
+                    walk.by_digest(here, 0).await?;
+                    return walk.related(tag).await.map(|()| (Outcome::Present, there));
+                }
+                Outcome::Kept if earlier != Some(here) => return Ok((Outcome::Kept, there)),
+                Outcome::Kept | Outcome::Copied => {}
             }
         }
-        if outcome == Outcome::Copied {
-            self.manifest(repository, tag, 0).await?;
-        }
-        Ok(outcome)
+        let fetched = self.fetch(repository, tag).await?;
+        let there = fetched.digest;
+        walk.copy(fetched, Some((tag, here)), 0).await?;
+        walk.related(tag).await.map(|()| (Outcome::Copied, there))
     }
 
     /// What happens to a tag that both have.
@@ -73,92 +109,184 @@ impl<'a> Copier<'a> {
         transfer::resolve(self.target, repository, reference).await
     }
 
-    pub(super) async fn fetch(
+    async fn digest_there(
         &self,
         repository: &str,
-        reference: &impl Display,
-    ) -> anyhow::Result<(Vec<u8>, Manifest)> {
-        let answer = succeeded(self.source.manifest(Method::GET, repository, reference).await?)?;
-        let media_type: Option<MediaType> =
-            answer.headers().get(CONTENT_TYPE).and_then(|value| value.to_str().ok()?.parse().ok());
-        let content = read(answer, Manifest::SIZE_MAX).await?;
-        let manifest = Manifest::parse(&content, media_type.as_ref())
-            .context("the source's manifest cannot be stored")?;
-        Ok((content.into(), manifest))
-    }
-
-    async fn manifest(&self, repository: &str, reference: &str, depth: u8) -> anyhow::Result<()> {
-        anyhow::ensure!(depth < DEPTH_MAX, "its manifests are nested more than {DEPTH_MAX} deep");
-        let (content, manifest) = self.fetch(repository, &reference).await?;
-        for blob in manifest.blobs() {
-            self.blob(repository, repository, blob)
-                .await
-                .with_context(|| format!("cannot copy {}", blob.digest))?;
-        }
-        for child in manifest.children() {
-            self.by_digest(repository, &child.digest, depth).await?;
-        }
-        let digest = Digest::of(
-            reference.parse().map_or(Algorithm::Sha256, |digest: Digest| digest.algorithm()),
-            &content,
-        );
-        self.put(repository, reference, manifest.media_type().as_str(), content).await?;
-        self.referrers(repository, &digest, depth).await
-    }
-
-    async fn by_digest(&self, repository: &str, digest: &Digest, depth: u8) -> anyhow::Result<()> {
-        match self.digest_here(repository, &digest.to_string()).await? {
-            Some(_) => Box::pin(self.referrers(repository, digest, depth + 1)).await,
-            None => Box::pin(self.manifest(repository, &digest.to_string(), depth + 1)).await,
+        tag: &str,
+        algorithm: Algorithm,
+    ) -> anyhow::Result<Digest> {
+        let answer = self.source.manifest(Method::HEAD, repository, &tag).await?;
+        match digest(&answer).filter(|told| answer.status().is_success() && told.algorithm() == algorithm) {
+            Some(there) => Ok(there),
+            None => Ok(Digest::of(algorithm, &self.fetch(repository, tag).await?.content)),
         }
     }
 
-    async fn referrers(&self, repository: &str, subject: &Digest, depth: u8) -> anyhow::Result<()> {
-        if !self.has_referrers.get() || depth >= DEPTH_MAX {
-            return Ok(());
-        }
-        match self
-            .source
-            .list::<Descriptor>(&format!("/v2/{repository}/referrers/{subject}"), "manifests")
-            .await?
-        {
-            Ok(referrers) => {
-                for referrer in referrers {
-                    self.by_digest(repository, &referrer.digest, depth).await?;
-                }
-            }
-            Err(status) if matches!(status.as_u16(), 400 | 404..=406 | 501) => self.has_referrers.set(false),
-            Err(status) => anyhow::bail!("the source answers {status} for its referrers"),
-        }
-        Ok(())
+    pub(super) async fn fetch(&self, repository: &str, reference: &str) -> anyhow::Result<Fetched> {
+        parse(succeeded(self.source.manifest(Method::GET, repository, &reference).await?)?, reference).await
     }
 
+    /// `reference` must name `here` until then, unless tags are overwritten.
     pub(super) async fn put(
         &self,
         repository: &str,
-        reference: &str,
+        (reference, here): (&str, Option<Digest>),
         media_type: &str,
         content: Vec<u8>,
     ) -> anyhow::Result<()> {
-        let mut request = self.target.request_for(&Step::put_manifest(repository, reference, media_type));
-        if !self.overwrite && !reference.contains(':') {
-            request = request.header(IF_NONE_MATCH, "*");
-        }
+        let request = self.target.request_for(&Step::put_manifest(repository, reference, media_type));
+        let request = match here {
+            _ if self.overwrite || reference.contains(':') => request,
+            Some(here) => request.header(IF_MATCH, format!("\"{here}\"")),
+            None => request.header(IF_NONE_MATCH, "*"),
+        };
+        self.changed.set(Some(repository.to_owned()));
         self.target.send(request.body(content)).await.map(drop)
     }
 
     /// Streams a blob from the source, unless the target has it.
     pub(super) async fn blob(&self, from: &str, to: &str, blob: &Descriptor) -> anyhow::Result<()> {
+        // The upload would only say that it has failed, as if the target were at fault.
+        let broken = Arc::new(OnceLock::new());
         let content = async || {
-            let answer =
-                self.source.send(Method::GET, &format!("/v2/{from}/blobs/{}", blob.digest), Ok).await?;
-            Ok(Body::wrap_stream(succeeded(answer)?.bytes_stream()))
+            let path = format!("/v2/{from}/blobs/{}", blob.digest);
+            let answer = succeeded(self.source.fetch(Method::GET, &path, |request| request).await?)?;
+            let (url, broken) = (answer.url().clone(), Arc::clone(&broken));
+            let note = move |error: &_| drop(broken.set(SendError::lost(&url, error).to_string()));
+            Ok(Body::wrap_stream(answer.bytes_stream().inspect_err(note)))
         };
-        transfer::push_blob(self.target, to, blob, content).await
+        let pushed = transfer::push_blob(self.target, to, blob, content).await;
+        pushed.map_err(|error| broken.get().cloned().map_or(error, anyhow::Error::msg))
+    }
+}
+
+impl Walk<'_> {
+    async fn by_digest(&mut self, digest: Digest, depth: u8) -> anyhow::Result<()> {
+        if self.whole.contains(&digest) {
+            return Ok(());
+        }
+        anyhow::ensure!(depth < DEPTH_MAX, "its manifests are nested more than {DEPTH_MAX} deep");
+        let (copier, repository, reference) = (self.copier, self.repository, digest.to_string());
+        // From here if admission allows that: the source may count pulls.
+        let request = copier.target.request(Method::GET, &format!("/v2/{repository}/manifests/{digest}"));
+        let is_here = copier.digest_here(repository, &reference).await?.is_some();
+        let fetched = if is_here && let Ok(answer) = copier.target.send(request).await {
+            parse(answer, &reference).await?
+        } else {
+            copier.fetch(repository, &reference).await?
+        };
+        Box::pin(self.copy(fetched, (!is_here).then_some((&reference, None)), depth)).await
+    }
+
+    /// Copies the parts of a manifest, and then stores it under `name` if there is one.
+    async fn copy(
+        &mut self,
+        fetched: Fetched,
+        name: Option<(&str, Option<Digest>)>,
+        depth: u8,
+    ) -> anyhow::Result<()> {
+        let Fetched { digest, content, manifest } = fetched;
+        let mut lacking = Vec::new();
+        let blobs = manifest.config().into_iter().chain(manifest.layers()).map(|blob| (blob, false));
+        for (part, is_child) in blobs.chain(manifest.children().iter().map(|child| (child, true))) {
+            let copied = self
+                .part(part, is_child, depth)
+                .await
+                .with_context(|| format!("cannot copy {}", part.digest))?;
+            match (copied, is_child) {
+                (false, true) => lacking.push(part.digest.to_string()),
+                (false, false) if part.media_type.is_distributable() => {
+                    anyhow::bail!("the source lacks its blob {}", part.digest)
+                }
+                (true, _) | (false, false) => {}
+            }
+        }
+        if let Some((name, here)) = name {
+            // By its tag alone, it would get another digest, and lose its referrers.
+            let is_plain = digest.algorithm() == Algorithm::Sha256 || name.contains(':');
+            let name = if is_plain { name.to_owned() } else { format!("{digest}?tag={name}") };
+            // A core may be set to take an index without all its platforms.
+            let put = self
+                .copier
+                .put(self.repository, (&name, here), manifest.media_type().as_str(), content)
+                .await;
+            if lacking.is_empty() {
+                put
+            } else {
+                put.context(format!("the source lacks {}", lacking.join(", ")))
+            }?;
+        }
+        self.whole.insert(digest);
+        self.open.push((digest, manifest.subject().map(|subject| subject.digest), depth));
+        Ok(())
+    }
+
+    /// False if neither has it. An index may list manifests and blobs, and a push does not go by their types.
+    async fn part(&mut self, part: &Descriptor, is_child: bool, depth: u8) -> anyhow::Result<bool> {
+        let is_manifest = is_child && is_manifest_type(part.media_type.as_str());
+        if is_manifest && found(self.by_digest(part.digest, depth + 1).await)? {
+            return Ok(true);
+        }
+        Ok(found(self.copier.blob(self.repository, self.repository, part).await)?
+            || (is_child && !is_manifest && found(self.by_digest(part.digest, depth + 1).await)?))
+    }
+
+    /// Copies the referrers of all that was visited, and the manifests that it is about, which may have no tag.
+    async fn related(&mut self, tag: &str) -> anyhow::Result<()> {
+        if let Some(subject) =
+            tag.split('.').next().and_then(|digest| digest.replacen('-', ":", 1).parse().ok())
+        {
+            found(self.by_digest(subject, 1).await)
+                .with_context(|| format!("cannot copy its subject {subject}"))?;
+        }
+        while let Some((digest, subject, depth)) = self.open.pop() {
+            if let Some(subject) = subject {
+                found(self.by_digest(subject, depth + 1).await)
+                    .with_context(|| format!("cannot copy its subject {subject}"))?;
+            }
+            let path = format!("/v2/{}/referrers/{digest}", self.repository);
+            let referrers: Vec<Descriptor> = match self.copier.source.list(&path, "manifests").await? {
+                Ok(referrers) => referrers,
+                // They have tags then. It says nothing about other repositories, or even other subjects.
+                Err(status) if matches!(status.as_u16(), 400 | 404..=406 | 501) => continue,
+                Err(status) => anyhow::bail!("the source answers {status} for its referrers"),
+            };
+            for Descriptor { digest, .. } in referrers {
+                self.by_digest(digest, depth + 1)
+                    .await
+                    .with_context(|| format!("cannot copy its referrer {digest}"))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+async fn parse(answer: Response, reference: &str) -> anyhow::Result<Fetched> {
+    let expected = reference.parse().ok().or_else(|| digest(&answer));
+    let (content, media_type) = read_manifest(answer, Manifest::SIZE_MAX).await?;
+    let manifest = Manifest::parse(&content, media_type.parse().ok().as_ref())
+        .context("the source's manifest cannot be stored")?;
+    let digest = Digest::of(expected.as_ref().map_or(Algorithm::Sha256, Digest::algorithm), &content);
+    anyhow::ensure!(
+        expected.is_none_or(|expected| expected == digest),
+        "the source's manifest does not match its digest"
+    );
+    Ok(Fetched { digest, content: content.into(), manifest })
+}
+
+/// False if the source does not have the very thing that was to be copied.
+fn found(copied: anyhow::Result<()>) -> anyhow::Result<bool> {
+    match copied {
+        Err(error)
+            if error.downcast_ref().is_some_and(|Refusal(status)| status.code() == StatusCode::NOT_FOUND) =>
+        {
+            Ok(false)
+        }
+        copied => copied.map(|()| true),
     }
 }
 
 pub(super) fn succeeded(answer: Response) -> anyhow::Result<Response> {
-    anyhow::ensure!(answer.status().is_success(), "the source answers {}", answer.status());
+    anyhow::ensure!(answer.status().is_success(), Refusal(Status::of(&answer)));
     Ok(answer)
 }

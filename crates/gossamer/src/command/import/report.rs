@@ -1,0 +1,176 @@
+//! Goes through what there is to import, and says in the end whether all of it is here.
+
+use std::collections::{BTreeMap, HashMap};
+
+use futures::{StreamExt as _, stream};
+use gossamer_oci::Digest;
+use gossamer_server::backup::Progress;
+use serde_json::json;
+
+use super::copy::{Copier, Outcome};
+use super::{Item, Work, beskar};
+use crate::cli::Output;
+use crate::command::stages;
+use crate::exit::{Class, Failure};
+use crate::print;
+
+/// With this many failures, one of the registries is gone, or refuses everything.
+const FAILURES_MAX: usize = 100;
+
+#[derive(Default)]
+pub(super) struct Report {
+    /// By repository, and by what follows that in a message.
+    handled: BTreeMap<String, HashMap<String, Handled>>,
+    failures: Vec<String>,
+    pub(super) warnings: Vec<String>,
+}
+
+#[derive(Clone, Copy)]
+struct Handled {
+    outcome: Outcome,
+    /// What the tag named at the source.
+    digest: Option<Digest>,
+}
+
+impl Item {
+    fn name(&self) -> String {
+        match self {
+            Self::Tag(tag) => format!(":{tag}"),
+            Self::Entry(record) => format!(": {}", record.name()),
+        }
+    }
+
+    /// `earlier` is the result of the pass before.
+    async fn copy(
+        &self,
+        copier: &Copier<'_>,
+        repository: &str,
+        earlier: Option<Handled>,
+    ) -> anyhow::Result<Handled> {
+        let (outcome, digest) = match self {
+            Self::Entry(record) => (beskar::entry(copier, repository, record).await?, None),
+            Self::Tag(tag) if beskar::is_state(repository, tag) => {
+                (state(copier, repository, tag).await?, None)
+            }
+            Self::Tag(tag) => {
+                let (outcome, digest) =
+                    copier.tag(repository, tag, earlier.and_then(|earlier| earlier.digest)).await?;
+                (outcome, Some(digest))
+            }
+        };
+        let was_copied =
+            outcome == Outcome::Present && earlier.is_some_and(|earlier| earlier.outcome == Outcome::Copied);
+        Ok(Handled { outcome: if was_copied { Outcome::Copied } else { outcome }, digest })
+    }
+}
+
+/// Copies a tag that a plugin here writes, too, unless that is first.
+async fn state(copier: &Copier<'_>, repository: &str, tag: &str) -> anyhow::Result<Outcome> {
+    let is_here = async || anyhow::Ok(copier.digest_here(repository, tag).await?.is_some());
+    if is_here().await? {
+        return Ok(Outcome::Present);
+    }
+    match copier.tag(repository, tag, None).await {
+        Ok((Outcome::Copied, _)) => Ok(Outcome::Copied),
+        Err(error) if !is_here().await? => Err(error),
+        Ok(_) | Err(_) => Ok(Outcome::Present),
+    }
+}
+
+impl Report {
+    pub(super) async fn copy(&mut self, copier: &Copier<'_>, works: &[Work], jobs: usize) {
+        let (total, mut done) = (works.iter().map(|work| work.items.len() as u64).sum(), 0);
+        let (show, stage) = (stages::show(), if self.handled.is_empty() { "import" } else { "compare" });
+        for Work { repository, items } in works {
+            // An index must not name what is missing, and a snapshot must be whole.
+            if self.failures.iter().any(|failure| beskar::is_needed_by(failure, repository)) {
+                self.warnings.push(format!("{repository} waits until the rest of its repository is here"));
+                continue;
+            }
+            let jobs = if repository.ends_with("/gossamer.snapshot") { 1 } else { jobs };
+            let handled = self.handled.entry(repository.clone()).or_default();
+            let items: Vec<_> = items.iter().map(|item| (item, handled.get(&item.name()).copied())).collect();
+            let mut outcomes = stream::iter(items)
+                .map(async |(item, earlier)| (item.name(), item.copy(copier, repository, earlier).await))
+                .buffer_unordered(jobs);
+            while !self.has_given_up()
+                && let Some((name, outcome)) = outcomes.next().await
+            {
+                match outcome {
+                    Ok(handled) => {
+                        self.handled.entry(repository.clone()).or_default().insert(name, handled);
+                    }
+                    Err(error) => self.fail(&format!("{repository}{name}"), &error),
+                }
+                done += 1;
+                show(Progress { stage, done, total });
+            }
+        }
+    }
+
+    pub(super) fn fail(&mut self, name: &str, error: &anyhow::Error) {
+        eprintln!("Cannot import {name}: {error:#}");
+        self.failures.push(format!("{name}: {error:#}"));
+    }
+
+    pub(super) fn has_failed(&self) -> bool {
+        !self.failures.is_empty()
+    }
+
+    pub(super) fn has_given_up(&self) -> bool {
+        self.failures.len() >= FAILURES_MAX
+    }
+
+    fn with(&self, outcome: Outcome) -> impl Iterator<Item = (&String, &String)> {
+        self.handled.iter().flat_map(move |(repository, items)| {
+            items
+                .iter()
+                .filter(move |(_, item)| item.outcome == outcome)
+                .map(move |(name, _)| (repository, name))
+        })
+    }
+
+    fn kept(&self) -> Vec<String> {
+        let mut kept: Vec<_> =
+            self.with(Outcome::Kept).map(|(repository, name)| format!("{repository}{name}")).collect();
+        kept.sort();
+        kept
+    }
+
+    pub(super) fn print(&mut self, output: Output) -> anyhow::Result<()> {
+        self.warnings.sort();
+        self.warnings.dedup();
+        let [copied, present] = [Outcome::Copied, Outcome::Present].map(|outcome| self.with(outcome).count());
+        match output {
+            Output::Json => print::json(&json!({
+                "copied": copied, "present": present, "kept": self.kept(), "failures": self.failures, "warnings": self.warnings,
+            }))?,
+            Output::Text => println!(
+                "Copied {copied} tags into {} repositories, which had {present} already.",
+                self.handled.len()
+            ),
+        }
+        Ok(())
+    }
+
+    pub(super) fn end(self) -> anyhow::Result<()> {
+        self.warnings.iter().for_each(|warning| eprintln!("Warning: {warning}"));
+        self.kept().iter().for_each(|name| eprintln!("Kept {name}, which differs from the source's."));
+        let is_content = |(repository, name): &(&String, &String)| {
+            !beskar::is_setting(repository, name.trim_start_matches(':'))
+        };
+        let (cause, advice) = match (self.failures.len(), self.with(Outcome::Kept).filter(is_content).count())
+        {
+            (0, 0) => return Ok(()),
+            (0, kept) => (
+                format!("{kept} tags differ from the source's"),
+                "To replace them, run the command again with --overwrite.",
+            ),
+            (FAILURES_MAX.., _) => {
+                (format!("it stopped after {FAILURES_MAX} failures"), "Run the command again to continue.")
+            }
+            (failures, _) => (format!("{failures} failures"), "Run the command again to continue."),
+        };
+        Err(Failure::new(Class::Failed, format!("the import is incomplete: {cause}")).advise(advice).into())
+    }
+}
