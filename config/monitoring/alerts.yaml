@@ -95,3 +95,10 @@ groups:
         annotations:
           summary: "The certificate that clients see at {{ $labels.instance }}, or one of its chain, ends within 21 days"
           description: "Replace tls.certificate. gossamer init DIRECTORY --renew renews the one that init made."
+      - alert: GossamerUpstreamFailing
+        expr: increase(gossamer_upstream_requests_total{outcome="failed"}[10m]) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Requests of {{ $labels.upstream }} to its upstream keep failing"
+          description: "Clients get only what is stored. gossamer doctor has the cause."

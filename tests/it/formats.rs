@@ -3,6 +3,7 @@
 mod audit;
 mod bindings;
 mod cache;
+mod flatpak;
 mod guards;
 mod import;
 mod lifecycle;
@@ -11,8 +12,10 @@ mod outgoing;
 mod restore;
 mod sessions;
 mod signatures;
+mod syncs;
 mod tokens;
 mod trees;
+mod unreliable;
 mod yum;
 
 use std::ops::Deref;
@@ -29,6 +32,8 @@ const HOST: &str = "host";
 
 /// The core, for clients that take a password in the URL.
 const CORE: &str = "http://ada:a-long-password@127.0.0.1:5000";
+
+const UNRELIABLE: &str = "http://127.0.0.1:8001";
 
 const TLS: &str = "tls: { certificate: server.crt, key: server.key }";
 
@@ -134,6 +139,12 @@ impl World {
         let storage = "storage: { filesystem: { rootdirectory: registry }, delete: { enabled: true } }";
         self.write("registry.yaml", format!("version: 0.1\nlog: {{ level: error }}\n{storage}\nhttp: {{ addr: '127.0.0.1:443', {TLS} }}\n{more}"));
         self.listen("registry", 443, "docker-registry serve registry.yaml")
+    }
+
+    /// An upstream at `UNRELIABLE`, in front of a registry and of port 8000. Its fixture says how to steer it.
+    fn unreliable(&self, registry: &str) -> Process {
+        let fixture = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/unreliable.py");
+        self.listen("unreliable", 8001, &format!("python3 {fixture} {registry} http://127.0.0.1:8000"))
     }
 
     /// A private core with these settings and plugins. `ada` may do everything and is logged in; `bob` may pull, and

@@ -69,7 +69,7 @@ const EDGES: &[(&str, &[&str])] = &[
         "gossamer-server-issuer",
         &["access", "cluster", "disk", "identity", "node", "oci", "server-base", "wire"],
     ),
-    ("gossamer-server-cache", &["disk", "egress", "events", "node", "oci", "registry", "server-base"]),
+    ("gossamer-server-cache", &["disk", "egress", "events", "node", "oci", "registry", "server-base", "wire"]),
     (
         "gossamer-server-routing",
         &["cluster", "disk", "events", "identity", "node", "oci", "policy", "server-base", "wire"],
@@ -127,7 +127,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ("gossamer-plugin-jobs", &["compute", "drivers", "goplugin", "jobs", "node", "sdk"]),
     ("gossamer-plugin-mirror", &["egress", "sdk"]),
     ("gossamer-plugin-ostree", &["egress", "openpgp", "sdk"]),
-    ("gossamer-openpgp", &[]),
+    ("gossamer-openpgp", &["disk"]),
     (
         "gossamer",
         &[
@@ -224,7 +224,11 @@ const PURE: &[&str] = &[
     "crates/gossamer-plugin-jobs/src/history.rs",
     "crates/gossamer-plugin-jobs/src/record.rs",
     "crates/gossamer-plugin-mirror/src/entry.rs",
+    "crates/gossamer-plugin-ostree/src/delta.rs",
     "crates/gossamer-plugin-ostree/src/object.rs",
+    "crates/gossamer-plugin-ostree/src/plan.rs",
+    "crates/gossamer-plugin-ostree/src/refs.rs",
+    "crates/gossamer-plugin-ostree/src/summary.rs",
     "crates/gossamer-plugin-ostree/src/variant.rs",
     "crates/gossamer-plugin-pypi/src/upstream/foreign.rs",
     "crates/gossamer-plugin-yum/src/mirror/location.rs",

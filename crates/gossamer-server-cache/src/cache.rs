@@ -1,40 +1,45 @@
 //! Pull-through caches: the repositories below a prefix are those of another registry, stored as they are pulled.
 
+mod aliases;
 mod attachments;
 mod blobs;
+mod completion;
 mod config;
 mod eviction;
-mod flights;
+mod images;
+mod lists;
 mod manifests;
+mod miss;
+mod moves;
 mod pulls;
 
-use std::collections::HashMap;
+use std::hash::Hash;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use gossamer_egress::{Client, RemoteRegistry, SendError};
+use gossamer_egress::{Flight, Flights, Health, RemoteRegistry, Reporter};
 use gossamer_events::Origin;
-use gossamer_oci::{Descriptor, Digest, RepositoryName, Tag};
-use gossamer_registry::{Author, Error, Registry};
-use http::StatusCode;
-use serde::de::DeserializeOwned;
+use gossamer_oci::{Descriptor, Digest, Reference, RepositoryName, Tag};
+use gossamer_registry::{Author, Registry};
+use gossamer_wire::Finding;
 use tokio::sync::Notify;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+pub use self::aliases::Alias;
 pub use self::blobs::Download;
 pub use self::config::{Config, InvalidCache};
 pub use self::config::{Upstream, open};
-use self::flights::Flights;
+pub use self::miss::Miss;
 
-/// How long a list may take before what is stored is listed instead.
-const LIST_MAX: Duration = Duration::from_secs(20);
+/// Requests of one kind that a cache has in flight. Beyond this, clients are told to come back.
+const FLIGHTS_MAX: usize = 1000;
 
-/// After an upstream has failed, what is stored is served without asking it for this long.
-const REST: Duration = Duration::from_secs(10);
+/// Work on the things of each repository.
+type Work<K, V> = Flights<(RepositoryName, K), Result<V, Miss>>;
 
 /// The caches of a core. Cheap to clone.
 #[derive(Clone)]
@@ -47,10 +52,16 @@ pub struct Cache {
     pulls: RepositoryName,
     registry: Registry,
     spools: PathBuf,
-    flights: Flights,
-    fetches: attachments::Fetches,
-    downloads: Mutex<HashMap<(RepositoryName, Digest), Download>>,
-    failed: Mutex<Option<Instant>>,
+    manifests: Work<Reference, Digest>,
+    downloads: Work<Digest, Option<Download>>,
+    sizes: Work<Digest, Option<u64>>,
+    tags: Work<(), Arc<[Tag]>>,
+    referrers: Work<Digest, Option<Vec<Descriptor>>>,
+    attachments: Work<Digest, ()>,
+    completions: Work<completion::Occasion, ()>,
+    health: Health,
+    /// When the upstream was last found to be away altogether.
+    outage: Mutex<Option<Instant>>,
     grown: Notify,
     tasks: TaskTracker,
     closing: CancellationToken,
@@ -67,21 +78,6 @@ pub struct Proxied {
     upstream: Arc<RemoteRegistry>,
 }
 
-/// Why a cache cannot answer.
-#[derive(Debug, thiserror::Error)]
-pub enum Miss {
-    #[error("{0}")]
-    Unknown(String),
-    #[error("{0}")]
-    Refused(String),
-    #[error("{0}")]
-    Limited(String),
-    #[error("{0}")]
-    Unavailable(String),
-    #[error(transparent)]
-    Registry(Box<Error>),
-}
-
 impl Caches {
     /// Starts their eviction. None if there are none. Downloads pass through files without a name in `spools`.
     pub fn start(
@@ -92,15 +88,20 @@ impl Caches {
     ) -> Option<Self> {
         let start = |Upstream { config, remote, pulls }| {
             let cache = Arc::new(Cache {
+                health: Health::new(format!("cache/{}", config.prefix)),
                 config,
                 upstream: remote,
                 pulls,
                 registry: registry.clone(),
                 spools: spools.to_owned(),
-                flights: Flights::default(),
-                fetches: attachments::Fetches::default(),
-                downloads: Mutex::default(),
-                failed: Mutex::default(),
+                manifests: Flights::new(FLIGHTS_MAX),
+                downloads: Flights::new(FLIGHTS_MAX),
+                sizes: Flights::new(FLIGHTS_MAX),
+                tags: Flights::new(FLIGHTS_MAX),
+                referrers: Flights::new(FLIGHTS_MAX),
+                attachments: Flights::new(FLIGHTS_MAX),
+                completions: Flights::new(FLIGHTS_MAX),
+                outage: Mutex::default(),
                 grown: Notify::new(),
                 tasks: tasks.clone(),
                 closing: closing.clone(),
@@ -111,9 +112,14 @@ impl Caches {
         (!upstreams.is_empty()).then(|| Self(upstreams.into_iter().map(start).collect()))
     }
 
-    /// One of their clients. All have the same logins and certificates, those of the process.
-    pub fn client(&self) -> Option<&Client> {
-        self.0.first().map(|cache| cache.upstream.client())
+    /// For `gossamer doctor`: the upstreams that fail, and mistakes in the logins of the process.
+    pub async fn findings(&self) -> Vec<Finding> {
+        let Some(client) = self.0.first().map(|cache| cache.upstream.client().clone()) else {
+            return Vec::new();
+        };
+        let of_logins = tokio::task::spawn_blocking(move || client.findings(Finding::new)).await;
+        let failing = self.0.iter().filter_map(|cache| cache.health.finding(Finding::new));
+        failing.chain(of_logins.unwrap_or_default()).collect()
     }
 
     pub fn of(&self, repository: &RepositoryName) -> Option<&Arc<Cache>> {
@@ -145,84 +151,31 @@ impl Cache {
         Author { origin: Origin::External { principal: self.principal() }, traceparent: None, fence: None }
     }
 
-    fn note_failure(&self) {
-        *self.failed.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
-    }
-
-    fn has_just_failed(&self) -> bool {
-        self.failed
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .is_some_and(|failed| failed.elapsed() < REST)
+    /// How long an answer of the upstream holds.
+    fn freshness(&self) -> Duration {
+        Duration::from_secs(self.config.tag_seconds.into())
     }
 }
 
 impl Proxied {
-    pub async fn tags(&self) -> Result<Vec<Tag>, Miss> {
-        self.list("tags/list", "tags").await
+    /// Counts a client's request.
+    pub fn count(&self, object: &'static str, outcome: &'static str) {
+        let cache = self.cache.config.prefix.to_string();
+        metrics::counter!("gossamer_cache_requests_total", "cache" => cache, "object" => object, "outcome" => outcome)
+            .increment(1);
     }
 
-    pub async fn referrers(&self, subject: &Digest) -> Result<Vec<Descriptor>, Miss> {
-        self.list(&format!("referrers/{subject}"), "manifests").await
-    }
-
-    async fn list<T: DeserializeOwned>(&self, what: &str, key: &str) -> Result<Vec<T>, Miss> {
-        let path = format!("/v2/{}/{what}", self.remote);
-        let patience = if self.cache.has_just_failed() { Duration::ZERO } else { LIST_MAX };
-        let listed = timeout(patience, self.upstream.list(&path, key)).await.map_err(|_| self.silent())?;
-        listed?.map_err(|status| match status {
-            // Not all registries answer 404 for a list that they do not have.
-            StatusCode::BAD_REQUEST
-            | StatusCode::METHOD_NOT_ALLOWED
-            | StatusCode::NOT_ACCEPTABLE
-            | StatusCode::NOT_IMPLEMENTED => Miss::Unknown(self.miss(status, what).to_string()),
-            _ => self.miss(status, what),
-        })
-    }
-
-    /// The answer, if it is a success.
-    fn checked(
+    /// Joins the work on something, or starts it in the background.
+    fn join<K: Eq + Hash, V: Clone, F: Future<Output = ()> + Send + 'static>(
         &self,
-        answer: reqwest::Response,
-        what: impl std::fmt::Display,
-    ) -> Result<reqwest::Response, Miss> {
-        if answer.status() == StatusCode::OK { Ok(answer) } else { Err(self.miss(answer.status(), what)) }
-    }
-
-    fn miss(&self, status: StatusCode, what: impl std::fmt::Display) -> Miss {
-        let reason = format!("the upstream {} answers {status} for {what} of {}", self.host(), self.remote);
-        match status {
-            StatusCode::NOT_FOUND => Miss::Unknown(reason),
-            StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => {
-                Miss::Refused(format!("{reason}: check the name, and the credentials of the cache"))
-            }
-            StatusCode::TOO_MANY_REQUESTS => Miss::Limited(reason),
-            _ => Miss::Unavailable(reason),
-        }
-    }
-
-    fn silent(&self) -> Miss {
-        Miss::Unavailable(format!("the upstream {} does not answer in time", self.host()))
-    }
-
-    fn host(&self) -> &str {
-        self.upstream.base().host_str().unwrap_or_default()
-    }
-}
-
-impl From<Error> for Miss {
-    fn from(error: Error) -> Self {
-        Self::Registry(Box::new(error))
-    }
-}
-
-impl From<SendError> for Miss {
-    fn from(error: SendError) -> Self {
-        let reason = format!("the upstream: {error}");
-        if matches!(error, SendError::Withheld { .. }) {
-            Self::Refused(reason)
-        } else {
-            Self::Unavailable(reason)
-        }
+        all: &Work<K, V>,
+        key: K,
+        work: impl FnOnce(Self, Reporter<Result<V, Miss>>) -> F,
+    ) -> Result<Flight<Result<V, Miss>>, Miss> {
+        let flight =
+            all.join((self.local.clone(), key), |reporter| self.cache.run(work(self.clone(), reporter)));
+        flight.ok_or_else(|| {
+            Miss::Limited(format!("{FLIGHTS_MAX} requests wait for the upstream already"), Some(1))
+        })
     }
 }

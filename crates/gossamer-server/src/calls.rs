@@ -7,8 +7,9 @@ use bytes::Bytes;
 use gossamer_cluster::{Calls, ExaminerSlot, Refusal, RefusalKind};
 use gossamer_identity::Peer;
 use gossamer_oci::Digest;
-use gossamer_wire::{CoreDescription, PullRequest, PullResponse, Role, method};
+use gossamer_wire::{CoreDescription, Findings, PullRequest, PullResponse, Role, method};
 
+use crate::cache::Caches;
 use crate::directory::{Directory, Hint};
 use crate::fanout::Fanout;
 use crate::http::admin::other_cores;
@@ -26,6 +27,7 @@ pub(crate) struct CoreCalls {
     pub(crate) admin_token: Option<Digest>,
     /// Set once the core serves.
     pub(crate) admin: Arc<OnceLock<Weak<Router>>>,
+    pub(crate) caches: Arc<OnceLock<Caches>>,
 }
 
 impl Calls for CoreCalls {
@@ -50,6 +52,7 @@ impl Calls for CoreCalls {
                 Ok(CoreDescription { names: self.issuer.names().to_vec(), admin_token }.encode())
             }
             method::ADMIN => other_cores::answer(told(&peer, &self.admin)?, &request).await,
+            method::FINDINGS => Ok(Findings::new(told(&peer, &self.caches)?.findings().await).encode()),
             method::ENROL => self.issuer.enrol(&peer, &request).await,
             _ => Err(Refusal::new(RefusalKind::UnknownMethod, format!("cores do not support {method:?}"))),
         }

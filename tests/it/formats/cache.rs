@@ -1,5 +1,8 @@
 //! The pull-through cache, with podman in front of it and docker-registry behind it.
 
+mod mirrors;
+mod outages;
+
 use gossamer_tests::oci::digest;
 use rustix::process::Signal;
 
@@ -60,7 +63,7 @@ fn podman_pulls_through_the_cache_sees_tags_move_and_is_served_while_the_upstrea
     assert_eq!(pull(&world, "hub/alpine:3"), "3");
     registry.kill();
     assert_eq!(pull(&world, "hub/alpine:3"), "3");
-    assert_eq!(world.get("/v2/hub/alpine/tags/list"), r#"{"name":"hub/alpine","tags":["3"]}"#);
+    assert_eq!(world.get("/v2/hub/alpine/tags/list"), r#"{"name":"hub/alpine","tags":["3","unseen"]}"#);
     assert_eq!(world.status(ACCEPT, "/v2/hub/alpine/manifests/unseen"), "502");
 }
 
@@ -95,6 +98,9 @@ fn eviction_takes_what_was_pulled_longest_ago_and_nothing_that_was_pushed() {
     let mut world = world.with_core("", &[]);
     world.sh("skopeo copy --dest-tls-verify=false --dest-creds ada:a-long-password oci:image-1:latest docker://127.0.0.1:5000/hub/app:own");
     world.sh("for name in a b c d; do head -c 100000 /dev/urandom >$name; oras push --ca-file ca.crt registry.example.org/app:$name $name; done");
+    world.sh(
+        "head -c 900000 /dev/urandom >large; oras push --ca-file ca.crt registry.example.org/app:large large",
+    );
     push(&world, 2, "app:own");
     world.processes.clear();
     world.sh("echo \"caches = [{ prefix = 'hub', url = 'https://registry.example.org', allow = ['127.0.0.1'], tag_seconds = 0, bytes_max = 350000 }]\" >>core.toml");
@@ -102,11 +108,16 @@ fn eviction_takes_what_was_pulled_longest_ago_and_nothing_that_was_pushed() {
 
     assert_eq!(pull(&world, "hub/app:own"), "1");
     for tag in ["a", "b", "c", "a", "d"] {
-        assert_eq!(world.status(ACCEPT, &format!("/v2/hub/app/manifests/{tag}")), "200");
+        world.sh(&format!(
+            "oras pull --plain-http -u bob -p a-long-password -o out 127.0.0.1:5000/hub/app:{tag}"
+        ));
+        assert_eq!(world.status(ACCEPT, "/v2/hub/app/manifests/large"), "200");
     }
     world.eventually("grep 'Evicted from a cache' core.log");
     drop(registry);
-    assert_eq!(world.get("/v2/hub/app/tags/list"), r#"{"name":"hub/app","tags":["a","c","d","own"]}"#);
+    let statuses =
+        ["b", "a", "c", "d", "own"].map(|tag| world.status(ACCEPT, &format!("/v2/hub/app/manifests/{tag}")));
+    assert_eq!(statuses, ["502", "200", "200", "200", "200"]);
 }
 
 #[test]
@@ -114,10 +125,12 @@ fn the_cache_follows_the_token_flow_of_its_upstream() {
     let Some(world) = world() else { return };
     let world = world.with_core("access.tokens.realm = 'http://127.0.0.1:5000/token'", &[]);
     world.sh("skopeo copy --dest-tls-verify=false --dest-creds ada:a-long-password oci:image-2:latest docker://127.0.0.1:5000/team/app:1");
-    let caches = "{ prefix = 'hub', url = 'http://127.0.0.1:5000', credentials_file = 'hub' }, { prefix = 'anonymous', url = 'http://127.0.0.1:5000' }";
+    let caches = "{ prefix = 'hub', url = 'http://127.0.0.1:8001', credentials_file = 'hub' }, { prefix = 'anonymous', url = 'http://127.0.0.1:5000' }";
     world.write("hub", "\u{feff}bob:a-long-password\r\n");
     world.write("second.toml", format!("{}caches = [{caches}]", super::import::SECOND));
     world.sh("mkdir second");
+    let _upstream = world.unreliable("http://127.0.0.1:5000");
+    world.write("rules", "Basic anonymous\n");
     let _second = world.listen("second", 6000, "gossamer core --config second.toml");
     let copy = |prefix: &str| {
         format!(
@@ -126,4 +139,16 @@ fn the_cache_follows_the_token_flow_of_its_upstream() {
     };
     world.sh(&copy("hub"));
     world.refuses(&copy("anonymous"), "the credentials of the cache");
+
+    // Its tokens expire early, and it says so with 400.
+    let tags = "curl -fsS 127.0.0.1:6000/v2/hub/team/app/tags/list";
+    world.sh(&format!(
+        "grep -o 'Bearer [^ ]*' unreliable.log | sed 's/$/ 400/' >>rules; {tags}; grep ' 400$' unreliable.log"
+    ));
+    let absent = |tag: &str| world.sh(&format!("curl -s 127.0.0.1:6000/v2/hub/team/app/manifests/{tag}"));
+    world.write("hub", "bob:the-wrong-one");
+    assert!(absent("2").contains("the credentials of the cache"));
+    world.refuses("gossamer --address 127.0.0.1:6000 doctor", "upstream-failing");
+    world.write("hub", "ada:a-long-password");
+    assert!(absent("3").contains("404 Not Found"));
 }

@@ -36,6 +36,7 @@ fn nobody_changes_a_snapshot_and_a_refused_promotion_changes_nothing() {
     }
     world.refuses("gossamer repo promote static/new static/then a", "is a snapshot");
     world.refuses("gossamer repo keep static/then 1", "is a snapshot");
+    world.refuses("gossamer repo keep static/misspelt 1", "misspelt not found");
     world.refuses("gossamer repo snapshot static/new static/then", "exists");
     world.refuses("gossamer repo delete-snapshot static/old", "404");
     assert_eq!(world.get("/artifacts/static/then/file/b"), "0");

@@ -1,18 +1,21 @@
-//! Fetches what an admission policy needs to judge a manifest: its small blobs, its referrers, cosign's tags and their blobs.
+//! Fetches the attachments of a manifest, which are its referrers and cosign's tags, and what a policy reads of them.
 
-use std::collections::{BTreeSet, HashMap};
-use std::sync::{Mutex, PoisonError};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all};
-use futures::{StreamExt as _, TryStreamExt as _, stream};
-use gossamer_oci::{Descriptor, Digest, Reference, RepositoryName, Tag};
+use futures::{StreamExt as _, stream};
+use gossamer_egress::DOWNLOADS_MAX;
+use gossamer_oci::{Descriptor, Digest, Reference, Tag};
 use gossamer_registry::{Error, Page};
 use gossamer_server_base::warn;
-use tokio::sync::watch;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::timeout;
 
-use super::{Miss, Proxied};
+use super::Proxied;
+use super::miss::Miss;
+
+/// What cosign puts after the digest of a manifest to name its attachments.
+const SUFFIXES: [&str; 3] = [".sig", ".att", ".sbom"];
 
 /// How long after a fetch has begun clients wait for it: for a manifest's first one, and for later ones.
 const FIRST_WAIT: Duration = Duration::from_secs(15);
@@ -25,38 +28,17 @@ const FETCH_MAX: Duration = Duration::from_secs(120);
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// The largest blob that a policy can read, and how many.
-const READABLE_BYTES_MAX: u64 = 1 << 20;
+pub(super) const READABLE_BYTES_MAX: u64 = 1 << 20;
 const READABLE_MAX: usize = 16;
 
 /// Admission refuses an artifact with more referrers, or signatures in one of them.
 const RELATED_MAX: usize = 1000;
 
 /// The indexes above a manifest whose signatures are renewed with its own.
-const INDEXES_MAX: usize = 16;
-
-const FETCHED_AT_ONCE: usize = 8;
-
-/// Beyond this, all are forgotten.
-const REMEMBERED_MAX: usize = 10_000;
+pub(super) const INDEXES_MAX: usize = 16;
 
 /// Says which larger layers of attachments are needed.
-type Needed = Box<dyn Fn(&Descriptor) -> bool + Send + Sync>;
-
-/// The last fetch for each manifest.
-#[derive(Default)]
-pub(super) struct Fetches(Mutex<HashMap<(RepositoryName, Digest), Fetch>>);
-
-#[derive(Clone)]
-struct Fetch {
-    deadline: Instant,
-    end: watch::Receiver<Option<End>>,
-}
-
-#[derive(Clone)]
-struct End {
-    result: Result<(), String>,
-    valid_until: Instant,
-}
+type Needed = dyn Fn(&Descriptor) -> bool + Send + Sync;
 
 impl Proxied {
     /// Returns once the registry has the upstream's attachments of a stored manifest, or with the cause why some may be
@@ -64,43 +46,27 @@ impl Proxied {
     ///
     /// Boxed, so that it is compiled once, here, and not in each crate that awaits it.
     #[inline(never)]
-    pub fn attachments(&self, subject: Digest, needed: Needed) -> BoxFuture<'_, Result<(), String>> {
+    pub fn attachments(&self, subject: Digest, needed: Box<Needed>) -> BoxFuture<'_, Result<(), Miss>> {
         Box::pin(async move {
-            let Fetch { deadline, mut end } = self.join_fetch(subject, needed);
-            let ended = timeout_at(deadline, end.wait_for(Option::is_some)).await;
-            let end = ended.ok().and_then(Result::ok).and_then(|end| end.clone());
-            end.map_or_else(|| Err(self.silent().to_string()), |end| end.result)
+            let mut flight = self.join(&self.cache.attachments, subject, |this, reporter| async move {
+                let result = timeout(FETCH_MAX, this.fetch_with_indexes(subject, &*needed)).await;
+                let result = result.unwrap_or_else(|_| Err(this.silent()));
+                let mut validity = this.cache.freshness();
+                if let Err(miss) = &result {
+                    warn!(repository = %this.local, %subject, reason = %miss, "Judging a manifest whose signatures may be missing");
+                    validity = validity.min(RETRY_AFTER);
+                }
+                reporter.finish(result, validity);
+            })?;
+            let mut result = flight.result_within(Duration::ZERO).await;
+            if result.is_none() {
+                let is_first = self.cache.attachments_fetched(&self.local, &subject).await?.is_none();
+                result = flight
+                    .result_within(if is_first && !self.has_just_failed() { FIRST_WAIT } else { LATER_WAIT })
+                    .await;
+            }
+            result.ok_or_else(|| self.silent())?
         })
-    }
-
-    fn join_fetch(&self, subject: Digest, needed: Needed) -> Fetch {
-        let (key, now) = ((self.local.clone(), subject), Instant::now());
-        let mut fetches = self.cache.fetches.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let wait = match fetches.get(&key) {
-            Some(last) if last.end.borrow().as_ref().is_none_or(|end| end.valid_until > now) => {
-                return last.clone();
-            }
-            None if !self.cache.has_just_failed() => FIRST_WAIT,
-            Some(_) | None => LATER_WAIT,
-        };
-        if fetches.len() >= REMEMBERED_MAX {
-            fetches.clear();
-        }
-        let (sender, end) = watch::channel(None);
-        let fetch = Fetch { deadline: now + wait, end };
-        fetches.insert(key, fetch.clone());
-        let this = self.clone();
-        self.cache.run(async move {
-            let result = timeout(FETCH_MAX, this.fetch_with_indexes(subject, &needed)).await;
-            let result = result.unwrap_or_else(|_| Err(this.silent())).map_err(|miss| miss.to_string());
-            let mut validity = Duration::from_secs(this.cache.config.tag_seconds.into());
-            if let Err(reason) = &result {
-                warn!(repository = %this.local, %subject, reason, "Judging a manifest whose signatures may be missing");
-                validity = validity.min(RETRY_AFTER);
-            }
-            sender.send_replace(Some(End { result, valid_until: Instant::now() + validity }));
-        });
-        fetch
     }
 
     /// A failure does not keep the rest from being fetched: one signature may be enough.
@@ -118,16 +84,53 @@ impl Proxied {
         for subject in
             registry.parents(&self.local, &subject, INDEXES_MAX).await?.into_iter().chain([subject])
         {
-            fetches.push(Box::pin(self.fetch_referrers(subject, needed)));
-            for tag in [".sig", ".att", ".sbom"].into_iter().filter_map(|suffix| tag_for(&subject, suffix)) {
-                fetches.push(Box::pin(self.fetch_attachment(tag.into(), needed)));
-            }
+            fetches.push(self.fetch_attached(subject, needed));
         }
         join_all(fetches).await.into_iter().collect()
     }
 
+    /// Makes the stored attachments of one manifest those of the upstream, and notes that they are all there.
+    pub(super) fn fetch_attached<'a>(
+        &'a self,
+        subject: Digest,
+        needed: &'a Needed,
+    ) -> BoxFuture<'a, Result<(), Miss>> {
+        Box::pin(async move {
+            if self.is_kept(&subject).await? {
+                return Ok(());
+            }
+            let mut fetches: Vec<BoxFuture<'_, _>> = vec![Box::pin(self.fetch_referrers(subject, needed))];
+            for tag in tags_for(&subject) {
+                fetches.push(Box::pin(self.fetch_attachment(tag.into(), needed)));
+            }
+            join_all(fetches).await.into_iter().collect::<Result<(), _>>()?;
+            self.cache.note_attachments(&self.local, &subject).await;
+            Ok(())
+        })
+    }
+
+    pub(super) async fn stored_attachments(&self, subject: &Digest) -> Result<Vec<Digest>, Error> {
+        let mut found = self.stored_referrers(subject).await?;
+        for tag in tags_for(subject) {
+            found.extend(self.stored(&tag.into()).await?.map(|stored| stored.digest));
+        }
+        Ok(found)
+    }
+
+    pub(super) async fn stored_referrers(&self, subject: &Digest) -> Result<Vec<Digest>, Error> {
+        let mut found: Vec<Digest> = Vec::new();
+        loop {
+            let page = Page { after: found.last().map(Digest::to_string), limit: None };
+            let stored = self.cache.registry.referrers(&self.local, subject, None, &page).await?;
+            found.extend(stored.items.iter().map(|referrer| referrer.digest));
+            if !stored.more {
+                return Ok(found);
+            }
+        }
+    }
+
     async fn fetch_referrers(&self, subject: Digest, needed: &Needed) -> Result<(), Miss> {
-        let (listed, complete) = match self.referrers(&subject).await {
+        let (listed, complete) = match self.upstream_referrers(&subject).await {
             Ok(listed) => (listed, Ok(())),
             Err(Miss::Unknown(_)) => (self.referrers_by_tag(&subject).await?, Ok(())),
             Err(miss) => (self.referrers_by_tag(&subject).await?, Err(miss)),
@@ -136,11 +139,13 @@ impl Proxied {
         if complete.is_ok() {
             self.remove_unlisted(&subject, &listed).await?;
         }
+        let surplus = || Miss::Refused(format!("it has more than {RELATED_MAX} referrers"));
+        let complete = if listed.len() > RELATED_MAX { Err(surplus()) } else { complete };
         let fetches = stream::iter(listed)
             .take(RELATED_MAX + 1)
             .map(|digest| self.fetch_attachment(digest.into(), needed));
         fetches
-            .buffer_unordered(FETCHED_AT_ONCE)
+            .buffer_unordered(DOWNLOADS_MAX)
             .collect::<Vec<_>>()
             .await
             .into_iter()
@@ -151,8 +156,8 @@ impl Proxied {
     /// The index that clients keep where there is no API (distribution-spec, "Referrers Tag Schema").
     async fn referrers_by_tag(&self, subject: &Digest) -> Result<Vec<Descriptor>, Miss> {
         let Some(reference) = tag_for(subject, "").map(Reference::Tag) else { return Ok(Vec::new()) };
-        match self.manifest(&reference).await {
-            Ok(()) => {
+        match self.resolve(&reference).await {
+            Ok(_) => {
                 Ok(self.cache.registry.manifest(&self.local, &reference).await?.manifest.children().to_vec())
             }
             Err(Miss::Unknown(_)) => self.remove(&reference).await.map(|()| Vec::new()),
@@ -162,42 +167,35 @@ impl Proxied {
 
     /// A signature that the upstream has withdrawn must not count here.
     async fn remove_unlisted(&self, subject: &Digest, listed: &BTreeSet<Digest>) -> Result<(), Miss> {
-        let mut page = Page::default();
-        loop {
-            let stored = self.cache.registry.referrers(&self.local, subject, None, &page).await?;
-            page.after = stored.items.last().map(|last| last.digest.to_string());
-            for Descriptor { digest, .. } in stored.items {
-                if !listed.contains(&digest) && self.cache.pulled_again(&self.local, &digest).await? {
-                    self.remove(&digest.into()).await?;
-                }
-            }
-            if !stored.more {
-                return Ok(());
+        for digest in self.stored_referrers(subject).await? {
+            if !listed.contains(&digest) && self.cache.last_pull(&self.local, &digest).await?.is_some() {
+                self.remove(&digest.into()).await?;
             }
         }
+        Ok(())
     }
 
     async fn remove(&self, reference: &Reference) -> Result<(), Miss> {
         let (registry, author) = (&self.cache.registry, self.cache.author());
-        let removing = async {
-            // Mostly there is nothing, which a read finds out without a transaction.
-            registry.manifest(&self.local, reference).await?;
-            match reference {
-                Reference::Tag(tag) => registry.delete_tag(&self.local, tag, author).await,
-                Reference::Digest(digest) => registry.delete_manifest(&self.local, digest, author).await,
-            }
+        if self.stored(reference).await?.is_none() {
+            return Ok(());
+        }
+        self.ensure_registry().await?;
+        let removed = match reference {
+            Reference::Tag(tag) => registry.delete_tag(&self.local, tag, author).await,
+            Reference::Digest(digest) => registry.delete_manifest(&self.local, digest, author).await,
         };
-        match removing.await {
+        match removed {
             Ok(_) | Err(Error::ManifestUnknown(_)) => Ok(()),
             Err(error) => Err(error.into()),
         }
     }
 
     async fn fetch_attachment(&self, reference: Reference, needed: &Needed) -> Result<(), Miss> {
-        match self.manifest(&reference).await {
+        match self.resolve(&reference).await {
             Err(Miss::Unknown(_)) => return self.remove(&reference).await,
             fetched => fetched?,
-        }
+        };
         let stored = self.cache.registry.manifest(&self.local, &reference).await?;
         let mut result = Ok(());
         for layer in stored.manifest.layers().iter().take(RELATED_MAX) {
@@ -207,19 +205,18 @@ impl Proxied {
         }
         result
     }
+}
 
-    async fn fetch_blob(&self, digest: Digest) -> Result<(), Miss> {
-        let Some(download) = self.download(&digest).await? else { return Ok(()) };
-        let stored = download.follower.into_stream().try_for_each(|_| std::future::ready(Ok(()))).await;
-        stored.map_err(|error| Miss::Unavailable(error.to_string()))
-    }
+fn tags_for(subject: &Digest) -> Vec<Tag> {
+    SUFFIXES.into_iter().filter_map(|suffix| tag_for(subject, suffix)).collect()
 }
 
 fn tag_for(subject: &Digest, suffix: &str) -> Option<Tag> {
     format!("{}-{}{suffix}", subject.algorithm(), subject.hex()).parse().ok()
 }
 
-/// The manifest that one of cosign's tags is about.
+/// The manifest that one of cosign's tags, or the tag for its referrers, is about.
 pub(super) fn subject_of(tag: &Tag) -> Option<Digest> {
-    tag.as_str().split_once('.')?.0.replacen('-', ":", 1).parse().ok()
+    let digest = SUFFIXES.iter().find_map(|suffix| tag.as_str().strip_suffix(suffix));
+    digest.unwrap_or(tag.as_str()).replacen('-', ":", 1).parse().ok()
 }

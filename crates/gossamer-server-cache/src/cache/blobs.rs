@@ -1,21 +1,19 @@
 //! Fetches blobs: once for all clients, who get them while they are stored.
 
-use std::collections::HashMap;
-use std::io;
-use std::sync::{MutexGuard, PoisonError};
-
 use futures::TryStreamExt as _;
 use futures::future::BoxFuture;
-use gossamer_egress::{Follower, Spool};
+use gossamer_egress::{Follower, Reporter, SendError, Spool};
 use gossamer_node::Chain;
-use gossamer_oci::{Digest, RepositoryName};
-use gossamer_registry::Error;
+use gossamer_oci::Digest;
+use gossamer_registry::{Blob, Error};
 use gossamer_server_base::warn;
 use http::Method;
 use http::header::CONTENT_LENGTH;
 use reqwest::Response;
+use serde::de::DeserializeOwned;
 
-use super::{Miss, Proxied};
+use super::Proxied;
+use super::miss::{BLOBS, CHECKS, Miss};
 
 /// A blob on its way into the registry.
 #[derive(Clone)]
@@ -24,70 +22,123 @@ pub struct Download {
     pub size: Option<u64>,
 }
 
+type Outcome = Result<Option<Download>, Miss>;
+
 impl Proxied {
     pub async fn has_blob(&self, digest: &Digest) -> Result<bool, Error> {
+        Ok(self.stored_size(digest).await?.is_some())
+    }
+
+    pub(super) async fn stored_size(&self, digest: &Digest) -> Result<Option<u64>, Error> {
         match self.cache.registry.blob(&self.local, digest).await {
-            Err(Error::BlobUnknown(_)) => Ok(false),
-            found => found.map(|_| true),
+            Err(Error::BlobUnknown(_) | Error::Damaged(_)) => Ok(None),
+            found => found.map(|blob| Some(blob.size())),
         }
     }
 
     /// What the upstream says, without fetching the blob.
-    pub async fn blob_size(&self, digest: &Digest) -> Result<Option<u64>, Miss> {
-        self.ask(Method::HEAD, digest).await.map(|answer| size(&answer))
+    pub async fn blob_size(&self, digest: Digest) -> Result<Option<u64>, Miss> {
+        let mut flight = self.join(&self.cache.sizes, digest, |this, reporter| async move {
+            let size = this.ask(Method::HEAD, &digest).await.map(|answer| size(&answer));
+            let validity = this.record(CHECKS, size.as_ref().err()).await;
+            reporter.finish(size, validity);
+        })?;
+        flight.result().await.ok_or_else(|| self.silent())?
     }
 
-    /// Joins the download of a blob, or starts it. None if the registry has the blob by now.
+    /// Joins the download of a blob, or starts it. Returns once there is something to read, or with none once the
+    /// registry has the blob. Unless `can_stream` a blob of this size, it waits for that.
     ///
     /// Boxed, so that it is compiled once, here, and not in each crate that awaits it.
     #[inline(never)]
-    pub fn download<'a>(&'a self, digest: &'a Digest) -> BoxFuture<'a, Result<Option<Download>, Miss>> {
+    pub fn download<'a>(
+        &'a self,
+        digest: Digest,
+        can_stream: &'a (dyn Fn(Option<u64>) -> bool + Sync),
+    ) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
-            let turn = self.cache.flights.lock(format!("{}/blobs/{digest}", self.local)).await;
-            let running = self.downloads().get(&(self.local.clone(), *digest)).cloned();
-            let mut download = match running {
-                Some(download) => download,
-                None if self.has_blob(digest).await? => return Ok(None),
-                None => self.start(*digest, self.ask(Method::GET, digest).await?)?,
-            };
-            drop(turn);
-            let failed = || {
-                Miss::Unavailable(format!("cannot store {digest} from the upstream; the core's log says why"))
-            };
-            download.follower.has_begun().await.then_some(Some(download)).ok_or_else(failed)
+            let mut flight = self
+                .join(&self.cache.downloads, digest, |this, reporter| this.run_download(digest, reporter))?;
+            if let Some(Ok(Some(mut download))) = flight.result().await
+                && can_stream(download.size)
+                && download.follower.has_begun().await
+            {
+                return Ok(Some(download));
+            }
+            flight.end().await.filter(|end| !matches!(end, Ok(Some(_)))).ok_or_else(|| self.silent())?
         })
     }
 
-    /// The download goes on if its clients leave.
-    fn start(&self, digest: Digest, answer: Response) -> Result<Download, Error> {
-        let this = self.clone();
-        let spool = Spool::new(&self.cache.spools)?;
-        let download = Download { follower: spool.follower(), size: size(&answer) };
-        self.downloads().insert((self.local.clone(), digest), download.clone());
-        self.cache.run(async move {
-            let content = answer.bytes_stream().map_err(|error| io::Error::other(error.without_url()));
-            let content = content.and_then(|chunk| {
-                let spool = &spool;
-                async move { spool.write(chunk.clone()).await.map(|()| chunk) }
-            });
-            let stored = this.cache.registry.put_blob(&this.local, &this.cache.principal(), &digest, content).await;
-            this.downloads().remove(&(this.local.clone(), digest));
-            match stored {
-                Ok(_) => spool.finish(),
-                Err(error) => warn!(repository = %this.local, %digest, error = %Chain(&error), "Cannot store a blob of an upstream"),
-            }
+    pub(super) async fn fetch_blob(&self, digest: Digest) -> Result<(), Miss> {
+        if self.has_blob(&digest).await? { Ok(()) } else { self.download(digest, &|_| false).await.map(drop) }
+    }
+
+    /// Takes a blob from another repository of this cache. The upstream is asked first: it may be private to that one.
+    pub(super) async fn mount(&self, digest: Digest) -> Result<bool, Error> {
+        let (registry, config) = (&self.cache.registry, &self.cache.config);
+        let holders = registry.mount_candidates(&digest).await?;
+        let holder = holders.iter().find(|holder| config.below(holder).is_some() && **holder != self.local);
+        let Some(holder) = holder else { return Ok(false) };
+        Ok(self.ask(Method::HEAD, &digest).await.is_ok()
+            && registry.mount(&self.local, &digest, holder).await?)
+    }
+
+    async fn run_download(self, digest: Digest, reporter: Reporter<Outcome>) {
+        let is_named = async || {
+            self.cache.registry.parents(&self.local, &digest, 1).await.is_ok_and(|found| !found.is_empty())
+        };
+        let stored = match self.store_blob(digest, &reporter).await {
+            // Such as by a proxy that knows the registry, but not its servers for blobs.
+            Err(Miss::Refused(reason)) if is_named().await => Err(Miss::Unavailable(reason)),
+            stored => stored,
+        };
+        if let Some(miss) = stored.as_ref().err().filter(|miss| !miss.is_final()) {
+            warn!(repository = %self.local, %digest, error = %miss, "Cannot store a blob of an upstream");
+        }
+        let validity = self.record(BLOBS, stored.as_ref().err()).await;
+        reporter.finish(stored.map(|()| None), validity);
+        self.cache.grown.notify_one();
+    }
+
+    async fn store_blob(&self, digest: Digest, reporter: &Reporter<Outcome>) -> Result<(), Miss> {
+        if self.has_blob(&digest).await? || self.mount(digest).await? {
+            return Ok(());
+        }
+        let (cache, answer) = (&self.cache, self.ask(Method::GET, &digest).await?);
+        let (spool, url) = (Spool::new(&cache.spools).map_err(Error::from)?, answer.url().clone());
+        reporter.report(Ok(Some(Download { follower: spool.follower(), size: size(&answer) })));
+        let content =
+            answer.bytes_stream().map_err(|error| std::io::Error::other(SendError::lost(&url, &error)));
+        let content = content.and_then(|chunk| {
+            let spool = &spool;
+            async move { spool.write(chunk.clone()).await.map(|()| chunk) }
         });
-        Ok(download)
+        let size = match cache.registry.put_blob(&self.local, &cache.principal(), &digest, content).await {
+            // For a push, these would be the client's fault.
+            Err(error @ (Error::Body(_) | Error::DigestMismatch { .. })) => {
+                return Err(Miss::Unavailable(format!(
+                    "the upstream has not sent {digest}: {}",
+                    Chain(&error)
+                )));
+            }
+            stored => stored?,
+        };
+        spool.finish();
+        metrics::counter!("gossamer_cache_fetched_bytes_total", "cache" => cache.config.prefix.to_string())
+            .increment(size);
+        Ok(())
     }
 
     async fn ask(&self, method: Method, digest: &Digest) -> Result<Response, Miss> {
         let path = format!("/v2/{}/blobs/{digest}", self.remote);
-        self.checked(self.upstream.send(method, &path, Ok).await?, digest)
+        self.checked(self.upstream.fetch(method, &path, |request| request).await?, digest)
     }
+}
 
-    fn downloads(&self) -> MutexGuard<'_, HashMap<(RepositoryName, Digest), Download>> {
-        self.cache.downloads.lock().unwrap_or_else(PoisonError::into_inner)
-    }
+/// A stored document. None if it cannot be read, or is not a `T`.
+pub(super) async fn read_json<T: DeserializeOwned>(blob: Blob, bytes_max: u64) -> Option<T> {
+    let content = blob.read(0..bytes_max).await.ok()?.map_ok(Vec::from).try_concat().await;
+    serde_json::from_slice(&content.ok()?).ok()
 }
 
 fn size(answer: &Response) -> Option<u64> {

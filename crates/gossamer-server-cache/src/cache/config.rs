@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use gossamer_egress::{Client, Guard, InvalidSettings, Network, RemoteRegistry, Settings, authorization};
 use gossamer_oci::RepositoryName;
+use http::uri::Authority;
 use serde::Deserialize;
 use url::{Host, Url};
 
@@ -25,6 +26,12 @@ pub struct Config {
     #[serde(default = "keep_days")]
     pub keep_days: u16,
     pub bytes_max: Option<u64>,
+    #[serde(default)]
+    pub(super) keep_deleted_tags: bool,
+    #[serde(default)]
+    pub(super) mirror_of: Vec<String>,
+    #[serde(default)]
+    pub(super) at_root: bool,
 }
 
 /// Why a cache cannot be set up.
@@ -64,6 +71,18 @@ pub fn open(configs: &[Config]) -> Result<Vec<Upstream>, InvalidCache> {
         if covering.count() > 1 {
             return Err(config.invalid("its prefix is that of another cache, or below it"));
         }
+        for other in configs.iter().filter(|other| other.prefix != config.prefix) {
+            if other.at_root && config.at_root {
+                return Err(config.invalid("another cache has at_root, too"));
+            }
+            if other
+                .mirror_of
+                .iter()
+                .any(|host| config.mirror_of.iter().any(|own| own.eq_ignore_ascii_case(host)))
+            {
+                return Err(config.invalid("another cache has the same registry in mirror_of"));
+            }
+        }
         config.open()
     };
     configs.iter().map(open).collect()
@@ -84,6 +103,15 @@ impl Config {
         }
         if self.bytes_max == Some(0) {
             return Err(self.invalid("bytes_max = 0 would keep nothing; for no limit, leave it out"));
+        }
+        if self
+            .mirror_of
+            .iter()
+            .any(|host| host.contains(['@', '*', ',']) || host.parse::<Authority>().is_err())
+        {
+            return Err(self.invalid(
+                "mirror_of has registries as in the names of images, such as registry.example.org",
+            ));
         }
         let url = self.url()?;
         let read = |path| {
@@ -106,7 +134,8 @@ impl Config {
         let client = Client::with(Guard::allowing(self.allow.clone()).and(named), Settings::from_env()?)?;
         Ok(Upstream {
             config: self.clone(),
-            remote: RemoteRegistry::new(client, url, secret.as_deref().map(authorization)),
+            remote: RemoteRegistry::new(client, url, secret.as_deref().map(authorization))
+                .rotated_in(self.credentials_file.as_deref()),
             pulls,
         })
     }
@@ -146,6 +175,17 @@ mod tests {
         ] {
             let error = open(&caches.iter().map(config).collect::<Vec<_>>()).unwrap_err().to_string();
             assert!(error.contains(reason) && !error.contains("secret"), "{error}");
+        }
+        for (key, reason) in [
+            ("at_root = true", "at_root, too"),
+            ("mirror_of = ['a.example']", "the same registry"),
+            ("mirror_of = ['https://a.example']", "mirror_of"),
+        ] {
+            let config =
+                |prefix| toml::from_str(&format!("prefix = '{prefix}'\nurl = '{good}'\n{key}")).unwrap();
+            let caches: Vec<Config> =
+                ["a", "b"].into_iter().skip(key.contains("://").into()).map(config).collect();
+            assert!(open(&caches).unwrap_err().to_string().contains(reason), "{key}");
         }
         assert_eq!(open(&[("hub", good), ("hubble", good)].each_ref().map(config)).unwrap().len(), 2);
     }

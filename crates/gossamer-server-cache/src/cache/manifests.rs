@@ -4,128 +4,224 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use gossamer_oci::{Algorithm, Digest, Manifest, MediaType, Reference};
+use gossamer_egress::{Reporter, read_manifest};
+use gossamer_oci::{Algorithm, Digest, Manifest, Reference};
 use gossamer_registry::{Condition, Error, PutManifest, StoredManifest};
 use gossamer_server_base::headers::DOCKER_CONTENT_DIGEST;
 use gossamer_server_base::warn;
 use http::Method;
-use http::header::CONTENT_TYPE;
 use time::OffsetDateTime;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
-use super::{Miss, Proxied};
+use super::Proxied;
+use super::attachments::subject_of;
+use super::completion::Occasion;
+use super::miss::{CHECKS, MANIFESTS, Miss, REST, REVALIDATION_MAX};
 
-/// How long a client waits for the upstream although there is something to give it.
-const REVALIDATION_MAX: Duration = Duration::from_secs(3);
+/// How long a client waits for what is not stored, and how long the request goes on without it.
+const WAIT_MAX: Duration = Duration::from_secs(60);
+const FETCH_MAX: Duration = Duration::from_secs(180);
 
-/// How long it waits otherwise.
-const FETCH_MAX: Duration = Duration::from_secs(60);
+/// How much longer a client waits once the upstream has answered, for the image to which the tag may have moved.
+const MOVE_MAX: Duration = Duration::from_secs(9);
+
+const STALE: &str = "stale";
+
+type Outcome = Result<Digest, Miss>;
 
 enum State {
     Missing,
     Stale(Arc<StoredManifest>),
-    Current,
+    Current(Digest),
 }
 
 impl Proxied {
-    /// Returns once the registry has what the client should get.
+    /// The manifest that a client should get, once the registry has it.
     ///
     /// Boxed, so that it is compiled once, here, and not in each crate that awaits it.
     #[inline(never)]
-    pub fn manifest<'a>(&'a self, reference: &'a Reference) -> BoxFuture<'a, Result<(), Miss>> {
+    pub fn manifest<'a>(&'a self, reference: &'a Reference) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
-            let oldest =
-                OffsetDateTime::now_utc() - Duration::from_secs(self.cache.config.tag_seconds.into());
-            if let State::Current = self.state(reference, oldest).await? {
-                return Ok(());
+            let found = match self.resolve(reference).await {
+                Err(miss) => self.in_spite_of(miss, reference).await.map(|digest| (digest, STALE)),
+                found => found,
+            };
+            self.count("manifest", found.as_ref().map_or_else(Miss::outcome, |(_, outcome)| outcome));
+            let (digest, outcome) = found?;
+            if outcome == STALE {
+                self.cache.pulled_again(&self.local, &digest).await?;
             }
-            let turn = self.cache.flights.lock(format!("{}/manifests/{reference}", self.local));
-            let _turn = timeout(FETCH_MAX, turn).await.map_err(|_| self.silent())?;
-            match self.state(reference, oldest).await? {
-                State::Current => Ok(()),
-                State::Missing => {
-                    timeout(FETCH_MAX, self.fetch(reference)).await.map_err(|_| self.silent())?
-                }
-                State::Stale(_) if self.cache.has_just_failed() => Ok(()),
-                State::Stale(stored) => match self.revalidate(reference, &stored).await {
-                    result @ (Ok(()) | Err(Miss::Unknown(_))) => result,
-                    Err(miss) => {
-                        warn!(repository = %self.local, %reference, reason = %miss, "Serving a tag that may have moved");
-                        if !matches!(miss, Miss::Refused(_)) {
-                            self.cache.note_failure();
-                        }
-                        Ok(())
-                    }
-                },
+            self.complete_later(Occasion::Manifest(digest));
+            Ok(digest)
+        })
+    }
+
+    async fn in_spite_of(&self, miss: Miss, reference: &Reference) -> Outcome {
+        if matches!(miss, Miss::Unknown(_)) {
+            let kept = self.stored(reference).await?.filter(|_| self.cache.config.keep_deleted_tags);
+            return kept.map(|stored| stored.digest).ok_or(miss);
+        }
+        // Clients that look for signatures give up the pull at any other error.
+        match reference.tag().and_then(subject_of) {
+            Some(subject) if self.cache.attachments_fetched(&self.local, &subject).await?.is_some() => {
+                Err(Miss::Unknown(format!("the upstream had no {reference} when it last answered")))
+            }
+            Some(_) | None => Err(miss),
+        }
+    }
+
+    /// What the upstream has under this name, or while it fails what is stored. With the outcome for metrics.
+    pub(super) fn resolve<'a>(
+        &'a self,
+        reference: &'a Reference,
+    ) -> BoxFuture<'a, Result<(Digest, &'static str), Miss>> {
+        Box::pin(async move {
+            let (stored, patience) = match self.state(reference).await? {
+                State::Current(digest) => return Ok((digest, "hit")),
+                State::Missing => (None, WAIT_MAX),
+                State::Stale(stored) if self.has_just_failed() => (Some(stored), Duration::ZERO),
+                State::Stale(stored) => (Some(stored), REVALIDATION_MAX),
+            };
+            let known = stored.as_ref().map(|stored| stored.digest);
+            let update = |this: Self, reporter| this.update(reference.clone(), stored, reporter);
+            let result = match self.join(&self.cache.manifests, reference.clone(), update) {
+                Ok(mut flight) => flight.result_within(patience).await.unwrap_or_else(|| Err(self.silent())),
+                Err(busy) => Err(busy),
+            };
+            match (result, known) {
+                (Ok(digest), _) => Ok((digest, if known == Some(digest) { "hit" } else { "fetched" })),
+                (Err(miss @ Miss::Unknown(_)), _) | (Err(miss), None) => Err(miss),
+                (Err(_), Some(known)) => Ok((known, STALE)),
             }
         })
     }
 
-    /// A tag is stale if the upstream last confirmed it before `oldest`. Counts as a pull.
-    async fn state(&self, reference: &Reference, oldest: OffsetDateTime) -> Result<State, Error> {
-        let registry = &self.cache.registry;
-        let stored = match registry.manifest(&self.local, reference).await {
-            Err(Error::ManifestUnknown(_)) => return Ok(State::Missing),
-            stored => stored?,
-        };
-        // What was pushed before there was a cache is not replaced.
-        let is_cached = self.cache.pulled_again(&self.local, &stored.digest).await?;
-        let Some(tag) = reference.tag().filter(|_| is_cached) else { return Ok(State::Current) };
-        let is_current =
-            registry.tag_time(&self.local, tag).await?.is_some_and(|confirmed| confirmed >= oldest);
-        Ok(if is_current { State::Current } else { State::Stale(stored) })
-    }
-
-    /// With a `HEAD`, which registries that limit pulls do not count.
-    async fn revalidate(&self, reference: &Reference, stored: &StoredManifest) -> Result<(), Miss> {
-        let asked = self.upstream.manifest(Method::HEAD, &self.remote, reference);
-        let answer =
-            self.checked(timeout(REVALIDATION_MAX, asked).await.map_err(|_| self.silent())??, reference)?;
-        if answer
-            .headers()
-            .get(DOCKER_CONTENT_DIGEST)
-            .is_some_and(|digest| *digest == stored.digest.to_string())
-        {
-            return self.store(reference, stored).await;
+    pub(super) async fn stored(&self, reference: &Reference) -> Result<Option<Arc<StoredManifest>>, Error> {
+        match self.cache.registry.manifest(&self.local, reference).await {
+            Err(Error::ManifestUnknown(_)) => Ok(None),
+            found => found.map(Some),
         }
-        timeout(3 * REVALIDATION_MAX, self.fetch(reference)).await.map_err(|_| self.silent())?
     }
 
-    async fn fetch(&self, reference: &Reference) -> Result<(), Miss> {
-        let cache = &self.cache;
+    /// What is current counts as pulled. A stale tag may have left its manifest.
+    async fn state(&self, reference: &Reference) -> Result<State, Error> {
+        let oldest = OffsetDateTime::now_utc() - self.cache.freshness();
+        let Some(stored) = self.stored(reference).await? else { return Ok(State::Missing) };
+        if let Some(tag) = reference.tag()
+            && self.cache.registry.tag_time(&self.local, tag).await?.is_none_or(|confirmed| confirmed < oldest)
+            // What was pushed before there was a cache is not replaced.
+            && self.cache.last_pull(&self.local, &stored.digest).await?.is_some()
+        {
+            return Ok(State::Stale(stored));
+        }
+        self.cache.pulled_again(&self.local, &stored.digest).await?;
+        Ok(State::Current(stored.digest))
+    }
+
+    async fn update(
+        self,
+        reference: Reference,
+        stored: Option<Arc<StoredManifest>>,
+        reporter: Reporter<Outcome>,
+    ) {
+        let began = Instant::now();
+        let mut kind = CHECKS;
+        let current =
+            timeout(FETCH_MAX, self.current(&reference, stored.as_ref(), &reporter, &mut kind)).await;
+        let current = current.unwrap_or_else(|_| Err(self.silent()));
+        let result = match (current, &stored) {
+            (Ok(new), Some(old))
+                if new.digest != old.digest && reference.tag().and_then(subject_of).is_none() =>
+            {
+                self.record(kind, None).await;
+                return self.move_tag(&reference, (old, &new), reporter, began).await;
+            }
+            (Ok(manifest), _) => self.store(&reference, &manifest).await,
+            // The name is right, since the upstream has served it.
+            (Err(Miss::Refused(reason)), Some(_)) => Err(Miss::Unavailable(reason)),
+            (Err(miss), _) => Err(miss),
+        };
+        let validity = self.record(kind, result.as_ref().err()).await;
+        match result.as_ref().err().filter(|_| stored.is_some()) {
+            Some(Miss::Unknown(_)) if self.cache.config.keep_deleted_tags => {
+                reporter.finish(result, self.cache.freshness())
+            }
+            Some(Miss::Unknown(_)) | None => reporter.finish(result, validity),
+            Some(miss) => {
+                warn!(repository = %self.local, %reference, reason = %miss, "Serving a tag that may have moved");
+                reporter.finish(result, REST);
+                self.look_for_outage().await;
+            }
+        }
+    }
+
+    /// What the upstream has. Sets `kind` to that of the last request.
+    async fn current(
+        &self,
+        reference: &Reference,
+        stored: Option<&Arc<StoredManifest>>,
+        reporter: &Reporter<Outcome>,
+        kind: &mut &'static str,
+    ) -> Result<Arc<StoredManifest>, Miss> {
+        // Registries that limit pulls do not count a `HEAD`, and most tags of signatures do not exist.
+        if stored.is_some() || reference.tag().and_then(subject_of).is_some() {
+            let answer = self.upstream.manifest(Method::HEAD, &self.remote, reference).await?;
+            let is_unsupported = matches!(answer.status().as_u16(), 400 | 405 | 501);
+            match self.checked(answer, reference) {
+                Ok(answer) => {
+                    reporter.extend(MOVE_MAX);
+                    let digest = answer.headers().get(DOCKER_CONTENT_DIGEST);
+                    let digest: Option<Digest> = digest.and_then(|value| value.to_str().ok()?.parse().ok());
+                    if let Some(digest) = digest
+                        && let Some(known) = self.stored(&digest.into()).await?
+                    {
+                        return Ok(known);
+                    }
+                }
+                Err(_) if is_unsupported => {}
+                Err(miss @ Miss::Unknown(_)) if stored.is_some() => {
+                    return self.ensure_registry().await.and(Err(miss));
+                }
+                Err(miss) => return Err(miss),
+            }
+        }
+        *kind = MANIFESTS;
+        self.fetch(reference).await.map(Arc::new)
+    }
+
+    async fn fetch(&self, reference: &Reference) -> Result<StoredManifest, Miss> {
         let invalid =
             |reason| Miss::Unavailable(format!("the upstream's manifest {reference} is invalid: {reason}"));
         let answer =
             self.checked(self.upstream.manifest(Method::GET, &self.remote, reference).await?, reference)?;
-        let media_type: Option<MediaType> =
-            answer.headers().get(CONTENT_TYPE).and_then(|value| value.to_str().ok()?.parse().ok());
-        let content = gossamer_egress::read(answer, cache.registry.limits().manifest_bytes_max).await?;
-        let manifest =
-            Manifest::parse(&content, media_type.as_ref()).map_err(|error| invalid(error.to_string()))?;
+        let (content, media_type) =
+            read_manifest(answer, self.cache.registry.limits().manifest_bytes_max).await?;
+        let manifest = Manifest::parse(&content, media_type.parse().ok().as_ref());
+        let manifest = manifest.map_err(|error| invalid(error.to_string()))?;
         let digest = Digest::of(reference.digest().map_or(Algorithm::Sha256, Digest::algorithm), &content);
         if reference.digest().is_some_and(|expected| *expected != digest) {
             return Err(invalid(format!("it hashes to {digest}")));
         }
-        // A note would let eviction take a manifest that somebody has pushed.
-        if let Err(Error::ManifestUnknown(_)) = cache.registry.manifest(&self.local, &digest.into()).await {
-            cache.note_pull(&self.local, &digest).await?;
-        }
-        self.store(reference, &StoredManifest { digest, content, manifest }).await?;
-        cache.grown.notify_one();
-        Ok(())
+        Ok(StoredManifest { digest, content, manifest })
     }
 
-    async fn store(&self, reference: &Reference, manifest: &StoredManifest) -> Result<(), Miss> {
+    pub(super) async fn store(&self, reference: &Reference, manifest: &StoredManifest) -> Outcome {
+        // A note would let eviction take a manifest that somebody has pushed.
+        if self.stored(&manifest.digest.into()).await?.is_none() {
+            self.cache.note_pull(&self.local, &manifest.digest).await?;
+        } else {
+            self.cache.pulled_again(&self.local, &manifest.digest).await?;
+        }
         let put = PutManifest {
             repository: self.local.clone(),
-            reference: reference.clone(),
-            tags: Vec::new(),
+            reference: manifest.digest.into(),
+            tags: reference.tag().cloned().into_iter().collect(),
             content_type: Some(manifest.manifest.media_type().clone()),
             condition: Condition::default(),
             kept: Vec::new(),
             content: manifest.content.clone(),
             author: self.cache.author(),
         };
-        Ok(self.cache.registry.put_sparse_manifest(put).await.map(drop)?)
+        Ok(self.cache.registry.put_sparse_manifest(put).await?.digest)
     }
 }

@@ -1,5 +1,7 @@
 //! Notes of the manifests that a cache has fetched. Each is a tag, whose time is that of the last pull.
 //!
+//! Further tags say that its layers were pulled, and when all its attachments were fetched.
+//!
 //! They are in the registry, so that cores share them and backups have them. Pushing one again causes no event.
 
 use std::time::Duration;
@@ -7,7 +9,7 @@ use std::time::Duration;
 use gossamer_oci::{Digest, Manifest, Reference, RepositoryName, Tag, media_type};
 use gossamer_registry::{Condition, Error, Page, PutManifest};
 use gossamer_server_base::debug;
-use serde_json::json;
+use serde_json::{Value, json};
 use time::OffsetDateTime;
 
 use super::Cache;
@@ -26,19 +28,75 @@ pub(super) struct Note {
 
 impl Cache {
     pub(super) async fn note_pull(&self, repository: &RepositoryName, digest: &Digest) -> Result<(), Error> {
+        self.put_note(repository, digest, tag(repository, digest)?).await
+    }
+
+    pub(super) async fn note_layers(
+        &self,
+        repository: &RepositoryName,
+        digest: &Digest,
+    ) -> Result<(), Error> {
+        if self.layers_pulled(repository, digest).await? {
+            return Ok(());
+        }
+        self.put_note(repository, digest, layers_tag(repository, digest)?).await
+    }
+
+    pub(super) async fn layers_pulled(
+        &self,
+        repository: &RepositoryName,
+        digest: &Digest,
+    ) -> Result<bool, Error> {
+        Ok(self.registry.tag_time(&self.pulls, &layers_tag(repository, digest)?).await?.is_some())
+    }
+
+    pub(super) async fn note_attachments(&self, repository: &RepositoryName, digest: &Digest) {
+        let noting = async {
+            if self.last_pull(repository, digest).await?.is_none() {
+                return Ok(());
+            }
+            self.put_note(repository, digest, attachments_tag(repository, digest)?).await
+        };
+        if let Err(error) = noting.await {
+            debug!(%repository, %error, "Cannot note attachments");
+        }
+    }
+
+    pub(super) async fn attachments_fetched(
+        &self,
+        repository: &RepositoryName,
+        digest: &Digest,
+    ) -> Result<Option<OffsetDateTime>, Error> {
+        self.registry.tag_time(&self.pulls, &attachments_tag(repository, digest)?).await
+    }
+
+    /// None if the manifest is not the cache's.
+    pub(super) async fn last_pull(
+        &self,
+        repository: &RepositoryName,
+        digest: &Digest,
+    ) -> Result<Option<OffsetDateTime>, Error> {
+        self.registry.tag_time(&self.pulls, &tag(repository, digest)?).await
+    }
+
+    async fn put_note(&self, repository: &RepositoryName, digest: &Digest, tag: Tag) -> Result<(), Error> {
         let annotations = json!({ SUBJECT: format!("{repository}@{digest}") });
         let note = json!({ "schemaVersion": 2, "mediaType": media_type::IMAGE_INDEX, "manifests": [], "annotations": annotations });
+        self.put_own(tag, media_type::IMAGE_INDEX, &note).await.map(drop)
+    }
+
+    pub(super) async fn put_own(&self, tag: Tag, media_type: &str, note: &Value) -> Result<Digest, Error> {
         let put = PutManifest {
             repository: self.pulls.clone(),
-            reference: Reference::Tag(tag(repository, digest)?),
+            reference: Reference::Tag(tag),
             tags: Vec::new(),
-            content_type: media_type::IMAGE_INDEX.parse().ok(),
+            content_type: media_type.parse().ok(),
             condition: Condition::default(),
             kept: Vec::new(),
             content: note.to_string().into(),
             author: self.author(),
         };
-        self.registry.put_manifest(put).await.map(drop)
+        Ok(self.registry.put_manifest(put).await?.digest)
     }
 
     /// Returns whether the manifest is the cache's. If so, notes the pull, at most once in `tag_seconds` or an hour.
@@ -47,7 +105,7 @@ impl Cache {
         repository: &RepositoryName,
         digest: &Digest,
     ) -> Result<bool, Error> {
-        let Some(pulled) = self.registry.tag_time(&self.pulls, &tag(repository, digest)?).await? else {
+        let Some(pulled) = self.last_pull(repository, digest).await? else {
             return Ok(false);
         };
         if pulled + Duration::from_secs(self.config.tag_seconds.min(3600).into()) <= OffsetDateTime::now_utc()
@@ -60,8 +118,7 @@ impl Cache {
 
     /// Whether the manifest has not been pulled since the note was read.
     pub(super) async fn is_unchanged(&self, note: &Note) -> Result<bool, Error> {
-        Ok(self.registry.tag_time(&self.pulls, &tag(&note.repository, &note.digest)?).await?
-            == Some(note.pulled))
+        Ok(self.last_pull(&note.repository, &note.digest).await? == Some(note.pulled))
     }
 
     pub(super) async fn notes(&self) -> Result<Vec<Note>, Error> {
@@ -78,7 +135,10 @@ impl Cache {
                 let subject = Manifest::parse(&tagged.content, Some(&tagged.media_type))
                     .ok()
                     .and_then(|note| subject(&note));
-                let subject = subject.filter(|(repository, _)| self.config.below(repository).is_some());
+                let subject = subject.filter(|(repository, digest)| {
+                    self.config.below(repository).is_some()
+                        && tag(repository, digest).is_ok_and(|tag| tag == tagged.tag)
+                });
                 let noted = subject.zip(self.registry.tag_time(&self.pulls, &tagged.tag).await?);
                 notes.extend(noted.map(|((repository, digest), pulled)| Note {
                     own: tagged.digest,
@@ -92,8 +152,20 @@ impl Cache {
 }
 
 fn tag(repository: &RepositoryName, digest: &Digest) -> Result<Tag, Error> {
-    let hash = Digest::sha256(format!("{repository}@{digest}").as_bytes());
-    hash.hex().parse().map_err(|error| Error::Catalog(Box::new(error)))
+    hashed("", &format!("{repository}@{digest}"))
+}
+
+fn layers_tag(repository: &RepositoryName, digest: &Digest) -> Result<Tag, Error> {
+    hashed("layers.", &format!("{repository}@{digest}"))
+}
+
+fn attachments_tag(repository: &RepositoryName, digest: &Digest) -> Result<Tag, Error> {
+    hashed("attachments.", &format!("{repository}@{digest}"))
+}
+
+pub(super) fn hashed(prefix: &str, name: &str) -> Result<Tag, Error> {
+    let tag = format!("{prefix}{}", Digest::sha256(name.as_bytes()).hex());
+    tag.parse().map_err(|error| Error::Catalog(Box::new(error)))
 }
 
 fn subject(note: &Manifest) -> Option<(RepositoryName, Digest)> {

@@ -85,7 +85,7 @@ async fn identified<F: Future<Output = Response>>(
     mut request: Request,
     next: impl FnOnce(Request) -> F,
 ) -> Response {
-    let needed = Needed::of(request.method(), request.uri());
+    let needed = Needed::of(request.method(), request.uri()).map(|needed| needed.with_alias(&request));
     let challenge = needed.as_ref().and_then(|needed| needed.challenge(&gateway.access, &request));
     let login = match who(&gateway.access, request.headers(), request.extensions()).await {
         Ok(login) => login,

@@ -4,6 +4,7 @@
 use std::borrow::Cow;
 
 use gossamer_server_access::access::Access;
+use gossamer_server_cache::cache::Caches;
 use gossamer_server_gateway::gateway::input;
 use gossamer_server_gateway::listeners::Secured;
 use gossamer_server_gateway::listeners::proxies::{Hop, PublicUrl};
@@ -57,6 +58,20 @@ impl Needed {
             scope.push_str(&format!(" repository:{from}:pull"));
         }
         Some(Self { scope })
+    }
+
+    /// Adds the repository of a cache that containerd means with the parameter `ns`.
+    pub(super) fn with_alias<B>(mut self, request: &Request<B>) -> Self {
+        let alias = || {
+            let mut query = url::form_urlencoded::parse(request.uri().query()?.as_bytes());
+            let (_, namespace) = query.find(|(key, _)| key == "ns")?;
+            let name = self.scope.strip_prefix("repository:")?.strip_suffix(":pull")?.parse().ok()?;
+            request.extensions().get::<Caches>()?.alias(&name, Some(&namespace))
+        };
+        if let Some(alias) = alias() {
+            self.scope += &format!(" repository:{}:pull", alias.repository);
+        }
+        self
     }
 
     /// How to send this client to the token server, if there is one for it.

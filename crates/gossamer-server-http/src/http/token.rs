@@ -11,10 +11,11 @@ use axum::body::{Body, to_bytes};
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use gossamer_access::scope;
+use gossamer_access::scope::{self, Scope, Verb};
 use gossamer_access::token::Use;
 use gossamer_server_access::access::{Access, Action, Issued, Login, RefusalKind};
 use gossamer_server_base::error;
+use gossamer_server_cache::cache::Caches;
 use http::header::{self, HeaderValue};
 use http::{HeaderMap, StatusCode};
 use metrics::counter;
@@ -65,8 +66,8 @@ enum Refusal {
 async fn by_query(State(access): State<Arc<Access>>, request: Request) -> Response {
     let asked = Asked::parse(request.uri().query().unwrap_or_default().as_bytes());
     let login = authenticate::login(&access, request.extensions());
-    let offline = asked.offline;
-    match give(&access, &login, asked, offline).await {
+    let (offline, caches) = (asked.offline, request.extensions().get());
+    match give(&access, &login, asked, offline, caches).await {
         Ok(answer) => json_response(StatusCode::OK, &answer),
         Err(refusal) => refusal.into_response(),
     }
@@ -87,6 +88,7 @@ async fn form(access: &Access, request: Request) -> Result<Value, Refusal> {
         return Err(Refusal::Malformed("invalid_request"));
     }
     let client = logs::client(request.extensions());
+    let caches = request.extensions().get::<Caches>().cloned();
     let body: Body = request.into_body();
     let body = to_bytes(body, FORM_BYTES_MAX).await.map_err(|_| Refusal::Malformed("invalid_request"))?;
     let mut asked = Asked::parse(&body);
@@ -102,17 +104,29 @@ async fn form(access: &Access, request: Request) -> Result<Value, Refusal> {
     };
     asked.password.clear();
     let login = login.inspect_err(|refused| refused.log(client)).map_err(|refused| refused.kind)?;
-    give(access, &login, asked, offline).await
+    give(access, &login, asked, offline, caches.as_ref()).await
 }
 
 /// Issues a token for those of the requested scopes that are allowed.
-async fn give(access: &Access, login: &Login, asked: Asked, offline: bool) -> Result<Value, Refusal> {
+async fn give(
+    access: &Access,
+    login: &Login,
+    asked: Asked,
+    offline: bool,
+    caches: Option<&Caches>,
+) -> Result<Value, Refusal> {
     let tokens = access.token_server().ok_or(Refusal::Absent)?;
     if asked.service.as_deref().is_some_and(|service| service != tokens.service()) {
         return Err(Refusal::Malformed("invalid_request"));
     }
     let scopes = scope::parse(asked.scopes.iter().map(String::as_str));
-    let scopes = scopes.map_err(|_| Refusal::Malformed("invalid_scope"))?;
+    let mut scopes = scopes.map_err(|_| Refusal::Malformed("invalid_scope"))?;
+    // dockerd asks for the name that it pulls, whatever a challenge says.
+    let aliases = scopes.iter().filter(|scope| scope.actions == [Verb::Pull]).filter_map(|scope| {
+        let name = caches?.alias(&scope.name.parse().ok()?, None)?.repository.to_string();
+        Some(Scope { name, ..scope.clone() })
+    });
+    scopes.extend(aliases.filter(|alias| !scopes.contains(alias)).collect::<Vec<_>>());
     let principal = &login.principal;
     let granted = access.grant(principal, scopes).await;
     let may_enter = access.is_partly_public() || access.may_everywhere(principal, Action::Pull).await;

@@ -135,12 +135,12 @@ async fn serve(State(state): State<Shared>, request: Request) -> Response {
 
 async fn answer(state: &Shared, parts: &Parts, body: RequestBody) -> Result<Response, Failure> {
     let path = route::decode(parts.uri.path())?;
-    let route = Route::parse(&path).map_err(|failure| of_read(&parts.method, failure))?;
+    let mut route = Route::parse(&path).map_err(|failure| of_read(&parts.method, failure))?;
     let query = Query::parse(parts.uri.query().unwrap_or_default())?;
     let principal = parts.extensions.get().ok_or(Failure::Unauthorized(None))?;
     let call = Call { state, parts, principal, delegated: parts.extensions.get(), query };
     if let Some(caches) = parts.extensions.get()
-        && let Some(response) = Box::pin(cached::answer(&call, caches, &route)).await?
+        && let Some(response) = Box::pin(cached::answer(&call, caches, &mut route)).await?
     {
         return Ok(response);
     }

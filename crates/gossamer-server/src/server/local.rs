@@ -15,7 +15,7 @@ use super::reload::Reloadable;
 use super::{Setup, StartError};
 use crate::access::{Access, AccessError, AdminToken, Administrators};
 use crate::admission::Admission;
-use crate::cache::Upstream;
+use crate::cache::{Caches, Upstream};
 use crate::decisions::Decisions;
 use crate::directory::Directory;
 use crate::evaluator;
@@ -47,6 +47,7 @@ pub(super) struct LocalState {
     pub(super) fanout: Arc<OnceLock<Fanout>>,
     /// Set once the core serves.
     pub(super) admin: Arc<OnceLock<Weak<Router>>>,
+    pub(super) caches: Arc<OnceLock<Caches>>,
     /// Active once the core has joined the cluster.
     pub(super) examiner_slot: ExaminerSlot,
 }
@@ -99,6 +100,7 @@ impl LocalState {
             directory: Arc::default(),
             fanout: Arc::default(),
             admin: Arc::default(),
+            caches: Arc::default(),
             examiner_slot: ExaminerSlot::default(),
         })
     }

@@ -49,6 +49,7 @@ pub(super) async fn join(
         examiner_slot: local.examiner_slot.clone(),
         admin_token: local.access.administrators().told(),
         admin: Arc::clone(&local.admin),
+        caches: Arc::clone(&local.caches),
     };
     let node = start.join(calls, background.tasks(), background.closing()).await?;
     port::keep(&local.layout.cluster_port(), node.presence.cluster().local_addr().port());

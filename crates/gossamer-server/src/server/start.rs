@@ -96,9 +96,10 @@ async fn serve(
         local.layout.root(),
         (background.tasks(), background.closing()),
     );
+    let caches = caches.map(|caches| local.caches.get_or_init(|| caches));
 
     let [for_clients, for_nodes, for_cores] =
-        http::routers(state.clone(), local.admission.as_ref(), caches.as_ref(), metrics.is_none());
+        http::routers(state.clone(), local.admission.as_ref(), caches, metrics.is_none());
     serve_metrics(metrics, &state, &background);
     let admin = Arc::new(for_cores);
     drop(local.admin.set(Arc::downgrade(&admin))); // set only here

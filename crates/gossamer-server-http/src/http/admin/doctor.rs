@@ -35,7 +35,7 @@ pub(super) async fn examine(
         storage(&admin),
         plugins::findings(&admin),
         admin.gateway.access.provider_outages(),
-        members::warnings(&admin.cluster, caches.as_ref().and_then(|caches| caches.client()).cloned())
+        members::warnings(&admin.cluster, caches.as_deref())
     );
     findings.extend(warnings.extract_if(.., |warning| plugins::is_fault(warning)));
     warnings.extend(plugins::absent_versions(&admin));

@@ -81,7 +81,7 @@ pub(in crate::http) enum Failure {
     #[error("{0}")]
     NotYet(String),
     #[error("{reason}")]
-    Upstream { status: StatusCode, code: ErrorCode, reason: String },
+    Upstream { status: StatusCode, code: Option<ErrorCode>, reason: String, retry_after: Option<u32> },
     #[error(transparent)]
     Registry(Box<Error>),
 }
@@ -100,6 +100,15 @@ impl Failure {
     #[cfg(test)]
     pub(super) fn status(&self) -> StatusCode {
         self.response().status
+    }
+
+    /// For an error of the registry that several requests have waited for.
+    pub(super) fn shared(error: &Error) -> Self {
+        let ErrorResponse { status, code, .. } = of_registry(error);
+        match error.outage() {
+            Some(outage) => Self::NotYet(outage.to_string()),
+            None => Self::Upstream { status, code, reason: Chain(error).to_string(), retry_after: None },
+        }
     }
 
     /// The same error for a user of the gateway, for whom the core has made the request.
@@ -153,7 +162,10 @@ impl Failure {
             Self::Invalid(_) => response(StatusCode::BAD_REQUEST, ErrorCode::Unsupported),
             Self::Unmet(..) => response(StatusCode::PRECONDITION_FAILED, ErrorCode::Denied),
             Self::NotYet(_) => our_fault(StatusCode::SERVICE_UNAVAILABLE),
-            Self::Upstream { status, code, .. } => response(*status, *code),
+            Self::Upstream { status, code, retry_after, .. } => {
+                let header = retry_after.map(|seconds| (http::header::RETRY_AFTER, seconds.into()));
+                ErrorResponse { status: *status, code: *code, header }
+            }
             Self::Registry(error) => of_registry(error),
         }
     }

@@ -80,7 +80,7 @@ async fn visible(call: &Call<'_>, page: Page) -> Result<Listing<RepositoryName>,
 
 fn linked(mut response: Response, call: &Call<'_>, last: Option<&str>) -> Response {
     if let Some(last) = last {
-        let link = next_page(call.parts.uri.path(), last, &[("n", call.query.get("n"))]);
+        let link = next_page(call.parts.uri.path(), last, &["n", "ns"].map(|key| (key, call.query.get(key))));
         response.headers_mut().insert(LINK, link);
     }
     response

@@ -41,7 +41,7 @@ pub(super) async fn list(
         headers.insert(OCI_FILTERS_APPLIED, HeaderValue::from_static("artifactType"));
     }
     if let Some(last) = next {
-        let kept = [("n", call.query.get("n")), ("artifactType", call.query.get("artifactType"))];
+        let kept = ["n", "artifactType", "ns"].map(|key| (key, call.query.get(key)));
         headers.insert(LINK, next_page(call.parts.uri.path(), &last, &kept));
     }
     Ok(response)

@@ -1,4 +1,4 @@
-//! The warnings: what plugin instances and agents report about themselves, and this core about its caches.
+//! The warnings: what plugin instances and agents report about themselves, and cores about their caches.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -6,11 +6,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::join_all;
 use gossamer_cluster::{CallError, Cluster, RefusalKind};
-use gossamer_egress::Client;
 use gossamer_node::Chain;
 use gossamer_server_api::api;
+use gossamer_server_cache::cache::Caches;
 use gossamer_wire::{Finding, Findings, NodeId, Role, method};
-use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use super::finding_of;
@@ -25,27 +24,29 @@ struct Reporters {
     roles: BTreeSet<String>,
 }
 
-/// `of_caches` is the client with which this core's caches ask their upstreams.
-pub(super) async fn warnings(cluster: &Cluster, of_caches: Option<Client>) -> Vec<api::Finding> {
+pub(super) async fn warnings(cluster: &Cluster, caches: Option<&Caches>) -> Vec<api::Finding> {
     let view = cluster.view();
     let members = view.members().filter_map(|member| Some((member.node, member.role()?.clone())));
-    let members: Vec<_> = members.filter(|(_, role)| *role != Role::Core).collect();
-    let reports =
-        members.into_iter().map(|(node, role)| async move { (node, role, ask(cluster, node).await) });
+    let members: Vec<_> = members.filter(|(node, _)| *node != cluster.node()).collect();
+    let reports = members.into_iter().map(|(node, role)| async move {
+        let findings = ask(cluster, node, &role).await;
+        (node, role, findings)
+    });
     let mut reports = join_all(reports).await;
-    if let Some(client) = of_caches {
-        let own = spawn_blocking(move || client.findings(Finding::new)).await;
-        reports.push((cluster.node(), Role::Core, own.unwrap_or_else(|error| unchecked(error.to_string()))));
+    if let Some(caches) = caches {
+        reports.push((cluster.node(), Role::Core, caches.findings().await));
     }
     merge(reports)
 }
 
-async fn ask(cluster: &Cluster, node: NodeId) -> Vec<Finding> {
+async fn ask(cluster: &Cluster, node: NodeId, role: &Role) -> Vec<Finding> {
     let reason = match timeout(ANSWER_MAX, cluster.call(node, method::FINDINGS, Bytes::new())).await {
         Ok(Ok(answer)) => match Findings::decode(&answer) {
             Ok(answer) => return answer.findings,
             Err(error) => Chain(&error).to_string(),
         },
+        // It has no caches, or is of 0.1.0.
+        Ok(Err(CallError::Refused(_))) if *role == Role::Core => return Vec::new(),
         Ok(Err(CallError::Refused(refusal))) if refusal.kind == RefusalKind::UnknownMethod => {
             let evidence =
                 "it is of release 0.1.0, which neither confines jobs nor binds credentials".to_owned();
