@@ -11,6 +11,8 @@ use time::OffsetDateTime;
 use crate::{Descriptor, Digest, Manifest, MediaType, Tag};
 
 #[doc(hidden)]
+pub mod blobs;
+#[doc(hidden)]
 pub mod check;
 mod commit;
 mod list;

@@ -15,7 +15,8 @@ use serde_json::json;
 
 use crate::entry::{Details, Record};
 use crate::plugin::{Mirror, Repository};
-use crate::settings::{Change, Config, Properties, SETTINGS, Source, sources};
+use crate::settings::{Change, Config, Properties, SETTINGS, sources};
+use crate::sync::Plan;
 
 /// The parameters of all calls. Handlers reject missing ones that they need.
 #[derive(Debug, Default, Deserialize)]
@@ -29,6 +30,8 @@ struct Fields {
     delete_files: bool,
     wait: bool,
     force: bool,
+    allow_deletions: bool,
+    skip_unreadable: bool,
 }
 
 type Plugin = State<Arc<Mirror>>;
@@ -88,11 +91,12 @@ impl Mirror {
     async fn sync(
         &self,
         repository: &Repository,
-        sources: Vec<Source>,
-        wait: bool,
+        mut plan: Plan,
+        fields: &Fields,
     ) -> Result<Answer, ApiError> {
-        self.scheduler.begin(repository, sources).await?;
-        if wait { self.scheduler.outcome(repository).await.map(done) } else { Ok(done(())) }
+        plan.safeguards = plan.safeguards.relaxed(fields.allow_deletions, fields.skip_unreadable);
+        self.scheduler.begin(repository, plan).await?;
+        if fields.wait { self.scheduler.outcome(repository).await.map(done) } else { Ok(done(())) }
     }
 
     async fn file(&self, fields: &Fields) -> Result<(Repository, File), ApiError> {
@@ -153,18 +157,19 @@ async fn delete_repository(
 async fn sync(State(plugin): Plugin, Parameters(fields, _): Request) -> Result<Answer, ApiError> {
     let repository = fields.repository()?;
     plugin.properties(&repository).await?;
-    plugin.sync(&repository, plugin.scheduler.synchroniser().plan(&repository).await?, fields.wait).await
+    plugin.sync(&repository, plugin.scheduler.synchroniser().plan(&repository).await?, &fields).await
 }
 
 async fn sync_from(State(plugin): Plugin, Parameters(fields, _): Request) -> Result<Answer, ApiError> {
     let (repository, sources) =
         (fields.repository()?, sources(fields.mirror_configs.as_deref().unwrap_or_default())?);
-    if !plugin.properties(&repository).await?.0.mirror || sources.is_empty() {
+    let (properties, _) = plugin.properties(&repository).await?;
+    if !properties.mirror || sources.is_empty() {
         return Err(ApiError::FailedPrecondition(format!(
             "{repository} is not a mirror, or mirror_configs is empty"
         )));
     }
-    plugin.sync(&repository, sources, fields.wait).await
+    plugin.sync(&repository, Plan { sources, safeguards: properties.safeguards()? }, &fields).await
 }
 
 async fn status(State(plugin): Plugin, Parameters(fields, _): Request) -> Result<Answer, ApiError> {
@@ -176,9 +181,9 @@ async fn status(State(plugin): Plugin, Parameters(fields, _): Request) -> Result
 async fn plan(State(plugin): Plugin, Parameters(fields, _): Request) -> Result<Answer, ApiError> {
     let (repository, syncs) = (fields.repository()?, plugin.scheduler.synchroniser());
     let differences = syncs.differences(&repository, syncs.plan(&repository).await?).await;
-    let (add, remove) = differences
+    let differences = differences
         .map_err(|error| ApiError::FailedPrecondition(gossamer_sdk::Chain(error.as_ref()).to_string()))?;
-    Ok(Answer(json!({ "sync_plan": { "add": add, "remove": remove } })))
+    Ok(Answer(json!({ "sync_plan": differences })))
 }
 
 /// Pages are made when they are asked for, from the list of files.

@@ -75,11 +75,23 @@ impl Details {
         serde_json::from_str(&file.details).unwrap_or_else(|_| plain())
     }
 
-    /// Whether a manifest has this state of the entry. Without a time or an entity tag, nobody can tell.
-    pub(crate) fn is_in(&self, manifest: &Manifest) -> bool {
-        let stored =
-            manifest.annotations().get(DETAILS).and_then(|text| serde_json::from_str::<Self>(text).ok());
-        stored.as_ref() == Some(self) && self.is_comparable()
+    pub(crate) fn in_manifest(manifest: &Manifest) -> Option<Self> {
+        serde_json::from_str(manifest.annotations().get(DETAILS)?).ok()
+    }
+
+    /// Whether both describe the same state of an entry. Without a time or an entity tag, nobody can tell. Servers may
+    /// say less for a HEAD than for a GET.
+    pub(crate) fn is_same(&self, other: &Self) -> bool {
+        let time = (self.modified != 0 && other.modified != 0).then_some(self.modified == other.modified);
+        let etag = (!self.etag.is_empty() && !other.etag.is_empty()).then(|| self.etag == other.etag);
+        (self.mode, &self.link, self.config) == (other.mode, &other.link, other.config)
+            && self.fits(other.size)
+            && time.into_iter().chain(etag).min().unwrap_or(self.kind() != REGULAR)
+    }
+
+    /// False only if both sizes are known, and differ.
+    pub(crate) fn fits(&self, size: Option<u64>) -> bool {
+        self.size.zip(size).is_none_or(|(one, other)| one == other)
     }
 
     pub(crate) fn is_comparable(&self) -> bool {
@@ -164,6 +176,22 @@ impl Record {
     pub fn size(&self) -> u64 {
         self.size
     }
+}
+
+/// Whether a file is likely to name others, with their checksums: the metadata of apt, dnf, apk, pacman and OSTree.
+pub(crate) fn is_index(name: &str) -> bool {
+    const FILES: [&str; 7] =
+        ["InRelease", "Release", "Packages", "Sources", "APKINDEX", "summary", "SHA256SUMS"];
+    let is_below = |directory| name.split('/').any(|component| component == directory);
+    let mut words = name.rsplit('/').next().unwrap_or_default().split('.');
+    ["dists", "repodata", "refs"].into_iter().any(is_below) && !is_below("by-hash")
+        || words.next().is_some_and(|stem| FILES.contains(&stem))
+        || words.any(|extension| extension == "db")
+}
+
+/// The directories above a name, from the top.
+pub(crate) fn ancestors(name: &str) -> impl Iterator<Item = &str> {
+    name.match_indices('/').filter_map(|(end, _)| name.get(..end))
 }
 
 /// The path to which the link at `name` leads. None if that is outside the mirror.

@@ -3,6 +3,8 @@
 mod api;
 mod entry;
 mod http;
+mod listing;
+mod pass;
 mod plugin;
 mod rsync;
 mod settings;

@@ -88,7 +88,7 @@ impl Plugin for Mirror {
     }
 
     fn findings(&self) -> Vec<Finding> {
-        self.scheduler.synchroniser().client.findings(Finding::new)
+        [self.scheduler.findings(), self.scheduler.synchroniser().client.findings(Finding::new)].concat()
     }
 
     async fn on_start(&self, key: &str) {

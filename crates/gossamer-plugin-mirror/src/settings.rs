@@ -21,6 +21,12 @@ pub(crate) struct Properties {
     /// Kept for Beskar's clients. The links of pages are relative, so they hold behind every prefix.
     web_config: Option<WebConfig>,
     pub(crate) sync_every_seconds: u64,
+    /// The share of its files that a sync may delete without confirmation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) max_delete_percent: Option<u8>,
+    /// Whether a sync goes on without the files that it cannot read.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) skip_unreadable: bool,
 }
 
 /// Absent properties stay as they are.
@@ -31,6 +37,8 @@ pub(crate) struct Change {
     mirror_configs: Option<Vec<Config>>,
     web_config: Option<WebConfig>,
     sync_every_seconds: Option<u64>,
+    max_delete_percent: Option<u8>,
+    skip_unreadable: Option<bool>,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -53,6 +61,8 @@ pub(crate) struct Config {
 /// One upstream, checked.
 #[derive(Clone)]
 pub(crate) struct Source {
+    /// Its position among the upstreams.
+    pub(crate) config: u64,
     pub(crate) url: Url,
     /// With rsync, where the content is downloaded from. With another mirror, where its list is.
     pub(crate) http_url: Option<Url>,
@@ -67,13 +77,20 @@ fn or_null<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D:
 }
 
 impl Properties {
+    pub(crate) fn safeguards(&self) -> Result<sync::Safeguards, ApiError> {
+        sync::Safeguards::new(self.max_delete_percent, self.skip_unreadable)
+    }
+
     pub(crate) fn changed(self, change: Change) -> Result<Self, ApiError> {
         let changed = Self {
             mirror: change.mirror.unwrap_or(self.mirror),
             mirror_configs: change.mirror_configs.unwrap_or(self.mirror_configs),
             web_config: change.web_config.or(self.web_config),
             sync_every_seconds: change.sync_every_seconds.unwrap_or(self.sync_every_seconds),
+            max_delete_percent: change.max_delete_percent.or(self.max_delete_percent),
+            skip_unreadable: change.skip_unreadable.unwrap_or(self.skip_unreadable),
         };
+        changed.safeguards()?;
         sync::check_interval(changed.sync_every_seconds)?;
         for source in sources(&changed.mirror_configs)? {
             if source.http_url.iter().chain([&source.url]).any(|url| url.password().is_some()) {
@@ -92,11 +109,14 @@ pub(crate) fn sources(configs: &[Config]) -> Result<Vec<Source>, ApiError> {
     if configs.len() > CONFIGS_MAX {
         return Err(ApiError::InvalidArgument(format!("a mirror has at most {CONFIGS_MAX} upstreams")));
     }
-    configs.iter().map(|config| config.source().map_err(ApiError::InvalidArgument)).collect()
+    (0..)
+        .zip(configs)
+        .map(|(position, config)| config.source(position).map_err(ApiError::InvalidArgument))
+        .collect()
 }
 
 impl Config {
-    fn source(&self) -> Result<Source, String> {
+    fn source(&self, config: u64) -> Result<Source, String> {
         let parse = |text: &str, schemes: &[&str]| match text.trim().parse::<Url>() {
             Ok(url) if schemes.contains(&url.scheme()) && url.has_host() => Ok(url),
             Ok(_) | Err(_) => Err(format!(
@@ -127,16 +147,23 @@ impl Config {
             .iter()
             .map(|pattern| pattern.strip_prefix("- ").unwrap_or(pattern).to_owned())
             .collect();
-        Ok(Source { url, http_url, destination, exclusions })
+        Ok(Source { config, url, http_url, destination, exclusions })
     }
 }
 
 impl Source {
     /// The name in the mirror of a path of this upstream.
-    pub(crate) fn name(&self, path: &str) -> Result<FileName, String> {
+    pub(crate) fn name(&self, path: &str) -> String {
         format!("{}{path}", self.destination)
-            .parse()
-            .map_err(|error| format!("cannot mirror {path:?}, so exclude it: {error}"))
+    }
+
+    /// The path at which this upstream would have a name of the mirror.
+    pub(crate) fn path<'a>(&self, name: &'a str) -> Option<&'a str> {
+        name.strip_prefix(&self.destination)
+    }
+
+    pub(crate) fn is_rsync(&self) -> bool {
+        self.url.scheme() == "rsync"
     }
 
     /// As in rsync: a pattern matches the end of a path, or with a leading slash all of it; with a trailing slash only a
@@ -162,8 +189,9 @@ mod tests {
     #[test]
     fn exclusions_mean_what_they_mean_to_rsync() {
         let exclusions = ["*.iso", "/debug/", "os/images"].map(str::to_owned).into();
-        let source =
-            Config { url: "https://a.example".to_owned(), exclusions, ..Config::default() }.source().unwrap();
+        let source = Config { url: "https://a.example".to_owned(), exclusions, ..Config::default() }
+            .source(0)
+            .unwrap();
         for (path, is_excluded) in [
             ("a/b.iso", true),
             ("debug/a", true),

@@ -32,13 +32,13 @@ paths:
     get:
       summary: Starts a sync
       parameters:
-        - {name: body, in: body, schema: {type: object, required: [repository], properties: {repository: {type: string}, wait: {type: boolean}}}}
+        - {name: body, in: body, schema: {type: object, required: [repository], properties: {repository: {type: string}, wait: {type: boolean}, allow_deletions: {type: boolean}, skip_unreadable: {type: boolean}}}}
       responses: {"200": {description: Done}}
   "/repository/sync:config":
     get:
       summary: Starts a sync from other upstreams
       parameters:
-        - {name: body, in: body, schema: {type: object, required: [repository], properties: {repository: {type: string}, mirror_configs: {type: array, items: {}}, web_config: {type: object}, wait: {type: boolean}}}}
+        - {name: body, in: body, schema: {type: object, required: [repository], properties: {repository: {type: string}, mirror_configs: {type: array, items: {}}, web_config: {type: object}, wait: {type: boolean}, allow_deletions: {type: boolean}, skip_unreadable: {type: boolean}}}}
       responses: {"200": {description: Done}}
   "/repository/sync:status":
     get:

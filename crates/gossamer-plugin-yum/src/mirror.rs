@@ -1,5 +1,6 @@
 //! Mirrors: repositories with the content of an upstream. The SDK schedules their syncs.
 
+mod attempts;
 mod download;
 mod index;
 mod location;
@@ -10,18 +11,19 @@ mod tree;
 mod upstream;
 pub(crate) mod walk;
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use gossamer_egress::{Client, Guard, Settings};
 use gossamer_openpgp::Keyring;
 use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::reconcile::Reconciler;
-use gossamer_sdk::sync::{Progress, Synchroniser};
+use gossamer_sdk::sync::{Progress, Safeguards, Synchroniser};
 use gossamer_sdk::{Context, Digest, Document, PluginError, Reference};
-use tracing::warn;
+use tracing::{info, warn};
 use url::Url;
 
-use self::sync::SyncRun;
+use self::sync::{Outcome, SyncRun};
 use self::upstream::Upstream;
 use crate::catchup::KnownContent;
 use crate::event::SYNC_TAG;
@@ -29,6 +31,9 @@ use crate::properties::{self, Properties};
 use crate::repository::{Format, Repository};
 use crate::signer::Signer;
 use crate::variables::expand;
+
+/// The pauses before the passes of a sync whose upstream changes meanwhile, in seconds.
+const PAUSES: [u64; 5] = [0, 1, 1, 2, 4];
 
 #[derive(Debug)]
 pub(crate) struct Mirrors {
@@ -43,6 +48,7 @@ pub(crate) struct Plan {
     urls: Vec<Url>,
     keys: Option<Arc<Keyring>>,
     properties: Properties,
+    pub(crate) safeguards: Safeguards,
 }
 
 impl Mirrors {
@@ -76,7 +82,12 @@ impl Mirrors {
         }
         let urls = urls.iter().map(|url| properties::upstream(&expand(url, &properties.variables)?));
         let urls = urls.collect::<Result<_, _>>().map_err(ApiError::FailedPrecondition)?;
-        Ok(Plan { urls, keys: properties.keys().map_err(ApiError::FailedPrecondition)?, properties })
+        Ok(Plan {
+            urls,
+            keys: properties.keys().map_err(ApiError::FailedPrecondition)?,
+            safeguards: properties.safeguards()?,
+            properties,
+        })
     }
 
     /// Whether a sync of the repository was ever begun.
@@ -106,7 +117,26 @@ impl Synchroniser for Mirrors {
 
     async fn run(&self, repository: &Repository, plan: Plan, progress: &Progress) -> Result<(), PluginError> {
         let client = self.client.for_repository(repository.as_str());
-        let upstream = Arc::new(Upstream::find(client, &plan.urls, &plan.properties.variables).await?);
-        SyncRun { mirrors: self, repository, upstream, plan, progress }.run().await
+        let mut changed = String::new();
+        for pause in PAUSES {
+            tokio::time::sleep(Duration::from_secs(pause)).await;
+            progress.reset();
+            let upstream =
+                Arc::new(Upstream::find(client.clone(), &plan.urls, &plan.properties.variables).await?);
+            let run = SyncRun {
+                mirrors: self,
+                repository,
+                upstream,
+                plan: &plan,
+                progress,
+                unreadable: Mutex::default(),
+            };
+            match Box::pin(run.run()).await? {
+                Outcome::Published => return Ok(()),
+                Outcome::Changed(name) => changed = name,
+            }
+            info!(name = changed, "The upstream has changed during the sync");
+        }
+        Err(format!("the upstream keeps changing, so nothing is published: in the last of {} passes, {changed} changed. Sync later", PAUSES.len()).into())
     }
 }

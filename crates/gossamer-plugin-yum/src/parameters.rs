@@ -2,6 +2,7 @@
 
 use gossamer_sdk::Digest;
 use gossamer_sdk::beskar::{ApiError, required};
+use gossamer_sdk::sync::Safeguards;
 use serde::Deserialize;
 
 use crate::properties::{self, PropertiesChange};
@@ -18,6 +19,8 @@ pub(crate) struct Fields {
     mirror_url: Option<String>,
     wait: Option<bool>,
     force: Option<bool>,
+    allow_deletions: Option<bool>,
+    skip_unreadable: Option<bool>,
 }
 
 // === impl Fields ===
@@ -55,6 +58,11 @@ impl Fields {
     pub(crate) fn mirror_url(&self) -> Result<String, ApiError> {
         let url = required("mirror_url", self.mirror_url.as_deref())?;
         properties::upstream(url).map(|_| url.to_owned()).map_err(ApiError::InvalidArgument)
+    }
+
+    /// The safeguards of a repository, without those that the request lifts.
+    pub(crate) fn relax(&self, safeguards: Safeguards) -> Safeguards {
+        safeguards.relaxed(self.allow_deletions.unwrap_or_default(), self.skip_unreadable.unwrap_or_default())
     }
 
     /// Whether the answer waits until the sync has ended.

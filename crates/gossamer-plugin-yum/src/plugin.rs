@@ -68,7 +68,7 @@ impl Plugin for Yum {
 
     fn findings(&self) -> Vec<Finding> {
         let of_upstreams = self.mirrors.synchroniser().client.findings(Finding::new);
-        self.signer.findings().into_iter().chain(of_upstreams).collect()
+        self.signer.findings().into_iter().chain(of_upstreams).chain(self.mirrors.findings()).collect()
     }
 
     /// Another instance may have received changes that are not known here, or that it could not publish before it

@@ -50,6 +50,12 @@ pub(crate) struct Properties {
     pub(crate) signed_metadata: Option<bool>,
     /// How long after one sync the next begins; 0 if syncs are only started by people.
     pub(crate) sync_every_seconds: u64,
+    /// The share of its files that a sync may delete without confirmation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) max_delete_percent: Option<u8>,
+    /// Whether a sync goes on without the files that it cannot read.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) skip_unreadable: bool,
     /// How the lists that are generated here are compressed.
     pub(crate) compression: Codec,
     /// The values of `$releasever`, `$basearch` and the like, in a mirror's URLs and in lists of mirrors.
@@ -71,6 +77,8 @@ pub(crate) struct PropertiesChange {
     #[serde(deserialize_with = "even_null")]
     signed_metadata: Option<Option<bool>>,
     sync_every_seconds: Option<u64>,
+    max_delete_percent: Option<u8>,
+    skip_unreadable: Option<bool>,
     compression: Option<Codec>,
     variables: Option<BTreeMap<String, String>>,
     extra_files: Option<Vec<String>>,
@@ -109,6 +117,10 @@ impl PropertiesChange {
 // === impl Properties ===
 
 impl Properties {
+    pub(crate) fn safeguards(&self) -> Result<sync::Safeguards, ApiError> {
+        sync::Safeguards::new(self.max_delete_percent, self.skip_unreadable)
+    }
+
     /// Reads the properties of a repository, and their manifest; none if they were never set.
     pub(crate) async fn read(
         context: &Context,
@@ -148,7 +160,12 @@ impl Properties {
             compression,
             variables,
             extra_files,
+            max_delete_percent,
+            skip_unreadable,
         } = change;
+        self.max_delete_percent = max_delete_percent.or(self.max_delete_percent);
+        self.skip_unreadable = skip_unreadable.unwrap_or(self.skip_unreadable);
+        self.safeguards()?;
         self.variables = variables.unwrap_or(self.variables);
         self.extra_files = extra_files.unwrap_or(self.extra_files);
         self.mirror = mirror.unwrap_or(self.mirror);

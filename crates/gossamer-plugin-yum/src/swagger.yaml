@@ -163,6 +163,8 @@ definitions:
       gpg_key: {type: string, format: byte, description: armoured public keys; packages must be signed with one of them}
       signed_metadata: {type: boolean, description: "whether a mirror's repomd.xml must be signed, too; if unset or null, it must be once it has been"}
       sync_every_seconds: {type: integer, description: "how long after a sync the next begins; 0 for no schedule"}
+      max_delete_percent: {type: integer, description: "the share that a sync may delete without confirmation; 50 if unset"}
+      skip_unreadable: {type: boolean, description: "whether syncs go on without what they cannot read"}
       compression: {type: string, enum: [gzip, zstd]}
   PropertiesRequest:
     type: object
@@ -183,6 +185,8 @@ definitions:
     properties:
       repository: {type: string}
       wait: {type: boolean, description: whether the answer waits until the sync has ended}
+      allow_deletions: {type: boolean, description: "confirms that this sync may delete any share"}
+      skip_unreadable: {type: boolean, description: "whether this sync goes on without what it cannot read"}
   SyncUrlRequest:
     type: object
     required: [repository, mirror_url]
@@ -190,6 +194,8 @@ definitions:
       repository: {type: string}
       mirror_url: {type: string, description: may contain a user and a password}
       wait: {type: boolean}
+      allow_deletions: {type: boolean, description: "confirms that this sync may delete any share"}
+      skip_unreadable: {type: boolean, description: "whether this sync goes on without what it cannot read"}
   SyncStatusResponse:
     type: object
     properties:
@@ -203,6 +209,9 @@ definitions:
           total_packages: {type: integer, description: packages of the upstream}
           synced_packages: {type: integer, description: packages stored here}
           sync_error: {type: string, description: why the last sync failed}
+          skipped_count: {type: integer, description: "files that the last successful sync could not read"}
+          skipped: {type: array, items: {type: string}, description: "the first 100 of them, with the reasons"}
+          partly_published: {type: boolean, description: "whether clients may see parts of two states"}
   DeleteRepositoryRequest:
     type: object
     required: [repository]

@@ -18,6 +18,7 @@ use crate::registry::Inner;
 use crate::registry::sessions::SingleRequestUpload;
 use crate::{Cause, Error, Registry, blocking};
 
+mod bulk;
 pub(crate) mod files;
 pub(crate) mod objects;
 mod receive;

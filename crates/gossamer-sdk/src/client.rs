@@ -23,6 +23,7 @@ use tracing::debug;
 
 use crate::Delegation;
 
+pub(crate) mod bulk;
 mod contents;
 pub(crate) mod copy;
 mod feed;
@@ -36,6 +37,7 @@ mod transport;
 
 pub use contents::TagEntry;
 pub use image::{Image, Precondition, Tagged};
+pub(crate) use push::Buffered;
 pub use transport::TransportError;
 use transport::{InProcess, Transport};
 

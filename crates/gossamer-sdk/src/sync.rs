@@ -1,18 +1,26 @@
 //! Repositories that follow an upstream, on demand and on a schedule. A format says only what one sync does.
 
+mod batch;
+mod health;
 mod inventory;
+mod pack;
+mod safeguards;
 mod scheduler;
 mod staging;
 mod synchroniser;
 mod table;
 
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use serde_json::{Map, Value};
+use tokio::sync::oneshot;
 
+pub use self::batch::Batch;
 pub use self::inventory::Inventory;
+pub use self::safeguards::{Safeguards, Unreadable};
 pub use self::scheduler::Scheduler;
-pub use self::staging::Staging;
+pub use self::staging::{Publication, Staging};
 pub use self::table::LastSync;
 use crate::beskar::{ApiError, written};
 use crate::layout::{Layout, Repository};
@@ -59,6 +67,15 @@ pub trait Synchroniser: Send + Sync + 'static {
 pub struct Progress {
     total: AtomicU64,
     synced: AtomicU64,
+    report: Mutex<Report>,
+}
+
+/// What a sync tells the scheduler besides its counts.
+#[derive(Debug, Default)]
+struct Report {
+    skipped: Unreadable,
+    /// Asks it to record that publishing begins, and to answer when it has.
+    switch: Option<oneshot::Sender<oneshot::Sender<()>>>,
 }
 
 /// The running sync of a repository, or else the last one.
@@ -87,6 +104,29 @@ impl Progress {
         self.synced.fetch_add(1, Ordering::Relaxed);
     }
 
+    /// Counts from nothing, for a sync that begins again.
+    pub fn reset(&self) {
+        self.total.store(0, Ordering::Relaxed);
+        self.synced.store(0, Ordering::Relaxed);
+    }
+
+    /// Notes for the status what the published state lacks.
+    pub fn skipped(&self, unreadable: Unreadable) {
+        self.report().skipped = unreadable;
+    }
+
+    /// Returns once it is durable that clients may see parts of two states until a sync succeeds.
+    async fn begin_switch(&self) -> Result<(), PluginError> {
+        let Some(switch) = self.report().switch.take() else { return Ok(()) };
+        let (recorded, is_recorded) = oneshot::channel();
+        switch.send(recorded).ok();
+        Ok(is_recorded.await.map_err(|_| "cannot record that the sync begins to publish")?)
+    }
+
+    fn report(&self) -> MutexGuard<'_, Report> {
+        self.report.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn counts(&self) -> [u64; 2] {
         [&self.total, &self.synced].map(|count| count.load(Ordering::Relaxed))
     }
@@ -95,7 +135,7 @@ impl Progress {
 impl Status {
     /// Beskar's `sync_status`, with `total_{unit}` and `synced_{unit}`. Times are empty for what has not happened.
     pub fn record(&self, unit: &str) -> Map<String, Value> {
-        let LastSync { started, ended, succeeded, total, synced, error } = &self.last;
+        let LastSync { started, ended, succeeded, total, synced, error, notes } = &self.last;
         let times = [("start_time", started), ("end_time", ended), ("success_time", succeeded)];
         let times = times.map(|(key, time)| (key.to_owned(), time.map(written).unwrap_or_default().into()));
         let others = [
@@ -104,6 +144,14 @@ impl Status {
             (format!("synced_{unit}"), (*synced).into()),
             ("sync_error".to_owned(), error.as_str().into()),
         ];
-        times.into_iter().chain(others).collect()
+        let mut record: Map<_, _> = times.into_iter().chain(others).collect();
+        if notes.skipped.count > 0 {
+            record.insert("skipped_count".to_owned(), notes.skipped.count.into());
+            record.insert("skipped".to_owned(), notes.skipped.named.clone().into());
+        }
+        if notes.is_partly_published {
+            record.insert("partly_published".to_owned(), true.into());
+        }
+        record
     }
 }

@@ -38,7 +38,7 @@ pub(crate) use install::{
 };
 pub(crate) use job::{Admin, AdminBuild, BuildInstance, Deployed, InProject, Job, JobCreate, JobRun};
 pub(crate) use manifest::{AtProvider, Manifest, ManifestRun, ProviderRun};
-pub(crate) use mirror::{Mirror, MirrorSet};
+pub(crate) use mirror::{Mirror, MirrorSet, SyncOptions, SyncSafeguards};
 pub(crate) use ostree::{Ostree, OstreeMirror};
 pub(crate) use policy::{Policy, PolicyCanary, PolicyDiff, PolicyTest, PolicyVersion};
 pub(crate) use pypi::{Pypi, PypiUpstream, PypiYank};

@@ -12,6 +12,9 @@ pub struct Check {
     pub from: RepositoryName,
     /// With their manifests.
     pub tags: BTreeMap<Tag, Digest>,
+    /// The content of those manifests of which `from` has only the blobs.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub contents: BTreeMap<Tag, String>,
     /// Those of their manifests and blobs that earlier checks have counted for the same repository.
     pub counted: BTreeSet<Digest>,
     /// Those that are copied after the content, which a rule may ask for.

@@ -49,6 +49,9 @@ pub struct PutFile {
     pub package: Option<Package>,
     pub version: Option<Version>,
     pub facts: Option<Facts>,
+    /// Those of the manifest, for formats that had their own before there were facts. No list has them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub annotations: BTreeMap<String, String>,
     /// In place of the one that the commit's naming gives.
     pub tag: Option<Tag>,
     #[serde(rename = "if")]
@@ -230,12 +233,15 @@ impl Commit {
             "size": put.size,
             "annotations": annotations,
         });
-        let manifest = json!({
+        let mut manifest = json!({
             "schemaVersion": 2,
             "mediaType": media_type::IMAGE_MANIFEST,
             "config": { "mediaType": artifact_type, "digest": Digest::sha256(b""), "size": 0 },
             "layers": [layer],
         });
+        if let Some(manifest) = manifest.as_object_mut().filter(|_| !put.annotations.is_empty()) {
+            manifest.insert("annotations".to_owned(), json!(put.annotations));
+        }
         Ok(manifest.to_string())
     }
 }
@@ -301,6 +307,7 @@ impl PutFile {
             package: None,
             version: None,
             facts: None,
+            annotations: BTreeMap::new(),
             tag: None,
             expected: None,
             as_plugin: false,

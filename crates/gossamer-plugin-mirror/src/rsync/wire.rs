@@ -1,5 +1,6 @@
 //! The encodings of version 30 of rsync's protocol, as far as a receiver of whole files needs them.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::time::Duration;
 
@@ -14,11 +15,13 @@ const SILENCE_MAX: Duration = Duration::from_secs(600);
 const TEXT_BYTES_MAX: usize = 8 << 10;
 const LITERAL_BYTES_MAX: usize = 1 << 20;
 
+/// Errors about single files that are kept until the session asks for them.
+const ERRORS_MAX: usize = 10_000;
+
 /// The tag of a frame is 7 more than the kind of its message.
 const DATA: u8 = 7;
 const TRANSFER_ERROR: u8 = 8;
 const ERROR: u8 = 10;
-const IO_ERROR: u8 = 29;
 const NOT_SENT: u8 = 109;
 
 /// The flags of an entry.
@@ -36,10 +39,19 @@ pub(super) struct Reader<R> {
     path: Vec<u8>,
     details: Details,
     index: i64,
+    /// What the daemon has said of files and directories that it cannot read.
+    pub(super) errors: Vec<String>,
+    /// The reasons why files will not come, by index. Messages overtake data.
+    not_sent: BTreeMap<u32, String>,
 }
 
 pub(super) fn refusal(reason: impl Into<String>) -> io::Error {
     io::Error::other(reason.into())
+}
+
+/// A failure that another connection may not have.
+pub(super) fn interruption(reason: impl Into<String>) -> io::Error {
+    io::Error::new(io::ErrorKind::ConnectionAborted, reason.into())
 }
 
 /// Data of less than 16 MiB as one frame.
@@ -66,6 +78,8 @@ impl<R: AsyncRead + Unpin> Reader<R> {
             path: Vec::new(),
             details: Details::default(),
             index: -1,
+            errors: Vec::new(),
+            not_sent: BTreeMap::new(),
         }
     }
 
@@ -118,6 +132,14 @@ impl<R: AsyncRead + Unpin> Reader<R> {
                 .to_owned();
         }
         Ok(Some((self.path.clone(), details)))
+    }
+
+    /// Waits until data comes, or the daemon says that it will not send this file. Then returns why not.
+    pub(super) async fn refusal_of(&mut self, index: u32) -> io::Result<Option<String>> {
+        while self.left == Some(0) && !self.not_sent.contains_key(&index) {
+            self.left = Some(self.next_frame().await?);
+        }
+        Ok(self.not_sent.remove(&index))
     }
 
     /// The index of the file that follows.
@@ -189,8 +211,7 @@ impl<R: AsyncRead + Unpin> Reader<R> {
         Ok(bytes)
     }
 
-    /// The length of the next frame if it has data. Any error of the daemon ends the sync: what it could not read would
-    /// look deleted.
+    /// The length of the next frame if it has data.
     async fn next_frame(&mut self) -> io::Result<usize> {
         let mut head = Vec::new();
         self.append(&mut head, 4).await?;
@@ -201,14 +222,32 @@ impl<R: AsyncRead + Unpin> Reader<R> {
         }
         let mut message = Vec::new();
         self.append(&mut message, length).await?;
+        let text = format!("{:.2000}", String::from_utf8_lossy(&message).trim());
         match tag {
-            TRANSFER_ERROR | ERROR => Err(refusal(format!(
-                "{:.500}",
-                String::from_utf8_lossy(&message).replace(char::is_control, " ").trim()
-            ))),
-            IO_ERROR | NOT_SENT => Err(refusal("files have vanished or cannot be read there")),
-            _ => Ok(0),
+            TRANSFER_ERROR | NOT_SENT if self.errors.len() + self.not_sent.len() >= ERRORS_MAX => {
+                return Err(refusal(format!("it cannot read more than {ERRORS_MAX} entries")));
+            }
+            TRANSFER_ERROR => self.errors.push(text),
+            NOT_SENT => {
+                let index = u32::from_le_bytes(message.first_chunk().copied().unwrap_or_default());
+                let reason = self.errors.pop().unwrap_or_else(|| "it has vanished".to_owned());
+                self.not_sent.insert(index, reason);
+            }
+            ERROR => {
+                let may_pass = text.contains("received SIG") || text.contains("timeout");
+                let said = self
+                    .errors
+                    .pop()
+                    .into_iter()
+                    .chain([text])
+                    .collect::<Vec<_>>()
+                    .join("; ")
+                    .replace(char::is_control, " ");
+                return Err(if may_pass { interruption(said) } else { refusal(said) });
+            }
+            _ => {}
         }
+        Ok(0)
     }
 
     async fn append(&mut self, to: &mut Vec<u8>, count: usize) -> io::Result<()> {
@@ -221,10 +260,11 @@ impl<R: AsyncRead + Unpin> Reader<R> {
         .await
         {
             Ok(Err(error)) if error.kind() == io::ErrorKind::UnexpectedEof => {
-                Err(refusal("it has closed the connection"))
+                let said = self.errors.last().map(|error| format!(" after {error}")).unwrap_or_default();
+                Err(interruption(format!("it has closed the connection{said}")))
             }
             Ok(read) => read.map(drop),
-            Err(_) => Err(refusal("it has stopped responding")),
+            Err(_) => Err(interruption("it has stopped responding")),
         }
     }
 }

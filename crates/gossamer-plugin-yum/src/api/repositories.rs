@@ -6,6 +6,7 @@ use gossamer_sdk::beskar::{Answer, ApiError, Parameters};
 use serde_json::json;
 
 use super::{Plugin, Request};
+use crate::parameters::Fields;
 use crate::properties::{Properties, PropertiesError};
 use crate::repository::Repository;
 use crate::state::Yum;
@@ -61,14 +62,14 @@ pub(super) async fn sync(
     State(plugin): Plugin,
     Parameters(parameters, _): Request,
 ) -> Result<Answer, ApiError> {
-    plugin.sync(&parameters.repository()?, None, parameters.wait()).await
+    plugin.sync(&parameters.repository()?, None, &parameters).await
 }
 
 pub(super) async fn sync_from(
     State(plugin): Plugin,
     Parameters(parameters, _): Request,
 ) -> Result<Answer, ApiError> {
-    plugin.sync(&parameters.repository()?, Some(parameters.mirror_url()?), parameters.wait()).await
+    plugin.sync(&parameters.repository()?, Some(parameters.mirror_url()?), &parameters).await
 }
 
 pub(super) async fn sync_status(
@@ -120,11 +121,13 @@ impl Yum {
         &self,
         repository: &Repository,
         url: Option<String>,
-        wait: bool,
+        parameters: &Fields,
     ) -> Result<Answer, ApiError> {
         self.ensure_mirror(repository).await?;
-        self.mirrors.begin(repository, self.mirrors.synchroniser().plan_from(repository, url).await?).await?;
-        if wait {
+        let mut plan = self.mirrors.synchroniser().plan_from(repository, url).await?;
+        plan.safeguards = parameters.relax(plan.safeguards);
+        self.mirrors.begin(repository, plan).await?;
+        if parameters.wait() {
             self.mirrors.outcome(repository).await?;
         }
         Ok(Answer(json!({})))

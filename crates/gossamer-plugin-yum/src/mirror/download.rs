@@ -8,16 +8,21 @@ use axum::body::Body;
 use axum::http::StatusCode;
 use bytes::{Buf as _, Bytes};
 use futures::stream;
-use gossamer_egress::SendError;
+use gossamer_egress::{Fetch, SendError};
+use gossamer_sdk::sync::Staging;
 use gossamer_sdk::{Checksum, PluginError, RegistryClient, RepositoryName, Verifier};
 use reqwest::Response;
 
+use super::attempts::Attempts;
 use super::location::Location;
-use super::upstream::{ATTEMPTS_MAX, FetchError, Upstream, pause};
+use super::upstream::{FetchError, Upstream};
 use crate::repomd::Blob;
 
 /// How often a file with a wrong checksum is downloaded, each time from a server that has not sent a wrong one.
 const MISMATCHES_MAX: usize = 3;
+
+/// For a package up to this size, a request to the registry costs more than it can save.
+const SMALL_BYTES_MAX: u64 = 64 << 10;
 
 /// A file of the upstream, and what is known about it.
 #[derive(Clone, Copy)]
@@ -33,7 +38,9 @@ struct Download {
     size: Option<u64>,
     /// Bytes received.
     offset: u64,
-    attempts: u32,
+    attempts: Attempts,
+    /// Whether a checksum would reveal that two servers have sent parts of different files.
+    is_verified: bool,
     /// The server that is sending, its response, and how many bytes of it we already have.
     sending: Option<(usize, Response, u64)>,
     report: Report,
@@ -50,15 +57,17 @@ struct Facts {
     ended: Option<FetchError>,
 }
 
-/// Stores a file in a repository of the registry, unless it is there.
+/// Stores a file in a repository of the registry, unless it is there. With a batch, a small one waits in that.
 pub(super) async fn fetch(
     upstream: &Arc<Upstream>,
     (registry, to): (&RegistryClient, &RepositoryName),
     Wanted { location, checksum, size }: Wanted<'_>,
+    batch: Option<&Staging>,
 ) -> Result<Blob, PluginError> {
     // The registry computes this one anyway.
     let digest = checksum.and_then(Checksum::digest);
     if let Some(digest) = digest
+        && (batch.is_none() || size.is_none_or(|size| size > SMALL_BYTES_MAX))
         && let Some(size) = registry.blob_size(to, &digest).await?
     {
         return Ok((digest, size));
@@ -73,11 +82,15 @@ pub(super) async fn fetch(
             location: location.clone(),
             size,
             offset: 0,
-            attempts: 0,
+            attempts: Attempts::default(),
+            is_verified: checksum.is_some(),
             sending: None,
             report: report.clone(),
         };
-        let pushed = registry.push_stream(to, download.into_body()).await;
+        let pushed = match batch {
+            Some(batch) => batch.blob(download.into_body()).await,
+            None => registry.push_stream(to, download.into_body()).await,
+        };
         let Facts { servers, verifier, ended } = std::mem::take(&mut *report.facts());
         let pushed = pushed.map_err(|error| ended.map_or_else(|| PluginError::from(error), Into::into))?;
         if digest.is_none_or(|digest| digest == pushed.0) && verifier.is_none_or(Verifier::matches) {
@@ -120,6 +133,7 @@ impl Download {
     }
 
     async fn next(&mut self) -> Result<Option<Bytes>, FetchError> {
+        let mut last = FetchError::NoServer;
         loop {
             let (index, ended) = match &mut self.sending {
                 Some((index, answer, known)) => match answer.chunk().await {
@@ -141,29 +155,37 @@ impl Download {
                     }
                     Ok(None) if self.size.is_none_or(|size| size == self.offset) => return Ok(None),
                     Ok(None) => {
-                        (*index, SendError::connection(answer.url(), "the download was cut off").into())
+                        let host = self.upstream.host(*index, &self.location);
+                        (*index, FetchError::TooShort { host, path: self.location.href().to_owned() })
                     }
                     Err(error) => (*index, SendError::lost(answer.url(), &error).into()),
                 },
-                None => match self.connect().await {
-                    Ok(()) => continue,
-                    Err(failed) => failed,
-                },
+                None => {
+                    let Some((index, how)) = self.attempts.next(&self.upstream.ranked()) else {
+                        return Err(last);
+                    };
+                    let Err(error) = self.connect(index, how).await else { continue };
+                    (index, error)
+                }
             };
             self.release();
             self.upstream.failed(index, &ended);
-            self.attempts += 1;
-            if self.attempts >= ATTEMPTS_MAX {
+            if self.offset > 0 && !self.is_verified {
                 return Err(ended);
             }
-            tokio::time::sleep(pause(self.attempts - 1)).await;
+            if !ended.is_about_file() {
+                self.attempts.may_pass(index);
+            }
+            // That a server which is down has not delivered it either says less.
+            if !last.is_about_file() {
+                last = ended;
+            }
         }
     }
 
-    async fn connect(&mut self) -> Result<(), (usize, FetchError)> {
-        let index = self.upstream.best();
-        let answer =
-            self.upstream.ask(index, &self.location, self.offset).await.map_err(|error| (index, error))?;
+    async fn connect(&mut self, index: usize, how: Fetch) -> Result<(), FetchError> {
+        let how = if self.is_verified { how.verified() } else { how };
+        let answer = self.upstream.ask(index, &self.location, self.offset, how).await?;
         let known = if answer.status() == StatusCode::PARTIAL_CONTENT { 0 } else { self.offset };
         self.report.facts().servers.insert(index);
         self.upstream.busy(index, true);

@@ -3,34 +3,37 @@
 //! Nothing is published before all of it is stored and verified, so clients see either the old repository or the new
 //! one. When a sync fails, the next one reuses what was downloaded.
 
+mod extras;
 mod metadata;
 
 use std::convert::Infallible;
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use axum::body::Body;
+use futures::FutureExt as _;
 use futures::stream::{self, TryStreamExt as _};
-use gossamer_sdk::layout::name_tag;
-use gossamer_sdk::sync::{Inventory, Progress, Staging};
+use gossamer_egress::{DOWNLOADS_MAX, Fetch};
+use gossamer_sdk::layout::{TITLE, name_tag};
+use gossamer_sdk::sync::{Inventory, Progress, Publication, Staging, Unreadable};
 use gossamer_sdk::{
-    BodyReader, ClientError, Descriptor, Digest, Image, Manifest, PluginError, RegistryClient, RepositoryName,
+    BodyReader, ClientError, Descriptor, Digest, Image, Manifest, PluginError, RegistryClient,
+    RepositoryName, Tag, TagEntry,
 };
 use serde::{Deserialize, Serialize};
 use tracing::{debug, warn};
 
+use self::metadata::Metadata;
 use super::download::{Wanted, fetch};
 use super::index::{self, Listed};
-use super::location::Location;
-use super::tree::{EXTRA_FILES, TREEINFO, Tree};
-use super::upstream::Upstream;
+use super::upstream::{FetchError, Upstream};
 use super::{Mirrors, Plan, relocate};
 use crate::repository::{FILES, FileName, Repository};
 use crate::{intake, package};
 
-/// Concurrent downloads; upstreams refuse clients that open many more.
-const DOWNLOADS_MAX: usize = 8;
+/// After a failure, an upstream that is in the middle of an update gets this long to show that.
+const UPDATE_WAIT: Duration = Duration::from_secs(1);
 
 /// How often the registry is told that unreferenced metadata is still needed. Much less than any grace period with
 /// which garbage collection lets pushes succeed.
@@ -48,8 +51,15 @@ pub(super) struct SyncRun<'a> {
     pub(super) mirrors: &'a Mirrors,
     pub(super) repository: &'a Repository,
     pub(super) upstream: Arc<Upstream>,
-    pub(super) plan: Plan,
+    pub(super) plan: &'a Plan,
     pub(super) progress: &'a Progress,
+    pub(super) unreadable: Mutex<Unreadable>,
+}
+
+pub(super) enum Outcome {
+    Published,
+    /// This file of the upstream has changed meanwhile, so nothing is published.
+    Changed(String),
 }
 
 /// The packages of the upstream.
@@ -73,38 +83,79 @@ struct Next {
 }
 
 impl SyncRun<'_> {
-    pub(super) async fn run(&self) -> Result<(), PluginError> {
-        let (context, repository) = (&self.mirrors.context, self.repository);
-        let metadata = self.fetch_metadata().await?;
+    pub(super) async fn run(&self) -> Result<Outcome, PluginError> {
+        let context = &self.mirrors.context;
+        let repository = self.repository;
+        let metadata = match self.fetch_metadata().await {
+            Ok(metadata) => metadata,
+            Err(error) => return self.unless_changed(error).await,
+        };
         let next = Next {
             packages: Staging::new(context, repository.content())?,
             files: Staging::new(context, &repository.part(FILES)?)?,
         };
-        let staging = async {
-            let (packages, is_relocated) = self.packages(metadata.primary()?).await?;
-            self.progress.found(packages.by_path.count()?);
-            let all = stream::iter(packages.by_path.values()).err_into();
-            all.try_for_each_concurrent(DOWNLOADS_MAX, |package| {
-                self.stage_package(&next, &packages, package)
-            })
-            .await?;
-            self.stage_tree(&next.files).await?;
-            let prepared = self.prepare(&metadata, is_relocated).await?;
-            // From here until the metadata is published, clients may get a rebuilt package that does not match it.
-            next.packages.publish().await?;
-            next.files.publish().await?;
-            self.publish(prepared).await
-        };
-        tokio::select! {
-            published = staging => published?,
+        let outcome = tokio::select! {
+            outcome = self.stage_and_publish(&next, &metadata).boxed() => outcome?,
             never = hold(&context.registry, repository.metadata(), (&metadata.layers, HOLD_EVERY)) => match never {},
+        };
+        if let Outcome::Published = outcome {
+            next.packages.prune().await?;
+            next.files.prune().await?;
+            if let Err(error) = self.mirrors.reconciler.recheck(repository.content()).await {
+                warn!(%error, "The API does not list all packages of a mirror yet");
+            }
         }
-        next.packages.prune().await?;
-        next.files.prune().await?;
-        if let Err(error) = self.mirrors.reconciler.recheck(repository.content()).await {
-            warn!(%error, "The API does not list all packages of a mirror yet");
+        Ok(outcome)
+    }
+
+    async fn stage_and_publish(&self, next: &Next, metadata: &Metadata) -> Result<Outcome, PluginError> {
+        let staging = next.files.during(self.stage_all(next, metadata).boxed());
+        let is_relocated = match next.packages.during(staging).await {
+            Ok(is_relocated) => is_relocated,
+            Err(error) => return self.unless_changed(error).await,
+        };
+        let publication = Publication::check(&[&next.packages, &next.files], |_| false).await?;
+        let prepared = self.prepare(metadata, is_relocated).await?;
+        if let Some(name) = self.upstream.changed(Fetch::PATIENT).await? {
+            return Ok(Outcome::Changed(name));
         }
-        Ok(())
+        // From here until the metadata is published, clients may get a rebuilt package that does not match it.
+        publication.publish(self.progress).await?;
+        self.publish(prepared).await.map(|()| Outcome::Published)
+    }
+
+    /// Fails if the user has to decide. Returns whether the location of any package leads clients away from the mirror.
+    async fn stage_all(&self, next: &Next, metadata: &Metadata) -> Result<bool, PluginError> {
+        let (packages, is_relocated) = self.packages(metadata.primary()?).await?;
+        let total = packages.by_path.count()?;
+        self.progress.found(total);
+        let all = stream::iter(packages.by_path.values()).err_into();
+        all.try_for_each_concurrent(DOWNLOADS_MAX, |package| self.stage_package(next, &packages, package))
+            .await?;
+        self.stage_tree(&next.files).await?;
+        let unreadable = std::mem::take(&mut *self.unreadable.lock().unwrap_or_else(PoisonError::into_inner));
+        self.plan.safeguards.check_unreadable(&unreadable, total)?;
+        self.progress.skipped(unreadable);
+        let mut before = 0;
+        let mut deleted = 0;
+        for staging in [&next.packages, &next.files] {
+            for entry in staging.published().await? {
+                let entry = entry?;
+                if title(&entry).ends_with(".rpm") {
+                    before += 1;
+                    deleted += u64::from(!staging.is_wanted(&entry.tag)?);
+                }
+                tokio::task::consume_budget().await;
+            }
+        }
+        self.plan.safeguards.check_deletions(deleted, before, total)?;
+        Ok(is_relocated)
+    }
+
+    /// A missing file, or a wrong checksum or signature, is what an update of the upstream looks like.
+    async fn unless_changed(&self, error: PluginError) -> Result<Outcome, PluginError> {
+        tokio::time::sleep(UPDATE_WAIT).await;
+        self.upstream.changed(Fetch::BRIEF).await.ok().flatten().map(Outcome::Changed).ok_or(error)
     }
 
     /// The packages, and whether the location of any leads clients away from the mirror.
@@ -138,60 +189,32 @@ impl SyncRun<'_> {
         let (path, name) = (relocate::path(&package.location), package.location.name());
         let wanted =
             Wanted { location: &package.location, checksum: Some(&package.checksum), size: package.size };
-        match all.by_name.get(name)?.filter(|_| name.parse::<FileName>().is_ok()) {
-            Some(Name::Unique(first, _)) if first != path => {}
+        let is_stored = match all.by_name.get(name)?.filter(|_| name.parse::<FileName>().is_ok()) {
+            Some(Name::Unique(first, _)) if first != path => true,
             Some(Name::Unique(..)) => self.stage(&next.packages, name, wanted, Kind::Package).await?,
             Some(Name::Ambiguous) | None => {
-                self.stage(&next.files, &path, wanted, Kind::PackageByPath).await?;
                 if let Some(unescaped) = package.location.unescaped().and_then(|location| location.inside())
                     && all.by_path.get(&unescaped)?.is_none()
                 {
                     self.stage(&next.files, &unescaped, wanted, Kind::PackageByPath).await?;
                 }
+                self.stage(&next.files, &path, wanted, Kind::PackageByPath).await?
             }
-        }
-        self.progress.stored();
-        Ok(())
-    }
-
-    async fn stage_tree(&self, staging: &Staging) -> Result<(), PluginError> {
-        let mut tree = Tree::default();
-        for name in TREEINFO {
-            tree.add_treeinfo(
-                name,
-                &String::from_utf8_lossy(&self.upstream.optional(name).await?.unwrap_or_default()),
-            );
-        }
-        tree.add_extra_files(&String::from_utf8_lossy(
-            &self.upstream.optional(EXTRA_FILES).await?.unwrap_or_default(),
-        ));
-        tree.add_keys(&String::from_utf8_lossy(&self.upstream.page().await.unwrap_or_default()));
-        let demanded = &self.plan.properties.extra_files;
-        tree.0.extend(demanded.iter().map(|path| (path.clone(), None)));
-        for (path, checksum) in &tree.0 {
-            let location = Location::known(path);
-            // Many mirrors leave out the large images that the tree names.
-            if demanded.contains(path) || self.upstream.has(&location).await? {
-                self.stage(
-                    staging,
-                    path,
-                    Wanted { location: &location, checksum: checksum.as_ref(), size: None },
-                    Kind::File,
-                )
-                .await?;
-            }
+        };
+        if is_stored {
+            self.progress.stored();
         }
         Ok(())
     }
 
-    /// Downloads and verifies a file, unless it is published or staged already.
+    /// Downloads and verifies a file, unless it is published or staged already. False if it is unreadable.
     async fn stage(
         &self,
         staging: &Staging,
         name: &str,
         wanted: Wanted<'_>,
         kind: Kind,
-    ) -> Result<(), PluginError> {
+    ) -> Result<bool, PluginError> {
         let (context, tag) = (&self.mirrors.context, name_tag(name).ok_or("no tag for a name")?);
         let foreign = wanted.checksum.filter(|checksum| checksum.digest().is_none()).map(ToString::to_string);
         let image = |blob| {
@@ -212,15 +235,35 @@ impl SyncRun<'_> {
             })
         };
         if !staging.wants(&tag, is_current).await? {
-            return Ok(());
+            return Ok(true);
         }
-        let blob = fetch(&self.upstream, (&context.registry, staging.repository()), wanted).await?;
-        if let Some(keys) = self.plan.keys.clone().filter(|_| kind != Kind::File) {
+        let keys = self.plan.keys.clone().filter(|_| kind != Kind::File);
+        // A signature is verified in the registry's copy.
+        let batch = keys.is_none().then_some(staging);
+        let blob = match fetch(&self.upstream, (&context.registry, staging.repository()), wanted, batch).await
+        {
+            Err(error) if error.downcast_ref().is_some_and(FetchError::is_about_file) => {
+                return Ok(self.skip(staging, &tag, name, &error.to_string()).map(|()| false)?);
+            }
+            fetched => fetched?,
+        };
+        if let Some(keys) = keys {
             let verified = intake::verify(context, (staging.repository(), blob), keys).await;
             verified.map_err(|error| format!("{name} is refused: {error}"))?;
         }
-        Ok(staging.put(&tag, &image(blob)?).await?)
+        staging.add(tag, image(blob)?).await?;
+        Ok(true)
     }
+
+    /// Leaves an unreadable file as it is published.
+    fn skip(&self, staging: &Staging, tag: &Tag, name: &str, reason: &str) -> io::Result<()> {
+        self.unreadable.lock().unwrap_or_else(PoisonError::into_inner).add(name, reason);
+        staging.keep(tag)
+    }
+}
+
+fn title(entry: &TagEntry) -> &str {
+    entry.manifest.layers().first().and_then(|layer| layer.annotations.get(TITLE)).map_or("", String::as_str)
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]

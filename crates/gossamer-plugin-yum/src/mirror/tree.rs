@@ -73,14 +73,16 @@ impl Tree {
     /// Adds the keys that the server's page of the directory links to.
     pub(super) fn add_keys(&mut self, page: &str) {
         let links = page.split("href=\"").skip(1).filter_map(|rest| rest.split('"').next());
-        for name in
-            links.map(|link| link.trim_start_matches("./")).filter(|link| !link.contains(['/', '?', '%']))
-        {
-            let lower = name.to_ascii_lowercase();
-            if lower.contains("gpg") || [".asc", ".key", ".pub"].iter().any(|ending| lower.ends_with(ending))
-            {
-                self.add(name, None);
-            }
+        links.for_each(|link| self.add_key(link.trim_start_matches("./")));
+    }
+
+    /// Adds a name if it looks like that of a key.
+    pub(super) fn add_key(&mut self, name: &str) {
+        let lower = name.to_ascii_lowercase();
+        let is_key =
+            lower.contains("gpg") || [".asc", ".key", ".pub"].iter().any(|ending| lower.ends_with(ending));
+        if is_key && !name.contains(['/', '?', '%']) {
+            self.add(name, None);
         }
     }
 }

@@ -2,31 +2,28 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::time::Duration;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use axum::http::header::RANGE;
 use axum::http::{Method, StatusCode};
 use bytes::Bytes;
-use gossamer_egress::{Client, SendError, Status, read};
-use gossamer_sdk::Checksum;
+use gossamer_egress::{Client, Fetch, SendError, Status, read};
+use gossamer_sdk::{Checksum, Digest};
 use reqwest::Response;
 use tracing::debug;
 use url::Url;
 
+use super::attempts::Attempts;
 use super::location::Location;
 use super::sources::{self, Sources};
 use super::walk::Unreadable;
 use crate::properties::host;
 
-/// Attempts per file, over all servers. Servers that fail are tried last.
-pub(super) const ATTEMPTS_MAX: u32 = 6;
-
-/// The pause before the second attempt, and the longest one; each is twice as long as the previous one.
-const PAUSE_MIN: Duration = Duration::from_millis(100);
-const PAUSE_MAX: Duration = Duration::from_secs(5);
-
 /// The longest document that is kept in memory, in bytes: lists of mirrors, `repomd.xml` and its signature.
 const DOCUMENT_BYTES_MAX: usize = 4 * 1024 * 1024;
+
+/// Two versions of a file are told apart by so much of their beginning. Only compressed images are longer.
+const COMPARED_BYTES_MAX: usize = 1 << 20;
 
 const REPOMD: &str = "repodata/repomd.xml";
 
@@ -37,6 +34,16 @@ pub(super) struct Upstream {
     servers: Vec<Server>,
     /// The checksums of which `repomd.xml` must have one, if a list of mirrors states any.
     repomd: Vec<Checksum>,
+    /// By path: which server was asked first, and what it had.
+    seen: Mutex<BTreeMap<String, (usize, Version)>>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Version {
+    Absent,
+    /// Some servers answer every path with a page, and never with the same one.
+    Page,
+    Content(Digest),
 }
 
 #[derive(Debug)]
@@ -58,10 +65,39 @@ pub(crate) enum FetchError {
     Checksum { host: String, path: String },
     #[error("{path} of {host} is too long")]
     TooLong { host: String, path: String },
+    #[error("{path} of {host} is cut off")]
+    TooShort { host: String, path: String },
     #[error("cannot read the list of mirrors at {host}: {error}")]
     List { host: String, error: Unreadable },
     #[error("there is no server")]
     NoServer,
+}
+
+impl FetchError {
+    /// Whether the server works, but does not have this file as it should.
+    pub(super) fn is_about_file(&self) -> bool {
+        match self {
+            Self::Status { status, .. } => is_refusal(status.code()),
+            Self::Checksum { .. } | Self::TooLong { .. } | Self::TooShort { .. } => true,
+            Self::Send(_) | Self::List { .. } | Self::NoServer => false,
+        }
+    }
+}
+
+impl Version {
+    fn of(content: Option<&[u8]>) -> Self {
+        let Some(content) = content else { return Self::Absent };
+        let begins_with = |start: &str| {
+            content
+                .trim_ascii_start()
+                .get(..start.len())
+                .is_some_and(|found| found.eq_ignore_ascii_case(start.as_bytes()))
+        };
+        if begins_with("<!doctype html") || begins_with("<html") {
+            return Self::Page;
+        }
+        Self::Content(Digest::sha256(content.get(..COMPARED_BYTES_MAX).unwrap_or(content)))
+    }
 }
 
 impl Upstream {
@@ -73,7 +109,9 @@ impl Upstream {
     ) -> Result<Self, FetchError> {
         let (mut all, mut refused) = (Sources::default(), FetchError::NoServer);
         for url in urls {
-            match resolve(&client, url, variables).await {
+            let is_last_hope = all.bases.is_empty() && Some(url) == urls.last();
+            let how = if is_last_hope { Fetch::PATIENT } else { Fetch::BRIEF };
+            match resolve(&client, url, variables, how).await {
                 Ok(Sources { bases, repomd }) => {
                     all.bases.extend(bases);
                     all.repomd.extend(repomd);
@@ -85,69 +123,142 @@ impl Upstream {
             return Err(refused);
         }
         let server = |base| Server { base, failures: AtomicU32::new(0), busy: AtomicU32::new(0) };
-        Ok(Self { client, servers: all.bases.into_iter().map(server).collect(), repomd: all.repomd })
+        Ok(Self {
+            client,
+            servers: all.bases.into_iter().map(server).collect(),
+            repomd: all.repomd,
+            seen: Mutex::default(),
+        })
     }
 
     /// `repomd.xml` with a checksum from the list of mirrors, and the signature from the same server.
     pub(super) async fn repomd(&self) -> Result<(Bytes, Option<Bytes>), FetchError> {
-        let (document, signature) = (&Location::known(REPOMD), &Location::known("repodata/repomd.xml.asc"));
-        self.retrying(|index| async move {
-            let content = read(self.ask(index, document, 0).await?, DOCUMENT_BYTES_MAX).await?;
+        let document = &Location::known(REPOMD);
+        self.in_turn(|index, how| async move {
+            self.seen().clear(); // what a server has sent that then failed
+            let content = read(self.ask(index, document, 0, how).await?, DOCUMENT_BYTES_MAX).await?;
+            self.note(index, REPOMD, Version::of(Some(&content)));
             if !self.repomd.is_empty() && !self.repomd.iter().any(|checksum| checksum.is_of(&content)) {
                 return Err(FetchError::Checksum {
                     host: self.host(index, document),
                     path: REPOMD.to_owned(),
                 });
             }
-            Ok((content, self.document(index, signature).await?))
+            Ok((content, self.document(index, "repodata/repomd.xml.asc", how).await?))
         })
         .await
     }
 
     /// A small file that the upstream need not have.
     pub(super) async fn optional(&self, path: &str) -> Result<Option<Bytes>, FetchError> {
-        let location = &Location::known(path);
-        self.retrying(|index| self.document(index, location)).await
+        self.in_turn(|index, how| self.document(index, path, how)).await
     }
 
-    pub(super) async fn has(&self, location: &Location) -> Result<bool, FetchError> {
-        self.retrying(
-            |index| async move { Ok(unless_missing(self.ask(index, location, 0).await)?.is_some()) },
-        )
+    pub(super) async fn has(&self, path: &str) -> Result<bool, FetchError> {
+        self.in_turn(|index, how| async move {
+            let version = self.version(index, path, how).await?;
+            let is_there = version != Version::Absent;
+            self.note(index, path, version);
+            Ok(is_there)
+        })
         .await
+    }
+
+    /// The refusal of a file, unless the server answers the same for what it does not have.
+    pub(super) async fn refusal(&self, path: &str) -> Result<Option<StatusCode>, FetchError> {
+        let status = |path: String| async move {
+            let location = &Location::known(&path);
+            match self.in_turn(|index, how| self.ask(index, location, 0, how)).await {
+                Ok(answer) => Ok(answer.status()),
+                Err(FetchError::Status { status, .. }) if is_refusal(status.code()) => Ok(status.code()),
+                Err(error) => Err(error),
+            }
+        };
+        Ok(match status(path.to_owned()).await? {
+            StatusCode::OK | StatusCode::NOT_FOUND | StatusCode::GONE => None,
+            refusal => (refusal != status(format!("{path}.absent")).await?).then_some(refusal),
+        })
     }
 
     /// The page of the repository's directory, if the server has one of a usual size.
     pub(super) async fn page(&self) -> Option<Bytes> {
-        self.document(self.best(), &Location::known("")).await.ok()?
+        let answer = self.ask(*self.ranked().first()?, &Location::known(""), 0, Fetch::BRIEF).await.ok()?;
+        read(answer, DOCUMENT_BYTES_MAX).await.ok()
     }
 
-    async fn document(&self, index: usize, location: &Location) -> Result<Option<Bytes>, FetchError> {
-        let Some(answer) = unless_missing(self.ask(index, location, 0).await)? else { return Ok(None) };
-        Ok(Some(read(answer, DOCUMENT_BYTES_MAX).await?))
-    }
-
-    async fn retrying<T, F: Future<Output = Result<T, FetchError>>>(
-        &self,
-        ask: impl Fn(usize) -> F,
-    ) -> Result<T, FetchError> {
-        let mut attempt = 0;
-        loop {
-            let index = self.best();
-            match ask(index).await {
-                Err(error) if attempt + 1 < ATTEMPTS_MAX => self.failed(index, &error),
-                ended => return ended,
+    /// The first of the files that were looked at which its server no longer has like that. Checksums tie all other files
+    /// to these.
+    pub(super) async fn changed(&self, how: Fetch) -> Result<Option<String>, FetchError> {
+        let seen = self.seen().clone();
+        for (path, (index, version)) in seen {
+            let present = match self.version(index, &path, Fetch::BRIEF).await {
+                Ok(present) => present,
+                Err(_) if self.servers.len() == 1 => self.version(index, &path, how).await?,
+                Err(_) => self.in_turn(|index, how| self.version(index, &path, how)).await?,
+            };
+            if present != version {
+                return Ok(Some(path));
             }
-            tokio::time::sleep(pause(attempt)).await;
-            attempt += 1;
         }
+        Ok(None)
     }
 
-    /// The server with the fewest failures and the least load.
-    pub(super) fn best(&self) -> usize {
+    async fn version(&self, index: usize, path: &str, how: Fetch) -> Result<Version, FetchError> {
+        let answer = unless_missing(self.ask(index, &Location::known(path), 0, how).await)?;
+        let Some(mut answer) = answer else { return Ok(Version::Absent) };
+        let mut content = Vec::new();
+        while content.len() < COMPARED_BYTES_MAX
+            && let Some(piece) =
+                answer.chunk().await.map_err(|error| SendError::lost(answer.url(), &error))?
+        {
+            content.extend_from_slice(&piece);
+        }
+        Ok(Version::of(Some(&content)))
+    }
+
+    async fn document(&self, index: usize, path: &str, how: Fetch) -> Result<Option<Bytes>, FetchError> {
+        let content = match unless_missing(self.ask(index, &Location::known(path), 0, how).await)? {
+            Some(answer) => Some(read(answer, DOCUMENT_BYTES_MAX).await?),
+            None => None,
+        };
+        self.note(index, path, Version::of(content.as_deref()));
+        Ok(content)
+    }
+
+    fn note(&self, index: usize, path: &str, version: Version) {
+        self.seen().entry(path.to_owned()).or_insert((index, version));
+    }
+
+    fn seen(&self) -> MutexGuard<'_, BTreeMap<String, (usize, Version)>> {
+        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    async fn in_turn<T, F: Future<Output = Result<T, FetchError>>>(
+        &self,
+        ask: impl Fn(usize, Fetch) -> F,
+    ) -> Result<T, FetchError> {
+        let mut attempts = Attempts::default();
+        let mut last = FetchError::NoServer;
+        while let Some((index, how)) = attempts.next(&self.ranked()) {
+            last = match ask(index, how).await {
+                Ok(value) => return Ok(value),
+                Err(error) => error,
+            };
+            self.failed(index, &last);
+            if !last.is_about_file() {
+                attempts.may_pass(index);
+            }
+        }
+        Err(last)
+    }
+
+    /// The servers, from the one with the fewest failures and the least load.
+    pub(super) fn ranked(&self) -> Vec<usize> {
         let rank =
             |server: &Server| (server.failures.load(Ordering::Relaxed), server.busy.load(Ordering::Relaxed));
-        self.servers.iter().enumerate().min_by_key(|(_, server)| rank(server)).map_or(0, |(index, _)| index)
+        let mut ranked: Vec<_> = (0..self.servers.len()).collect();
+        ranked.sort_by_cached_key(|index| self.servers.get(*index).map(rank));
+        ranked
     }
 
     pub(super) async fn ask(
@@ -155,11 +266,12 @@ impl Upstream {
         index: usize,
         location: &Location,
         from: u64,
+        how: Fetch,
     ) -> Result<Response, FetchError> {
         let base = &self.servers.get(index).ok_or(FetchError::NoServer)?.base;
-        match (get(&self.client, base, location, from).await, location.unescaped()) {
-            (Err(FetchError::Status { .. }), Some(unescaped)) => {
-                get(&self.client, base, &unescaped, from).await
+        match (get(&self.client, base, location, from, how).await, location.unescaped()) {
+            (Err(error), Some(unescaped)) if error.is_about_file() => {
+                get(&self.client, base, &unescaped, from, how).await
             }
             (answer, _) => answer,
         }
@@ -191,19 +303,22 @@ async fn resolve(
     client: &Client,
     url: &Url,
     variables: &BTreeMap<String, String>,
+    how: Fetch,
 ) -> Result<Sources, FetchError> {
     let (base, repomd) = (sources::base(url.clone()), Location::known(REPOMD));
     let as_repository = Sources { bases: vec![base.clone()], repomd: Vec::new() };
     let looks_like_list = sources::is_list(url);
-    if !looks_like_list && !matches!(get(client, &base, &repomd, 0).await, Err(FetchError::Status { .. })) {
+    if !looks_like_list
+        && !matches!(get(client, &base, &repomd, 0, Fetch::BRIEF).await, Err(FetchError::Status { .. }))
+    {
         return Ok(as_repository);
     }
-    let error = match list(client, url, variables).await {
+    let error = match list(client, url, variables, how).await {
         Ok(sources) => return Ok(sources),
         Err(error) => error,
     };
     let is_repository = !looks_like_list && !error.to_string().contains("--var")
-        || get(client, &base, &repomd, 0).await.is_ok();
+        || get(client, &base, &repomd, 0, Fetch::BRIEF).await.is_ok();
     if is_repository { Ok(as_repository) } else { Err(error) }
 }
 
@@ -211,8 +326,10 @@ async fn list(
     client: &Client,
     url: &Url,
     variables: &BTreeMap<String, String>,
+    how: Fetch,
 ) -> Result<Sources, FetchError> {
-    let (answer, host) = (client.get(url).await?, host(url).to_owned());
+    let answer = client.fetch(client.request(Method::GET, url).map_err(SendError::from)?, how).await?;
+    let host = host(url).to_owned();
     if !answer.status().is_success() {
         return Err(FetchError::Status { host, status: Status::of(&answer), path: url.path().to_owned() });
     }
@@ -220,13 +337,19 @@ async fn list(
         .map_err(|error| FetchError::List { host, error })
 }
 
-async fn get(client: &Client, base: &Url, location: &Location, from: u64) -> Result<Response, FetchError> {
+async fn get(
+    client: &Client,
+    base: &Url,
+    location: &Location,
+    from: u64,
+    how: Fetch,
+) -> Result<Response, FetchError> {
     let url = location.url(base);
     let mut request = client.request(Method::GET, &url).map_err(SendError::from)?;
     if from > 0 {
         request = request.header(RANGE, format!("bytes={from}-"));
     }
-    let answer = client.send(request).await?;
+    let answer = client.fetch(request, how).await?;
     match answer.status() {
         StatusCode::OK => Ok(answer),
         StatusCode::PARTIAL_CONTENT if from > 0 => Ok(answer),
@@ -243,8 +366,7 @@ async fn get(client: &Client, base: &Url, location: &Location, from: u64) -> Res
 fn unless_missing(answer: Result<Response, FetchError>) -> Result<Option<Response>, FetchError> {
     match answer {
         Err(FetchError::Status { status, .. })
-            if status.code().is_client_error()
-                && ![408, 429].contains(&status.code().as_u16())
+            if is_refusal(status.code())
                 && !(status.code().as_u16() == 401 && status.withheld().is_some()) =>
         {
             Ok(None)
@@ -253,6 +375,6 @@ fn unless_missing(answer: Result<Response, FetchError>) -> Result<Option<Respons
     }
 }
 
-pub(super) fn pause(attempt: u32) -> Duration {
-    gossamer_sdk::backoff(PAUSE_MIN, PAUSE_MAX, attempt)
+fn is_refusal(status: StatusCode) -> bool {
+    status.is_client_error() && ![408, 429].contains(&status.as_u16())
 }

@@ -77,18 +77,23 @@ impl Files {
 
     /// Moves a synced file to the place for its digest, and syncs the folder. Durable when it returns.
     pub(crate) fn publish(&self, upload: &Path, digest: &Digest) -> io::Result<()> {
+        let target = self.rename(upload, digest)?;
+        failpoint("publish.sync-folder")?;
+        sync_folder(parent(&target)?)
+    }
+
+    /// Moves a synced file to the place for its digest, and returns that. The new name is not durable yet.
+    pub(super) fn rename(&self, upload: &Path, digest: &Digest) -> io::Result<PathBuf> {
         let target = self.blob(digest);
-        let folder = parent(&target)?;
         failpoint("publish.rename")?;
         match fs::rename(upload, &target) {
             Err(error) if error.kind() == io::ErrorKind::NotFound && upload.exists() => {
-                make_folder(folder)?;
+                make_folder(parent(&target)?)?;
                 fs::rename(upload, &target)?;
             }
             renamed => renamed?,
         }
-        failpoint("publish.sync-folder")?;
-        sync_folder(folder)
+        Ok(target)
     }
 
     /// Moves a damaged blob out of the way and keeps it for inspection.

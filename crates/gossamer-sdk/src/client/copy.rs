@@ -1,6 +1,6 @@
 //! Copies artifacts between repositories. Their blobs are mounted, so no content moves.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use axum::body::Body;
 use bytes::Bytes;
@@ -8,7 +8,7 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use gossamer_oci::files::check::{Check, Growth, Usage};
 use gossamer_oci::files::{Commit, CopyFile, PATH, Source, Unmet};
 use gossamer_oci::push::Step;
-use gossamer_oci::{Digest, RepositoryName};
+use gossamer_oci::{Digest, RepositoryName, Tag};
 use http::StatusCode;
 use http::header::CONTENT_LENGTH;
 use time::OffsetDateTime;
@@ -23,7 +23,7 @@ const COPIES_AT_ONCE: usize = 64;
 const COPIES_PER_COMMIT: usize = 250;
 
 /// A tag of the source, its manifest as it was pushed, and what the target must have there.
-type Original = (TagEntry, Bytes, Precondition);
+pub(crate) type Original = (TagEntry, Bytes, Precondition);
 
 /// The copies that have passed [`RegistryClient::check_copies`] so far.
 #[derive(Default)]
@@ -31,6 +31,8 @@ pub(crate) struct Checked {
     growth: Growth,
     /// The manifests and blobs in `growth`, by their target.
     counted: HashMap<RepositoryName, BTreeSet<Digest>>,
+    /// For the next check: the manifests of which the source has only the blobs.
+    pub(crate) unstored: BTreeMap<Tag, String>,
 }
 
 impl RegistryClient {
@@ -49,6 +51,10 @@ impl RegistryClient {
             let check = Check {
                 from: from.clone(),
                 tags: entries.iter().map(|entry| (entry.tag.clone(), entry.digest)).collect(),
+                contents: entries
+                    .iter()
+                    .filter_map(|entry| checked.unstored.remove_entry(&entry.tag))
+                    .collect(),
                 counted: contents.intersection(counted).copied().collect(),
                 later: entries
                     .iter()
@@ -73,8 +79,9 @@ impl RegistryClient {
         besides: Usage,
         checked: Checked,
     ) -> Result<(), ClientError> {
-        let (tags, counted, later) = Default::default();
-        let check = Check { from: to.clone(), tags, counted, later, besides, growth: checked.growth };
+        let (tags, contents, counted, later) = Default::default();
+        let check =
+            Check { from: to.clone(), tags, contents, counted, later, besides, growth: checked.growth };
         self.check(to, &check).await.map(drop)
     }
 
@@ -117,7 +124,7 @@ impl RegistryClient {
         self.copy_singly((from, to), others).await
     }
 
-    async fn copy_singly(
+    pub(crate) async fn copy_singly(
         &self,
         (from, to): (&RepositoryName, &RepositoryName),
         entries: Vec<Original>,
@@ -155,7 +162,7 @@ impl RegistryClient {
 }
 
 /// None if the manifest has no file.
-fn copy_of(from: &RepositoryName, (entry, _, precondition): &Original) -> Option<CopyFile> {
+pub(crate) fn copy_of(from: &RepositoryName, (entry, _, precondition): &Original) -> Option<CopyFile> {
     let TagEntry { tag, digest, manifest } = entry;
     let file = Source { tag, digest: *digest, manifest, time: OffsetDateTime::UNIX_EPOCH }.find(None)?;
     let mut copy = CopyFile::new(file.name, from.clone());
@@ -166,7 +173,7 @@ fn copy_of(from: &RepositoryName, (entry, _, precondition): &Original) -> Option
 }
 
 /// The cores are too old, the commit is too large or slow for them, or a tag of the source has moved since it was read.
-fn may_succeed_singly(error: &ClientError) -> bool {
+pub(crate) fn may_succeed_singly(error: &ClientError) -> bool {
     error.is_of_older_cores()
         || matches!(
             error,

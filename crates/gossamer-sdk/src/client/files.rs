@@ -102,7 +102,14 @@ impl RegistryClient {
         body: &(impl Serialize + Sync),
     ) -> Result<(T, Option<Position>), ClientError> {
         let content = serde_json::to_vec(body).map_err(|_| ClientError::Nonsense("the call is not JSON"))?;
-        let content = Bytes::from(content);
+        self.post_bytes(path, content.into()).await
+    }
+
+    pub(super) async fn post_bytes<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        content: Bytes,
+    ) -> Result<(T, Option<Position>), ClientError> {
         self.call(&|| {
             with_fence(Request::post(path))
                 .header(CONTENT_LENGTH, content.len())

@@ -29,6 +29,12 @@ const WHOLE_BYTES_MAX: usize = 64 << 10;
 const HASH: HeaderName = HeaderName::from_static("gossamer-hash");
 const DIGEST: HeaderName = HeaderName::from_static("docker-content-digest");
 
+/// Content of which enough was read to tell whether it fits into one request.
+pub(crate) enum Buffered {
+    Small(Bytes),
+    Large(Body),
+}
+
 /// An upload session, which exists only on the core that opened it.
 struct Session {
     core: NodeId,
@@ -70,6 +76,20 @@ pub(super) async fn push(
     let image = artifact.image(layer, size);
     let Tagged { manifest, event } = client.set_tag(repository, tag, &image, Precondition::Anything).await?;
     Ok(Pushed { manifest, layer, size, event })
+}
+
+// === impl Buffered ===
+
+impl Buffered {
+    pub(crate) async fn read(content: Body) -> Result<Self, ClientError> {
+        let mut rest = content.into_data_stream();
+        let mut beginning = Vec::new();
+        while beginning.len() <= WHOLE_BYTES_MAX {
+            let Some(piece) = rest.next().await else { return Ok(Self::Small(beginning.into())) };
+            beginning.extend_from_slice(&piece.map_err(|_| ClientError::Content)?);
+        }
+        Ok(Self::Large(Body::from_stream(stream::iter([Ok(beginning.into())]).chain(rest))))
+    }
 }
 
 // === impl Artifact ===
@@ -131,15 +151,10 @@ impl RegistryClient {
         repository: &RepositoryName,
         content: Body,
     ) -> Result<(Digest, u64), ClientError> {
-        let mut rest = content.into_data_stream();
-        let mut beginning = Vec::new();
-        while beginning.len() <= WHOLE_BYTES_MAX {
-            let Some(piece) = rest.next().await else {
-                return self.push_blob(repository, beginning.into()).await;
-            };
-            beginning.extend_from_slice(&piece.map_err(|_| ClientError::Content)?);
+        match Buffered::read(content).await? {
+            Buffered::Small(whole) => self.push_blob(repository, whole.into()).await,
+            Buffered::Large(content) => self.push_blob(repository, content).await,
         }
-        self.push_blob(repository, Body::from_stream(stream::iter([Ok(beginning.into())]).chain(rest))).await
     }
 
     /// Opens an upload on the first core that accepts it. Unfinished uploads expire.

@@ -16,9 +16,10 @@ const DIRECTORY: &str = "inventories";
 /// Entries that are read at a time.
 const BATCH: u32 = 500;
 
-/// Nothing of it has to survive: there is no journal, and the transaction never ends.
+/// Nothing of it has to survive: there is no journal, and the transaction never ends. Values can be whole manifests, which
+/// would make a table without row ids very deep.
 const TABLES: &str = "PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF; PRAGMA cache_size = -2048;
-    BEGIN; CREATE TABLE entries (key BLOB PRIMARY KEY, value TEXT NOT NULL) STRICT, WITHOUT ROWID;";
+    BEGIN; CREATE TABLE entries (key BLOB PRIMARY KEY, value TEXT NOT NULL) STRICT;";
 
 /// Values by keys, in the order of their bytes. Cheap to clone; the file goes with the last clone. Its operations take
 /// microseconds, since nothing is synced.
@@ -55,6 +56,12 @@ impl<T: Serialize + DeserializeOwned> Inventory<T> {
         let text: Option<String> =
             self.with(|c| c.prepare_cached(select)?.query_row([key.as_ref()], |row| row.get(0)).optional())?;
         Ok(text.map(|text| serde_json::from_str(&text)).transpose()?)
+    }
+
+    pub fn remove(&self, key: impl AsRef<[u8]>) -> io::Result<()> {
+        self.with(|c| {
+            c.prepare_cached("DELETE FROM entries WHERE key = ?1")?.execute([key.as_ref()]).map(drop)
+        })
     }
 
     pub fn count(&self) -> io::Result<u64> {

@@ -12,12 +12,13 @@ use tokio::sync::{Notify, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 use tracing::{Instrument as _, info, info_span, warn};
 
+use super::health::{self, Health};
 use super::synchroniser::{AnyPlan, AnySynchroniser, erase_plan};
 use super::table::Outcome;
 use super::{LastSync, Progress, Status, Synchroniser, inventory, table};
 use crate::beskar::ApiError;
 use crate::layout::{AnyRepository, Repository};
-use crate::{Context, DocumentError, PluginError};
+use crate::{ClientError, Context, DocumentError, Finding, PluginError};
 
 /// How often the schedule is checked.
 const LOOK_EVERY: Duration = Duration::from_secs(10);
@@ -47,6 +48,7 @@ struct AnyScheduler {
     context: Context,
     synchroniser: Arc<dyn AnySynchroniser>,
     running: Mutex<BTreeMap<String, Running>>,
+    health: Mutex<Health>,
     changed: Notify,
 }
 
@@ -64,6 +66,7 @@ struct Running {
 impl<S: Synchroniser> Scheduler<S> {
     pub async fn start(context: &Context, synchroniser: S) -> Result<Arc<Self>, PluginError> {
         context.database.migrate(table::SCHEMA).await?;
+        context.database.migrate(table::NOTES_SCHEMA).await?;
         let synchroniser = Arc::new(synchroniser);
         let inner = AnyScheduler::start(context, synchroniser.clone())?;
         Ok(Arc::new(Self { inner, synchroniser }))
@@ -71,6 +74,11 @@ impl<S: Synchroniser> Scheduler<S> {
 
     pub fn synchroniser(&self) -> &S {
         &self.synchroniser
+    }
+
+    /// For [`Plugin::findings`](crate::Plugin::findings): the mirrors whose last sync has failed or has skipped files.
+    pub fn findings(&self) -> Vec<Finding> {
+        self.inner.health.lock().unwrap_or_else(PoisonError::into_inner).findings()
     }
 
     /// The repository may have an upstream, and another instance may have synced it.
@@ -131,6 +139,7 @@ impl AnyScheduler {
             context: context.clone(),
             synchroniser,
             running: Mutex::default(),
+            health: Mutex::default(),
             changed: Notify::new(),
         });
         context.spawn(Arc::clone(&scheduler).keep_schedule());
@@ -151,6 +160,7 @@ impl AnyScheduler {
                 running.stop.cancel();
                 running.end().await;
             }
+            self.changed.notify_one();
         })
     }
 
@@ -213,6 +223,7 @@ impl AnyScheduler {
                 this.changed.notify_one();
             };
             self.context.spawn(work.instrument(span));
+            self.changed.notify_one();
             // Until the registry has the start, the next owner would not continue this sync, and would report the result of
             // the one before it.
             has_begun.await.map_err(|_| changing)
@@ -320,24 +331,59 @@ impl AnyScheduler {
             }
             shared?;
             // What a former owner publishes is refused.
-            self.context.inbox.as_owner(repository.content(), plan(Arc::clone(&progress))).await?
+            let work = self.context.inbox.as_owner(repository.content(), plan(Arc::clone(&progress)));
+            let (switch, switching) = oneshot::channel();
+            progress.report().switch = Some(switch);
+            tokio::select! {
+                outcome = work => outcome?,
+                Err(error) = self.record_switch(repository, switching) => Err(error.into()),
+            }
         };
         let Some(outcome) = stop.run_until_cancelled(attempt).await else { return };
         let [total, synced] = progress.counts();
-        let error = outcome.err().map(|error: PluginError| crate::Chain(error.as_ref()).to_string());
+        let error = outcome.err().map(|error: PluginError| match error.downcast_ref() {
+            Some(refusal @ ClientError::Refused { status, .. }) => {
+                format!("the registry answered {status}: {}", refusal.reason())
+            }
+            Some(_) | None => crate::Chain(error.as_ref()).to_string(),
+        });
         match &error {
             None => info!(total, "Synced"),
             Some(error) => warn!(error, total, synced, "A sync failed"),
         }
-        self.record_end(repository, Outcome { total, synced, error: error.unwrap_or_default() }).await;
+        let skipped = std::mem::take(&mut progress.report().skipped);
+        if error.is_none() && skipped.count > 0 {
+            warn!(count = skipped.count, files = skipped.summary(), "A sync has skipped what it cannot read");
+        }
+        self.record_end(repository, Outcome { skipped, total, synced, error: error.unwrap_or_default() })
+            .await;
+    }
+
+    /// Waits until the sync is about to publish in several steps. After a crash, the next owner must know of that.
+    async fn record_switch(
+        &self,
+        repository: &AnyRepository,
+        switching: oneshot::Receiver<oneshot::Sender<()>>,
+    ) -> Result<(), ApiError> {
+        let Ok(recorded) = switching.await else { return Ok(()) };
+        let name = repository.to_string();
+        self.context
+            .database
+            .write(move |c| table::note(c, &name, |notes| notes.is_partly_published = true))
+            .await?;
+        self.share(repository).await?;
+        recorded.send(()).ok();
+        Ok(())
     }
 
     /// Failures are only logged: at worst the sync is repeated.
     async fn record_end(&self, repository: &AnyRepository, outcome: Outcome) {
+        health::count(!outcome.error.is_empty());
         let name = repository.to_string();
         let now = OffsetDateTime::now_utc();
         let recorded = async {
             self.context.database.write(move |c| table::ended(c, &name, &outcome, now)).await?;
+            self.examine().await?;
             self.share(repository).await
         };
         if let Err(error) = recorded.await {
@@ -361,11 +407,28 @@ impl AnyScheduler {
             if let Err(error) = self.begin_due().await {
                 warn!(%error, "Cannot read which syncs are due");
             }
+            if let Err(error) = self.examine().await {
+                warn!(%error, "Cannot read how the last syncs have ended");
+            }
             tokio::select! {
                 () = self.changed.notified() => {}
                 () = tokio::time::sleep(LOOK_EVERY) => {}
             }
         }
+    }
+
+    async fn examine(&self) -> Result<(), crate::DatabaseError> {
+        let mut health = Health::default();
+        for (name, last, due) in self.context.database.read(table::all).await? {
+            if let Some(repository) = self.synchroniser.parse(&name)
+                && self.context.inbox.owns(repository.content()).await?
+            {
+                health.add(&name, &last, due, OffsetDateTime::now_utc());
+            }
+        }
+        health.set_gauges(self.all().len());
+        *self.health.lock().unwrap_or_else(PoisonError::into_inner) = health;
+        Ok(())
     }
 
     async fn begin_due(self: &Arc<Self>) -> Result<(), crate::DatabaseError> {
@@ -390,7 +453,7 @@ impl AnyScheduler {
                 Ok(()) => {}
                 // Its settings have to change first, so whoever asks for the status should know.
                 Err(ApiError::FailedPrecondition(reason)) => {
-                    self.record_end(&repository, Outcome { total: 0, synced: 0, error: reason }).await
+                    self.record_end(&repository, Outcome { error: reason, ..Outcome::default() }).await
                 }
                 Err(error) => warn!(%repository, %error, "Cannot start a sync that is due"),
             }

@@ -2,56 +2,94 @@
 //!
 //! What is staged has tags in a part of its own, so garbage collection keeps it, and the next sync continues from it.
 
-use axum::http::StatusCode;
+mod prune;
+mod publication;
+
+use std::io;
+use std::sync::atomic::AtomicBool;
+
+use axum::body::Body;
 use futures::future::BoxFuture;
-use futures::{StreamExt as _, TryStreamExt as _, stream};
+use gossamer_node::SyncBoxFuture;
 use serde::{Deserialize, Serialize};
-use tracing::info;
+use tokio::sync::OnceCell;
 
-use super::Inventory;
+pub use self::publication::Publication;
+use super::pack::{Stored, unpack};
+use super::{Batch, Inventory, Progress};
 use crate::{
-    ClientError, Context, Digest, Image, Manifest, PluginError, Precondition, Reference, RegistryClient,
-    RepositoryName, Tag,
+    ClientError, Context, Digest, Image, Manifest, PluginError, Precondition, RegistryClient, RepositoryName,
+    Tag, TagEntry,
 };
-
-/// Deletions that are sent concurrently.
-const DELETES_AT_ONCE: usize = 16;
-
-/// Staged tags that are deleted in one transaction, for which all other writes of the registry wait.
-const LEFT_MAX: usize = 1_000;
 
 /// The next state of one part of a repository.
 #[derive(Debug)]
 pub struct Staging {
+    context: Context,
     registry: RegistryClient,
     target: RepositoryName,
     staged: RepositoryName,
+    batch: Batch,
+    before: OnceCell<Before>,
     wanted: Inventory<State>,
-    /// The manifests of the wanted tags, once they are published.
-    kept: Inventory<()>,
+    /// The manifest that is meant, where packs may have several for a tag. Without one, it is that of the tag itself.
+    chosen: Inventory<Digest>,
+    /// Whether tags were moved without a commit, so that nothing collects their old manifests.
+    has_pushed_singly: AtomicBool,
+}
+
+/// What the registry had when it was first asked, by tag.
+#[derive(Debug)]
+struct Before {
+    published: Inventory<Stored>,
+    staged: Inventory<Stored>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 enum State {
-    Published,
+    Unchanged,
     New,
-    Replaces(Digest),
+    Replaces,
 }
 
 impl Staging {
     pub fn new(context: &Context, target: &RepositoryName) -> Result<Self, PluginError> {
+        let staged = format!("{target}.staged").parse()?;
         Ok(Self {
+            context: context.clone(),
             registry: context.registry.clone(),
             target: target.clone(),
-            staged: format!("{target}.staged").parse()?,
+            batch: Batch::new(&context.registry, &staged).packing(),
+            chosen: Inventory::new(context)?,
+            staged,
+            before: OnceCell::new(),
             wanted: Inventory::new(context)?,
-            kept: Inventory::new(context)?,
+            has_pushed_singly: AtomicBool::new(false),
         })
     }
 
     /// Where blobs for [`put`](Self::put) go.
     pub fn repository(&self) -> &RepositoryName {
         &self.staged
+    }
+
+    /// Runs work that calls [`blob`](Self::blob) and [`add`](Self::add), as [`Batch::during`] does.
+    pub async fn during<T>(
+        &self,
+        work: impl Future<Output = Result<T, PluginError>>,
+    ) -> Result<T, PluginError> {
+        self.batch.during(work).await
+    }
+
+    /// See [`Batch::blob`].
+    pub async fn blob(&self, content: Body) -> Result<(Digest, u64), ClientError> {
+        self.batch.blob(content).await
+    }
+
+    /// Like [`put`](Self::put), and much faster for many files, but not durable at once.
+    pub async fn add(&self, tag: Tag, image: Image) -> Result<(), PluginError> {
+        self.chosen.insert(tag.as_str(), &Digest::sha256(&image.manifest()))?;
+        Ok(self.batch.put(tag, image).await?)
     }
 
     /// Declares a tag part of the next state. Returns true if it has to be [`put`](Self::put), because neither the
@@ -61,127 +99,104 @@ impl Staging {
         tag: &Tag,
         is_current: impl Fn(&Manifest) -> bool + Send,
     ) -> Result<bool, PluginError> {
-        let reference = Reference::Tag(tag.clone());
-        let state = match self.registry.manifest(&self.target, &reference).await? {
-            Some((_, manifest)) if is_current(&manifest) => State::Published,
-            Some((digest, _)) => State::Replaces(digest),
+        Ok(self.current(tag, is_current).await?.is_none())
+    }
+
+    /// Like [`wants`](Self::wants), but returns the manifest that is current.
+    pub async fn current(
+        &self,
+        tag: &Tag,
+        is_current: impl Fn(&Manifest) -> bool + Send,
+    ) -> Result<Option<Manifest>, PluginError> {
+        let Before { published, staged } = self.before().await?;
+        // Nothing else here waits, and callers ask for millions of tags in a row.
+        tokio::task::consume_budget().await;
+        let state = match published.get(tag.as_str())?.map(|stored| stored.entry()).transpose()? {
+            Some(entry) if is_current(&entry.manifest) => {
+                self.keep(tag)?;
+                return Ok(Some(entry.manifest));
+            }
+            Some(_) => State::Replaces,
             None => State::New,
         };
         self.wanted.insert(tag.as_str(), &state)?;
-        if state == State::Published {
-            return Ok(false);
-        }
-        Ok(!self
-            .registry
-            .manifest(&self.staged, &reference)
-            .await?
-            .is_some_and(|(_, manifest)| is_current(&manifest)))
+        let staged = staged.get(tag.as_str())?.map(|stored| stored.entry()).transpose()?;
+        let Some(entry) = staged.filter(|entry| is_current(&entry.manifest)) else { return Ok(None) };
+        self.chosen.insert(tag.as_str(), &entry.digest)?;
+        Ok(Some(entry.manifest))
+    }
+
+    /// Leaves a tag as it is published, or absent, whatever was declared or staged for it.
+    pub fn keep(&self, tag: &Tag) -> io::Result<()> {
+        self.wanted.insert(tag.as_str(), &State::Unchanged)
     }
 
     pub async fn put(&self, tag: &Tag, image: &Image) -> Result<(), ClientError> {
+        self.chosen.remove(tag.as_str()).map_err(|_| ClientError::Nonsense("cannot note a staged file"))?;
         self.registry.put_image(&self.staged, tag, image, Precondition::Anything).await.map(drop)
+    }
+
+    /// Whether no earlier sync has published or staged anything.
+    pub async fn is_first(&self) -> Result<bool, PluginError> {
+        let Before { published, staged } = self.before().await?;
+        Ok(published.count()? + staged.count()? == 0)
+    }
+
+    /// Whether the next state is the published one.
+    pub async fn is_unchanged(&self) -> Result<bool, PluginError> {
+        let mut published = self.before().await?.published.values();
+        let stays = |stored: Stored| self.is_wanted(&stored.tag);
+        Ok(self.changes()? == 0
+            && published.try_fold(true, |all, stored| io::Result::Ok(all && stays(stored?)?))?)
+    }
+
+    /// Whether a tag is part of the next state.
+    pub fn is_wanted(&self, tag: &Tag) -> io::Result<bool> {
+        Ok(self.wanted.get(tag.as_str())?.is_some())
+    }
+
+    /// What was published before this sync.
+    pub async fn published(
+        &self,
+    ) -> Result<Box<dyn Iterator<Item = io::Result<TagEntry>> + Send>, PluginError> {
+        Ok(Box::new(self.before().await?.published.values().map(|stored| stored?.entry())))
     }
 
     /// Adds the new tags, and then moves the others: those are often indexes, which name the new ones.
     pub async fn publish(&self) -> Result<(), PluginError> {
-        self.copy_staged().await
+        Publication::check(&[self], |_| false).await?.publish(&Progress::default()).await
     }
 
-    fn copy_staged(&self) -> BoxFuture<'_, Result<(), PluginError>> {
+    /// The number of tags that have to be published.
+    fn changes(&self) -> io::Result<u64> {
+        self.wanted.values().map(|state| Ok(u64::from(state? != State::Unchanged))).sum()
+    }
+
+    async fn before(&self) -> Result<&Before, PluginError> {
+        let read = || {
+            SyncBoxFuture::new(async {
+                Ok(Before {
+                    published: self.read(&self.target).await?,
+                    staged: self.read(&self.staged).await?,
+                })
+            })
+        };
+        self.before.get_or_try_init(read).await
+    }
+
+    fn read<'a>(&'a self, part: &'a RepositoryName) -> BoxFuture<'a, Result<Inventory<Stored>, PluginError>> {
         Box::pin(async move {
-            for is_new in [true, false] {
-                let mut after = None;
-                loop {
-                    let page = self.registry.originals(&self.staged, after.as_ref()).await?;
-                    let Some((last, _)) = page.last() else { break };
-                    after = Some(last.tag.clone());
-                    let mut due = Vec::new();
-                    for (entry, content) in page {
-                        let state =
-                            self.wanted.get(entry.tag.as_str())?.filter(|state| *state != State::Published);
-                        if state.is_some_and(|state| (state == State::New) == is_new) {
-                            due.push((entry, content, Precondition::Anything));
-                        }
-                    }
-                    self.registry.copy((&self.staged, &self.target), due).await?;
+            let all = Inventory::new(&self.context)?;
+            let mut after = None;
+            loop {
+                let page = self.registry.originals(part, after.as_ref()).await?;
+                let Some((last, _)) = page.last() else { return Ok(all) };
+                after = Some(last.tag.clone());
+                let all_of_page = page.iter().flat_map(|(entry, content)| unpack(entry, content));
+                for stored in all_of_page.filter(|stored| !stored.is_packed || *part == self.staged) {
+                    all.insert(stored.tag.as_str(), &stored)?;
                 }
             }
-            Ok(())
         })
-    }
-
-    /// Deletes all that is not part of the published state.
-    pub async fn prune(&self) -> Result<(), PluginError> {
-        match self.delete_others().await {
-            Err(error)
-                if matches!(
-                    error.downcast_ref(),
-                    Some(ClientError::Refused { status: StatusCode::METHOD_NOT_ALLOWED, .. })
-                ) =>
-            {
-                info!(repository = %self.target, "The registry does not delete anything, so what the upstream has removed stays");
-                Ok(())
-            }
-            deleted => deleted,
-        }
-    }
-
-    fn delete_others(&self) -> BoxFuture<'_, Result<(), PluginError>> {
-        Box::pin(async move {
-            // Somebody may have given another tag to a wanted manifest, so those have to be known first.
-            for is_deleting in [false, true] {
-                let mut after = None;
-                loop {
-                    let page = self.registry.digests(&self.target, after.as_ref()).await?;
-                    let Some((last, _)) = page.last_key_value() else { break };
-                    after = Some(last.clone());
-                    let mut gone = Vec::new();
-                    for (tag, digest) in page {
-                        match (self.wanted.get(tag.as_str())?, is_deleting) {
-                            (Some(_), false) => self.kept.insert(digest.as_bytes(), &())?,
-                            (Some(State::Replaces(old)), true) if !self.is_kept(&old)? => {
-                                gone.push(Reference::Digest(old))
-                            }
-                            (None, true) => gone.push(if self.is_kept(&digest)? {
-                                Reference::Tag(tag)
-                            } else {
-                                Reference::Digest(digest)
-                            }),
-                            (Some(_), true) | (None, false) => {}
-                        }
-                    }
-                    self.delete(&self.target, gone).await?;
-                }
-            }
-            Ok(self.delete_staged().await?)
-        })
-    }
-
-    async fn delete_staged(&self) -> Result<(), ClientError> {
-        let mut after = None;
-        let mut seen = 0;
-        loop {
-            let page = self.registry.digests(&self.staged, after.as_ref()).await?;
-            let Some((last, _)) = page.last_key_value() else { break };
-            after = Some(last.clone());
-            let gone =
-                page.values().skip(LEFT_MAX.saturating_sub(seen)).copied().map(Reference::Digest).collect();
-            seen += page.len();
-            self.delete(&self.staged, gone).await?;
-        }
-        if seen > 0 {
-            self.registry.delete_repository(&self.staged).await?;
-        }
-        Ok(())
-    }
-
-    async fn delete(&self, part: &RepositoryName, gone: Vec<Reference>) -> Result<(), ClientError> {
-        let deletes =
-            gone.into_iter().map(|gone| async move { self.registry.delete(part, &gone).await.map(drop) });
-        stream::iter(deletes).buffer_unordered(DELETES_AT_ONCE).try_collect().await
-    }
-
-    fn is_kept(&self, manifest: &Digest) -> std::io::Result<bool> {
-        Ok(self.kept.get(manifest.as_bytes())?.is_some())
     }
 }

@@ -5,11 +5,18 @@ use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 use time::serde::timestamp;
 
+use super::Unreadable;
 use crate::files::table::time;
 use crate::{Digest, Migration, Schema};
 
 pub(super) const SCHEMA: Schema =
     Schema::new("sdk.sync", &[Migration::Sql(TABLES), Migration::Code(upgrade)]);
+
+/// A schema of its own, so that earlier releases still open the database.
+pub(super) const NOTES_SCHEMA: Schema = Schema::new(
+    "sdk.sync_notes",
+    &[Migration::Sql("CREATE TABLE sync_notes (repository TEXT PRIMARY KEY, notes TEXT NOT NULL) STRICT")],
+);
 
 const TABLES: &str = "
     CREATE TABLE IF NOT EXISTS mirrors (
@@ -55,11 +62,25 @@ pub struct LastSync {
     pub synced: u64,
     /// Why it failed; empty if it did not.
     pub error: String,
+    pub(super) notes: Notes,
+}
+
+/// What still holds while the next sync runs.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Notes {
+    /// The error of the last sync that has ended.
+    pub(super) failure: String,
+    /// By the last sync that succeeded.
+    pub(super) skipped: Unreadable,
+    /// A sync has begun to publish in several steps, and none has succeeded since.
+    pub(super) is_partly_published: bool,
 }
 
 /// How a sync has ended.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Outcome {
+    pub(super) skipped: Unreadable,
     pub(super) total: u64,
     pub(super) synced: u64,
     /// Why it failed, perhaps even to start; empty if it did not.
@@ -123,7 +144,8 @@ pub(super) fn resolve(
             connection.prepare_cached(delete)?.execute([repository])?;
         }
     }
-    if let Some(LastSync { started, ended, succeeded, total, synced, error }) = last {
+    if let Some(LastSync { started, ended, succeeded, total, synced, error, notes }) = last {
+        note(connection, repository, |known| known.clone_from(notes))?;
         let update =
             "UPDATE mirrors SET started = ?2, ended = ?3, succeeded = ?4, total = ?5, synced = ?6, error = ?7
             WHERE repository = ?1";
@@ -163,6 +185,7 @@ pub(super) fn learn(
 }
 
 pub(super) fn forget(connection: &Connection, repository: &str) -> rusqlite::Result<()> {
+    connection.execute("DELETE FROM sync_notes WHERE repository = ?1", [repository])?;
     connection.execute("DELETE FROM mirrors WHERE repository = ?1", [repository]).map(drop)
 }
 
@@ -189,9 +212,16 @@ pub(super) fn started(
 pub(super) fn ended(
     connection: &Connection,
     repository: &str,
-    Outcome { total, synced, error }: &Outcome,
+    Outcome { total, synced, error, skipped }: &Outcome,
     now: OffsetDateTime,
 ) -> rusqlite::Result<()> {
+    note(connection, repository, |notes| {
+        notes.failure.clone_from(error);
+        if error.is_empty() {
+            notes.skipped.clone_from(skipped);
+            notes.is_partly_published = false;
+        }
+    })?;
     let update =
         "UPDATE mirrors SET started = coalesce(started, ?2), ended = ?2, total = ?3, synced = ?4, error = ?5,
         succeeded = CASE WHEN ?5 = '' THEN ?2 ELSE succeeded END
@@ -216,7 +246,40 @@ pub(super) fn last(connection: &Connection, repository: &str) -> rusqlite::Resul
             total: row.get::<_, i64>(3)?.cast_unsigned(),
             synced: row.get::<_, i64>(4)?.cast_unsigned(),
             error: row.get(5)?,
+            notes: notes(connection, repository)?,
         })
     };
     connection.prepare_cached(select)?.query_row([repository], read).optional()
+}
+
+/// All mirrors, with their last syncs and the times at which their next ones are due.
+pub(super) fn all(connection: &Connection) -> rusqlite::Result<Vec<(String, LastSync, Option<i64>)>> {
+    let read = |row: &Row<'_>| {
+        let repository: String = row.get(0)?;
+        let last = last(connection, &repository)?.unwrap_or_default();
+        Ok((repository, last, row.get(1)?))
+    };
+    connection
+        .prepare_cached("SELECT repository, next FROM mirrors WHERE known = 1")?
+        .query_map([], read)?
+        .collect()
+}
+
+/// Changes the notes of a repository, if it is a mirror.
+pub(super) fn note(
+    connection: &Connection,
+    repository: &str,
+    change: impl FnOnce(&mut Notes),
+) -> rusqlite::Result<()> {
+    let mut notes = notes(connection, repository)?;
+    change(&mut notes);
+    let put = "REPLACE INTO sync_notes SELECT repository, ?2 FROM mirrors WHERE repository = ?1";
+    connection.prepare_cached(put)?.execute([repository, &serde_json::json!(notes).to_string()]).map(drop)
+}
+
+fn notes(connection: &Connection, repository: &str) -> rusqlite::Result<Notes> {
+    let select = "SELECT notes FROM sync_notes WHERE repository = ?1";
+    let text: Option<String> =
+        connection.prepare_cached(select)?.query_row([repository], |row| row.get(0)).optional()?;
+    Ok(text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default())
 }

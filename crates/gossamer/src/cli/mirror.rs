@@ -15,9 +15,8 @@ pub(crate) enum Mirror {
     Sync {
         /// The mirror: `rocky`.
         repository: String,
-        /// Start the synchronisation and return at once.
-        #[arg(long)]
-        detach: bool,
+        #[command(flatten)]
+        options: SyncOptions,
     },
     /// Show the progress of a running synchronisation, or the result of the last one.
     Status {
@@ -44,7 +43,32 @@ pub(crate) struct MirrorSet {
     /// Synchronise automatically, this long after each run, such as 90s, 1h30m or 1d; `0s` for never.
     #[arg(long, value_name = "DURATION")]
     pub every: Option<String>,
+    #[command(flatten)]
+    pub safeguards: SyncSafeguards,
     /// Proceed even if the repository has pushed files. The first sync deletes those that the upstream lacks.
     #[arg(long)]
     pub force: bool,
+}
+
+#[derive(Clone, Copy, Debug, Args)]
+pub(crate) struct SyncOptions {
+    /// Start the synchronisation and return at once.
+    #[arg(long)]
+    pub detach: bool,
+    /// Confirm that this synchronisation may delete any share of the mirror.
+    #[arg(long)]
+    pub allow_deletions: bool,
+    /// Go on without what the upstream does not let it read. The old copies stay.
+    #[arg(long)]
+    pub skip_unreadable: bool,
+}
+
+#[derive(Clone, Copy, Debug, Args)]
+pub(crate) struct SyncSafeguards {
+    /// The share of its files that a synchronisation may delete without confirmation; at first 50.
+    #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(..=100))]
+    pub max_delete_percent: Option<u8>,
+    /// Let every synchronisation go on without what it cannot read; `=false` ends that.
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub skip_unreadable: Option<bool>,
 }

@@ -4,6 +4,8 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueEnum};
 
+use super::mirror::{SyncOptions, SyncSafeguards};
+
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum Yum {
     /// Make a repository a mirror of an upstream, or change a mirror's upstream. With `--every`, the first sync begins
@@ -15,9 +17,8 @@ pub(crate) enum Yum {
     Sync {
         /// The mirror: `epel/9`.
         repository: String,
-        /// Start the synchronisation and return at once.
-        #[arg(long)]
-        detach: bool,
+        #[command(flatten)]
+        options: SyncOptions,
     },
     /// Show the progress of a running synchronisation, or the result of the last one.
     Status {
@@ -53,6 +54,8 @@ pub(crate) struct MirrorOptions {
     /// Synchronise automatically, this long after each run, such as 90s, 1h30m or 1d; `0s` for never.
     #[arg(long, value_name = "DURATION")]
     pub every: Option<String>,
+    #[command(flatten)]
+    pub safeguards: SyncSafeguards,
     /// The value of a variable in a mirror's URLs and lists: `--var releasever=9 --var basearch=x86_64`. Replaces all.
     #[arg(long = "var", value_name = "NAME=VALUE")]
     pub variables: Vec<String>,

@@ -9,9 +9,9 @@ use reqwest::{Method, RequestBuilder};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::answer::text;
+use super::answer::{items, text};
 use crate::api::Api;
-use crate::cli::Output;
+use crate::cli::{Output, SyncOptions, SyncSafeguards};
 use crate::exit::{Class, Failure};
 use crate::print;
 
@@ -124,6 +124,22 @@ impl fmt::Display for Managed<'_> {
 }
 
 impl Syncs<'_> {
+    /// Like [`run`](Self::run), for the call `/sync` with these options.
+    pub(super) async fn run_with(&self, options: SyncOptions, output: Output) -> anyhow::Result<()> {
+        let SyncOptions { detach, allow_deletions, skip_unreadable } = options;
+        if !allow_deletions && !skip_unreadable {
+            return self.run(self.repository.read("/sync"), detach, output).await;
+        }
+        // A sync that is running does not have them.
+        if !detach && is_syncing(&self.status().await?) {
+            self.follow().await?;
+        }
+        let parameters = [("allow_deletions", allow_deletions), ("skip_unreadable", skip_unreadable)];
+        let begin = self.repository.api.send(self.repository.get("/sync").query(&parameters));
+        begin.await.with_context(|| format!("cannot sync {}", self.repository))?;
+        self.watch(detach, output).await
+    }
+
     /// Awaits `begin`, unless a sync is running already, perhaps on schedule. Then shows how it goes.
     pub(super) async fn run(
         &self,
@@ -150,12 +166,10 @@ impl Syncs<'_> {
         let status = if now { self.status().await? } else { self.follow().await? };
         match output {
             Output::Json => print::json(&status)?,
-            Output::Text => println!("{}", self.described(&status)),
+            Output::Text => println!("{}{}", self.described(&status), skipped(&status)),
         }
-        let (error, advice) = (
-            text(&status, "sync_error"),
-            "Sync again to continue where it stopped. Clients see the previous state until all is downloaded.",
-        );
+        let error = text(&status, "sync_error");
+        let advice = "The next sync continues with what this one has downloaded.";
         if now || error.is_empty() {
             Ok(())
         } else {
@@ -207,7 +221,9 @@ impl Syncs<'_> {
     fn described(&self, status: &Value) -> String {
         let [started, ended, succeeded, error] =
             ["start_time", "end_time", "success_time", "sync_error"].map(|key| text(status, key));
-        let seen = if succeeded.is_empty() {
+        let seen = if status.get("partly_published").is_some() {
+            "\nClients may see parts of two states until a sync succeeds.".to_owned()
+        } else if succeeded.is_empty() {
             String::new()
         } else {
             format!("\nClients see the state of {succeeded}.")
@@ -217,7 +233,8 @@ impl Syncs<'_> {
         } else if started.is_empty() {
             "Never synced.".to_owned()
         } else if error.is_empty() {
-            format!("Synced {} {} at {ended}.", text(status, &format!("total_{}", self.unit)), self.unit)
+            let count = if status.get("skipped").is_some() { "synced" } else { "total" };
+            format!("Synced {} {} at {ended}.", text(status, &format!("{count}_{}", self.unit)), self.unit)
         } else {
             format!("Failed at {ended} after {}: {error}{seen}", self.progress(status))
         }
@@ -226,4 +243,22 @@ impl Syncs<'_> {
 
 fn is_syncing(status: &Value) -> bool {
     status.get("syncing") == Some(&Value::Bool(true))
+}
+
+/// The lines about what the last successful sync could not read.
+fn skipped(status: &Value) -> String {
+    let Some(count) = status.get("skipped_count").and_then(Value::as_u64) else { return String::new() };
+    let mut lines: Vec<_> = items(status, "skipped").filter_map(Value::as_str).map(str::to_owned).collect();
+    if let more @ 1.. = count.saturating_sub(lines.len() as u64) {
+        lines.push(format!("and {more} more"));
+    }
+    format!("\nSkipped {count} that could not be read; any old copies stay:\n  {}", lines.join("\n  "))
+}
+
+/// The properties that these options change.
+pub(super) fn safeguard_properties(options: SyncSafeguards) -> impl Iterator<Item = (String, Value)> {
+    let SyncSafeguards { max_delete_percent, skip_unreadable } = options;
+    let all =
+        [("max_delete_percent", json!(max_delete_percent)), ("skip_unreadable", json!(skip_unreadable))];
+    all.into_iter().filter(|(_, value)| !value.is_null()).map(|(key, value)| (key.to_owned(), value))
 }

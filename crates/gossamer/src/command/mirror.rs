@@ -3,7 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use super::answer::{items, text};
-use super::managed::{Managed, Syncs};
+use super::managed::{Managed, Syncs, safeguard_properties};
 use crate::api::Api;
 use crate::cli::{Mirror, MirrorSet, Output};
 use crate::duration::seconds;
@@ -18,16 +18,13 @@ pub(super) async fn run(command: Mirror, api: &Api, output: Output) -> anyhow::R
     match command {
         Mirror::Set(options) => set(options, api, output).await,
         Mirror::Plan { repository } => plan(&syncs(&repository).repository, output).await,
-        Mirror::Sync { repository, detach } => {
-            let syncs = syncs(&repository);
-            syncs.run(syncs.repository.read("/sync"), detach, output).await
-        }
+        Mirror::Sync { repository, options } => syncs(&repository).run_with(options, output).await,
         Mirror::Status { repository } => syncs(&repository).watch(true, output).await,
     }
 }
 
 async fn set(options: MirrorSet, api: &Api, output: Output) -> anyhow::Result<()> {
-    let MirrorSet { repository, url, http_url, destination, exclusions, every, force } = options;
+    let MirrorSet { repository, url, http_url, destination, exclusions, every, safeguards, force } = options;
     let (repository, destination) =
         (Managed::new(api, "mirror", &repository), destination.unwrap_or_default());
     let present = repository
@@ -46,6 +43,7 @@ async fn set(options: MirrorSet, api: &Api, output: Output) -> anyhow::Result<()
     }
     let mut properties =
         Map::from_iter([("mirror".to_owned(), json!(true)), ("mirror_configs".to_owned(), json!(configs))]);
+    properties.extend(safeguard_properties(safeguards));
     if let Some(every) = every {
         properties.insert("sync_every_seconds".to_owned(), seconds(&every)?.into());
     }
@@ -58,7 +56,7 @@ async fn plan(repository: &Managed<'_>, output: Output) -> anyhow::Result<()> {
     if output == Output::Json {
         return print::json(plan);
     }
-    for (key, sign) in [("add", '+'), ("remove", '-')] {
+    for (key, sign) in [("add", '+'), ("remove", '-'), ("unreadable", '!')] {
         items(plan, key).filter_map(Value::as_str).for_each(|name| println!("{sign} {name}"));
     }
     eprintln!("{} to add, {} to remove.", items(plan, "add").count(), items(plan, "remove").count());

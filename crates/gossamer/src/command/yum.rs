@@ -8,7 +8,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::{Map, Value, json};
 
 use super::answer::items;
-use super::managed::{Managed, Syncs};
+use super::managed::{Managed, Syncs, safeguard_properties};
 use crate::api::Api;
 use crate::cli::{Compression, MirrorOptions, Output, SignedMetadata, Yum, YumMirror, YumSettings};
 use crate::duration::seconds;
@@ -23,10 +23,7 @@ pub(super) async fn run(command: Yum, api: &Api, output: Output) -> anyhow::Resu
     match command {
         Yum::Mirror(options) => mirror(options, api, output).await,
         Yum::Settings(options) => settings(options, api, output).await,
-        Yum::Sync { repository, detach } => {
-            let syncs = syncs(&repository);
-            syncs.run(syncs.repository.read("/sync"), detach, output).await
-        }
+        Yum::Sync { repository, options } => syncs(&repository).run_with(options, output).await,
         Yum::Status { repository } => syncs(&repository).watch(true, output).await,
     }
 }
@@ -76,7 +73,7 @@ async fn settings(options: YumSettings, api: &Api, output: Output) -> anyhow::Re
 
 /// The properties that the options change.
 fn changes(options: MirrorOptions) -> anyhow::Result<Map<String, Value>> {
-    let MirrorOptions { key, signed_metadata, every, variables, mut extra_files } = options;
+    let MirrorOptions { key, signed_metadata, every, safeguards, variables, mut extra_files } = options;
     let mut properties = Map::new();
     if let Some(path) = key {
         properties.insert("gpg_key".to_owned(), keys(&path)?.into());
@@ -104,6 +101,7 @@ fn changes(options: MirrorOptions) -> anyhow::Result<Map<String, Value>> {
         };
         properties.insert("signed_metadata".to_owned(), json!(signed));
     }
+    properties.extend(safeguard_properties(safeguards));
     if let Some(every) = every {
         properties.insert("sync_every_seconds".to_owned(), seconds(&every)?.into());
     }
@@ -131,6 +129,9 @@ fn show_settings(properties: &Value) {
         let every = properties.get("sync_every_seconds").and_then(Value::as_u64).unwrap_or_default();
         let when = if every == 0 { "on request".to_owned() } else { format!("{every} s after each run") };
         rows.push(row("synchronised", &when));
+        let percent = properties.get("max_delete_percent");
+        rows.extend(percent.map(|percent| row("deletes without asking", &format!("up to {percent}%"))));
+        rows.extend((flag("skip_unreadable") == Some(true)).then(|| row("unreadable files", "skipped")));
     } else {
         rows.push(row("compression", text("compression")));
     }

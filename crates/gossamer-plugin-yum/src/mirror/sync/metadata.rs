@@ -7,11 +7,12 @@ use std::io::BufWriter;
 use axum::body::Body;
 use bytes::Bytes;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
+use gossamer_egress::DOWNLOADS_MAX;
 use gossamer_sdk::{BodyReader, Descriptor, Digest, PluginError, Reference};
 use time::OffsetDateTime;
 use tokio_util::io::ReaderStream;
 
-use super::{DOWNLOADS_MAX, SyncRun};
+use super::SyncRun;
 use crate::event::REPOMD_TAG;
 use crate::media_types::REPOMD_SIGNATURE_TYPE;
 use crate::mirror::download::{Wanted, fetch};
@@ -69,7 +70,7 @@ impl SyncRun<'_> {
     ) -> Result<(Record, Descriptor), PluginError> {
         let to = (&self.mirrors.context.registry, self.repository.metadata());
         let (id, size) =
-            fetch(&self.upstream, to, Wanted { location: &location, checksum: Some(&checksum), size })
+            fetch(&self.upstream, to, Wanted { location: &location, checksum: Some(&checksum), size }, None)
                 .await?;
         // Types become part of a media type, where nearly everything is allowed.
         let plain = |text: &str| {
@@ -92,6 +93,11 @@ impl SyncRun<'_> {
             (Some(_), None) if self.must_be_signed().await? => {
                 Err("repomd.xml is not signed; if that is intended, set signed_metadata to false".into())
             }
+            // Without it, the mirror would be of no use to clients that verify it.
+            (None, None) if self.must_be_signed().await? => match self.upstream.refusal("repodata/repomd.xml.asc").await? {
+                Some(status) => Err(format!("the upstream answered {status} for repomd.xml.asc; to do without it, set signed_metadata to false").into()),
+                None => Ok(()),
+            },
             (Some(_), None) | (None, _) => Ok(()),
         }
     }

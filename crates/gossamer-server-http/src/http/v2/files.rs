@@ -11,7 +11,7 @@ use axum::extract::{Query as Parameters, Request, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
 use axum::{Json, Router};
-use gossamer_oci::files::{CALLS_HEADER, PATH, Query};
+use gossamer_oci::files::{CALLS_HEADER, Commit, PATH, Query, blobs};
 use gossamer_oci::{RepositoryName, Tag};
 use gossamer_registry::files::FileError;
 use gossamer_server_access::access::Action;
@@ -20,6 +20,7 @@ use http::{HeaderValue, Method};
 
 use super::body::{self, RequestBody};
 use super::error::Failure;
+use super::guards::pushes;
 use super::{Call, Shared, V2, query};
 pub(in crate::http) use upload::uploader;
 
@@ -49,6 +50,7 @@ async fn answer(state: &Shared, parts: &Parts, body: RequestBody) -> Result<Resp
         (&Method::POST, _) if call.query.get("check").is_some() => {
             check::answer(&call, &repository, body).await
         }
+        (&Method::POST, _) if call.query.get("blobs").is_some() => put_blobs(&call, &repository, body).await,
         (&Method::POST, _) => commit::answer(&call, repository, body).await,
         _ => Err(Failure::MethodNotAllowed { allow: "GET, POST" }),
     }
@@ -65,6 +67,19 @@ async fn list(call: &Call<'_>, repository: &RepositoryName) -> Result<Response, 
     let Parameters(query) = Parameters::<Query>::try_from_uri(&call.parts.uri)
         .map_err(|error| Failure::Invalid(error.body_text()))?;
     Ok(Json(call.registry().files(repository, &query).await?).into_response())
+}
+
+async fn put_blobs(
+    call: &Call<'_>,
+    repository: &RepositoryName,
+    body: RequestBody,
+) -> Result<Response, Failure> {
+    pushes::require_push(call, repository).await?;
+    let body = body.collect(Commit::BYTES_MAX).await?;
+    let blobs = blobs::decode(&body).ok_or_else(|| commit::invalid("the blobs are cut off, or too many"))?;
+    let blobs = blobs.into_iter().map(|blob| body.slice_ref(blob)).collect();
+    call.registry().put_blobs(repository, &call.principal.name(), blobs).await?;
+    Ok(Json(()).into_response())
 }
 
 impl From<FileError> for Failure {

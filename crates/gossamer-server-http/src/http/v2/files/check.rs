@@ -11,7 +11,7 @@ use gossamer_oci::files::{Commit, InvalidCommit};
 use gossamer_registry::Error;
 use gossamer_server_access::access::Action;
 
-use super::commit::{allowed, invalid, too_large};
+use super::commit::{allowed, invalid, new_manifest, too_large};
 use crate::http::v2::Call;
 use crate::http::v2::body::RequestBody;
 use crate::http::v2::error::Failure;
@@ -24,7 +24,7 @@ pub(super) async fn answer(
 ) -> Result<Response, Failure> {
     let content = body.collect(Commit::BYTES_MAX).await?;
     let check: Check = serde_json::from_slice(&content).map_err(invalid)?;
-    let Check { from, tags, later, .. } = &check;
+    let Check { from, tags, later, contents, .. } = &check;
     if tags.len() > Commit::CHANGES_MAX {
         return Err(invalid(InvalidCommit::Changes(tags.len())));
     }
@@ -33,7 +33,11 @@ pub(super) async fn answer(
     let mut copies = Vec::new();
     let mut bytes = 0;
     for (tag, &digest) in tags {
-        let manifest = match call.registry().manifest(from, &digest.into()).await {
+        let found = match contents.get(tag) {
+            Some(content) => Ok(new_manifest(content.clone().into())?),
+            None => call.registry().manifest(from, &digest.into()).await,
+        };
+        let manifest = match found {
             Err(Error::ManifestUnknown(_)) => continue, // it is deleted, and will not be copied
             manifest => manifest?,
         };
@@ -41,7 +45,13 @@ pub(super) async fn answer(
         if bytes > Commit::BYTES_MAX {
             return Err(too_large());
         }
-        copies::manifest(call, (from, repository), tag, &manifest).await?;
+        if contents.contains_key(tag) {
+            for layer in manifest.manifest.layers() {
+                copies::blob(call, (from, repository), &layer.digest).await?;
+            }
+        } else {
+            copies::manifest(call, (from, repository), tag, &manifest).await?;
+        }
         match allowed(call, repository, tag, Arc::clone(&manifest), Some(from.clone())).await {
             Ok(put) if put.may_replace => {}
             Ok(_) => pushes::require_unmoved(call, repository, tag, digest).await?,

@@ -213,7 +213,7 @@ fn has_file(stored: &StoredManifest, tag: &Tag, name: &Name) -> bool {
     source.find(Some(name.as_str())).is_some()
 }
 
-fn new_manifest(content: Bytes) -> Result<Arc<StoredManifest>, Failure> {
+pub(super) fn new_manifest(content: Bytes) -> Result<Arc<StoredManifest>, Failure> {
     let content_type: Option<MediaType> = media_type::IMAGE_MANIFEST.parse().ok();
     let manifest = Manifest::parse(&content, content_type.as_ref()).map_err(Error::from)?;
     Ok(Arc::new(StoredManifest { digest: Digest::sha256(&content), content, manifest }))

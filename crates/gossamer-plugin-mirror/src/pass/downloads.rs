@@ -1,0 +1,116 @@
+//! Downloads the files that a pass lacks, and stages those that are what was listed.
+
+use futures::{FutureExt as _, TryStreamExt as _, stream};
+use gossamer_egress::DOWNLOADS_MAX;
+use gossamer_sdk::sync::Inventory;
+use gossamer_sdk::{ClientError, PluginError};
+use reqwest::StatusCode;
+use tracing::warn;
+use url::Url;
+
+use super::{Found, Pass, Run};
+use crate::entry::{Details, Entry, is_index};
+use crate::http::{self, Served};
+use crate::listing::{Download, Listing};
+use crate::rsync::Daemon;
+use crate::settings::Source;
+
+impl Pass<'_> {
+    pub(super) async fn download(
+        &self,
+        source: &Source,
+        listing: &Listing,
+        missing: &Inventory<Entry>,
+    ) -> Result<(), PluginError> {
+        let entries = stream::iter(missing.values()).err_into();
+        if !source.is_rsync() {
+            let download = |entry| self.over_http(source, entry, listing.is_crawled);
+            return entries.try_for_each_concurrent(DOWNLOADS_MAX, download).boxed().await;
+        }
+        if let Some(base) = &source.http_url {
+            let download = |entry| self.in_place_of_rsync(source, base, entry, missing);
+            entries.try_for_each_concurrent(DOWNLOADS_MAX, download).boxed().await?;
+            if let files @ 1.. = missing.count()? {
+                warn!(
+                    files,
+                    "The server at http_url does not have these files as rsync lists them, so rsync fetches them"
+                );
+            }
+        }
+        let Run { client, context, .. } = self.run;
+        let store =
+            |entry, download| self.store(source, entry, download).map(|stored| stored.map(drop)).boxed();
+        Daemon { client, context, source }.download(missing, &store).await
+    }
+
+    async fn over_http(
+        &self,
+        source: &Source,
+        mut entry: Entry,
+        is_crawled: bool,
+    ) -> Result<(), PluginError> {
+        let url = http::below(&source.url, &entry.path);
+        let answer = http::get(&self.run.client, &url).await?;
+        let download = match Served::of(&answer, &url) {
+            Served::File(served) if entry.details.fits(served.size) => {
+                // These headers belong to the content, whatever has happened since the HEAD.
+                if is_crawled && served.is_comparable() {
+                    entry.details =
+                        Details { config: source.config, size: served.size.or(entry.details.size), ..served };
+                }
+                Download::Content(http::body(answer))
+            }
+            Served::File(_) | Served::Directory => Download::Changed,
+            Served::Nothing(reason) => Download::Unreadable(reason),
+        };
+        self.store(source, entry, download).await.map(drop)
+    }
+
+    /// The web server may be ahead of the daemon or behind it. Then the file stays `missing`.
+    async fn in_place_of_rsync(
+        &self,
+        source: &Source,
+        base: &Url,
+        entry: Entry,
+        missing: &Inventory<Entry>,
+    ) -> Result<(), PluginError> {
+        let path = entry.path.clone();
+        let url = http::below(base, &path);
+        let answer = http::get(&self.run.client, &url).await?;
+        let is_as_listed = match Served::of(&answer, &url) {
+            Served::File(Details { modified: 0, size, .. }) => entry.details.fits(size) && !is_index(&path),
+            Served::File(Details { modified, size, .. }) => {
+                entry.details.fits(size) && modified == entry.details.modified
+            }
+            Served::Nothing(reason) if answer.status() == StatusCode::UNAUTHORIZED => {
+                return Err(format!("cannot download {path:?}: {reason}").into());
+            }
+            Served::Nothing(_) | Served::Directory => false,
+        };
+        if is_as_listed && self.store(source, entry, Download::Content(http::body(answer))).await? {
+            missing.remove(path)?;
+        }
+        Ok(())
+    }
+
+    /// Returns whether the file is staged.
+    async fn store(&self, source: &Source, entry: Entry, download: Download) -> Result<bool, PluginError> {
+        let Entry { path, details } = entry;
+        let name = source.name(&path);
+        let stored = match download {
+            Download::Content(content) => self.staging.blob(content).await,
+            Download::Unreadable(reason) => return Ok(self.skip(name, reason).map(|()| false)?),
+            Download::Changed => return Ok(false),
+        };
+        let (digest, size) = match stored {
+            Ok(blob) if details.fits(Some(blob.1)) => blob,
+            // A download cannot continue if the file has changed. The next pass begins it anew.
+            Ok(_) | Err(ClientError::Content) => return Ok(false),
+            Err(error) => return Err(error.into()),
+        };
+        self.put(&name, &Details { size: Some(size), ..details }, Some((digest, size))).await?;
+        self.note(name, Found::File(digest))?;
+        self.run.progress.stored();
+        Ok(true)
+    }
+}
