@@ -102,3 +102,24 @@ groups:
         annotations:
           summary: "Requests of {{ $labels.upstream }} to its upstream keep failing"
           description: "Clients get only what is stored. gossamer doctor has the cause."
+      - alert: GossamerSyncFailing
+        expr: gossamer_sync_failed_repositories > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "The last sync of a mirror has failed"
+          description: "Clients get its last good state. gossamer doctor names it, with the cause."
+      - alert: GossamerSyncSkipsFiles
+        expr: gossamer_sync_skipped_files > 0
+        for: 1d
+        labels: { severity: warning }
+        annotations:
+          summary: "A mirror lacks files that its upstream does not send"
+          description: "gossamer doctor names them."
+      - alert: GossamerSyncOverdue
+        expr: gossamer_sync_overdue_seconds > 86400
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "A sync at {{ $labels.instance }} has been due or running for a day"
+          description: "See the mirror's status, and the plugin's log."
