@@ -212,7 +212,9 @@ impl World {
 
     /// A key in `upstream.asc`, and a repository in `www/ostree` with two commits that it has signed.
     fn signed_ostree(&self) {
-        self.sh("mkdir -m 700 .gnupg; gpg --batch --passphrase '' --quick-generate-key os@example.org rsa2048 sign never
+        // With ~/.gnupg, all tests would share the agent in /run/user.
+        self.sh("echo 'export GNUPGHOME=$HOME/gpg' >>env");
+        self.sh("mkdir -m 700 $GNUPGHOME; gpg --batch --passphrase '' --quick-generate-key os@example.org rsa2048 sign never
             gpg --armor --export >upstream.asc
             ostree init --repo=www/ostree --mode=archive; mkdir -p os/usr/bin os/empty; ln -s usr/bin os/bin; head -c 300000 /dev/urandom >os/usr/bin/big
             for version in 1 2; do echo $version >os/version; ostree commit --repo=www/ostree -b linux/stable --gpg-sign=os@example.org os; done

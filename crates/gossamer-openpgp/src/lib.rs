@@ -6,7 +6,9 @@ use std::io::{self, Read};
 
 use pgp::composed::{ArmorOptions, Deserializable as _, DetachedSignature, SignedPublicKey, SignedSecretKey};
 use pgp::crypto::hash::HashAlgorithm;
-use pgp::packet::{Packet, PacketParser, SignatureConfig, SignatureType, Subpacket, SubpacketData};
+use pgp::packet::{
+    Packet, PacketParser, SignatureConfig, SignatureType, SignatureVersion, Subpacket, SubpacketData,
+};
 use pgp::ser::Serialize as _;
 use pgp::types::{KeyDetails, KeyVersion, Password, SigningKey, Timestamp};
 use time::OffsetDateTime;
@@ -146,6 +148,22 @@ pub fn signature(packet: &[u8]) -> Result<Signature, NotTrusted> {
         Some(Err(error)) => Err(NotTrusted::Unreadable(error.to_string())),
         Some(Ok(_)) | None => Err(NotTrusted::Unreadable("not a signature packet".to_owned())),
     }
+}
+
+/// Whether a signature was made for other content, by the 16 bits of the hash that it shows. It needs no key, and so
+/// detects only accidents.
+pub fn is_stale(signature: &Signature, content: &[u8]) -> bool {
+    let differs = || {
+        let config = signature.config().filter(|config| {
+            config.typ() == SignatureType::Binary && config.version() == SignatureVersion::V4
+        })?;
+        let mut hasher = config.hash_alg.new_hasher().ok()?;
+        hasher.update(content);
+        let length = config.hash_signature_data(&mut hasher).ok()?;
+        hasher.update(&config.trailer(length).ok()?);
+        Some(!hasher.finalize().starts_with(&signature.signed_hash_value()?))
+    };
+    differs().unwrap_or(false)
 }
 
 /// Formats a signature like `rpm -qi`.

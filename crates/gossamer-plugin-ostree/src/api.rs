@@ -17,7 +17,7 @@ use crate::format::Repository;
 use crate::plugin::Ostree;
 use crate::settings::{Properties, Remote, Request, SETTINGS};
 use crate::store::Store;
-use crate::summaries::Summaries;
+use crate::summaries::{SUMMARY, Summaries};
 use crate::{push, refs};
 
 /// The parameters of a call, whose `properties` are a `P`.
@@ -114,6 +114,10 @@ fn done((): ()) -> Answer {
     Answer(json!({}))
 }
 
+fn published(warning: Option<String>) -> Answer {
+    Answer(warning.map_or_else(|| json!({}), |warning| json!({ "warning": warning })))
+}
+
 async fn create(
     State(plugin): Plugin,
     Parameters(fields, _): Parameters<Fields<Remotes>>,
@@ -131,7 +135,7 @@ async fn create(
         Err(error) => return Err(error),
         Ok(_) => return Err(ApiError::AlreadyExists(repository.to_string())),
     }
-    push::summarise(&plugin.publisher, &plugin.store(&repository)).await.map(done)
+    push::summarise(&plugin.publisher, &plugin.store(&repository)).await.map(published)
 }
 
 async fn read(State(plugin): Plugin, Parameters(fields, _): Parameters<Fields>) -> Result<Answer, ApiError> {
@@ -169,7 +173,7 @@ async fn summarise(
 ) -> Result<Answer, ApiError> {
     let repository = fields.repository()?;
     plugin.store(&repository).properties().await?;
-    push::summarise(&plugin.publisher, &plugin.store(&repository)).await.map(done)
+    push::summarise(&plugin.publisher, &plugin.store(&repository)).await.map(published)
 }
 
 async fn finish_push(
@@ -177,7 +181,7 @@ async fn finish_push(
     Parameters(fields, _): Parameters<Fields<Push>>,
 ) -> Result<Answer, ApiError> {
     let (repository, Push { id, files }) = fields.with_properties()?;
-    push::finish(&plugin.publisher, &plugin.store(&repository), &id, files).await.map(done)
+    push::finish(&plugin.publisher, &plugin.store(&repository), &id, files).await.map(published)
 }
 
 async fn add_remote(
@@ -220,6 +224,7 @@ async fn sync(
     Parameters(fields, _): Parameters<Fields<Request>>,
 ) -> Result<(StatusCode, Answer), ApiError> {
     let (repository, mut request) = fields.with_properties()?;
+    request.safeguards()?;
     plugin.ensure_idle(&repository)?;
     let (mut properties, precondition) = plugin.store(&repository).properties().await?;
     let every = properties.sync.as_ref().and_then(|sync| sync.sync_every_seconds).filter(|every| *every > 0);
@@ -264,8 +269,7 @@ async fn status(
     };
     let mut record = status.record("objects");
     record.insert("synced_refs".to_owned(), refs);
-    record.extend(
-        plugin.publisher.notices.warning(&repository).map(|text| ("warning".to_owned(), text.into())),
-    );
+    let warning = plugin.store(&repository).facts(SUMMARY).await?.warning;
+    record.extend(warning.map(|text| ("warning".to_owned(), text.into())));
     Ok(Answer(json!({ "sync_status": record })))
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD as BASE64;
 
-use crate::object::Id;
+use crate::object::{Id, METADATA_BYTES_MAX};
 use crate::variant::{Dictionary, PACKED, U32, U64, WIDE, array, tuple};
 
 /// Where a summary or a delta index lists deltas.
@@ -55,7 +55,7 @@ impl Delta {
         Some(parts)
     }
 
-    fn directory(&self) -> String {
+    pub(crate) fn directory(&self) -> String {
         format!("deltas/{}", fanned_out(&self.name(base64)))
     }
 
@@ -69,6 +69,11 @@ impl Delta {
             None => Some(Self { from: None, to: decode(name)? }),
         }
     }
+}
+
+/// Whether a superblock is too large to be read. Only one that contains its parts is.
+pub(crate) fn is_inline(superblock_bytes: u64) -> bool {
+    superblock_bytes > METADATA_BYTES_MAX as u64
 }
 
 /// The file that lists the deltas to a commit.

@@ -6,19 +6,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, BufReader, Seek as _};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use axum::body::Body;
 use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use gossamer_egress::{DOWNLOADS_MAX, Fetch, SendError};
+use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::files::FileFormat as _;
-use gossamer_sdk::sync::{Batch, Inventory, Progress};
-use gossamer_sdk::{Digest, PluginError};
+use gossamer_sdk::sync::{Batch, Inventory, Progress, Unreadable};
+use gossamer_sdk::{ClientError, Digest, PluginError};
 use tokio::io::AsyncWriteExt as _;
 use tokio_util::io::ReaderStream;
 
-use crate::delta::{self, Delta};
+use crate::delta::{self, Delta, Deltas};
 use crate::format::Format;
 use crate::object::{self, Directory, Id, Object};
 use crate::publish::Update;
@@ -36,12 +37,22 @@ pub(crate) struct Download<'a> {
     store: &'a Store,
     progress: &'a Progress,
     batch: Batch,
-    /// The path, digest and size of each directory that has yet to be marked as complete.
-    unmarked: Inventory<(String, Digest, u64)>,
     /// Commits with their signatures, which wait for their trees.
     commits: Pending,
-    replacements: Mutex<BTreeMap<String, Blob>>,
+    outcome: Mutex<Outcome>,
 }
+
+#[derive(Default)]
+pub(crate) struct Outcome {
+    /// The files that change together with the refs.
+    pub(crate) replacements: BTreeMap<String, Blob>,
+    /// The stored superblocks for which the upstream lists another checksum.
+    pub(crate) outdated: Vec<String>,
+    pub(crate) skipped: Unreadable,
+}
+
+/// The path, digest and size of each directory that has yet to be marked as complete.
+type Unmarked = Inventory<(String, Digest, u64)>;
 
 /// Small files that are stored after those that they name: each path with the content in hex.
 type Pending = Inventory<(String, String)>;
@@ -57,18 +68,12 @@ impl<'a> Download<'a> {
             store,
             progress,
             batch: Batch::new(&context.registry, store.repository.content()),
-            unmarked: Inventory::new(context)?,
             commits: Inventory::new(context)?,
-            replacements: Mutex::default(),
+            outcome: Mutex::default(),
         })
     }
 
-    /// Returns the files that are to be replaced together with the refs.
-    pub(crate) async fn run(
-        self,
-        update: &Update,
-        request: &Request,
-    ) -> Result<BTreeMap<String, Blob>, PluginError> {
+    pub(crate) async fn run(self, update: &Update, request: &Request) -> Result<Outcome, PluginError> {
         let work = async {
             let history =
                 self.history(&update.refs, u64::try_from(request.depth).unwrap_or(u64::MAX)).await?;
@@ -84,7 +89,7 @@ impl<'a> Download<'a> {
             Ok(())
         };
         self.batch.during(Box::pin(work)).await?;
-        Ok(self.replacements.into_inner().unwrap_or_else(PoisonError::into_inner))
+        Ok(self.outcome.into_inner().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// Verifies the commits of the refs and `depth` generations of their parents.
@@ -127,24 +132,28 @@ impl<'a> Download<'a> {
     }
 
     async fn trees(&self, history: &History) -> Result<(), PluginError> {
-        let roots = history.values().flat_map(|(_, root)| root.objects()).collect();
-        walk(roots, &Inventory::new(self.store.context())?, DOWNLOADS_MAX, |object| self.object(object))
-            .await?;
-        self.batch.flush().await?;
-        // Every object is stored now, so the marks are true in any order.
-        for directory in self.unmarked.values() {
-            let (path, digest, size) = directory?;
-            let (tag, image) = Format::image(&path, (digest, size))?;
-            self.batch.put(tag, image.annotated(COMPLETE, &self.store.repository)).await?;
+        let roots: Vec<_> = history.values().map(|(_, root)| root.objects()).collect();
+        let seen = Inventory::new(self.store.context())?;
+        // A few commits at a time, so that the next sync need not read again what an interrupted one has finished.
+        for roots in roots.chunks(DOWNLOADS_MAX) {
+            let unmarked = &Unmarked::new(self.store.context())?;
+            walk(roots.concat(), &seen, DOWNLOADS_MAX, |object| self.object(object, unmarked)).await?;
+            self.batch.flush().await?;
+            // Every object is stored now, so the marks are true in any order.
+            for directory in unmarked.values() {
+                let (path, digest, size) = directory?;
+                let (tag, image) = Format::image(&path, (digest, size))?;
+                self.batch.put(tag, image.annotated(COMPLETE, &self.store.repository)).await?;
+            }
         }
         Ok(())
     }
 
     /// Stores an object, and returns those below it that may be missing.
-    async fn object(&self, object: Object) -> Result<Vec<Object>, PluginError> {
+    async fn object(&self, object: Object, unmarked: &Unmarked) -> Result<Vec<Object>, PluginError> {
         let path = object.path();
         match object {
-            Object::Tree(id) => return self.tree(&path, id).await,
+            Object::Tree(id) => return self.tree(&path, id, unmarked).await,
             Object::Meta(id) if self.store.find(&path).await?.is_none() => {
                 drop(self.metadata(&path, id).await?)
             }
@@ -157,7 +166,7 @@ impl<'a> Download<'a> {
         Ok(Vec::new())
     }
 
-    async fn tree(&self, path: &str, id: Id) -> Result<Vec<Object>, PluginError> {
+    async fn tree(&self, path: &str, id: Id, unmarked: &Unmarked) -> Result<Vec<Object>, PluginError> {
         let stored = match self.store.find(path).await? {
             Some(file) if file.is_complete => return Ok(Vec::new()),
             Some(file) if id.is(&file.blob.digest) => self.store.content(&file.blob).await?,
@@ -167,7 +176,7 @@ impl<'a> Download<'a> {
             Some(content) => content,
             None => self.metadata(path, id).await?,
         };
-        self.unmarked.insert(path, &(path.to_owned(), Digest::sha256(&content), content.len() as u64))?;
+        unmarked.insert(path, &(path.to_owned(), Digest::sha256(&content), content.len() as u64))?;
         Ok(object::tree(&content).ok_or_else(|| format!("{path} is malformed"))?)
     }
 
@@ -190,23 +199,52 @@ impl<'a> Download<'a> {
         }
         if summary.is_none_or(Summary::has_delta_indexes) {
             let index = |path: String| async move {
-                let Some(content) = self.upstream.read(&path).await? else { return Ok(BTreeMap::new()) };
-                defer(pending, &path, &content)?;
-                Ok(delta::listed(&Dictionary::read(&content).ok_or_else(|| format!("{path} is malformed"))?))
+                let outcome = self.delta_index(&path, pending).await;
+                Ok(self.optional(&path, outcome)?.unwrap_or_default())
             };
             let paths: Vec<_> = history.keys().map(delta::index_path).collect();
             listed.extend(each(paths, index).await?.into_iter().flatten());
         }
         due.extend(listed.into_iter().map(|(delta, checksum)| (delta, Some(checksum))));
         due.retain(|delta, _| history.contains_key(&delta.to));
-        let copy = async {
-            let parts =
-                each(due, |(delta, checksum)| self.superblock(delta, checksum, pending)).await?.concat();
-            each(parts, |(path, checksum)| self.part(path, checksum)).await
+        let superblock = |(delta, checksum): (Delta, _)| async move {
+            let outcome = self.superblock(delta, checksum, pending).await;
+            let parts = self.optional(&delta.superblock(), outcome)?.unwrap_or_default();
+            Ok(parts.into_iter().map(|part| (delta, part)).collect::<Vec<_>>())
         };
-        copy.await
-            .map_err(|error| format!("{error} (`ostree mirror --no-static-deltas` leaves out the deltas)"))?;
+        let part = |(delta, (path, checksum)): (Delta, (String, Id))| async move {
+            let outcome = self.part(path.clone(), checksum).await;
+            Ok(self.optional(&path, outcome)?.is_none().then_some(delta))
+        };
+        let parts = each(due, superblock).await?.concat();
+        for failed in each(parts, part).await?.into_iter().flatten() {
+            pending.remove(failed.superblock())?;
+            let directory = failed.directory() + "/";
+            self.outcome().replacements.retain(|path, _| !path.starts_with(&directory));
+        }
         self.put_pending(pending).await
+    }
+
+    /// Notes the upstream's fault with a file that clients can do without. An outage still ends the sync.
+    fn optional<T>(&self, path: &str, outcome: Result<T, PluginError>) -> Result<Option<T>, PluginError> {
+        let Err(error) = outcome else { return outcome.map(Some) };
+        let is_ours = error.is::<ClientError>() || error.is::<ApiError>() || error.is::<io::Error>();
+        if is_ours || matches!(error.downcast_ref(), Some(SendError::Connection { .. })) {
+            return Err(error);
+        }
+        self.outcome().skipped.add(path, &error.to_string());
+        Ok(None)
+    }
+
+    fn outcome(&self) -> MutexGuard<'_, Outcome> {
+        self.outcome.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    async fn delta_index(&self, path: &str, pending: &Pending) -> Result<Deltas, PluginError> {
+        let Some(content) = self.upstream.read(path).await? else { return Ok(Deltas::new()) };
+        let index = Dictionary::read(&content).ok_or("it is malformed")?;
+        defer(pending, path, &content)?;
+        Ok(delta::listed(&index))
     }
 
     /// Returns the parts that may be missing.
@@ -219,13 +257,17 @@ impl<'a> Download<'a> {
         let path = delta.superblock();
         let content = match (checksum, self.store.find(&path).await?) {
             (Some(checksum), Some(stored)) if checksum.is(&stored.blob.digest) => return Ok(Vec::new()),
-            (Some(checksum), _) => self.upstream.checked(&path, checksum).await?,
+            (Some(checksum), stored) => {
+                self.outcome().outdated.extend(stored.map(|_| path.clone()));
+                self.upstream.checked(&path, checksum).await?
+            }
             (None, _) => self.upstream.read(&path).await?,
         };
         // Clients do without a delta that is listed but gone.
         let Some(content) = content else { return Ok(Vec::new()) };
+        let parts = delta.parts(&content).ok_or("it is malformed")?;
         defer(pending, &path, &content)?;
-        Ok(delta.parts(&content).ok_or_else(|| format!("{path} is malformed"))?)
+        Ok(parts)
     }
 
     async fn part(&self, path: String, checksum: Id) -> Result<(), PluginError> {
@@ -240,7 +282,7 @@ impl<'a> Download<'a> {
     /// Copies the difference between two subsummaries, whose result clients check.
     async fn difference(&self, path: String) -> Result<(), PluginError> {
         if self.store.find(&path).await?.is_none()
-            && let Some(content) = self.upstream.read(&path).await?
+            && let Some(content) = self.optional(&path, self.upstream.read(&path).await)?.flatten()
         {
             self.put(&path, content.into(), false).await?;
         }
@@ -291,10 +333,9 @@ impl<'a> Download<'a> {
     }
 
     fn has_waiting_part(&self, superblock: &str) -> bool {
-        let replacements = self.replacements.lock().unwrap_or_else(PoisonError::into_inner);
         superblock
             .strip_suffix("superblock")
-            .is_some_and(|delta| replacements.keys().any(|path| path.starts_with(delta)))
+            .is_some_and(|delta| self.outcome().replacements.keys().any(|path| path.starts_with(delta)))
     }
 
     async fn put(&self, path: &str, content: Body, waits_for_refs: bool) -> Result<(), PluginError> {
@@ -302,8 +343,7 @@ impl<'a> Download<'a> {
         if waits_for_refs {
             let (digest, size) =
                 self.store.context().registry.push_stream(self.store.repository.content(), content).await?;
-            let mut replacements = self.replacements.lock().unwrap_or_else(PoisonError::into_inner);
-            replacements.insert(path.to_owned(), self.store.blob(digest, size));
+            self.outcome().replacements.insert(path.to_owned(), self.store.blob(digest, size));
         } else {
             let (tag, image) = Format::image(path, self.batch.blob(content).await?)?;
             self.batch.put(tag, image).await?;

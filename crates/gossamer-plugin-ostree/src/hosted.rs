@@ -9,7 +9,7 @@ use gossamer_sdk::files::Files;
 use gossamer_sdk::layout::{FileName, Layout as _, TITLE};
 use gossamer_sdk::lifecycle::{Hosted, Newest, Role, Selection, Treatment};
 use gossamer_sdk::sync::Inventory;
-use gossamer_sdk::{RepositoryName, Tag, TagEntry, matches_pattern};
+use gossamer_sdk::{Digest, RepositoryName, Tag, TagEntry, matches_pattern};
 
 use crate::delta;
 use crate::format::{Format, NAMED, Repository};
@@ -18,11 +18,11 @@ use crate::plan::Origin;
 use crate::publish::{Publisher, Update};
 use crate::push::INCOMING;
 use crate::refs::{self, HEADS, Refs};
-use crate::store::{AT_ONCE, Blob, Store, tag};
+use crate::store::{AT_ONCE, Blob, Store, Synced, tag};
 use crate::summaries::{self, Source as _, Summaries};
 use crate::summary::Summary;
 use crate::variant::Dictionary;
-use crate::walk::{below, require_objects, walk};
+use crate::walk::{below, keep_complete, require_new_objects, require_objects, walk};
 
 #[derive(Debug)]
 pub(crate) struct Copies {
@@ -39,6 +39,7 @@ struct Promotion {
     objects: Inventory<()>,
     /// The tags of the update's refs and files.
     published: BTreeSet<Tag>,
+    warning: Option<String>,
 }
 
 impl Hosted for Copies {
@@ -67,13 +68,23 @@ impl Hosted for Copies {
         source: &Repository,
         target: &Repository,
         patterns: &[String],
+        allows_deletions: bool,
     ) -> Result<Option<Box<dyn Selection>>, ApiError> {
         let source = Store::new(&self.files, source);
         let target = Store::new(&self.files, target);
         let summaries = Summaries::read(&source).await?;
-        let refs = named_refs(&source, &summaries, patterns).await?;
+        let mut refs = named_refs(&source, &summaries, patterns).await?;
+        let mut dropped = Vec::new();
+        if allows_deletions {
+            let present = target.refs(Summaries::read(&target).await?.refs()).await?;
+            dropped.extend(present.into_keys().filter(|path| !refs.contains_key(path)));
+        }
         if !summaries.is_current(&source).await? {
             return Err(ApiError::Busy(format!("{} is changing", source.repository)));
+        }
+        let mut warnings = Vec::new();
+        if patterns.is_empty() {
+            warnings.extend(keep_complete(&source, &mut refs, summaries.refs()).await?);
         }
         if refs.is_empty() && patterns.is_empty() {
             return Err(ApiError::NotFound(format!("anything to promote in {}", source.repository)));
@@ -86,8 +97,9 @@ impl Hosted for Copies {
         let published = paths.map(|path| tag(path)).collect::<Result<_, _>>()?;
         let origin = Origin::Promotion { is_by_name: !patterns.is_empty() };
         let summaries = if refs.is_empty() { Summaries::default() } else { summaries };
-        let update = Update { origin, refs, dropped: Vec::new(), summaries, files };
-        self.publisher.check(&target, &update).await?;
+        let synced = unverified(&source, &refs).await?;
+        let update = Update { origin, refs, synced, dropped, warnings, summaries, files };
+        let warning = self.publisher.check(&target, &update).await?;
         let publisher = Arc::clone(&self.publisher);
         Ok(Some(Box::new(Promotion {
             publisher,
@@ -96,6 +108,7 @@ impl Hosted for Copies {
             update,
             objects,
             published,
+            warning,
         })))
     }
 
@@ -139,11 +152,19 @@ impl Selection for Promotion {
         })
     }
 
+    fn warning(&self) -> Option<&str> {
+        self.warning.as_deref()
+    }
+
+    fn deleted(&self) -> &[String] {
+        &self.update.dropped
+    }
+
     fn publish(&self) -> BoxFuture<'_, Result<(), ApiError>> {
         Box::pin(async {
             // The source may have lost an object since it was checked.
-            require_objects(&self.target, &self.update.refs, &Inventory::new(self.target.context())?).await?;
-            self.publisher.publish(&self.target, &self.update).await
+            require_new_objects(&self.target, self.update.refs.clone()).await?;
+            self.publisher.publish(&self.target, &self.update).await.map(drop)
         })
     }
 }
@@ -171,6 +192,18 @@ async fn named_refs(source: &Store, summaries: &Summaries, patterns: &[String]) 
         refs.extend(source.read(&path).await?.and_then(|content| refs::parse(&content)).map(|id| (path, id)));
     }
     Ok(refs)
+}
+
+/// The mark for the copies of refs that a sync could not verify, so that they are not signed in the target either.
+async fn unverified(source: &Store, refs: &Refs) -> Result<Option<Synced>, ApiError> {
+    let is_unverified = source.has_unverified(refs.keys().cloned().collect()).await?;
+    let url = Digest::sha256(source.repository.as_str().as_bytes());
+    Ok(is_unverified.then_some(Synced {
+        remote: String::new(),
+        url,
+        is_verified: Some(false),
+        prunes: false,
+    }))
 }
 
 /// Adds the commits, and as much of their ancestors as the source has. Returns all these commits.
@@ -208,6 +241,10 @@ async fn companions(
     }
     for delta in source.deltas(commits, listed).await?.into_keys() {
         let superblock = delta.superblock();
+        if let Some(file) = source.find(&superblock).await?.filter(|file| delta::is_inline(file.blob.size)) {
+            files.insert(superblock, file);
+            continue;
+        }
         let damaged = || {
             let source = &source.repository;
             ApiError::FailedPrecondition(format!(

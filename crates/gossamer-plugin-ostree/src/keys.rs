@@ -10,14 +10,12 @@ use gossamer_sdk::Chain;
 use crate::format::Repository;
 use crate::plan::Key;
 use crate::settings::Remote;
+use crate::signature::{OPENPGP, Signature, packets};
 use crate::summaries::{SIGNATURE, Summaries};
-use crate::variant::{Dictionary, array, write_array};
+use crate::variant::{Dictionary, write_array};
 
 /// Where OSTree looks for the keys that it trusts for every remote.
 const TRUSTED: &str = "/usr/share/ostree/trusted.gpg.d";
-
-/// The OpenPGP signatures in a `.sig`, or in the detached metadata of a commit.
-const SIGNATURES: &str = "ostree.gpgsigs";
 
 #[derive(Debug)]
 pub(crate) struct Trusted(Vec<Keyring>);
@@ -76,12 +74,13 @@ impl Trusted {
     pub(crate) fn verify(&self, content: &[u8], detached: &[u8]) -> Result<(), NotTrusted> {
         let detached = Dictionary::read(detached).unwrap_or_default();
         let mut refused = NotTrusted::Unsigned;
-        for packet in detached.get(SIGNATURES, "aay").and_then(|list| array(list, 1)).unwrap_or_default() {
+        for packet in packets(&detached) {
             for keys in &self.0 {
                 match gossamer_openpgp::signature(packet)
                     .and_then(|signature| keys.verify(&signature, content))
                 {
                     Ok(()) => return Ok(()),
+                    Err(NotTrusted::Stranger) if matches!(refused, NotTrusted::Wrong) => {}
                     Err(error) => refused = error,
                 }
             }
@@ -89,16 +88,21 @@ impl Trusted {
         Err(refused)
     }
 
-    pub(crate) fn verify_summaries(&self, summaries: &Summaries) -> Result<(), String> {
+    /// False if there is no signature by these keys. The error is about one that is wrong.
+    pub(crate) fn verify_summaries(&self, summaries: &Summaries) -> Result<bool, String> {
+        let mut is_verified = summaries.is_signed();
         for (path, signature, content) in summaries.signatures() {
-            // Only clients have the keys for Ed25519 and the like.
-            let kinds = Dictionary::read(signature).unwrap_or_default();
-            if kinds.has(SIGNATURES) || !kinds.keys().any(|kind| kind.starts_with("ostree.sign.")) {
-                self.verify(content, signature)
-                    .map_err(|error| format!("the remote's {path} is refused: {error}"))?;
+            match self.verify(content, signature) {
+                Ok(()) => {}
+                Err(NotTrusted::Stranger | NotTrusted::Unsigned)
+                    if Signature::of(signature, content) != Signature::Broken =>
+                {
+                    is_verified = false
+                }
+                Err(error) => return Err(format!("the remote's {path} is refused: {error}")),
             }
         }
-        Ok(())
+        Ok(is_verified)
     }
 }
 
@@ -114,8 +118,7 @@ impl Signer {
     /// Tries the repository's key. The error is why a configured one is unusable.
     pub(crate) async fn key(&self, repository: &Repository, present: &Summaries) -> Result<Key, String> {
         let Some(signed) = self.sign(repository, Bytes::new()).await? else {
-            let is_waived = self.unsigned.split(',').any(|name| name.trim() == repository.path());
-            return Ok(if is_waived { Key::Waived } else { Key::Missing });
+            return Ok(self.without_key(repository));
         };
         let own = Trusted(Keyring::parse(&signed.public_key).into_iter().collect());
         let has_signed_present = present
@@ -124,15 +127,16 @@ impl Signer {
         Ok(Key::Configured { has_signed_present })
     }
 
+    pub(crate) fn without_key(&self, repository: &Repository) -> Key {
+        let is_waived = self.unsigned.split(',').any(|name| name.trim() == repository.path());
+        if is_waived { Key::Waived } else { Key::Missing }
+    }
+
     /// The `summary.sig` for a summary.
     pub(crate) async fn signature(&self, repository: &Repository, summary: Bytes) -> Result<Bytes, String> {
         let signed = self.sign(repository, summary).await?.ok_or("the signing key has been removed")?;
         let mut detached = Dictionary::default();
-        detached.set(
-            SIGNATURES,
-            "aay",
-            &write_array([signed.packet().map_err(|error| error.to_string())?], 1),
-        );
+        detached.set(OPENPGP, "aay", &write_array([signed.packet().map_err(|error| error.to_string())?], 1));
         Ok(detached.write().into())
     }
 

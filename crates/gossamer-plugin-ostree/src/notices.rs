@@ -1,4 +1,4 @@
-//! What the last change of each repository has found wrong with the signature of its summary.
+//! What the last change of each repository has found wrong with its summary.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -8,8 +8,10 @@ use gossamer_sdk::Finding;
 use crate::format::Repository;
 
 pub(crate) const ADVICE: &str = "Give the plugin a key in GOSSAMER_OSTREE_SIGNING_KEY. Or push, promote or mirror the whole of a \
-    repository whose signed summary is current, after a DELETE of each ref that this lacks. To do without a signature, name the \
-    repository in GOSSAMER_OSTREE_UNSIGNED.";
+    repository whose signed summary is current; to delete the refs that this has dropped, add --allow-deletions to `repo promote` or \
+    `ostree sync`, or DELETE each. To do without a signature, name the repository in GOSSAMER_OSTREE_UNSIGNED.";
+
+const WARNING_ADVICE: &str = "Remove the cause, and repeat the push, promotion or sync.";
 
 const KEY_ADVICE: &str =
     "Give every instance the key in GOSSAMER_OSTREE_SIGNING_KEY, and repeat the push, promotion or sync.";
@@ -19,8 +21,8 @@ pub(crate) enum Notice {
     /// Refs were uploaded one by one, and the signed summary lists others.
     Outdated,
     UnusableKey(String),
-    /// Why the summary is unsigned although that of its source is signed.
-    Unsigned(String),
+    /// What is unsigned, unverified or left out.
+    Warning(String),
 }
 
 /// Bounded by the number of repositories.
@@ -36,16 +38,9 @@ impl Notices {
         self.lock().remove(repository);
     }
 
-    /// For the user who has synced.
-    pub(crate) fn warning(&self, repository: &Repository) -> Option<String> {
-        let Notice::Unsigned(reason) = self.lock().get(repository)?.clone() else { return None };
-        Some(format!(
-            "The summary of {repository} is not signed, so clients that verify it will fail: {reason}. {ADVICE}"
-        ))
-    }
-
     pub(crate) fn findings(&self) -> Vec<Finding> {
         let mut outdated = Vec::new();
+        let mut warnings = Vec::new();
         let mut keys = Vec::new();
         for (repository, notice) in self.lock().iter() {
             match notice {
@@ -53,14 +48,18 @@ impl Notices {
                     outdated.push(format!("{repository}: its signed summary does not list its refs"))
                 }
                 Notice::UnusableKey(reason) => keys.push(format!("{repository}: {reason}")),
-                Notice::Unsigned(_) => {}
+                Notice::Warning(text) => warnings.push(format!("{repository}: {text}")),
             }
         }
-        [("signed-summary-outdated", outdated, ADVICE), ("signing-key-missing", keys, KEY_ADVICE)]
-            .into_iter()
-            .filter(|(_, evidence, _)| !evidence.is_empty())
-            .map(|(cause, evidence, advice)| Finding::new(cause, evidence, advice))
-            .collect()
+        [
+            ("signed-summary-outdated", outdated, ADVICE),
+            ("signing-key-missing", keys, KEY_ADVICE),
+            ("summary-incomplete", warnings, WARNING_ADVICE),
+        ]
+        .into_iter()
+        .filter(|(_, evidence, _)| !evidence.is_empty())
+        .map(|(cause, evidence, advice)| Finding::new(cause, evidence, advice))
+        .collect()
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<Repository, Notice>> {

@@ -2,6 +2,7 @@
 
 use crate::delta::Deltas;
 use crate::refs::{self, Refs};
+use crate::signature::Signature;
 use crate::summaries::{INDEX, Summaries};
 use crate::summary::Summary;
 
@@ -10,11 +11,12 @@ use crate::summary::Summary;
 pub(crate) enum Origin {
     #[default]
     Push,
+    /// Files that were uploaded one by one, and are in place already.
+    Upload,
     Promotion {
         is_by_name: bool,
     },
     Sync {
-        remote: String,
         verifies: bool,
     },
 }
@@ -25,6 +27,8 @@ pub(crate) enum Key {
     Missing,
     /// There is none, and the operator allows an unsigned summary.
     Waived,
+    /// That matters only if there is something to sign.
+    Unusable,
     Configured {
         has_signed_present: bool,
     },
@@ -35,6 +39,8 @@ pub(crate) struct Situation<'a> {
     pub(crate) origin: &'a Origin,
     pub(crate) key: Key,
     pub(crate) present: &'a Summaries,
+    /// What [`binds`](Self::binds) said of the present signature. None if the plugin has not published that.
+    pub(crate) is_bound: Option<bool>,
     /// Those of the repository that the change comes from.
     pub(crate) offered: &'a Summaries,
     /// All that there are after the change.
@@ -49,10 +55,16 @@ pub(crate) enum Choice {
     Generated,
 }
 
+impl Key {
+    pub(crate) fn exists(self) -> bool {
+        matches!(self, Self::Configured { .. } | Self::Unusable)
+    }
+}
+
 impl Situation<'_> {
     /// None if the summary would need a signature that nobody here can make.
     pub(crate) fn choose(&self) -> Option<Choice> {
-        let has_key = matches!(self.key, Key::Configured { .. });
+        let has_key = self.key.exists();
         let needs_signature = has_key || (self.key == Key::Missing && self.expects_signature());
         if let Some(offered) = self.fitting(self.offered, needs_signature) {
             // Each repository may have a key of its own, and the clients of the target know only that.
@@ -76,6 +88,24 @@ impl Situation<'_> {
         can_generate.then_some(Choice::Generated)
     }
 
+    /// Whether later changes are refused rather than lose the signature. One that merely came along with a copy gives way
+    /// with a warning, or a mirror would stop for good because it was whole once.
+    pub(crate) fn binds(&self, choice: Choice) -> bool {
+        self.key.exists()
+            || self.expects_signature()
+            || (*self.origin == Origin::Push && choice == Choice::Offered)
+    }
+
+    /// Whether the result is signed less well than the repository was or its source is, and nobody has asked for that.
+    pub(crate) fn loses_signature(&self, choice: Choice) -> bool {
+        let next = match choice {
+            Choice::Offered => self.offered.signature,
+            Choice::Present => self.present.signature,
+            Choice::Generated => Signature::Missing,
+        };
+        self.key == Key::Missing && next < self.present.signature.max(self.offered.signature)
+    }
+
     /// How the repository differs from the offered summary, for a message.
     pub(crate) fn difference(&self) -> String {
         let listed = self.offered.refs();
@@ -83,7 +113,13 @@ impl Situation<'_> {
             self.refs.iter().filter(|(path, id)| listed.get(*path) != Some(id)).map(|(path, _)| path),
         );
         let absent = refs::shown(listed.keys().filter(|path| !self.refs.contains_key(*path)));
-        if !self.offered.is_signed() {
+        if self.offered.signature == Signature::Broken {
+            "the source's summary.sig is damaged, or belongs to another summary".to_owned()
+        } else if *self.origin == Origin::Upload {
+            "its refs, summary and summary.sig do not match".to_owned()
+        } else if self.offered.is_signed() && self.offered.signature < self.present.signature {
+            "the source's summary has no OpenPGP signature".to_owned()
+        } else if !self.offered.is_signed() {
             "it has a signed summary, and the change comes without one".to_owned()
         } else if !unlisted.is_empty() {
             format!("the source's signed summary lacks {unlisted}, or has another commit there")
@@ -96,14 +132,23 @@ impl Situation<'_> {
 
     /// Whether clients are likely to verify the summary. Flatpak does by default, OSTree does not.
     fn expects_signature(&self) -> bool {
-        // Those of a repository that has been serving refs without a signature do not.
-        let is_new = self.present.refs().is_empty();
-        let inherits = match self.origin {
-            Origin::Push => true,
-            Origin::Promotion { is_by_name } => is_new && (*is_by_name || refs::has_flatpaks(self.refs)),
-            Origin::Sync { verifies, .. } => is_new && *verifies && refs::has_flatpaks(self.refs),
-        };
-        self.present.is_signed() || (self.offered.is_signed() && inherits)
+        let Self { present, offered, refs, .. } = *self;
+        let has_flatpaks = refs::has_flatpaks(refs);
+        if present.refs().is_empty() {
+            let inherits = match self.origin {
+                Origin::Push | Origin::Upload => true,
+                Origin::Promotion { is_by_name } => *is_by_name || has_flatpaks,
+                Origin::Sync { verifies } => *verifies && has_flatpaks,
+            };
+            return inherits
+                && (offered.is_signed() || (has_flatpaks && offered.signature == Signature::Broken));
+        }
+        // An earlier release's command puts its summary in place first. A refusal would leave the other refs unlisted.
+        let hides_refs = *self.origin == Origin::Upload && !has_flatpaks && refs.len() > present.refs().len();
+        let is_source_faulty = offered.refs() == refs
+            && offered.signature < present.signature
+            && (has_flatpaks || offered.signature != Signature::Missing);
+        present.is_signed() && (self.is_bound.unwrap_or(!hides_refs) || is_source_faulty)
     }
 
     /// The summary, if clients could use it for the repository as it will be.
@@ -113,7 +158,15 @@ impl Situation<'_> {
         let deltas_match =
             summary.deltas().iter().all(|(delta, id)| self.deltas.get(delta).is_none_or(|here| here == id));
         let suits_flatpak = summaries.files.contains_key(INDEX) || !summary.lacks_flatpak_cache();
-        (deltas_match && (summaries.is_signed() || (!needs_signature && suits_flatpak))).then_some(summary)
+        let suits = match summaries.signature {
+            Signature::Missing => !needs_signature && suits_flatpak,
+            Signature::Broken => false,
+            Signature::Other => {
+                !(self.key.exists() || (needs_signature && self.present.signature == Signature::OpenPgp))
+            }
+            Signature::OpenPgp => suits_flatpak || !self.key.exists(),
+        };
+        (deltas_match && suits).then_some(summary)
     }
 }
 

@@ -15,6 +15,7 @@ use crate::hosted::Copies;
 use crate::publish::Publisher;
 use crate::pull::Pulls;
 use crate::settings::SETTINGS_TYPE;
+use crate::store::Store;
 
 /// The ostree plugin.
 #[derive(Debug)]
@@ -65,6 +66,11 @@ impl Plugin for Ostree {
     }
 
     async fn on_start(&self, key: &str) {
+        if let Ok(repository) = key.parse()
+            && let Err(error) = self.publisher.take_over(&Store::new(&self.files, &repository)).await
+        {
+            tracing::warn!(%repository, %error, "Cannot check whether Flatpak's index is current");
+        }
         self.scheduler.on_start(key).await;
     }
 

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use gossamer_sdk::Digest;
 use gossamer_sdk::beskar::ApiError;
+use gossamer_sdk::lifecycle::is_snapshot;
 
 use crate::delta::{Delta, Deltas};
 use crate::format::Repository;
@@ -16,12 +17,16 @@ use crate::notices::{ADVICE, Notice, Notices};
 use crate::object::Id;
 use crate::plan::{Choice, Key, Origin, Situation};
 use crate::refs::{self, Refs};
-use crate::store::{AT_ONCE, Blob, Edit, Store};
-use crate::summaries::{self, FIXED, SIGNATURE, SUMMARY, Source as _, Summaries};
+use crate::store::{AT_ONCE, Blob, Edit, Facts, Store, Synced};
+use crate::summaries::{self, FIXED, INDEX, INDEX_SIGNATURE, SIGNATURE, SUMMARY, Source as _, Summaries};
 use crate::summary::{self, COLLECTION, Summary};
 use crate::variant::{Dictionary, write_text};
+use crate::walk::keep_complete;
 
 const CONFIG: &str = "[core]\nrepo_version=1\nmode=archive-z2\n";
+
+const WITHHELD: &str =
+    "The plugin's key signs no summary here while refs come from one that a sync could not verify.";
 
 /// A change to what clients see.
 #[derive(Debug, Default)]
@@ -29,7 +34,10 @@ pub(crate) struct Update {
     pub(crate) origin: Origin,
     /// Their objects must be stored before it is published.
     pub(crate) refs: Refs,
+    pub(crate) synced: Option<Synced>,
+    /// Refs and superblocks to remove, unless `files` replaces them.
     pub(crate) dropped: Vec<String>,
+    pub(crate) warnings: Vec<String>,
     /// Those of the repository that it comes from.
     pub(crate) summaries: Summaries,
     /// Other files that change with the refs, such as deltas and the signatures of commits.
@@ -51,6 +59,8 @@ struct Plan {
     deltas: Deltas,
     choice: Choice,
     has_key: bool,
+    binds: bool,
+    warning: Option<String>,
     notice: Option<Notice>,
 }
 
@@ -59,13 +69,14 @@ impl Publisher {
         Self { signer: Signer::from_env(), notices: Notices::default(), locks: Mutex::default() }
     }
 
-    /// Fails if the update would be refused, so that no objects are copied in vain.
-    pub(crate) async fn check(&self, store: &Store, update: &Update) -> Result<(), ApiError> {
+    /// Fails if the update would be refused, so that no objects are copied in vain. Returns its warning.
+    pub(crate) async fn check(&self, store: &Store, update: &Update) -> Result<Option<String>, ApiError> {
         let _guard = self.lock(&store.repository).lock_owned().await;
-        Box::pin(self.plan(store, update)).await.map(drop)
+        Box::pin(self.plan(store, update)).await.map(|plan| plan.warning)
     }
 
-    pub(crate) async fn publish(&self, store: &Store, update: &Update) -> Result<(), ApiError> {
+    /// Returns a warning if something is unsigned, unverified or left out.
+    pub(crate) async fn publish(&self, store: &Store, update: &Update) -> Result<Option<String>, ApiError> {
         let _guard = self.lock(&store.repository).lock_owned().await;
         let before = store.find(SUMMARY).await?.map(|file| file.manifest);
         let plan = Box::pin(self.plan(store, update)).await?;
@@ -78,7 +89,7 @@ impl Publisher {
                 &generated
             }
         };
-        let edits = Box::pin(edits(store, update, &plan.refs, next)).await?;
+        let edits = Box::pin(edits(store, update, &plan, next)).await?;
         // The lock does not hold back uploads, or an earlier owner of the repository.
         if edits.iter().any(|edit| edit.path == SUMMARY && edit.replaces != before) {
             return Err(ApiError::Busy(format!("the summary of {} has just changed", store.repository)));
@@ -96,7 +107,24 @@ impl Publisher {
             }
             Box::pin(store.clean(summaries::DIRECTORY, |file| !used.contains(&file.name))).await;
         }
-        Ok(())
+        Ok(plan.warning)
+    }
+
+    /// For a new owner: recalls the last warning, and removes an index that a plugin of an earlier release has left behind.
+    pub(crate) async fn take_over(&self, store: &Store) -> Result<(), ApiError> {
+        if is_snapshot(store.context(), &store.repository).await? {
+            return Ok(());
+        }
+        if let Some(warning) = store.facts(SUMMARY).await?.warning {
+            self.notices.set(&store.repository, Notice::Warning(warning));
+        }
+        // Found first, so that the removal fails if a new index is published meanwhile.
+        let index = store.find_all(vec![INDEX.to_owned(), INDEX_SIGNATURE.to_owned()]).await?;
+        if index.is_empty() || Summaries::read(store).await?.index_fault.is_none() {
+            return Ok(());
+        }
+        let edits: Vec<_> = index.into_iter().map(|(path, file)| Edit::remove(path, file.manifest)).collect();
+        store.apply(&edits).await
     }
 
     fn lock(&self, repository: &Repository) -> Arc<tokio::sync::Mutex<()>> {
@@ -108,58 +136,61 @@ impl Publisher {
     async fn plan(&self, store: &Store, update: &Update) -> Result<Plan, ApiError> {
         let repository = &store.repository;
         let present = Summaries::read(store).await?;
-        let mut refs = store.refs(present.refs()).await?;
-        let commits = store.find_all(refs.values().map(|id| id.path("commit")).collect()).await?;
-        refs.retain(|_, id| commits.contains_key(&id.path("commit")));
-        let is_outdated = present.is_signed() && refs != *present.refs();
-        let refs = updated_refs(store, refs, update).await?;
-        let heads: BTreeSet<_> = refs.values().copied().collect();
-        let listed =
-            present.summary.iter().chain(&update.summaries.summary).flat_map(Summary::deltas).collect();
-        let mut deltas = store.deltas(&heads, listed).await?;
-        for (path, blob) in &update.files {
-            let delta = Delta::of_superblock(path).filter(|delta| heads.contains(&delta.to));
-            deltas.extend(delta.zip(Id::of(blob.digest.as_bytes())));
-        }
         let tried = self.signer.key(repository, &present).await;
-        // An unusable key matters only if there is something to sign.
-        let key = tried.clone().unwrap_or(Key::Configured { has_signed_present: true });
+        let key = tried.clone().unwrap_or(Key::Unusable);
+        let stored = store.refs(present.refs()).await?;
+        let is_outdated = present.is_signed() && stored != *present.refs();
+        let mut refs = updated_refs(store, stored, update).await?;
+        let is_checked = update.origin != Origin::Upload && (present.is_signed() || !key.exists());
+        let mut known = if is_checked { present.refs().clone() } else { Refs::new() };
+        known.extend(update.refs.clone());
+        let mut warnings = update.warnings.clone();
+        warnings.extend(keep_complete(store, &mut refs, &known).await?);
+        let is_withheld = key.exists() && has_unverified(store, update, &refs).await?;
+        let key = if is_withheld { self.signer.without_key(repository) } else { key };
+        warnings.extend(is_withheld.then(|| WITHHELD.to_owned()));
+        let deltas = updated_deltas(store, &present, update, &refs).await?;
         let offered = &update.summaries;
+        let is_bound = store.facts(SIGNATURE).await?.binds;
         let situation = Situation {
             origin: &update.origin,
             key,
             present: &present,
+            is_bound,
             offered,
             refs: &refs,
             deltas: &deltas,
         };
+        let reason = situation.difference();
         let Some(choice) = situation.choose() else {
             if is_outdated {
                 self.notices.set(repository, Notice::Outdated);
             }
+            warnings.push(ADVICE.to_owned());
             return Err(ApiError::FailedPrecondition(format!(
-                "{repository} needs a new summary, and the plugin has no key to sign one: {}. Clients see no change. {ADVICE}",
-                situation.difference()
+                "{repository} needs a new summary, and the plugin has no key to sign one: {reason}. It has published nothing. {}",
+                warnings.join(" ")
             )));
         };
-        let is_unsigned = key == Key::Missing && choice != Choice::Offered && !present.is_signed();
-        let notice = match tried {
-            Err(reason) if choice == Choice::Generated => return Err(self.unusable_key(repository, reason)),
-            Err(reason) => Some(Notice::UnusableKey(reason)),
-            Ok(_) => (is_unsigned && offered.is_signed()).then(|| Notice::Unsigned(situation.difference())),
-        };
-        let has_key = matches!(key, Key::Configured { .. });
-        // Commits are bound to their collection, which clients check together with the signatures.
-        if let Some((ours, theirs)) = collection(&present).zip(collection(offered))
-            && ours != theirs
-            && has_key
-            && refs != update.refs
-        {
-            return Err(ApiError::FailedPrecondition(format!(
-                "the new refs belong to the collection {theirs}, and those of {repository} to {ours}; use a repository for each"
-            )));
+        if situation.loses_signature(choice) && !is_withheld {
+            warnings.push(format!(
+                "The new summary is not signed, so clients that verify it will fail: {reason}. {ADVICE}"
+            ));
         }
-        Ok(Plan { present, refs, deltas, choice, has_key, notice })
+        let binds = situation.binds(choice);
+        let has_key = key.exists();
+        let warning = (!warnings.is_empty()).then(|| warnings.join(" "));
+        let notice = match tried {
+            Err(reason) if has_key && choice == Choice::Generated => {
+                return Err(self.unusable_key(repository, reason));
+            }
+            Err(reason) => Some(Notice::UnusableKey(reason)),
+            Ok(_) => warning.clone().map(Notice::Warning),
+        };
+        if has_key && refs != update.refs {
+            require_one_collection(repository, &present, offered)?;
+        }
+        Ok(Plan { present, refs, deltas, choice, has_key, binds, warning, notice })
     }
 
     async fn generate(&self, store: &Store, update: &Update, plan: &Plan) -> Result<Summaries, ApiError> {
@@ -229,10 +260,36 @@ async fn updated_refs(store: &Store, before: Refs, update: &Update) -> Result<Re
     Ok(after)
 }
 
+async fn updated_deltas(
+    store: &Store,
+    present: &Summaries,
+    update: &Update,
+    refs: &Refs,
+) -> Result<Deltas, ApiError> {
+    let heads: BTreeSet<_> = refs.values().copied().collect();
+    let listed = present.summary.iter().chain(&update.summaries.summary).flat_map(Summary::deltas).collect();
+    let mut deltas = store.deltas(&heads, listed).await?;
+    for delta in update.dropped.iter().filter_map(|path| Delta::of_superblock(path)) {
+        deltas.remove(&delta);
+    }
+    for (path, blob) in &update.files {
+        let delta = Delta::of_superblock(path).filter(|delta| heads.contains(&delta.to));
+        deltas.extend(delta.zip(Id::of(blob.digest.as_bytes())));
+    }
+    Ok(deltas)
+}
+
+/// Whether this sync or an earlier one was asked to verify some of the refs, and could not.
+async fn has_unverified(store: &Store, update: &Update, refs: &Refs) -> Result<bool, ApiError> {
+    let others = refs.keys().filter(|path| !update.refs.contains_key(*path)).cloned().collect();
+    Ok(update.synced.as_ref().is_some_and(|mark| mark.is_verified == Some(false))
+        || store.has_unverified(others).await?)
+}
+
 /// What has to change, in an order in which no file names one that is yet to come.
-async fn edits(store: &Store, update: &Update, refs: &Refs, next: &Summaries) -> Result<Vec<Edit>, ApiError> {
+async fn edits(store: &Store, update: &Update, plan: &Plan, next: &Summaries) -> Result<Vec<Edit>, ApiError> {
     let mut contents = next.files.clone();
-    let moved = update.refs.iter().filter(|(path, id)| refs.get(*path) == Some(id));
+    let moved = update.refs.iter().filter(|(path, id)| plan.refs.get(*path) == Some(id));
     contents.extend(moved.map(|(path, id)| (path.clone(), refs::content(id).into())));
     if !update.files.contains_key("config") && store.find("config").await?.is_none() {
         contents.insert("config".to_owned(), CONFIG.into());
@@ -248,14 +305,15 @@ async fn edits(store: &Store, update: &Update, refs: &Refs, next: &Summaries) ->
     let mut edits = Vec::new();
     let mut uploads = Vec::new();
     for (path, blob) in blobs {
-        let remote = match &update.origin {
-            Origin::Sync { remote, .. } => refs::is_ref(&path).then(|| remote.clone()),
-            Origin::Push | Origin::Promotion { .. } => None,
+        let facts = Facts {
+            synced: update.synced.clone().filter(|_| refs::is_ref(&path)),
+            binds: (path == SIGNATURE).then_some(plan.binds),
+            warning: plan.warning.clone().filter(|_| path == SUMMARY),
         };
         let old = stored.remove(&path);
-        if !old.as_ref().is_some_and(|old| old.blob.digest == blob.digest && old.remote == remote) {
+        if !old.as_ref().is_some_and(|old| old.blob.digest == blob.digest && old.facts == facts) {
             uploads.extend(contents.remove(&path));
-            edits.push(Edit { path, blob: Some(blob), remote, replaces: old.map(|old| old.manifest) });
+            edits.push(Edit { path, blob: Some(blob), facts, replaces: old.map(|old| old.manifest) });
         }
     }
     edits.extend(stored.into_iter().map(|(path, old)| Edit::remove(path, old.manifest)));
@@ -266,6 +324,20 @@ async fn edits(store: &Store, update: &Update, refs: &Refs, next: &Summaries) ->
         .try_collect()
         .await?;
     Ok(edits)
+}
+
+/// Commits are bound to their collection, which clients check together with the signatures.
+fn require_one_collection(
+    repository: &Repository,
+    present: &Summaries,
+    offered: &Summaries,
+) -> Result<(), ApiError> {
+    match collection(present).zip(collection(offered)) {
+        Some((ours, theirs)) if ours != theirs => Err(ApiError::FailedPrecondition(format!(
+            "the new refs belong to the collection {theirs}, and those of {repository} to {ours}; use a repository for each"
+        ))),
+        Some(_) | None => Ok(()),
+    }
 }
 
 fn collection(summaries: &Summaries) -> Option<&str> {

@@ -1,24 +1,25 @@
 //! One sync: what `ostree pull --mirror` does, straight into the registry.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use gossamer_egress::{Client, InvalidSettings};
 use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::files::Files;
-use gossamer_sdk::sync::{self, Progress, Synchroniser};
+use gossamer_sdk::sync::{self, Progress, Synchroniser, Unreadable};
 use gossamer_sdk::{Digest, Document, PluginError};
 
+use crate::delta::Deltas;
 use crate::download::Download;
 use crate::format::{Format, Repository};
 use crate::keys::Trusted;
+use crate::mirror::Mirror;
 use crate::plan::Origin;
 use crate::publish::{Publisher, Update};
-use crate::refs::{self, architecture};
 use crate::settings::{Properties, Remote, Request, SETTINGS};
 use crate::store::Store;
-use crate::summaries::Summaries;
+use crate::summaries::{INDEX, Summaries};
+use crate::summary::Summary;
 use crate::upstream::Upstream;
 
 /// As in Beskar.
@@ -26,6 +27,9 @@ const TIMEOUT_SECONDS: u64 = 3_600;
 
 /// How often a sync begins again because the upstream has changed under it.
 const RESTARTS_MAX: usize = 3;
+
+const UNVERIFIED: &str =
+    "The remote's commits are verified, but its summary is not: add the OpenPGP key that signs it to --key.";
 
 #[derive(Debug)]
 pub(crate) struct Pulls {
@@ -38,7 +42,7 @@ struct Pull<'a> {
     pulls: &'a Pulls,
     repository: &'a Repository,
     upstream: Upstream,
-    /// What the refs of this sync are marked with: the name of the remote, or for an ephemeral one a hash of its URL.
+    /// Empty for an ephemeral one.
     remote: String,
     request: &'a Request,
     progress: &'a Progress,
@@ -87,11 +91,7 @@ impl Synchroniser for Pulls {
     ) -> Result<(), PluginError> {
         let keys = (!remote.no_gpg_verify).then(|| Trusted::of(&remote)).transpose()?;
         let url = remote.url()?;
-        let remote = if request.remote.is_empty() || request.remote != remote.name {
-            Digest::sha256((url.origin().ascii_serialization() + url.path()).as_bytes()).to_string()
-        } else {
-            remote.name
-        };
+        let remote = if request.remote == remote.name { remote.name } else { String::new() };
         let upstream = Upstream { client: self.client.for_repository(repository.as_str()), url, keys };
         let pull = Pull { pulls: self, repository, upstream, remote, request: &request, progress };
         let seconds = request
@@ -100,16 +100,18 @@ impl Synchroniser for Pulls {
             .filter(|seconds| *seconds > 0)
             .unwrap_or(TIMEOUT_SECONDS);
         let pulled = tokio::time::timeout(Duration::from_secs(seconds), Box::pin(pull.download())).await;
-        let update = pulled.map_err(|_| {
+        let (update, skipped) = pulled.map_err(|_| {
             format!("it took more than its timeout of {seconds} s; sync again to continue it")
         })??;
-        Ok(self.publisher.publish(&Store::new(&self.files, repository), &update).await?)
+        self.publisher.publish(&Store::new(&self.files, repository), &update).await?;
+        progress.skipped(skipped);
+        Ok(())
     }
 }
 
 impl Pull<'_> {
-    /// Stores all that one state of the upstream needs, and returns that state.
-    async fn download(&self) -> Result<Update, PluginError> {
+    /// Stores all that one state of the upstream needs, and returns that state with what it lacks.
+    async fn download(&self) -> Result<(Update, Unreadable), PluginError> {
         self.upstream.require_archive().await?;
         let mut restarts = 0;
         loop {
@@ -127,41 +129,49 @@ impl Pull<'_> {
         }
     }
 
-    async fn download_state(&self, summaries: Summaries) -> Result<Update, PluginError> {
+    async fn download_state(&self, summaries: Summaries) -> Result<(Update, Unreadable), PluginError> {
         let store = Store::new(&self.pulls.files, self.repository);
         let names = self.request.refs.as_deref().unwrap_or_default();
         let refs = self.upstream.refs(&summaries, names).await?;
-        let is_whole = refs == *summaries.refs();
-        let dropped = if is_whole { self.dropped(&store, &summaries).await? } else { Vec::new() };
-        let origin = Origin::Sync { remote: self.remote.clone(), verifies: self.upstream.keys.is_some() };
-        let update = Update { origin, refs, dropped, summaries, ..Update::default() };
-        self.pulls.publisher.check(&store, &update).await?;
-        let files = Download::new(&self.upstream, &store, self.progress)?.run(&update, self.request).await?;
-        Ok(Update { files, ..update })
-    }
-
-    /// The refs that came from this remote, and that it no longer has.
-    async fn dropped(&self, store: &Store, upstream: &Summaries) -> Result<Vec<String>, PluginError> {
-        let paths = store.list("refs/").await?.into_iter().map(|file| file.name).collect();
-        let mut synced = store.find_all(paths).await?;
-        synced.retain(|_, file| file.remote.as_ref() == Some(&self.remote));
-        let total = synced.len();
-        let dropped: Vec<_> = synced.into_keys().filter(|path| !upstream.refs().contains_key(path)).collect();
-        let count = dropped.len();
-        let is_implausible = count * 2 > total && (count > 1 || upstream.refs().is_empty());
-        // Only the index may list the refs of some architectures.
-        let listed: BTreeSet<_> = upstream.refs().keys().filter_map(|path| architecture(path)).collect();
-        let is_uncertain = upstream.has_stale_index
-            && dropped.iter().filter_map(|path| architecture(path)).any(|one| !listed.contains(one));
-        if (is_implausible || is_uncertain) && !self.request.allow_deletions {
-            return Err(format!(
-                "the sync would delete {count} of {total} refs, which the remote no longer lists: {}. If that is intended, run \
-                 `gossamer ostree sync {} --allow-deletions` (in the API: allow_deletions)",
-                refs::shown(&dropped),
-                self.repository.path()
-            )
-            .into());
+        let present = Summaries::read(&store).await?;
+        let paths = store.refs(present.refs()).await?.into_keys().collect();
+        let marks =
+            store.find_all(paths).await?.into_iter().map(|(path, file)| (path, file.facts.synced)).collect();
+        let url = &self.upstream.url;
+        let url = Digest::sha256(
+            (url.origin().ascii_serialization() + url.path().trim_end_matches('/')).as_bytes(),
+        );
+        let mirror =
+            Mirror { remote: &self.remote, url, request: self.request, present: &present, marks: &marks };
+        let is_listed = refs.keys().all(|path| summaries.refs().contains_key(path));
+        let verdict = self.upstream.keys.as_ref().map(|keys| keys.verify_summaries(&summaries));
+        let warnings = Vec::from_iter(
+            (summaries.is_signed() && verdict.as_ref().is_some_and(|verdict| *verdict != Ok(true)))
+                .then(|| UNVERIFIED.to_owned()),
+        );
+        let origin = Origin::Sync { verifies: verdict.is_some() };
+        let is_verified = verdict.map(|verdict| mirror.accept(verdict)).transpose()?;
+        let synced = Some(mirror.mark(is_verified.map(|is_verified| is_verified && is_listed)));
+        let mut dropped = Vec::new();
+        if names.is_empty() {
+            mirror.check_index(&summaries)?;
+            dropped = mirror.dropped(&summaries)?;
         }
-        Ok(dropped)
+        // Clients fail on a delta that the upstream has made anew, unless it is replaced or removed.
+        let listed = summaries.summary.as_ref().map(Summary::deltas).unwrap_or_default();
+        for (delta, here) in store.deltas(&refs.values().copied().collect(), Deltas::new()).await? {
+            dropped.extend(listed.get(&delta).filter(|id| **id != here).map(|_| delta.superblock()));
+        }
+        let mut update = Update { origin, refs, synced, dropped, warnings, summaries, ..Update::default() };
+        self.pulls.publisher.check(&store, &update).await?;
+        let mut outcome =
+            Download::new(&self.upstream, &store, self.progress)?.run(&update, self.request).await?;
+        if update.summaries.index_fault.is_some() {
+            outcome
+                .skipped
+                .add(INDEX, "it is outdated or incomplete, so refs that only it lists are left out");
+        }
+        update.dropped.extend(outcome.outdated);
+        Ok((Update { files: outcome.replacements, ..update }, outcome.skipped))
     }
 }

@@ -6,14 +6,15 @@ use std::time::{Duration, SystemTime};
 use bytes::Bytes;
 use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::files::File;
-use gossamer_sdk::sync::Inventory;
+use gossamer_sdk::lifecycle::is_snapshot;
 
-use crate::delta::Delta;
+use crate::delta::{self, Delta};
+use crate::plan::Origin;
 use crate::publish::{Publisher, Update};
 use crate::refs::{self, Refs};
 use crate::store::{Blob, Store};
 use crate::summaries::{Source, Summaries};
-use crate::walk::require_objects;
+use crate::walk::require_new_objects;
 
 /// Has a directory for each push under way, with the files that are to change together.
 pub(crate) const INCOMING: &str = "incoming/";
@@ -33,7 +34,7 @@ pub(crate) async fn finish(
     store: &Store,
     id: &str,
     count: usize,
-) -> Result<(), ApiError> {
+) -> Result<Option<String>, ApiError> {
     let directory = format!("{INCOMING}{id}/");
     let entry =
         |file: File| Some((file.name.strip_prefix(&directory)?.to_owned(), store.blob(file.id, file.size)));
@@ -55,25 +56,28 @@ pub(crate) async fn finish(
 }
 
 /// Makes the summary list the refs that were uploaded one by one.
-pub(crate) async fn summarise(publisher: &Publisher, store: &Store) -> Result<(), ApiError> {
-    let refs = store.refs(Summaries::read(store).await?.refs()).await?;
-    require_objects(store, &refs, &Inventory::new(store.context())?).await?;
-    publisher.publish(store, &Update::default()).await
+pub(crate) async fn summarise(publisher: &Publisher, store: &Store) -> Result<Option<String>, ApiError> {
+    if is_snapshot(store.context(), &store.repository).await? {
+        return Ok(None);
+    }
+    publisher.publish(store, &Update { origin: Origin::Upload, ..Update::default() }).await
 }
 
 impl Incoming<'_> {
     async fn into_update(mut self) -> Result<Update, ApiError> {
         let mut refs = Refs::new();
-        for path in self.files.keys() {
+        for (path, blob) in &self.files {
             if refs::is_ref(path) {
                 let id = self.read(path).await?.and_then(|content| refs::parse(&content));
                 let invalid = || ApiError::InvalidArgument(format!("{path} is not the checksum of a commit"));
                 refs.insert(path.clone(), id.ok_or_else(invalid)?);
-            } else if let Some(delta) = Delta::of_superblock(path) {
+            } else if let Some(delta) = Delta::of_superblock(path)
+                && !delta::is_inline(blob.size)
+            {
                 self.require_parts(delta).await?;
             }
         }
-        require_objects(self.store, &refs, &Inventory::new(self.store.context())?).await?;
+        require_new_objects(self.store, refs.clone()).await?;
         let summaries = Summaries::read(&self).await?;
         self.files.retain(|path, _| !refs::is_ref(path));
         Ok(Update { refs, summaries, files: self.files, ..Update::default() })

@@ -54,6 +54,12 @@ pub(crate) struct Request {
     /// Deletes refs however many the upstream has dropped. It holds for one sync, and so is not stored.
     #[serde(skip_serializing)]
     pub(crate) allow_deletions: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) max_delete_percent: Option<u8>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    skip_unreadable: bool,
+    #[serde(skip_serializing)]
+    skip_unreadable_once: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
@@ -103,6 +109,13 @@ impl Properties {
             .iter()
             .find(|remote| remote.name == name)
             .ok_or_else(|| ApiError::NotFound(format!("the remote {name:?}")))
+    }
+}
+
+impl Request {
+    pub(crate) fn safeguards(&self) -> Result<sync::Safeguards, ApiError> {
+        let stored = sync::Safeguards::new(self.max_delete_percent, self.skip_unreadable)?;
+        Ok(stored.relaxed(self.allow_deletions, self.skip_unreadable_once))
     }
 }
 

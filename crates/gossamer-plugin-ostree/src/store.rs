@@ -12,7 +12,7 @@ use gossamer_sdk::files::{File, FileFormat as _, Files};
 use gossamer_sdk::layout::InvalidFileName;
 use gossamer_sdk::sync::Inventory;
 use gossamer_sdk::{ClientError, Context, Digest, Image, Precondition, RegistryClient, RepositoryName, Tag};
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
 use tokio::sync::OnceCell;
 
 use crate::delta::{Delta, Deltas};
@@ -20,7 +20,7 @@ use crate::format::{Format, NAMED, Repository};
 use crate::object::{self, Id, METADATA_BYTES_MAX};
 use crate::refs::{self, Refs};
 use crate::settings::{Properties, SETTINGS};
-use crate::summaries::Source;
+use crate::summaries::{SUMMARY, Source};
 
 /// Requests to the registry at a time.
 pub(crate) const AT_ONCE: usize = 16;
@@ -53,19 +53,42 @@ pub(crate) struct Blob {
 pub(crate) struct Stored {
     pub(crate) manifest: Digest,
     pub(crate) blob: Blob,
-    /// The remote from which a sync has set this ref.
-    pub(crate) remote: Option<String>,
+    pub(crate) facts: Facts,
     /// Whether all below this directory is stored.
     pub(crate) is_complete: bool,
+}
+
+/// What the plugin keeps with a file that it publishes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Facts {
+    /// Of a ref.
+    pub(crate) synced: Option<Synced>,
+    /// Of the signature: whether a change is refused rather than lose it.
+    pub(crate) binds: Option<bool>,
+    /// Of the summary: what is unsigned, unverified or left out.
+    pub(crate) warning: Option<String>,
+}
+
+/// The sync that has set a ref.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Synced {
+    /// Empty for an ephemeral one.
+    pub(crate) remote: String,
+    /// A hash, since the URL may be secret.
+    pub(crate) url: Digest,
+    /// Whether a verified summary lists the refs. None if the sync was not asked to verify.
+    pub(crate) is_verified: Option<bool>,
+    /// Whether the ref is deleted once the remote drops it.
+    pub(crate) prunes: bool,
 }
 
 /// The change of one file.
 #[derive(Clone, Debug)]
 pub(crate) struct Edit {
     pub(crate) path: String,
-    /// None removes the file, with the plugin's rights.
+    /// None removes the file: a ref with the caller's rights, any other with the plugin's.
     pub(crate) blob: Option<Blob>,
-    pub(crate) remote: Option<String>,
+    pub(crate) facts: Facts,
     /// The manifest that the file must still have.
     pub(crate) replaces: Option<Digest>,
 }
@@ -105,13 +128,13 @@ impl Store {
         let Some(layer) = manifest.layers().iter().find(|layer| layer.media_type == Format::FILE_TYPE) else {
             return Ok(None);
         };
-        let facts = layer.annotations.get(FACTS).and_then(|facts| serde_json::from_str::<Value>(facts).ok());
+        let facts = layer.annotations.get(FACTS).and_then(|facts| serde_json::from_str(facts).ok());
         // Promotions copy the mark, but may be interrupted. Earlier releases named no repository in it.
         let mark = manifest.annotations().get(COMPLETE);
         Ok(Some(Stored {
             manifest: digest,
             blob: self.blob(layer.digest, layer.size),
-            remote: facts.and_then(|facts| Some(facts.get("remote")?.as_str()?.to_owned())),
+            facts: facts.unwrap_or_default(),
             is_complete: mark.is_some_and(|mark| mark == "true" || mark == self.repository.as_str()),
         }))
     }
@@ -122,6 +145,16 @@ impl Store {
             |path: String| async move { Ok::<_, ApiError>(self.find(&path).await?.map(|file| (path, file))) };
         let found: Vec<_> = stream::iter(paths).map(find).buffer_unordered(AT_ONCE).try_collect().await?;
         Ok(found.into_iter().flatten().collect())
+    }
+
+    pub(crate) async fn facts(&self, path: &str) -> Result<Facts, ApiError> {
+        Ok(self.find(path).await?.map(|file| file.facts).unwrap_or_default())
+    }
+
+    /// Whether a sync was asked to verify one of these refs, and could not.
+    pub(crate) async fn has_unverified(&self, paths: Vec<String>) -> Result<bool, ApiError> {
+        let mut marks = self.find_all(paths).await?.into_values().filter_map(|file| file.facts.synced);
+        Ok(marks.any(|mark| mark.is_verified == Some(false)))
     }
 
     /// Whether an object was there at the first such call, which lists them all.
@@ -236,14 +269,17 @@ impl Store {
                 put.from = Some(blob.part.clone()).filter(|part| part != self.part());
                 put.media_type = edit.media_type().parse().ok();
                 put.facts = edit.facts().and_then(|facts| facts.parse().ok());
-                put.expected = edit.replaces.map(Expected::Manifest);
-                put.as_plugin = edit.blob.is_none();
+                put.expected = edit
+                    .replaces
+                    .map(Expected::Manifest)
+                    .or(edit.is_first_summary().then_some(Expected::Absent));
+                put.as_plugin = edit.blob.is_none() && !refs::is_ref(&edit.path);
                 put.into()
             } else {
                 let mut delete = DeleteFile::new(name);
                 delete.tag = Some(tag(&edit.path)?);
                 delete.expected = edit.replaces.map(Expected::Manifest);
-                delete.as_plugin = true;
+                delete.as_plugin = !refs::is_ref(&edit.path);
                 delete.into()
             };
             commit.changes.push(change);
@@ -254,9 +290,10 @@ impl Store {
     async fn apply_singly(&self, edit: &Edit) -> Result<(), ApiError> {
         let tag = tag(&edit.path)?;
         let plugin = self.registry().as_plugin();
+        let remover = if refs::is_ref(&edit.path) { self.registry() } else { &plugin };
         let blob = match &edit.blob {
             Some(blob) => blob.clone(),
-            None => match plugin.delete(self.part(), &tag.clone().into()).await {
+            None => match remover.delete(self.part(), &tag.clone().into()).await {
                 Err(ClientError::Refused { status: StatusCode::METHOD_NOT_ALLOWED, .. }) => {
                     self.upload(Bytes::new()).await?
                 }
@@ -275,7 +312,8 @@ impl Store {
         for layer in &mut image.layers {
             layer.annotations.extend(edit.facts().map(|facts| (FACTS.to_owned(), facts)));
         }
-        let precondition = edit.replaces.map_or(Precondition::Anything, Precondition::Only);
+        let creation = if edit.is_first_summary() { Precondition::Nothing } else { Precondition::Anything };
+        let precondition = edit.replaces.map_or(creation, Precondition::Only);
         let new = self.registry().put_image(self.part(), &tag, &image, precondition).await?.manifest;
         // Other files may share a manifest, if they were pushed with only their last component as the title.
         if let Some(old) = edit.replaces.filter(|old| *old != new && NAMED.contains(&edit.path.as_str())) {
@@ -308,7 +346,12 @@ impl Source for Store {
 
 impl Edit {
     pub(crate) fn remove(path: String, manifest: Digest) -> Self {
-        Self { path, blob: None, remote: None, replaces: Some(manifest) }
+        Self { path, blob: None, facts: Facts::default(), replaces: Some(manifest) }
+    }
+
+    /// Changes that compete all write the summary, so its precondition lets only one of them pass.
+    fn is_first_summary(&self) -> bool {
+        self.path == SUMMARY && self.replaces.is_none()
     }
 
     fn media_type(&self) -> &'static str {
@@ -316,6 +359,6 @@ impl Edit {
     }
 
     fn facts(&self) -> Option<String> {
-        self.remote.as_ref().map(|remote| json!({ "remote": remote }).to_string())
+        serde_json::to_string(&self.facts).ok().filter(|_| self.facts != Facts::default())
     }
 }

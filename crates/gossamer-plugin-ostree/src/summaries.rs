@@ -9,6 +9,7 @@ use gossamer_sdk::Digest;
 
 use crate::object::{Id, METADATA_BYTES_MAX};
 use crate::refs::{Refs, architecture};
+use crate::signature::Signature;
 use crate::summary::Summary;
 use crate::variant::{PACKED, WIDE, array, map, tuple};
 
@@ -16,7 +17,7 @@ pub(crate) const SUMMARY: &str = "summary";
 pub(crate) const SIGNATURE: &str = "summary.sig";
 /// Flatpak reads the summary only if there is no index.
 pub(crate) const INDEX: &str = "summary.idx";
-const INDEX_SIGNATURE: &str = "summary.idx.sig";
+pub(crate) const INDEX_SIGNATURE: &str = "summary.idx.sig";
 
 /// The files with fixed names.
 pub(crate) const FIXED: [&str; 4] = [SUMMARY, INDEX, INDEX_SIGNATURE, SIGNATURE];
@@ -42,15 +43,25 @@ pub(crate) struct Summaries {
     pub(crate) files: BTreeMap<String, Bytes>,
     /// None if it is missing or damaged. It includes the refs that only the index has.
     pub(crate) summary: Option<Summary>,
-    /// The index contradicts the summary, or lacks a file. `ostree summary` leaves one behind.
-    pub(crate) has_stale_index: bool,
+    pub(crate) signature: Signature,
+    /// Why the index is left out.
+    pub(crate) index_fault: Option<IndexFault>,
     /// The paths of the differences from earlier subsummaries, which clients can do without.
     pub(crate) differences: Vec<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum IndexFault {
+    /// It contradicts the summary, or is not signed as that is. `ostree summary` leaves such a one behind.
+    Stale,
+    /// It is damaged, or lacks a subsummary.
+    Unreadable,
 }
 
 #[derive(Default)]
 struct Index {
     files: BTreeMap<String, Bytes>,
+    signature: Signature,
     refs: Refs,
     differences: Vec<String>,
 }
@@ -65,17 +76,21 @@ impl Summaries {
         for path in [SUMMARY, SIGNATURE] {
             this.files.extend(source.read(path).await?.map(|content| (path.to_owned(), content)));
         }
+        let signature =
+            this.signatures().next().map(|(_, detached, content)| Signature::of(detached, content));
+        this.signature = signature.unwrap_or_default();
         let Some(mut summary) = this.files.get(SUMMARY).and_then(|content| Summary::read(content)) else {
             return Ok(this);
         };
         if let Some(content) = source.read(INDEX).await? {
-            match Index::read(source, content, this.is_signed()).await? {
-                Some(index) if index.agrees_with(&summary.refs) => {
+            match Index::read(source, content).await? {
+                Some(index) if index.agrees_with(&summary.refs) && index.signature >= this.signature => {
                     summary.refs.extend(index.refs);
                     this.files.extend(index.files);
                     this.differences = index.differences;
                 }
-                Some(_) | None => this.has_stale_index = true,
+                Some(_) => this.index_fault = Some(IndexFault::Stale),
+                None => this.index_fault = Some(IndexFault::Unreadable),
             }
         }
         Ok(Self { summary: Some(summary), ..this })
@@ -92,7 +107,7 @@ impl Summaries {
     }
 
     pub(crate) fn is_signed(&self) -> bool {
-        self.files.contains_key(SIGNATURE)
+        self.signature > Signature::Broken
     }
 
     pub(crate) fn refs(&self) -> &Refs {
@@ -110,11 +125,7 @@ impl Summaries {
 
 impl Index {
     /// None if clients could not use it.
-    async fn read<S: Source>(
-        source: &S,
-        content: Bytes,
-        needs_signature: bool,
-    ) -> Result<Option<Self>, S::Error> {
+    async fn read<S: Source>(source: &S, content: Bytes) -> Result<Option<Self>, S::Error> {
         let Some(subsummaries) = subsummaries(&content) else { return Ok(None) };
         let mut index = Self::default();
         for path in
@@ -122,9 +133,8 @@ impl Index {
         {
             index.files.extend(source.read(&path).await?.map(|signature| (path, signature)));
         }
-        if needs_signature && index.files.is_empty() {
-            return Ok(None);
-        }
+        index.signature =
+            index.files.values().map(|detached| Signature::of(detached, &content)).min().unwrap_or_default();
         let mut bytes = 0;
         for (id, history) in subsummaries {
             let path = format!("{DIRECTORY}{}.gz", id.hex());

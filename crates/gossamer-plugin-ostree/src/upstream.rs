@@ -12,6 +12,7 @@ use url::Url;
 use crate::keys::Trusted;
 use crate::object::{Id, METADATA_BYTES_MAX};
 use crate::refs::{self, HEADS, Refs};
+use crate::signature::Signature;
 use crate::summaries::{SUMMARY, Source, Summaries};
 
 /// The waits for an upstream whose summary, index and signatures do not fit: it replaces them one after the other.
@@ -38,7 +39,7 @@ impl Upstream {
         Ok(())
     }
 
-    /// The summary, index and signatures of one moment, verified.
+    /// The summary, index and signatures of one moment.
     pub(crate) async fn summaries(&self) -> Result<Summaries, PluginError> {
         let mut pauses = PAUSES_MS.into_iter();
         loop {
@@ -48,9 +49,10 @@ impl Upstream {
             } else if summaries.summary.is_none() && summaries.files.contains_key(SUMMARY) {
                 Err("the remote's summary is damaged".to_owned())
             } else {
-                self.keys.as_ref().map_or(Ok(()), |keys| keys.verify_summaries(&summaries))
+                Ok(())
             };
-            match pauses.next().filter(|_| verdict.is_err() || summaries.has_stale_index) {
+            let is_torn = summaries.signature == Signature::Broken || summaries.index_fault.is_some();
+            match pauses.next().filter(|_| verdict.is_err() || is_torn) {
                 Some(pause) => tokio::time::sleep(Duration::from_millis(pause)).await,
                 None => return Ok(verdict.map(|()| summaries)?),
             }

@@ -11,7 +11,7 @@ use gossamer_sdk::sync::Inventory;
 use crate::object::{self, Commit, Object};
 use crate::refs::{self, Refs};
 use crate::store::{AT_ONCE, Store};
-use crate::summaries::Source as _;
+use crate::summaries::{Source as _, Summaries};
 
 /// Visits each object whose tag is not in `seen`, and adds that. `visit` returns the objects below one.
 pub(crate) async fn walk<E: From<io::Error>, F: Future<Output = Result<Vec<Object>, E>>>(
@@ -61,6 +61,46 @@ pub(crate) async fn require_objects(
     Ok(commits)
 }
 
+/// Fails if one of the refs that the summary does not list yet lacks an object.
+pub(crate) async fn require_new_objects(store: &Store, mut refs: Refs) -> Result<(), ApiError> {
+    let present = Summaries::read(store).await?;
+    refs.retain(|path, id| present.refs().get(path) != Some(id));
+    require_objects(store, &refs, &Inventory::new(store.context())?).await.map(drop)
+}
+
+/// Takes out the refs that lack an object, and returns a warning about them. Those in `known` are not checked, and a
+/// ref falls back to its commit there.
+pub(crate) async fn keep_complete(
+    store: &Store,
+    refs: &mut Refs,
+    known: &Refs,
+) -> Result<Option<String>, ApiError> {
+    let mut seen = Inventory::new(store.context())?;
+    let mut incomplete = Vec::new();
+    for (path, id) in refs.clone() {
+        if known.get(&path) == Some(&id) {
+            continue;
+        }
+        match require_objects(store, &[(path.clone(), id)].into(), &seen).await {
+            Err(ApiError::FailedPrecondition(_)) => {
+                // It has directories whose walk did not end.
+                seen = Inventory::new(store.context())?;
+                refs.remove(&path);
+                refs.extend(known.get(&path).map(|id| (path.clone(), *id)));
+                incomplete.push(path);
+            }
+            outcome => drop(outcome?),
+        }
+    }
+    Ok((!incomplete.is_empty()).then(|| {
+        format!(
+            "These refs lack objects in {}, and are left out: {}. Push them again, or DELETE them.",
+            store.repository,
+            refs::shown(&incomplete)
+        )
+    }))
+}
+
 /// The objects directly below a stored one. None if that is missing or damaged.
 pub(crate) async fn below(store: &Store, object: Object) -> Result<Option<Vec<Object>>, ApiError> {
     let path = object.path();
@@ -68,6 +108,9 @@ pub(crate) async fn below(store: &Store, object: Object) -> Result<Option<Vec<Ob
         Object::Tree(id) => {
             store.read(&path).await?.filter(|tree| id.is_of(tree)).and_then(|tree| object::tree(&tree))
         }
-        Object::Meta(_) | Object::File(_) => store.had(&path).await?.then(Vec::new),
+        // It may have been stored since the objects were listed.
+        Object::Meta(_) | Object::File(_) => {
+            (store.had(&path).await? || store.find(&path).await?.is_some()).then(Vec::new)
+        }
     })
 }

@@ -65,6 +65,12 @@ pub trait Selection: Send + Sync {
 
     fn treatment(&self, entry: &TagEntry) -> Result<Treatment, ApiError>;
 
+    /// What the user should know about the result.
+    fn warning(&self) -> Option<&str>;
+
+    /// The files that the target loses.
+    fn deleted(&self) -> &[String];
+
     /// Called when all is copied.
     fn publish(&self) -> BoxFuture<'_, Result<(), ApiError>>;
 }
@@ -94,6 +100,7 @@ pub trait Hosted: Send + Sync + 'static {
         _source: &Repository<Self::Layout>,
         _target: &Repository<Self::Layout>,
         _patterns: &[String],
+        _allows_deletions: bool,
     ) -> impl Future<Output = Result<Option<Box<dyn Selection>>, ApiError>> + Send {
         async { Ok(None) }
     }
@@ -160,6 +167,8 @@ struct Fields {
     force: bool,
     #[serde(default)]
     dry_run: bool,
+    #[serde(default)]
+    allow_deletions: bool,
     keep_versions: Option<u32>,
 }
 
@@ -274,16 +283,27 @@ fn last(part: &RepositoryName) -> &str {
 
 impl Fields {
     fn without_options(&self) -> Result<&Self, ApiError> {
-        let invalid =
-            || ApiError::InvalidArgument("names, force and dry_run do not apply to a snapshot".to_owned());
-        (self.names.is_empty() && !self.force && !self.dry_run).then_some(self).ok_or_else(invalid)
+        let invalid = || {
+            ApiError::InvalidArgument(
+                "allow_deletions, names, force and dry_run do not apply to a snapshot".to_owned(),
+            )
+        };
+        (self.names.is_empty() && !self.force && !self.dry_run && !self.allow_deletions)
+            .then_some(self)
+            .ok_or_else(invalid)
     }
 }
 
 async fn promote(State(this): Shared, Parameters(fields, _): Parameters<Fields>) -> Result<Answer, ApiError> {
     let (source, target) = this.source_and_target(&fields)?;
-    let (copied, present) = this.promote(&source, &target, &fields).await?;
-    Ok(Answer(json!({ "copied": copied, "present": present })))
+    let selection = this.select(&source, &target, &fields).await?;
+    let (copied, present) = this.promote(&source, &target, &fields, selection.as_deref()).await?;
+    let mut answer = vec![("copied", json!(copied)), ("present", json!(present))];
+    if let Some(selection) = selection {
+        answer.extend(selection.warning().map(|warning| ("warning", json!(warning))));
+        answer.extend(fields.allow_deletions.then(|| ("deleted", json!(selection.deleted()))));
+    }
+    Ok(Answer(answer.into_iter().collect()))
 }
 
 async fn snapshot(

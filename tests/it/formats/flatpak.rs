@@ -85,11 +85,18 @@ fn flatpak_installs_and_updates_from_mirrors_and_their_copies() {
 
     world.sh("app www/up 2; index www/up; gossamer ostree sync keyed; installs keyed App 2
         gossamer ostree sync apps; gossamer repo promote ostree/apps ostree/stable; installs stable App 2
-        ostree refs --repo=www/up --delete runtime/org.example.Old; index www/up; gossamer ostree sync apps; installs apps App 2
+        ostree refs --repo=www/up --delete runtime/org.example.Old; app www/up 3; index www/up; gossamer ostree sync apps; installs apps App 3
         same www/up apps summary summary.sig summary.idx summary.idx.sig; installs then App 1");
     assert!(!world.sh("gossamer ostree refs apps").contains("Old"));
+    let promote = "repo promote ostree/apps ostree/stable";
+    world.refuses(&format!("gossamer {promote}"), "--allow-deletions");
+    world.refuses(&format!("sam {promote} --allow-deletions"), "delete");
+    world.sh(&format!(
+        "gossamer {promote} --allow-deletions | grep Old; same www/up stable summary summary.sig summary.idx"
+    ));
+    world.refuses("cp -r www/up www/torn; rm www/torn/summaries/*.gz; gossamer ostree mirror torn $UP/torn --key upstream.asc", "--skip-unreadable");
     // `ostree summary` leaves the index as it was.
-    world.sh("runtime www/up New 1 --no-update-summary; summary www/up; gossamer ostree sync apps; lacks apps summary.idx");
+    world.sh("runtime www/up New 1 --no-update-summary; summary www/up; gossamer ostree sync apps; lacks apps summary.idx; installs apps New 1");
 }
 
 #[test]
@@ -146,6 +153,10 @@ fn a_ref_is_pushed_and_promoted_with_its_objects_and_deltas_or_not_at_all() {
     world.refuses("sam push ostree --repo fresh partless", "static delta");
     world.refuses("sam push ostree --repo testing build", ".filez, which is missing");
     world.sh("curl -fL $(url testing)/refs/heads/os/main | grep $(ostree rev-parse --repo=build os/main^)");
+    world.sh("c=objects/$(sed 's,..,&/,' build/refs/heads/os/main).commit; put() { curl -fu ada:a-long-password -T build/$1 $(url keyed)/$2; }
+        put $c $c; put refs/heads/os/main refs/heads/hollow
+        sam push ostree --repo keyed old 2>said; grep 'left out: hollow' said; pulls keyed os/old 1");
+    world.refuses("cp old/summary.sig stale; commit old os/old 2; cp stale old/summary.sig; sam push ostree --repo whole old", "belongs to another summary");
 }
 
 /// Serves `www`, and puts `www/next` in place of `www/up` at the first request for a directory's object.
@@ -162,23 +173,28 @@ fn a_sync_publishes_a_verified_state_of_the_upstream_or_nothing() {
     world.write("changing.py", CHANGING);
     let _upstream = world.listen("changing", 8001, "python3 changing.py");
     world.sh("commit www/up pruned 1; for ref in x y z; do commit www/next $ref 1; done
-        gossamer ostree mirror os http://127.0.0.1:8001/up --key upstream.asc; pulls os x 1
+        gossamer ostree mirror os http://127.0.0.1:8001/up --key upstream.asc --max-delete-percent 40; pulls os x 1
         gossamer ostree mirror part $UP/up --key upstream.asc --ref x 2>&1 | grep 'is not signed'; pulls part x 1 false
+        ostree static-delta generate --repo=www/up --empty --inline z; summary www/up; gossamer ostree sync os
         commit own own 1; gossamer push ostree --repo keyed own; gossamer ostree mirror keyed $UP/up --key upstream.asc
         cp -r www/up before; ostree config --repo=www/up set core.no-deltas-in-summary true; commit www/up x 2");
     world.refuses("cp before/summary.sig www/up; gossamer ostree sync os", "summary.sig is refused");
     world.refuses("rm www/up/summary.sig; gossamer ostree sync os", "has a signed summary");
-    world.refuses(
-        "summary www/up; truncate -s -1 www/up/deltas/*/*-*/0; gossamer ostree sync os",
-        "/0 does not match its checksum",
-    );
+    world.refuses("gossamer ostree sync keyed", "no longer signed with a trusted key");
     world.sh("same before os summary summary.sig refs/heads/x
+        cp keys/keyed.asc keys/doubt.asc; ostree summary --repo=www/up -u --gpg-sign=depot@example.org
+        gossamer ostree mirror doubt $UP/up --key upstream.asc --ref x 2>said; grep 'its summary is not' said
+        gossamer push ostree --repo doubt own 2>said; grep 'could not verify' said; lacks doubt summary.sig
+        (GOSSAMER_TOKEN_FILE=admin.token gossamer doctor || true) | grep 'ostree/part: The new summary is not signed'
+        summary www/up; truncate -s -1 www/up/deltas/*/*-*/0; gossamer ostree sync os >said; grep '/0 does not match its checksum' said
+        lacks os $(cd www/up; echo deltas/*/*-*/superblock); cp -r users/os early; ostree pull --repo=early depot x
+        ! gossamer repo promote ostree/doubt ostree/keyed x 2>said; grep 'could not verify' said
         gossamer ostree mirror lean $UP/up --key upstream.asc --no-static-deltas
         ostree static-delta generate --repo=www/up x; ostree static-delta generate --repo=www/up --empty --inline y; summary www/up
         gossamer ostree sync os; pulls os x 2; pulls os y 1");
     world.refuses(
         "ostree refs --repo=www/up --delete y z; summary www/up; gossamer ostree sync os",
-        "2 of 3 refs",
+        "refs y, z: the sync would delete 2 of 3",
     );
     world.sh(
         "pulls os z 1; for r in os keyed; do gossamer ostree sync $r --allow-deletions; lacks $r refs/heads/z; done

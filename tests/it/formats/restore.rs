@@ -43,7 +43,7 @@ fn running_plugins_serve_restored_repositories_and_a_snapshot_stays_one() {
 
 #[test]
 fn a_restore_lists_all_refs_and_neither_freezes_other_files_nor_takes_over_jobs() {
-    let Some(world) = World::new(&["ostree", "oras"]) else { return };
+    let Some(world) = World::new(&["ostree", "oras", "gpg"]) else { return };
     let world = world.with_core("", &["static", "ostree"]);
     world.sh("gossamer login --token-file admin.token; mkdir tree; echo a >tree/a
         push() { ostree init --repo=$1 --mode=archive; ostree commit --repo=$1 -b $1 tree; gossamer push ostree --repo os $1; }
@@ -56,7 +56,8 @@ fn a_restore_lists_all_refs_and_neither_freezes_other_files_nor_takes_over_jobs(
         "{restore}/ostree/os; curl -fLO {CORE}/artifacts/ostree/os/repo/summary; grep -q first-ref summary; grep -q second-ref summary"
     ));
     world.sh(&format!(
-        "ostree pull-local --repo=second-ref first-ref; ostree summary --repo=second-ref -u; echo signature >second-ref/summary.sig
+        "export GNUPGHOME=$HOME/gpg; mkdir -m 700 gpg; gpg --batch --passphrase '' --quick-generate-key os@example.org ed25519 sign never
+        ostree pull-local --repo=second-ref first-ref; ostree summary --repo=second-ref -u --gpg-sign=os@example.org
         gossamer push ostree --repo os second-ref; {restore}/ostree/os
         curl -fL {CORE}/artifacts/ostree/os/repo/summary | cmp second-ref/summary"
     ));

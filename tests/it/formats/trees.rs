@@ -123,15 +123,13 @@ fn ostree_verifies_what_was_mirrored_and_a_damaged_or_unsigned_commit_moves_no_r
 
     // Neither the command nor the plugin takes the signature from a summary.
     let push = "gossamer push ostree --repo pushed www/ostree";
-    world.sh(&format!("echo signed >www/ostree/summary.sig; {push}"));
+    world.sh(&format!("ostree summary --repo=www/ostree -u --gpg-sign=os@example.org; cp www/ostree/summary.sig signed; {push}"));
     world.refuses(
-        &format!(
-            "ostree commit --repo=www/ostree -b unlisted os; echo signed >www/ostree/summary.sig; {push}"
-        ),
+        &format!("ostree commit --repo=www/ostree -b unlisted os; cp signed www/ostree/summary.sig; {push}"),
         "no key to sign",
     );
     world.refuses(&format!("rm www/ostree/summary.sig; {push}"), "has a signed summary");
-    assert_eq!(world.get("/artifacts/ostree/pushed/repo/summary.sig"), "signed");
+    world.sh(&format!("curl -fL {CORE}/artifacts/ostree/pushed/repo/summary.sig | cmp - signed"));
     world.sh(&format!(
         "curl -fT www/ostree/refs/heads/unlisted {CORE}/artifacts/ostree/pushed/repo/refs/heads/"
     ));

@@ -75,22 +75,38 @@ pub(super) async fn is_marked_as_snapshot(
 }
 
 impl AnyLifecycle {
+    /// Refuses a promotion that the target cannot take, and asks the format what it consists of.
+    pub(super) async fn select(
+        &self,
+        source: &AnyRepository,
+        target: &AnyRepository,
+        fields: &Fields,
+    ) -> Result<Option<Box<dyn Selection>>, ApiError> {
+        if is_marked_as_snapshot(&self.context, target).await? {
+            return Err(ApiError::Aborted(format!("{target} is a snapshot, and does not change")));
+        }
+        self.format.ensure_hosted(target).await?;
+        let selection = self.format.select(source, target, &fields.names, fields.allow_deletions).await?;
+        if fields.allow_deletions && (selection.is_none() || !fields.names.is_empty()) {
+            return Err(ApiError::InvalidArgument(
+                "allow_deletions applies only to the promotion of a whole OSTree repository".to_owned(),
+            ));
+        }
+        Ok(selection)
+    }
+
     /// Returns how many files were copied, and how many the target had already. All are checked before any is copied.
     pub(super) async fn promote(
         &self,
         source: &AnyRepository,
         target: &AnyRepository,
         fields: &Fields,
+        selection: Option<&dyn Selection>,
     ) -> Result<(u64, u64), ApiError> {
-        if is_marked_as_snapshot(&self.context, target).await? {
-            return Err(ApiError::Aborted(format!("{target} is a snapshot, and does not change")));
-        }
-        self.format.ensure_hosted(target).await?;
-        let selection = self.format.select(source, target, &fields.names).await?;
         let pairs = self.pairs(source, target).await?;
         let mut counts = (0, 0);
         let mut unmatched = fields.names.iter().collect::<BTreeSet<_>>();
-        unmatched.retain(|pattern| !selection.as_ref().is_some_and(|selection| selection.matches(pattern)));
+        unmatched.retain(|pattern| !selection.is_some_and(|selection| selection.matches(pattern)));
         let mut steps = Vec::new();
         let mut promoted = Vec::new();
         let mut complete = Vec::new();
@@ -101,7 +117,7 @@ impl AnyLifecycle {
             let before = counts;
             let mut roles = [Role::Content, Role::Pointer].map(|role| (role, BTreeSet::new()));
             while let Some(page) = pages.next().await? {
-                let (page, treatments) = self.selected(from, page, selection.as_deref(), &fields.names)?;
+                let (page, treatments) = self.selected(from, page, selection, &fields.names)?;
                 unmatched.retain(|pattern| {
                     !page.iter().any(|(entry, _)| matches_pattern(pattern, title(&entry.manifest)))
                 });

@@ -20,6 +20,7 @@ pub(super) trait AnyHosted: Send + Sync {
         source: &AnyRepository,
         target: &AnyRepository,
         patterns: &'a [String],
+        allows_deletions: bool,
     ) -> BoxFuture<'a, Result<Option<Box<dyn Selection>>, ApiError>>;
 
     fn admit<'a>(
@@ -72,10 +73,11 @@ impl<H: Hosted> AnyHosted for H {
         source: &AnyRepository,
         target: &AnyRepository,
         patterns: &'a [String],
+        allows_deletions: bool,
     ) -> BoxFuture<'a, Result<Option<Box<dyn Selection>>, ApiError>> {
         let source = source.typed();
         let target = target.typed();
-        Box::pin(async move { Hosted::select(self, &source, &target, patterns).await })
+        Box::pin(async move { Hosted::select(self, &source, &target, patterns, allows_deletions).await })
     }
 
     fn admit<'a>(

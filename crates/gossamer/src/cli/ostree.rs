@@ -4,6 +4,8 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
+use super::mirror::{SyncOptions, SyncSafeguards};
+
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum Ostree {
     /// Set a repository's remote `origin`, and synchronise from it.
@@ -12,12 +14,8 @@ pub(crate) enum Ostree {
     Sync {
         /// The repository: `os`.
         repository: String,
-        /// Start the synchronisation and return at once.
-        #[arg(long)]
-        detach: bool,
-        /// Delete the refs that the upstream has dropped, even if they are more than half.
-        #[arg(long)]
-        allow_deletions: bool,
+        #[command(flatten)]
+        options: SyncOptions,
     },
     /// Show the progress of a running synchronisation, or the result of the last one.
     Status {
@@ -52,6 +50,8 @@ pub(crate) struct OstreeMirror {
     /// Leave out the upstream's static deltas. Clients then download single objects.
     #[arg(long)]
     pub no_static_deltas: bool,
+    #[command(flatten)]
+    pub safeguards: SyncSafeguards,
     /// Synchronise automatically, this long after each run, such as 90s, 1h30m or 1d.
     #[arg(long, value_name = "DURATION")]
     pub every: Option<String>,

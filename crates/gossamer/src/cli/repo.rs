@@ -28,6 +28,9 @@ pub(crate) enum Repo {
         /// Replace files of the target that have other content.
         #[arg(long)]
         force: bool,
+        /// Delete the refs of an OSTree target that the source lacks.
+        #[arg(long, conflicts_with = "names")]
+        allow_deletions: bool,
         /// Check and count, but change nothing.
         #[arg(long)]
         dry_run: bool,

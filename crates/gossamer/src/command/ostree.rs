@@ -4,10 +4,10 @@ use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::answer::{items, text};
-use super::managed::{Managed, Syncs};
+use super::managed::{Managed, Syncs, safeguard_properties};
 use super::yum::keys;
 use crate::api::Api;
-use crate::cli::{Ostree, OstreeMirror, Output};
+use crate::cli::{Ostree, OstreeMirror, Output, SyncOptions};
 use crate::duration::seconds;
 use crate::exit::{Class, Failure};
 use crate::print;
@@ -22,7 +22,7 @@ pub(super) async fn run(command: Ostree, api: &Api, output: Output) -> anyhow::R
     };
     match command {
         Ostree::Mirror(options) => mirror(&syncs(&options.repository), options, output).await,
-        Ostree::Sync { repository, detach, allow_deletions } => {
+        Ostree::Sync { repository, options: SyncOptions { detach, allow_deletions, skip_unreadable } } => {
             let syncs = syncs(&repository);
             let answer = syncs.repository.read("").await?;
             let Some(last) = answer.pointer("/properties/sync").filter(|last| last.is_object()) else {
@@ -30,9 +30,10 @@ pub(super) async fn run(command: Ostree, api: &Api, output: Output) -> anyhow::R
                     Failure::new(Class::Failed, format!("{} has no sync to repeat", syncs.repository));
                 return Err(never.advise("Set one up with `gossamer ostree mirror`.").into());
             };
-            let fields = json!({ "properties": with_flag(last.clone(), "allow_deletions", allow_deletions) });
+            let sync = with_flag(last.clone(), "allow_deletions", allow_deletions);
+            let fields = json!({ "properties": with_flag(sync, "skip_unreadable_once", skip_unreadable) });
             let begin = syncs.repository.call(Method::POST, "/sync", fields);
-            if allow_deletions {
+            if allow_deletions || skip_unreadable {
                 // A sync that is running already would not have that permission.
                 begin.await?;
                 syncs.watch(detach, output).await?;
@@ -62,8 +63,18 @@ pub(super) async fn run(command: Ostree, api: &Api, output: Output) -> anyhow::R
 }
 
 async fn mirror(syncs: &Syncs<'_>, options: OstreeMirror, output: Output) -> anyhow::Result<()> {
-    let OstreeMirror { repository: _, url, refs, depth, key, no_gpg_verify, no_static_deltas, every, detach } =
-        options;
+    let OstreeMirror {
+        repository: _,
+        url,
+        refs,
+        depth,
+        key,
+        no_gpg_verify,
+        no_static_deltas,
+        safeguards,
+        every,
+        detach,
+    } = options;
     let (repository, key) = (&syncs.repository, key.as_deref().map(keys).transpose()?.unwrap_or_default());
     let every = every.as_deref().map(seconds).transpose()?.unwrap_or_default();
     let remote = json!({ "name": REMOTE, "remote_url": url, "no_gpg_verify": no_gpg_verify, "gpg_key": key });
@@ -76,25 +87,31 @@ async fn mirror(syncs: &Syncs<'_>, options: OstreeMirror, output: Output) -> any
         None => repository.call(Method::POST, "", json!({ "properties": { "remotes": [remote] } })).await?,
     };
     let sync = json!({ "remote": REMOTE, "refs": refs, "depth": depth, "sync_every_seconds": every });
-    let sync = with_flag(sync, "no_static_deltas", no_static_deltas);
+    let mut sync = with_flag(sync, "no_static_deltas", no_static_deltas);
+    if let Some(sync) = sync.as_object_mut() {
+        sync.extend(safeguard_properties(safeguards));
+    }
     repository.call(Method::POST, "/sync", json!({ "properties": sync })).await?;
     syncs.watch(detach, output).await?;
     warn(syncs).await
 }
 
 /// Adds the key only if it is set, since older plugins refuse it.
-fn with_flag(mut sync: Value, key: &str, is_set: bool) -> Value {
-    if let Some(sync) = sync.as_object_mut().filter(|_| is_set) {
-        sync.insert(key.to_owned(), true.into());
+pub(super) fn with_flag(mut fields: Value, key: &str, is_set: bool) -> Value {
+    if let Some(fields) = fields.as_object_mut().filter(|_| is_set) {
+        fields.insert(key.to_owned(), true.into());
     }
-    sync
+    fields
 }
 
-/// Says so if the mirror lacks a signature that its upstream has.
 async fn warn(syncs: &Syncs<'_>) -> anyhow::Result<()> {
-    let answer = syncs.repository.read(syncs.status).await?;
-    if let Some(warning) = answer.pointer("/sync_status/warning").and_then(Value::as_str) {
+    syncs.repository.read(syncs.status).await?.get("sync_status").into_iter().for_each(show_warning);
+    Ok(())
+}
+
+/// Says what the plugin has left unsigned, unverified or out.
+pub(super) fn show_warning(answer: &Value) {
+    if let Some(warning) = answer.get("warning").and_then(Value::as_str) {
         eprintln!("{warning}");
     }
-    Ok(())
 }

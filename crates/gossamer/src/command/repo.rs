@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::answer::{items, text};
 use super::managed::Managed;
+use super::ostree::{show_warning, with_flag};
 use crate::api::Api;
 use crate::cli::{Output, Repo};
 use crate::print;
@@ -19,16 +20,20 @@ pub(super) async fn run(command: Repo, api: &Api, output: Output) -> anyhow::Res
             catalog::delete(api, repository.trim_matches('/'), *yes).await?;
             (json!({ "deleted": repository }), format!("Deleted {repository}."))
         }
-        Repo::Promote { from, to, names, force, dry_run } => {
+        Repo::Promote { from, to, names, force, allow_deletions, dry_run } => {
             let (from, to) = pair(api, from, to)?;
             let fields = json!({ "from": from.name, "names": names, "force": force, "dry_run": dry_run });
+            let fields = with_flag(fields, "allow_deletions", *allow_deletions);
             let answer = to.call(Method::POST, "/promote", fields).await?;
+            show_warning(&answer);
+            let deleted = items(&answer, "deleted").filter_map(|name| name.as_str());
+            let lost = deleted.fold(String::new(), |lines, name| lines + "\nIt loses " + name);
             let (done, copied, present) = (
                 if *dry_run { "Would promote" } else { "Promoted" },
                 text(&answer, "copied"),
                 text(&answer, "present"),
             );
-            (answer, format!("{done} {copied} files to {to}, which had {present} already."))
+            (answer, format!("{done} {copied} files to {to}, which had {present} already.{lost}"))
         }
         Repo::Snapshot { from, to } => {
             let (from, to) = pair(api, from, to)?;

@@ -8,13 +8,14 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use gossamer_oci::{Algorithm, Digest, Hasher};
 use reqwest::Method;
 use reqwest::header::ETAG;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio_util::io::ReaderStream;
 
 use super::{JOBS, below, put, walk};
 use crate::api::Api;
 use crate::cli::Output;
 use crate::command::managed::Managed;
+use crate::command::ostree::show_warning;
 use crate::print;
 
 /// What tells clients of new commits, each after what it names.
@@ -74,16 +75,20 @@ pub(super) async fn push(
     changes.splice(..0, replacements);
     uploaded += changes.iter().filter(|(_, name)| !name.starts_with("summar")).count();
     let probe = api.request(Method::GET, "/artifacts/ostree/api/v1/repository/push");
-    if api.find(probe.query(&[("repository", &repository.name)])).await?.is_some() {
-        publish(api, &repository, config, changes).await?;
+    let mut answer = if api.find(probe.query(&[("repository", &repository.name)])).await?.is_some() {
+        publish(api, &repository, config, changes).await?
     } else {
-        publish_singly(api, &repository, config, changes).await?;
+        publish_singly(api, &repository, config, changes).await?
+    };
+    show_warning(&answer);
+    if let Some(answer) = answer.as_object_mut() {
+        answer.extend([("path".to_owned(), json!(place)), ("uploaded".to_owned(), json!(uploaded))]);
     }
     match output {
         Output::Text => {
             println!("Uploaded {uploaded} files. The URL for clients is {}{place}", api.address())
         }
-        Output::Json => print::json(&json!({ "path": place, "uploaded": uploaded }))?,
+        Output::Json => print::json(&answer)?,
     }
     Ok(())
 }
@@ -137,14 +142,14 @@ async fn publish(
     repository: &Managed<'_>,
     config: String,
     changes: Vec<File>,
-) -> anyhow::Result<()> {
+) -> anyhow::Result<Value> {
     let id = format!("{:016x}", RandomState::new().hash_one(()));
     let place = &format!("/{repository}/repo/incoming/{id}");
     let fields = json!({ "properties": { "id": id, "files": changes.len() + 1 } });
     api.send(api.request(Method::PUT, &below(place, "config")).body(config)).await?;
     let upload = |(file, name): File| async move { put(api, &(file, below(place, &name))).await };
     stream::iter(changes).map(upload).buffer_unordered(JOBS).try_collect::<()>().await?;
-    repository.call(Method::POST, "/push", fields).await.map(drop)
+    repository.call(Method::POST, "/push", fields).await
 }
 
 /// For a plugin of an earlier release.
@@ -153,7 +158,7 @@ async fn publish_singly(
     repository: &Managed<'_>,
     config: String,
     mut changes: Vec<File>,
-) -> anyhow::Result<()> {
+) -> anyhow::Result<Value> {
     let place = format!("/{repository}/repo");
     let has = async |name| {
         api.find(api.request(Method::HEAD, &below(&place, name))).await.map(|found| found.is_some())
@@ -172,7 +177,7 @@ async fn publish_singly(
     for (file, name) in changes {
         put(api, &(file, below(&place, &name))).await?;
     }
-    repository.call(Method::POST, "/summary", json!({})).await.map(drop)
+    repository.call(Method::POST, "/summary", json!({})).await
 }
 
 /// The section `core` of a `config`. The others have the remotes, whose URLs may be secret.
