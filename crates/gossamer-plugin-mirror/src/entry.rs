@@ -189,6 +189,13 @@ pub(crate) fn is_index(name: &str) -> bool {
         || words.any(|extension| extension == "db")
 }
 
+/// 1 for an index, and 2 for one that names other indexes or signs such a one.
+pub(crate) fn index_level(name: &str) -> u8 {
+    let stem = name.rsplit('/').next().and_then(|file| file.split('.').next());
+    let is_top = matches!(stem, Some("InRelease" | "Release" | "repomd" | "summary"));
+    if is_index(name) { 1 + u8::from(is_top) } else { 0 }
+}
+
 /// The directories above a name, from the top.
 pub(crate) fn ancestors(name: &str) -> impl Iterator<Item = &str> {
     name.match_indices('/').filter_map(|(end, _)| name.get(..end))
@@ -210,7 +217,19 @@ pub(crate) fn follow(name: &str, link: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::follow;
+    use super::{follow, index_level};
+
+    #[test]
+    fn a_file_comes_after_those_that_it_names() {
+        assert_eq!(
+            ["pool/a.deb", "dists/a/main/Packages.xz", "dists/a/InRelease"].map(index_level),
+            [0, 1, 2]
+        );
+        assert_eq!(
+            ["a.rpm", "repodata/updateinfo.xml", "repodata/repomd.xml.asc"].map(index_level),
+            [0, 1, 2]
+        );
+    }
 
     #[test]
     fn a_link_leads_from_its_directory_and_never_outside() {

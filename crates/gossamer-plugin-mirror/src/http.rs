@@ -11,12 +11,12 @@ use futures::TryStreamExt as _;
 use gossamer_egress::{Client, Fetch, Status, read};
 use gossamer_sdk::{PluginError, escape};
 use percent_encoding::percent_decode_str;
-use reqwest::header::{ACCEPT, CONTENT_LENGTH, CONTENT_TYPE, ETAG, HeaderName, LAST_MODIFIED};
+use reqwest::header::{ACCEPT, CACHE_CONTROL, CONTENT_LENGTH, CONTENT_TYPE, ETAG, HeaderName, LAST_MODIFIED};
 use reqwest::{Method, Response, StatusCode};
 use url::Url;
 
 use self::page::Page;
-use crate::entry::{Details, REGULAR};
+use crate::entry::{Details, REGULAR, is_index};
 
 /// Files with these endings may be pages that the server makes up.
 const PAGES: [&str; 8] = ["asp", "aspx", "cgi", "htm", "html", "jsp", "php", "shtml"];
@@ -41,10 +41,18 @@ pub(crate) fn below(base: &Url, path: &str) -> Url {
 /// An answer that says something about this path. That the server is busy or broken is an error.
 pub(crate) async fn get(client: &Client, url: &Url) -> Result<Response, PluginError> {
     let answer = ask(client, Method::GET, url, Fetch::PATIENT).await?;
-    if matches!(answer.status().as_u16(), 408 | 429 | 500..) {
+    if is_failing(&answer) {
         return Err(format!("{} for {}", refusal(&answer), url.path()).into());
     }
     Ok(answer)
+}
+
+pub(crate) fn is_failing(answer: &Response) -> bool {
+    matches!(answer.status().as_u16(), 408 | 429 | 500..)
+}
+
+pub(crate) fn is_gone(answer: &Response) -> bool {
+    [StatusCode::NOT_FOUND, StatusCode::GONE].contains(&answer.status())
 }
 
 async fn head(client: &Client, url: &Url) -> Result<Response, PluginError> {
@@ -54,8 +62,16 @@ async fn head(client: &Client, url: &Url) -> Result<Response, PluginError> {
     }
 }
 
-async fn ask(client: &Client, method: Method, url: &Url, how: Fetch) -> Result<Response, PluginError> {
-    let request = client.request(method, url)?.header(ACCEPT, "text/html, */*;q=0.8");
+pub(crate) async fn ask(
+    client: &Client,
+    method: Method,
+    url: &Url,
+    how: Fetch,
+) -> Result<Response, PluginError> {
+    let mut request = client.request(method, url)?.header(ACCEPT, "text/html, */*;q=0.8");
+    if url.path().ends_with('/') || is_index(url.path()) {
+        request = request.header(CACHE_CONTROL, "no-cache");
+    }
     Ok(client.fetch(request, how).await.map_err(|error| format!("cannot get {}: {error}", url.path()))?)
 }
 
@@ -63,15 +79,15 @@ pub(crate) fn body(answer: Response) -> Body {
     Body::from_stream(answer.bytes_stream().map_err(reqwest::Error::without_url))
 }
 
-/// Why a file that is no longer listed may still be there. None if it is gone.
+/// What is sent for a file that is no longer listed. None if it is gone.
 pub(crate) async fn doubt_removal(
     client: &Client,
     base: &Url,
     path: &str,
-) -> Result<Option<String>, PluginError> {
+) -> Result<Option<Served>, PluginError> {
     let url = below(base, path);
     let answer = head(client, &url).await?;
-    if [StatusCode::NOT_FOUND, StatusCode::GONE].contains(&answer.status()) {
+    if is_gone(&answer) {
         return Ok(None);
     }
     if answer.status() != StatusCode::OK || is_page(&answer) {
@@ -80,12 +96,7 @@ pub(crate) async fn doubt_removal(
             return Ok(None);
         }
     }
-    Ok(Some(match Served::of(&answer, &url) {
-        Served::Nothing(reason) => format!("it is no longer listed, and {reason}"),
-        Served::File(_) | Served::Directory => {
-            "it is still served, but no longer listed (to delete it, exclude it)".to_owned()
-        }
-    }))
+    Ok(Some(Served::of(&answer, &url)))
 }
 
 /// Whether an answer is like that for a name which nobody has. Buckets answer 403 then, and some sites a page.

@@ -3,10 +3,10 @@
 use std::io;
 
 use axum::body::Body;
-use gossamer_sdk::Context;
 use gossamer_sdk::sync::Inventory;
+use gossamer_sdk::{Context, Digest};
 
-use crate::entry::Entry;
+use crate::entry::{Details, Entry};
 
 /// Entries of one upstream. The largest archives have a few million.
 pub(crate) const ENTRIES_MAX: u64 = 20_000_000;
@@ -15,6 +15,12 @@ pub(crate) struct Listing {
     pub(crate) entries: Inventory<Entry>,
     /// Paths, each with the reason why nothing is known of it or of what is below it.
     pub(crate) unreadable: Inventory<(String, String)>,
+    /// Paths that are listed but have nothing, such as dangling links, each with what the user is told.
+    pub(crate) vacant: Inventory<(String, String)>,
+    /// The pages that show a time for each file, by `/` and the path of their directory.
+    pub(crate) dated_pages: Inventory<Digest>,
+    /// What was listed of the files that did not arrive like that.
+    pub(crate) failed: Inventory<Details>,
     /// Whether the details of files are those of the HTTP headers, and not of a list.
     pub(crate) is_crawled: bool,
 }
@@ -23,8 +29,6 @@ pub(crate) enum Download {
     Content(Body),
     /// The upstream refuses it, for this reason.
     Unreadable(String),
-    /// It is no longer what was listed.
-    Changed,
 }
 
 impl Listing {
@@ -32,6 +36,9 @@ impl Listing {
         Ok(Self {
             entries: Inventory::new(context)?,
             unreadable: Inventory::new(context)?,
+            vacant: Inventory::new(context)?,
+            dated_pages: Inventory::new(context)?,
+            failed: Inventory::new(context)?,
             is_crawled: false,
         })
     }

@@ -7,7 +7,7 @@ use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::files::{File, FileFormat, Files};
 use gossamer_sdk::layout::{self, Layout};
 use gossamer_sdk::lifecycle::{Hosted, Lifecycle, Newest, Role};
-use gossamer_sdk::sync::Scheduler;
+use gossamer_sdk::sync::{Scheduler, has_one_state};
 use gossamer_sdk::{
     Context, Effect, Event, Finding, Migration, Plugin, PluginError, Policy, RepositoryName, Retry, Schema,
     TagEntry,
@@ -117,6 +117,10 @@ impl Hosted for Trees {
         Err(ApiError::FailedPrecondition(format!(
             "{repository} has what its upstream has; take a snapshot instead"
         )))
+    }
+
+    async fn is_indexed(&self, source: &Repository, _: &Repository) -> Result<bool, ApiError> {
+        has_one_state::<Syncs>(&self.0.context().registry, source).await
     }
 
     async fn settle(&self, repository: &Repository, _: &[RepositoryName]) -> Result<(), ApiError> {

@@ -14,7 +14,7 @@ use serde::Serialize;
 use time::OffsetDateTime;
 use tracing::info;
 
-use crate::entry::is_index;
+use crate::entry::index_level;
 use crate::pass::{Pass, Run};
 use crate::plugin::{Format, Repository};
 use crate::settings::{Properties, SETTINGS, Source, sources};
@@ -70,7 +70,7 @@ impl Syncs {
         let run = self.begin(repository, &plan, &progress);
         let pass = Pass::new(&run)?;
         let add = pass.plan().await?;
-        pass.keep_doubtful().await?;
+        pass.keep_doubtful(false).await?;
         let unreadable = pass
             .unreadable()
             .map(|entry| entry.map(|(name, reason)| format!("{name}: {reason}")))
@@ -85,24 +85,23 @@ async fn stage<'a>(run: &'a Run<'a>) -> Result<Pass<'a>, PluginError> {
     // that lags a little.
     tokio::time::sleep(Duration::from_millis(1_020 - u64::from(OffsetDateTime::now_utc().millisecond())))
         .await;
-    let mut previous = Pass::new(run)?;
-    previous.stage(None).await?;
+    let mut previous = Pass::new(run)?.stage(None).await?;
+    previous.staging.drop_outdated().await?;
     if previous.is_unchanged().await? {
         return Ok(previous);
     }
     let mut changed = String::new();
     for pause in PAUSES {
         tokio::time::sleep(Duration::from_secs(pause)).await;
-        let pass = Pass::new(run)?;
-        pass.stage(Some(&previous)).await?;
-        let Some(name) = pass.difference(&previous)? else { return Ok(pass) };
+        let pass = Pass::new(run)?.stage(Some(&previous)).await?;
+        let Some(name) = pass.difference(&previous).await? else { return Ok(pass) };
         info!(name, "The upstream has changed during the sync");
         changed = name;
         previous = pass;
     }
     Err(format!(
-        "the upstream keeps changing, so nothing is published: in the last of {} passes, {changed:?} changed or did not \
-         arrive whole. Sync later, or exclude it if it always does",
+        "the upstream keeps changing, so nothing is published: in the last of {} passes, {changed:?} changed, came from \
+         an outdated cache or did not arrive whole. Sync later, or exclude it if it always does",
         PAUSES.len() + 1
     ).into())
 }
@@ -136,9 +135,10 @@ impl Synchroniser for Syncs {
     async fn run(&self, repository: &Repository, plan: Plan, progress: &Progress) -> Result<(), PluginError> {
         let run = self.begin(repository, &plan, progress);
         let pass = stage(&run).boxed().await?;
-        pass.keep_doubtful().await?;
+        pass.staging.keep_undeletable().await?;
+        pass.keep_doubtful(plan.safeguards.is_deletion_confirmed()).await?;
         progress.skipped(pass.check(plan.safeguards).await?);
-        Publication::check(&[&pass.staging], is_index).await?.replace(progress).await?;
+        Publication::check(&[&pass.staging], index_level).await?.replace(progress).await?;
         pass.staging.prune().await?;
         Ok(self.files.recheck(repository).await?)
     }

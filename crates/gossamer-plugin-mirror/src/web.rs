@@ -4,7 +4,8 @@ use axum::Router;
 use axum::body::Body;
 use axum::extract::{Path, State};
 use axum::http::header::{
-    ACCEPT_RANGES, CACHE_CONTROL, CONTENT_LENGTH, CONTENT_RANGE, CONTENT_TYPE, ETAG, LOCATION,
+    ACCEPT_RANGES, CACHE_CONTROL, CONTENT_LENGTH, CONTENT_RANGE, CONTENT_TYPE, ETAG, LOCATION, RETRY_AFTER,
+    WWW_AUTHENTICATE,
 };
 use axum::http::request::Parts;
 use axum::http::{HeaderName, HeaderValue, Request};
@@ -22,7 +23,16 @@ use crate::plugin::{Format, Repository};
 const LINKS_MAX: usize = 50;
 
 /// The headers of a blob that hold for a file, too.
-const PASSED: [HeaderName; 6] = [ACCEPT_RANGES, CONTENT_LENGTH, CONTENT_RANGE, CONTENT_TYPE, ETAG, LOCATION];
+const PASSED: [HeaderName; 8] = [
+    ACCEPT_RANGES,
+    CONTENT_LENGTH,
+    CONTENT_RANGE,
+    CONTENT_TYPE,
+    ETAG,
+    LOCATION,
+    RETRY_AFTER,
+    WWW_AUTHENTICATE,
+];
 
 pub(crate) fn router(files: Files<Format>) -> Router {
     Router::new().route("/artifacts/mirror/{*path}", get(answer)).with_state(files)
@@ -124,12 +134,7 @@ async fn resolve(
             .find(|slash| *slash > checked)
             .unwrap_or(path.len());
         let (head, rest) = path.split_at(end);
-        let Some(link) = files
-            .by_name(repository, head)
-            .await?
-            .map(|file| Details::of(&file))
-            .filter(|entry| entry.kind() == LINK)
-        else {
+        let Some(link) = link_at(files, repository, head).await? else {
             checked = end;
             continue;
         };
@@ -137,4 +142,17 @@ async fn resolve(
         (path, checked, links) = (format!("{target}{rest}").trim_start_matches('/').to_owned(), 0, links + 1);
     }
     Ok(Some(path))
+}
+
+/// The plugin's own list lags behind a commit, so the registry says where a link leads now.
+async fn link_at(
+    files: &Files<Format>,
+    repository: &Repository,
+    name: &str,
+) -> Result<Option<Details>, ApiError> {
+    let is_link =
+        files.by_name(repository, name).await?.is_some_and(|file| Details::of(&file).kind() == LINK);
+    let Some(tag) = Format::tag(name).filter(|_| is_link) else { return Ok(None) };
+    let found = files.context().registry.as_plugin().manifest(repository.content(), &tag.into()).await?;
+    Ok(found.and_then(|(_, manifest)| Details::in_manifest(&manifest)).filter(|entry| entry.kind() == LINK))
 }

@@ -7,6 +7,7 @@ use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::layout::Layout as _;
 use gossamer_sdk::lifecycle::{Hosted, Item, Newest, Role, is_snapshot};
 use gossamer_sdk::reconcile::Reconciler;
+use gossamer_sdk::sync::has_one_state;
 use gossamer_sdk::{Context, Reference, RepositoryName, TagEntry};
 use rpm_version::Evr;
 use time::OffsetDateTime;
@@ -14,6 +15,7 @@ use time::OffsetDateTime;
 use crate::catchup::KnownContent;
 use crate::event::{self, Gone, REPOMD_TAG, SYNC_TAG};
 use crate::intake;
+use crate::mirror::Mirrors;
 use crate::package::Package;
 use crate::properties::{self, PROPERTIES_TAG};
 use crate::publish::CONTENTS;
@@ -84,7 +86,7 @@ impl Hosted for Packages {
         let shown = metadata.as_ref().map(|(_, manifest)| manifest.annotations().get(CONTENTS));
         // A mirror's metadata does not say what it was made from, and a snapshot's will not change.
         if shown == Some(None) || (shown.is_some() && is_snapshot(&self.context, source).await?) {
-            return Ok(true);
+            return has_one_state::<Mirrors>(&self.context.registry, source).await;
         }
         // Only the source has the keys by which it leaves packages out.
         let has_keys = properties::keys(&self.context, source).await.map_err(ApiError::internal)?.is_some();

@@ -118,7 +118,8 @@ impl Synchroniser for Mirrors {
     async fn run(&self, repository: &Repository, plan: Plan, progress: &Progress) -> Result<(), PluginError> {
         let client = self.client.for_repository(repository.as_str());
         let mut changed = String::new();
-        for pause in PAUSES {
+        let mut earlier = None;
+        for (pass, pause) in (1..).zip(PAUSES) {
             tokio::time::sleep(Duration::from_secs(pause)).await;
             progress.reset();
             let upstream =
@@ -126,6 +127,7 @@ impl Synchroniser for Mirrors {
             let run = SyncRun {
                 mirrors: self,
                 repository,
+                earlier: earlier.replace(Arc::clone(&upstream)).filter(|_| pass == PAUSES.len()),
                 upstream,
                 plan: &plan,
                 progress,

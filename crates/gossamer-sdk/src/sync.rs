@@ -24,7 +24,7 @@ pub use self::staging::{Publication, Staging};
 pub use self::table::LastSync;
 use crate::beskar::{ApiError, written};
 use crate::layout::{Layout, Repository};
-use crate::{Digest, Document, PluginError};
+use crate::{Digest, Document, DocumentError, PluginError, RegistryClient};
 
 /// The rights that settings with a schedule require of their author.
 pub const RIGHTS: &str = "create,update,delete";
@@ -91,6 +91,23 @@ pub fn check_interval(seconds: u64) -> Result<(), ApiError> {
     let invalid =
         || ApiError::InvalidArgument(format!("sync_every_seconds must be 0 or at least {EVERY_MIN}"));
     (seconds == 0 || seconds >= EVERY_MIN).then_some(()).ok_or_else(invalid)
+}
+
+/// For snapshots: false while a sync publishes in several steps, and an error if one has ended between them.
+pub async fn has_one_state<S: Synchroniser>(
+    registry: &RegistryClient,
+    repository: &Repository<S::Layout>,
+) -> Result<bool, ApiError> {
+    let last = match S::RECORD.read::<LastSync>(&registry.as_plugin(), repository.metadata()).await {
+        Err(DocumentError::Unreadable { .. }) => None,
+        read => read?.filter(|(_, last)| last.notes.is_partly_published),
+    };
+    if last.as_ref().is_some_and(|(_, last)| last.ended.is_some()) {
+        return Err(ApiError::FailedPrecondition(format!(
+            "{repository} is partly published; sync it, and repeat this"
+        )));
+    }
+    Ok(last.is_none())
 }
 
 impl Progress {

@@ -23,8 +23,16 @@ const APT: &str = r#"cd $(mktemp -d -p .); mkdir -p lists/partial archives/parti
     printf "Dir::%s \"$PWD\";\n" Etc State Cache Log >own.conf; echo "Dir::State::status \"$PWD/status\"; APT::Sandbox::User \"root\";" >>own.conf
     apt-get update --error-on=any; apt-get download sample; cmp sample*.deb ../www/real.deb"#;
 
+const ADMISSION: &str = r#"package admission
+output := {"action": "deny"} if {
+    contains(input.access.principal.name, "bob")
+    endswith(input.access.artifact.layers[0].annotations["org.opencontainers.image.title"], ".rpm")
+} else := {"action": "forward"}"#;
+
 fn world(programs: &[&str], settings: &str, plugin: &str) -> Option<World> {
-    let mut world = World::new(programs)?.with_core(settings, &[plugin]);
+    let world = World::new(programs)?;
+    world.write("admission.rego", ADMISSION);
+    let mut world = world.with_core(settings, &[plugin]);
     world.write("upstream.py", include_str!("syncs/upstream.py"));
     world.sh("mkdir faults");
     world.processes.push(world.listen("web", 8000, "python3 upstream.py"));
@@ -44,7 +52,8 @@ fn doctor_says(world: &World, words: &str) {
 
 #[test]
 fn clients_get_files_through_links_with_a_login_behind_a_mount_and_in_a_snapshot() {
-    let mount = "gateway.mounts = [{ prefix = '/pub', plugin = 'mirror' }]";
+    let mount =
+        "gateway.mounts = [{ prefix = '/pub', plugin = 'mirror' }]\nadmission.policy = 'admission.rego'";
     let Some(world) = world(&["rsync", "apt-get", "dpkg-deb", "dnf", "createrepo_c"], mount, "mirror") else {
         return;
     };
@@ -56,6 +65,7 @@ fn clients_get_files_through_links_with_a_login_behind_a_mount_and_in_a_snapshot
         world.sh(&format!("url={}{path}; {APT}", CORE.replace("ada", "bob")));
     }
     world.sh(&format!("dnf -qy --repofrompath=r,{CORE}{WEB}/os/9 --nogpgcheck install a"));
+    assert_eq!(world.status("-u bob:a-long-password", &format!("{WEB}/os/9/a-1.0-1.noarch.rpm")), "403");
     let release = format!("{WEB}/os/dists/stable/Release");
     assert_eq!(world.sh(&format!("curl -fr 7-12 --etag-save etag {CORE}{release}")), "stable");
     assert_eq!(
@@ -91,7 +101,8 @@ fn a_sync_begins_again_when_its_upstream_changes_and_gives_up_if_that_goes_on() 
 #[test]
 fn what_cannot_be_listed_or_read_is_named_and_stays() {
     let Some(world) = world(&[], "", "mirror") else { return };
-    let directories = "page login moved denied cut dropped file dangling";
+    let directories = "page login moved denied cut blank dropped file dangling";
+    world.sh("cd www; touch $(seq 8)"); // so that most of it is readable
     world.sh(&format!("for d in {directories} paged; do mkdir www/$d; echo 1 | tee www/$d/a >www/$d/b; done; gossamer mirror set os {UPSTREAM}; {SYNC}"));
     for (path, answer) in [
         ("page_", "200\n<h1>Welcome</h1>"),
@@ -110,7 +121,10 @@ fn what_cannot_be_listed_or_read_is_named_and_stays() {
     ] {
         world.write(format!("faults/{path}.answer"), answer);
     }
-    world.refuses(&format!("mv www/paged/b www/paged/c; {SYNC} --allow-deletions"), "cannot read 8 ");
+    world.refuses(
+        &format!(": >www/blank/index.html; mv www/paged/b www/paged/c; {SYNC} --allow-deletions"),
+        "cannot read 7 ",
+    );
     assert_eq!(world.sh("gossamer mirror plan os | grep -v '^!'"), "+ paged/c\n- paged/b");
     let said = world.sh(&format!("{SYNC} --skip-unreadable"));
     for directory in directories.split(' ') {
@@ -119,7 +133,44 @@ fn what_cannot_be_listed_or_read_is_named_and_stays() {
     }
     assert_eq!(contents(&world, "paged/b paged/c"), "- 1");
     doctor_says(&world, "sync-skipped-files");
-    assert!(!world.sh(&format!("rm faults/*; {SYNC}")).contains("Skipped"));
+
+    // Dangling links, and a file that a cache still has, need no option.
+    let said = world
+        .sh(&format!("rm www/blank/index.html faults/[!d]* faults/denied*; ln -s nowhere www/link; {SYNC}"));
+    assert!(said.contains("Skipped 3 "), "{said}");
+    assert_eq!(contents(&world, "dropped/b dangling/b"), "1 1");
+    world.sh(&format!("{SYNC} --allow-deletions"));
+    assert_eq!(contents(&world, "dropped/b dangling/b"), "- -");
+    assert!(!world.sh(&format!("rm faults/* www/link; {SYNC}")).contains("Skipped"));
+}
+
+#[test]
+fn a_skipped_directory_counts_with_its_files_and_a_registry_without_deletes_never_asks() {
+    let Some(world) = world(&[], "registry.deletes = false", "mirror") else { return };
+    world.sh("mkdir -p www/a/d www/a/pool www/b; cd www; echo a | tee a/d/x $(seq -f a/pool/%g 12); echo b >b/x; ln -s nowhere a/link");
+    world.sh(&format!(
+        "gossamer mirror set os {UPSTREAM}/a; gossamer mirror set os {UPSTREAM}/b --destination d; {SYNC}"
+    ));
+    world.refuses(&format!("echo 403 >faults/a_pool_.answer; {SYNC} --skip-unreadable"), "too much");
+    world.sh(&format!(
+        "mv faults/a_pool_.answer faults/a_d_.answer; rm www/a/pool/*; {SYNC} --skip-unreadable"
+    ));
+    assert_eq!(contents(&world, "d/x pool/1"), "a a");
+}
+
+#[test]
+fn a_yum_mirror_takes_each_file_from_a_server_that_has_it() {
+    let Some(world) = world(&["createrepo_c"], "", "yum") else { return };
+    world.rpm("www/a", "a", "1.0");
+    world.write("www/a/.treeinfo", "[stage2]\nmainimage = install.img\n");
+    world.sh(
+        "cd www; echo 1 | tee a/install.img a/GPG-KEY; createrepo_c a; cp -a a b; echo more | tee -a a/*.rpm",
+    );
+    world.sh(&format!("gossamer yum mirror os {UPSTREAM}/a {UPSTREAM}/b; gossamer yum sync os"));
+    world.sh("rm www/a/.treeinfo www/a/install.img www/b/GPG-KEY; gossamer yum sync os");
+    world.sh(&format!(
+        "for f in .treeinfo install.img GPG-KEY; do curl -f {CORE}/artifacts/yum/os/repo/$f; done"
+    ));
 }
 
 #[test]

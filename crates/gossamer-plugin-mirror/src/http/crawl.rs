@@ -1,16 +1,18 @@
 //! Lists a server by following the links of its pages, level by level.
 
+use std::io;
+
 use futures::{FutureExt as _, TryStreamExt as _, stream};
 use gossamer_egress::{Client, DOWNLOADS_MAX, read};
 use gossamer_sdk::sync::Inventory;
-use gossamer_sdk::{Context, PluginError};
+use gossamer_sdk::{Context, Digest, PluginError};
 use reqwest::header::LINK;
 use reqwest::{Response, StatusCode};
 use url::Url;
 
 use super::page::Page;
-use super::{PAGE_BYTES_MAX, Served, below, get, head, header, refusal};
-use crate::entry::{DIRECTORY, Details, Entry, REGULAR};
+use super::{PAGE_BYTES_MAX, Served, below, details, get, head, header, is_gone, refusal};
+use crate::entry::{DIRECTORY, Details, Entry, REGULAR, is_index};
 use crate::listing::{ENTRIES_MAX, Listing};
 use crate::settings::Source;
 
@@ -25,6 +27,8 @@ pub(crate) struct Crawl<'a> {
     pub(crate) source: &'a Source,
     /// Whether to ask for the size and time of each file. That is of no use if all will be downloaded.
     pub(crate) describes: bool,
+    /// The listing of the pass before, and a time. For files that are older, an unchanged page saves the `HEAD`.
+    pub(crate) earlier: Option<(&'a Listing, i64)>,
 }
 
 impl Crawl<'_> {
@@ -61,7 +65,7 @@ impl Crawl<'_> {
         listing: &Listing,
         paths: &Inventory<String>,
     ) -> Result<(), PluginError> {
-        match (self.read_pages(&directory, paths).await?, directory.strip_suffix('/')) {
+        match (self.read_pages(&directory, listing, paths).await?, directory.strip_suffix('/')) {
             (None, _) => Ok(()),
             (Some(reason), Some(path)) => Ok(listing.cannot_read(path, reason)?),
             (Some(reason), None) => {
@@ -74,10 +78,11 @@ impl Crawl<'_> {
     async fn read_pages(
         &self,
         directory: &str,
+        listing: &Listing,
         paths: &Inventory<String>,
     ) -> Result<Option<String>, PluginError> {
         let mut url = below(&self.source.url, directory);
-        for _ in 0..PAGES_MAX {
+        for number in 0..PAGES_MAX {
             let answer = get(self.client, &url).await?;
             if answer.status() != StatusCode::OK {
                 return Ok(Some(refusal(&answer)));
@@ -91,10 +96,24 @@ impl Crawl<'_> {
                 return Ok(Some(format!("it redirects to {}", place.path())));
             }
             let next = next_page(&answer);
-            let page = match Page::read(&read(answer, PAGE_BYTES_MAX).await?, &place) {
+            let is_file = details(&answer).is_comparable();
+            let html = read(answer, PAGE_BYTES_MAX).await?;
+            let page = match Page::read(&html, &place) {
                 Ok(page) => page,
                 Err(reason) => return Ok(Some(reason.to_owned())),
             };
+            if page.is_blank() && is_file {
+                return Ok(Some(
+                    "it has an empty file, such as an index.html, in place of a list".to_owned(),
+                ));
+            } else if page.is_blank() && !directory.is_empty() {
+                let remark = "its page is blank, and is taken for an empty list";
+                listing.vacant.insert(directory, &(directory.to_owned(), remark.to_owned()))?;
+            } else if number == 0 && next.is_none() && page.next.is_none() && page.is_dated() {
+                listing
+                    .dated_pages
+                    .insert(format!("/{}", directory.trim_end_matches('/')), &Digest::sha256(&html))?;
+            }
             for path in page.names.iter().map(|name| format!("{directory}{name}")) {
                 paths.insert(path.trim_end_matches('/'), &path)?;
             }
@@ -103,6 +122,21 @@ impl Crawl<'_> {
             url.set_query(next.query());
         }
         Ok(Some(format!("its list has more than {PAGES_MAX} pages")))
+    }
+
+    /// The details from the pass before, if the page of the file's directory shows that they still hold.
+    fn unchanged(&self, path: &str, listing: &Listing) -> io::Result<Option<Details>> {
+        let Some((earlier, time)) = self.earlier.filter(|_| !is_index(path)) else { return Ok(None) };
+        let key = format!("/{}", path.rsplit_once('/').map_or("", |(directory, _)| directory));
+        let page = listing.dated_pages.get(&key)?;
+        if page.is_none() || page != earlier.dated_pages.get(&key)? || earlier.failed.get(path)?.is_some() {
+            return Ok(None);
+        }
+        Ok(earlier
+            .entries
+            .get(path)?
+            .map(|entry| entry.details)
+            .filter(|details| (1..time).contains(&details.modified)))
     }
 
     async fn visit(
@@ -117,9 +151,15 @@ impl Crawl<'_> {
             return Ok(());
         } else if link.ends_with('/') {
             Served::Directory
+        } else if let Some(details) = self.unchanged(path, listing)? {
+            Served::File(details)
         } else if self.describes {
             let url = below(&self.source.url, path);
-            Served::of(&head(self.client, &url).await?, &url)
+            let answer = head(self.client, &url).await?;
+            if is_gone(&answer) {
+                return Ok(listing.vacant.insert(path, &(path.to_owned(), refusal(&answer)))?);
+            }
+            Served::of(&answer, &url)
         } else {
             Served::File(Details { mode: REGULAR | 0o644, ..Details::default() })
         };

@@ -25,7 +25,10 @@ pub(super) struct Page {
     asks_for_password: bool,
     /// Elements that hold lists and have not ended.
     open_lists: isize,
+    has_list: bool,
     has_ended: bool,
+    /// How many times of day it shows.
+    times: usize,
 }
 
 impl Page {
@@ -43,6 +46,12 @@ impl Page {
                 Token::String(text) => {
                     let text = String::from_utf8_lossy(&text).trim().to_lowercase();
                     page.has_content |= !text.is_empty();
+                    page.times += text
+                        .as_bytes()
+                        .windows(4)
+                        .filter(|four| matches!(four, [b'0'..=b'9', b':', b'0'..=b'5', b'0'..=b'9']))
+                        .count()
+                        .min(1);
                     let is_path = text.ends_with(&decoded(url).to_lowercase()) && !text.contains(": ");
                     page.has_marks_of_list |= is_title && is_path
                         || text == ".."
@@ -75,10 +84,21 @@ impl Page {
         }
     }
 
+    /// Whether nothing shows that it is a list, or that it is none.
+    pub(super) fn is_blank(&self) -> bool {
+        self.names.is_empty() && !self.has_marks_of_list && !self.has_list
+    }
+
+    /// Whether it changes when one of its files does.
+    pub(super) fn is_dated(&self) -> bool {
+        self.times >= self.names.len()
+    }
+
     /// Returns the target of a link to another page of the same directory.
     fn open(&mut self, tag: &StartTag<()>, page: &Url) -> Option<Url> {
         let attribute =
             |name: &str| tag.attributes.get(name.as_bytes()).map(|value| String::from_utf8_lossy(value));
+        self.has_list |= is_list(&tag.name);
         self.open_lists += isize::from(is_list(&tag.name));
         self.has_content |= matches!(tag.name.as_slice(), b"script" | b"form" | b"img");
         self.asks_for_password |= attribute("type").is_some_and(|kind| kind == "password");
@@ -114,6 +134,12 @@ mod tests {
     }
 
     #[test]
+    fn a_dated_page_has_a_time_for_each_name() {
+        assert!(read("<a href=a>a</a> 01-May-2026 10:15 7").unwrap().is_dated());
+        assert!(!read("<a href=a>a</a><a href=b>b</a> made at 10:15:20").unwrap().is_dated());
+    }
+
+    #[test]
     fn only_links_into_the_directory_itself_count() {
         let page = r#"<a href="?C=N;O=D">Name</a><a href="../">up</a><A HREF="a%20b&amp;c.rpm">a b..&gt;</A><a href="/pub/x/sub/">
             <a href="sub/deep"><a href="https://other.example/pub/x/y"><a href="..%2Fz"><a href="./c:d">"#;
@@ -128,8 +154,9 @@ mod tests {
             "<title>/pub/x/</title>Name",
             "<a href=../>../</a>",
         ] {
-            read(list).expect(list);
+            assert!(!read(list).expect(list).is_blank());
         }
+        assert!(["", "<html></html>"].iter().all(|page| read(page).unwrap().is_blank()));
         for other in [
             "<h1>Releases</h1><a href=../>Home</a>",
             "Try later",

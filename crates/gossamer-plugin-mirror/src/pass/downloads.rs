@@ -1,14 +1,16 @@
 //! Downloads the files that a pass lacks, and stages those that are what was listed.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use futures::{FutureExt as _, TryStreamExt as _, stream};
-use gossamer_egress::DOWNLOADS_MAX;
+use gossamer_egress::{DOWNLOADS_MAX, Fetch};
 use gossamer_sdk::sync::Inventory;
 use gossamer_sdk::{ClientError, PluginError};
-use reqwest::StatusCode;
+use reqwest::{Method, StatusCode};
 use tracing::warn;
 use url::Url;
 
-use super::{Found, Pass, Run};
+use super::{Found, Pass, Run, tag};
 use crate::entry::{Details, Entry, is_index};
 use crate::http::{self, Served};
 use crate::listing::{Download, Listing};
@@ -20,15 +22,17 @@ impl Pass<'_> {
         &self,
         source: &Source,
         listing: &Listing,
+        earlier: Option<&Listing>,
         missing: &Inventory<Entry>,
     ) -> Result<(), PluginError> {
         let entries = stream::iter(missing.values()).err_into();
         if !source.is_rsync() {
-            let download = |entry| self.over_http(source, entry, listing.is_crawled);
+            let download = |entry| self.over_http(source, entry, listing, earlier);
             return entries.try_for_each_concurrent(DOWNLOADS_MAX, download).boxed().await;
         }
         if let Some(base) = &source.http_url {
-            let download = |entry| self.in_place_of_rsync(source, base, entry, missing);
+            let is_failing = AtomicBool::new(false);
+            let download = |entry| self.in_place_of_rsync(source, (base, &is_failing), entry, missing);
             entries.try_for_each_concurrent(DOWNLOADS_MAX, download).boxed().await?;
             if let files @ 1.. = missing.count()? {
                 warn!(
@@ -47,36 +51,73 @@ impl Pass<'_> {
         &self,
         source: &Source,
         mut entry: Entry,
-        is_crawled: bool,
+        listing: &Listing,
+        earlier: Option<&Listing>,
     ) -> Result<(), PluginError> {
-        let url = http::below(&source.url, &entry.path);
+        let Entry { path, details: listed } = entry.clone();
+        let name = source.name(&path);
+        let url = http::below(&source.url, &path);
         let answer = http::get(&self.run.client, &url).await?;
-        let download = match Served::of(&answer, &url) {
-            Served::File(served) if entry.details.fits(served.size) => {
-                // These headers belong to the content, whatever has happened since the HEAD.
-                if is_crawled && served.is_comparable() {
-                    entry.details =
-                        Details { config: source.config, size: served.size.or(entry.details.size), ..served };
-                }
-                Download::Content(http::body(answer))
+        let reason = match Served::of(&answer, &url) {
+            // A cache has sent an older one. To skip it would mix two states, too.
+            Served::File(served)
+                if listing.is_crawled
+                    && is_index(&path)
+                    && (1..listed.modified).contains(&served.modified) =>
+            {
+                return Ok(());
             }
-            Served::File(_) | Served::Directory => Download::Changed,
-            Served::Nothing(reason) => Download::Unreadable(reason),
+            Served::File(served) if listed.fits(served.size) => {
+                // These headers belong to the content, whatever has happened since the HEAD.
+                if listing.is_crawled && served.is_comparable() {
+                    entry.details =
+                        Details { config: source.config, size: served.size.or(listed.size), ..served };
+                    listing.entries.insert(&path, &entry)?;
+                }
+                if self.store(source, entry, Download::Content(http::body(answer))).await? {
+                    return Ok(());
+                }
+                "its download breaks off"
+            }
+            Served::File(_) | Served::Directory => "it has another size than is listed",
+            // No HEAD has come before this.
+            Served::Nothing(remark)
+                if listing.is_crawled
+                    && earlier.is_none()
+                    && http::is_gone(&answer)
+                    && self.staging.is_first().await? =>
+            {
+                self.staging.keep(&tag(&name)?)?;
+                return Ok(self.note(name, Found::Stray(remark))?);
+            }
+            Served::Nothing(reason) => return Ok(self.skip(name, reason)?),
         };
-        self.store(source, entry, download).await.map(drop)
+        listing.failed.insert(&path, &listed)?;
+        // The first time, it may just have changed.
+        if let Some(earlier) = earlier
+            && earlier.failed.get(&path)? == Some(listed)
+        {
+            self.skip(name, reason.to_owned())?;
+        }
+        Ok(())
     }
 
-    /// The web server may be ahead of the daemon or behind it. Then the file stays `missing`.
+    /// The web server may be ahead of the daemon or behind it. Then the file stays `missing`, as all do once the server
+    /// keeps failing.
     async fn in_place_of_rsync(
         &self,
         source: &Source,
-        base: &Url,
+        (base, is_failing): (&Url, &AtomicBool),
         entry: Entry,
         missing: &Inventory<Entry>,
     ) -> Result<(), PluginError> {
+        if is_failing.load(Ordering::Relaxed) {
+            return Ok(());
+        }
         let path = entry.path.clone();
         let url = http::below(base, &path);
-        let answer = http::get(&self.run.client, &url).await?;
+        let answer = http::ask(&self.run.client, Method::GET, &url, Fetch::PATIENT).await?;
+        is_failing.fetch_or(http::is_failing(&answer), Ordering::Relaxed);
         let is_as_listed = match Served::of(&answer, &url) {
             Served::File(Details { modified: 0, size, .. }) => entry.details.fits(size) && !is_index(&path),
             Served::File(Details { modified, size, .. }) => {
@@ -100,7 +141,6 @@ impl Pass<'_> {
         let stored = match download {
             Download::Content(content) => self.staging.blob(content).await,
             Download::Unreadable(reason) => return Ok(self.skip(name, reason).map(|()| false)?),
-            Download::Changed => return Ok(false),
         };
         let (digest, size) = match stored {
             Ok(blob) if details.fits(Some(blob.1)) => blob,

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use gossamer_egress::Fetch;
 
 /// Servers that are asked for one file.
-const SERVERS_MAX: usize = 6;
+pub(super) const SERVERS_MAX: usize = 6;
 
 /// Each server is asked briefly. If none delivers, one whose failure may pass is waited for.
 #[derive(Debug, Default)]

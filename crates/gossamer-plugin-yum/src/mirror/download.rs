@@ -1,6 +1,6 @@
 //! Downloads a file into the registry. If one server breaks off, another continues.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -39,6 +39,10 @@ struct Download {
     /// Bytes received.
     offset: u64,
     attempts: Attempts,
+    /// Servers that have sent a wrong file.
+    avoided: BTreeSet<usize>,
+    /// Servers whose last failure says nothing about the file.
+    down: BTreeMap<usize, FetchError>,
     /// Whether a checksum would reveal that two servers have sent parts of different files.
     is_verified: bool,
     /// The server that is sending, its response, and how many bytes of it we already have.
@@ -73,6 +77,7 @@ pub(super) async fn fetch(
         return Ok((digest, size));
     }
     let mut error = FetchError::NoServer;
+    let mut avoided = BTreeSet::new();
     for _ in 0..MISMATCHES_MAX {
         let report = Report::default();
         report.facts().verifier = checksum.filter(|_| digest.is_none()).map(Checksum::verifier);
@@ -83,6 +88,8 @@ pub(super) async fn fetch(
             size,
             offset: 0,
             attempts: Attempts::default(),
+            avoided: avoided.clone(),
+            down: BTreeMap::new(),
             is_verified: checksum.is_some(),
             sending: None,
             report: report.clone(),
@@ -92,7 +99,20 @@ pub(super) async fn fetch(
             None => registry.push_stream(to, download.into_body()).await,
         };
         let Facts { servers, verifier, ended } = std::mem::take(&mut *report.facts());
-        let pushed = pushed.map_err(|error| ended.map_or_else(|| PluginError::from(error), Into::into))?;
+        avoided.extend(servers.iter().copied());
+        let pushed = match (pushed, ended) {
+            (Ok(pushed), _) => pushed,
+            (Err(_), Some(ended @ FetchError::TooLong { .. })) => {
+                error = ended;
+                continue;
+            }
+            // No other server has it, so those that have sent a wrong one are asked again.
+            (Err(_), Some(ended)) if servers.is_empty() && !avoided.is_empty() && ended.is_about_file() => {
+                avoided.clear();
+                continue;
+            }
+            (Err(error), ended) => return Err(ended.map_or_else(|| error.into(), Into::into)),
+        };
         if digest.is_none_or(|digest| digest == pushed.0) && verifier.is_none_or(Verifier::matches) {
             return Ok(pushed);
         }
@@ -105,6 +125,14 @@ pub(super) async fn fetch(
         }
     }
     Err(error.into())
+}
+
+/// A file is unreadable only if no server that may have it is down.
+fn verdict(lacking: Option<FetchError>, down: Option<FetchError>) -> FetchError {
+    match (lacking, down) {
+        (Some(lacking), Some(down)) => FetchError::Undecided(lacking.into(), down.into()),
+        (lacking, down) => lacking.or(down).unwrap_or(FetchError::NoServer),
+    }
 }
 
 impl Report {
@@ -133,7 +161,7 @@ impl Download {
     }
 
     async fn next(&mut self) -> Result<Option<Bytes>, FetchError> {
-        let mut last = FetchError::NoServer;
+        let mut lacking = None;
         loop {
             let (index, ended) = match &mut self.sending {
                 Some((index, answer, known)) => match answer.chunk().await {
@@ -161,8 +189,12 @@ impl Download {
                     Err(error) => (*index, SendError::lost(answer.url(), &error).into()),
                 },
                 None => {
-                    let Some((index, how)) = self.attempts.next(&self.upstream.ranked()) else {
-                        return Err(last);
+                    let mut ranked = self.upstream.ranked();
+                    if self.avoided.len() < ranked.len() {
+                        ranked.retain(|index| !self.avoided.contains(index));
+                    }
+                    let Some((index, how)) = self.attempts.next(&ranked) else {
+                        return Err(verdict(lacking, self.down.pop_first().map(|(_, error)| error)));
                     };
                     let Err(error) = self.connect(index, how).await else { continue };
                     (index, error)
@@ -173,12 +205,12 @@ impl Download {
             if self.offset > 0 && !self.is_verified {
                 return Err(ended);
             }
-            if !ended.is_about_file() {
+            if ended.is_about_file() {
+                self.down.remove(&index);
+                lacking.get_or_insert(ended);
+            } else {
                 self.attempts.may_pass(index);
-            }
-            // That a server which is down has not delivered it either says less.
-            if !last.is_about_file() {
-                last = ended;
+                self.down.insert(index, ended);
             }
         }
     }
@@ -203,5 +235,17 @@ impl Download {
 impl Drop for Download {
     fn drop(&mut self) {
         self.release();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_is_not_skipped_while_a_server_is_down() {
+        let lacking = || Some(FetchError::TooShort { host: String::new(), path: String::new() });
+        assert!(verdict(lacking(), None).is_about_file());
+        assert!(!verdict(lacking(), Some(FetchError::NoServer)).is_about_file());
     }
 }

@@ -51,6 +51,8 @@ pub(super) struct SyncRun<'a> {
     pub(super) mirrors: &'a Mirrors,
     pub(super) repository: &'a Repository,
     pub(super) upstream: Arc<Upstream>,
+    /// In the last pass, what the pass before has seen.
+    pub(super) earlier: Option<Arc<Upstream>>,
     pub(super) plan: &'a Plan,
     pub(super) progress: &'a Progress,
     pub(super) unreadable: Mutex<Unreadable>,
@@ -114,8 +116,14 @@ impl SyncRun<'_> {
             Ok(is_relocated) => is_relocated,
             Err(error) => return self.unless_changed(error).await,
         };
-        let publication = Publication::check(&[&next.packages, &next.files], |_| false).await?;
+        let publication = Publication::check(&[&next.packages, &next.files], |_| 0).await?;
         let prepared = self.prepare(metadata, is_relocated).await?;
+        // A file may be unreadable just because the upstream has moved on.
+        let is_complete =
+            *self.unreadable.lock().unwrap_or_else(PoisonError::into_inner) == Unreadable::default();
+        if let Some(earlier) = self.earlier.as_ref().filter(|_| is_complete && metadata.is_paired) {
+            self.upstream.accept_repomd(earlier);
+        }
         if let Some(name) = self.upstream.changed(Fetch::PATIENT).await? {
             return Ok(Outcome::Changed(name));
         }
@@ -132,9 +140,14 @@ impl SyncRun<'_> {
         let all = stream::iter(packages.by_path.values()).err_into();
         all.try_for_each_concurrent(DOWNLOADS_MAX, |package| self.stage_package(next, &packages, package))
             .await?;
-        self.stage_tree(&next.files).await?;
-        let unreadable = std::mem::take(&mut *self.unreadable.lock().unwrap_or_else(PoisonError::into_inner));
+        let kept = self.stage_tree(&next.files).await?;
+        for staging in [&next.packages, &next.files] {
+            staging.drop_outdated().await?;
+            staging.keep_undeletable().await?;
+        }
+        let mut unreadable = self.unreadable.lock().unwrap_or_else(PoisonError::into_inner).clone();
         self.plan.safeguards.check_unreadable(&unreadable, total)?;
+        kept.iter().for_each(|(name, reason)| unreadable.add(name, reason));
         self.progress.skipped(unreadable);
         let mut before = 0;
         let mut deleted = 0;

@@ -61,12 +61,13 @@ impl Tree {
 
     pub(super) fn add_extra_files(&mut self, text: &str) {
         let document: Value = serde_json::from_str(text).unwrap_or_default();
-        for entry in document.get("data").and_then(Value::as_array).into_iter().flatten() {
+        let Some(entries) = document.get("data").and_then(Value::as_array) else { return };
+        self.add(EXTRA_FILES, None);
+        for entry in entries {
             let checksum = entry
                 .pointer("/checksums/sha256")
                 .and_then(|hex| Checksum::new("sha256", hex.as_str()?).ok());
             self.add(entry.get("file").and_then(Value::as_str).unwrap_or_default(), checksum);
-            self.add(EXTRA_FILES, None);
         }
     }
 

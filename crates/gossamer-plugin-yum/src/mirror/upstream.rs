@@ -13,7 +13,7 @@ use reqwest::Response;
 use tracing::debug;
 use url::Url;
 
-use super::attempts::Attempts;
+use super::attempts::{Attempts, SERVERS_MAX};
 use super::location::Location;
 use super::sources::{self, Sources};
 use super::walk::Unreadable;
@@ -69,6 +69,9 @@ pub(crate) enum FetchError {
     TooShort { host: String, path: String },
     #[error("cannot read the list of mirrors at {host}: {error}")]
     List { host: String, error: Unreadable },
+    /// One server lacks the file, and one that may have it is down.
+    #[error("{0}, and {1}")]
+    Undecided(Box<Self>, Box<Self>),
     #[error("there is no server")]
     NoServer,
 }
@@ -79,7 +82,7 @@ impl FetchError {
         match self {
             Self::Status { status, .. } => is_refusal(status.code()),
             Self::Checksum { .. } | Self::TooLong { .. } | Self::TooShort { .. } => true,
-            Self::Send(_) | Self::List { .. } | Self::NoServer => false,
+            Self::Send(_) | Self::List { .. } | Self::Undecided(..) | Self::NoServer => false,
         }
     }
 }
@@ -149,12 +152,62 @@ impl Upstream {
         .await
     }
 
+    /// Looks for a file on several servers, so that it counts as there if one has it. Fails if only one that is down may.
+    pub(super) async fn locate(&self, path: &str) -> Result<(), FetchError> {
+        let mut outcome = Ok(());
+        if self.servers.len() == 1 {
+            return outcome;
+        }
+        for index in self.ranked().into_iter().take(SERVERS_MAX) {
+            match self.version(index, path, Fetch::BRIEF).await {
+                Ok(version @ Version::Content(_)) => {
+                    self.note(index, path, version);
+                    return Ok(());
+                }
+                Ok(Version::Absent | Version::Page) => {}
+                Err(error) => {
+                    self.failed(index, &error);
+                    outcome = Err(error);
+                }
+            }
+        }
+        outcome
+    }
+
+    /// The server at which a file was seen.
+    fn holder(&self, path: &str) -> Option<usize> {
+        self.seen()
+            .get(path)
+            .filter(|(_, version)| matches!(version, Version::Content(_)))
+            .map(|(index, _)| *index)
+    }
+
+    /// Stops watching `repomd.xml` and its signature, if all other files are as an `earlier` pass saw them: the upstream
+    /// then had those together with this `repomd.xml`.
+    pub(super) fn accept_repomd(&self, earlier: &Self) {
+        let mut others = self.seen().clone();
+        others.retain(|path, _| !matches!(path.strip_prefix(REPOMD), Some("" | ".asc")));
+        let before =
+            |path| earlier.seen().get::<String>(path).map_or(Version::Absent, |(_, version)| *version);
+        if others.iter().all(|(path, (_, version))| before(path) == *version) {
+            *self.seen() = others;
+        }
+    }
+
     /// A small file that the upstream need not have.
     pub(super) async fn optional(&self, path: &str) -> Result<Option<Bytes>, FetchError> {
+        if let Some(index) = self.holder(path)
+            && let Ok(content) = self.document(index, path, Fetch::BRIEF).await
+        {
+            return Ok(content);
+        }
         self.in_turn(|index, how| self.document(index, path, how)).await
     }
 
     pub(super) async fn has(&self, path: &str) -> Result<bool, FetchError> {
+        if self.holder(path).is_some() {
+            return Ok(true);
+        }
         self.in_turn(|index, how| async move {
             let version = self.version(index, path, how).await?;
             let is_there = version != Version::Absent;
@@ -164,20 +217,22 @@ impl Upstream {
         .await
     }
 
-    /// The refusal of a file, unless the server answers the same for what it does not have.
+    /// The status for a file that this sync has not got, unless the server answers the same for what it does not have.
     pub(super) async fn refusal(&self, path: &str) -> Result<Option<StatusCode>, FetchError> {
-        let status = |path: String| async move {
-            let location = &Location::known(&path);
-            match self.in_turn(|index, how| self.ask(index, location, 0, how)).await {
-                Ok(answer) => Ok(answer.status()),
-                Err(FetchError::Status { status, .. }) if is_refusal(status.code()) => Ok(status.code()),
-                Err(error) => Err(error),
-            }
-        };
-        Ok(match status(path.to_owned()).await? {
-            StatusCode::OK | StatusCode::NOT_FOUND | StatusCode::GONE => None,
-            refusal => (refusal != status(format!("{path}.absent")).await?).then_some(refusal),
+        self.in_turn(|index, how| async move {
+            let status = |path: String| async move {
+                match self.ask(index, &Location::known(&path), 0, how).await {
+                    Ok(answer) => Ok(answer.status()),
+                    Err(FetchError::Status { status, .. }) if is_refusal(status.code()) => Ok(status.code()),
+                    Err(error) => Err(error),
+                }
+            };
+            Ok(match status(path.to_owned()).await? {
+                StatusCode::NOT_FOUND | StatusCode::GONE => None,
+                other => (other != status(format!("{path}.absent")).await?).then_some(other),
+            })
         })
+        .await
     }
 
     /// The page of the repository's directory, if the server has one of a usual size.

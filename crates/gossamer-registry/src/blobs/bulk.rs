@@ -56,7 +56,11 @@ impl Registry {
                 let body = stream::iter([Ok::<_, Cause>(content)]).boxed();
                 self.put_blob(repository, principal, &digest, body).await.map(drop)
             });
-            stream::iter(puts).buffer_unordered(SINGLY_AT_ONCE).boxed().try_collect().await
+            // Each counts as an upload, and the caller may have others.
+            let limits = &self.inner.limits;
+            let at_once =
+                (limits.uploads_max.min(limits.uploads_per_principal_max) / 8).clamp(1, SINGLY_AT_ONCE);
+            stream::iter(puts).buffer_unordered(at_once).boxed().try_collect().await
         })
     }
 

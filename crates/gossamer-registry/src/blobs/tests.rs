@@ -177,3 +177,15 @@ async fn a_blob_without_a_stated_digest_is_stored_whole_and_a_dropped_one_keeps_
     };
     tokio::time::timeout(std::time::Duration::from_secs(60), has_room).await.unwrap();
 }
+
+#[tokio::test]
+async fn blobs_in_bulk_are_all_stored_within_the_limit_of_uploads() {
+    let fixture = Fixture::with(|config| config.limits.uploads_per_principal_max = 2).await;
+    for count in [5, 20] {
+        let contents = (0..count).chain([1]).map(|words| counted(words).into()).collect();
+        fixture.registry.put_blobs(&name("a"), "ada", contents).await.unwrap();
+        for content in (0..count).map(counted) {
+            assert_eq!(read(&fixture, &Digest::sha256(&content), 0..u64::MAX).await, content);
+        }
+    }
+}

@@ -26,8 +26,6 @@ const FLUSH_EVERY: Duration = Duration::from_secs(1);
 pub struct Batch {
     registry: RegistryClient,
     repository: RepositoryName,
-    /// Whether files may be stored in packs, which only a `Staging` can read.
-    packs: bool,
     waiting: Mutex<Waiting>,
     /// Emptied only once it is stored.
     sending: tokio::sync::Mutex<Sending>,
@@ -37,13 +35,15 @@ pub struct Batch {
 struct Waiting {
     blobs: Vec<Bytes>,
     bytes: usize,
-    images: BTreeMap<Tag, Image>,
+    /// Each with whether it may go into a pack.
+    images: BTreeMap<Tag, (Image, bool)>,
 }
 
 #[derive(Debug, Default)]
 struct Sending {
     blobs: Vec<Bytes>,
     images: Vec<(Tag, Image)>,
+    packed: Vec<(Tag, Image)>,
 }
 
 impl Batch {
@@ -51,14 +51,9 @@ impl Batch {
         Self {
             registry: registry.clone(),
             repository: repository.clone(),
-            packs: false,
             waiting: Mutex::default(),
             sending: tokio::sync::Mutex::default(),
         }
-    }
-
-    pub(super) fn packing(self) -> Self {
-        Self { packs: true, ..self }
     }
 
     /// Runs `work`, and flushes every second and at its end: also if it fails, so that the next sync continues from there.
@@ -91,7 +86,12 @@ impl Batch {
 
     /// Points the tag at the image with the next flush, whatever it points at then.
     pub async fn put(&self, tag: Tag, image: Image) -> Result<(), ClientError> {
-        self.waiting().images.insert(tag, image);
+        self.add(tag, image, false).await
+    }
+
+    /// Only a `Staging` can read packs.
+    pub(super) async fn add(&self, tag: Tag, image: Image, may_pack: bool) -> Result<(), ClientError> {
+        self.waiting().images.insert(tag, (image, may_pack));
         self.make_room().await
     }
 
@@ -120,7 +120,11 @@ impl Batch {
             self.send(&mut sending).await?; // what a call has left that failed or was dropped
             if is_due(&self.waiting()) {
                 let Waiting { blobs, images, bytes: _ } = std::mem::take(&mut *self.waiting());
-                *sending = Sending { blobs, images: images.into_iter().collect() };
+                sending.blobs = blobs;
+                for (tag, (image, may_pack)) in images {
+                    let list = if may_pack { &mut sending.packed } else { &mut sending.images };
+                    list.push((tag, image));
+                }
             }
             self.send(&mut sending).await
         })
@@ -129,11 +133,9 @@ impl Batch {
     async fn send(&self, sending: &mut Sending) -> Result<(), ClientError> {
         self.registry.put_blobs(&self.repository, &sending.blobs).await?;
         sending.blobs.clear();
-        if self.packs {
-            try_join_all(sending.images.chunks(pack::FILES_MAX).map(|images| self.send_pack(images))).await?;
-        } else {
-            self.registry.put_images(&self.repository, &sending.images).await?;
-        }
+        try_join_all(sending.packed.chunks(pack::FILES_MAX).map(|images| self.send_pack(images))).await?;
+        sending.packed.clear();
+        self.registry.put_images(&self.repository, &sending.images).await?;
         sending.images.clear();
         Ok(())
     }

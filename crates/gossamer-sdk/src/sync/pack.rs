@@ -21,7 +21,7 @@ const FILES_MIN: usize = 16;
 pub(super) const FILES_MAX: usize = 225;
 
 /// A tag with its manifest, byte for byte.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Stored {
     pub(super) tag: Tag,
     pub(super) digest: Digest,
@@ -81,6 +81,18 @@ pub(super) fn unpack(entry: &TagEntry, content: &[u8]) -> Vec<Stored> {
 }
 
 impl Stored {
+    pub(super) fn of(tag: &Tag, image: &Image) -> io::Result<Self> {
+        let content = String::from_utf8(image.manifest().into()).map_err(io::Error::other)?;
+        let media_type = media_type::IMAGE_MANIFEST.parse().map_err(io::Error::other)?;
+        Ok(Self {
+            tag: tag.clone(),
+            digest: Digest::sha256(content.as_bytes()),
+            media_type,
+            content,
+            is_packed: false,
+        })
+    }
+
     pub(super) fn entry(&self) -> io::Result<TagEntry> {
         let manifest =
             Manifest::parse(self.content.as_bytes(), Some(&self.media_type)).map_err(io::Error::other)?;

@@ -18,6 +18,7 @@ const NAMED_IN_ERROR_MAX: usize = 5;
 pub struct Safeguards {
     delete_percent_max: u8,
     skips_unreadable: bool,
+    is_deletion_confirmed: bool,
 }
 
 /// The files and directories of an upstream that a sync cannot read.
@@ -35,7 +36,11 @@ impl Safeguards {
     /// From the settings of these names.
     pub fn new(max_delete_percent: Option<u8>, skip_unreadable: bool) -> Result<Self, ApiError> {
         match max_delete_percent.unwrap_or(DELETE_PERCENT_DEFAULT) {
-            delete_percent_max @ ..=100 => Ok(Self { delete_percent_max, skips_unreadable: skip_unreadable }),
+            delete_percent_max @ ..=100 => Ok(Self {
+                delete_percent_max,
+                skips_unreadable: skip_unreadable,
+                is_deletion_confirmed: false,
+            }),
             _ => Err(ApiError::InvalidArgument("max_delete_percent must be 0 to 100".to_owned())),
         }
     }
@@ -46,7 +51,13 @@ impl Safeguards {
         Self {
             delete_percent_max: if allow_deletions { 100 } else { self.delete_percent_max },
             skips_unreadable: self.skips_unreadable || skip_unreadable,
+            is_deletion_confirmed: self.is_deletion_confirmed || allow_deletions,
         }
+    }
+
+    /// Whether the user has allowed the deletions of this very sync.
+    pub fn is_deletion_confirmed(self) -> bool {
+        self.is_deletion_confirmed
     }
 
     /// Refuses to delete so many of the files that were there `before`, with so many there `after` the sync.
@@ -65,8 +76,13 @@ impl Safeguards {
 
     /// Refuses to go on without these of the upstream's `total` files.
     pub fn check_unreadable(self, unreadable: &Unreadable, total: u64) -> Result<(), String> {
+        self.check_hidden(unreadable, unreadable.count, total)
+    }
+
+    /// The same, where they stand for `hidden` files, since some are directories.
+    pub fn check_hidden(self, unreadable: &Unreadable, hidden: u64, total: u64) -> Result<(), String> {
         let count = unreadable.count;
-        let advice = if count >= FILES_MIN && count * 2 > total {
+        let advice = if hidden >= FILES_MIN && hidden * 2 > total {
             "That is too much of it to skip: check the upstream and the credentials for it"
         } else if count > 0 && !self.skips_unreadable {
             "To publish the rest and keep the old copies, sync with --skip-unreadable (in the API: skip_unreadable)"

@@ -4,6 +4,8 @@
 
 mod prune;
 mod publication;
+#[cfg(test)]
+mod tests;
 
 use std::io;
 use std::sync::atomic::AtomicBool;
@@ -33,7 +35,7 @@ pub struct Staging {
     before: OnceCell<Before>,
     wanted: Inventory<State>,
     /// The manifest that is meant, where packs may have several for a tag. Without one, it is that of the tag itself.
-    chosen: Inventory<Digest>,
+    chosen: Inventory<(Tag, Digest)>,
     /// Whether tags were moved without a commit, so that nothing collects their old manifests.
     has_pushed_singly: AtomicBool,
 }
@@ -59,7 +61,7 @@ impl Staging {
             context: context.clone(),
             registry: context.registry.clone(),
             target: target.clone(),
-            batch: Batch::new(&context.registry, &staged).packing(),
+            batch: Batch::new(&context.registry, &staged),
             chosen: Inventory::new(context)?,
             staged,
             before: OnceCell::new(),
@@ -88,8 +90,10 @@ impl Staging {
 
     /// Like [`put`](Self::put), and much faster for many files, but not durable at once.
     pub async fn add(&self, tag: Tag, image: Image) -> Result<(), PluginError> {
-        self.chosen.insert(tag.as_str(), &Digest::sha256(&image.manifest()))?;
-        Ok(self.batch.put(tag, image).await?)
+        self.chosen.insert(tag.as_str(), &(tag.clone(), Digest::sha256(&image.manifest())))?;
+        // A file's own tag hides its versions in packs, so it has to be the newest.
+        let may_pack = self.before().await?.staged.get(tag.as_str())?.is_none_or(|stored| stored.is_packed);
+        Ok(self.batch.add(tag, image, may_pack).await?)
     }
 
     /// Declares a tag part of the next state. Returns true if it has to be [`put`](Self::put), because neither the
@@ -122,7 +126,7 @@ impl Staging {
         self.wanted.insert(tag.as_str(), &state)?;
         let staged = staged.get(tag.as_str())?.map(|stored| stored.entry()).transpose()?;
         let Some(entry) = staged.filter(|entry| is_current(&entry.manifest)) else { return Ok(None) };
-        self.chosen.insert(tag.as_str(), &entry.digest)?;
+        self.chosen.insert(tag.as_str(), &(entry.tag, entry.digest))?;
         Ok(Some(entry.manifest))
     }
 
@@ -132,8 +136,12 @@ impl Staging {
     }
 
     pub async fn put(&self, tag: &Tag, image: &Image) -> Result<(), ClientError> {
-        self.chosen.remove(tag.as_str()).map_err(|_| ClientError::Nonsense("cannot note a staged file"))?;
-        self.registry.put_image(&self.staged, tag, image, Precondition::Anything).await.map(drop)
+        self.registry.put_image(&self.staged, tag, image, Precondition::Anything).await?;
+        let noted = Stored::of(tag, image).and_then(|stored| {
+            self.chosen.insert(tag.as_str(), &(tag.clone(), stored.digest))?;
+            self.before.get().map_or(Ok(()), |before| before.staged.insert(tag.as_str(), &stored))
+        });
+        noted.map_err(|_| ClientError::Nonsense("cannot note a staged file"))
     }
 
     /// Whether no earlier sync has published or staged anything.
@@ -144,10 +152,13 @@ impl Staging {
 
     /// Whether the next state is the published one.
     pub async fn is_unchanged(&self) -> Result<bool, PluginError> {
-        let mut published = self.before().await?.published.values();
-        let stays = |stored: Stored| self.is_wanted(&stored.tag);
-        Ok(self.changes()? == 0
-            && published.try_fold(true, |all, stored| io::Result::Ok(all && stays(stored?)?))?)
+        Ok(self.changes().await? == 0 && !self.has_removals().await?)
+    }
+
+    /// The manifest that a tag had before this sync.
+    pub async fn published_at(&self, tag: &Tag) -> Result<Option<Manifest>, PluginError> {
+        let stored = self.before().await?.published.get(tag.as_str())?;
+        Ok(stored.map(|stored| stored.entry()).transpose()?.map(|entry| entry.manifest))
     }
 
     /// Whether a tag is part of the next state.
@@ -162,14 +173,30 @@ impl Staging {
         Ok(Box::new(self.before().await?.published.values().map(|stored| stored?.entry())))
     }
 
-    /// Adds the new tags, and then moves the others: those are often indexes, which name the new ones.
+    /// Adds the new tags, and then moves the others: those are often indexes, which name the new ones. A tag that was
+    /// wanted but not put stays as it is.
     pub async fn publish(&self) -> Result<(), PluginError> {
-        Publication::check(&[self], |_| false).await?.publish(&Progress::default()).await
+        Publication::of_staged(self).await?.publish(&Progress::default()).await
     }
 
     /// The number of tags that have to be published.
-    fn changes(&self) -> io::Result<u64> {
-        self.wanted.values().map(|state| Ok(u64::from(state? != State::Unchanged))).sum()
+    async fn changes(&self) -> io::Result<u64> {
+        let mut count = 0;
+        for state in self.wanted.values() {
+            count += u64::from(state? != State::Unchanged);
+            tokio::task::consume_budget().await;
+        }
+        Ok(count)
+    }
+
+    async fn has_removals(&self) -> Result<bool, PluginError> {
+        for stored in self.before().await?.published.values() {
+            if !self.is_wanted(&stored?.tag)? {
+                return Ok(true);
+            }
+            tokio::task::consume_budget().await;
+        }
+        Ok(false)
     }
 
     async fn before(&self) -> Result<&Before, PluginError> {

@@ -5,10 +5,11 @@ import functools
 import http.server
 import pathlib
 import subprocess
+from typing import BinaryIO
 
 
 class Files(http.server.SimpleHTTPRequestHandler):
-    def send_head(self):
+    def send_head(self) -> BinaryIO | None:
         fault = "faults/" + self.path[1:].replace("/", "_")
         if self.command == "GET" and pathlib.Path(fault).is_file():
             subprocess.run(["sh", fault], check=False)

@@ -1,5 +1,7 @@
 //! Stages the files besides packages and metadata, and keeps those of which the upstream does not say that they are gone.
 
+use std::collections::BTreeMap;
+
 use gossamer_sdk::PluginError;
 use gossamer_sdk::sync::Staging;
 
@@ -9,12 +11,17 @@ use crate::mirror::location::Location;
 use crate::mirror::tree::{EXTRA_FILES, TREEINFO, Tree};
 
 impl SyncRun<'_> {
-    pub(super) async fn stage_tree(&self, staging: &Staging) -> Result<(), PluginError> {
+    /// Returns the files that stay because a server that may have them is down, each with its error.
+    pub(super) async fn stage_tree(&self, staging: &Staging) -> Result<Vec<(String, String)>, PluginError> {
         let mut published = Vec::new();
         for entry in staging.published().await? {
             let entry = entry?;
             let name = title(&entry).to_owned();
             published.extend((!name.ends_with(".rpm")).then_some((entry.tag, name)));
+        }
+        let mut undecided = BTreeMap::new();
+        for (_, name) in &published {
+            undecided.extend(self.upstream.locate(name).await.err().map(|error| (name, error)));
         }
         let mut tree = self.tree().await?;
         // The page that has linked to a key may be another one now.
@@ -29,23 +36,28 @@ impl SyncRun<'_> {
                 self.stage(staging, path, wanted, Kind::File).await?;
             }
         }
+        let mut kept = Vec::new();
         let mut is_list_unreadable = false;
         for (tag, name) in &published {
             let is_list = TREEINFO.contains(&name.as_str()) || name == EXTRA_FILES;
-            if (is_list || tree.0.contains_key(name))
-                && !staging.is_wanted(tag)?
-                && let Some(reason) = self.doubt_removal(name).await?
-            {
-                self.skip(staging, tag, name, &reason)?;
-                is_list_unreadable |= is_list;
+            if !(is_list || tree.0.contains_key(name)) || staging.is_wanted(tag)? {
+                continue;
             }
+            if let Some(status) = self.upstream.refusal(name).await? {
+                let content = if status.is_success() { ", but not with this file" } else { "" };
+                self.skip(staging, tag, name, &format!("the upstream answered {status}{content}"))?;
+            } else if let Some(error) = undecided.get(name) {
+                staging.keep(tag)?;
+                kept.push((name.clone(), error.to_string()));
+            }
+            is_list_unreadable |= is_list && staging.is_wanted(tag)?;
         }
         for (tag, _) in &published {
             if is_list_unreadable && !staging.is_wanted(tag)? {
                 staging.keep(tag)?;
             }
         }
-        Ok(())
+        Ok(kept)
     }
 
     async fn tree(&self) -> Result<Tree, PluginError> {
@@ -59,16 +71,5 @@ impl SyncRun<'_> {
         tree.add_extra_files(&text(self.upstream.optional(EXTRA_FILES).await?));
         tree.add_keys(&text(self.upstream.page().await));
         Ok(tree)
-    }
-
-    /// Why a file that this sync has not got may still be there.
-    async fn doubt_removal(&self, name: &str) -> Result<Option<String>, PluginError> {
-        if TREEINFO.contains(&name)
-            && self.upstream.has(name).await?
-            && !self.upstream.has(&format!("{name}.absent")).await?
-        {
-            return Ok(Some("it is empty, or something else is sent in its place".to_owned()));
-        }
-        Ok(self.upstream.refusal(name).await?.map(|status| format!("the upstream answered {status}")))
     }
 }

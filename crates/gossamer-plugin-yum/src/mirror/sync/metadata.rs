@@ -7,7 +7,7 @@ use std::io::BufWriter;
 use axum::body::Body;
 use bytes::Bytes;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
-use gossamer_egress::DOWNLOADS_MAX;
+use gossamer_egress::{DOWNLOADS_MAX, Fetch};
 use gossamer_sdk::{BodyReader, Descriptor, Digest, PluginError, Reference};
 use time::OffsetDateTime;
 use tokio_util::io::ReaderStream;
@@ -33,6 +33,8 @@ pub(super) struct Metadata {
     /// The same files under the upstream's names.
     pub(super) layers: Vec<Descriptor>,
     is_in_repodata: bool,
+    /// Whether the signature, or the lack of one, is known to belong to the document.
+    pub(super) is_paired: bool,
 }
 
 /// What is to be published.
@@ -52,6 +54,12 @@ impl SyncRun<'_> {
     pub(super) async fn fetch_metadata(&self) -> Result<Metadata, PluginError> {
         let (document, signature) = self.upstream.repomd().await?;
         self.verify(&document, signature.as_ref()).await?;
+        let is_paired = self.earlier.is_some()
+            && match signature {
+                Some(_) if self.plan.keys.is_some() => true,
+                None if !self.must_be_signed().await? => true,
+                Some(_) | None => self.upstream.changed(Fetch::PATIENT).await?.is_none(),
+            };
         let listed = index::files(&document)
             .map_err(|error| format!("cannot use the upstream's repomd.xml: {error}"))?;
         let is_in_repodata = listed
@@ -60,7 +68,7 @@ impl SyncRun<'_> {
         let files =
             stream::iter(listed).map(|(kind, file)| self.fetch_record(kind, file)).buffered(DOWNLOADS_MAX);
         let (records, layers) = files.try_collect::<Vec<_>>().await?.into_iter().unzip();
-        Ok(Metadata { document, signature, records, layers, is_in_repodata })
+        Ok(Metadata { document, signature, records, layers, is_in_repodata, is_paired })
     }
 
     async fn fetch_record(

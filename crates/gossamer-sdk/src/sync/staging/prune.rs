@@ -11,6 +11,7 @@ use tracing::info;
 use super::Staging;
 use crate::client::copy::may_succeed_singly;
 use crate::sync::Inventory;
+use crate::sync::pack::unpack;
 use crate::{ClientError, Digest, PluginError, Reference, RepositoryName, Tag};
 
 /// Deletions that are sent concurrently.
@@ -34,12 +35,63 @@ impl Staging {
         }
     }
 
+    /// If the registry deletes nothing, makes all that is published part of the next state.
+    pub async fn keep_undeletable(&self) -> Result<(), PluginError> {
+        // No manifest is empty, so this only asks.
+        let nothing = Reference::Digest(Digest::sha256(b""));
+        if self.has_removals().await?
+            && self.registry.delete(&self.staged, &nothing).await.is_err_and(|error| keeps_all(&error))
+        {
+            info!(repository = %self.target, "The registry does not delete anything, so what the upstream has removed stays");
+            for stored in self.before().await?.published.values() {
+                let tag = stored?.tag;
+                if !self.is_wanted(&tag)? {
+                    self.keep(&tag)?;
+                }
+                tokio::task::consume_budget().await;
+            }
+        }
+        Ok(())
+    }
+
+    /// Once all tags are declared: deletes what failed syncs have staged and this one does not need.
+    pub fn drop_outdated(&self) -> BoxFuture<'_, Result<(), PluginError>> {
+        Box::pin(async move {
+            if self.before().await?.staged.count()? == 0 {
+                return Ok(());
+            }
+            self.batch.flush().await?;
+            let mut after = None;
+            loop {
+                let page = self.registry.originals(&self.staged, after.as_ref()).await?;
+                let Some((last, _)) = page.last() else { return Ok(()) };
+                after = Some(last.tag.clone());
+                let mut gone = Vec::new();
+                for (entry, content) in &page {
+                    let mut is_needed = false;
+                    for stored in unpack(entry, content) {
+                        is_needed |= self
+                            .chosen
+                            .get(stored.tag.as_str())?
+                            .is_some_and(|(_, chosen)| chosen == stored.digest);
+                    }
+                    gone.extend((!is_needed).then_some(Reference::Digest(entry.digest)));
+                }
+                match self.delete(&self.staged, gone).await {
+                    Err(error) if keeps_all(&error) => return Ok(()),
+                    deleted => deleted?,
+                }
+            }
+        })
+    }
+
     fn delete_others(&self) -> BoxFuture<'_, Result<(), PluginError>> {
         Box::pin(async move {
             let dropped = Inventory::new(&self.context)?;
             for stored in self.before().await?.published.values() {
                 let digest = stored?.digest;
                 dropped.insert(digest.as_bytes(), &digest)?;
+                tokio::task::consume_budget().await;
             }
             let mut after = None;
             loop {

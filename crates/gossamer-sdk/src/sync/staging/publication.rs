@@ -13,7 +13,7 @@ use crate::client::copy::{Checked, Original, copy_of, may_succeed_singly};
 use crate::layout::TITLE;
 use crate::sync::pack::{Stored, unpack};
 use crate::sync::{Inventory, Progress};
-use crate::{ClientError, PluginError, Precondition, TagEntry};
+use crate::{PluginError, Precondition, TagEntry};
 
 /// Staged changes that are complete, and that rights, admission and quotas allow.
 #[derive(Debug)]
@@ -24,7 +24,7 @@ struct Part<'a> {
     staging: &'a Staging,
     /// New files, then those that replace others, then indexes. New ones are sorted by tag, in which order tables take
     /// them fastest, and the others by name, so that a directory's files change together.
-    due: Inventory<Stored>,
+    due: Inventory<(u8, Stored)>,
     /// How many of them change what clients use already.
     switching: usize,
 }
@@ -32,19 +32,33 @@ struct Part<'a> {
 // === impl Publication ===
 
 impl<'a> Publication<'a> {
-    /// Publishes nothing yet. A file whose name `is_index` names others, and so comes last.
+    /// Publishes nothing yet. Files come after those that they name: `index_level` is 0 for one that names none.
     pub fn check(
         parts: &[&'a Staging],
-        is_index: fn(&str) -> bool,
+        index_level: fn(&str) -> u8,
     ) -> BoxFuture<'a, Result<Self, PluginError>> {
         let stagings = parts.to_vec();
         Box::pin(async move {
             let mut checked = Checked::default();
             let mut parts = Vec::new();
             for staging in stagings {
-                parts.push(Part::check(staging, is_index, &mut checked).await?);
+                parts.push(Part::check(staging, staging.changes().await?, index_level, &mut checked).await?);
             }
             Ok(Self(parts))
+        })
+    }
+
+    /// Does not miss the tags for which nothing was staged.
+    pub(super) fn of_staged(staging: &'a Staging) -> BoxFuture<'a, Result<Self, PluginError>> {
+        Box::pin(async move {
+            let mut expected = 0;
+            for chosen in staging.chosen.values() {
+                expected += u64::from(
+                    staging.wanted.get(chosen?.0.as_str())?.is_some_and(|state| state != State::Unchanged),
+                );
+                tokio::task::consume_budget().await;
+            }
+            Ok(Self(vec![Part::check(staging, expected, |_| 0, &mut Checked::default()).await?]))
         })
     }
 
@@ -81,7 +95,8 @@ impl<'a> Publication<'a> {
 impl<'a> Part<'a> {
     async fn check(
         staging: &'a Staging,
-        is_index: fn(&str) -> bool,
+        expected: u64,
+        index_level: fn(&str) -> u8,
         checked: &mut Checked,
     ) -> Result<Self, PluginError> {
         let Staging { registry, staged, target, .. } = staging;
@@ -94,13 +109,13 @@ impl<'a> Part<'a> {
             after = Some(last.tag.clone());
             let mut entries = Vec::new();
             for stored in page.iter().flat_map(|(entry, content)| unpack(entry, content)) {
-                let Some(entry) = part.add(&stored, is_index)? else { continue };
+                let Some(entry) = part.add(&stored, index_level)? else { continue };
                 entries.push(entry);
                 checked.unstored.extend(stored.is_packed.then_some((stored.tag, stored.content)));
             }
             registry.check_copies((staged, target), &entries, |_| true, checked).await?;
         }
-        match staging.changes()?.saturating_sub(part.due.count()?) {
+        match expected.saturating_sub(part.due.count()?) {
             0 => Ok(part),
             lost => Err(format!(
                 "{staged} lacks {lost} of the files of this sync: check that no retention rule applies to it"
@@ -110,9 +125,9 @@ impl<'a> Part<'a> {
     }
 
     /// None if it is no change of this sync, or is due already.
-    fn add(&mut self, stored: &Stored, is_index: fn(&str) -> bool) -> io::Result<Option<TagEntry>> {
+    fn add(&mut self, stored: &Stored, index_level: fn(&str) -> u8) -> io::Result<Option<TagEntry>> {
         let tag = stored.tag.as_str();
-        if !self.staging.chosen.get(tag)?.map_or(!stored.is_packed, |chosen| chosen == stored.digest) {
+        if !self.staging.chosen.get(tag)?.map_or(!stored.is_packed, |(_, chosen)| chosen == stored.digest) {
             return Ok(None);
         }
         let entry = stored.entry()?;
@@ -120,16 +135,16 @@ impl<'a> Part<'a> {
         let name = title.map_or("", String::as_str);
         let (rank, name) = match self.staging.wanted.get(tag)? {
             None | Some(State::Unchanged) => return Ok(None),
-            Some(_) if is_index(name) => (2, name),
+            Some(_) if index_level(name) > 0 => (index_level(name).saturating_add(1), name),
             Some(State::Replaces) => (1, name),
             Some(State::New) => (0, ""),
         };
-        let key = format!("{rank}{name} {tag}");
+        let key = format!("{rank:03}{name} {tag}");
         if self.due.get(&key)?.is_some() {
             return Ok(None);
         }
         self.switching += usize::from(rank > 0);
-        self.due.insert(key, stored).map(|()| Some(entry))
+        self.due.insert(key, &(rank, stored.clone())).map(|()| Some(entry))
     }
 
     /// None if they do not fit into one commit with the files that switch.
@@ -140,6 +155,7 @@ impl<'a> Part<'a> {
             if !self.staging.is_wanted(&tag)? {
                 deletions.push(deletion(tag, digest)?);
             }
+            tokio::task::consume_budget().await;
             if deletions.len() + self.switching > Commit::CHANGES_MAX {
                 return Ok(None);
             }
@@ -161,18 +177,17 @@ impl<'a> Part<'a> {
             let deletions = if left == 0 { std::mem::take(&mut deletions) } else { Vec::new() };
             if !self.commit(&copies, deletions).await? {
                 progress.begin_switch().await?;
-                let copies = copies.iter().map(original).collect::<io::Result<_>>()?;
-                self.push_singly(copies).await?;
+                self.push_singly(&copies).await?;
             }
         }
         Ok(())
     }
 
     /// False if the cores cannot make these changes in one commit.
-    async fn commit(&self, copies: &[Stored], deletions: Vec<Change>) -> Result<bool, PluginError> {
+    async fn commit(&self, copies: &[(u8, Stored)], deletions: Vec<Change>) -> Result<bool, PluginError> {
         let Staging { registry, staged, target, .. } = self.staging;
         let mut commit = Commit::default();
-        for stored in copies {
+        for (_, stored) in copies {
             let original = original(stored)?;
             let TagEntry { tag, manifest, .. } = &original.0;
             let change = if stored.is_packed {
@@ -200,14 +215,15 @@ impl<'a> Part<'a> {
         Ok(true)
     }
 
-    async fn push_singly(&self, copies: Vec<Original>) -> Result<(), ClientError> {
-        let Staging { registry, staged, target, wanted, has_pushed_singly, .. } = self.staging;
+    async fn push_singly(&self, copies: &[(u8, Stored)]) -> Result<(), PluginError> {
+        let Staging { registry, staged, target, has_pushed_singly, .. } = self.staging;
         has_pushed_singly.store(true, Ordering::Relaxed);
-        let (new, others) = copies
-            .into_iter()
-            .partition(|(entry, ..)| matches!(wanted.get(entry.tag.as_str()), Ok(Some(State::New))));
-        registry.copy_singly((staged, target), new).await?;
-        registry.copy_singly((staged, target), others).await
+        let ranks: Vec<_> = copies.chunk_by(|one, next| one.0 == next.0).collect();
+        for rank in ranks {
+            let copies = rank.iter().map(|(_, stored)| original(stored)).collect::<io::Result<_>>()?;
+            registry.copy_singly((staged, target), copies).await?;
+        }
+        Ok(())
     }
 }
 
