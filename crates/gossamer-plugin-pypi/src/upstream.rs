@@ -113,6 +113,11 @@ impl Upstreams {
     }
 }
 
+/// Whether the body ends with its connection, so that a break looks like its end.
+fn is_unframed(answer: &reqwest::Response) -> bool {
+    answer.content_length().is_none() && !answer.headers().contains_key(reqwest::header::TRANSFER_ENCODING)
+}
+
 /// What a client is told if the upstream has not sent something, with its answer if there was one.
 fn refusal(status: Option<&Status>) -> ApiError {
     match (status.and_then(Status::withheld), status.map(Status::code)) {

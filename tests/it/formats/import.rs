@@ -68,20 +68,22 @@ fn every_kind_of_manifest_arrives_and_so_do_referrers_that_came_later() {
         for kind in blobs manifests; do for digest in $(jq -r .digest $kind); do curl -fsS {CORE}/v2/app/$kind/$digest; done; done"#));
     world.write("rules", "/app/referrers/ 403");
     world.refuses(&import, "403 Forbidden for its referrers");
+    world.write("rules", "/app/tags/ 404");
+    world.refuses(&import, "not that of a registry");
 }
 
 #[test]
 fn keys_mirrors_snapshots_and_referrers_arrive() {
     let Some(world) = World::new(&["dnf", "createrepo_c", "oras"]) else { return };
     let Some(packager) = Packager::find(&world.path("packager")) else { return };
-    let world = world.with_web().with_core("", &["yum", "mirror"]);
-    let dev = "unshare --pid --fork --mount-proc --kill-child gossamer dev --listen 127.0.0.1:6000 --instances 1 --plugins yum,mirror";
+    let world = world.with_web().with_core("", &["yum", "mirror", "static"]);
+    let dev = "unshare --pid --fork --mount-proc --kill-child gossamer dev --listen 127.0.0.1:6000 --instances 1 --plugins yum,mirror,static";
     let source = world.listen("source", 6000, dev);
     let signed = packager.sign(Rpm::new("a", "1.0"));
     world.write(signed.file(), signed.content);
     world.write("key.asc", packager.public_key());
     world.rpm("www/epel", "b", "1.0");
-    world.until(HOST, "gossamer --address 127.0.0.1:6000 mesh plugins --output json | jq -e '[.plugins[].instances[].state] == [\"admitted\", \"admitted\"]'");
+    world.until(HOST, "gossamer --address 127.0.0.1:6000 mesh plugins --output json | jq -e '[.plugins[].instances[].state] == [\"admitted\", \"admitted\", \"admitted\"]'");
     world.sh("export GOSSAMER_ADDRESS=127.0.0.1:6000; createrepo_c www/epel
         gossamer yum settings own --key key.asc; gossamer push yum --repo own a-*.rpm; gossamer repo snapshot yum/own yum/then
         gossamer yum mirror epel https://mirror.example.org/epel; gossamer yum sync epel
@@ -91,6 +93,7 @@ fn keys_mirrors_snapshots_and_referrers_arrive() {
     // A user who could mark a repository as a snapshot could keep everyone from writing to it.
     world.refuses("gossamer import 127.0.0.1:6000", "only its plugin makes a snapshot");
     world.sh("GOSSAMER_TOKEN_FILE=admin.token gossamer import 127.0.0.1:6000");
+    retention_deletes_nothing_in_silence(&world);
     drop(source);
     for (repository, package) in [("own", "a"), ("then", "a"), ("epel", "b")] {
         world.eventually(&format!("ROOT={repository} dnf -y --refresh --nogpgcheck --repofrompath=r,{CORE}/artifacts/yum/{repository}/repo install {package}"));
@@ -111,4 +114,23 @@ fn keys_mirrors_snapshots_and_referrers_arrive() {
             .sh("oras discover --plain-http -u bob -p a-long-password 127.0.0.1:5000/app:1")
             .contains("example/report")
     );
+}
+
+fn retention_deletes_nothing_in_silence(world: &World) {
+    world.sh("touch app-1.1 app-1.2 app-1.3; gossamer push static --repo ours app-1.1; gossamer push static --repo few app-1.3
+        gossamer repo keep static/few 1; export GOSSAMER_ADDRESS=127.0.0.1:6000
+        for name in ours few same; do gossamer push static --repo $name app-1.2 app-1.3; gossamer repo keep static/$name 2; done");
+    let import = "gossamer import 127.0.0.1:6000";
+    assert!(
+        world
+            .sh(&format!("{import} artifacts/static/ours artifacts/static/same 2>&1"))
+            .contains("would delete app-1.1")
+    );
+    for (name, kept) in [("ours", 0), ("same", 2)] {
+        let setting = world.get(&format!(
+            "/artifacts/static/api/v1/repository/retention?repository=artifacts/static/{name}"
+        ));
+        assert_eq!(setting, format!(r#"{{"keep_versions":{kept}}}"#));
+    }
+    world.refuses(&format!("{import} artifacts/static/few"), "deletes app-1.2 here");
 }

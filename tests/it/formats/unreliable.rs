@@ -59,6 +59,9 @@ fn the_cache_import_the_installer_and_pypi_get_what_the_upstream_has() {
     world.eventually(
         "GOSSAMER_TOKEN_FILE=admin.token gossamer doctor | grep 'changed there during its download'",
     );
+    world.write("rules", "three.*whl 200");
+    world.refuses(&format!("{install} three"), "502");
+    world.write("rules", "");
     world.sh(&format!("{install} three"));
     world.eventually("GOSSAMER_TOKEN_FILE=admin.token gossamer doctor --output json | jq -ne 'input | all(.findings[]; .cause != \"upstream-failing\")'");
 }

@@ -13,7 +13,25 @@ use crate::{SendError, Status, read};
 /// All pages of a list together: millions of names.
 const LIST_BYTES_MAX: usize = 256 << 20;
 
+const ERROR_BYTES_MAX: usize = 1 << 20;
+
 impl RemoteRegistry {
+    /// Fails if a 404 for this repository is the page of a proxy that has lost its route. A registry answers in JSON.
+    pub async fn ensure_routed(&self, repository: &str) -> Result<(), SendError> {
+        let answer =
+            self.fetch(Method::GET, &format!("/v2/{repository}/tags/list?n=1"), |request| request).await?;
+        if answer.status() != StatusCode::NOT_FOUND {
+            return Ok(());
+        }
+        match read(answer, ERROR_BYTES_MAX).await?.trim_ascii().first() {
+            None | Some(b'{') => Ok(()),
+            Some(_) => Err(SendError::answer(
+                &self.base,
+                format!("its 404 for {repository} is not that of a registry"),
+            )),
+        }
+    }
+
     /// What all pages of a list have under `key`, or the status with which the first was refused. Never a part of it.
     pub async fn list<T: DeserializeOwned>(
         &self,

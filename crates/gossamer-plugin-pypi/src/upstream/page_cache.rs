@@ -11,7 +11,7 @@ use gossamer_sdk::{Chain, Descriptor, Digest, Image, Precondition, Reference};
 use reqwest::{Method, StatusCode, header};
 use tracing::warn;
 
-use super::{CONFIG_TYPE, Setting, Upstreams, refusal, tag};
+use super::{CONFIG_TYPE, Setting, Upstreams, is_unframed, refusal, tag};
 use crate::error::ApiError;
 use crate::names::Place;
 use crate::page::{PAGE_BYTES_MAX, ProjectPage};
@@ -62,6 +62,10 @@ enum NoAnswer {
     Downgrade,
     #[error("its page no longer lists any file")]
     Blank,
+    #[error("it answers 404 even for its list of projects")]
+    Unrouted,
+    #[error("its page is cut off")]
+    CutOff,
     #[error("it answered {0}")]
     Status(Status),
     #[error("its page is neither HTML nor JSON as specified by PEP 691")]
@@ -117,6 +121,9 @@ impl Upstreams {
             {
                 Err(NoAnswer::Blank)
             }
+            (Ok(Answer::Nothing), Some(_)) if self.is_unrouted(place, setting).await => {
+                Err(NoAnswer::Unrouted)
+            }
             (answer, _) => answer,
         };
         let failure = answer.as_ref().err().map(|error| format!("{}: {}", place.project, Chain(error)));
@@ -135,6 +142,16 @@ impl Upstreams {
                 (last.ok_or_else(|| refusal(status)), SILENCE_FRESH)
             }
         })
+    }
+
+    /// A proxy whose index is away may answer 404 to everything, which must not pass for a deletion.
+    async fn is_unrouted(&self, place: &Place, setting: &Setting) -> bool {
+        let (client, root) = (self.client_for(place), setting.document.page(&place.project));
+        let Some(request) = root.and_then(|page| client.request(Method::HEAD, &page.join("..").ok()?).ok())
+        else {
+            return false;
+        };
+        client.fetch(request, Fetch::BRIEF).await.is_ok_and(|answer| answer.status() == StatusCode::NOT_FOUND)
     }
 
     async fn fetch(&self, place: &Place, setting: &Setting, etag: Option<&str>) -> Result<Answer, NoAnswer> {
@@ -162,12 +179,14 @@ impl Upstreams {
         }
         let (etag, base) = (text(header::ETAG).map(str::to_owned), answer.url().clone());
         let is_html = text(header::CONTENT_TYPE).unwrap_or_default().contains("html");
+        let is_unframed = is_unframed(&answer);
         let content = read(answer, PAGE_BYTES_MAX).await?;
-        let is_of_index = || {
-            ["pypi:repository-version", "Links for"]
-                .iter()
-                .any(|mark| String::from_utf8_lossy(&content).contains(mark))
-        };
+        let has =
+            |mark: &str| content.windows(mark.len()).any(|part| part.eq_ignore_ascii_case(mark.as_bytes()));
+        if is_unframed && is_html && has("<html") && !has("</html") && !has("</body") {
+            return Err(NoAnswer::CutOff);
+        }
+        let is_of_index = || has("pypi:repository-version") || has("Links for");
         let page = super::foreign::parse(&content, &base, &place.project);
         let page = page.map_err(|error| NoAnswer::Unreadable(Some(error)))?;
         Ok(Answer::Page { is_blank: is_html && page.files().is_empty() && !is_of_index(), page, etag })

@@ -13,13 +13,17 @@ use tokio::time::timeout;
 use tracing::{info, warn};
 use url::Url;
 
-use super::{CONFIG_TYPE, Setting, Upstreams, refusal, tag};
+use super::{CONFIG_TYPE, Setting, Upstreams, is_unframed, refusal, tag};
 use crate::error::ApiError;
 use crate::file::FILE_TYPE;
 use crate::names::Place;
 
 /// How long the upstream is not asked again for a file that it lacks.
 const MISSING_FOR: Duration = Duration::from_secs(10);
+
+/// The signature of the last record of a zip archive, and the size of that with the longest comment.
+const ZIP_END: &[u8] = b"PK\x05\x06";
+const ZIP_END_BYTES_MAX: usize = 22 + 0xffff;
 
 /// Largest file, in bytes. The largest existing wheels have about 3 GB.
 const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024 * 1024;
@@ -106,10 +110,20 @@ impl Upstreams {
         let spool = Spool::new(&self.directory)?;
         let content = spool.follower();
         reporter.report(Stage::Arriving(content.clone(), wanted.size.or(answer.content_length())));
+        // What is stored is served for good, so without a hash there are at least these checks.
+        let is_zip = [".whl", ".zip"].iter().any(|ending| wanted.name.ends_with(ending));
+        let mut tail = (wanted.checksum.is_none() && is_zip && is_unframed(&answer)).then(Vec::new);
         let mut verifier = wanted.checksum.as_ref().map(Checksum::verifier);
         while let Some(chunk) = answer.chunk().await.map_err(|error| SendError::lost(&wanted.url, &error))? {
             if spool.written() + chunk.len() as u64 > wanted.size.unwrap_or(u64::MAX).min(FILE_BYTES_MAX) {
                 return Err("it is longer than the upstream's page says, or than a file may be".into());
+            }
+            if verifier.is_none() && spool.written() == 0 && chunk.trim_ascii_start().starts_with(b"<") {
+                return Err("the upstream has sent a web page in its place".into());
+            }
+            if let Some(tail) = &mut tail {
+                tail.extend_from_slice(&chunk);
+                tail.drain(..tail.len().saturating_sub(ZIP_END_BYTES_MAX));
             }
             verifier.iter_mut().for_each(|verifier| verifier.update(&chunk));
             spool.write(chunk).await?;
@@ -117,6 +131,9 @@ impl Upstreams {
         if !verifier.is_none_or(Verifier::matches) || wanted.size.is_some_and(|size| size != spool.written())
         {
             return Err("it does not match the upstream's page".into());
+        }
+        if tail.is_some_and(|tail| !tail.windows(ZIP_END.len()).any(|part| part == ZIP_END)) {
+            return Err("it is cut off".into());
         }
         spool.finish();
         Ok(content)

@@ -13,6 +13,7 @@ use tokio::time::timeout;
 
 use super::Proxied;
 use super::miss::Miss;
+use super::pulls::Mark;
 
 /// What cosign puts after the digest of a manifest to name its attachments.
 const SUFFIXES: [&str; 3] = [".sig", ".att", ".sbom"];
@@ -60,7 +61,7 @@ impl Proxied {
             })?;
             let mut result = flight.result_within(Duration::ZERO).await;
             if result.is_none() {
-                let is_first = self.cache.attachments_fetched(&self.local, &subject).await?.is_none();
+                let is_first = self.cache.marked(&self.local, &subject, Mark::Attachments).await?.is_none();
                 result = flight
                     .result_within(if is_first && !self.has_just_failed() { FIRST_WAIT } else { LATER_WAIT })
                     .await;
@@ -104,7 +105,7 @@ impl Proxied {
                 fetches.push(Box::pin(self.fetch_attachment(tag.into(), needed)));
             }
             join_all(fetches).await.into_iter().collect::<Result<(), _>>()?;
-            self.cache.note_attachments(&self.local, &subject).await;
+            self.cache.mark(&self.local, &subject, Mark::Attachments).await;
             Ok(())
         })
     }

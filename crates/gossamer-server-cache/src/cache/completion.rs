@@ -14,6 +14,7 @@ use tokio::time::sleep;
 
 use super::attachments::INDEXES_MAX;
 use super::miss::Miss;
+use super::pulls::Mark;
 use super::{Proxied, images};
 
 /// The pauses after which a completion that has failed is tried again. After those, the next pull does that.
@@ -78,7 +79,6 @@ impl Proxied {
                 }
                 Occasion::Manifest(image) => self.complete_if_pulled(image).await,
                 Occasion::Image(image) => {
-                    self.cache.note_layers(&self.local, &image).await?;
                     self.fetch_whole(vec![image], u64::MAX).await?;
                     self.cache.grown.notify_one();
                     self.complete_attachments(image, ATTACHMENTS_EVERY).await
@@ -98,6 +98,9 @@ impl Proxied {
             && let Some(stored) = self.stored(&image.into()).await?
             && images::layers(&stored.manifest).any(|own| own.digest == layer)
         {
+            if self.cache.marked(&self.local, &image, Mark::Layers).await?.is_none() {
+                self.cache.mark(&self.local, &image, Mark::Layers).await;
+            }
             self.complete_later(Occasion::Image(image));
         }
         Ok(())
@@ -133,15 +136,12 @@ impl Proxied {
         Ok(())
     }
 
-    /// Returns once these images are stored. Their attachments follow.
-    pub(super) async fn fetch_images(&self, images: Vec<Digest>) -> Result<(), Miss> {
-        self.fetch_whole(images.clone(), u64::MAX).await?;
-        images.into_iter().for_each(|image| self.complete_later(Occasion::Image(image)));
-        Ok(())
-    }
-
     /// Fetches manifests with all that they name, except blobs above `bytes_max`.
-    fn fetch_whole(&self, mut open: Vec<Digest>, bytes_max: u64) -> BoxFuture<'_, Result<(), Miss>> {
+    pub(super) fn fetch_whole(
+        &self,
+        mut open: Vec<Digest>,
+        bytes_max: u64,
+    ) -> BoxFuture<'_, Result<(), Miss>> {
         Box::pin(async move {
             let (mut seen, mut blobs) = (HashSet::new(), Vec::new());
             while let Some(digest) = next(&mut open, &mut seen)? {
@@ -167,14 +167,14 @@ impl Proxied {
     }
 
     /// Those of the image, of its indexes, and of each other. Their list is fetched again if it is older than `age_max`.
-    async fn complete_attachments(&self, image: Digest, age_max: Duration) -> Result<(), Miss> {
+    pub(super) async fn complete_attachments(&self, image: Digest, age_max: Duration) -> Result<(), Miss> {
         let oldest = OffsetDateTime::now_utc() - age_max;
         let (mut open, mut seen) =
             (self.cache.registry.parents(&self.local, &image, INDEXES_MAX).await?, HashSet::new());
         open.push(image);
         let mut result = Ok(());
         while let Some(subject) = next(&mut open, &mut seen)? {
-            match self.cache.attachments_fetched(&self.local, &subject).await? {
+            match self.cache.marked(&self.local, &subject, Mark::Attachments).await? {
                 None => result = result.and(self.fetch_attached(subject, &|_| false).await),
                 // The older list is whole, so this is not worth another attempt.
                 Some(fetched) if fetched < oldest && !self.has_just_failed() => {

@@ -14,8 +14,8 @@ use time::OffsetDateTime;
 use tokio::time::{Instant, sleep, timeout};
 
 use self::plan::{Cached, Limits, plan};
-use super::attachments::subject_of;
-use super::pulls::Note;
+use super::attachments::{INDEXES_MAX, subject_of};
+use super::pulls::{Mark, Note};
 use super::{Cache, images};
 
 const PAUSE_MIN: Duration = Duration::from_secs(1);
@@ -88,15 +88,32 @@ impl Cache {
         let tags = self.registry.tags_of(&note.repository, &note.digest).await?;
         let subject = stored.manifest.subject().map(|subject| subject.digest);
         cached.subject = subject.or_else(|| tags.iter().find_map(subject_of)).and_then(position);
-        cached.is_used_alone =
-            cached.subject.is_some() && self.layers_pulled(&note.repository, &note.digest).await?;
+        cached.is_used_alone = cached.subject.is_some()
+            && self.marked(&note.repository, &note.digest, Mark::Layers).await?.is_some();
         cached.children = images::children(&stored.manifest).filter_map(position).collect();
         let blobs: Vec<_> = images::blobs(&stored.manifest).map(|blob| blob.digest).collect();
         for blob in &blobs {
             cached.blobs.extend(proxied.stored_size(blob).await?.map(|size| (*blob, size)));
         }
-        cached.is_whole = !blobs.is_empty() && cached.blobs.len() == blobs.len();
+        cached.is_whole = !blobs.is_empty()
+            && cached.blobs.len() == blobs.len()
+            && !(tags.is_empty() && self.is_superseded(note).await?);
         Ok(cached)
+    }
+
+    /// Whether a manifest without a tag was fetched for one that has moved on before anybody pulled it.
+    async fn is_superseded(&self, Note { repository, digest, .. }: &Note) -> Result<bool, Error> {
+        if self.marked(repository, digest, Mark::Prefetched).await?.is_none()
+            || self.marked(repository, digest, Mark::Layers).await?.is_some()
+        {
+            return Ok(false);
+        }
+        for index in self.registry.parents(repository, digest, INDEXES_MAX).await? {
+            if !self.registry.tags_of(repository, &index).await?.is_empty() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     pub(super) async fn delete(&self, repository: &RepositoryName, manifest: &Digest) -> Result<(), Error> {

@@ -10,6 +10,7 @@ use serde::Deserialize;
 use super::Proxied;
 use super::attachments::READABLE_BYTES_MAX;
 use super::blobs::read_json;
+use super::pulls::Mark;
 
 const CONFIG_BYTES_MAX: u64 = 4 << 20;
 
@@ -106,7 +107,7 @@ impl Proxied {
     pub(super) async fn was_pulled(&self, image: &StoredManifest) -> Result<bool, Error> {
         let mut layers: Vec<_> = layers(&image.manifest).map(|layer| layer.digest).collect();
         let Some(last) = layers.pop() else { return Ok(false) };
-        if self.cache.layers_pulled(&self.local, &image.digest).await? {
+        if self.cache.marked(&self.local, &image.digest, Mark::Layers).await?.is_some() {
             return Ok(true);
         }
         let Some(size) = self.stored_size(&last).await? else { return Ok(false) };

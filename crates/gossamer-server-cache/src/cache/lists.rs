@@ -19,7 +19,7 @@ use tokio::time::timeout;
 use super::blobs::read_json;
 use super::completion::Occasion;
 use super::miss::{CHECKS, Miss, REVALIDATION_MAX};
-use super::pulls::hashed;
+use super::pulls::{Mark, hashed};
 use super::{Cache, Proxied};
 
 /// How long a client waits for a list, and how long that of tags is read on without it.
@@ -81,7 +81,7 @@ impl Proxied {
             {
                 return Ok(None); // it was pushed before there was a cache
             }
-            let are_stored = self.cache.attachments_fetched(&self.local, &subject).await?.is_some();
+            let are_stored = self.cache.marked(&self.local, &subject, Mark::Attachments).await?.is_some();
             let mut flight = self.join(&self.cache.referrers, subject, |this, reporter| async move {
                 let listed = this.fetch_list_of_referrers(subject, are_stored).await;
                 let validity = this.record(CHECKS, listed.as_ref().err()).await;

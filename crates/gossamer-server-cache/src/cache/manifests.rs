@@ -17,6 +17,7 @@ use super::Proxied;
 use super::attachments::subject_of;
 use super::completion::Occasion;
 use super::miss::{CHECKS, MANIFESTS, Miss, REST, REVALIDATION_MAX};
+use super::pulls::Mark;
 
 /// How long a client waits for what is not stored, and how long the request goes on without it.
 const WAIT_MAX: Duration = Duration::from_secs(60);
@@ -63,7 +64,7 @@ impl Proxied {
         }
         // Clients that look for signatures give up the pull at any other error.
         match reference.tag().and_then(subject_of) {
-            Some(subject) if self.cache.attachments_fetched(&self.local, &subject).await?.is_some() => {
+            Some(subject) if self.cache.marked(&self.local, &subject, Mark::Attachments).await?.is_some() => {
                 Err(Miss::Unknown(format!("the upstream had no {reference} when it last answered")))
             }
             Some(_) | None => Err(miss),

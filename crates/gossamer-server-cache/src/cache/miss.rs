@@ -79,7 +79,7 @@ impl Proxied {
 
     /// One broken repository must not keep clients from the new tags of all others.
     pub(super) async fn look_for_outage(&self) {
-        if self.ensure_registry().await.is_err() {
+        if self.ensure_alive().await.is_err() {
             *self.outage() = Some(Instant::now());
         }
     }
@@ -97,6 +97,11 @@ impl Proxied {
 
     /// A proxy whose registry is away may answer 404 to everything, which must not pass for a deletion.
     pub(super) async fn ensure_registry(&self) -> Result<(), Miss> {
+        self.ensure_alive().await?;
+        Ok(self.upstream.ensure_routed(&self.remote).await?)
+    }
+
+    async fn ensure_alive(&self) -> Result<(), Miss> {
         match self.ping().await? {
             status if status == StatusCode::NOT_FOUND || status.is_server_error() => {
                 Err(Miss::Unavailable(format!("the upstream {} answers {status} even for /v2/", self.host())))

@@ -1,7 +1,5 @@
 //! Notes of the manifests that a cache has fetched. Each is a tag, whose time is that of the last pull.
 //!
-//! Further tags say that its layers were pulled, and when all its attachments were fetched.
-//!
 //! They are in the registry, so that cores share them and backups have them. Pushing one again causes no event.
 
 use std::time::Duration;
@@ -26,48 +24,53 @@ pub(super) struct Note {
     pub(super) pulled: OffsetDateTime,
 }
 
+/// A further tag of a note.
+#[derive(Clone, Copy)]
+pub(super) enum Mark {
+    /// A client has asked for one of its layers.
+    Layers,
+    /// It was fetched because a tag has moved to it.
+    Prefetched,
+    /// All its attachments were fetched, at the time of the tag.
+    Attachments,
+}
+
+impl Mark {
+    fn tag(self, repository: &RepositoryName, digest: &Digest) -> Result<Tag, Error> {
+        let prefix = match self {
+            Self::Layers => "layers.",
+            Self::Prefetched => "prefetched.",
+            Self::Attachments => "attachments.",
+        };
+        hashed(prefix, &format!("{repository}@{digest}"))
+    }
+}
+
 impl Cache {
     pub(super) async fn note_pull(&self, repository: &RepositoryName, digest: &Digest) -> Result<(), Error> {
         self.put_note(repository, digest, tag(repository, digest)?).await
     }
 
-    pub(super) async fn note_layers(
-        &self,
-        repository: &RepositoryName,
-        digest: &Digest,
-    ) -> Result<(), Error> {
-        if self.layers_pulled(repository, digest).await? {
-            return Ok(());
-        }
-        self.put_note(repository, digest, layers_tag(repository, digest)?).await
-    }
-
-    pub(super) async fn layers_pulled(
-        &self,
-        repository: &RepositoryName,
-        digest: &Digest,
-    ) -> Result<bool, Error> {
-        Ok(self.registry.tag_time(&self.pulls, &layers_tag(repository, digest)?).await?.is_some())
-    }
-
-    pub(super) async fn note_attachments(&self, repository: &RepositoryName, digest: &Digest) {
+    /// Only a manifest of the cache gets a mark. Without it the work is repeated, so a full disk still serves.
+    pub(super) async fn mark(&self, repository: &RepositoryName, digest: &Digest, mark: Mark) {
         let noting = async {
             if self.last_pull(repository, digest).await?.is_none() {
                 return Ok(());
             }
-            self.put_note(repository, digest, attachments_tag(repository, digest)?).await
+            self.put_note(repository, digest, mark.tag(repository, digest)?).await
         };
         if let Err(error) = noting.await {
-            debug!(%repository, %error, "Cannot note attachments");
+            debug!(%repository, %error, "Cannot note the state of a manifest");
         }
     }
 
-    pub(super) async fn attachments_fetched(
+    pub(super) async fn marked(
         &self,
         repository: &RepositoryName,
         digest: &Digest,
+        mark: Mark,
     ) -> Result<Option<OffsetDateTime>, Error> {
-        self.registry.tag_time(&self.pulls, &attachments_tag(repository, digest)?).await
+        self.registry.tag_time(&self.pulls, &mark.tag(repository, digest)?).await
     }
 
     /// None if the manifest is not the cache's.
@@ -153,14 +156,6 @@ impl Cache {
 
 fn tag(repository: &RepositoryName, digest: &Digest) -> Result<Tag, Error> {
     hashed("", &format!("{repository}@{digest}"))
-}
-
-fn layers_tag(repository: &RepositoryName, digest: &Digest) -> Result<Tag, Error> {
-    hashed("layers.", &format!("{repository}@{digest}"))
-}
-
-fn attachments_tag(repository: &RepositoryName, digest: &Digest) -> Result<Tag, Error> {
-    hashed("attachments.", &format!("{repository}@{digest}"))
 }
 
 pub(super) fn hashed(prefix: &str, name: &str) -> Result<Tag, Error> {

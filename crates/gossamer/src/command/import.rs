@@ -3,6 +3,7 @@
 mod beskar;
 mod copy;
 mod report;
+mod retention;
 
 use std::collections::BTreeMap;
 
@@ -42,11 +43,15 @@ pub(super) async fn run(options: Import, api: &Api, output: Output) -> anyhow::R
             return report.end();
         }
         report.copy(&copier, &works, options.jobs.into()).await;
+        // What is deleted before this is missed by the next pass.
+        retention::losses(&copier, &works).await.iter().for_each(|(name, error)| report.fail(name, error));
         match copier.changed.take().filter(|_| !report.has_failed()) {
             Some(name) if pass == PASSES_MAX => {
                 report.fail(
                     &name,
-                    &anyhow::anyhow!("the source is still being pushed to, so it may have more"),
+                    &anyhow::anyhow!(
+                        "it differs after each pass: the source is still pushed to, or something deletes here"
+                    ),
                 );
             }
             Some(_) => {}
@@ -60,9 +65,10 @@ pub(super) async fn run(options: Import, api: &Api, output: Output) -> anyhow::R
 /// What the source has now.
 async fn works(copier: &Copier<'_>, options: &Import, report: &mut Report) -> anyhow::Result<Vec<Work>> {
     let names = repositories(&copier.source, &options.repositories, report).await?;
-    // A snapshot takes nothing once it is marked as one.
-    let (marks, names): (Vec<_>, Vec<_>) =
-        names.iter().partition(|(name, _)| name.ends_with("/gossamer.snapshot"));
+    // A snapshot takes nothing once it is marked as one, and `repo keep` is judged with all files in place.
+    let (marks, names): (Vec<_>, Vec<_>) = names
+        .iter()
+        .partition(|(name, _)| name.ends_with("/gossamer.snapshot") || name.ends_with(retention::PART));
     let (mut plugins, mut works) = (beskar::Plugins::new(copier, options.dry_run), Vec::new());
     for (name, is_listed) in names.into_iter().chain(marks) {
         match plugins.work(name, *is_listed, &mut report.warnings).await {

@@ -32,6 +32,7 @@ fn begin(stage: &str) -> ProgressBar {
         "blobs" => "Copying blobs",
         "rows" => "Copying rows",
         "import" => "Importing",
+        "recheck" => "Comparing with the source",
         "snapshots" => "Reading catalogs",
         "prune" => "Removing blobs",
         "tags" => "Comparing tags",

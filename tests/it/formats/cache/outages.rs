@@ -40,7 +40,7 @@ fn an_image_is_whole_in_an_outage_although_its_client_had_layers_and_wanted_no_r
 
     // A proxy in front of a registry that is away may answer 404, too.
     for fault in ["404", "closed"] {
-        world.write("rules", format!(". {fault}"));
+        world.write("rules", format!("/v2/[a-z] {fault}"));
         assert_eq!([pull(&world, "hub/base:1"), pull(&world, "hub/app:1")], ["2", "3"]);
         world.sh(&format!("oras cp -r {LOGIN} --to-oci-layout 127.0.0.1:5000/hub/app:1 copy-{fault}:1; grep -r example/report copy-{fault}"));
         assert_eq!(world.status("", "/v2/hub/app/tags/list"), "502");
@@ -72,6 +72,25 @@ fn a_tag_moves_only_to_an_image_that_is_whole_and_also_when_the_upstream_is_slow
     assert_eq!(layers(&world, "broken"), "1");
     world.write("rules", ". closed");
     assert_eq!([pull(&world, "hub/app:slow"), pull(&world, "hub/app:broken")], ["2", "1"]);
+}
+
+#[test]
+fn a_signed_image_is_kept_for_outages_until_its_unsigned_successor_is_pulled() {
+    let Some(world) = world("tag_seconds = 0") else { return };
+    push(&world, 1, "app:inspected");
+    push(&world, 1, "app:pulled");
+    world.sh(
+        "oras attach --ca-file ca.crt --artifact-type example/signature registry.example.org/app:pulled env",
+    );
+    assert_eq!([pull(&world, "hub/app:inspected"), layers(&world, "pulled")], ["1", "1"]);
+    until_complete(&world, 2);
+    push(&world, 2, "app:inspected");
+    push(&world, 3, "app:pulled");
+    assert_eq!([layers(&world, "inspected"), pull(&world, "hub/app:pulled")], ["2", "3"]);
+
+    world.write("rules", ". 503");
+    world.eventually(&format!("curl -fsS {CORE}/v2/hub/app/manifests/pulled | jq -e '.layers[2]'"));
+    assert_eq!(layers(&world, "inspected"), "1");
 }
 
 #[test]

@@ -19,7 +19,7 @@ pub(super) struct Cached {
     pub(super) is_used_alone: bool,
     /// Those that are stored.
     pub(super) blobs: Vec<(Digest, u64)>,
-    /// It has blobs, and all are stored.
+    /// It has blobs, all are stored, and clients may count on it.
     pub(super) is_whole: bool,
 }
 

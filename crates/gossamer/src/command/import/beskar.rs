@@ -84,6 +84,7 @@ impl<'a> Plugins<'a> {
                     anyhow::bail!("the source has no such repository")
                 }
                 Err(StatusCode::NOT_FOUND) => {
+                    self.copier.source.ensure_routed(name).await?;
                     warnings.push(format!("the source has no tags in {name}"));
                     return Ok(None);
                 }

@@ -22,7 +22,7 @@ const DEPTH_MAX: u8 = 16;
 pub(super) struct Copier<'a> {
     pub(super) source: RemoteRegistry,
     pub(super) target: &'a Api,
-    overwrite: bool,
+    pub(super) overwrite: bool,
     /// The repository into which a manifest was last copied.
     pub(super) changed: Cell<Option<String>>,
 }

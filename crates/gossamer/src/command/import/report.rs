@@ -8,7 +8,7 @@ use gossamer_server::backup::Progress;
 use serde_json::json;
 
 use super::copy::{Copier, Outcome};
-use super::{Item, Work, beskar};
+use super::{Item, Work, beskar, retention};
 use crate::cli::Output;
 use crate::command::stages;
 use crate::exit::{Class, Failure};
@@ -80,12 +80,23 @@ async fn state(copier: &Copier<'_>, repository: &str, tag: &str) -> anyhow::Resu
 impl Report {
     pub(super) async fn copy(&mut self, copier: &Copier<'_>, works: &[Work], jobs: usize) {
         let (total, mut done) = (works.iter().map(|work| work.items.len() as u64).sum(), 0);
-        let (show, stage) = (stages::show(), if self.handled.is_empty() { "import" } else { "compare" });
+        let (show, stage) = (stages::show(), if self.handled.is_empty() { "import" } else { "recheck" });
         for Work { repository, items } in works {
             // An index must not name what is missing, and a snapshot must be whole.
             if self.failures.iter().any(|failure| beskar::is_needed_by(failure, repository)) {
                 self.warnings.push(format!("{repository} waits until the rest of its repository is here"));
                 continue;
+            }
+            match retention::objection(copier, repository).await {
+                Ok(None) => {}
+                Ok(Some(warning)) => {
+                    self.warnings.push(warning);
+                    continue;
+                }
+                Err(error) => {
+                    self.fail(repository, &error);
+                    continue;
+                }
             }
             let jobs = if repository.ends_with("/gossamer.snapshot") { 1 } else { jobs };
             let handled = self.handled.entry(repository.clone()).or_default();
@@ -163,14 +174,18 @@ impl Report {
         {
             (0, 0) => return Ok(()),
             (0, kept) => (
-                format!("{kept} tags differ from the source's"),
+                format!("tags that differ from the source's: {kept}"),
                 "To replace them, run the command again with --overwrite.",
             ),
             (FAILURES_MAX.., _) => {
                 (format!("it stopped after {FAILURES_MAX} failures"), "Run the command again to continue.")
             }
-            (failures, _) => (format!("{failures} failures"), "Run the command again to continue."),
+            (failures, _) if self.failures.iter().all(|failure| failure.contains("/gossamer.snapshot:")) => (
+                format!("failures: {failures}"),
+                "Snapshots need the administrator's token: set GOSSAMER_TOKEN_FILE.",
+            ),
+            (failures, _) => (format!("failures: {failures}"), "Run the command again to continue."),
         };
-        Err(Failure::new(Class::Failed, format!("the import is incomplete: {cause}")).advise(advice).into())
+        Err(Failure::new(Class::Failed, format!("the import is incomplete; {cause}")).advise(advice).into())
     }
 }
