@@ -69,7 +69,10 @@ const EDGES: &[(&str, &[&str])] = &[
         "gossamer-server-issuer",
         &["access", "cluster", "disk", "identity", "node", "oci", "server-base", "wire"],
     ),
-    ("gossamer-server-cache", &["disk", "egress", "events", "node", "oci", "registry", "server-base", "wire"]),
+    (
+        "gossamer-server-cache",
+        &["disk", "egress", "events", "node", "oci", "registry", "server-base", "wire"],
+    ),
     (
         "gossamer-server-routing",
         &["cluster", "disk", "events", "identity", "node", "oci", "policy", "server-base", "wire"],

@@ -28,7 +28,7 @@ use crate::settings::Request;
 use crate::store::{Blob, COMPLETE, Store};
 use crate::summaries::Source as _;
 use crate::summary::Summary;
-use crate::upstream::Upstream;
+use crate::upstream::{MISMATCHES_MAX, Upstream};
 use crate::variant::Dictionary;
 use crate::walk::walk;
 
@@ -293,8 +293,24 @@ impl<'a> Download<'a> {
     async fn spool(
         &self,
         path: &str,
-        check: impl FnOnce(&File) -> io::Result<bool> + Send + 'static,
+        check: impl Fn(&File) -> io::Result<bool> + Copy + Send + 'static,
     ) -> Result<Body, PluginError> {
+        for _ in 0..MISMATCHES_MAX {
+            if let Some(file) = self.spool_once(path, check).await? {
+                return Ok(Body::from_stream(ReaderStream::with_capacity(
+                    tokio::fs::File::from_std(file),
+                    128 << 10,
+                )));
+            }
+        }
+        Err(format!("{path} does not match its checksum").into())
+    }
+
+    async fn spool_once(
+        &self,
+        path: &str,
+        check: impl FnOnce(&File) -> io::Result<bool> + Send + 'static,
+    ) -> Result<Option<File>, PluginError> {
         let answer = self.upstream.get(path, Fetch::PATIENT.verified()).await?;
         let mut answer = answer.ok_or_else(|| format!("the remote lacks {path}"))?;
         let mut file = tokio::fs::File::from_std(tempfile::tempfile_in(&self.store.context().directory)?);
@@ -310,10 +326,7 @@ impl<'a> Download<'a> {
             let is_right = check(&file).unwrap_or(false);
             file.rewind().map(|()| is_right.then_some(file))
         };
-        let file = tokio::task::spawn_blocking(check)
-            .await??
-            .ok_or_else(|| format!("{path} does not match its checksum"))?;
-        Ok(Body::from_stream(ReaderStream::with_capacity(tokio::fs::File::from_std(file), 128 << 10)))
+        Ok(tokio::task::spawn_blocking(check).await??)
     }
 
     async fn put_pending(&self, pending: &Pending) -> Result<(), PluginError> {

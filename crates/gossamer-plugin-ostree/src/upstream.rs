@@ -18,6 +18,9 @@ use crate::summaries::{SUMMARY, Source, Summaries};
 /// The waits for an upstream whose summary, index and signatures do not fit: it replaces them one after the other.
 const PAUSES_MS: [u64; 3] = [100, 500, 2_000];
 
+/// How often a file with a wrong checksum is downloaded. One of the servers behind a name may have a damaged copy.
+pub(crate) const MISMATCHES_MAX: usize = 3;
+
 pub(crate) struct Upstream {
     /// With the credentials of the repository.
     pub(crate) client: Client,
@@ -84,30 +87,43 @@ impl Upstream {
 
     /// A file that fits into memory, and has this checksum.
     pub(crate) async fn checked(&self, path: &str, checksum: Id) -> Result<Option<Bytes>, PluginError> {
-        let Some(answer) = self.get(path, Fetch::PATIENT.verified()).await? else { return Ok(None) };
-        let content = gossamer_egress::read(answer, METADATA_BYTES_MAX).await?;
-        if !checksum.is_of(&content) {
-            return Err(format!("{path} does not match its checksum").into());
+        for _ in 0..MISMATCHES_MAX {
+            let Some(answer) = self.get(path, Fetch::PATIENT.verified()).await? else { return Ok(None) };
+            let content = gossamer_egress::read(answer, METADATA_BYTES_MAX).await?;
+            if checksum.is_of(&content) {
+                return Ok(Some(content));
+            }
         }
-        Ok(Some(content))
+        Err(format!("{path} does not match its checksum").into())
     }
 
     /// None for what the remote lacks.
     pub(crate) async fn get(&self, path: &str, how: Fetch) -> Result<Option<Response>, PluginError> {
+        let answer = self.ask(path, how).await?;
+        match answer.status().as_u16() {
+            200 => Ok(Some(answer)),
+            404 | 410 => Ok(None),
+            403 if self.may_be_absent(path).await? => Ok(None),
+            _ => Err(SendError::answer(&self.url, format!("{} for {path}", Status::of(&answer))).into()),
+        }
+    }
+
+    /// Buckets answer 403 for what they do not have. But every repository has a config, and a refused signature must
+    /// not pass for an unsigned summary.
+    async fn may_be_absent(&self, path: &str) -> Result<bool, PluginError> {
+        if self.keys.is_some() && path.ends_with(".sig") {
+            return Ok(self.ask(&format!("{path}.absent"), Fetch::PATIENT).await?.status().as_u16() != 404);
+        }
+        Ok(path != "config")
+    }
+
+    async fn ask(&self, path: &str, how: Fetch) -> Result<Response, PluginError> {
         let mut url = self.url.clone();
         url.path_segments_mut()
             .map_err(|()| "the remote's URL has no path")?
             .pop_if_empty()
             .extend(path.split('/'));
-        let answer =
-            self.client.fetch(self.client.request(Method::GET, &url).map_err(SendError::from)?, how).await?;
-        match answer.status().as_u16() {
-            200 => Ok(Some(answer)),
-            404 | 410 => Ok(None),
-            // Buckets answer 403 for what they do not have, but every repository has a config.
-            403 if path != "config" => Ok(None),
-            _ => Err(SendError::answer(&url, format!("{} for {path}", Status::of(&answer))).into()),
-        }
+        Ok(self.client.fetch(self.client.request(Method::GET, &url).map_err(SendError::from)?, how).await?)
     }
 }
 

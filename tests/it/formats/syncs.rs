@@ -27,6 +27,8 @@ const ADMISSION: &str = r#"package admission
 output := {"action": "deny"} if {
     contains(input.access.principal.name, "bob")
     endswith(input.access.artifact.layers[0].annotations["org.opencontainers.image.title"], ".rpm")
+} else := {"action": "deny"} if {
+    contains(json.marshal([input.access.artifact.layers, input.access.artifact.annotations]), "banned")
 } else := {"action": "forward"}"#;
 
 fn world(programs: &[&str], settings: &str, plugin: &str) -> Option<World> {
@@ -72,6 +74,8 @@ fn clients_get_files_through_links_with_a_login_behind_a_mount_and_in_a_snapshot
         ["--etag-compare etag", "-I", "-H Authorization:"].map(|options| world.status(options, &release)),
         ["304", "200", "401"]
     );
+    world.refuses(&format!("touch www/banned; {SYNC}"), "banned");
+    world.sh(&format!("rm www/banned; {SYNC}"));
 }
 
 #[test]
@@ -96,6 +100,18 @@ fn a_sync_begins_again_when_its_upstream_changes_and_gives_up_if_that_goes_on() 
     world.sh("mkdir www/now www/behind; echo 4 | tee www/now/a >www/now/c; echo 3 >www/behind/a; touch -d yesterday www/behind/a");
     world.sh(&format!("gossamer mirror set os {DAEMON}/now --http-url {UPSTREAM}/behind; {SYNC}"));
     assert_eq!(contents(&world, "a c"), "4 4");
+}
+
+#[test]
+fn an_error_message_replaces_no_file_and_an_index_is_not_skipped_beside_a_new_release() {
+    let Some(world) = world(&[], "", "mirror") else { return };
+    world.sh(&format!("mkdir www/dists; cd www; echo 1 | tee a b.iso dists/Release >dists/Packages; gossamer mirror set os {UPSTREAM} --exclude '*.iso'; {SYNC}"));
+    world.write("faults/a.answer", "200\n{}");
+    world.refuses(SYNC, "such as an error message");
+    world.sh(&format!("gossamer mirror set os {UPSTREAM} --skip-unreadable; {SYNC}"));
+    world.write("faults/dists_Packages.answer", "403");
+    world.refuses(&format!("echo 22 >www/dists/Release; {SYNC}"), "must agree with the new dists/Release");
+    assert_eq!(contents(&world, "a b.iso dists/Release"), "1 - 1");
 }
 
 #[test]

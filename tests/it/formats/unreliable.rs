@@ -68,7 +68,9 @@ fn the_cache_import_the_installer_and_pypi_get_what_the_upstream_has() {
 
 #[test]
 fn syncs_publish_one_state_of_the_upstream() {
-    let Some(world) = world(&["dnf", "createrepo_c", "ostree"], &["yum", "mirror", "ostree"]) else { return };
+    let Some(world) = world(&["dnf", "createrepo_c", "ostree", "gpg"], &["yum", "mirror", "ostree"]) else {
+        return;
+    };
     world.sh("for v in 1 2; do for d in a b; do mkdir -p tree-$v/$d; for n in 1 2 3; do head -c 100000 /dev/urandom >tree-$v/$d/$n; done; done; done
         find tree-1 -exec touch -d yesterday {} +; ln -s ../tree-1 www/tree");
     let sync = format!("gossamer mirror set tree {UNRELIABLE}/tree/; gossamer mirror sync tree");
@@ -97,6 +99,14 @@ fn syncs_publish_one_state_of_the_upstream() {
         "ostree init --repo=client --mode=archive; ostree remote add --repo=client --no-gpg-verify depot {CORE}/artifacts/ostree/os/repo
         ostree pull --repo=client depot main; ostree checkout --repo=client -U main out; diff -r out tree-1 || diff -r out tree-2"
     ));
+    world.sh("rm seed; echo 'summary.sig.- 403' >rules");
+    world.signed_ostree();
+    let mirror = format!("gossamer ostree mirror signed {UNRELIABLE}/ostree --key upstream.asc");
+    world.refuses(&mirror, "403 Forbidden for summary.sig");
+    // One download is damaged. The next request for a file ends that.
+    world.write("rules", "filez 200");
+    world.write("change", "# filez\nprintf '# filez\\n: >rules' >change");
+    world.sh(&format!("{mirror}; grep 'filez.* 200$' unreliable.log"));
     assert!(
         ["cut", "503", "closed"]
             .iter()

@@ -56,7 +56,8 @@ impl Crawl<'_> {
                 break;
             }
         }
-        Err(format!("the upstream has more than {DEPTH_MAX} levels or {ENTRIES_MAX} entries; exclude links that lead in a circle").into())
+        let deepest = level.values().next().transpose()?.unwrap_or_default();
+        Err(format!("the upstream has more than {DEPTH_MAX} levels or {ENTRIES_MAX} entries, at {deepest:.300}; exclude links that lead in a circle").into())
     }
 
     async fn enter(

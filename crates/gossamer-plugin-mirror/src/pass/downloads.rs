@@ -5,17 +5,20 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use futures::{FutureExt as _, TryStreamExt as _, stream};
 use gossamer_egress::{DOWNLOADS_MAX, Fetch};
 use gossamer_sdk::sync::Inventory;
-use gossamer_sdk::{ClientError, PluginError};
+use gossamer_sdk::{ClientError, Digest, PluginError};
 use reqwest::{Method, StatusCode};
 use tracing::warn;
 use url::Url;
 
 use super::{Found, Pass, Run, tag};
-use crate::entry::{Details, Entry, is_index};
+use crate::entry::{Details, Entry, REGULAR, is_index};
 use crate::http::{self, Served};
 use crate::listing::{Download, Listing};
 use crate::rsync::Daemon;
 use crate::settings::Source;
+
+/// The longest error message that a server may send with the status 200.
+const MESSAGE_BYTES_MAX: u64 = 4096;
 
 impl Pass<'_> {
     pub(super) async fn download(
@@ -134,7 +137,16 @@ impl Pass<'_> {
         Ok(())
     }
 
-    /// Returns whether the file is staged.
+    /// Whether other content is published under this name, which came with a time or an entity tag.
+    async fn had_other(&self, name: &str, content: Digest) -> Result<bool, PluginError> {
+        Ok(self.staging.published_at(&tag(name)?).await?.is_some_and(|old| {
+            Details::in_manifest(&old)
+                .is_some_and(|details| details.kind() == REGULAR && details.is_comparable())
+                && old.layers().iter().all(|layer| layer.digest != content)
+        }))
+    }
+
+    /// Returns false if the file has not arrived.
     async fn store(&self, source: &Source, entry: Entry, download: Download) -> Result<bool, PluginError> {
         let Entry { path, details } = entry;
         let name = source.name(&path);
@@ -148,6 +160,15 @@ impl Pass<'_> {
             Ok(_) | Err(ClientError::Content) => return Ok(false),
             Err(error) => return Err(error.into()),
         };
+        if !source.is_rsync()
+            && !details.is_comparable()
+            && size <= MESSAGE_BYTES_MAX
+            && self.had_other(&name, digest).await?
+        {
+            let reason =
+                "a short answer without the time that it had, such as an error message, is sent in its place";
+            return Ok(self.skip(name, reason.to_owned()).map(|()| true)?);
+        }
         self.put(&name, &Details { size: Some(size), ..details }, Some((digest, size))).await?;
         self.note(name, Found::File(digest))?;
         self.run.progress.stored();

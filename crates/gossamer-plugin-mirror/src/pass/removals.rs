@@ -10,7 +10,7 @@ use gossamer_sdk::sync::{Safeguards, Unreadable};
 use gossamer_sdk::{PluginError, TagEntry};
 
 use super::{Found, Pass, tag};
-use crate::entry::{DIRECTORY, Details, REGULAR, ancestors, is_index};
+use crate::entry::{DIRECTORY, Details, REGULAR, ancestors, index_level, is_index};
 use crate::http::{self, Served};
 
 /// The published files of one upstream.
@@ -60,10 +60,12 @@ impl Pass<'_> {
     pub(crate) async fn check(&self, safeguards: Safeguards) -> Result<Unreadable, PluginError> {
         let mut unreadable = Unreadable::default();
         let mut reported = Unreadable::default();
+        let mut indexes = Vec::new();
         for entry in self.found.values() {
             let (name, found) = entry?;
             if let Found::Unreadable(reason) = &found {
                 unreadable.add(&name, reason);
+                indexes.extend(is_index(&name).then(|| (name.clone(), reason.clone())));
             }
             if let Found::Unreadable(reason) | Found::Stray(reason) = &found {
                 reported.add(&name, reason);
@@ -76,6 +78,7 @@ impl Pass<'_> {
         for entry in self.staging.published().await? {
             let entry = entry?;
             let details = Details::in_manifest(&entry.manifest).unwrap_or_default();
+            self.check_index(&entry, &indexes)?;
             let is_deleted = !self.staging.is_wanted(&entry.tag)?;
             let is_hidden =
                 !is_deleted && unreadable != Unreadable::default() && self.is_hidden(name(&entry))?;
@@ -95,6 +98,22 @@ impl Pass<'_> {
             .values()
             .try_for_each(|share| safeguards.check_deletions(share.deleted, share.before, total))?;
         Ok(reported)
+    }
+
+    /// Refuses to replace an index that must agree with one of the `unreadable` ones.
+    fn check_index(&self, entry: &TagEntry, unreadable: &[(String, String)]) -> Result<(), PluginError> {
+        let name = name(entry);
+        if is_index(name)
+            && let Some(Found::File(new)) = self.found(name)?
+            && entry.manifest.layers().iter().all(|old| old.digest != new)
+            && let Some((other, reason)) =
+                unreadable.iter().find(|(other, _)| covers(name, other) || covers(other, name))
+        {
+            return Err(format!(
+                "cannot read {other}: {reason}. It is not skipped, because it must agree with the new {name}: sync later, or exclude it"
+            ).into());
+        }
+        Ok(())
     }
 
     async fn keep_if_doubtful(&self, entry: TagEntry, is_confirmed: bool) -> Result<(), PluginError> {
@@ -156,6 +175,11 @@ fn unlisted(published: &Details, served: Served, is_confirmed: bool) -> Option<F
         Served::File(served) if is_same(&served) => Found::Stray(reason("still served")),
         Served::File(_) | Served::Directory => Found::Unreadable(reason("served in another version")),
     })
+}
+
+/// Whether `top` is an index that has the checksums of those beside and below it.
+fn covers(top: &str, other: &str) -> bool {
+    index_level(top) == 2 && other.starts_with(top.trim_end_matches(|letter| letter != '/'))
 }
 
 fn name(entry: &TagEntry) -> &str {

@@ -394,11 +394,23 @@ impl AnyScheduler {
     /// Stores the state of the last sync in the registry, for the next owner.
     async fn share(&self, repository: &AnyRepository) -> Result<(), ApiError> {
         let name = repository.to_string();
-        let Some(last) = self.context.database.read(move |c| table::last(c, &name)).await? else {
+        let Some(mut last) = self.context.database.read(move |c| table::last(c, &name)).await? else {
             return Ok(());
         };
         let record = self.synchroniser.record();
-        let write = record.replace(&self.context.registry, repository.metadata(), &last);
+        let write = async {
+            match record.replace(&self.context.registry, repository.metadata(), &last).await {
+                Err(ApiError::PermissionDenied) => {}
+                written => return written,
+            }
+            // A policy that has refused a file may also refuse the record that names it.
+            last.notes.skipped.named.clear();
+            for text in [&mut last.error, &mut last.notes.failure].into_iter().filter(|text| !text.is_empty())
+            {
+                "the log of the instance that ran it has the cause".clone_into(text);
+            }
+            record.replace(&self.context.registry, repository.metadata(), &last).await
+        };
         self.context.inbox.as_owner(repository.content(), write).await?
     }
 

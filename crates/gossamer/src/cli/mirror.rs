@@ -65,7 +65,7 @@ pub(crate) struct SyncOptions {
 
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct SyncSafeguards {
-    /// The share of its files that a synchronisation may delete without confirmation; at first 50.
+    /// The share of its files or refs that a synchronisation may delete without confirmation; at first 50.
     #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(..=100))]
     pub max_delete_percent: Option<u8>,
     /// Let every synchronisation go on without what it cannot read; `=false` ends that.

@@ -33,17 +33,28 @@ async fn set(options: MirrorSet, api: &Api, output: Output) -> anyhow::Result<()
         .or_else(|error| if force { Ok(None) } else { Err(error) })?
         .unwrap_or_default();
     let mut configs: Vec<_> = items(&present, "mirror_configs").cloned().collect();
+    let safeguards: Vec<_> = safeguard_properties(safeguards).into_iter().collect();
+    let is_for_safeguards = !safeguards.is_empty() && http_url.is_none() && exclusions.is_empty();
     let new = json!({ "url": url, "http_url": http_url.unwrap_or_default(), "destination": destination, "exclusions": exclusions });
     match configs
         .iter_mut()
         .find(|config| text(config, "destination").trim_matches('/') == destination.trim_matches('/'))
     {
-        Some(config) => *config = new,
+        Some(config) if is_for_safeguards && text(config, "url") == url => {}
+        Some(config) => {
+            let dropped = items(config, "exclusions")
+                .filter_map(Value::as_str)
+                .filter(|old| !exclusions.iter().any(|new| new == old));
+            dropped.for_each(|pattern| {
+                eprintln!("Warning: {pattern} is no longer excluded; to keep that, repeat --exclude.")
+            });
+            *config = new;
+        }
         None => configs.push(new),
     }
     let mut properties =
         Map::from_iter([("mirror".to_owned(), json!(true)), ("mirror_configs".to_owned(), json!(configs))]);
-    properties.extend(safeguard_properties(safeguards));
+    properties.extend(safeguards);
     if let Some(every) = every {
         properties.insert("sync_every_seconds".to_owned(), seconds(&every)?.into());
     }

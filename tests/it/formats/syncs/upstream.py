@@ -19,7 +19,7 @@ class Files(http.server.SimpleHTTPRequestHandler):
         head, _, page = answer.read_text().partition("\n")
         status, _, location = head.partition(" ")
         self.send_response(int(status))
-        self.send_header("Content-Type", "text/html")
+        self.send_header("Content-Type", "application/json" if page.startswith("{") else "text/html")
         self.send_header("Location", location)
         self.end_headers()
         self.wfile.write(page.encode() if self.command == "GET" else b"")
