@@ -33,7 +33,7 @@ async fn set(options: MirrorSet, api: &Api, output: Output) -> anyhow::Result<()
         .or_else(|error| if force { Ok(None) } else { Err(error) })?
         .unwrap_or_default();
     let mut configs: Vec<_> = items(&present, "mirror_configs").cloned().collect();
-    let safeguards: Vec<_> = safeguard_properties(safeguards).into_iter().collect();
+    let safeguards: Vec<_> = safeguard_properties(safeguards).collect();
     let is_for_safeguards = !safeguards.is_empty() && http_url.is_none() && exclusions.is_empty();
     let new = json!({ "url": url, "http_url": http_url.unwrap_or_default(), "destination": destination, "exclusions": exclusions });
     match configs
