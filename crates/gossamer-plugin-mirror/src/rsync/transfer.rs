@@ -32,7 +32,7 @@ const TRANSFER: u16 = 1 << 15;
 /// A body ends without an error only if it has the checksum that the daemon has sent.
 pub(crate) type Store<'a> = dyn Fn(Entry, Download) -> BoxFuture<'a, Result<(), PluginError>> + Sync + 'a;
 
-/// `listed` is the list of this session.
+/// `listed` is what the daemon has listed on this connection.
 pub(super) async fn run(
     session: &mut Session,
     listed: &Inventory<Entry>,
