@@ -4,7 +4,10 @@ mod signing_keys;
 
 use std::io::{self, Read};
 
-use pgp::composed::{ArmorOptions, Deserializable as _, DetachedSignature, SignedPublicKey, SignedSecretKey};
+use pgp::composed::{
+    ArmorOptions, CleartextSignedMessage, Deserializable as _, DetachedSignature, SignedPublicKey,
+    SignedSecretKey,
+};
 use pgp::crypto::hash::HashAlgorithm;
 use pgp::packet::{
     Packet, PacketParser, SignatureConfig, SignatureType, SignatureVersion, Subpacket, SubpacketData,
@@ -181,22 +184,42 @@ pub fn describe(signature: &Signature) -> String {
 /// Signs a document with an armoured secret key that has no passphrase.
 pub fn sign(armoured_key: &str, document: &[u8]) -> Result<Signed, pgp::errors::Error> {
     let (key, _) = SignedSecretKey::from_string(armoured_key)?;
-    let may_sign = |signatures: &[Signature]| signatures.iter().any(|signature| signature.key_flags().sign());
-    let subkey = key.secret_subkeys.iter().find(|subkey| may_sign(&subkey.signatures));
-    let signature = match subkey {
-        Some(subkey) => sign_by(&subkey.key, document)?,
-        None => sign_by(&key.primary_key, document)?,
-    };
+    let signature = sign_as(&key, SignatureType::Binary, document)?;
     let signature = DetachedSignature::new(signature).to_armored_string(ArmorOptions::default())?;
     Ok(Signed { signature, public_key: key.to_public_key().to_armored_string(ArmorOptions::default())? })
 }
 
+/// The text with a cleartext signature around it, which covers neither blanks at the ends of lines nor the last line break.
+#[doc(hidden)]
+pub fn sign_cleartext(armoured_key: &str, text: &str) -> Result<String, pgp::errors::Error> {
+    let (key, _) = SignedSecretKey::from_string(armoured_key)?;
+    let lines: Vec<_> = text.lines().map(|line| line.trim_end_matches([' ', '\t'])).collect();
+    let signer = |text: &str| Ok(vec![sign_as(&key, SignatureType::Text, text.as_bytes())?]);
+    CleartextSignedMessage::new_many(&lines.join("\n"), signer)?.to_armored_string(ArmorOptions::default())
+}
+
+fn sign_as(
+    key: &SignedSecretKey,
+    kind: SignatureType,
+    document: &[u8],
+) -> Result<Signature, pgp::errors::Error> {
+    let may_sign = |signatures: &[Signature]| signatures.iter().any(|signature| signature.key_flags().sign());
+    match key.secret_subkeys.iter().find(|subkey| may_sign(&subkey.signatures)) {
+        Some(subkey) => sign_by(&subkey.key, kind, document),
+        None => sign_by(&key.primary_key, kind, document),
+    }
+}
+
 /// Creates a version 4 signature, which every rpm and dnf supports.
-fn sign_by(key: &impl SigningKey, document: &[u8]) -> Result<Signature, pgp::errors::Error> {
+fn sign_by(
+    key: &impl SigningKey,
+    kind: SignatureType,
+    document: &[u8],
+) -> Result<Signature, pgp::errors::Error> {
     if key.version() != KeyVersion::V4 {
         return Err(io::Error::other("clients support only signatures of version 4 keys").into());
     }
-    let mut config = SignatureConfig::v4(SignatureType::Binary, key.algorithm(), key.hash_alg());
+    let mut config = SignatureConfig::v4(kind, key.algorithm(), key.hash_alg());
     config.hashed_subpackets = vec![
         Subpacket::regular(SubpacketData::SignatureCreationTime(Timestamp::now()))?,
         Subpacket::regular(SubpacketData::IssuerFingerprint(key.fingerprint()))?,

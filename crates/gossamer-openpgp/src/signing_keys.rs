@@ -27,6 +27,15 @@ impl SigningKeys {
     /// Signs a document for a repository, if there is a key for it. The key is read each time, so replacing it needs no
     /// restart. Blocks.
     pub fn sign(&self, repository: &str, document: &[u8]) -> Result<Option<Signed>, SigningKeyError> {
+        let Some((path, text)) = self.read(repository)? else { return Ok(None) };
+        let unusable =
+            |error: pgp::errors::Error| SigningKeyError::Unusable { path, reason: error.to_string() };
+        sign(&text, document).map(Some).map_err(unusable)
+    }
+
+    /// The file with a repository's key, and its text. Blocks.
+    #[doc(hidden)]
+    pub fn read(&self, repository: &str) -> Result<Option<(PathBuf, String)>, SigningKeyError> {
         let path = if self.0.is_dir() {
             let path = self.0.join(format!("{repository}.asc"));
             if is_absent(&path) {
@@ -38,9 +47,7 @@ impl SigningKeys {
         };
         let text = gossamer_disk::text::read(&path)
             .map_err(|source| SigningKeyError::Read { path: path.clone(), source })?;
-        sign(&text, document)
-            .map(Some)
-            .map_err(|error| SigningKeyError::Unusable { path, reason: error.to_string() })
+        Ok(Some((path, text)))
     }
 }
 

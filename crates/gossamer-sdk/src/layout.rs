@@ -93,6 +93,25 @@ impl<L: Layout> Repository<L> {
         Some((whole.parse().ok()?, part))
     }
 
+    /// For a plugin whose name is known only when it runs.
+    #[doc(hidden)]
+    pub fn of_plugin(plugin: &'static str, text: &str) -> Result<Self, InvalidRepository> {
+        let invalid = InvalidRepository { plugin, ..Self::INVALID };
+        let path =
+            text.strip_prefix("artifacts/").and_then(|rest| rest.strip_prefix(plugin)?.strip_prefix('/'));
+        let path = path.ok_or(invalid)?;
+        // The registry allows `__` and `--` too, but no policy routes them.
+        if path.split('/').next() == Some("api")
+            || L::is_reserved(path)
+            || path.contains("__")
+            || path.contains("--")
+        {
+            return Err(invalid);
+        }
+        let part = |part: &str| format!("{text}/{part}").parse().map_err(|_| invalid);
+        Ok(Self { content: part(L::CONTENT)?, metadata: part(L::METADATA)?, layout: PhantomData })
+    }
+
     /// The repository whose content this is.
     pub fn of_content(name: &RepositoryName) -> Option<Self> {
         Self::of(name).filter(|(_, part)| *part == L::CONTENT).map(|(repository, _)| repository)
@@ -148,19 +167,7 @@ impl<L: Layout> FromStr for Repository<L> {
     type Err = InvalidRepository;
 
     fn from_str(text: &str) -> Result<Self, InvalidRepository> {
-        let path =
-            text.strip_prefix("artifacts/").and_then(|rest| rest.strip_prefix(L::PLUGIN)?.strip_prefix('/'));
-        let path = path.ok_or(Self::INVALID)?;
-        // The registry allows `__` and `--` too, but no policy routes them.
-        if path.split('/').next() == Some("api")
-            || L::is_reserved(path)
-            || path.contains("__")
-            || path.contains("--")
-        {
-            return Err(Self::INVALID);
-        }
-        let part = |part: &str| format!("{text}/{part}").parse().map_err(|_| Self::INVALID);
-        Ok(Self { content: part(L::CONTENT)?, metadata: part(L::METADATA)?, layout: PhantomData })
+        Self::of_plugin(L::PLUGIN, text)
     }
 }
 

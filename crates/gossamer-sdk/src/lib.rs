@@ -64,7 +64,7 @@ pub use instances::{Epoch, Instances};
 pub use manifest::manifest_of;
 pub use pattern::matches_pattern;
 pub use plugin::{Effect, Handlers, Plugin, PluginError, Retry};
-pub use runner::{Ending, RunError, main, main_with, run, run_declared, run_until};
+pub use runner::{Ending, RunError, main, main_declared, main_with, run, run_declared, run_until};
 pub use schema::{Migration, Schema};
 pub use scope::TaskScope;
 pub use stored::StoredBody;

@@ -85,6 +85,11 @@ pub trait Hosted: Send + Sync + 'static {
 
     fn role(part: &str, entry: &TagEntry) -> Role;
 
+    #[doc(hidden)]
+    fn plugin_name(&self) -> &'static str {
+        Self::Layout::PLUGIN
+    }
+
     /// Refuses a repository whose content users do not choose, such as a mirror.
     fn ensure_hosted(
         &self,

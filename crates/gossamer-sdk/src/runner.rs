@@ -87,11 +87,13 @@ pub enum Ending {
 
 /// What the `main` of a plugin's binary needs to know of its type.
 struct Program {
-    name: &'static str,
-    version: &'static str,
-    media_types: &'static [&'static str],
-    run: fn(Options) -> LocalBoxFuture<'static, Result<(), RunError>>,
+    name: String,
+    version: String,
+    media_types: Vec<String>,
+    run: Box<Run>,
 }
+
+type Run = dyn FnOnce(Options) -> LocalBoxFuture<'static, Result<(), RunError>>;
 
 /// A plugin that is a member, serves and handles events.
 struct Running {
@@ -121,6 +123,30 @@ pub fn main<P: Plugin>() -> ExitCode {
 /// Runs `P` as this process, configured by `options`.
 pub fn main_with<P: Plugin>(options: Options) -> ExitCode {
     Program::of::<P>().main_with(options)
+}
+
+/// Like [`main_with`], or without `options` like [`main`], for a plugin with a [`Declaration`].
+#[doc(hidden)]
+pub fn main_declared<H: Handlers>(
+    declaration: Declaration,
+    options: Option<Options>,
+    make: impl FnOnce(Context) -> Result<H, PluginError> + Send + 'static,
+) -> ExitCode {
+    let program = Program {
+        name: declaration.name.to_string(),
+        version: declaration.version.to_string(),
+        media_types: declaration.media_types.iter().map(ToString::to_string).collect(),
+        run: Box::new(|options| {
+            Box::pin(async {
+                let stop = stop_signal().map(|()| Ending::Drained);
+                run_declared(declaration, options, |context| std::future::ready(make(context)), stop).await
+            })
+        }),
+    };
+    match options {
+        Some(options) => program.main_with(options),
+        None => program.main(),
+    }
 }
 
 /// Runs `P` until the process is told to stop, by SIGTERM or SIGINT.
@@ -371,15 +397,15 @@ pub(crate) fn failures(policy: FailurePolicy, registry: &RegistryClient) -> Fail
 impl Program {
     fn of<P: Plugin>() -> Self {
         Self {
-            name: P::NAME,
-            version: P::VERSION,
-            media_types: P::MEDIA_TYPES,
-            run: |options| Box::pin(run::<P>(options)),
+            name: P::NAME.to_owned(),
+            version: P::VERSION.to_owned(),
+            media_types: P::MEDIA_TYPES.iter().map(ToString::to_string).collect(),
+            run: Box::new(|options| Box::pin(run::<P>(options))),
         }
     }
 
-    fn main(&self) -> ExitCode {
-        let Self { name, version, media_types, run: _ } = self;
+    fn main(self) -> ExitCode {
+        let Self { name, version, media_types, run: _ } = &self;
         if std::env::args_os().nth(1).is_some_and(|argument| argument == DESCRIBE) {
             println!("{}", json!({ "name": name, "version": version, "media_types": media_types }));
             return ExitCode::SUCCESS;
@@ -393,7 +419,7 @@ impl Program {
         }
     }
 
-    fn main_with(&self, options: Options) -> ExitCode {
+    fn main_with(self, options: Options) -> ExitCode {
         let Self { name, run, .. } = self;
         return_freed_memory();
         start_logging(options.log.as_deref(), "info");

@@ -4,7 +4,7 @@ use futures::future::BoxFuture;
 
 use super::{Hosted, Item, Newest, Role, Selection};
 use crate::beskar::ApiError;
-use crate::layout::{AnyRepository, InvalidRepository, Layout};
+use crate::layout::{AnyRepository, InvalidRepository, Repository};
 use crate::{RepositoryName, TagEntry};
 
 /// A [`Hosted`] format of any type. It is only given repositories that it has parsed.
@@ -48,7 +48,7 @@ pub(super) trait AnyHosted: Send + Sync {
 
 impl<H: Hosted> AnyHosted for H {
     fn plugin(&self) -> &'static str {
-        H::Layout::PLUGIN
+        self.plugin_name()
     }
 
     fn replaces(&self) -> bool {
@@ -56,7 +56,7 @@ impl<H: Hosted> AnyHosted for H {
     }
 
     fn parse(&self, repository: &str) -> Result<AnyRepository, InvalidRepository> {
-        AnyRepository::parse::<H::Layout>(repository)
+        Repository::<H::Layout>::of_plugin(self.plugin_name(), repository).map(|parsed| parsed.erase())
     }
 
     fn role(&self, part: &str, entry: &TagEntry) -> Role {

@@ -1,0 +1,90 @@
+//! What a format supplies.
+
+mod description;
+mod encoding;
+mod error;
+mod file;
+mod messages;
+mod target;
+mod upstream;
+mod versions;
+
+use std::collections::BTreeMap;
+use std::fs;
+
+use serde_json::Value;
+use time::OffsetDateTime;
+
+pub use description::{Command, Description, Route};
+pub use error::{Error, Need, Result};
+pub use file::{Content, Facts, File, Kind};
+pub use messages::{Changes, Document, Index, Request, Upload};
+pub use target::{Download, Lookup, Search, Source, Target, Tree};
+pub use upstream::{Fetch, Fetched, Listing, Upstream};
+pub use versions::sort_semver;
+
+/// A package format. It has no state: each result depends only on the arguments. The host calls it on threads that may
+/// block, and may repeat a call or reuse its result.
+///
+/// The first four functions make a hosted repository. The last five are for a proxy.
+pub trait Format: Send + Sync + 'static {
+    fn describe(&self) -> Description;
+
+    /// What a request is about. The core has checked the user's rights, and has served the files that a [`Route`] finds.
+    fn route(&self, request: &Request) -> Result<Target>;
+
+    /// Reads the body of a [`Target::Write`], which may be empty. Nothing is stored yet.
+    fn inspect(&self, request: &Request, body: &mut fs::File) -> Result<Upload>;
+
+    /// One document for a [`Lookup`] or a [`Search`], or all of a [`Tree`].
+    fn render(&self, index: &Index) -> Result<Vec<Document>>;
+
+    /// The same versions, the lowest first.
+    fn sort(&self, versions: Vec<String>) -> Result<Vec<String>> {
+        Ok(sort_semver(versions))
+    }
+
+    /// Refuses files that must not join those of their package, in an upload or a promotion. The host itself refuses to
+    /// change a file. `present` also has the deleted ones, without facts.
+    fn check(&self, _new: &[File], _present: &[File]) -> Result<()> {
+        Ok(())
+    }
+
+    /// Refuses values of the repository's options that the format cannot use, before they are stored.
+    fn check_options(&self, _options: &BTreeMap<String, String>) -> Result<()> {
+        Ok(())
+    }
+
+    /// What an [`Upload::edit`] changes of a package's files, which come as in an [`Index`], and may be none.
+    fn edit(&self, _edit: &Value, _files: &[File]) -> Result<Changes> {
+        Err(Error::unsupported("edit"))
+    }
+
+    /// The files in one of the upstream's indexes, for [`render`](Self::render) and for [`Source::Index`]. The host keeps
+    /// the result. A refusal with 404 means that there is no such index; any other that the upstream has failed.
+    fn upstream_index(&self, _index: &str, _upstream: &Upstream) -> Result<Vec<File>> {
+        Err(Error::unsupported("upstream_index"))
+    }
+
+    /// The `url`, `checksums` and `kind` of a file with [`Source::Path`]. By default its name is its path at the upstream.
+    fn upstream_file(&self, file: File, _upstream: &Upstream) -> Result<File> {
+        Ok(file)
+    }
+
+    /// When the upstream has published a file that has a version and no `published`. Without an answer, the first time
+    /// that the host has seen it counts.
+    fn upstream_time(&self, _file: &File, _upstream: &Upstream) -> Result<Option<OffsetDateTime>> {
+        Ok(None)
+    }
+
+    /// Reads a file from the upstream before it is kept. The host has compared its size and checksums. If it is an index
+    /// that clients get unchanged, the result has the files that it names, for [`Source::Listing`].
+    fn verify(&self, _file: &File, _content: &mut fs::File) -> Result<Option<Listing>> {
+        Ok(None)
+    }
+
+    /// Answers a [`Target::Relay`]. The body is not compressed, and nothing is kept.
+    fn relay(&self, _request: &Request, _body: &[u8], _upstream: &Upstream) -> Result<Document> {
+        Err(Error::unsupported("relay"))
+    }
+}

@@ -1,0 +1,103 @@
+//! Why a function has no result.
+
+use std::fmt::{self, Display};
+use std::io;
+
+use gossamer_sdk::ClientError;
+use serde::{Deserialize, Serialize};
+
+use super::Fetch;
+
+pub type Result<T, E = Error> = std::result::Result<T, E>;
+
+/// Why a function has no result.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub enum Error {
+    /// The client gets the status and the reason.
+    Refused { status: u16, reason: String },
+    /// From a method of [`Upstream`](super::Upstream). The host supplies it, and calls the function again.
+    Needs(Box<Need>),
+}
+
+/// What a function asks of the host.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Need {
+    Fetch(Fetch),
+    /// Which of these packages the upstream may hear of.
+    Public(Vec<String>),
+}
+
+impl Error {
+    pub fn new(status: u16, reason: impl Display) -> Self {
+        Self::Refused { status, reason: reason.to_string() }
+    }
+
+    /// 400.
+    pub fn invalid(reason: impl Display) -> Self {
+        Self::new(400, reason)
+    }
+
+    /// 404, with `… does not exist`.
+    pub fn not_found(what: impl Display) -> Self {
+        Self::new(404, format!("{what} does not exist"))
+    }
+
+    /// 409.
+    pub fn conflict(reason: impl Display) -> Self {
+        Self::new(409, reason)
+    }
+
+    pub(crate) fn internal(reason: impl Display) -> Self {
+        Self::new(500, reason)
+    }
+
+    #[doc(hidden)]
+    pub fn unsupported(function: &str) -> Self {
+        Self::new(501, format!("the format lacks the function {function}"))
+    }
+
+    pub fn status(&self) -> u16 {
+        match self {
+            Self::Refused { status: status @ 400..600, .. } => *status,
+            Self::Refused { .. } | Self::Needs(_) => 500,
+        }
+    }
+}
+
+impl Display for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Refused { reason, .. } => f.write_str(reason),
+            Self::Needs(_) => f.write_str("the format asks for the upstream in a function that has none"),
+        }
+    }
+}
+
+impl std::error::Error for Error {}
+
+/// The system's errors are the server's. Those of a decoder are the content's.
+impl From<io::Error> for Error {
+    fn from(error: io::Error) -> Self {
+        match (error.raw_os_error(), error.kind()) {
+            (Some(_), io::ErrorKind::StorageFull) => Self::new(507, "the plugin's disk is full"),
+            (Some(_), _) => Self::new(500, format!("the plugin cannot use its disk: {error}")),
+            (None, io::ErrorKind::FileTooLarge) => Self::invalid(error),
+            (None, _) => Self::invalid(format!("the content is cut off or damaged: {error}")),
+        }
+    }
+}
+
+impl From<ClientError> for Error {
+    fn from(error: ClientError) -> Self {
+        Self::new(error.status().as_u16(), error.outage().unwrap_or_else(|| error.reason()))
+    }
+}
+
+impl From<serde_json::Error> for Error {
+    fn from(error: serde_json::Error) -> Self {
+        Self::invalid(format!("the JSON is not as expected: {error}"))
+    }
+}

@@ -1,0 +1,88 @@
+//! The plugin that runs a format: how its parts fit together.
+
+mod answer;
+mod api;
+mod cache;
+mod catalog;
+mod changes;
+mod content;
+mod functions;
+mod index;
+mod lifecycle;
+mod permits;
+mod proxy;
+mod publish;
+mod requests;
+mod row;
+mod settings;
+mod signer;
+mod store;
+mod tree;
+
+use std::sync::Arc;
+
+use axum::Router;
+use gossamer_sdk::lifecycle::Lifecycle;
+use gossamer_sdk::{Context, Effect, Event, Finding, Handlers, LogId, PluginError, RegistryClient, Retry};
+
+use crate::{Description, Format};
+
+/// The plugin that runs a format.
+pub struct Host {
+    shared: Arc<Shared>,
+    lifecycle: Arc<Lifecycle<lifecycle::Packages>>,
+}
+
+/// What all requests use. Nothing in it outlasts the process, or needs to.
+struct Shared {
+    name: &'static str,
+    format: Arc<dyn Format>,
+    description: Description,
+    context: Context,
+    /// With the plugin's own rights, for what it derives or fetches.
+    as_plugin: RegistryClient,
+    cache: cache::Cache,
+    permits: permits::Permits,
+    proxy: proxy::Proxy,
+    signer: signer::Signer,
+}
+
+impl Host {
+    pub fn start(context: &Context, format: Arc<dyn Format>) -> Result<Self, PluginError> {
+        let description = format.describe();
+        let name = description.name.clone().leak();
+        let shared = Arc::new(Shared {
+            proxy: proxy::Proxy::new(name)?,
+            signer: signer::Signer::from_environment(name),
+            name,
+            format,
+            description,
+            context: context.clone(),
+            as_plugin: context.registry.as_plugin(),
+            cache: cache::Cache::default(),
+            permits: permits::Permits::default(),
+        });
+        Ok(Self { lifecycle: Lifecycle::start(context, lifecycle::Packages(Arc::clone(&shared))), shared })
+    }
+}
+
+impl Handlers for Host {
+    const GROUP_COMMIT: bool = true;
+
+    fn router(self: Arc<Self>) -> Router {
+        let own = api::router(self.shared.name).fallback(requests::serve);
+        own.with_state(Arc::clone(&self.shared)).merge(self.lifecycle.router())
+    }
+
+    async fn on_event(&self, _: LogId, event: &Event) -> Result<Effect, Retry> {
+        Ok(self.lifecycle.after(event, Effect::none()))
+    }
+
+    async fn on_start(&self, key: &str) {
+        self.lifecycle.changed(key);
+    }
+
+    fn findings(&self) -> Vec<Finding> {
+        [self.shared.proxy.findings(), self.shared.signer.findings()].concat()
+    }
+}

@@ -1,0 +1,164 @@
+//! Documents, stored files and refusals as HTTP answers.
+
+use std::sync::{Arc, OnceLock};
+
+use axum::body::Body;
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Request, StatusCode, header};
+use axum::response::{IntoResponse as _, Response};
+use bytes::Bytes;
+use gossamer_sdk::{ClientError, Digest, RegistryClient, RepositoryName};
+use serde_json::Value;
+use time::OffsetDateTime;
+
+use super::{functions, row};
+use crate::{Document, Error, Result};
+
+/// Cores send the value of this header in the status line, which is all that Maven, Gradle and apt show.
+const REASON: HeaderName = HeaderName::from_static("gossamer-reason");
+const REASON_CHARS_MAX: usize = 400;
+const REFUSAL_BYTES_MAX: usize = 16 << 10;
+/// Smaller documents take no longer to send than to compress.
+const GZIP_BYTES_MIN: usize = 16 << 10;
+
+/// A document that clients may revalidate.
+pub(super) struct Rendered {
+    pub(super) document: Document,
+    digest: Digest,
+    packed: OnceLock<Bytes>,
+}
+
+/// Content in the registry.
+pub(super) struct Blob<'a> {
+    /// Cores judge what is read with a user's rights.
+    pub(super) registry: &'a RegistryClient,
+    pub(super) part: RepositoryName,
+    pub(super) digest: Digest,
+    pub(super) content_type: String,
+    /// None if it may change again within that second.
+    pub(super) modified: Option<OffsetDateTime>,
+}
+
+impl Rendered {
+    pub(super) fn new(document: Document) -> Self {
+        Self { digest: Digest::sha256(&document.content), document, packed: OnceLock::new() }
+    }
+
+    pub(super) async fn answer(self: Arc<Self>, request: &HeaderMap) -> Result<Response> {
+        let Document { content, content_type, .. } = &self.document;
+        let is_text = ["text", "json", "xml", "yaml"].iter().any(|kind| content_type.contains(kind));
+        let takes_gzip =
+            text(request, &header::ACCEPT_ENCODING).split(',').any(|coding| coding.trim() == "gzip");
+        let is_packed = is_text && takes_gzip && content.len() >= GZIP_BYTES_MIN;
+        let etag = format!("\"{}\"", self.digest);
+        let mut response = if text(request, &header::IF_NONE_MATCH).contains(&etag) {
+            StatusCode::NOT_MODIFIED.into_response()
+        } else if is_packed {
+            let packed = Document::new(content_type, self.packed().await?);
+            ([(header::CONTENT_ENCODING, "gzip")], reply(packed)).into_response()
+        } else {
+            reply(Document::new(content_type, content.clone()))
+        };
+        set(&mut response, header::ETAG, &[if is_packed { "W/" } else { "" }, &etag].concat());
+        set(&mut response, header::VARY, "accept, accept-encoding");
+        set(&mut response, header::CACHE_CONTROL, "no-cache");
+        Ok(response)
+    }
+
+    async fn packed(&self) -> Result<Bytes> {
+        if let Some(packed) = self.packed.get() {
+            return Ok(packed.clone());
+        }
+        let content = self.document.content.clone();
+        let packed = functions::blocking(move || row::gzip(&content)).await?;
+        Ok(self.packed.get_or_init(|| packed.into()).clone())
+    }
+}
+
+impl Blob<'_> {
+    pub(super) async fn answer(self, head: &Parts) -> Result<Response> {
+        let Self { registry, part, digest, content_type, modified } = self;
+        let modified = modified
+            .filter(|time| time.unix_timestamp() > 0)
+            .map(|time| httpdate::fmt_http_date(time.into()));
+        let is_known = |name| modified.as_deref() == Some(text(&head.headers, name));
+        let mut request = Request::builder().method(&head.method).uri(format!("/v2/{part}/blobs/{digest}"));
+        // The registry knows only entity tags.
+        for (name, by_date) in
+            [(header::IF_NONE_MATCH, &header::IF_MODIFIED_SINCE), (header::IF_RANGE, &header::IF_RANGE)]
+        {
+            if is_known(by_date) && !text(&head.headers, &name).contains('"') {
+                request = request.header(name, format!("\"{digest}\""));
+            } else if let Some(value) = head.headers.get(&name) {
+                request = request.header(name, value);
+            }
+        }
+        if let Some(range) = head.headers.get(header::RANGE) {
+            request = request.header(header::RANGE, range);
+        }
+        let (stored, body) =
+            registry.relay(request.body(Body::empty()).map_err(Error::internal)?).await?.into_parts();
+        match stored.status.as_u16() {
+            200 | 206 | 304 | 416 => {}
+            404 => return Err(Error::new(503, "the file has just been deleted; try again")),
+            _ => {
+                let message = axum::body::to_bytes(body, REFUSAL_BYTES_MAX).await.unwrap_or_default();
+                let message = String::from_utf8_lossy(&message).into_owned();
+                return Err(ClientError::Refused { status: stored.status, message }.into());
+            }
+        }
+        let mut response = (stored.status, body).into_response();
+        for name in [
+            header::CONTENT_LENGTH,
+            header::CONTENT_RANGE,
+            header::ACCEPT_RANGES,
+            header::ETAG,
+            header::CONTENT_TYPE,
+        ] {
+            set(&mut response, name.clone(), text(&stored.headers, &name));
+        }
+        if stored.status == StatusCode::OK {
+            set(&mut response, header::CONTENT_TYPE, &content_type);
+        }
+        set(&mut response, header::LAST_MODIFIED, &modified.unwrap_or_default());
+        set(&mut response, header::CACHE_CONTROL, "no-cache");
+        Ok(response)
+    }
+}
+
+pub(super) fn reply(document: Document) -> Response {
+    let status =
+        StatusCode::from_u16(document.status.unwrap_or(200)).ok().filter(|status| !status.is_informational());
+    let mut response =
+        (status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR), document.content).into_response();
+    set(&mut response, header::CONTENT_TYPE, &document.content_type);
+    response
+}
+
+/// In the JSON that the format's clients show, or as text.
+pub(super) fn refusal(error: &Error, template: Option<&Value>) -> Response {
+    let reason = error.to_string();
+    let fill =
+        |template: &Value| template.to_string().replace("\"{reason}\"", &Value::from(&*reason).to_string());
+    let document = match template {
+        Some(template) => Document::new("application/json", fill(template)),
+        None => Document::text(format!("{reason}\n")),
+    };
+    let mut response = reply(Document { status: Some(error.status()), ..document });
+    let phrase = reason.chars().map(|letter| if letter.is_ascii_graphic() { letter } else { ' ' });
+    set(&mut response, REASON, phrase.take(REASON_CHARS_MAX).collect::<String>().trim());
+    if error.status() == 503 {
+        set(&mut response, header::RETRY_AFTER, "1");
+    }
+    response
+}
+
+pub(super) fn text<'a>(headers: &'a HeaderMap, name: &HeaderName) -> &'a str {
+    headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
+}
+
+fn set(response: &mut Response, name: HeaderName, value: &str) {
+    if let Some(value) = HeaderValue::from_str(value).ok().filter(|value| !value.is_empty()) {
+        response.headers_mut().insert(name, value);
+    }
+}

@@ -1,0 +1,193 @@
+//! The management API that every format has: settings, the search, and deletions.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::State;
+use axum::response::{IntoResponse, Response};
+use axum::routing::{delete, get};
+use gossamer_sdk::beskar::{Answer, ApiError, Parameters};
+use gossamer_sdk::files::calls::Expected;
+use gossamer_sdk::lifecycle::{delete_parts, is_snapshot, parts};
+use serde::Deserialize;
+use serde_json::json;
+use tracing::info;
+
+use super::settings::Settings;
+use super::store::Repository;
+use super::{Shared, answer};
+use crate::{Description, Error};
+
+const PACKAGES_MAX: usize = 1000;
+
+type Host = State<Arc<Shared>>;
+
+/// Either is answered in the shape of the SDK's errors.
+enum Failure {
+    Host(Error),
+    Sdk(ApiError),
+}
+
+#[derive(Deserialize)]
+struct Named {
+    repository: String,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct NewSettings {
+    repository: String,
+    settings: Settings,
+    revision: Option<String>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct Search {
+    repository: String,
+    words: String,
+    offset: usize,
+    limit: Option<usize>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Deletion {
+    repository: String,
+    package: String,
+    version: Option<String>,
+    #[serde(default)]
+    forget: bool,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Purge {
+    repository: String,
+    package: Option<String>,
+}
+
+pub(super) fn router(format: &str) -> Router<Arc<Shared>> {
+    let path = |call| format!("/artifacts/{format}/api/v1/{call}");
+    Router::new()
+        .route(&path("doc/format"), get(describe))
+        .route(&path("repository"), delete(delete_repository))
+        .route(&path("repository/settings"), get(settings).put(set))
+        .route(&path("repository/packages"), get(search).delete(delete_package))
+        .route(&path("repository/fetched"), delete(purge))
+}
+
+async fn describe(State(host): Host) -> Answer {
+    let Description { label, commands, options, proxy, .. } = &host.description;
+    Answer(json!({ "label": label, "commands": commands, "options": options, "proxy": proxy }))
+}
+
+async fn settings(State(host): Host, Parameters(call, _): Parameters<Named>) -> Result<Answer, Failure> {
+    show(&host, &host.repository(&call.repository)?).await
+}
+
+async fn show(host: &Shared, repository: &Repository) -> Result<Answer, Failure> {
+    let settings = host.settings(repository).await?;
+    let revision = settings.revision.map(|revision| revision.to_string()).unwrap_or_default();
+    Ok(Answer(json!({ "settings": settings, "revision": revision })))
+}
+
+async fn set(State(host): Host, Parameters(call, _): Parameters<NewSettings>) -> Result<Answer, Failure> {
+    let repository = host.repository(&call.repository)?;
+    let settings = call.settings.checked(&host.description).map_err(Error::invalid)?;
+    host.remote(&repository, settings.clone())?.map(|remote| remote.check_address()).transpose()?;
+    let options = host.options(&settings);
+    host.call(move |format| format.check_options(&options)).await?;
+    let expected = match call.revision.as_deref() {
+        Some("") => Some(Expected::Absent),
+        Some(revision) => Some(Expected::Manifest(revision.parse().map_err(Error::invalid)?)),
+        None => None,
+    };
+    host.store_settings(&host.context.registry, &repository, &settings, expected).await?;
+    host.proxy.forget(&repository);
+    info!(%repository, upstream = settings.upstream, "The settings of a repository were changed");
+    show(&host, &repository).await
+}
+
+async fn search(State(host): Host, Parameters(call, _): Parameters<Search>) -> Result<Answer, Failure> {
+    let repository = host.repository(&call.repository)?;
+    let catalog = host.catalog(&repository).await?;
+    if catalog.packages.is_empty() {
+        require_existence(&host, &repository).await?;
+    }
+    let found = catalog.search(&call.words);
+    let page: Vec<_> =
+        found.iter().skip(call.offset).take(call.limit.unwrap_or(usize::MAX).min(PACKAGES_MAX)).collect();
+    Ok(Answer(json!({ "packages": page, "total": found.len() })))
+}
+
+async fn delete_package(
+    State(host): Host,
+    Parameters(call, _): Parameters<Deletion>,
+) -> Result<Answer, Failure> {
+    let (repository, package) = (host.repository(&call.repository)?, package(&host, &call.package)?);
+    Ok(Answer(
+        json!({ "deleted": host.delete(&repository, &package, call.version.as_deref(), call.forget).await? }),
+    ))
+}
+
+async fn purge(State(host): Host, Parameters(call, _): Parameters<Purge>) -> Result<Answer, Failure> {
+    let repository = host.repository(&call.repository)?;
+    let package = call.package.map(|name| package(&host, &name)).transpose()?;
+    require_existence(&host, &repository).await?;
+    Ok(Answer(json!({ "deleted": host.purge(&repository, &package.unwrap_or_default()).await? })))
+}
+
+async fn delete_repository(
+    State(host): Host,
+    Parameters(call, _): Parameters<Named>,
+) -> Result<Answer, Failure> {
+    let repository = host.repository(&call.repository)?;
+    require_existence(&host, &repository).await?;
+    if is_snapshot(&host.context, &repository).await.map_err(Error::from)? {
+        return Err(Error::conflict(format!(
+            "{repository} is a snapshot: use `gossamer repo delete-snapshot`"
+        ))
+        .into());
+    }
+    // First, or the upstream would be asked for the names that were local.
+    host.delete_settings(&repository).await?;
+    delete_parts(&host.context, &repository).await.map_err(Failure::Sdk)?;
+    host.proxy.forget(&repository);
+    Ok(Answer(json!({})))
+}
+
+/// An empty name would mean all packages.
+fn package(host: &Shared, name: &str) -> Result<String, Error> {
+    if name.is_empty() { Err(Error::invalid("package is empty")) } else { Ok(host.spelled(name)) }
+}
+
+async fn require_existence(host: &Shared, repository: &Repository) -> Result<(), Failure> {
+    let parts = parts(&host.context, repository).await.map_err(Failure::Sdk)?;
+    if parts.is_empty() { Err(Error::not_found(repository).into()) } else { Ok(()) }
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        Self::Host(error)
+    }
+}
+
+impl IntoResponse for Failure {
+    fn into_response(self) -> Response {
+        let error = match self {
+            Self::Host(error) => error,
+            Self::Sdk(error) => return error.into_response(),
+        };
+        let code = match error.status() {
+            403 => "PermissionDenied",
+            404 => "NotFound",
+            409 => "Aborted",
+            400..500 => "InvalidArgument",
+            502..=504 => "Unavailable",
+            507 => "ResourceExhausted",
+            _ => "Internal",
+        };
+        answer::refusal(&error, Some(&json!({ "error": { "code": code, "message": "{reason}" } })))
+    }
+}

@@ -1,0 +1,61 @@
+//! Calls the format, on threads that may block.
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+
+use tokio::sync::oneshot;
+
+use super::Shared;
+use crate::{Error, File, Format, Result};
+
+/// Every closure has the same type for tokio, so that its tasks are compiled once.
+pub(super) fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T> + Send + 'static,
+) -> impl Future<Output = Result<T>> + Send {
+    let (sender, result) = oneshot::channel();
+    let work: Box<dyn FnOnce() + Send> = Box::new(move || drop(sender.send(work())));
+    drop(tokio::task::spawn_blocking(work));
+    async { result.await.map_err(|_| Error::internal("the format has crashed; see the plugin's log"))? }
+}
+
+impl Shared {
+    pub(super) async fn call<T: Send + 'static>(
+        &self,
+        function: impl FnOnce(&dyn Format) -> Result<T> + Send + 'static,
+    ) -> Result<T> {
+        let format = Arc::clone(&self.format);
+        blocking(move || function(&*format)).await
+    }
+
+    /// A package as the format writes it, from what a user has typed.
+    pub(super) fn spelled(&self, name: &str) -> String {
+        if self.description.folds_names { name.to_lowercase().replace('_', "-") } else { name.to_owned() }
+    }
+
+    /// Whether `PACKAGE` or `PACKAGE@VERSION`, as a user has typed it, names the file.
+    pub(super) fn is_named(&self, pattern: &str, file: &File) -> bool {
+        let (packages, versions) = crate::rules::split_version(pattern);
+        crate::rules::matches(&self.spelled(packages), &file.package)
+            && versions
+                .is_none_or(|versions| crate::rules::matches(versions, &file.version) || file.is_of(versions))
+    }
+}
+
+/// The position of each version in the format's order.
+pub(super) fn ranks(format: &dyn Format, mut versions: BTreeSet<&str>) -> Result<HashMap<String, usize>> {
+    versions.remove("");
+    let given = versions.iter().map(ToString::to_string).collect();
+    let sorted = if versions.len() > 1 { format.sort(given)? } else { given };
+    let ranks: HashMap<_, _> = sorted.into_iter().zip(0..).collect();
+    match versions.iter().find(|version| !ranks.contains_key(**version)) {
+        Some(lost) => Err(Error::internal(format!("the format's sort has lost the version {lost}"))),
+        None => Ok(ranks),
+    }
+}
+
+/// In the order of an index.
+pub(super) fn sort(format: &dyn Format, files: &mut [File]) -> Result<()> {
+    let ranks = ranks(format, files.iter().map(|file| file.version.as_str()).collect())?;
+    files.sort_by_cached_key(|file| (file.package.clone(), ranks.get(&file.version), file.name.clone()));
+    Ok(())
+}

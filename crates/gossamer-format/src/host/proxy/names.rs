@@ -1,0 +1,70 @@
+//! Which packages the upstream may hear of and supply.
+
+use futures::future::try_join_all;
+
+use super::{Inner, Remote};
+use crate::host::store::query;
+use crate::{Error, Result, rules};
+
+/// Of a nested name. Each costs a request to the registry.
+const SEGMENTS_MAX: usize = 32;
+
+impl Remote {
+    /// The names that hide a package if they are local. None if it is hidden anyway.
+    fn hiding<'a>(&self, package: &'a str) -> Option<Vec<&'a str>> {
+        let Inner { host, settings, .. } = &*self.0;
+        if package.is_empty() {
+            return Some(Vec::new());
+        }
+        let ends = package.match_indices('/').filter(|_| host.description.nests_names).map(|(end, _)| end);
+        let mut names: Vec<_> = ends.filter_map(|end| package.get(..end)).chain([package]).collect();
+        if names.len() > SEGMENTS_MAX || rules::is_reserved(&settings.reserved, package) {
+            return None;
+        }
+        names.retain(|name| !name.is_empty() && !self.is_merged(name) && !self.is_merged(package));
+        Some(names)
+    }
+
+    fn is_merged(&self, package: &str) -> bool {
+        self.0.settings.merged.iter().any(|pattern| rules::matches(&self.0.host.spelled(pattern), package))
+    }
+
+    /// For a caller that knows all local names.
+    pub(super) fn is_public_among(&self, package: &str, is_local: impl Fn(&str) -> bool) -> bool {
+        self.hiding(package).is_some_and(|names| !names.into_iter().any(is_local))
+    }
+
+    pub(super) async fn is_public(&self, package: &str) -> Result<bool> {
+        let Inner { host, repository, .. } = &*self.0;
+        let Some(names) = self.hiding(package) else { return Ok(false) };
+        let lists = names.into_iter().map(|name| Ok(host.peek(repository.content(), query(name, "")?)));
+        let lists = lists.collect::<Result<Vec<_>>>()?;
+        Ok(try_join_all(lists).await?.iter().all(|(_, is_local)| !is_local))
+    }
+
+    /// Of a merged package, a local version gains no file from the upstream.
+    pub(super) async fn require_public(&self, package: &str, version: &str) -> Result<()> {
+        let Inner { host, repository, .. } = &*self.0;
+        let is_local_version = !package.is_empty()
+            && self.is_merged(package)
+            && host
+                .rows(repository.content(), package, "")
+                .await?
+                .all
+                .iter()
+                .any(|row| row.file.version == version);
+        if is_local_version || !self.is_public(package).await? { Err(hidden(package)) } else { Ok(()) }
+    }
+
+    /// Whether what was checked of a request holds for the file that it has led to.
+    pub(super) fn is_checked(&self, asked: &str, found: &str) -> bool {
+        asked == found && !self.is_merged(found)
+    }
+}
+
+pub(super) fn hidden(package: &str) -> Error {
+    Error::new(
+        404,
+        format!("not found here, and the upstream is not asked, since {package} is local or reserved"),
+    )
+}

@@ -1,0 +1,179 @@
+//! Carries out uploads, edits and deletions.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::Body;
+use futures::{StreamExt as _, TryStreamExt as _};
+use gossamer_sdk::Digest;
+use gossamer_sdk::files::calls::{Commit, Unmet};
+use time::OffsetDateTime;
+
+use super::changes::{self, Plan};
+use super::store::{Repository, Rows};
+use super::{Shared, content, functions};
+use crate::{Document, Error, Format, Request, Result, Upload};
+
+/// Of one repository, each with its body on disk. Other clients wait.
+const UPLOADS_AT_ONCE: usize = 64;
+/// A format may hold a whole body in memory.
+const INSPECTIONS_AT_ONCE: usize = 4;
+/// Changes to a package wait for each other, so only another instance, or a promotion, causes a second attempt.
+const ATTEMPTS_MAX: u32 = 30;
+const PAUSE: Duration = Duration::from_millis(10);
+/// So that a commit with the largest facts stays within its limit.
+const STEPS_PER_COMMIT: usize = 120;
+
+impl Shared {
+    pub(super) async fn write(
+        &self,
+        repository: &Repository,
+        request: Arc<Request>,
+        body: Body,
+    ) -> Result<Document> {
+        let bytes_max = self.description.upload_bytes_max.unwrap_or(content::FILE_BYTES_MAX);
+        if request.header("content-length").parse().is_ok_and(|length: u64| length > bytes_max) {
+            return Err(content::too_long(bytes_max));
+        }
+        if !request.header("content-range").is_empty() {
+            return Err(Error::invalid("upload a file as a whole, without Content-Range"));
+        }
+        let _upload = self.permits.acquire(format!("uploads {repository}"), UPLOADS_AT_ONCE).await;
+        let chunks = body.into_data_stream().map_err(|_| Error::invalid("the upload was cut off"));
+        let mut body = content::spool(&self.context.directory, chunks.boxed(), bytes_max).await?;
+
+        let inspection = self.permits.acquire("inspections".into(), INSPECTIONS_AT_ONCE).await;
+        let algorithms = self.description.checksums.clone();
+        let inspect = move |format: &dyn Format| {
+            let _inspection = inspection;
+            let mut upload = format.inspect(&request, &mut body)?;
+            changes::prepare(&mut upload, now())?;
+            upload.files.iter_mut().try_for_each(|file| content::measure(file, &body, &algorithms))?;
+            Ok((Arc::new(upload), Arc::new(body)))
+        };
+        let (upload, body) = self.call(inspect).await?;
+        if upload.edit.is_some() || !upload.files.is_empty() {
+            self.publish(repository, &upload, &body).await?;
+        }
+        Ok(upload.reply.clone().unwrap_or(Document { status: Some(201), ..Document::default() }))
+    }
+
+    async fn publish(
+        &self,
+        repository: &Repository,
+        upload: &Arc<Upload>,
+        body: &Arc<fs::File>,
+    ) -> Result<()> {
+        let (part, package) = (repository.content(), &upload.package);
+        let mut stored = BTreeSet::new();
+        let mut lock = None;
+        for attempt in 0..ATTEMPTS_MAX {
+            let rows = self.rows(part, package, &upload.prefix).await?;
+            let (revision, planned) = (rows.revision, Arc::clone(upload));
+            let plan = self.call(move |format| plan(format, &planned, &rows)).await?;
+            let due: Vec<_> = plan
+                .contents
+                .iter()
+                .filter(|file| stored.insert(file.checksum("sha256").to_owned()))
+                .collect();
+            let pushes: Vec<_> =
+                due.iter().map(|file| content::push(&self.context.registry, part, file, body)).collect();
+            futures::future::try_join_all(pushes).await?;
+            // Not before, so that a large file delays no other.
+            if lock.is_none() {
+                lock = self.permits.acquire(format!("package {repository} {package}"), 1).await;
+            }
+            if self.apply(repository, (package, revision), plan).await? {
+                return Ok(());
+            }
+            tokio::time::sleep(PAUSE * attempt).await;
+        }
+        Err(busy(package))
+    }
+
+    /// Deletes a package or one version, and returns the number of files.
+    pub(super) async fn delete(
+        &self,
+        repository: &Repository,
+        package: &str,
+        version: Option<&str>,
+        forgets: bool,
+    ) -> Result<usize> {
+        let _lock = self.permits.acquire(format!("package {repository} {package}"), 1).await;
+        for attempt in 0..ATTEMPTS_MAX {
+            let rows = self.rows(repository.content(), package, "").await?;
+            let named = rows.all.iter().filter(|row| version.is_none_or(|version| row.file.is_of(version)));
+            let plan =
+                changes::of_deletion(named.filter(|row| forgets || !row.is_deleted).collect(), forgets)?;
+            let count = plan.steps.len();
+            if count == 0 {
+                return Err(Error::not_found(
+                    version.map_or(package.into(), |version| format!("{package} {version}")),
+                ));
+            }
+            if self.apply(repository, (package, rows.revision), plan).await? {
+                return Ok(count);
+            }
+            tokio::time::sleep(PAUSE * attempt).await;
+        }
+        Err(busy(package))
+    }
+
+    /// False if the package has changed since it was listed.
+    async fn apply(
+        &self,
+        repository: &Repository,
+        (package, revision): (&str, Digest),
+        plan: Plan,
+    ) -> Result<bool> {
+        let mut revision = Some((package.parse().map_err(Error::invalid)?, revision));
+        let frees_room = plan.contents.is_empty();
+        for steps in plan.steps.chunks(STEPS_PER_COMMIT) {
+            let mut commit: Commit = self.commit("file")?;
+            commit.changes = steps.concat();
+            commit.package_revisions.extend(revision.take());
+            if commit.changes.is_empty() {
+                continue;
+            }
+            let Err(error) = self.context.registry.commit_files(repository.content(), &commit).await else {
+                continue;
+            };
+            if let Some(Unmet::Change(position)) = error.unmet()
+                && let Some(name) = commit.changes.get(position).map(|change| change.name().as_str())
+                && let Some(other) = self.as_plugin.file(repository.content(), commit.naming, name).await?
+                && other.package.is_none_or(|other| other.as_str() != package)
+            {
+                return Err(Error::conflict(format!("{name} already exists, and is no file of {package}")));
+            }
+            if frees_room && error.reason().starts_with("the quota of ") {
+                let advice = "`gossamer package delete --forget` needs no room";
+                return Err(Error::new(403, format!("{}; {advice}", error.reason())));
+            }
+            return if error.unmet().is_some() { Ok(false) } else { Err(error.into()) };
+        }
+        Ok(true)
+    }
+}
+
+fn plan(format: &dyn Format, upload: &Upload, rows: &Rows) -> Result<Plan> {
+    if let Some(edit) = &upload.edit {
+        let mut files: Vec<_> = rows.files().cloned().collect();
+        functions::sort(format, &mut files)?;
+        return changes::of_edit(upload, format.edit(edit, &files)?, &rows.all, now());
+    }
+    let plan = changes::of_upload(&upload.files, &rows.all)?;
+    if !plan.contents.is_empty() {
+        format.check(&plan.contents, &rows.all.iter().map(|row| row.file.clone()).collect::<Vec<_>>())?;
+    }
+    Ok(plan)
+}
+
+fn now() -> OffsetDateTime {
+    OffsetDateTime::now_utc().truncate_to_millisecond()
+}
+
+fn busy(package: &str) -> Error {
+    Error::new(503, format!("{package} keeps changing; try again"))
+}

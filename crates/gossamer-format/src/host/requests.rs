@@ -1,0 +1,184 @@
+//! Asks the format what a client's request is about, and passes it to the part that answers.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::extract::State;
+use axum::http::Method;
+use axum::http::request::Parts;
+use axum::response::{IntoResponse as _, Redirect, Response};
+use futures::FutureExt as _;
+use gossamer_sdk::RepositoryName;
+use percent_encoding::percent_decode_str;
+use tracing::warn;
+
+use super::answer::{self, Blob, Rendered};
+use super::row::Row;
+use super::store::Repository;
+use super::{Shared, content};
+use crate::{Document, Download, Error, Kind, Lookup, Request, Result, Source, Target, escape};
+
+/// How long a request waits for a file of the upstream. Cores, proxies and clients give up on silence after 30 s.
+const WAIT: Duration = Duration::from_secs(20);
+/// go follows nine redirects.
+const WAITS_MAX: u32 = 9;
+
+pub(super) async fn serve(State(shared): State<Arc<Shared>>, request: axum::extract::Request) -> Response {
+    let (head, body) = request.into_parts();
+    shared.answer(&head, body).await.unwrap_or_else(|error| {
+        if error.status() >= 500 {
+            warn!(method = %head.method, path = head.uri.path(), status = error.status(), %error, "A request failed");
+        }
+        answer::refusal(&error, shared.description.error.as_ref())
+    })
+}
+
+impl Shared {
+    /// The parts are boxed, or every request would have room for the largest.
+    async fn answer(self: &Arc<Self>, head: &Parts, body: Body) -> Result<Response> {
+        let (repository, request) = self.parse(head)?;
+        let routed = Arc::clone(&request);
+        let target = self.call(move |format| format.route(&routed)).await?;
+        let rendered = match (target, request.method == "GET") {
+            (Target::Reply(document), _) => return Ok(answer::reply(document)),
+            (Target::Relay, _) => {
+                return self.relay(&repository, request, body).boxed().await.map(answer::reply);
+            }
+            (Target::Write, false) => {
+                return self.write(&repository, request, body).boxed().await.map(answer::reply);
+            }
+            (Target::Write, true) | (_, false) => {
+                return Err(Error::new(405, format!("this path does not take {}", head.method)));
+            }
+            (Target::File(download), true) => {
+                return self.download(&repository, &download, head, &request).boxed().await;
+            }
+            (Target::Tree(tree), true) => {
+                return match self.tree(&repository, &tree, head).boxed().await? {
+                    Some(response) => Ok(response),
+                    None => self.download(&repository, &tree.document, head, &request).boxed().await,
+                };
+            }
+            (Target::Index(lookup), true) => self.index(&repository, &lookup, &request.url).boxed().await?,
+            (Target::Search(search), true) => self.search(&repository, search, &request.url).boxed().await?,
+            (Target::Checksum { algorithm, of }, true) => {
+                let hex = self.checksum(&repository, &algorithm, *of, &request.url).boxed().await?;
+                Arc::new(Rendered::new(Document::text(hex)))
+            }
+            (Target::PublicKey, true) => {
+                Arc::new(Rendered::new(self.signer.public_key(repository.path()).await?))
+            }
+        };
+        rendered.answer(&head.headers).await
+    }
+
+    fn parse(&self, head: &Parts) -> Result<(Repository, Arc<Request>)> {
+        let path = percent_decode_str(head.uri.path())
+            .decode_utf8()
+            .map_err(|_| Error::invalid("the path is not UTF-8"))?;
+        let plugin = format!("artifacts/{}/", self.name);
+        let below = path.strip_prefix('/').and_then(|path| path.strip_prefix(&plugin)).unwrap_or_default();
+        let (name, rest) = below.split_once('/').unwrap_or((below, ""));
+        if name == "api" || rest.contains(char::is_control) || rest.split('/').any(|segment| segment == "..")
+        {
+            return Err(Error::not_found("this path"));
+        }
+        let headers = head
+            .headers
+            .iter()
+            .filter_map(|(name, value)| Some((name.to_string(), value.to_str().ok()?.into())));
+        let mut request = Request {
+            method: if head.method == Method::HEAD { "GET".into() } else { head.method.to_string() },
+
+            // Clients append a slash to a URL that has one, and apt sends `./` for a flat repository.
+            path: rest.split_inclusive('/').filter(|segment| !matches!(*segment, "/" | "./" | ".")).collect(),
+            query: url::form_urlencoded::parse(head.uri.query().unwrap_or_default().as_bytes())
+                .into_owned()
+                .collect(),
+            headers: headers.collect(),
+            ..Request::default()
+        };
+        request.user = percent_decode_str(request.header("gossamer-user")).decode_utf8_lossy().into_owned();
+        request.url = format!("{}/{name}", request.header("gossamer-base-url").trim_end_matches('/'));
+        Ok((self.repository(&(plugin + name))?, Arc::new(request)))
+    }
+
+    async fn download(
+        self: &Arc<Self>,
+        repository: &Repository,
+        download: &Download,
+        head: &Parts,
+        request: &Request,
+    ) -> Result<Response> {
+        if let Some(view) = &download.view
+            && self
+                .rows(repository.content(), &download.package, "")
+                .await?
+                .files()
+                .any(|file| file.version == download.version)
+        {
+            let lookup = Lookup::new(&download.package, view.clone(), None);
+            return self.index(repository, &lookup, &request.url).boxed().await?.answer(&head.headers).await;
+        }
+        let Ok(found) = tokio::time::timeout(WAIT, self.find(repository, download)).await else {
+            return wait_again(request);
+        };
+        let (part, Row { file, digest, time, .. }) = found?;
+        let is_settled = time.unix_timestamp() < time::OffsetDateTime::now_utc().unix_timestamp();
+        let modified = if file.kind == Kind::Mutable {
+            is_settled.then_some(time)
+        } else {
+            file.published.or(Some(time))
+        };
+        let content_type = download.content_type.clone();
+        Blob { registry: &self.context.registry, part, digest, content_type, modified }.answer(head).await
+    }
+
+    async fn find(
+        self: &Arc<Self>,
+        repository: &Repository,
+        download: &Download,
+    ) -> Result<(RepositoryName, Row)> {
+        let (own, settings) =
+            futures::try_join!(self.row(repository.content(), &download.name), self.settings(repository))?;
+        if let Some(own) = own {
+            return Ok((repository.content().clone(), own));
+        }
+        let remote = self.remote(repository, settings)?.filter(|_| !matches!(download.source, Source::Local));
+        remote.ok_or_else(|| Error::not_found(&download.name))?.file(download).boxed().await
+    }
+
+    async fn checksum(
+        self: &Arc<Self>,
+        repository: &Repository,
+        algorithm: &str,
+        of: Target,
+        url: &str,
+    ) -> Result<String> {
+        if let Target::Index(lookup) = &of {
+            return content::checksum(
+                algorithm,
+                &self.index(repository, lookup, url).await?.document.content,
+            );
+        }
+        let Target::File(download) = &of else {
+            return Err(Error::internal("only an index or a file has a checksum"));
+        };
+        let (_, mut row) = self.find(repository, download).await?;
+        row.file
+            .checksums
+            .remove(algorithm)
+            .ok_or_else(|| Error::not_found(format!("the {algorithm} of {}", download.name)))
+    }
+}
+
+/// A redirect, because go and Maven do not try again after an error. The download goes on meanwhile.
+fn wait_again(request: &Request) -> Result<Response> {
+    let waited: u32 = request.query.get("waited").and_then(|count| count.parse().ok()).unwrap_or(0);
+    if waited >= WAITS_MAX {
+        return Err(Error::new(503, "the file is still being fetched from the upstream; try again"));
+    }
+    let location = format!("{}/{}?waited={}", request.url, escape::path(&request.path), waited + 1);
+    Ok(Redirect::temporary(&location).into_response())
+}

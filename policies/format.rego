@@ -1,0 +1,22 @@
+# Routes the requests of a package format, such as npm. Its description gives the data.
+#
+#   /artifacts/<format>/<repository>/...   by data.routes: a file from the registry, or the owner of the repository
+#   /artifacts/<format>/api/v1/...         the owner of the repository that the JSON body or the query names
+package router
+
+import rego.v1
+
+gossamer_routes := array.concat([{"path": "/api/{rest*}", "action": "output"}], data.routes)
+
+gossamer_refusals := {"body": data.error, "challenge": data.challenge}
+
+output := data.management.decision if {
+	startswith(input.path, concat("", ["/artifacts/", data.name, "/api/v1/"]))
+} else := {
+	"action": "not_found",
+	"reason": concat("", [
+		"no such path or method: a repository is /artifacts/", data.name,
+		"/NAME/, with one lower-case name, and needs cores of 0.2.0 or later",
+	]),
+}
+
