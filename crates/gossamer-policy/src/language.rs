@@ -61,6 +61,8 @@ pub(crate) struct Program {
     pub(crate) entry: String,
     /// The same for the routes, if there are any, and their line.
     pub(crate) routes: Option<(String, u32)>,
+    /// And for the form of refusals.
+    pub(crate) refusals: Option<(String, u32)>,
     /// The indexes of the rules that read the input themselves.
     pub(crate) readers: BTreeSet<usize>,
     pub(crate) tests: Vec<Test>,
@@ -134,20 +136,22 @@ fn passes(text: &str, data: &Value, purpose: Purpose) -> Result<Program, Refused
     if depth > DEPTH_MAX {
         return Err(Refused::TooDeep { depth, max: DEPTH_MAX });
     }
-    if let Some((_, line)) = program.routes {
-        check_routes(&units.reached(&routes_beside(&output)), &uses, &program.readers, line)?;
+    for (rule, entry) in [(routes::RULE, &program.routes), (routes::REFUSALS_RULE, &program.refusals)] {
+        let Some((_, line)) = entry else { continue };
+        check_constant(rule, &units.reached(&rule_beside(&output, rule)), &uses, &program.readers, *line)?;
     }
     Ok(Program { package: package.join("."), depth, output_keys, ..program })
 }
 
-/// The path of the routes that belong to this output rule.
-fn routes_beside(output: &Path) -> Vec<Option<Value>> {
+/// The path of a rule in the package of this output rule.
+fn rule_beside(output: &Path, rule: &str) -> Vec<Option<Value>> {
     let package = output.split_last().map(|(_, package)| package).unwrap_or_default();
-    package.iter().cloned().chain([routes::RULE.into()]).map(Some).collect()
+    package.iter().cloned().chain([rule.into()]).map(Some).collect()
 }
 
-/// Routes are evaluated once, so they must not depend on a request. `own` are their definitions.
-fn check_routes(
+/// A rule that is evaluated once must not depend on a request. `own` are its definitions.
+fn check_constant(
+    rule: &str,
     own: &[(usize, &units::Unit)],
     uses: &[BTreeSet<usize>],
     readers: &BTreeSet<usize>,
@@ -161,10 +165,10 @@ fn check_routes(
         }
     }
     if !reached.is_disjoint(readers) {
-        return Err(refuse(line, format!("{} cannot depend on the input", routes::RULE)));
+        return Err(refuse(line, format!("{rule} cannot depend on the input")));
     }
     if reached.len() > ROUTE_RULES_MAX {
-        return Err(refuse(line, format!("{} can be made of at most {ROUTE_RULES_MAX} rules", routes::RULE)));
+        return Err(refuse(line, format!("{rule} can be made of at most {ROUTE_RULES_MAX} rules")));
     }
     Ok(())
 }

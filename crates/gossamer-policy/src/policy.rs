@@ -7,7 +7,7 @@ use gossamer_oci::Digest;
 use tokio::sync::Semaphore;
 
 use crate::facts::Facts;
-use crate::routes::{Forwarding, Routes};
+use crate::routes::{Forwarding, Refusals, Routes, TokenCall};
 use crate::strikes::{Account, Quarantines, Strikes};
 use crate::trusted::TrustedPolicy;
 use crate::{How, Input, PolicySource, clock};
@@ -79,6 +79,18 @@ impl Policy {
     #[doc(hidden)]
     pub fn forwarding(&self, input: &Input) -> Option<Forwarding> {
         self.routes().forwarding(input)
+    }
+
+    /// What the request asks for, if it matches a route `login` or `logout`.
+    #[doc(hidden)]
+    pub fn token_call(&self, input: &Input) -> Option<TokenCall> {
+        self.routes().token_call(input)
+    }
+
+    /// How the plugin's clients expect the core's refusals, if the policy says so.
+    #[doc(hidden)]
+    pub fn refusals(&self) -> Option<&Refusals> {
+        self.routes().refusals()
     }
 
     /// The routes as the policy has written them.

@@ -1,6 +1,7 @@
 //! A router's list of routes: evaluated once, and matched against each request without the interpreter. Pure.
 
 mod read;
+mod refusals;
 mod template;
 
 use gossamer_oci::files::{Name, Naming};
@@ -12,10 +13,14 @@ use crate::engine::Host;
 use crate::{
     Answer, ArtifactReference, Decision, EvalError, Explanation, Input, Lookup, RuleOutcome, Selector,
 };
+pub use refusals::Refusals;
 use template::{PathTemplate, RequestPath, TextTemplate, Values};
 
 /// The rule that has the routes. No policy of a release has a reason to use this name for something else.
 pub(crate) const RULE: &str = "gossamer_routes";
+
+/// The rule that has the [`Refusals`].
+pub(crate) const REFUSALS_RULE: &str = "gossamer_refusals";
 
 /// The annotation of a layer that has the name of its file.
 pub const TITLE: &str = "org.opencontainers.image.title";
@@ -25,6 +30,7 @@ pub const TITLE: &str = "org.opencontainers.image.title";
 #[serde(try_from = "Written", into = "Written")]
 pub(crate) struct Routes {
     routes: Vec<Route>,
+    refusals: Option<Refusals>,
     line: u32,
 }
 
@@ -33,6 +39,7 @@ pub(crate) struct Routes {
 pub(crate) struct Written {
     pub(crate) routes: Vec<Value>,
     pub(crate) line: u32,
+    pub(crate) refusals: Option<Value>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,6 +57,19 @@ enum Action {
     Store { file: FileTemplate, bytes_max: Option<u64>, commit: Option<MediaType> },
     Forward,
     Output,
+    Login,
+    Logout,
+}
+
+/// A request that the core answers itself, because it has credentials in its body or its path.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum TokenCall {
+    /// Asks for an access token for this repository.
+    Login(RepositoryName),
+    /// Gives up the token in the last segment of the path.
+    Logout,
+    /// Asks for a login in a browser, which clients try first.
+    WebLogin,
 }
 
 /// Where a route keeps its files.
@@ -125,7 +145,8 @@ impl Routes {
     }
 
     pub(crate) fn has_flat_repositories(&self) -> bool {
-        let passes_on = |route: &Route| !matches!(route.action, Action::File { .. });
+        let passes_on =
+            |route: &Route| !matches!(route.action, Action::File { .. } | Action::Login | Action::Logout);
         self.routes.iter().any(|route| route.path.has_repository() && passes_on(route))
             && !self.routes.iter().any(|route| route.path.has_nested_repository())
     }
@@ -146,13 +167,39 @@ impl Routes {
     pub(crate) fn forwarding(&self, input: &Input) -> Option<Forwarding> {
         let Matched { route, location, .. } = self.find(input)?;
         let upload = match &route.action {
-            Action::Output | Action::File { miss: Miss::NotFound | Miss::Output, .. } => return None,
+            Action::Output
+            | Action::Login
+            | Action::Logout
+            | Action::File { miss: Miss::NotFound | Miss::Output, .. } => return None,
             Action::Forward | Action::File { miss: Miss::Forward, .. } => None,
             Action::Store { bytes_max, commit, .. } => {
                 Some(Upload { location: location?, bytes_max: *bytes_max, commit: commit.clone() })
             }
         };
         Some(Forwarding { rights: route.rights.clone(), upload })
+    }
+
+    pub(crate) fn token_call(&self, input: &Input) -> Option<TokenCall> {
+        if input.method == "POST" && input.path.ends_with("/-/v1/login") {
+            let has_login = self.routes.iter().any(|route| route.action == Action::Login);
+            return has_login.then_some(TokenCall::WebLogin);
+        }
+        let Matched { route, key, .. } = self.find(input)?;
+        match route.action {
+            Action::Login => key.map(TokenCall::Login),
+            Action::Logout => Some(TokenCall::Logout),
+            Action::File { .. } | Action::Store { .. } | Action::Forward | Action::Output => None,
+        }
+    }
+
+    pub(crate) fn refusals(&self) -> Option<&Refusals> {
+        self.refusals.as_ref()
+    }
+
+    /// Adds the value of [`REFUSALS_RULE`].
+    pub(crate) fn with_refusals(self, written: Option<Value>) -> Result<Self, String> {
+        let refusals = written.map(Refusals::read).transpose();
+        Ok(Self { refusals: refusals.map_err(|why| format!("{REFUSALS_RULE}: {why}"))?, ..self })
     }
 
     /// Puts the route before what `output` did, if that was evaluated.
@@ -181,7 +228,8 @@ impl Routes {
 
 impl From<Routes> for Written {
     fn from(routes: Routes) -> Self {
-        Self { routes: routes.written(), line: routes.line }
+        let refusals = routes.refusals().map(|refusals| serde_json::json!(refusals));
+        Self { routes: routes.written(), line: routes.line, refusals }
     }
 }
 
@@ -196,7 +244,7 @@ impl Route {
         };
         let location = match &self.action {
             Action::File { file, .. } | Action::Store { file, .. } => Some(file.fill(key.as_ref()?, values)?),
-            Action::Forward | Action::Output => None,
+            Action::Forward | Action::Output | Action::Login | Action::Logout => None,
         };
         Some(Matched { position, route: self, key, location })
     }
@@ -238,6 +286,12 @@ impl Matched<'_> {
         let forward = || Decision::Forward { key: self.key.as_ref().map(ToString::to_string) };
         let (content_type, cache_control, miss) = match &self.route.action {
             Action::Output => return Ok(None),
+            // Clients' requests are answered before they are routed. No other may reach the plugin either.
+            Action::Login | Action::Logout => {
+                let reason =
+                    "no plugin gets a login or a logout: the core answers them at its public address";
+                return Ok(Some(Decision::Deny { status: 403, reason: reason.to_owned() }));
+            }
             Action::Forward | Action::Store { .. } => return Ok(Some(forward())),
             Action::File { content_type, cache_control, miss, .. } => (content_type, cache_control, miss),
         };

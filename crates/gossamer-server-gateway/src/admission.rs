@@ -5,6 +5,7 @@ mod artifact;
 mod blobs;
 mod cosign;
 mod keys;
+mod package;
 mod source;
 mod verifier;
 
@@ -36,6 +37,9 @@ use blobs::Expected;
 use keys::Keys;
 pub use source::Source;
 use verifier::Verifier;
+
+/// How the reason of a denial begins.
+pub(crate) const REFUSED: &str = "refused by the admission policy";
 
 /// The `[admission]` table.
 #[derive(Clone, Debug, Deserialize)]
@@ -259,7 +263,7 @@ fn denial(decision: &Decision) -> Problem {
     };
     let colon = if reason.is_empty() { "" } else { ": " };
     let status = StatusCode::from_u16(*status).unwrap_or(StatusCode::FORBIDDEN);
-    Problem::new(status, format!("refused by the admission policy{colon}{reason}"))
+    Problem::new(status, format!("{REFUSED}{colon}{reason}"))
 }
 
 // === impl Refusal ===

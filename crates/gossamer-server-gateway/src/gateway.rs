@@ -8,6 +8,7 @@ mod blob;
 mod body;
 mod canary;
 mod decide;
+mod declared;
 mod forward;
 pub mod input;
 mod meter;
@@ -98,7 +99,7 @@ impl Gateway {
             Ok(response) => response,
             Err(problem) => {
                 record.answered(&problem);
-                problem.decided(record.id()).into_response()
+                problem.decided(record.id()).into_response_as(self.recorded_refusals(&record).as_ref())
             }
         };
         self.finish(record, response)
@@ -208,8 +209,9 @@ impl Gateway {
     async fn consider(
         &self,
         record: &mut RecordBuilder,
-        request: Request<Body>,
+        mut request: Request<Body>,
     ) -> Result<(Parts, Considered), Problem> {
+        rewrite::drop_single_dots(self, &mut request)?;
         let snapshot = self.directory.snapshot();
         let (mut head, body) = request.into_parts();
         let mut body = RequestBody::new(body);

@@ -8,6 +8,8 @@ mod idle;
 mod measure;
 mod mesh;
 mod pace;
+#[doc(hidden)]
+pub mod path_token;
 pub mod proxies;
 mod screen;
 #[cfg(test)]

@@ -63,11 +63,23 @@ async function found(words, offset) {
   ];
 }
 
+/** The commands that a package format declares. None while no instance runs, or without rights on the whole plugin.
+ * @param {string} parent @returns {Promise<Content>} */
+async function declared(parent) {
+  const { commands = [] } = await get(`artifacts/${format(parent)}/api/v1/doc/format`).catch(() => ({}));
+  /** @param {string} text */
+  const filled = (text) => text.replaceAll("{url}", core + parent).replaceAll("{package}", "PACKAGE").replaceAll("{version}", "VERSION");
+  return commands.map((/** @type {Json} */ { title, text }) => [h("p", {}, title), command(filled(text))]);
+}
+
 /** @param {string} name @param {URLSearchParams} query */
 async function repository(name, query) {
   const page = await get(`browse/${encodeURIComponent(name)}?${query}`);
   const [parent, part] = [name.slice(0, name.lastIndexOf("/")), name.slice(name.lastIndexOf("/") + 1)];
   const known = Object.hasOwn(FORMATS, format(name)) ? FORMATS[format(name)] : undefined;
+  const types = ["file", "upstream", "index", "settings"].map((kind) => `application/vnd.gossamer.${format(name)}.${kind}.v1`);
+  const hasPackages = !known && page.artifacts.some((/** @type {Json} */ one) => types.includes(one.artifact_type));
+  const hasFiles = known || hasPackages;
   /** @param {Json} artifact */
   const pull = ({ tag, title, artifact_type: type }) => {
     if (known?.file && title) return known.file(parent, title);
@@ -80,13 +92,13 @@ async function repository(name, query) {
     h("div", { title: Object.entries(annotations).map((pair) => pair.join(": ")).join("\n") }, code(type), " ", short(digest));
   /** @param {Json} one */
   const row = (one) => [
-    [h("div", {}, known && one.title ? one.title : one.tag), h("code", { class: "faint" }, known && one.title ? one.tag : one.artifact_type)],
+    [h("div", {}, hasFiles && one.title ? one.title : one.tag), h("code", { class: "faint" }, hasFiles && one.title ? one.tag : one.artifact_type)],
     short(one.digest), size(one.bytes), when(one.pushed), one.referrers.map(referrer), copy(pull(one), "Copy command"),
   ];
   const first = page.artifacts[0];
   return [
     h("h1", {}, name),
-    (known || first) && command(known ? known.whole(parent, part) : pull(first)),
+    hasPackages ? await declared(parent) : (known || first) && command(known ? known.whole(parent, part) : pull(first)),
     table(["Name", "Digest", "Size", "Pushed", "Referrers", "Download"], page.artifacts.map(row), empty("This repository has no tags.")),
     page.next !== null && link(`repositories/${name}?${new URLSearchParams({ after: page.next })}`, "Next page"),
   ];

@@ -15,6 +15,7 @@ mod handler;
 pub mod health;
 mod logs;
 pub mod metrics;
+mod package_login;
 mod seen;
 pub mod token;
 mod unhandled;

@@ -1,4 +1,4 @@
-//! Evaluates the rule that has a policy's routes, without a request and without a registry.
+//! Evaluates the rules that have a policy's routes and the form of its refusals, without a request and without a registry.
 
 use std::sync::Arc;
 
@@ -6,7 +6,7 @@ use regorus::Value;
 
 use super::{Host, Loaded, Machine};
 use crate::language::files;
-use crate::routes::{RULE, Routes, Written};
+use crate::routes::{REFUSALS_RULE, RULE, Routes, Written};
 use crate::{Answer, BlobReference, BlobText, EvalError, Lookup, Refused};
 
 struct NoRequest;
@@ -31,18 +31,32 @@ impl Host for NoRequest {
 
 /// `text` is the policy's, so that a refusal can name the file.
 pub(super) fn evaluate(loaded: &Arc<Loaded>, text: &str) -> Result<Routes, Refused> {
-    let Some((entry, line)) = &loaded.program.routes else { return Ok(Routes::default()) };
-    let refuse = |what| files::relocate(text, Refused::Construct { what, line: *line });
-    let (value, _) = Machine::new(Arc::clone(loaded)).run(entry, Value::Undefined, Box::new(NoRequest));
-    let value = value.map_err(|error| {
-        if error.is_strike() { Refused::Trial(error) } else { refuse(format!("{RULE}: {error}")) }
-    })?;
-    if value == Value::Undefined {
-        return Err(refuse(format!("{RULE} is undefined: check the rules and the data that it uses")));
+    let refuse = |what, line| files::relocate(text, Refused::Construct { what, line });
+    let value_of = |rule: &str, entry: &String, line: u32| {
+        let (value, _) = Machine::new(Arc::clone(loaded)).run(entry, Value::Undefined, Box::new(NoRequest));
+        match value {
+            Err(error) if error.is_strike() => Err(Refused::Trial(error)),
+            Err(error) => Err(refuse(format!("{rule}: {error}"), line)),
+            Ok(Value::Undefined) => {
+                Err(refuse(format!("{rule} is undefined: check the rules and the data that it uses"), line))
+            }
+            Ok(value) => Ok(value),
+        }
+    };
+    let mut all = Routes::default();
+    if let Some((entry, line)) = &loaded.program.routes {
+        let value = value_of(RULE, entry, *line)?;
+        let (Ok(_), serde_json::Value::Array(routes)) = (value.as_array(), json(&value)) else {
+            return Err(refuse(format!("{RULE} must be an array, since the order of routes matters"), *line));
+        };
+        let written = Written { routes, line: *line, refusals: None };
+        all = Routes::try_from(written).map_err(|what| refuse(what, *line))?;
     }
-    let json = value.as_array().ok().and_then(|_| value.to_json_str().ok());
-    let routes = json.and_then(|json| serde_json::from_str(&json).ok());
-    let routes = routes
-        .ok_or_else(|| refuse(format!("{RULE} must be an array, since the order of routes matters")))?;
-    Written { routes, line: *line }.try_into().map_err(refuse)
+    let Some((entry, line)) = &loaded.program.refusals else { return Ok(all) };
+    all.with_refusals(Some(json(&value_of(REFUSALS_RULE, entry, *line)?))).map_err(|what| refuse(what, *line))
+}
+
+/// `null` for what JSON cannot express.
+fn json(value: &Value) -> serde_json::Value {
+    value.to_json_str().ok().and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
 }

@@ -17,7 +17,7 @@ use regorus::Value;
 use super::ast::{self, Branch, Function, Origin, Path, Rule, Term};
 use super::names::Replaced;
 use super::units::{Shape, Unit, Units};
-use super::{BodyName, Program, Purpose, RuleName, Test, refuse, routes_beside};
+use super::{BodyName, Program, Purpose, RuleName, Test, refuse, rule_beside};
 use crate::Refused;
 
 /// Maximum size of the module, in bytes. A reference with a computed step repeats for every rule that it may reach.
@@ -93,7 +93,8 @@ pub(super) fn emit(
     }
     emitter.mocks();
     emitter.program.entry = emitter.entry(output)?;
-    emitter.program.routes = emitter.routes(output)?;
+    emitter.program.routes = emitter.optional_entry(output, crate::routes::RULE)?;
+    emitter.program.refusals = emitter.optional_entry(output, crate::routes::REFUSALS_RULE)?;
     for (path, line, has_variables) in tests {
         let entry = if *has_variables { None } else { Some(emitter.entry(path)?) };
         emitter.program.tests.push(Test { name: ast::shown(path), line: *line, entry });
@@ -102,9 +103,9 @@ pub(super) fn emit(
 }
 
 impl Emitter<'_> {
-    /// The entry and the line of the routes, if the policy has that rule.
-    fn routes(&mut self, output: &Path) -> Emitted<Option<(String, u32)>> {
-        let path: Path = routes_beside(output).into_iter().flatten().collect();
+    /// The entry and the line of a rule beside the output, if the policy has it.
+    fn optional_entry(&mut self, output: &Path, rule: &str) -> Emitted<Option<(String, u32)>> {
+        let path: Path = rule_beside(output, rule).into_iter().flatten().collect();
         let Some(unit) = self.units.all.iter().find(|unit| unit.path.starts_with(&path)) else {
             return Ok(None);
         };

@@ -17,18 +17,21 @@ const ROUTE_BYTES_MAX: usize = 2048;
 
 const METHODS: [&str; 7] = ["GET", "HEAD", "PUT", "POST", "PATCH", "DELETE", "OPTIONS"];
 
+const NO_REPOSITORY: &str = "path: it needs the variable {repository} or {repository+}";
+
 /// The keys of a route that have not been read yet.
 struct Keys(Map<String, Value>);
 
 impl TryFrom<Written> for Routes {
     type Error = String;
 
-    fn try_from(Written { routes, line }: Written) -> Result<Self, String> {
+    fn try_from(Written { routes, line, refusals }: Written) -> Result<Self, String> {
         if routes.len() > ROUTES_MAX {
             return Err(format!("{RULE} can have at most {ROUTES_MAX} routes"));
         }
         let read = |(position, written)| route(written).map_err(|why| format!("{RULE}[{position}]: {why}"));
-        Ok(Self { routes: routes.into_iter().enumerate().map(read).collect::<Result<_, _>>()?, line })
+        let routes = routes.into_iter().enumerate().map(read).collect::<Result<_, _>>()?;
+        Self { routes, refusals: None, line }.with_refusals(refusals)
     }
 }
 
@@ -45,7 +48,15 @@ fn route(written: Value) -> Result<Route, String> {
         "store" => (keys.store(&path)?, &["PUT", "POST"], keys.rights(Some(Right::Push))?),
         "forward" => (Action::Forward, &METHODS, keys.rights(None)?),
         "output" => (Action::Output, &METHODS, Vec::new()),
-        other => return Err(format!("action: {other:?} is none of file, store, forward and output")),
+        "login" if path.has_repository() => (Action::Login, &["PUT"], Vec::new()),
+        "login" => return Err(NO_REPOSITORY.to_owned()),
+        "logout" if path.ends_with("token") => (Action::Logout, &["DELETE"], Vec::new()),
+        "logout" => return Err("path: its last segment must be {token}".to_owned()),
+        other => {
+            return Err(format!(
+                "action: {other:?} is none of file, store, forward, output, login and logout"
+            ));
+        }
     };
     if word == "file" && rights != [Right::Pull] {
         return Err("right: a file needs pull and nothing else, as it does through /v2".to_owned());
@@ -115,7 +126,7 @@ impl Keys {
 
     fn file_template(&mut self, path: &PathTemplate, needs_name: bool) -> Result<FileTemplate, String> {
         if !path.has_repository() {
-            return Err("path: it needs the variable {repository} or {repository+}".to_owned());
+            return Err(NO_REPOSITORY.to_owned());
         }
         let part = self.optional("part")?.unwrap_or_else(|| "files".to_owned());
         let part = TextTemplate::parse(&part, path).map_err(|why| format!("part: {why}"))?;

@@ -119,6 +119,12 @@ impl PathTemplate {
         self.position(variable).is_some()
     }
 
+    /// Whether the last segment is this variable and nothing else.
+    pub(super) fn ends_with(&self, variable: &str) -> bool {
+        self.segments.last() == Some(&Segment::One { before: String::new(), after: String::new() })
+            && self.variables.last().is_some_and(|last| last == variable)
+    }
+
     pub(super) fn has_repository(&self) -> bool {
         self.has(REPOSITORY)
     }

@@ -6,7 +6,7 @@ use serde_json::json;
 use super::*;
 
 fn routes(routes: &Value) -> Result<Routes, String> {
-    Written { routes: routes.as_array().unwrap().clone(), line: 1 }.try_into()
+    Written { routes: routes.as_array().unwrap().clone(), line: 1, refusals: None }.try_into()
 }
 
 fn values(template: &str, path: &str) -> Option<String> {
@@ -105,6 +105,49 @@ fn only_a_route_that_forwards_says_what_the_request_needs() {
         (vec![Right::Push, Right::Update], "artifacts/notes/a/files")
     );
     assert_eq!(location.file().unwrap().0, Naming::Sha256.tag("b/c"));
+}
+
+#[test]
+fn logins_and_logouts_are_never_forwarded() {
+    let read = routes(&json!([
+        {"path": "/{repository}/user:{user}", "action": "login"},
+        {"path": "/{repository}/token/{token}", "action": "logout"},
+    ]))
+    .unwrap();
+    for (method, path, call) in [
+        ("PUT", "a/user:ann", Some(TokenCall::Login("artifacts/npm/a".parse().unwrap()))),
+        ("DELETE", "a/token/secret", Some(TokenCall::Logout)),
+        ("POST", "a/-/v1/login", Some(TokenCall::WebLogin)),
+        ("GET", "a/user:ann", None),
+    ] {
+        let input = Input::new(method, format!("/artifacts/npm/{path}"));
+        assert_eq!((read.token_call(&input), read.forwarding(&input)), (call, None));
+    }
+    for (route, why) in [
+        (json!({"path": "/user", "action": "login"}), "{repository}"),
+        (json!({"path": "/{repository}", "action": "login", "right": "pull"}), "no effect"),
+        (json!({"path": "/{token}/end", "action": "logout"}), "last segment"),
+        (json!({"path": "/{token}", "action": "logout", "methods": ["GET"]}), "DELETE"),
+    ] {
+        assert!(routes(&json!([route])).unwrap_err().contains(why), "{why}");
+    }
+}
+
+#[test]
+fn a_reason_stays_text_in_the_body_of_a_refusal() {
+    let read = |written| Routes::default().with_refusals(Some(written));
+    let routes = read(json!({"body": {"errors": [{"detail": "{reason}"}]}, "challenge": null})).unwrap();
+    let reason = "\"a\"\n{reason}";
+    assert_eq!(routes.refusals().unwrap().json(reason), Some(json!({"errors": [{"detail": reason}]})));
+    assert_eq!(serde_json::from_value::<Routes>(json!(routes)).unwrap(), routes);
+    for (written, why) in [
+        (json!({"body": {"error": "no"}}), "must have {reason}"),
+        (json!({"challenge": "a\r\nb: c"}), "visible ASCII"),
+        (json!({"error": "{reason}"}), "unknown field"),
+        (json!([]), "an object"),
+    ] {
+        assert!(read(written).unwrap_err().contains(why), "{why}");
+    }
 }
 
 proptest! {

@@ -1,6 +1,7 @@
 //! Access tokens: their form, their record, and the check of one that is sent.
 
 mod management;
+mod package_login;
 
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
@@ -47,6 +48,9 @@ pub struct AccessToken {
     hash: Digest,
     /// Tells the owner from a later one with the same name. Empty for a robot.
     stamp: String,
+    /// Whether a package client's login has made it, so that its logout revokes it.
+    #[serde(default)]
+    is_of_login: bool,
 }
 
 /// A text in the form of an access token.
@@ -86,6 +90,11 @@ impl<'a> Secret<'a> {
         let text = format!("{PREFIX}{id}_{}", random::hex(SECRET_BYTES)?);
         Some((id, text))
     }
+}
+
+/// Whether the text has the form of an access token.
+pub fn is_access_token(text: &str) -> bool {
+    Secret::parse(text).is_some()
 }
 
 fn is_id(text: &str) -> bool {

@@ -7,9 +7,11 @@ use gossamer_oci::{Descriptor, Digest, Manifest, Reference, RepositoryName};
 use gossamer_registry::{Error, Page, Registry, StoredManifest};
 use http::StatusCode;
 use serde_json::{Value, json};
+use time::OffsetDateTime;
 
 use super::allowance::Allowance;
 use super::cosign::Verified;
+use super::package::Package;
 use super::verifier::{self, Verifier};
 use crate::responses::problem::Problem;
 
@@ -62,6 +64,7 @@ pub(super) async fn describe(
     let more = [
         ("size", Some(json!(repository.size(stored).await?))),
         ("config", config),
+        ("package", repository.package(stored).await?),
         ("layers", Some(repository.parts(manifest.layers()).await?.into())),
         ("manifests", Some(repository.parts(manifest.children()).await?.into())),
         ("subject", manifest.subject().map(|subject| json!(subject.digest))),
@@ -95,6 +98,19 @@ impl Repository<'_> {
             parts.push(self.part(descriptor).await?);
         }
         Ok(parts)
+    }
+
+    /// A file without a time of its own dates from when it was stored, so that no rule about ages is undefined.
+    async fn package(&mut self, stored: &StoredManifest) -> Result<Option<Value>, Problem> {
+        let Some(mut package) = Package::of(self.name, stored) else { return Ok(None) };
+        if package.published.is_none() {
+            let tags = self.registry.tags_of(self.name, &stored.digest).await.map_err(unread)?;
+            if let Some(tag) = tags.first() {
+                package.published = self.registry.tag_time(self.name, tag).await.map_err(unread)?;
+            }
+        }
+        package.published.get_or_insert_with(OffsetDateTime::now_utc);
+        Ok(Some(json!(package)))
     }
 
     /// The bytes that a client downloads for all of the artifact, with each manifest and blob counted once. Only one

@@ -4,7 +4,7 @@ use axum::body::Body;
 use gossamer_node::Chain;
 use gossamer_oci::PluginName;
 use gossamer_policy::Mount;
-use gossamer_server_access::access::{Delegation, Purpose};
+use gossamer_server_access::access::{Delegation, Principal, Purpose};
 use gossamer_server_base::headers::{
     ADMISSION, BASE_URL, DELEGATION, REFUSAL, STORED, X_ACCEL_BUFFERING, escape, unescape, value,
 };
@@ -24,7 +24,7 @@ use super::record_builder::RecordBuilder;
 use super::replicas::{self, Candidate};
 use super::store::Stored;
 use super::unanswered::Unanswered;
-use crate::admission::Admission;
+use crate::admission::{self, Admission};
 use crate::listeners::Secured;
 use crate::responses::problem::Problem;
 
@@ -76,8 +76,28 @@ impl Gateway {
         waiting.iter_mut().for_each(|waiting| waiting.answered());
         let status = answered.as_ref().ok().map(Response::status);
         let reported = answered.as_mut().ok().and_then(|response| response.headers_mut().remove(REFUSAL));
-        let reported = reported.map(|missing| Problem::lacking(&principal, unescape(&missing)));
+        let reported = reported.map(|reason| self.reported(record, &principal, unescape(&reason)));
+        answered.iter_mut().for_each(|response| self.show_reason(record, response));
         deferred.and_then(|deferred| deferred.refusal(status)).or(reported).map_or(answered, Err)
+    }
+
+    /// What the registry has refused the plugin's user. After a 401, npm would blame the password for an admission policy.
+    fn reported(&self, record: &RecordBuilder, principal: &Principal, reason: String) -> Problem {
+        if reason.contains(admission::REFUSED) && self.recorded_refusals(record).is_some() {
+            return Problem::new(StatusCode::FORBIDDEN, reason);
+        }
+        Problem::lacking(principal, reason)
+    }
+
+    /// Some clients, such as twine, show the status line and nothing else. HTTP/2, which plugins speak, has none.
+    fn show_reason(&self, record: &RecordBuilder, response: &mut Response<Body>) {
+        let status = response.status();
+        let reason = response.headers_mut().remove("gossamer-reason").filter(|_| {
+            status.is_client_error() || (status.is_server_error() && self.recorded_refusals(record).is_some())
+        });
+        if let Some(Ok(reason)) = reason.map(|reason| hyper::ext::ReasonPhrase::try_from(reason.as_bytes())) {
+            response.extensions_mut().insert(reason);
+        }
     }
 }
 
@@ -264,11 +284,6 @@ fn for_client(response: Response<Body>) -> Response<Body> {
     head.extensions.clear();
     if !head.headers.contains_key(header::CONTENT_LENGTH) {
         head.headers.entry(X_ACCEL_BUFFERING).or_insert(HeaderValue::from_static("no"));
-    }
-    // Some clients, such as twine, show the status line and nothing else. HTTP/2, which plugins speak, has none.
-    let reason = head.headers.remove("gossamer-reason").filter(|_| head.status.is_client_error());
-    if let Some(Ok(reason)) = reason.map(|reason| hyper::ext::ReasonPhrase::try_from(reason.as_bytes())) {
-        head.extensions.insert(reason);
     }
     Response::from_parts(head, body)
 }

@@ -24,9 +24,11 @@ pub(super) struct Modified {
 impl Modified {
     /// It costs a read of the catalog, so only the requests that may use it get it.
     pub(super) async fn of(registry: &Registry, head: &Parts, trail: &Trail) -> Option<Self> {
-        let is_wget = head.headers.get(USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"Wget"));
+        let agent = head.headers.get(USER_AGENT).map(HeaderValue::as_bytes).unwrap_or_default();
+        let is_wget = agent.starts_with(b"Wget");
         let is_conditional = head.headers.contains_key(IF_MODIFIED_SINCE);
-        if !is_wget && !is_conditional && head.method != Method::HEAD {
+        // Gradle compares the date of its download with that of a later HEAD.
+        if !is_wget && !agent.starts_with(b"Gradle/") && !is_conditional && head.method != Method::HEAD {
             return None;
         }
         let stored = Box::pin(stored(registry, trail)).await?;

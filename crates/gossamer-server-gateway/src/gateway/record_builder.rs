@@ -64,6 +64,13 @@ impl RecordBuilder {
         self.record.client
     }
 
+    /// The path as policies have seen it, or else as it was sent.
+    pub(super) fn path(&self) -> &str {
+        let Record { trail, input, target, .. } = &self.record;
+        let seen = trail.as_ref().map(|trail| &*trail.input).or(self.attempted_input()).or(input.as_deref());
+        seen.map_or(target.as_str(), |input| input.path.as_str())
+    }
+
     /// Sets the routes from which the plugin is selected.
     pub(super) fn considered(&mut self, routes: Arc<RouteTable>) {
         self.record.routes = Some(routes);

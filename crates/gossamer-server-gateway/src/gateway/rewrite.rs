@@ -12,7 +12,7 @@ use gossamer_server_access::access::{Action, Principal};
 use gossamer_server_routing::directory::{Route, Snapshot};
 use http::request::Parts;
 use http::uri::PathAndQuery;
-use http::{StatusCode, Uri};
+use http::{Request, StatusCode, Uri};
 
 use super::{Gateway, input};
 use crate::responses::problem::Problem;
@@ -39,6 +39,19 @@ pub(super) async fn resolve_media_type(
             input.media_type = found.manifest.event_media_type().cloned().or(input.media_type.take())
         }
         Err(error) => return Problem::unavailable(&error).map_or(Ok(()), Err),
+    }
+    Ok(())
+}
+
+/// apt asks a flat repository for `./InRelease`. Only a policy that is written for package clients gets such a request.
+pub(super) fn drop_single_dots<B>(gateway: &Gateway, request: &mut Request<B>) -> Result<(), Problem> {
+    let path = request.uri().path();
+    if path.contains("/./") && request.method().is_safe() && gateway.refusals(request).is_some() {
+        let path = path.split('/').filter(|segment| *segment != ".").collect::<Vec<_>>().join("/");
+        // `./api/…` would become a management call behind the checks for those.
+        if !super::is_management(&path) {
+            *request.uri_mut() = with_path(request.uri(), &path)?;
+        }
     }
     Ok(())
 }

@@ -3,7 +3,7 @@
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use axum::Router;
@@ -16,6 +16,7 @@ use http::header::{CONNECTION, HeaderMap, HeaderValue};
 use http::{Request, Response, StatusCode, Version};
 use http_body::Body as _;
 use hyper::body::Incoming;
+use hyper::ext::ReasonPhrase;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
@@ -26,6 +27,7 @@ use tower::Service as _;
 use super::answers::Answers;
 use super::idle::Idle;
 use super::pace::{Paced, Patience};
+use super::path_token::PathToken;
 use super::proxies::Hop;
 use super::screen::{Screen, Verdict, screen};
 use super::unread::Unread;
@@ -101,7 +103,9 @@ impl Connection {
     pub(super) async fn serve(self, stream: Box<dyn Stream>) -> Result<(), Ended> {
         let Self { origin, app, config, closing } = self;
         let (screen, verdict, comes_back) = screen(stream);
+        let has_refused_upload = Arc::<AtomicBool>::default();
         let state = ConnectionState {
+            has_refused_upload: Arc::clone(&has_refused_upload),
             origin,
             verdict,
             login: LastLogin::default(),
@@ -113,7 +117,11 @@ impl Connection {
         let stream = TokioIo::new(Idle::new(screen, config.idle_timeout(), state.answers.clone()));
         let ended = converse(&builder(&config), stream, state, app, closing.clone()).await;
         if !closing.is_cancelled() {
-            comes_back.linger().await;
+            if has_refused_upload.load(Ordering::Relaxed) {
+                closing.run_until_cancelled(comes_back.discard_upload()).await;
+            } else {
+                comes_back.linger().await;
+            }
         }
         ended
     }
@@ -129,12 +137,15 @@ async fn converse(
     let answers = state.answers.clone();
     let service = service_fn(move |mut request: Request<Incoming>| {
         let refusal = state.refusal(&request);
+        PathToken::conceal(&mut request);
         let measure = super::measure::Measure::begin(&mut request);
         state.origin.describe(&mut request);
         request.extensions_mut().insert(state.login.clone());
         let patience = state.patience;
         let answers = state.answers.clone();
         let awaited = state.answers.begin();
+        let has_refused_upload =
+            (!request.body().is_end_stream()).then(|| Arc::clone(&state.has_refused_upload));
         let mut app = app.clone();
         async move {
             let is_http2 = request.version() == Version::HTTP_2;
@@ -146,8 +157,10 @@ async fn converse(
             };
             drop(awaited);
             measure.end(response.status());
-            if let Some(unread) = unread {
+            if let Some((unread, has_refused_upload)) = unread.zip(has_refused_upload) {
                 unread.announce(response.headers_mut());
+                let has_reason = response.extensions().get::<ReasonPhrase>().is_some();
+                has_refused_upload.store(has_reason, Ordering::Relaxed);
             }
             Ok::<_, Infallible>(if is_http2 { response.map(|body| answers.track(body)) } else { response })
         }
@@ -176,6 +189,8 @@ struct ConnectionState {
     verdict: Verdict,
     login: LastLogin,
     requests: Arc<AtomicU64>,
+    /// Whether the last request with a body was refused with a reason for a package client.
+    has_refused_upload: Arc<AtomicBool>,
     header_bytes_max: u32,
     patience: Patience,
     answers: Answers,

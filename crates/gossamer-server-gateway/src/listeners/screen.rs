@@ -21,6 +21,11 @@ const LINGER: Duration = Duration::from_secs(2);
 /// The maximum number of bytes to read for this purpose; more than any refused head has.
 const LINGER_BYTES_MAX: u64 = 16 << 20;
 
+/// The same bounds for the rest of a package's upload, and the longest pause in it.
+const UPLOAD_LINGER: Duration = Duration::from_secs(120);
+const UPLOAD_BYTES_MAX: u64 = 4 << 30;
+const UPLOAD_PAUSE_MAX: Duration = Duration::from_secs(5);
+
 /// A stream that is screened while it is read.
 pub(super) struct Screen<S> {
     stream: Option<S>,
@@ -68,6 +73,19 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Return<S> {
             tokio::io::copy(&mut stream.take(LINGER_BYTES_MAX), &mut tokio::io::sink()).await
         };
         let _gone = timeout(LINGER, lingering).await;
+    }
+
+    /// The same with wider bounds. Maven and Gradle read an answer only once they have sent the whole file.
+    pub(super) async fn discard_upload(self) {
+        let Ok(mut stream) = self.0.await else { return };
+        let discarding = async {
+            stream.shutdown().await?;
+            let mut rest = stream.take(UPLOAD_BYTES_MAX);
+            let mut buffer = vec![0; 64 << 10];
+            while timeout(UPLOAD_PAUSE_MAX, rest.read(&mut buffer)).await?? > 0 {}
+            io::Result::Ok(())
+        };
+        let _gone = timeout(UPLOAD_LINGER, discarding).await;
     }
 }
 

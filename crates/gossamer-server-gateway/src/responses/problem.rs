@@ -4,10 +4,12 @@
 mod tests;
 
 use axum::response::{IntoResponse, Response};
+use gossamer_policy::routes::Refusals;
 use gossamer_registry::Error;
 use gossamer_server_access::access::Principal;
 use http::header::{self, HeaderValue};
 use http::{HeaderName, StatusCode};
+use hyper::ext::ReasonPhrase;
 use serde::Serialize;
 
 /// The id of the routing decision, which `explain` accepts.
@@ -17,6 +19,9 @@ pub const DECISION: HeaderName = HeaderName::from_static("gossamer-decision");
 pub const CHALLENGE: HeaderValue = HeaderValue::from_static("Basic realm=\"gossamer\", charset=\"UTF-8\"");
 
 const PROBLEM_JSON: HeaderValue = HeaderValue::from_static("application/problem+json");
+
+/// Proxies and apt have little room for a status line.
+const PHRASE_BYTES_MAX: usize = 320;
 
 /// An error as a client sees it. It does not reveal causes; those are logged where they are handled.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -110,6 +115,41 @@ impl Problem {
             Self::new(StatusCode::FORBIDDEN, missing.to_string())
         }
     }
+
+    /// The response in the form that a plugin's clients show, if its policy declares one.
+    #[doc(hidden)]
+    pub fn into_response_as(self, refusals: Option<&Refusals>) -> Response {
+        let Some(refusals) = refusals else { return self.into_response() };
+        // Clients show no header. A refusal that a plugin has passed on names its own decision.
+        let is_explained = self.status == StatusCode::FORBIDDEN && !self.detail.contains(" (decision ");
+        let id = self.decision.as_ref().filter(|_| is_explained);
+        let reason = id.map_or_else(|| self.detail.clone(), |id| format!("{} (decision {id})", self.detail));
+        let (content_type, body) = match refusals.json(&reason) {
+            Some(json) => ("application/json", json.to_string()),
+            None => ("text/plain; charset=utf-8", format!("{reason}\n")),
+        };
+        let mut response = self.into_response().map(|_| axum::body::Body::from(body));
+        response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static(content_type));
+        let challenge = refusals.challenge().filter(|_| response.status() == StatusCode::UNAUTHORIZED);
+        if let Some(Ok(challenge)) = challenge.map(HeaderValue::from_str) {
+            response.headers_mut().append(header::WWW_AUTHENTICATE, challenge);
+        }
+        if let Some(phrase) = phrase(&reason) {
+            response.extensions_mut().insert(phrase);
+        }
+        response
+    }
+}
+
+/// For the status line of HTTP/1.1, which is all that Maven, Gradle and apt show.
+fn phrase(reason: &str) -> Option<ReasonPhrase> {
+    let visible = |letter: char| match letter {
+        '!'..='~' => letter,
+        _ if letter.is_whitespace() => ' ',
+        _ => '?',
+    };
+    let text: String = reason.chars().take(PHRASE_BYTES_MAX).map(visible).collect();
+    ReasonPhrase::try_from(text).ok().filter(|_| !reason.is_empty())
 }
 
 impl IntoResponse for Problem {

@@ -1,6 +1,6 @@
 //! `/api/v1`: the state of this core, for operators and the command line.
 
-mod access_tokens;
+pub(super) mod access_tokens;
 mod browse;
 mod ca;
 mod doctor;

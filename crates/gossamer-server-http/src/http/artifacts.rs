@@ -12,6 +12,7 @@ use gossamer_server_gateway::gateway::{Gateway, Offer};
 use http::{Method, StatusCode};
 
 use super::authenticate::authenticated;
+use super::package_login;
 
 /// The gateway, and what stores the bodies that its routes receive.
 pub(super) struct Entrance {
@@ -38,6 +39,9 @@ pub fn router(gateway: Arc<Gateway>) -> Router {
 pub(super) fn public_router(entrance: Arc<Entrance>) -> Router {
     let handler = async |State(entrance): State<Arc<Entrance>>, request: Request| {
         let gateway = &entrance.gateway;
+        if let Some(call) = gateway.token_call(&request) {
+            return Box::pin(package_login::answer(Arc::clone(gateway), call, request)).await;
+        }
         authenticated(gateway, request, |request| {
             if let Some(page) = console(gateway, &request) {
                 return Either::Left(ready(page));

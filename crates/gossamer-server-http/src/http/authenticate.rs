@@ -6,14 +6,16 @@ use std::sync::Arc;
 use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use gossamer_policy::routes::Refusals;
 use gossamer_registry::audit::Requester;
 use gossamer_server_access::access::{
-    Access, Action, LastLogin, Login, Principal, Refusal as Refused, RefusalKind,
+    Access, Action, Credentials, LastLogin, Login, Principal, Refusal as Refused, RefusalKind,
 };
+use gossamer_server_base::headers::escape;
 use gossamer_server_gateway::gateway::Gateway;
 use gossamer_server_gateway::gateway::input::used_url;
 use gossamer_server_gateway::listeners::CertificateEnd;
-use gossamer_server_routing::decisions::{self, Decisions, Refusal};
+use gossamer_server_routing::decisions::{self, Refusal};
 use http::header::{self, HeaderValue};
 use http::{Extensions, HeaderMap, Method, StatusCode};
 use time::OffsetDateTime;
@@ -24,6 +26,9 @@ use super::denied::Denials;
 use super::forgery::{self, CONSOLE};
 use super::logs::{self, Entry};
 use super::problem::{CHALLENGE, DECISION, Problem};
+
+/// npm prints this header.
+pub(super) const NPM_NOTICE: &str = "npm-notice";
 
 /// When the client's credentials expire, in seconds since 1970. Present in a request's extensions only if they do.
 #[derive(Clone, Copy, Debug)]
@@ -90,7 +95,7 @@ async fn identified<F: Future<Output = Response>>(
     let login = match who(&gateway.access, request.headers(), request.extensions()).await {
         Ok(login) => login,
         Err(refused) => {
-            let mut response = refusal(&gateway.decisions, &request, &refused);
+            let mut response = refusal(gateway, &request, &refused);
             demand(challenge, false, &mut response);
             return response;
         }
@@ -171,27 +176,41 @@ fn demand(challenge: Option<Challenge<'_>>, was_scoped: bool, response: &mut Res
 }
 
 /// Formats the refusal for the requested API: OCI clients expect OCI errors.
-fn refusal(decisions: &Decisions, request: &Request, refused: &Refused) -> Response {
-    let (status, detail) = (status(refused), &*refused.detail());
+pub(super) fn refusal(gateway: &Gateway, request: &Request, refused: &Refused) -> Response {
+    let refusals = gateway.refusals(request);
+    let text = |name: header::HeaderName| request.headers().get(name).and_then(|value| value.to_str().ok());
+    let is_token = text(header::AUTHORIZATION)
+        .is_some_and(|sent| !matches!(Credentials::parse(sent), Some(Credentials::Basic { .. })));
+    // To cargo, a challenge means that no token was sent.
+    let is_final = is_token && refusals.as_ref().and_then(Refusals::challenge).is_some();
+    let status = match status(refused) {
+        StatusCode::UNAUTHORIZED if is_final => StatusCode::FORBIDDEN,
+        other => other,
+    };
+    let detail = &*refused.detail();
     let code = match refused.kind {
         RefusalKind::Wrong | RefusalKind::Ended => "UNAUTHORIZED",
         RefusalKind::Busy => "TOOMANYREQUESTS",
         RefusalKind::Unavailable => "UNAVAILABLE",
     };
     let path = request.uri().path();
-    let id = decisions.refuse(request, Refusal { principal: "unknown".into(), status, detail });
+    let id = gateway.decisions.refuse(request, Refusal { principal: "unknown".into(), status, detail });
     let mut response = if path.starts_with("/v2/") || path == "/v2" || path == "/token" {
         let body = serde_json::json!({ "errors": [{ "code": code, "message": detail }] }).to_string();
         let json = HeaderValue::from_static("application/json");
         let id = HeaderValue::from_str(id.as_str()).unwrap_or(HeaderValue::from_static(""));
         (status, [(header::CONTENT_TYPE, json), (DECISION, id)], body).into_response()
     } else {
-        Problem::new(status, detail).decided(id.as_str()).into_response()
+        Problem::new(status, detail).decided(id.as_str()).into_response_as(refusals.as_ref())
     };
     let headers = response.headers_mut();
     if status == StatusCode::UNAUTHORIZED {
-        headers.insert(header::WWW_AUTHENTICATE, CHALLENGE);
-    } else {
+        headers.entry(header::WWW_AUTHENTICATE).or_insert(CHALLENGE);
+        // Beside a challenge, npm shows neither the body nor the status line.
+        if refusals.is_some() && text(header::USER_AGENT).is_some_and(|agent| agent.starts_with("npm/")) {
+            headers.insert(NPM_NOTICE, escape(&detail));
+        }
+    } else if status != StatusCode::FORBIDDEN {
         headers.insert(header::RETRY_AFTER, HeaderValue::from_static("2"));
     }
     response

@@ -26,6 +26,10 @@ const CLIENT_GONE: u16 = 499;
 #[derive(Clone, Debug)]
 pub(super) struct Change(pub(super) String);
 
+/// In the extensions of a response: whose credentials the body or the path had. None if they were wrong.
+#[derive(Clone, Debug)]
+pub(super) struct Actor(pub(super) Option<Principal>);
+
 /// A request that one of the logs wants.
 pub(super) struct Entry {
     method: Method,
@@ -90,6 +94,9 @@ impl Entry {
     /// Queries are left out, as they may carry secrets.
     pub(super) fn end(&mut self, response: &Response) {
         self.is_logged = true;
+        if let Some(Actor(principal)) = response.extensions().get::<Actor>() {
+            self.principal.clone_from(principal);
+        }
         let header =
             |name| response.headers().get::<http::HeaderName>(name).and_then(|value| value.to_str().ok());
         let method = self.method.as_str();

@@ -50,6 +50,12 @@ pub enum TokenError {
     Unavailable(String),
 }
 
+impl TokenError {
+    pub(super) fn no_randomness() -> Self {
+        Self::Unavailable("the system returned no random bytes".to_owned())
+    }
+}
+
 impl From<StoreError> for TokenError {
     fn from(error: StoreError) -> Self {
         Self::Unavailable(error.to_string())
@@ -69,6 +75,17 @@ impl Access {
     /// Returns the token with its text, which is stored nowhere.
     #[doc(hidden)]
     pub async fn create_access_token(
+        &self,
+        login: &Login,
+        new: NewToken,
+    ) -> Result<(Listed, String), TokenError> {
+        let (listed, text) = self.new_token(login, new).await?;
+        self.insert(&listed.id, &listed.token).await?;
+        Ok((listed, text))
+    }
+
+    /// Checks what is asked for. The token is not stored yet.
+    pub(super) async fn new_token(
         &self,
         login: &Login,
         new: NewToken,
@@ -97,8 +114,7 @@ impl Access {
                 "a token lasts from a second to {days_max} days (access.token_days_max)"
             )));
         }
-        let (id, text) = Secret::generate()
-            .ok_or_else(|| TokenError::Unavailable("the system returned no random bytes".to_owned()))?;
+        let (id, text) = Secret::generate().ok_or_else(TokenError::no_randomness)?;
         let created = now();
         let token = AccessToken {
             name,
@@ -111,8 +127,8 @@ impl Access {
             last_used: None,
             hash: Digest::sha256(text.as_bytes()),
             stamp,
+            is_of_login: false,
         };
-        self.insert(&id, &token).await?;
         Ok((Listed { id, token, ended: None }, text))
     }
 
@@ -134,7 +150,7 @@ impl Access {
         }
     }
 
-    async fn insert(&self, id: &str, token: &AccessToken) -> Result<(), TokenError> {
+    pub(super) async fn insert(&self, id: &str, token: &AccessToken) -> Result<(), TokenError> {
         let AccessToken { owner, name, stamp, .. } = token;
         let _alone = self.creating_token.lock().await;
         self.make_room(owner, name, stamp).await?;

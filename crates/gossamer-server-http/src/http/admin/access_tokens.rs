@@ -61,7 +61,7 @@ pub(super) async fn revoke(
     Ok((Extension(Change::of(&answer)), Json(answer)).into_response())
 }
 
-pub(super) fn describe(Listed { id, token, ended }: Listed) -> api::AccessToken {
+pub(in crate::http) fn describe(Listed { id, token, ended }: Listed) -> api::AccessToken {
     let AccessToken { name, owner, created_by, repositories, rights, created, expires, last_used, .. } =
         token;
     Fields::<api::AccessToken> {

@@ -1,0 +1,82 @@
+//! The package to which an artifact belongs, described alike for every format. Pure.
+
+use gossamer_oci::files::{Facts, Source};
+use gossamer_oci::{Manifest, PluginName, RepositoryName};
+use gossamer_registry::StoredManifest;
+use serde::{Deserialize, Serialize};
+use time::format_description::well_known::Rfc3339;
+use time::{OffsetDateTime, UtcOffset};
+
+const CREATED: &str = "org.opencontainers.image.created";
+const VERSION: &str = "org.opencontainers.image.version";
+
+const PYPI_FILE: &str = "application/vnd.gossamer.pypi.file.v1";
+const PYPI_SOURCES: [&str; 6] = [".tar.gz", ".zip", ".tgz", ".tar.bz2", ".tar.xz", ".tar"];
+
+/// The value of `input.access.artifact.package`.
+#[derive(Serialize)]
+pub(super) struct Package {
+    format: PluginName,
+    name: String,
+    version: String,
+    /// None if the manifest does not say.
+    #[serde(with = "time::serde::rfc3339::option")]
+    pub(super) published: Option<OffsetDateTime>,
+    upstream: bool,
+}
+
+#[derive(Deserialize)]
+struct Dated {
+    published: String,
+}
+
+impl Package {
+    pub(super) fn of(repository: &RepositoryName, stored: &StoredManifest) -> Option<Self> {
+        let format = repository.plugin()?;
+        let manifest = &stored.manifest;
+        let tag = &"untagged".parse().ok()?;
+        let file =
+            Source { tag, digest: stored.digest, manifest, time: OffsetDateTime::UNIX_EPOCH }.find(None)?;
+        let (name, version) = match file.package.zip(file.version) {
+            Some((name, version)) => (name.as_str().to_owned(), version.as_str().to_owned()),
+            None if file.media_type == PYPI_FILE => of_pypi(repository, manifest, file.name.as_str())?,
+            None => return None,
+        };
+        let published = published(file.facts.as_ref(), manifest);
+        let upstream = file
+            .artifact_type
+            .as_str()
+            .starts_with(&format!("application/vnd.gossamer.{format}.upstream.v1"));
+        Some(Self { format, name, version, published, upstream })
+    }
+}
+
+/// Rego counts nanoseconds in 64 bits. A time beyond those would make a rule undefined, and so admit the file.
+fn published(facts: Option<&Facts>, manifest: &Manifest) -> Option<OffsetDateTime> {
+    let dated = facts.and_then(|facts| serde_json::from_str::<Dated>(facts.as_str()).ok());
+    let text = dated.as_ref().map(|dated| &dated.published).or(manifest.annotations().get(CREATED))?;
+    let time = OffsetDateTime::parse(text, &Rfc3339).ok()?;
+    i64::try_from(time.unix_timestamp_nanos()).is_ok().then(|| time.to_offset(UtcOffset::UTC))
+}
+
+/// pypi has a repository for each project, and its stored manifests are never rewritten.
+fn of_pypi(repository: &RepositoryName, manifest: &Manifest, file: &str) -> Option<(String, String)> {
+    let last = repository.as_str().rsplit('/').next()?;
+    let project = last.strip_suffix(".upstream").unwrap_or(last);
+    let stated = manifest.annotations().get(VERSION).map(String::as_str);
+    let version = stated.or_else(|| pypi_version(project, file.strip_suffix(".metadata").unwrap_or(file)))?;
+    Some((project.to_owned(), version.to_owned()))
+}
+
+/// Names and old versions both have hyphens, so the words of the project tell where the version begins.
+fn pypi_version<'f>(project: &str, file: &'f str) -> Option<&'f str> {
+    const SEPARATORS: [char; 3] = ['-', '_', '.'];
+    let stem = PYPI_SOURCES.iter().find_map(|ending| file.strip_suffix(ending));
+    let Some(stem) = stem else { return file.split('-').nth(1) };
+    project
+        .split('-')
+        .try_fold(stem, |rest, _| Some(rest.split_once(SEPARATORS)?.1.trim_start_matches(SEPARATORS)))
+}
+
+#[cfg(test)]
+mod tests;

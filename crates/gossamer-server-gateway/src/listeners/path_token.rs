@@ -1,0 +1,53 @@
+//! Takes a token out of a request's path, where npm puts it to log out, before anything records that path.
+//!
+//! This needs no route, so that it also holds if the URL is mistyped or the plugin is not known yet.
+
+use gossamer_server_access::access::Credentials;
+use gossamer_server_access::access::access_tokens::is_access_token;
+use http::header::AUTHORIZATION;
+use http::{Method, Request, Uri};
+use percent_encoding::percent_decode_str;
+
+/// What the last segment of a request's path was. The path has `***` in its place.
+#[derive(Clone)]
+pub struct PathToken(pub String);
+
+impl PathToken {
+    /// Moves the last segment of a DELETE into the extensions, if it is an access token or the request's bearer token.
+    pub(super) fn conceal<B>(request: &mut Request<B>) {
+        let path = request.uri().path();
+        // These have their own answer to that mistake.
+        if request.method() != Method::DELETE || path.starts_with("/api/v1/") {
+            return;
+        }
+        let last = split(path).1;
+        let sent =
+            request.headers().get(AUTHORIZATION).and_then(|sent| Credentials::parse(sent.to_str().ok()?));
+        if is_access_token(&last) || sent == Some(Credentials::Bearer(last)) {
+            let token = Self::take(request);
+            request.extensions_mut().insert(token);
+        }
+    }
+
+    /// Takes the last segment, whatever it is.
+    pub fn take<B>(request: &mut Request<B>) -> Self {
+        if let Some(concealed) = request.extensions_mut().remove() {
+            return concealed;
+        }
+        let (before, last) = split(request.uri().path());
+        let query = request.uri().query().map(|query| format!("?{query}")).unwrap_or_default();
+        let mut parts = request.uri().clone().into_parts();
+        parts.path_and_query = format!("{before}/***{query}").parse().ok();
+        *request.uri_mut() = Uri::from_parts(parts).unwrap_or_default();
+        Self(last)
+    }
+}
+
+/// What precedes the last slash, and the decoded rest.
+fn split(path: &str) -> (&str, String) {
+    let (before, last) = path.rsplit_once('/').unwrap_or_default();
+    (before, percent_decode_str(last).decode_utf8_lossy().into_owned())
+}
+
+#[cfg(test)]
+mod tests;
