@@ -74,6 +74,11 @@ plugins:
   static: { replicas: 2 }
   yum: { replicas: 2 }
   pypi: { replicas: 2 }
+  # npm: { replicas: 2 }
+  # maven: { replicas: 2 }
+  # apt: { replicas: 2 }
+  # cargo: { replicas: 2 }
+  # go: { replicas: 2 }
   # mirror: { replicas: 2 }
   # ostree: { replicas: 2 }
   # jobs: { replicas: 2 }

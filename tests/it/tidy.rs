@@ -30,8 +30,8 @@ const EDGES: &[(&str, &[&str])] = &[
     (
         "gossamer-agent",
         &[
-            "disk", "cluster", "drivers", "events", "goplugin", "identity", "node", "oci", "sdk", "sinks",
-            "wire",
+            "disk", "cluster", "drivers", "events", "format", "goplugin", "identity", "node", "oci", "sdk",
+            "sinks", "wire",
         ],
     ),
     (
@@ -124,7 +124,9 @@ const EDGES: &[(&str, &[&str])] = &[
         ],
     ),
     ("gossamer-sdk", &["disk", "cluster", "events", "identity", "node", "oci", "wire"]),
-    ("gossamer-plugin-pypi", &["egress", "sdk"]),
+    ("gossamer-format", &["egress", "openpgp", "sdk"]),
+    ("gossamer-plugin-packages", &["format"]),
+    ("gossamer-plugin-pypi", &["egress", "format", "sdk"]),
     ("gossamer-plugin-static", &["sdk"]),
     ("gossamer-plugin-yum", &["egress", "openpgp", "sdk"]),
     ("gossamer-plugin-jobs", &["compute", "drivers", "goplugin", "jobs", "node", "sdk"]),
@@ -141,6 +143,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "drivers",
             "egress",
             "events",
+            "format",
             "identity",
             "node",
             "wire",
@@ -153,6 +156,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "plugin-jobs",
             "plugin-mirror",
             "plugin-ostree",
+            "plugin-packages",
             "plugin-pypi",
             "plugin-static",
             "plugin-yum",
@@ -199,6 +203,7 @@ const PURE: &[&str] = &[
     "crates/gossamer-compute/src/nomad",
     "crates/gossamer-events/src",
     "crates/gossamer-failure/src",
+    "crates/gossamer-format/src/rules.rs",
     "crates/gossamer-gotime/src",
     "crates/gossamer-identity/src/known_nodes.rs",
     "crates/gossamer-identity/src/ledger.rs",
@@ -234,6 +239,7 @@ const PURE: &[&str] = &[
     "crates/gossamer-plugin-ostree/src/summary.rs",
     "crates/gossamer-plugin-ostree/src/variant.rs",
     "crates/gossamer-plugin-pypi/src/upstream/foreign.rs",
+    "crates/gossamer-plugin-pypi/src/upstream/rules.rs",
     "crates/gossamer-plugin-yum/src/mirror/location.rs",
     "crates/gossamer-plugin-yum/src/mirror/tree.rs",
     "crates/gossamer-plugin-yum/src/metadata",
@@ -430,7 +436,9 @@ fn links_between_pages_lead_somewhere() {
         pages.chain(readmes).filter(|page| page.is_file() && page.extension().is_some_and(|end| end == "md"))
     {
         let text = fs::read_to_string(&page).unwrap();
-        for link in text
+        // Code such as `handlers[name](request)` is no link.
+        let prose: String = text.split("\n```").step_by(2).collect();
+        for link in prose
             .split("](")
             .skip(1)
             .filter_map(|rest| rest.split(')').next())

@@ -29,8 +29,9 @@ const LIST_BYTES_MAX: u64 = 32 << 20;
 const FOREIGN_BYTES_MAX: usize = 16 << 10;
 
 /// The settings of nodes and of bundled plugins that name something private.
-const VARIABLES: [&str; 11] = [
+const VARIABLES: [&str; 12] = [
     "CREDENTIALS_DIRECTORY",
+    "GOSSAMER_APT_SIGNING_KEY",
     "GOSSAMER_DATA",
     "GOSSAMER_DRIVERS",
     "GOSSAMER_EGRESS_CERTS",

@@ -9,7 +9,6 @@ use gossamer_oci::push::Step;
 use gossamer_oci::{Digest, media_type};
 use reqwest::header::CONTENT_TYPE;
 use reqwest::{Body, Method, RequestBuilder, Response, StatusCode};
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -24,31 +23,15 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const PROBE_EVERY: Duration = Duration::from_secs(10);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(40);
 
+/// Of a refusal in plain text.
+const REASON_CHARS_MAX: usize = 2000;
+
 /// A client of one core. Has the user's credentials, if any are set, and never prints them.
 pub(crate) struct Api {
     http: reqwest::Client,
     address: String,
     token: Option<String>,
     trust: Option<Trust>,
-}
-
-/// The error response of a core (RFC 9457), or of a plugin with Beskar's API.
-#[derive(Deserialize)]
-struct Problem {
-    #[serde(default)]
-    title: String,
-    #[serde(default)]
-    detail: Option<String>,
-    #[serde(default)]
-    error: Option<PluginError>,
-    /// Of the registry.
-    #[serde(default)]
-    errors: Vec<PluginError>,
-}
-
-#[derive(Deserialize)]
-struct PluginError {
-    message: String,
 }
 
 impl Api {
@@ -236,18 +219,8 @@ async fn refusal(response: Response) -> Failure {
         }
         _ => Class::Failed,
     };
-    let reason = match response.json::<Problem>().await {
-        Ok(
-            Problem { detail: Some(reason), .. }
-            | Problem { error: Some(PluginError { message: reason }), .. },
-        ) => reason,
-        Ok(Problem { errors, .. }) if !errors.is_empty() => {
-            errors.into_iter().map(|error| error.message).collect::<Vec<_>>().join("; ")
-        }
-        Ok(Problem { title, .. }) if !title.is_empty() => title,
-        Ok(_) | Err(_) => "the core gave no reason".to_owned(),
-    };
-    let failure = Failure::new(class, format!("{status}: {reason}"));
+    let reason = reason(response).await.unwrap_or_else(|| "the core gave no reason".to_owned());
+    let failure = Failure { status: Some(status), ..Failure::new(class, format!("{status}: {reason}")) };
     match class {
         // Other credentials do not help.
         Class::Refused if reason.contains("the quota of ") => failure,
@@ -259,6 +232,29 @@ async fn refusal(response: Response) -> Failure {
         ),
         Class::Failed | Class::NotFound | Class::Unavailable | Class::Ailing | Class::StepFailed => failure,
     }
+}
+
+/// From the error of a core (RFC 9457), of its registry, of a plugin with Beskar's API, or of a package format.
+async fn reason(response: Response) -> Option<String> {
+    let kind = response.headers().get(CONTENT_TYPE);
+    let is_text = kind.is_some_and(|kind| kind.as_bytes().starts_with(b"text/plain"));
+    let body = response.bytes().await.ok()?;
+    let reason = match serde_json::from_slice::<Value>(&body) {
+        Ok(json) => {
+            let at = |pointer| json.pointer(pointer)?.as_str().map(str::to_owned);
+            let errors = json.get("errors").and_then(Value::as_array).into_iter().flatten();
+            let errors: Vec<_> =
+                errors.filter_map(|error| error.get("message").or(error.get("detail"))?.as_str()).collect();
+            let single = ["/detail", "/error/message", "/error"].into_iter().find_map(at);
+            single.or((!errors.is_empty()).then(|| errors.join("; "))).or(at("/title"))?
+        }
+        Err(_) if is_text => {
+            let text = String::from_utf8_lossy(&body).trim().replace(char::is_control, " ");
+            text.chars().take(REASON_CHARS_MAX).collect()
+        }
+        Err(_) => return None,
+    };
+    (!reason.is_empty()).then_some(reason)
 }
 
 fn token() -> anyhow::Result<Option<String>> {

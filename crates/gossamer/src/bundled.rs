@@ -2,10 +2,12 @@
 
 use std::process::ExitCode;
 
+use gossamer_format::Format;
 use gossamer_identity::GrantPattern;
 use gossamer_plugin_jobs::Jobs;
 use gossamer_plugin_mirror::Mirror;
 use gossamer_plugin_ostree::Ostree;
+use gossamer_plugin_packages::{Apt, Cargo, Go, Maven, Npm};
 use gossamer_plugin_pypi::Pypi;
 use gossamer_plugin_static::Static;
 use gossamer_plugin_yum::Yum;
@@ -25,6 +27,12 @@ const PLUGINS: &[Bundled] = &[
     ),
     // Python packages.
     Bundled::new::<Pypi>(gossamer_plugin_pypi::main_with, &["application/vnd.gossamer.pypi.*"]),
+    // The formats on the shared host.
+    Bundled::format::<Npm>("npm", &["application/vnd.gossamer.npm.*"]),
+    Bundled::format::<Maven>("maven", &["application/vnd.gossamer.maven.*"]),
+    Bundled::format::<Apt>("apt", &["application/vnd.gossamer.apt.*"]),
+    Bundled::format::<Cargo>("cargo", &["application/vnd.gossamer.cargo.*"]),
+    Bundled::format::<Go>("go", &["application/vnd.gossamer.go.*"]),
     // Trees of files from rsync and HTTP servers.
     Bundled::new::<Mirror>(
         gossamer_plugin_mirror::main_with,
@@ -77,6 +85,15 @@ pub(crate) fn introduce(settings: &mut Settings) {
 impl Bundled {
     const fn new<P: Plugin>(main: fn(Options) -> ExitCode, grant: &'static [&'static str]) -> Self {
         Self { name: P::NAME, main, policy: P::policy, grant }
+    }
+
+    const fn format<F: Format + Default>(name: &'static str, grant: &'static [&'static str]) -> Self {
+        Self {
+            name,
+            main: |options| gossamer_format::main_with(F::default(), options),
+            policy: || F::default().describe().policy(),
+            grant,
+        }
     }
 
     /// The media types that it is granted unless an operator names others.

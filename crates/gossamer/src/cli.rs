@@ -12,6 +12,7 @@ mod job;
 mod manifest;
 mod mirror;
 mod ostree;
+mod package;
 mod policy;
 mod pypi;
 mod repo;
@@ -40,9 +41,10 @@ pub(crate) use job::{Admin, AdminBuild, BuildInstance, Deployed, InProject, Job,
 pub(crate) use manifest::{AtProvider, Manifest, ManifestRun, ProviderRun};
 pub(crate) use mirror::{Mirror, MirrorSet, SyncOptions, SyncSafeguards};
 pub(crate) use ostree::{Ostree, OstreeMirror};
+pub(crate) use package::Package;
 pub(crate) use policy::{Policy, PolicyCanary, PolicyDiff, PolicyTest, PolicyVersion};
 pub(crate) use pypi::{Pypi, PypiUpstream, PypiYank};
-pub(crate) use repo::Repo;
+pub(crate) use repo::{Repo, RepoSet};
 pub(crate) use setup::{Config, Init, Login};
 pub(crate) use user::{Password, Scheme, User, UserAdd, UserCommand, UserGroups, UserPassword};
 pub(crate) use yum::{Compression, MirrorOptions, SignedMetadata, Yum, YumMirror, YumSettings};
@@ -197,9 +199,12 @@ pub(crate) enum Command {
     /// Mirror OSTree repositories, and list their refs.
     #[command(subcommand)]
     Ostree(Ostree),
-    /// List and delete repositories of any format, promote between them, take snapshots, and keep only the last versions.
+    /// List, configure and delete repositories of any format, promote between them, take snapshots, and keep only the last versions.
     #[command(subcommand)]
     Repo(Repo),
+    /// Search and delete packages of npm, maven, apt, cargo, go or your own format, and purge what was fetched.
+    #[command(subcommand)]
+    Package(Package),
     /// Copy what a running Beskar or any other OCI registry has. Run it again to continue or to catch up.
     Import(Import),
     /// Manage the users in a core's accounts file.
@@ -349,6 +354,9 @@ pub(crate) struct PluginNew {
     /// Media type (config or artifactType) whose events the plugin receives. May be repeated.
     #[arg(long = "media-type", value_name = "TYPE")]
     pub media_types: Vec<String>,
+    /// Create a package format: a Helm chart repository to start from.
+    #[arg(long, conflicts_with = "media_types")]
+    pub format: bool,
     /// Rust uses the SDK; the others run behind a sidecar, and need no library.
     #[arg(long, value_enum, default_value_t = Language::Rust)]
     pub language: Language,
@@ -377,6 +385,9 @@ pub(crate) struct PluginTest {
     /// Arguments of the program.
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
     pub arguments: Vec<OsString>,
+    /// For a package format: the list of its sample uploads. Default: `samples/uploads.json` in its directory.
+    #[arg(long, value_name = "FILE")]
+    pub samples: Option<PathBuf>,
     /// Name of the plugin, for a program that does not use the SDK.
     #[arg(long)]
     pub name: Option<String>,
@@ -448,6 +459,29 @@ pub(crate) enum Push {
         #[arg(long = "type", value_name = "TYPE")]
         kind: Option<String>,
     },
+    /// Upload Debian packages to a repository of the apt plugin. Clients can use each as soon as its path is printed.
+    Apt {
+        #[command(flatten)]
+        files: PushFiles,
+        /// The suite that lists them.
+        #[arg(long, default_value = "stable")]
+        suite: String,
+        /// Their component in that suite.
+        #[arg(long, default_value = "main")]
+        component: String,
+    },
+    /// Publish a directory as a version of a Go module.
+    #[command(disable_version_flag = true)]
+    Go {
+        /// Repository: `team`, or in full `artifacts/go/team`.
+        #[arg(long)]
+        repo: String,
+        /// The version, such as `v1.2.0`; `MODULE@VERSION` for a directory without `go.mod`.
+        #[arg(long)]
+        version: String,
+        /// The directory that has `go.mod`.
+        directory: PathBuf,
+    },
     /// Upload an OSTree repository in archive mode: the objects that are missing, then the refs.
     Ostree {
         /// Repository: `os`, or in full `artifacts/ostree/os`.
@@ -463,7 +497,7 @@ pub(crate) struct PushFiles {
     /// Repository: `docs`, or in full `artifacts/PLUGIN/docs`.
     #[arg(long)]
     pub repo: String,
-    /// Files to upload; each keeps its name. The files in a directory keep their paths below it; yum takes its packages.
+    /// Files to upload; each keeps its name. The files in a directory keep their paths below it; yum and apt take its packages.
     #[arg(required = true)]
     pub files: Vec<PathBuf>,
 }

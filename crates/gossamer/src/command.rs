@@ -26,6 +26,7 @@ mod migrate;
 mod mirror;
 mod new_crate;
 mod ostree;
+mod package;
 mod plugin;
 mod policy;
 mod provider;
@@ -104,6 +105,7 @@ pub(crate) fn run(given: Typed) -> anyhow::Result<ExitCode> {
         Command::Mirror(command) => block_on(mirror::run(command, &Api::new(&address)?, output)),
         Command::Ostree(command) => block_on(ostree::run(command, &Api::new(&address)?, output)),
         Command::Repo(command) => block_on(repo::run(command, &Api::new(&address)?, output)),
+        Command::Package(command) => block_on(package::run(command, &Api::new(&address)?, output)),
         Command::Import(options) => block_on(import::run(options, &Api::new(&address)?, output)),
         Command::Push(command) => block_on(push::run(command, &Api::new(&address)?, output)),
     }

@@ -12,6 +12,14 @@ pub(crate) fn seconds(text: &str) -> Result<u64, Failure> {
     })
 }
 
+/// Seconds as the flags take them, in the largest unit that is exact.
+pub(crate) fn text(seconds: u64) -> String {
+    let mut units = [(86_400, 'd'), (3_600, 'h'), (60, 'm')].into_iter();
+    let (length, unit) =
+        units.find(|(length, _)| seconds > 0 && seconds.is_multiple_of(*length)).unwrap_or((1, 's'));
+    format!("{}{unit}", seconds / length)
+}
+
 /// A time or an age, as every release of the core reads it. Older cores take one number of 32 bits with one unit, so an
 /// age is sent in seconds. Anything else is left for the core to read or refuse.
 pub(crate) fn moment(text: String) -> String {

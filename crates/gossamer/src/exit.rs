@@ -3,6 +3,8 @@
 use std::fmt;
 use std::process::ExitCode;
 
+use reqwest::StatusCode;
+
 /// A class of failure, with an exit code that scripts can check.
 ///
 /// Clap uses code 2 for a command line that it cannot parse.
@@ -41,11 +43,17 @@ pub(crate) struct Failure {
     pub class: Class,
     pub message: String,
     pub advice: Option<String>,
+    /// Of the answer, if a core or a plugin has refused a request.
+    pub status: Option<StatusCode>,
 }
 
 impl Failure {
     pub(crate) fn new(class: Class, message: impl Into<String>) -> Self {
-        Self { class, message: message.into(), advice: None }
+        Self { class, message: message.into(), advice: None, status: None }
+    }
+
+    pub(crate) fn status_of(error: &anyhow::Error) -> Option<StatusCode> {
+        error.downcast_ref::<Self>()?.status
     }
 
     pub(crate) fn advise(mut self, advice: impl Into<String>) -> Self {

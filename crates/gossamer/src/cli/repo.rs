@@ -1,6 +1,6 @@
 //! What can be typed after `gossamer repo`.
 
-use clap::Subcommand;
+use clap::{ArgGroup, Args, Subcommand};
 
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum Repo {
@@ -17,6 +17,13 @@ pub(crate) enum Repo {
         #[arg(long, short)]
         yes: bool,
     },
+    /// Change the upstream of a repository of packages, its reserved names, its minimum age or its options.
+    Set(RepoSet),
+    /// Show what `repo set` changes.
+    Settings {
+        /// The repository, with its format: `npm/team`.
+        repository: String,
+    },
     /// Add the files of one repository to another of the same format. No bytes are copied.
     Promote {
         /// The source, with its plugin: `yum/testing`.
@@ -24,6 +31,7 @@ pub(crate) enum Repo {
         /// The target: `yum/stable`.
         to: String,
         /// Only the files with these names; `*`, `?` and `[a-c]` match as in a shell, `**` also a slash, and `[[]` a bracket.
+        /// npm, maven, apt, cargo and go take `PACKAGE[@VERSION]`.
         names: Vec<String>,
         /// Replace files of the target that have other content.
         #[arg(long)]
@@ -57,4 +65,38 @@ pub(crate) enum Repo {
         #[arg(long, requires = "versions")]
         dry_run: bool,
     },
+}
+
+#[derive(Clone, Debug, Args)]
+#[command(group(ArgGroup::new("lists").multiple(true)))]
+pub(crate) struct RepoSet {
+    /// The repository, with its format: `npm/team`.
+    pub repository: String,
+    /// Where the packages come from that the repository does not have.
+    #[arg(long, value_name = "URL", conflicts_with = "remove")]
+    pub upstream: Option<String>,
+    /// Use no upstream any longer.
+    #[arg(long, conflicts_with = "upstream")]
+    pub no_upstream: bool,
+    /// Never ask the upstream for this name, or pattern such as `@acme/*`. May be repeated.
+    #[arg(long, value_name = "NAME", group = "lists")]
+    pub reserve: Vec<String>,
+    /// Let this local package also show the upstream's other versions. May be repeated.
+    #[arg(long, value_name = "NAME", group = "lists")]
+    pub merge: Vec<String>,
+    /// Withhold versions of the upstream that are younger than this, such as 3d; 0 withholds none.
+    #[arg(long, value_name = "DURATION", conflicts_with = "remove")]
+    pub minimum_age: Option<String>,
+    /// Do not withhold this package or version. May be repeated.
+    #[arg(long, value_name = "NAME[@VERSION]", group = "lists")]
+    pub age_exception: Vec<String>,
+    /// How long an index of the upstream is used before it is asked for again, such as 5m.
+    #[arg(long, value_name = "DURATION", conflicts_with = "remove")]
+    pub refresh: Option<String>,
+    /// One of the format's own settings. May be repeated.
+    #[arg(long, value_name = "KEY=VALUE", group = "lists")]
+    pub option: Vec<String>,
+    /// Take the names from their lists instead of adding them, and give `--option KEY` its default.
+    #[arg(long, requires = "lists")]
+    pub remove: bool,
 }

@@ -5,7 +5,7 @@ use std::io::IsTerminal as _;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use reqwest::{Method, RequestBuilder};
+use reqwest::{Method, RequestBuilder, StatusCode};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
@@ -24,7 +24,7 @@ const ABSENT_MAX: Duration = Duration::from_secs(60);
 
 pub(super) struct Managed<'a> {
     api: &'a Api,
-    plugin: &'a str,
+    pub(super) plugin: &'a str,
     /// `artifacts/<plugin>/…`
     pub(super) name: String,
 }
@@ -49,6 +49,16 @@ impl<'a> Managed<'a> {
         }
     }
 
+    /// From `PLUGIN/REPOSITORY`, or the name in full.
+    pub(super) fn parse(api: &'a Api, name: &'a str) -> anyhow::Result<Self> {
+        let name = name.trim_matches('/');
+        let split = name.strip_prefix("artifacts/").unwrap_or(name).split_once('/');
+        split
+            .filter(|(plugin, _)| plugin.parse::<gossamer_oci::PluginName>().is_ok())
+            .map(|(plugin, repository)| Self::new(api, plugin, repository))
+            .with_context(|| format!("name {name:?} with its plugin, as in yum/{name} or npm/{name}"))
+    }
+
     /// `call` is empty, or begins with a slash.
     fn request(&self, method: Method, call: &str) -> RequestBuilder {
         self.api.request(method, &format!("/artifacts/{}/api/v1/repository{call}", self.plugin))
@@ -60,6 +70,34 @@ impl<'a> Managed<'a> {
 
     pub(super) async fn read(&self, call: &str) -> anyhow::Result<Value> {
         self.api.send(self.get(call)).await?.json().await.context("the plugin's answer is not JSON")
+    }
+
+    /// The answer to the call `/{what}` of a package format, which has `what` as a key.
+    pub(super) async fn read_of_format(&self, what: &str, query: &[(&str, &str)]) -> anyhow::Result<Value> {
+        let (plugin, message) = (self.plugin, format!("cannot read the {what} of {self}"));
+        let advice = match plugin {
+            "yum" | "mirror" | "ostree" => {
+                format!("This command is not for {plugin}: see `gossamer {plugin} --help`.")
+            }
+            _ => "This command is for npm, maven, apt, cargo, go, pypi and your own formats. \
+                  See `gossamer repo list` and `gossamer mesh plugins`."
+                .to_owned(),
+        };
+        let unknown = Failure::new(Class::NotFound, &message).advise(advice);
+        match self.api.send(self.get(&format!("/{what}")).query(query)).await {
+            Ok(answer) => {
+                answer.json::<Value>().await.ok().filter(|json| json.get(what).is_some()).context(unknown)
+            }
+            Err(error) => Err(match Failure::status_of(&error) {
+                Some(StatusCode::NOT_FOUND | StatusCode::METHOD_NOT_ALLOWED) => error.context(unknown),
+                Some(_) | None => error.context(message),
+            }),
+        }
+    }
+
+    /// A package format's answer with `settings` and their `revision`.
+    pub(super) async fn settings(&self) -> anyhow::Result<Value> {
+        self.read_of_format("settings", &[]).await
     }
 
     /// Sends these fields and the repository's name.

@@ -1,5 +1,6 @@
 //! `gossamer push`: uploads artifacts through the gateway.
 
+mod go;
 mod ostree;
 mod walk;
 
@@ -10,11 +11,12 @@ use anyhow::Context;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use gossamer_oci::escape;
 use reqwest::header::CONTENT_LENGTH;
-use reqwest::{Body, Method, StatusCode};
-use serde_json::json;
+use reqwest::{Body, Method, Response, StatusCode};
+use serde_json::{Value, json};
 use tokio::fs::File;
 use tokio_util::io::ReaderStream;
 
+use super::answer::text;
 use super::managed::Managed;
 use crate::api::Api;
 use crate::cli::{Output, Push, PushFiles};
@@ -28,19 +30,31 @@ type Upload = (PathBuf, String);
 
 pub(super) async fn run(command: Push, api: &Api, output: Output) -> anyhow::Result<()> {
     let mut pushed = Vec::new();
+    let plugin_chooses_paths = matches!(command, Push::Apt { .. });
     let groups = match command {
         Push::Static(files) => static_files(api, files)?,
         Push::Yum { files, kind } => yum_files(api, files, kind.as_deref())?,
+        Push::Apt { files, suite, component } => apt_files(api, files, &suite, &component)?,
+        Push::Go { repo, version, directory } => {
+            return go::push(api, &repo, &version, &directory, output).await;
+        }
         Push::Ostree { repo, directory } => return ostree::push(api, &repo, &directory, output).await,
     };
     for group in groups {
         let mut uploads = stream::iter(group)
-            .map(|upload| async { put(api, &upload).await.map(|()| upload) })
+            .map(|upload| async { put(api, &upload).await.map(|answer| (upload, answer)) })
             .buffered(JOBS);
-        while let Some((file, path)) = uploads.try_next().await? {
+        while let Some(((file, path), answer)) = uploads.try_next().await? {
+            let mut stored: Value = if plugin_chooses_paths {
+                answer.json().await.context("the plugin's answer is not JSON")?
+            } else {
+                json!({ "path": path })
+            };
+            let fields = stored.as_object_mut().context("the plugin's answer is not an object")?;
+            fields.insert("file".to_owned(), json!(file.to_string_lossy()));
             match output {
-                Output::Text => println!("{path}"),
-                Output::Json => pushed.push(json!({ "file": file, "path": path })),
+                Output::Text => println!("{}", text(&stored, "path")),
+                Output::Json => pushed.push(stored),
             }
         }
     }
@@ -90,7 +104,25 @@ fn yum_files(
     files.iter().map(uploads).collect()
 }
 
-async fn put(api: &Api, (file, path): &Upload) -> anyhow::Result<()> {
+fn apt_files(
+    api: &Api,
+    PushFiles { repo, files }: PushFiles,
+    suite: &str,
+    component: &str,
+) -> anyhow::Result<Vec<Vec<Upload>>> {
+    let (suite, component) = (escape::component(suite), escape::component(component));
+    let path = format!("/{}/upload?suite={suite}&component={component}", Managed::new(api, "apt", &repo));
+    let is_package = |name: &str| [".deb", ".ddeb"].iter().any(|end| name.ends_with(end));
+    let uploads = |given: &PathBuf| {
+        let mut found = walk::files(given)?;
+        found.retain(|(_, name)| is_package(name) || !given.is_dir());
+        anyhow::ensure!(!found.is_empty(), "{} has no packages", given.display());
+        Ok(found.into_iter().map(|(file, _)| (file, path.clone())).collect())
+    };
+    files.iter().map(uploads).collect()
+}
+
+async fn put(api: &Api, (file, path): &Upload) -> anyhow::Result<Response> {
     let content = File::open(file).await.with_context(|| format!("cannot open {}", file.display()))?;
     let size = content.metadata().await.with_context(|| format!("cannot read {}", file.display()))?.len();
     if std::io::stderr().is_terminal() {
@@ -104,7 +136,7 @@ async fn put(api: &Api, (file, path): &Upload) -> anyhow::Result<()> {
     if answer.status() == StatusCode::ACCEPTED {
         eprintln!("{} is stored, but clients do not see it yet.", file.display());
     }
-    Ok(())
+    Ok(answer)
 }
 
 fn below(place: &str, name: &str) -> String {

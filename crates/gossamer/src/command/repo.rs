@@ -1,8 +1,8 @@
-//! `gossamer repo`: lists, deletes, promotion, snapshots and retention, for all formats.
+//! `gossamer repo`: lists, deletes, settings, promotion, snapshots and retention, for all formats.
 
 pub(super) mod catalog;
+mod settings;
 
-use anyhow::Context as _;
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -16,6 +16,8 @@ use crate::print;
 pub(super) async fn run(command: Repo, api: &Api, output: Output) -> anyhow::Result<()> {
     let (answer, sentence) = match &command {
         Repo::List { words } => return catalog::list(api, words, output).await,
+        Repo::Set(change) => return settings::set(api, change, output).await,
+        Repo::Settings { repository } => return settings::show(api, repository, output).await,
         Repo::Delete { repository, yes } => {
             catalog::delete(api, repository.trim_matches('/'), *yes).await?;
             (json!({ "deleted": repository }), format!("Deleted {repository}."))
@@ -43,11 +45,11 @@ pub(super) async fn run(command: Repo, api: &Api, output: Output) -> anyhow::Res
             )
         }
         Repo::DeleteSnapshot { repository } => {
-            let repository = named(api, repository)?;
+            let repository = Managed::parse(api, repository)?;
             (repository.call(Method::DELETE, "/snapshot", json!({})).await?, format!("Deleted {repository}."))
         }
         Repo::Keep { repository, versions, dry_run } => {
-            let repository = named(api, repository)?;
+            let repository = Managed::parse(api, repository)?;
             let answer = match versions {
                 Some(keep) => {
                     repository
@@ -79,19 +81,8 @@ pub(super) async fn run(command: Repo, api: &Api, output: Output) -> anyhow::Res
     Ok(())
 }
 
-fn split(name: &str) -> anyhow::Result<(&str, &str)> {
-    let name = name.trim_matches('/');
-    let split = name.strip_prefix("artifacts/").unwrap_or(name).split_once('/');
-    split
-        .filter(|(plugin, _)| plugin.parse::<gossamer_oci::PluginName>().is_ok())
-        .with_context(|| format!("name {name:?} with its plugin, as in yum/{name}"))
-}
-
-fn named<'a>(api: &'a Api, name: &'a str) -> anyhow::Result<Managed<'a>> {
-    split(name).map(|(plugin, repository)| Managed::new(api, plugin, repository))
-}
-
 fn pair<'a>(api: &'a Api, from: &'a str, to: &'a str) -> anyhow::Result<(Managed<'a>, Managed<'a>)> {
-    anyhow::ensure!(split(from)?.0 == split(to)?.0, "{from} and {to} belong to different plugins");
-    Ok((named(api, from)?, named(api, to)?))
+    let (source, target) = (Managed::parse(api, from)?, Managed::parse(api, to)?);
+    anyhow::ensure!(source.plugin == target.plugin, "{from} and {to} belong to different plugins");
+    Ok((source, target))
 }

@@ -19,14 +19,14 @@ pub(super) enum Phase {
     /// Tells a plugin that this will be a snapshot, whose metadata it must not write.
     Begin,
     /// The metadata of a hosted yum repository, only if there is none. The plugin replaces it as packages arrive, and
-    /// learns from it whether it must sign.
+    /// learns from it whether it must sign. Likewise the indexes that a package format has kept of its upstream.
     Generated,
     /// Keys must be there before packages.
     Settings,
     /// Includes signatures, which an admission policy may require for a tag.
     Untagged,
     Content,
-    /// Names the content.
+    /// Names the content, or an upstream, whose packages would stand in for the local ones that are not back yet.
     Index,
     /// A snapshot takes nothing after this.
     Freeze,
@@ -53,14 +53,24 @@ fn phase(entry: &SnapshotEntry, copies: &BTreeSet<String>) -> Option<Phase> {
     let plugin = entry.repository.strip_prefix("artifacts/").and_then(|path| path.split('/').next());
     let (owner, part) = entry.repository.rsplit_once('/').unwrap_or_default();
     let is_page = entry.artifact_type.as_deref().is_some_and(|kind| PAGE_TYPES.contains(&kind));
+    // By the type, because a user's own plugin may have a format's name, and parts called alike.
+    let of_format = |kind: &str| {
+        plugin.is_some_and(|name| {
+            entry.artifact_type == Some(format!("application/vnd.gossamer.{name}.{kind}.v1"))
+        })
+    };
     Some(match (plugin, part, entry.tag.as_deref()) {
         (Some("pypi"), ..) if is_page => return None,
         // The state of a sync, which begins anew.
         (Some("yum" | "ostree" | "mirror"), "repodata" | "settings", Some("sync")) => return None,
         (Some("yum" | "ostree" | "mirror"), ..) if part.ends_with(".staged") => return None,
+        (_, "index", _) if of_format("index") && !copies.contains(owner) => return None,
         (.., None) => Phase::Untagged,
         (Some(_), MARKS, Some("begun")) => Phase::Begin,
         (Some(_), MARKS, _) => Phase::Freeze,
+        (_, "upstream.index", _) if of_format("index") => Phase::Generated,
+        (_, "settings", _) if of_format("settings") => Phase::Index,
+        (Some("pypi"), "simple.index", Some("upstream")) => Phase::Index,
         (Some("yum"), "repodata", Some("properties")) => Phase::Settings,
         (Some("yum"), "repodata", Some("repomdxml")) if !copies.contains(owner) => Phase::Generated,
         (Some("yum"), "repodata", Some("repomdxml"))

@@ -12,14 +12,21 @@ use crate::{logging, print};
 /// What follows `GOSSAMER_` in the settings. The jobs plugin judges the names that begin with `JOBS_` itself.
 const NAMES: &str = "ACCOUNTS ADDRESS ADVERTISE AGENT_CONFIG BATCH_EXECUTION_ROLE BATCH_JOB_ROLE BATCH_QUEUE BIND CONFIG \
                      CORES DATA DRIVERS EGRESS_ALLOW EGRESS_CERTS EPHEMERAL HEALTH JOIN JOIN_FILE LISTEN LOG MESH_CA_FILE \
-                     MESH_CA_PIN NETRC OSTREE_SIGNING_KEY OSTREE_UNSIGNED OWN_REGISTRY PLUGINS POSTGRES_PASSWORD \
-                     REGISTRY_FILE SUPERVISED TOKEN TOKEN_FILE WORKLOAD_TOKEN_FILE YUM_NETRC YUM_SIGNING_KEY YUM_UNSIGNED";
+                     MESH_CA_PIN NETRC OSTREE_UNSIGNED OWN_REGISTRY PLUGINS POSTGRES_PASSWORD \
+                     REGISTRY_FILE SUPERVISED TOKEN TOKEN_FILE WORKLOAD_TOKEN_FILE YUM_NETRC YUM_UNSIGNED";
 
 pub(super) fn is_read(name: &str) -> bool {
     match name.strip_prefix("GOSSAMER_") {
-        Some(rest) => rest.starts_with("JOBS_") || NAMES.split(' ').any(|known| known == rest),
+        Some(rest) => {
+            rest.starts_with("JOBS_") || is_signing_key(name) || NAMES.split(' ').any(|known| known == rest)
+        }
         None => name == "SSL_CERT_FILE" || name.to_ascii_uppercase().ends_with("_PROXY"),
     }
+}
+
+/// `GOSSAMER_PLUGIN_SIGNING_KEY`, which yum, ostree and every format read.
+fn is_signing_key(name: &str) -> bool {
+    name.strip_prefix("GOSSAMER_").is_some_and(|rest| rest.ends_with("_SIGNING_KEY"))
 }
 
 /// Prints the verdict for the process that has started this one.
@@ -36,14 +43,21 @@ fn check() -> Verdict {
             .context("cannot read GOSSAMER_WORKLOAD_TOKEN_FILE")?;
     }
     gossamer_plugin_jobs::check_environment().map_err(|error| anyhow!(error))?;
-    for variable in ["GOSSAMER_OSTREE_SIGNING_KEY", "GOSSAMER_YUM_SIGNING_KEY"] {
-        if let Some(keys) = path(variable) {
+    let variables = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
+    let mut warnings = Vec::new();
+    for variable in variables.filter(|name| is_signing_key(name)) {
+        if !["APT", "OSTREE", "YUM"].iter().any(|plugin| variable == format!("GOSSAMER_{plugin}_SIGNING_KEY"))
+        {
+            warnings
+                .push(format!("{variable} is no setting of Gossamer, unless your own format has that name"));
+        }
+        if let Some(keys) = path(&variable) {
             check_signing_keys(&keys).context(variable)?;
         }
     }
     let guard = Guard::from_env().context("GOSSAMER_EGRESS_ALLOW")?;
     let client = Client::with(guard, Settings::from_env()?.netrc_in("GOSSAMER_YUM_NETRC")?)?;
-    let mut warnings = client.findings(|_, evidence, advice| format!("{}. {advice}", evidence.join("; ")));
+    warnings.extend(client.findings(|_, evidence, advice| format!("{}. {advice}", evidence.join("; "))));
     if let Some(drivers) = path("GOSSAMER_DRIVERS") {
         warnings.extend(agent::check_drivers(&drivers)?);
     }

@@ -116,7 +116,7 @@ async fn add(api: &Api, place: &str, (file, name): &File) -> anyhow::Result<Addi
     }
     let path = below(place, name);
     let Some(answer) = api.find(api.request(Method::HEAD, &path)).await? else {
-        return put(api, &(file.clone(), path)).await.map(|()| Addition::Uploaded);
+        return put(api, &(file.clone(), path)).await.map(|_| Addition::Uploaded);
     };
     // The name of an object is its checksum. Signatures are added to a commit later.
     if name.starts_with("objects/") && !name.ends_with(".commitmeta") {
@@ -147,7 +147,7 @@ async fn publish(
     let place = &format!("/{repository}/repo/incoming/{id}");
     let fields = json!({ "properties": { "id": id, "files": changes.len() + 1 } });
     api.send(api.request(Method::PUT, &below(place, "config")).body(config)).await?;
-    let upload = |(file, name): File| async move { put(api, &(file, below(place, &name))).await };
+    let upload = |(file, name): File| async move { put(api, &(file, below(place, &name))).await.map(drop) };
     stream::iter(changes).map(upload).buffer_unordered(JOBS).try_collect::<()>().await?;
     repository.call(Method::POST, "/push", fields).await
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io::IsTerminal as _;
+use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use gossamer_events::owner_key;
@@ -12,11 +13,15 @@ use serde_json::json;
 
 use crate::api::Api;
 use crate::cli::Output;
+use crate::command::managed::Managed;
 use crate::exit::{Class, Failure};
 use crate::print;
 
 /// The plugins that have Beskar's call for deleting a repository. To another, that request could mean a file.
 const DELETING: [&str; 4] = ["static", "yum", "ostree", "mirror"];
+
+/// How long a plugin has to show that it is a package format.
+const PROBE_MAX: Duration = Duration::from_secs(10);
 
 /// The repositories whose names contain the words, each with the OCI repositories that store it.
 pub(in crate::command) async fn search(
@@ -84,15 +89,31 @@ pub(super) async fn delete(api: &Api, name: &str, is_confirmed: bool) -> anyhow:
         if api.find(api.request(Method::DELETE, &path).json(&everything)).await?.is_some() {
             return ensure_gone(api, name).await;
         }
+    } else if parts.iter().any(|part| part.plugin().is_some()) {
+        let repository = Managed::new(api, &format, name);
+        if is_of_format(&repository).await {
+            repository.call(Method::DELETE, "", json!({})).await?;
+            return ensure_gone(api, name).await;
+        }
     }
-    // Otherwise pypi would write its index again, and look up the deleted projects at its upstream.
-    parts.sort_by_key(|part| !part.as_str().ends_with("/simple.index"));
+    // Otherwise pypi would write its index again, and a plugin would look up the deleted names at its upstream.
+    parts.sort_by_key(|part| !["/simple.index", "/settings"].iter().any(|end| part.as_str().ends_with(end)));
     for (done, part) in parts.iter().enumerate() {
         let deleted = api.find(api.request(Method::DELETE, &format!("/api/v1/repositories/{part}"))).await;
         deleted
             .with_context(|| format!("cannot delete {part}; {done} of {} parts are deleted", parts.len()))?;
     }
     ensure_gone(api, name).await
+}
+
+/// Whether pypi or a package format answers for it. The name does not tell: a plugin called npm may be the user's own.
+async fn is_of_format(repository: &Managed<'_>) -> bool {
+    let has = async |what, query: &[(&str, &str)], key: &str| {
+        repository.read_of_format(what, query).await.is_ok_and(|answer| answer.get(key).is_some())
+    };
+    let both =
+        async { has("settings", &[], "revision").await && has("packages", &[("limit", "1")], "total").await };
+    tokio::time::timeout(PROBE_MAX, both).await.unwrap_or(false)
 }
 
 async fn ensure_gone(api: &Api, name: &str) -> anyhow::Result<()> {

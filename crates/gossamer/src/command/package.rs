@@ -1,0 +1,90 @@
+//! `gossamer package`: searches and deletes the packages of any format, and purges what was fetched.
+
+use anyhow::{Context as _, ensure};
+use gossamer_format::rules::split_version;
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::answer::{items, text};
+use super::managed::Managed;
+use crate::api::Api;
+use crate::cli::{Output, Package};
+use crate::print;
+
+/// The most that a format gives at once.
+const PAGE: &str = "1000";
+const CELL_CHARS_MAX: usize = 100;
+
+pub(super) async fn run(command: Package, api: &Api, output: Output) -> anyhow::Result<()> {
+    let (Package::Search { repository, .. }
+    | Package::Delete { repository, .. }
+    | Package::Purge { repository, .. }) = &command;
+    let repository = Managed::parse(api, repository)?;
+    let (call, fields, what) = match &command {
+        Package::Search { words, .. } => return search(&repository, &words.join(" "), output).await,
+        Package::Delete { package: given, forget, .. } => {
+            let fields = match parse(given)? {
+                (package, None) => json!({ "package": package, "forget": forget }),
+                (package, version) => json!({ "package": package, "version": version, "forget": forget }),
+            };
+            ("/packages", fields, format!("files of {given}"))
+        }
+        Package::Purge { package: Some(given), .. } => {
+            let (package, version) = parse(given)?;
+            ensure!(version.is_none(), "a package is purged with all its versions: name only {package}");
+            ("/fetched", json!({ "package": package }), format!("fetched files of {package}"))
+        }
+        Package::Purge { package: None, .. } => ("/fetched", json!({}), "fetched files".to_owned()),
+    };
+    // To a plugin that is no format, the DELETE could mean something else.
+    repository.settings().await?;
+    let answer = repository.call(Method::DELETE, call, fields).await;
+    let answer = answer.with_context(|| format!("cannot delete the {what} from {repository}"))?;
+    match output {
+        Output::Json => print::json(&answer)?,
+        Output::Text => println!("Deleted {} {what} from {repository}.", text(&answer, "deleted")),
+    }
+    Ok(())
+}
+
+/// Refuses an empty part, such as a script's unset variable, which would otherwise mean everything.
+fn parse(given: &str) -> anyhow::Result<(&str, Option<&str>)> {
+    let (package, version) = split_version(given.trim());
+    ensure!(!package.is_empty() && version != Some(""), "{given:?} is neither NAME nor NAME@VERSION");
+    Ok((package, version))
+}
+
+async fn search(repository: &Managed<'_>, words: &str, output: Output) -> anyhow::Result<()> {
+    let mut packages: Vec<Value> = Vec::new();
+    loop {
+        let offset = packages.len();
+        let query = [("words", words), ("offset", &offset.to_string()), ("limit", PAGE)];
+        let page = repository.read_of_format("packages", &query).await?;
+        packages.extend(items(&page, "packages").cloned());
+        let total = page.get("total").and_then(Value::as_u64).context("the plugin's answer has no total")?;
+        if packages.len() as u64 >= total {
+            break;
+        }
+        ensure!(
+            packages.len() > offset,
+            "the plugin has listed only {offset} of {total} packages: try again"
+        );
+    }
+    match output {
+        Output::Json => print::json(&json!({ "total": packages.len(), "packages": packages }))?,
+        Output::Text => print::table(
+            ["NAME", "HIGHEST", "VERSIONS", "DESCRIPTION"],
+            &packages.iter().map(row).collect::<Vec<_>>(),
+        ),
+    }
+    Ok(())
+}
+
+/// Publishers choose these texts, which must not steer the terminal.
+fn row(package: &Value) -> [String; 4] {
+    let versions: Vec<_> = items(package, "versions").filter_map(Value::as_str).collect();
+    let highest = versions.last().copied().unwrap_or_default().to_owned();
+    let description = text(package, "description").chars().take(CELL_CHARS_MAX).collect();
+    [text(package, "name"), highest, versions.len().to_string(), description]
+        .map(|cell| cell.replace(char::is_control, " "))
+}
