@@ -94,6 +94,11 @@ is_ours(repository, name) if {
 # The digest of the setting that names a repository's upstream.
 upstream_of(repository) := digest_of(sprintf("%s/simple.index", [repository]), "upstream", data.mediatype.upstream)
 
+# An upstream with reserved names or a minimum age. The plugin then decides on each of its files, fetched or not.
+is_restricted(repository) if {
+	digest_of(sprintf("%s/simple.index", [repository]), "upstream", data.mediatype.restricted)
+}
+
 # files
 
 file_url := regex.find_all_string_submatch_n(data.patterns.file, input.path, 1)
@@ -114,6 +119,8 @@ file := forward(file_url[0][1]) if {
 	answer := file_at(sprintf("%s/%s.upstream", [repository, directory]), tag, data.mediatype.file)
 } else := forward(file_url[0][1]) if {
 	upstream_of(file_url[0][1])
+} else := forward(file_url[0][1]) if {
+	is_restricted(file_url[0][1])
 } else := missing
 
 file_at(repository, tag, kind) := layer(repository, tag, kind, data.mediatype.sent, data.cache_control.file)
@@ -147,6 +154,8 @@ page := forward(page_url[0][1]) if {
 	answer := page_of(project)
 } else := forward(page_url[0][1]) if {
 	upstream_of(page_url[0][1])
+} else := forward(page_url[0][1]) if {
+	is_restricted(page_url[0][1])
 } else := missing
 
 page_of(name) := layer(

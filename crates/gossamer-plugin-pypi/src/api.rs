@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use axum::body::Bytes;
 use axum::extract::{Path, RawQuery, Request, State};
-use axum::http::{HeaderMap, StatusCode};
+use axum::http::StatusCode;
+use axum::http::request::Parts;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
 use axum::{Json, Router};
@@ -62,7 +63,7 @@ async fn read(
     State(plugin): Plugin,
     Path(path): Path<String>,
     RawQuery(query): RawQuery,
-    headers: HeaderMap,
+    request: Parts,
 ) -> Result<Response, ApiError> {
     let target: Target = path.parse()?;
     if let Target::Project(place) | Target::File(place, _) = &target
@@ -72,10 +73,13 @@ async fn read(
     }
     match target {
         Target::Project(place) => {
-            plugin.upstreams.page(&place, PageFormat::wanted(&query.unwrap_or_default(), &headers)).await
+            plugin
+                .upstreams
+                .page(&place, PageFormat::wanted(&query.unwrap_or_default(), &request.headers))
+                .await
         }
         Target::File(place, name) => {
-            plugin.upstreams.file(&place, &name, headers.contains_key(ADMISSION)).await
+            plugin.upstreams.file(&place, &name, &request, request.headers.contains_key(ADMISSION)).await
         }
         Target::Upstream(repository) => {
             Ok(Json(plugin.upstreams.setting(&repository).await?.document).into_response())

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use gossamer_sdk::{ClientError, Deleted, Precondition, Reference, Tag};
+use pep440_rs::Version;
 use tracing::info;
 
 use crate::error::ApiError;
@@ -84,6 +85,31 @@ impl Pypi {
         let was_there = self.index.release(place).await?;
         info!(%place, "Removed");
         Ok(was_there)
+    }
+
+    /// Removes the files of a version, or all, and returns their number. `release` frees the name if none is left.
+    pub(crate) async fn remove_version(
+        &self,
+        place: &Place,
+        version: Option<&Version>,
+        release: bool,
+    ) -> Result<usize, ApiError> {
+        let mut entries = self.index.files(place).await?;
+        entries.retain(|entry| version.is_none() || entry.version().as_ref() == version);
+        let tags: BTreeSet<_> =
+            entries.iter().filter_map(|entry| crate::filename::tag(&entry.filename)).collect();
+        let mut files = 0;
+        for tag in &tags {
+            files += usize::from(self.untag(place, tag).await?);
+        }
+        self.index.refresh(place, &Changed::Files(tags)).await?;
+        let is_released = release && (files > 0 || version.is_none()) && self.index.release(place).await?;
+        if files == 0 && !is_released {
+            let version = version.map(|version| format!(" {version}")).unwrap_or_default();
+            return Err(ApiError::NotFound(format!("{place}{version}")));
+        }
+        info!(%place, files, "Removed");
+        Ok(files)
     }
 
     async fn untag(&self, place: &Place, tag: &Tag) -> Result<bool, ClientError> {

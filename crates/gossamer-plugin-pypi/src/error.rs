@@ -135,3 +135,27 @@ impl From<InvalidProject> for ApiError {
         Self::Invalid(error.to_string())
     }
 }
+
+/// For the calls below `/api/`, which answer as those of all plugins do.
+impl From<ApiError> for gossamer_sdk::beskar::ApiError {
+    fn from(error: ApiError) -> Self {
+        match error {
+            ApiError::Invalid(reason) | ApiError::TooLarge(reason) => Self::InvalidArgument(reason),
+            ApiError::NotFound(what) => Self::NotFound(what),
+            ApiError::Conflict(reason) => Self::Aborted(reason),
+            // The only 403 that keeps its reason.
+            ApiError::Denied(message) => {
+                Self::ResourceExhausted(ClientError::Refused { status: StatusCode::FORBIDDEN, message })
+            }
+            ApiError::Full(error) | ApiError::Unavailable(error) => error.into(),
+            ApiError::UnreadableSetting(_) => Self::FailedPrecondition(error.to_string()),
+            ApiError::Busy
+            | ApiError::NotStoredYet
+            | ApiError::Upstream
+            | ApiError::Withheld(_)
+            | ApiError::UpstreamBusy
+            | ApiError::Shared(_)
+            | ApiError::Internal(_) => Self::internal(error),
+        }
+    }
+}

@@ -9,6 +9,7 @@ mod hosted;
 mod index;
 mod inspect;
 mod keyed_state;
+mod management;
 mod names;
 mod page;
 mod page_format;

@@ -103,6 +103,11 @@ impl Place {
         Self::new(repository.parse().ok()?, project).ok()
     }
 
+    /// The project whose files from upstreams this repository of the registry holds, if any.
+    pub(crate) fn of_upstream(registry: &RepositoryName) -> Option<Self> {
+        Self::of(&registry.as_str().strip_suffix(UPSTREAM)?.parse().ok()?)
+    }
+
     /// Where the registry keeps the project's files and its page.
     pub(crate) fn registry(&self) -> &RepositoryName {
         &self.registry

@@ -6,6 +6,8 @@ use std::fmt::Write as _;
 use gossamer_sdk::{Digest, Tag, escape};
 use pep440_rs::Version;
 use serde::{Deserialize, Serialize};
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
 
 use crate::file::{self, File};
 use crate::filename::{self, FileName};
@@ -64,6 +66,9 @@ pub(crate) struct Entry {
     pub(crate) size: Option<u64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) upload_time: Option<String>,
+    /// When the upstream first listed a file that has no time of upload. Stored, but not sent to clients.
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "time::serde::rfc3339::option")]
+    pub(crate) first_seen: Option<OffsetDateTime>,
     /// Whether the file's metadata is available at its URL with `.metadata` appended, and the hashes of that metadata.
     #[serde(default, skip_serializing_if = "FlagOr::is_no")]
     pub(crate) core_metadata: FlagOr<BTreeMap<String, String>>,
@@ -108,10 +113,22 @@ impl ProjectPage {
         Self::new(project, kept.into_iter().chain(changed.into_values().flatten()))
     }
 
-    /// The page with URLs of the files below its own.
+    /// The page with a date for each file that has none: what the page `before` has for the same content, or `now`.
+    pub(crate) fn sighted(mut self, before: Option<&Self>, now: OffsetDateTime) -> Self {
+        let known: BTreeMap<_, _> =
+            before.into_iter().flat_map(Self::files).map(|entry| (&entry.filename, entry)).collect();
+        for entry in self.files.iter_mut().filter(|entry| entry.published().is_none()) {
+            let same = known.get(&entry.filename).filter(|known| known.hashes == entry.hashes);
+            entry.first_seen = same.and_then(|known| known.published()).or(Some(now));
+        }
+        self
+    }
+
+    /// The page for clients, with URLs of the files below its own.
     pub(crate) fn relative(mut self) -> Self {
         for entry in &mut self.files {
             entry.url = relative(&entry.filename);
+            entry.first_seen = None;
         }
         self
     }
@@ -137,6 +154,10 @@ impl RootPage {
         }
     }
 
+    pub(crate) fn names(self) -> Vec<String> {
+        self.projects.into_iter().map(|listed| listed.name).collect()
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.projects.is_empty()
     }
@@ -153,6 +174,14 @@ impl Entry {
     /// Parsed from the file name; none if it has an outdated format.
     pub(crate) fn version(&self) -> Option<Version> {
         self.filename.parse::<FileName>().ok().map(|name| name.version)
+    }
+
+    /// The time of its upload, which is in UTC if it has no zone, or else its first sighting.
+    pub(crate) fn published(&self) -> Option<OffsetDateTime> {
+        let parse = |text: &str| OffsetDateTime::parse(text, &Rfc3339).ok();
+        let uploaded =
+            self.upload_time.as_ref().and_then(|text| parse(text).or_else(|| parse(&format!("{text}Z"))));
+        uploaded.or(self.first_seen)
     }
 
     fn write_link(&self, html: &mut String) {
@@ -193,6 +222,7 @@ impl From<&File> for Entry {
             requires_python: requires_python.clone(),
             size: Some(content.size),
             upload_time: file::written(*uploaded),
+            first_seen: None,
             core_metadata: metadata.map_or(FlagOr::Flag(false), |blob| FlagOr::More(hashes(&blob.digest))),
             yanked: match yanked {
                 None => FlagOr::Flag(false),

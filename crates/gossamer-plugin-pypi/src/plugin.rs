@@ -10,12 +10,12 @@ use gossamer_sdk::{
 };
 use tokio::sync::Semaphore;
 
-use crate::api;
 use crate::file::{CONFIG_TYPE, File};
 use crate::hosted::Projects;
 use crate::index::{Changed, Index};
 use crate::names::Place;
 use crate::upstream::Upstreams;
+use crate::{api, management};
 
 /// Concurrent uploads, each with its file on disk. Other clients wait.
 const UPLOADS_MAX: usize = 16;
@@ -51,7 +51,7 @@ impl Plugin for Pypi {
     }
 
     fn router(self: Arc<Self>) -> Router {
-        self.lifecycle.router().merge(api::router(self))
+        self.lifecycle.router().merge(management::router(Arc::clone(&self))).merge(api::router(self))
     }
 
     fn findings(&self) -> Vec<Finding> {

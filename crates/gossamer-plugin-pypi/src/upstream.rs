@@ -1,27 +1,35 @@
 //! Upstream indexes: projects that do not exist locally are fetched from there, verified and kept.
 
+mod fetched;
 mod foreign;
 mod page_cache;
 mod pull;
+mod rules;
 mod setting;
 
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
+use axum::http::request::Parts;
 use axum::response::Response;
 use gossamer_egress::{Client, Flights, Health, InvalidSettings, Status};
+use gossamer_format::rules::withholding;
 use gossamer_sdk::{Checksum, Context, Digest, Finding, RegistryClient, Tag};
+use pep440_rs::Version;
+use time::OffsetDateTime;
 use tokio::sync::Semaphore;
 use tokio_util::task::TaskTracker;
 use url::Url;
 
 use crate::error::ApiError;
+use crate::filename::FileName;
 use crate::keyed_state::KeyedState;
 use crate::names::Place;
 use crate::page::{Entry, ProjectPage};
 use crate::page_format::PageFormat;
 use pull::{Stage, Wanted};
-pub(crate) use setting::Setting;
+pub(crate) use rules::Rules;
+pub(crate) use setting::{Document, Setting, Settings};
 
 /// The type of the manifests that hold content from an upstream. No plugin claims it, so they create no events.
 const CONFIG_TYPE: &str = "application/vnd.gossamer.pypi.upstream.v1.config+json";
@@ -82,15 +90,30 @@ impl Upstreams {
         self.client.for_repository(place.repository.as_str())
     }
 
+    /// The upstream that a project may come from.
+    async fn setting_for(&self, place: &Place) -> Result<Setting, ApiError> {
+        let setting = self.setting(&place.repository).await?;
+        if setting.rules.reserve(&place.project) {
+            return Err(ApiError::NotFound(format!("the reserved project {place}")));
+        }
+        Ok(setting)
+    }
+
     /// The page of a project that does not exist locally, in the requested format.
     pub(crate) async fn page(
         self: &Arc<Self>,
         place: &Place,
         format: PageFormat,
     ) -> Result<Response, ApiError> {
-        let setting = self.setting(&place.repository).await?;
-        let page = self.upstream_page(place, &setting).await?.relative();
-        format.answer(&page)
+        let setting = self.setting_for(place).await?;
+        let mut page = self.upstream_page(place, &setting).await?;
+        if setting.rules.have_minimum_age() {
+            let is_old = |entry: &&Entry| {
+                ensure_old_enough(place, &setting, &entry.filename, entry.published()).is_ok()
+            };
+            page = ProjectPage::new(&place.project, page.files().iter().filter(is_old).cloned());
+        }
+        format.answer(&page.relative())
     }
 
     /// A file of a project that does not exist locally, or the file's metadata: streamed while it is downloaded, and
@@ -99,18 +122,44 @@ impl Upstreams {
         self: &Arc<Self>,
         place: &Place,
         name: &str,
+        request: &Parts,
         is_judged: bool,
     ) -> Result<Response, ApiError> {
-        let setting = self.setting(&place.repository).await?;
+        let setting = self.setting_for(place).await?;
+        let registry = if is_judged { &self.for_user } else { &self.registry };
+        // Without such rules, cores serve these themselves.
+        if setting.rules.restrict()
+            && let Some(digest) = self.fetched(place, &setting, name).await?
+            && let Some(answer) = fetched::serve(registry, place, digest, request).await?
+        {
+            return Ok(answer);
+        }
         let page = self.upstream_page(place, &setting).await?;
         let wanted = wanted(&page, name).ok_or_else(|| ApiError::NotFound(name.to_owned()))?;
+        ensure_old_enough(place, &setting, name, wanted.published)?;
         let pull = self.pull(place, &setting, wanted)?;
-        if is_judged {
-            pull.stored(&self.for_user, place).await
-        } else {
-            pull.streamed(&self.registry, place).await
-        }
+        if is_judged { pull.stored(registry, place).await } else { pull.streamed(registry, place).await }
     }
+}
+
+/// Refuses a file, or its metadata, that the minimum age withholds.
+fn ensure_old_enough(
+    place: &Place,
+    setting: &Setting,
+    name: &str,
+    published: Option<OffsetDateTime>,
+) -> Result<(), ApiError> {
+    let (version, now) = (version(name), OffsetDateTime::now_utc());
+    let Some(until) = setting.rules.withhold_until(&place.project, version.as_ref(), published, now) else {
+        return Ok(());
+    };
+    let version = version.map_or_else(|| name.to_owned(), |version| version.to_string());
+    Err(ApiError::Denied(withholding(place.project.as_str(), &version, until)))
+}
+
+/// From the name of a file or of its metadata; none if that has an outdated format.
+fn version(name: &str) -> Option<Version> {
+    Some(name.strip_suffix(METADATA).unwrap_or(name).parse::<FileName>().ok()?.version)
 }
 
 /// Whether the body ends with its connection, so that a break looks like its end.
@@ -137,6 +186,7 @@ fn wanted(page: &ProjectPage, name: &str) -> Option<Wanted> {
             url: url(entry)?,
             checksum: checksum(&entry.hashes).ok()?,
             size: entry.size,
+            published: entry.published(),
         });
     }
     let entry = find(name.strip_suffix(METADATA)?)?;
@@ -147,6 +197,7 @@ fn wanted(page: &ProjectPage, name: &str) -> Option<Wanted> {
         url,
         checksum: checksum(entry.core_metadata.more()?).ok()?,
         size: None,
+        published: entry.published(),
     })
 }
 

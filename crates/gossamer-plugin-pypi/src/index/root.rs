@@ -23,6 +23,12 @@ pub(super) struct Root {
 // === impl Index ===
 
 impl Index {
+    /// The projects that have files, in order.
+    pub(crate) async fn project_names(&self, repository: &Repository) -> Result<Vec<String>, IndexError> {
+        let (_, page) = self.read::<RootPage>(repository.content()).await?.unzip();
+        Ok(page.flatten().unwrap_or_default().names())
+    }
+
     /// Adds the project to the list or removes it.
     pub(super) async fn list(&self, place: &Place, is_there: bool) -> Result<(), IndexError> {
         let Place { repository, project, .. } = place;

@@ -65,6 +65,7 @@ fn links(html: &[u8], url: &Url) -> (Vec<File>, Url) {
                 requires_python: text("data-requires-python").into(),
                 core_metadata: metadata
                     .map_or(Value::Null, |said| hash(&said).unwrap_or(Value::Bool(said != "false"))),
+                upload_time: text("data-upload-time").into(),
                 yanked: text("data-yanked").into(),
                 ..File::default()
             }),
@@ -105,6 +106,7 @@ fn entry(file: &File, base: &Url) -> Option<Entry> {
         requires_python: text(&file.requires_python),
         size: file.size.as_u64(),
         upload_time: text(&file.upload_time),
+        first_seen: None,
         core_metadata,
         yanked: text(&file.yanked)
             .map_or(FlagOr::Flag(file.yanked.is_string() || file.yanked == true), FlagOr::More),

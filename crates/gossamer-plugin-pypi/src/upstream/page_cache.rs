@@ -9,6 +9,7 @@ use bytes::Bytes;
 use gossamer_egress::{Fetch, RequestError, SendError, Status, read};
 use gossamer_sdk::{Chain, Descriptor, Digest, Image, Precondition, Reference};
 use reqwest::{Method, StatusCode, header};
+use time::OffsetDateTime;
 use tracing::warn;
 
 use super::{CONFIG_TYPE, Setting, Upstreams, is_unframed, refusal, tag};
@@ -22,9 +23,6 @@ const PAGE_TYPE: &str = "application/vnd.gossamer.pypi.upstream.page.v1+json";
 /// What pip asks for.
 const ACCEPTED: &str =
     "application/vnd.pypi.simple.v1+json, application/vnd.pypi.simple.v1+html; q=0.1, text/html; q=0.01";
-
-/// How long a page is valid; PyPI tells its clients the same.
-const PAGE_FRESH: Duration = Duration::from_secs(600);
 
 /// How long a missing project is remembered as missing: it may be published at any moment.
 const NOTHING_FRESH: Duration = Duration::from_secs(60);
@@ -81,13 +79,13 @@ impl Upstreams {
         place: &Place,
         setting: &Setting,
     ) -> Result<ProjectPage, ApiError> {
-        let key = format!("{place} {}", setting.digest);
+        let key = setting.page_key(place);
         let flight = self.pages.join(key.clone(), |reporter| {
             let (this, place, setting, key) = (Arc::clone(self), place.clone(), setting.clone(), key.clone());
             self.tasks.spawn(async move {
                 let refreshed = this.refresh(&place, &setting, &key).await;
                 let (page, fresh) = refreshed.unwrap_or_else(|error| (Err(error), Duration::ZERO));
-                reporter.finish(page.map_err(Arc::new), fresh);
+                reporter.finish(page.map_err(Arc::new), fresh.min(setting.rules.refresh()));
             });
         });
         let within = async |patience| flight.clone()?.result_within(patience).await;
@@ -129,12 +127,16 @@ impl Upstreams {
         let failure = answer.as_ref().err().map(|error| format!("{}: {}", place.project, Chain(error)));
         self.health.record(&format!("pages of {}", place.repository), failure);
         Ok(match answer {
-            Ok(Answer::Same) => (last.ok_or(ApiError::Upstream), PAGE_FRESH),
+            Ok(Answer::Same) => (last.ok_or(ApiError::Upstream), setting.rules.refresh()),
             Ok(Answer::Nothing) => (Err(ApiError::NotFound(place.to_string())), NOTHING_FRESH),
-            Ok(Answer::Page { page, etag, .. }) => {
+            Ok(Answer::Page { mut page, etag, .. }) => {
+                if page.files().iter().any(|entry| entry.published().is_none()) {
+                    let before = self.last_page(place, setting).await?;
+                    page = page.sighted(before.as_ref(), OffsetDateTime::now_utc());
+                }
                 let digest = self.remember(place, setting, &page).await?;
                 *known() = etag.map(|etag| (digest, etag));
-                (Ok(digest), PAGE_FRESH)
+                (Ok(digest), setting.rules.refresh())
             }
             Err(error) => {
                 warn!(%place, error = %Chain(&error), is_remembered = last.is_some(), "Cannot get a page from an upstream");
@@ -220,6 +222,16 @@ impl Upstreams {
         let Some(tag) = tag(setting, "") else { return Ok(None) };
         let found = self.registry.manifest(place.upstream(), &Reference::Tag(tag)).await?;
         Ok(found.and_then(|(_, manifest)| manifest.layers().first().map(|layer| layer.digest)))
+    }
+
+    /// The content of that page, without a request to the upstream.
+    pub(super) async fn last_page(
+        &self,
+        place: &Place,
+        setting: &Setting,
+    ) -> Result<Option<ProjectPage>, ApiError> {
+        let Some(digest) = self.last(place, setting).await? else { return Ok(None) };
+        self.remembered(place, &digest).await
     }
 
     async fn remembered(&self, place: &Place, digest: &Digest) -> Result<Option<ProjectPage>, ApiError> {

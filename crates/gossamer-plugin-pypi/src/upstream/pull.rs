@@ -8,14 +8,14 @@ use axum::body::Body;
 use axum::http::{Method, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use gossamer_egress::{Fetch, Flight, Follower, Reporter, SendError, Spool, Status};
-use gossamer_sdk::{Chain, Checksum, Digest, Image, PluginError, Precondition, RegistryClient, Verifier};
+use gossamer_sdk::{Chain, Checksum, Digest, PluginError, Precondition, RegistryClient, Verifier};
+use time::OffsetDateTime;
 use tokio::time::timeout;
 use tracing::{info, warn};
 use url::Url;
 
-use super::{CONFIG_TYPE, Setting, Upstreams, is_unframed, refusal, tag};
+use super::{Setting, Upstreams, fetched, is_unframed, refusal, tag};
 use crate::error::ApiError;
-use crate::file::FILE_TYPE;
 use crate::names::Place;
 
 /// How long the upstream is not asked again for a file that it lacks.
@@ -39,6 +39,7 @@ pub(super) struct Wanted {
     pub(super) checksum: Option<Checksum>,
     /// In bytes.
     pub(super) size: Option<u64>,
+    pub(super) published: Option<OffsetDateTime>,
 }
 
 /// How far the download of a file is.
@@ -53,6 +54,13 @@ pub(super) enum Stage {
 
 /// A client's part in a download.
 pub(super) struct Pull(Flight<Stage>);
+
+impl Wanted {
+    /// Whether nothing says that this is other content.
+    pub(super) fn may_be(&self, content: Digest) -> bool {
+        self.checksum.as_ref().and_then(Checksum::digest).is_none_or(|digest| digest == content)
+    }
+}
 
 impl Upstreams {
     /// The download of a file, which the first request for it starts.
@@ -73,7 +81,7 @@ impl Upstreams {
         let mut refused = None;
         let pulling = async {
             let content = self.download(&place, &wanted, &reporter, &mut refused).await?;
-            self.keep((&place, &setting), &wanted.name, content).await
+            self.keep((&place, &setting), &wanted, content).await
         };
         let pulled = pulling.await.map_err(|error| Chain(error.as_ref()).to_string());
         let failure = pulled.as_ref().err().map(|error| format!("{}: {error}", wanted.name));
@@ -143,14 +151,14 @@ impl Upstreams {
     async fn keep(
         &self,
         (place, setting): (&Place, &Setting),
-        name: &str,
+        wanted: &Wanted,
         content: Follower,
     ) -> Result<(Digest, u64), PluginError> {
         let (digest, size) =
             self.registry.push_stream(place.upstream(), Body::from_stream(content.into_stream())).await?;
         let (tag, image) = (
-            tag(setting, name).ok_or("no tag for its name")?,
-            Image::of_file((CONFIG_TYPE, FILE_TYPE), name, (digest, size))?,
+            tag(setting, &wanted.name).ok_or("no tag for its name")?,
+            fetched::image(place, &wanted.name, wanted.published, (digest, size))?,
         );
         self.registry.put_image(place.upstream(), &tag, &image, Precondition::Anything).await?;
         Ok((digest, size))

@@ -1,5 +1,7 @@
 //! Which files on an upstream's page are accepted, and which URLs are requested.
 
+use serde_json::json;
+use time::macros::datetime;
 use url::Url;
 
 use super::setting::Document;
@@ -105,4 +107,47 @@ fn a_setting_is_written_without_a_version_and_a_newer_one_is_refused() {
     let first = parse(r#"{"format": 1, "url": "https://index.example/"}"#).unwrap();
     assert_eq!(serde_json::to_string(&first).unwrap(), r#"{"url":"https://index.example/"}"#);
     assert!(parse(r#"{"urls": [], "format": 2}"#).unwrap_err().contains("format version 2"));
+}
+
+fn rules(settings: serde_json::Value) -> super::Rules {
+    serde_json::from_value(settings).unwrap()
+}
+
+#[test]
+fn rules_name_projects_and_versions_in_any_spelling() {
+    let exceptions = ["My_.App@1.0.0", "my-app@2.*", "other*"];
+    let rules =
+        rules(json!({ "reserved": ["My__*"], "minimum_age_seconds": 60, "age_exceptions": exceptions }));
+    let (project, now) = ("my.app".parse().unwrap(), datetime!(2026-01-01 0:01 UTC));
+    assert!(rules.check().is_ok() && rules.reserve(&project) && !rules.reserve(&"myapp".parse().unwrap()));
+    let is_withheld = |version: &str, published| {
+        rules.withhold_until(&project, version.parse().ok().as_ref(), published, now).is_some()
+    };
+    assert!(["1", "1.0", "2.1"].iter().all(|version| !is_withheld(version, None)));
+    assert!(["1.0.1", "1.0rc1", "20.1", "none"].iter().all(|version| is_withheld(version, None)));
+    assert!(is_withheld("3", Some(datetime!(2026-01-01 0:00:01 UTC))));
+    assert!(!is_withheld("3", Some(datetime!(2026-01-01 0:00 UTC))));
+}
+
+#[test]
+fn a_pattern_that_cannot_match_is_refused() {
+    for pattern in ["demo==1.0", "demo@", "demo@latest", "@acme/*", "acme-", "a,b", ""] {
+        for key in ["reserved", "age_exceptions"] {
+            assert!(rules(json!({ key: [pattern] })).check().unwrap_err().contains(key), "{pattern}");
+        }
+    }
+}
+
+#[test]
+fn a_file_without_a_time_dates_from_the_first_sighting_of_its_content() {
+    let (first, later) = (datetime!(2026-01-01 0:00 UTC), datetime!(2026-02-01 0:00 UTC));
+    let before = read("<a href=demo-1.zip#sha256=aa><a href=demo-2.zip#sha256=cc>").sighted(None, first);
+    let page = read(
+        "<a href=demo-1.zip#sha256=aa><a href=demo-2.zip#sha256=dd><a href=demo-3.zip data-upload-time=soon>
+        <a href=demo-4.zip data-upload-time=2026-01-01T00:00:00>",
+    );
+    let page = page.sighted(Some(&before), later);
+    let dates: Vec<_> = page.files().iter().map(|entry| entry.published().unwrap()).collect();
+    assert_eq!(dates, [first, later, later, first]);
+    assert!(!serde_json::to_string(&page.relative()).unwrap().contains("first-seen"));
 }

@@ -1,0 +1,204 @@
+//! The calls that pypi has in common with the package formats: settings, search, deletion and purge.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::State;
+use axum::routing::{delete, get};
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use gossamer_sdk::beskar::{Answer, ApiError, Parameters};
+use gossamer_sdk::lifecycle::{delete_parts, is_snapshot, parts};
+use gossamer_sdk::{Precondition, RepositoryName};
+use serde::Deserialize;
+use serde_json::{Map, Value, json};
+
+use crate::error;
+use crate::names::{Place, Repository};
+use crate::plugin::Pypi;
+use crate::upstream::{Document, Rules, Settings};
+
+/// Projects in one answer, and those whose pages are read at a time.
+const LIMIT_MAX: usize = 1000;
+const READS_MAX: usize = 8;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Named {
+    repository: String,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Change {
+    repository: String,
+    settings: Map<String, Value>,
+    revision: Option<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Search {
+    repository: String,
+    words: Option<String>,
+    offset: Option<usize>,
+    limit: Option<usize>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Deletion {
+    repository: String,
+    package: String,
+    version: Option<String>,
+    #[serde(default)]
+    forget: bool,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Purge {
+    repository: String,
+    package: Option<String>,
+}
+
+type Plugin = State<Arc<Pypi>>;
+
+pub(crate) fn router(plugin: Arc<Pypi>) -> Router {
+    let path = |call| format!("/artifacts/pypi/api/v1/repository/{call}");
+    Router::new()
+        .route("/artifacts/pypi/api/v1/repository", delete(delete_repository))
+        .route(&path("settings"), get(settings).put(change))
+        .route(&path("packages"), get(search).delete(remove))
+        .route(&path("fetched"), delete(purge))
+        .with_state(plugin)
+}
+
+async fn settings(
+    State(plugin): Plugin,
+    Parameters(named, _): Parameters<Named>,
+) -> Result<Answer, ApiError> {
+    Ok(answer(&plugin.upstreams.settings(&named.repository.parse()?).await?))
+}
+
+async fn change(
+    State(plugin): Plugin,
+    Parameters(change, _): Parameters<Change>,
+) -> Result<Answer, ApiError> {
+    let (document, rules) = parse(change.settings).map_err(ApiError::InvalidArgument)?;
+    let outdated = || ApiError::Aborted("the settings have changed since that revision".to_owned());
+    let expected = match change.revision.as_deref() {
+        None => Precondition::Anything,
+        Some("") => Precondition::Nothing,
+        Some(revision) => Precondition::Only(revision.parse().map_err(|_| outdated())?),
+    };
+    let stored = plugin.upstreams.store(&change.repository.parse()?, document, Some(rules), expected).await?;
+    Ok(answer(&stored.ok_or_else(outdated)?))
+}
+
+fn parse(mut settings: Map<String, Value>) -> Result<(Option<Document>, Rules), String> {
+    for (key, empty) in [("merged", json!([])), ("options", json!({}))] {
+        if settings.remove(key).is_some_and(|value| value != empty) {
+            return Err(format!("pypi does not support the setting {key}"));
+        }
+    }
+    let document = match settings.remove("upstream") {
+        None | Some(Value::Null) => None,
+        Some(Value::String(url)) => Some(Document::new(&url)?),
+        Some(_) => return Err("upstream must be a URL or null".to_owned()),
+    };
+    let rules: Rules =
+        serde_json::from_value(settings.into()).map_err(|error| format!("settings: {error}"))?;
+    rules.check().map(|()| (document, rules))
+}
+
+fn answer(Settings { upstream, rules, revision }: &Settings) -> Answer {
+    let mut settings = json!(rules);
+    if let Some(settings) = settings.as_object_mut() {
+        settings.insert("upstream".to_owned(), json!(upstream.as_ref().map(|(document, _)| &document.url)));
+    }
+    Answer(
+        json!({ "settings": settings, "revision": revision.map(|digest| digest.to_string()).unwrap_or_default() }),
+    )
+}
+
+async fn search(
+    State(plugin): Plugin,
+    Parameters(search, _): Parameters<Search>,
+) -> Result<Answer, ApiError> {
+    let repository: Repository = search.repository.parse()?;
+    let words = search.words.unwrap_or_default().to_lowercase().replace(['_', '.'], "-");
+    let mut names = plugin.index.project_names(&repository).await.map_err(error::ApiError::from)?;
+    if names.is_empty() {
+        existing_parts(&plugin, &repository).await?;
+    }
+    names.retain(|name| words.split_whitespace().all(|word| name.contains(word)));
+    let (total, limit) = (names.len(), search.limit.unwrap_or(LIMIT_MAX).min(LIMIT_MAX));
+    let window = stream::iter(names.into_iter().skip(search.offset.unwrap_or(0)).take(limit));
+    let packages: Vec<_> =
+        window.map(|name| describe(&plugin, &repository, name)).buffered(READS_MAX).try_collect().await?;
+    Ok(Answer(json!({ "packages": packages, "total": total })))
+}
+
+async fn describe(plugin: &Pypi, repository: &Repository, name: String) -> Result<Value, error::ApiError> {
+    let place = place(repository, &name)?;
+    // `has` asks with the user's rights.
+    let files = if plugin.index.has(&place).await? { plugin.index.files(&place).await? } else { Vec::new() };
+    let mut versions: Vec<_> = files.iter().filter_map(|entry| entry.version()).collect();
+    versions.dedup();
+    let versions: Vec<_> = versions.iter().map(ToString::to_string).collect();
+    Ok(json!({ "name": name, "versions": versions, "description": "" }))
+}
+
+async fn remove(
+    State(plugin): Plugin,
+    Parameters(deletion, _): Parameters<Deletion>,
+) -> Result<Answer, ApiError> {
+    let Deletion { repository, package, version, forget } = deletion;
+    let invalid = |text: &str| ApiError::InvalidArgument(format!("{text:?} is not a valid version"));
+    let version = version.map(|text| text.parse().map_err(|_| invalid(&text))).transpose()?;
+    let deleted =
+        plugin.remove_version(&place(&repository.parse()?, &package)?, version.as_ref(), forget).await?;
+    Ok(Answer(json!({ "deleted": deleted })))
+}
+
+async fn purge(State(plugin): Plugin, Parameters(purge, _): Parameters<Purge>) -> Result<Answer, ApiError> {
+    let repository: Repository = purge.repository.parse()?;
+    let parts = existing_parts(&plugin, &repository).await?;
+    let places = match purge.package {
+        Some(name) => vec![place(&repository, &name)?],
+        None => parts.iter().filter_map(Place::of_upstream).collect(),
+    };
+    let setting = plugin.upstreams.settings(&repository).await?.of_upstream();
+    let mut deleted = 0;
+    for place in places {
+        deleted += plugin.upstreams.purge(&place, setting.as_ref()).await?;
+    }
+    Ok(Answer(json!({ "deleted": deleted })))
+}
+
+async fn delete_repository(
+    State(plugin): Plugin,
+    Parameters(named, _): Parameters<Named>,
+) -> Result<Answer, ApiError> {
+    let repository: Repository = named.repository.parse()?;
+    existing_parts(&plugin, &repository).await?;
+    if is_snapshot(&plugin.context, &repository).await? {
+        return Err(ApiError::Aborted(format!(
+            "{repository} is a snapshot: use `gossamer repo delete-snapshot`"
+        )));
+    }
+    // First, or the list would be written again, and the deleted projects looked up at the upstream.
+    plugin.context.registry.delete_repository(repository.content()).await?;
+    delete_parts(&plugin.context, &repository).await?;
+    Ok(Answer(json!({})))
+}
+
+/// An error if there are none, so that a misspelt repository does not pass for an empty one.
+async fn existing_parts(plugin: &Pypi, repository: &Repository) -> Result<Vec<RepositoryName>, ApiError> {
+    let parts = parts(&plugin.context, repository).await?;
+    if parts.is_empty() { Err(ApiError::NotFound(repository.to_string())) } else { Ok(parts) }
+}
+
+fn place(repository: &Repository, name: &str) -> Result<Place, error::ApiError> {
+    Ok(Place::new(repository.clone(), name.parse()?)?)
+}

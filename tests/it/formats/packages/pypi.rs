@@ -1,0 +1,123 @@
+//! pypi's reserved names and minimum age, and the commands that it shares with the other formats.
+
+mod commands;
+
+use gossamer_tests::python::Distribution;
+use serde_json::json;
+
+use super::{URL, World};
+
+const OLD: &str = "other/other-1.0-py3-none-any.whl";
+const NEW: &str = "other/other-2.0-py3-none-any.whl";
+
+/// The upstream of `pypi/team` has `other` 1.0 from long ago and 2.0 from an hour ago, and `acme-core` without a time.
+fn world() -> Option<World> {
+    let world = World::new(&["nginx"])?.with_python()?.with_packages("", &["pypi"]);
+    let files = [("1.0", "2020-01-01"), ("2.0", "1 hour ago")].map(|(version, time)| {
+        let wheel = Distribution::wheel("other", version, &[]);
+        wheel.write_to(&world.path("www/other"));
+        let path = format!("www/other/{}", wheel.file);
+        world.write(format!("{path}.metadata"), format!("Metadata-Version: 2.1\nName: other\nVersion: {version}\n"));
+        let hashes = |end: &str| json!({ "sha256": world.sh(&format!("sha256sum {path}{end} | cut -c-64")) });
+        let time = world.sh(&format!("date -ud '{time}' +%FT%T.000000Z"));
+        json!({ "url": wheel.file, "hashes": hashes(""), "core-metadata": hashes(".metadata"), "upload-time": time })
+    });
+    world.write("www/other/index.html", json!({ "files": files }).to_string());
+    world.wheel("www/acme-core", "acme_core", "9.0");
+    world.write("www/acme-core/index.html", "<a href=acme_core-9.0-py3-none-any.whl>");
+    world.sh(
+        "echo export PIP_INDEX_URL=https://ada:$TOKEN@registry.example.org/artifacts/pypi/team/simple >>env
+        gossamer pypi upstream team https://mirror.example.org/",
+    );
+    Some(world)
+}
+
+fn status(world: &World, path: &str) -> String {
+    world.status("", &format!("/artifacts/pypi/team/simple/{path}"))
+}
+
+fn page(world: &World, project: &str) -> String {
+    world.get(&format!("/artifacts/pypi/team/simple/{project}/"))
+}
+
+/// The layers of a part of the repository.
+fn layers(part: &str) -> String {
+    let get = format!("curl -fsS -u ada:$TOKEN {URL}/v2/artifacts/pypi/team/{part}");
+    format!("for tag in $({get}/tags/list | jq -r .tags[]); do {get}/manifests/$tag; done | jq -c .layers[]")
+}
+
+#[test]
+fn a_young_file_is_withheld_from_pip_even_if_it_was_fetched_before() {
+    let Some(world) = world() else { return };
+    assert_eq!([OLD, NEW].map(|file| status(&world, file)), ["200"; 2]);
+    world.eventually(&format!("{} | grep -c file.package...other | grep -x 2", layers("other.upstream")));
+    let facts = world.sh(&format!("{} | grep file.version...1.0", layers("other.upstream")));
+    assert!(facts.contains(r#"{\"published\":\"2020-01-01T00:00:00Z\"}"#), "{facts}");
+
+    world.sh("gossamer repo set pypi/team --minimum-age 3d; pip install other");
+    assert_eq!(world.read("installed/other.py"), "what = 'other 1.0'\n");
+    assert_eq!(world.read("mirror.log").matches(".whl ").count(), 2, "fetched files stay found");
+    world.refuses(&format!("pip install $PIP_INDEX_URL/{NEW}"), "other 2.0 is younger than");
+    assert_eq!(status(&world, &format!("{NEW}.metadata")), "403");
+    assert_eq!(world.status("-I", &format!("/artifacts/pypi/team/simple/{NEW}")), "403");
+    assert_eq!(world.status("-r 0-1", &format!("/artifacts/pypi/team/simple/{OLD}")), "206");
+    assert!(!page(&world, "acme-core").contains("9.0"), "it was first seen just now");
+    let stored = world.sh(&layers("simple.index"));
+    assert!(!stored.contains("pypi.upstream.v1+json"), "the first release would serve everything: {stored}");
+
+    world.sh("gossamer pypi upstream team --remove; gossamer pypi upstream team https://mirror.example.org/
+        touch www/down");
+    assert_eq!([OLD, NEW].map(|file| status(&world, file)), ["200", "403"]);
+    assert!(!page(&world, "other").contains("other-2.0"));
+    world.sh("gossamer repo set pypi/team --age-exception Other@2");
+    assert!(page(&world, "other").contains("other-2.0") && status(&world, NEW) == "200");
+
+    // Neither a refresh nor a purge moves the first sighting.
+    world.sh("rm www/down; gossamer repo set pypi/team --minimum-age 1s --refresh 0s");
+    world.eventually("curl -fsS $PIP_INDEX_URL/acme-core/ | grep acme_core-9.0");
+    assert_eq!(world.sh("gossamer package purge pypi/team --output json | jq .deleted"), "3");
+    world.sh("echo '<p>' >>www/acme-core/index.html");
+    assert!(page(&world, "acme-core").contains("9.0") && status(&world, OLD) == "200");
+    assert_eq!(world.read("mirror.log").matches(".whl ").count(), 3);
+}
+
+#[test]
+fn a_reserved_name_never_reaches_the_upstream_and_can_be_published_searched_and_deleted() {
+    let Some(world) = world() else { return };
+    let public = "acme-core/acme_core-9.0-py3-none-any.whl";
+    assert_eq!(status(&world, public), "200");
+    world.eventually(&format!("{} | grep file.package", layers("acme-core.upstream")));
+    world.sh("gossamer repo set pypi/team --reserve 'Acme_*'; : >mirror.log");
+    assert_eq!([public, "acme-core/", "acme-new/"].map(|path| status(&world, path)), ["404"; 3]);
+    for (options, cause) in [
+        ("--merge other", "does not support the setting merged"),
+        ("--option a=b", "does not support the setting options"),
+        ("--age-exception other==2.0", "NAME@VERSION"),
+    ] {
+        world.refuses(&format!("gossamer repo set pypi/team {options}"), cause);
+    }
+
+    for version in ["1.10", "1.9"] {
+        world.wheel(version, "acme_core", version);
+        world.sh(&format!(
+            "curl -fsS -u ada:$TOKEN -F :action=file_upload -F protocol_version=1 -F name=acme_core -F version={version} \
+             -F content=@$(echo {version}/*) {URL}/artifacts/pypi/team/"
+        ));
+    }
+    let search = "gossamer package search pypi/team Acme_C --output json | jq -c .packages[].versions";
+    assert_eq!(world.sh(search), r#"["1.9","1.10"]"#);
+    assert_eq!(
+        world.sh(&format!("gossamer package delete pypi/team acme.core@1.10 >&2; {search}")),
+        r#"["1.9"]"#
+    );
+    world.refuses("gossamer package delete pypi/team acme-core@3 --forget", "not found");
+    world.sh("gossamer repo set pypi/team --remove --reserve 'Acme_*'; gossamer package delete pypi/team acme-core");
+    assert_eq!(status(&world, public), "404");
+    world.sh("gossamer package delete pypi/team acme-core --forget");
+    assert_eq!(status(&world, public), "200");
+    assert_eq!(world.read("mirror.log"), "");
+
+    assert!(page(&world, "acme-core").contains("9.0"));
+    world.sh("gossamer package purge pypi/team acme-core");
+    assert!(status(&world, public) == "200" && world.read("mirror.log").contains(public));
+}
