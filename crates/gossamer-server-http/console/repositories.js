@@ -66,7 +66,7 @@ async function found(words, offset) {
 /** The commands that a package format declares. None while no instance runs, or without rights on the whole plugin.
  * @param {string} parent @returns {Promise<Content>} */
 async function declared(parent) {
-  const { commands = [] } = await get(`artifacts/${format(parent)}/api/v1/doc/format`).catch(() => ({}));
+  const { commands = [] } = await get(`artifacts/${format(parent)}/api/v1/doc/format`).catch(() => ({ commands: [] }));
   /** @param {string} text */
   const filled = (text) => text.replaceAll("{url}", core + parent).replaceAll("{package}", "PACKAGE").replaceAll("{version}", "VERSION");
   return commands.map((/** @type {Json} */ { title, text }) => [h("p", {}, title), command(filled(text))]);

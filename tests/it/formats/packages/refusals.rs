@@ -53,7 +53,8 @@ fn shows(world: &World, script: &str, parts: &[&str]) {
 fn the_core_logs_clients_in_and_refuses_them_in_their_own_form() {
     let Some(world) = World::new(&["npm", "nginx"]) else { return };
     world.sh("echo export GOSSAMER_LOG=info,access=debug >>env");
-    let settings = "decisions.log.file = 'decisions.log'\ngateway.mounts = [{ prefix = '/js', plugin = 'npm' }]";
+    let settings =
+        "decisions.log.file = 'decisions.log'\ngateway.mounts = [{ prefix = '/js', plugin = 'npm' }]";
     let world = world.with_packages(settings, &["npm", "maven", "cargo"]);
     use_registry(&world, &format!("{URL}/artifacts"));
     logins(&world);

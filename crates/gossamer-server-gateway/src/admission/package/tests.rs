@@ -15,7 +15,7 @@ fn package(repository: &str, kind: &str, layer_type: &str, annotations: &Value) 
         "layers": [{"mediaType": layer_type, "digest": digest, "size": 0, "annotations": annotations}],
     });
     let content = manifest.to_string().into_bytes();
-    let manifest = Manifest::parse(&content, None).unwrap();
+    let manifest = Manifest::parse(&content, media_type::IMAGE_MANIFEST.parse().ok().as_ref()).unwrap();
     let stored = StoredManifest { digest, content: content.into(), manifest };
     json!(Package::of(&repository.parse().unwrap(), &stored))
 }
