@@ -8,7 +8,7 @@ use gossamer_drivers::manifest::{InvalidManifest, Node, Problem};
 use serde_json::Value;
 use tracing::warn;
 
-use crate::sidecar::{InvalidMeshConfig, MeshConfig, MeshDocument, Probes};
+use crate::sidecar::{FormatConfig, InvalidMeshConfig, MeshConfig, MeshDocument, Probes};
 
 /// A parsed manifest, with the files that it names.
 #[derive(Clone, Debug)]
@@ -20,6 +20,7 @@ pub struct Program {
     pub(crate) text: String,
     mesh_files: Vec<PathBuf>,
     pub(crate) probes: Probes,
+    pub(crate) format: Option<FormatConfig>,
 }
 
 /// Why a manifest cannot be used.
@@ -72,18 +73,18 @@ impl Program {
             let here = || directory.display().to_string().into();
             manifest.config.entry("working_directory").or_insert_with(here);
         }
-        let (mut mesh_files, mut probes) = (Vec::new(), Probes::default());
+        let (mut mesh_files, mut probes, mut format) = (Vec::new(), Probes::default(), None);
         let mesh_config = match mesh {
             Some(mesh) => {
                 let mesh: MeshDocument = serde_json::from_value(mesh)
                     .map_err(|source| InvalidProgram::Mesh { path: at(), source })?;
-                (mesh_files, probes) = (mesh.files(directory), mesh.probes);
+                (mesh_files, probes, format) = (mesh.files(directory), mesh.probes, mesh.format.clone());
                 let mesh_config = MeshConfig::read(mesh, &manifest.name.to_string(), directory);
                 Some(mesh_config.map_err(|source| InvalidProgram::MeshConfig { path: at(), source })?)
             }
             None => None,
         };
-        Ok(Self { manifest, mesh_config, text, mesh_files, probes })
+        Ok(Self { manifest, mesh_config, text, mesh_files, probes, format })
     }
 
     /// The files that the `mesh` section names. Whoever changes them changes the plugin's policy.

@@ -6,12 +6,15 @@
 //! core ◄──HTTP/2, mutual TLS── sidecar ◄──registry endpoint on loopback── program
 //! ```
 //!
+//! For a package format the sidecar answers requests and events itself, and calls the program's functions (`format`).
+//!
 //! The plugin is visible in the mesh only while the program is healthy: the sidecar joins when it becomes healthy, and
 //! says goodbye as soon as it no longer is. Each time is another life of the same node, with the same inbox.
 
 mod address;
 mod client;
 mod endpoint;
+mod format;
 mod health;
 mod mesh_config;
 mod monitor;
@@ -28,12 +31,15 @@ use futures::future::{BoxFuture, Either, LocalBoxFuture, select};
 use gossamer_drivers::{Driver, Manifest, Secrets};
 use gossamer_sdk::{Context, Ending, Inbox, Options, PluginError, RunError, run_declared, tell_status};
 use gossamer_sinks::envelope::Envelope;
+use tracing::warn;
 
 use crate::program::{InvalidProgram, Program};
 use crate::restarts::{GivenUp, RETRY_POLICY, RunOutcome, Stop, now, run_with_restarts};
 use crate::supervision::{End, EndKind, RetryPolicy, RunId};
 pub use address::{Address, InvalidAddress};
 use endpoint::Endpoint;
+use format::FormatPlugin;
+pub(crate) use format::{FormatConfig, is_host_variable};
 use gossamer_node::Health;
 pub(crate) use health::Probes;
 pub use mesh_config::{EventsAt, InvalidMeshConfig, MeshConfig, MeshDocument, default_policy};
@@ -50,6 +56,7 @@ pub struct Sidecar {
     /// The program is already running, and something else looks after it.
     is_attached: bool,
     probes: Probes,
+    format: Option<FormatConfig>,
     /// The sidecar exits with the program, because something else restarts both.
     pub is_supervised: bool,
 }
@@ -102,11 +109,11 @@ impl Sidecar {
     /// Reads the manifest at `path`. With an `address`, the program already runs there; otherwise the manifest's
     /// command is run.
     pub fn read(path: &Path, address: Option<Address>) -> Result<Self, SidecarError> {
-        let Program { manifest, mesh_config, probes, .. } = Program::read(path)?;
+        let Program { manifest, mesh_config, probes, format, .. } = Program::read(path)?;
         let mesh_config = mesh_config.ok_or_else(|| SidecarError::NoMeshSection(path.to_owned()))?;
         let is_attached = address.is_some();
         let mesh_config = MeshConfig { address: address.or(mesh_config.address.clone()), ..mesh_config };
-        Ok(Self { manifest, mesh_config, is_attached, probes, is_supervised: false })
+        Ok(Self { manifest, mesh_config, is_attached, probes, format, is_supervised: false })
     }
 
     /// Runs the program and represents it in the mesh, until `stop` is ready or the program is given up.
@@ -130,6 +137,7 @@ impl Sidecar {
     }
 
     async fn keep_running(self, options: Options, tools: Tools, stop: Stop) -> Result<(), SidecarError> {
+        self.warn_of_host_variables();
         let data = options.data.clone();
         let data = data.unwrap_or_else(|| format!("gossamer-{}", self.mesh_config.declaration.name).into());
         let data = std::path::absolute(&data).unwrap_or(data);
@@ -168,6 +176,16 @@ impl Sidecar {
             }
         })
         .await
+    }
+
+    /// Only an agent gives a format's sidecar the host's settings from the manifest.
+    fn warn_of_host_variables(&self) {
+        let plain = self.manifest.environment.iter().map(|variable| variable.name.to_string());
+        for variable in plain.chain(self.manifest.credentials.iter().map(|secret| secret.name.to_string())) {
+            if self.format.is_some() && is_host_variable(&variable) && std::env::var_os(&variable).is_none() {
+                warn!(variable, "Only the program gets this from the manifest; set it for the sidecar");
+            }
+        }
     }
 
     fn retry_policy(&self) -> RetryPolicy {
@@ -221,11 +239,17 @@ impl Sidecar {
             }
         };
         let (monitor, inbox) = (Arc::clone(&program.monitor), OnceLock::new());
-        let make = async |context: Context| {
-            inbox.get_or_init(|| context.inbox.clone());
-            plugin_proxy((monitor, attempt.endpoint.clone()), &self.mesh_config, &context)
-        };
-        run_declared(self.mesh_config.declaration.clone(), attempt.options.clone(), make, ending).await?;
+        let (declaration, options) = (&self.mesh_config.declaration, attempt.options.clone());
+        if let Some(format) = &self.format {
+            let make = |context| FormatPlugin::start(format, declaration, monitor, context);
+            run_declared(declaration.clone(), options, make, ending).await?;
+        } else {
+            let make = async |context: Context| {
+                inbox.get_or_init(|| context.inbox.clone());
+                plugin_proxy((monitor, attempt.endpoint.clone()), &self.mesh_config, &context)
+            };
+            run_declared(declaration.clone(), options, make, ending).await?;
+        }
         attempt.endpoint.connect(None);
         // It counts against the event. An agent learns that from the next run.
         if let RunOutcome::Ended { end, .. } = &mut outcome
@@ -247,7 +271,7 @@ impl Sidecar {
             secrets: &attempt.tools.secrets,
             id,
             directory,
-            registry: attempt.endpoint.url(),
+            registry: self.format.is_none().then(|| attempt.endpoint.url()),
         })
     }
 }

@@ -9,7 +9,8 @@ use crate::config::Desired;
 const PASSED: [&str; 3] = ["DOCKER_HOST", "CONTAINER_HOST", "GOSSAMER_EGRESS_ALLOW"];
 
 /// The beginnings of the settings that only plugins read. They may hold credentials, so each plugin is given its own.
-const OF_PLUGINS: [&str; 7] = [
+const OF_PLUGINS: [&str; 8] = [
+    "GOSSAMER_APT_",
     "GOSSAMER_EGRESS_CERTS",
     "GOSSAMER_JOBS_",
     "GOSSAMER_NETRC",

@@ -7,7 +7,7 @@ use std::time::Duration;
 use gossamer_drivers::{Error, Manifest, Secret, Survival, Task, TaskId};
 use gossamer_oci::PluginName;
 
-use crate::sidecar::passed_as;
+use crate::sidecar::{is_host_variable, passed_as};
 
 /// The program that a process of the configuration runs.
 #[derive(Clone, Debug)]
@@ -50,6 +50,15 @@ pub(crate) struct RunParameters<'a> {
     pub(crate) survival: Survival,
 }
 
+// === impl PluginClaim ===
+
+impl PluginClaim {
+    /// Whether it claims exactly what a package format of its name does.
+    fn is_format(&self) -> bool {
+        self.media_types == [format!("application/vnd.gossamer.{}.file.v1", self.plugin)]
+    }
+}
+
 // === impl Workload ===
 
 impl Workload {
@@ -64,7 +73,12 @@ impl Workload {
         let RunParameters { id, home, log, notify, token, credentials, survival } = parameters;
         let mut task = Task::new(&self.manifest, id, home.join("run"), &BTreeMap::new(), credentials)?;
         if let Some(manifest) = &self.sidecar {
+            let (environment, credentials) = (task.environment.clone(), task.credentials.clone());
             task = sidecar_task(task, sidecar, manifest);
+            if self.claim.as_ref().is_some_and(PluginClaim::is_format) {
+                task.environment.extend(environment.into_iter().filter(|(name, _)| is_host_variable(name)));
+                task.credentials.extend(credentials.into_iter().filter(|(name, _)| is_host_variable(name)));
+            }
         }
         let text = |path: &Path| path.display().to_string();
         let told = [

@@ -13,6 +13,7 @@ use semver::Version;
 use serde::Deserialize;
 
 use super::address::Address;
+use super::format::FormatConfig;
 use super::health::Probes;
 
 /// A program's role in the mesh, and how its sidecar talks to it.
@@ -64,6 +65,7 @@ pub struct MeshDocument {
     events: Option<EventsDocument>,
     #[serde(default = "ready_seconds")]
     ready_seconds: u64,
+    pub(crate) format: Option<FormatConfig>,
 }
 
 /// A list, or the name of a file with one entry per line.
@@ -129,6 +131,24 @@ pub fn default_policy() -> Policy {
 // === impl MeshDocument ===
 
 impl MeshDocument {
+    /// Refuses the keys whose values a format's description decides.
+    fn check_format(&self) -> Result<(), InvalidMeshConfig> {
+        let keys = [
+            ("media_types", !matches!(&self.media_types, Listed::Here(types) if types.is_empty())),
+            ("policy", self.policy.is_some()),
+            ("policy_data", self.policy_data.is_some()),
+            ("events", self.events.is_some()),
+            ("repositories", !self.repositories.is_empty()),
+            ("backfill", self.backfill),
+            ("kinds", !self.kinds.is_empty()),
+        ];
+        let reason = "with `format`, the sidecar decides this; remove the key".to_owned();
+        match keys.into_iter().find(|(_, is_set)| *is_set && self.format.is_some()) {
+            Some((key, _)) => Err(InvalidMeshConfig::Value { key, reason }),
+            None => Ok(()),
+        }
+    }
+
     /// The files that it names, which lead from `directory`.
     pub(crate) fn files(&self, directory: &Path) -> Vec<PathBuf> {
         let media_types = match &self.media_types {
@@ -150,6 +170,7 @@ impl MeshConfig {
     /// Reads `document`, the `mesh` section of the manifest of `program`, and the files that it names, relative to
     /// `directory`.
     pub fn read(document: MeshDocument, program: &str, directory: &Path) -> Result<Self, InvalidMeshConfig> {
+        document.check_format()?;
         let MeshDocument {
             plugin,
             version,
@@ -164,6 +185,7 @@ impl MeshConfig {
             probes: _,
             events,
             ready_seconds,
+            format,
         } = document;
         let name = plugin.unwrap_or_else(|| program.to_owned());
         let failures = events.as_ref().map(EventsDocument::failures).unwrap_or_default();
@@ -176,6 +198,11 @@ impl MeshConfig {
             backfill,
             failures,
             policy: read_policy(policy, policy_data, directory)?,
+        };
+        let invalid = |reason| InvalidMeshConfig::Value { key: "format", reason };
+        let declaration = match format {
+            Some(format) => format.description(&declaration).declaration().map_err(invalid)?,
+            None => declaration,
         };
         let ready_max = Duration::from_secs(ready_seconds);
         let health = health.map(|path| path_of("health", &path)).transpose()?;

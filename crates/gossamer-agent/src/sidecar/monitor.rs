@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use axum::body::{Body, HttpBody};
 use bytes::Bytes;
-use gossamer_sdk::{Chain, tell_status};
+use gossamer_sdk::{Chain, Finding, tell_status};
 use http::uri::PathAndQuery;
 use http::{Request, Response, Uri};
 use http_body_util::BodyExt as _;
@@ -120,6 +120,14 @@ impl Monitor {
     /// Why the program is silent, if it is.
     pub(super) fn silence(&self) -> Option<String> {
         lock(&self.health).silence(now()).map(str::to_owned)
+    }
+
+    /// What `doctor` reports of a silent program.
+    pub(super) fn finding(&self) -> Option<Finding> {
+        let advice = "See the program's log. Other instances get its requests meanwhile. If it is only slow, give its manifest \
+                      a `mesh.health` path that it answers during its work, or raise `mesh.probes`.";
+        let finding = |reason| Finding::new("program-silent", vec![format!("the program: {reason}")], advice);
+        self.silence().map(finding)
     }
 
     /// Probes the program until it is unwell, and returns why.

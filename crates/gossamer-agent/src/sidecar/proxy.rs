@@ -45,10 +45,7 @@ impl Handlers for PluginProxy {
     }
 
     fn findings(&self) -> Vec<Finding> {
-        let advice = "See the program's log. Other instances get its requests meanwhile. If it is only slow, give its manifest \
-                      a `mesh.health` path that it answers during its work, or raise `mesh.probes`.";
-        let finding = |reason| Finding::new("program-silent", vec![format!("the program: {reason}")], advice);
-        self.monitor.silence().map(finding).into_iter().collect()
+        self.monitor.finding().into_iter().collect()
     }
 
     async fn on_event(&self, log: LogId, event: &Event) -> Result<Effect, Retry> {

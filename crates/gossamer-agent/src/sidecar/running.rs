@@ -39,8 +39,8 @@ pub(super) struct Launch<'a> {
     pub(super) secrets: &'a Secrets,
     pub(super) id: TaskId,
     pub(super) directory: PathBuf,
-    /// The URL of the registry endpoint.
-    pub(super) registry: &'a str,
+    /// The URL of the registry endpoint. A format, which has no state, gets none.
+    pub(super) registry: Option<&'a str>,
 }
 
 /// Why a program is not healthy.
@@ -135,7 +135,9 @@ impl Launch<'_> {
             Some(credentials) => credentials,
             None => secrets.resolve(&manifest.credentials).await?,
         };
-        credentials.insert(super::endpoint::VARIABLE.to_owned(), Secret::new(registry.to_owned()));
+        if let Some(registry) = registry {
+            credentials.insert(super::endpoint::VARIABLE.to_owned(), Secret::new(registry.to_owned()));
+        }
         places::passable_again(&directory)?;
         address.clear()?;
         let output = Output::open()?;

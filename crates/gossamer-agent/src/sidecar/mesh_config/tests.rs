@@ -49,3 +49,36 @@ fn what_is_wrong_is_said_with_its_key() {
         assert!(error.contains(says), "{error}");
     }
 }
+
+#[test]
+fn a_format_decides_media_types_and_policy() {
+    let with = |key: &str, value: Value| {
+        let mut document = json!({"version": "1.0.0", "format": {}});
+        document[key] = value;
+        read(document, Path::new("/nowhere"))
+    };
+    let declaration = with("plugin", json!("charts")).unwrap().declaration;
+    assert_eq!(declaration.media_types[0].as_str(), "application/vnd.gossamer.charts.file.v1");
+    assert!(declaration.policy.data.contains("charts"));
+    for (keys, value) in [
+        (&["media_types", "policy", "policy_data", "events"][..], json!("/a")),
+        (&["media_types", "repositories", "kinds"], json!(["a/b"])),
+        (&["backfill"], json!(true)),
+    ] {
+        for key in keys {
+            assert!(with(key, value.clone()).unwrap_err().starts_with(&format!("mesh.{key}: with `format`")));
+        }
+    }
+    for (format, says) in [
+        (json!(true), "format: expected a table"),
+        (json!({"name": "other"}), "format.name"),
+        (json!({"lable": ""}), "unknown field `lable`"),
+        (json!({"checksums": ["crc"]}), "mesh.format: the checksum"),
+        (json!({"answer_seconds": 0}), "format.answer_seconds"),
+        (json!({"unpack": [{"paths": ["/*.tgz"], "archive": "tar"}]}), "must begin with neither"),
+        (json!({"unpack": [{"paths": ["*"], "archive": "rar"}]}), "format.unpack: unknown variant"),
+    ] {
+        let error = with("format", format).unwrap_err();
+        assert!(error.contains(says), "{error}");
+    }
+}

@@ -5,6 +5,7 @@ use std::fmt;
 
 use serde::Deserialize as _;
 use serde::de::{DeserializeSeed, Deserializer, Error as _, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use serde_saphyr::NonFiniteFloatPolicy;
 
 use super::Node;
 
@@ -12,10 +13,13 @@ use super::Node;
 struct SecondReading<'a>(&'a mut Node, Vec<&'a [&'a str]>);
 
 pub(super) fn parse(text: &str, paths: &[&[&str]]) -> Result<Node, serde_saphyr::Error> {
+    // A git hash such as 1234e567 overflows. The second reading restores it, but not below `paths`.
+    let overflow =
+        if paths.is_empty() { NonFiniteFloatPolicy::AsString } else { NonFiniteFloatPolicy::Reject };
     // `yes` and `no` are strings, as in YAML 1.2.
-    let options = || serde_saphyr::options! { strict_booleans: true };
+    let options = || serde_saphyr::options! { strict_booleans: true, non_finite_float_policy: overflow };
     let mut node: Node = serde_saphyr::from_str_with_options(text, options())?;
-    if matches!(node, Node::Object(_)) {
+    if matches!(node, Node::Object(_) | Node::List(_)) {
         serde_saphyr::with_deserializer_from_str_with_options(text, options(), |again| {
             SecondReading(&mut node, paths.to_vec()).deserialize(again)
         })?;
@@ -37,6 +41,9 @@ impl<'de> DeserializeSeed<'de> for SecondReading<'_> {
                     *self.0 = Node::Text(typed);
                 }
                 Ok(())
+            }
+            Node::Text(text) if text.ends_with(".inf") => {
+                String::deserialize(deserializer).map(|typed| *self.0 = Node::Text(typed))
             }
             Node::List(_) | Node::Object(_) => deserializer.deserialize_any(self),
             Node::Null | Node::Bool(_) | Node::Text(_) => IgnoredAny::deserialize(deserializer).map(drop),
