@@ -7,18 +7,20 @@ use std::{env, io};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 
-/// The SDK, the library for drivers, and what they need.
-const LIBRARIES: [&str; 12] = [
-    "cluster", "disk", "drivers", "events", "failure", "goplugin", "identity", "node", "oci", "sdk", "tls",
-    "wire",
+/// The SDK, the libraries for drivers and formats, and what they need.
+const LIBRARIES: [&str; 15] = [
+    "cluster", "disk", "drivers", "egress", "events", "failure", "format", "goplugin", "identity", "node",
+    "oci", "openpgp", "sdk", "tls", "wire",
 ];
+const FILES: [&str; 5] =
+    ["Cargo.toml", "Cargo.lock", "LICENSE", "policies/format.rego", "policies/management.rego"];
 
 fn main() -> io::Result<()> {
     let output = PathBuf::from(env::var_os("OUT_DIR").unwrap_or_default()).join("libraries.tar.gz");
     let mut archive = tar::Builder::new(GzEncoder::new(File::create(output)?, Compression::default()));
     archive.mode(tar::HeaderMode::Deterministic);
     let crates = LIBRARIES.map(|name| format!("crates/gossamer-{name}"));
-    for name in ["Cargo.toml", "Cargo.lock", "LICENSE"].into_iter().chain(crates.iter().map(String::as_str)) {
+    for name in FILES.into_iter().chain(crates.iter().map(String::as_str)) {
         let path = Path::new("../..").join(name);
         println!("cargo::rerun-if-changed={}", path.display());
         if path.is_dir() {

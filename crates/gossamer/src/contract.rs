@@ -1,8 +1,13 @@
 //! `gossamer plugin test`: checks what cores expect of a plugin, with a real process in a throw-away mesh.
 
 mod checks;
+mod format;
+mod repository;
 mod rig;
+mod samples;
 
+use std::future::ready;
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use serde_json::json;
@@ -12,6 +17,8 @@ use crate::cli::{Output, PluginTest};
 use crate::{logging, print};
 
 use rig::Rig;
+pub(crate) use samples::SAMPLES;
+use samples::Samples;
 
 /// The result of one check.
 enum Verdict {
@@ -35,10 +42,12 @@ struct Report {
 
 pub(crate) async fn run(options: PluginTest, output: Output) -> anyhow::Result<ExitCode> {
     logging::start("error");
+    let given = options.samples.as_deref().map(Samples::read).transpose()?;
+    let beside = options.program.as_deref().and_then(Samples::find);
     let mut rig = Rig::start(options).await?;
     let mut report = Report { output, outcomes: Vec::new() };
     let checked = tokio::select! {
-        () = all(&mut rig, &mut report) => Ok(()),
+        () = all(&mut rig, &mut report, given, beside) => Ok(()),
         interrupted = tokio::signal::ctrl_c() => interrupted,
     };
     let log = rig.stop().await;
@@ -50,7 +59,7 @@ pub(crate) async fn run(options: PluginTest, output: Output) -> anyhow::Result<E
 }
 
 /// Runs all checks, ordered so that each can rely on the previous ones.
-async fn all(rig: &mut Rig, report: &mut Report) {
+async fn all(rig: &mut Rig, report: &mut Report, given: Option<Samples>, beside: Option<PathBuf>) {
     if !report.check("announcement", rig.announced()).await {
         return; // nothing can reach it
     }
@@ -58,11 +67,49 @@ async fn all(rig: &mut Rig, report: &mut Report) {
     report.check("health", checks::health(rig)).await;
     report.check("strangers", checks::strangers(rig)).await;
     report.check("odd requests", checks::odd_requests(rig)).await;
+    Box::pin(of_format(rig, report, given, beside)).await;
     report.check("events", checks::events(rig)).await;
     report.check("redelivery", checks::redelivery(rig)).await;
     report.check("bad events", checks::bad_events(rig)).await;
     report.check("crash", checks::crash(rig)).await;
     report.check("drain", checks::drain(rig)).await;
+}
+
+/// Runs the checks of a package format, with the samples that are `given`, or else with the list `beside` it.
+async fn of_format(rig: &mut Rig, report: &mut Report, given: Option<Samples>, beside: Option<PathBuf>) {
+    let Some(format::Description { label, commands, proxy }) = format::describe(rig).await else {
+        if given.is_some() {
+            let reason = "--samples is for a package format, and the plugin does not describe one";
+            report.check("format", ready(Ok(Verdict::Failed(reason.to_owned())))).await;
+        }
+        return;
+    };
+    let mut samples = Samples::default();
+    let described = async {
+        samples =
+            given.map(Ok).or_else(|| beside.as_deref().map(Samples::read)).transpose()?.unwrap_or_default();
+        let count = samples.valid.len() + samples.invalid.len();
+        anyhow::Ok(Verdict::Passed(format!("{label}; client commands: {}, samples: {count}", commands.len())))
+    };
+    report.check("format", described).await;
+    report.check("odd paths", format::odd_paths(rig, &samples)).await;
+    let obstacle = if samples.valid.is_empty() {
+        let advice = format!("there are no samples: list some in {SAMPLES}, or give --samples");
+        report.check("upload", ready(format::skipped(&advice))).await;
+        Some("there are no samples")
+    } else {
+        (!report.check("upload", format::upload(rig, &samples.valid)).await)
+            .then_some("the upload has failed")
+    };
+    for (name, check) in format::WITH_SAMPLES {
+        match obstacle {
+            Some(reason) => report.check(name, ready(format::skipped(reason))).await,
+            None => report.check(name, check.run(rig, &samples)).await,
+        };
+    }
+    if proxy {
+        report.check("proxy", ready(format::skipped("the test has no upstream"))).await;
+    }
 }
 
 // === impl Report ===
@@ -91,7 +138,12 @@ impl Report {
 
     fn finish(self) -> anyhow::Result<ExitCode> {
         let failed = self.failed();
+        let skipped =
+            self.outcomes.iter().filter(|outcome| matches!(outcome.verdict, Verdict::Skipped(_))).count();
         match self.output {
+            Output::Text if skipped > 0 => {
+                println!("{} checks, {failed} failed, {skipped} skipped", self.outcomes.len())
+            }
             Output::Text => println!("{} checks, {failed} failed", self.outcomes.len()),
             Output::Json => {
                 let checks = self.outcomes.iter().map(|Outcome { check, verdict, seconds }| {

@@ -10,7 +10,7 @@ use super::Verdict;
 use super::rig::Rig;
 
 /// Malformed or unusual paths below the plugin's path.
-const ODD: [&str; 8] =
+pub(super) const ODD: [&str; 8] =
     ["", "/", "//", "/%00", "/%ff%fe", "/..%2f..%2fetc%2fpasswd", "/a?b=%", "/%F0%9F%99%82/+ +"];
 
 /// Methods that a policy has to handle.
@@ -178,6 +178,6 @@ fn no_events() -> Verdict {
     Verdict::Skipped("it claims no media type, so it receives no events".to_owned())
 }
 
-fn not_ours() -> Verdict {
+pub(super) fn not_ours() -> Verdict {
     Verdict::Skipped("the test did not start the process, so it cannot stop it".to_owned())
 }

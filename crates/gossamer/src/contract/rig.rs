@@ -33,7 +33,7 @@ const PATIENCE_BY_HAND: Duration = Duration::from_secs(600);
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// How long a direct request to the plugin may take.
-const ANSWER_MAX: Duration = Duration::from_secs(10);
+pub(super) const ANSWER_MAX: Duration = Duration::from_secs(10);
 
 /// How many lines of a log are shown.
 const LAST_WORDS: usize = 20;
@@ -60,7 +60,7 @@ struct StartedPlugin {
 impl Rig {
     /// Starts the core and the plugin, or asks the user to start the plugin.
     pub(super) async fn start(options: PluginTest) -> anyhow::Result<Self> {
-        let PluginTest { program, arguments, name } = options;
+        let PluginTest { program, arguments, name, samples: _ } = options;
         let program = match (&program, &name) {
             (Some(program), _) => Some(find(name.as_deref(), program, &arguments).await?),
             (None, Some(_)) => None,
@@ -233,6 +233,21 @@ impl Rig {
         own.instance.token = None;
         own.process = own.instance.spawn()?;
         Ok(())
+    }
+
+    /// Replaces the process by another node with an empty disk, and waits until the core routes to that.
+    pub(super) async fn replace(&mut self) -> anyhow::Result<()> {
+        self.drain().await?;
+        let has_left = async || Ok(self.described().await?.instances.is_empty().then_some(()));
+        self.until("the instance to leave the mesh", has_left).await?;
+        let any = ["*".to_owned()];
+        let token =
+            command::create_token(&self.api, Some(&self.plugin), &any, PATIENCE.as_secs()).await?.token;
+        let own = self.own.as_mut().context("the test did not start the process")?;
+        own.instance.data.set_file_name("replacement");
+        own.instance.token = Some(token);
+        own.process = own.instance.spawn()?;
+        self.announced().await.map(drop)
     }
 
     /// Asks the process to stop. Returns its exit status, if it exits in time.

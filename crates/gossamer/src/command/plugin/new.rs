@@ -1,5 +1,6 @@
 //! `gossamer plugin new`: creates the crate of a new plugin from an example of the SDK, or a program for a sidecar.
 
+mod format;
 mod sidecar;
 
 use std::fs;
@@ -32,8 +33,17 @@ const MEDIA_TYPE: &str = "\"application/vnd.ledger.v1+json\"";
 /// The library that plugins use.
 const SDK: &str = "gossamer-sdk";
 
+/// The library that package formats use, a format called `charts`, and what else that needs.
+const FORMAT_LIBRARY: &str = "gossamer-format";
+const FORMAT_SOURCE: &str = include_str!("../../../templates/format/main.rs");
+const FORMAT_DEPENDENCIES: &str = r#"
+semver = "1"
+serde = { version = "1", features = ["derive"] }
+serde-saphyr = { version = "3.1", default-features = false, features = ["deserialize"] }
+serde_json = "1""#;
+
 pub(super) fn run(options: PluginNew, output: Output) -> anyhow::Result<()> {
-    let PluginNew { name, media_types, language, path, sdk } = options;
+    let PluginNew { name, media_types, format: is_format, language, path, sdk } = options;
     let is_name = name.starts_with(|first: char| first.is_ascii_lowercase())
         && !name.ends_with('-')
         && name.chars().all(|one| one.is_ascii_lowercase() || one.is_ascii_digit() || one == '-');
@@ -52,7 +62,7 @@ pub(super) fn run(options: PluginNew, output: Output) -> anyhow::Result<()> {
     }
     let directory = path.unwrap_or_else(|| PathBuf::from(&name));
     ensure!(!directory.exists(), "{} already exists", directory.display());
-    if let Some(template) = sidecar::Template::of(language) {
+    if let Some(template) = sidecar::Template::of(language, is_format) {
         ensure!(sdk.is_none(), "--sdk is for plugins in Rust");
         return template.create(&directory, &name, media_types, output);
     }
@@ -60,10 +70,18 @@ pub(super) fn run(options: PluginNew, output: Output) -> anyhow::Result<()> {
         Some(sdk) => Some(sdk.canonicalize().with_context(|| format!("cannot find {}", sdk.display()))?),
         None => new_crate::find(SDK),
     };
-    write(&directory, &name, &media_types, sdk.as_deref())
-        .with_context(|| format!("cannot write {}", directory.display()))?;
+    let written = if is_format {
+        write_format(&directory, &name, sdk.as_deref())
+    } else {
+        write(&directory, &name, &media_types, sdk.as_deref())
+    };
+    written.with_context(|| format!("cannot write {}", directory.display()))?;
     match output {
         Output::Json => print::json(&json!({ "plugin": name, "path": directory, "sdk": sdk })),
+        Output::Text if is_format => {
+            format::print_next_steps(&directory, &name, "src/main.rs");
+            Ok(())
+        }
         Output::Text => {
             let (place, gossamer) = (directory.display(), dev::this_program());
             println!("Created {place}. The plugin is in src/main.rs.\n");
@@ -83,17 +101,38 @@ pub(super) fn run(options: PluginNew, output: Output) -> anyhow::Result<()> {
 }
 
 fn write(directory: &Path, name: &str, media_types: &[String], sdk: Option<&Path>) -> anyhow::Result<()> {
+    write_crate(
+        directory,
+        &manifest(name, &new_crate::depend_on(SDK, sdk, directory)?),
+        &source(name, media_types),
+    )
+}
+
+fn write_format(directory: &Path, name: &str, sdk: Option<&Path>) -> anyhow::Result<()> {
+    let library = sdk.map(|sdk| sdk.with_file_name(FORMAT_LIBRARY));
+    ensure!(library.as_deref().is_none_or(Path::is_dir), "{FORMAT_LIBRARY} is not beside {SDK}");
+    let dependencies =
+        new_crate::depend_on(FORMAT_LIBRARY, library.as_deref(), directory)? + FORMAT_DEPENDENCIES;
+    format::write_samples(directory)?;
+    write_crate(
+        directory,
+        &manifest(name, &dependencies),
+        &FORMAT_SOURCE.replace("\"charts\"", &format!("{name:?}")),
+    )
+}
+
+fn write_crate(directory: &Path, manifest: &str, source: &str) -> anyhow::Result<()> {
     fs::create_dir_all(directory.join("src"))?;
-    fs::write(directory.join("Cargo.toml"), manifest(name, &new_crate::depend_on(SDK, sdk, directory)?))?;
-    fs::write(directory.join("src/main.rs"), source(name, media_types))?;
+    fs::write(directory.join("Cargo.toml"), manifest)?;
+    fs::write(directory.join("src/main.rs"), source)?;
     fs::write(directory.join(".gitignore"), "/target\n")?;
     Ok(())
 }
 
-fn manifest(name: &str, sdk: &str) -> String {
+fn manifest(name: &str, dependencies: &str) -> String {
     format!(
         "[package]\nname = {name:?}\nversion = \"0.1.0\"\nedition = \"2024\"\nrust-version = \"{}\"\n\n\
-         [dependencies]\n{sdk}\n\n# Keeps this crate out of any surrounding workspace.\n[workspace]\nexclude = [\"vendor\"]\n",
+         [dependencies]\n{dependencies}\n\n# Keeps this crate out of any surrounding workspace.\n[workspace]\nexclude = [\"vendor\"]\n",
         env!("CARGO_PKG_RUST_VERSION")
     )
 }

@@ -1,4 +1,4 @@
-//! A new plugin for a sidecar: a program, its manifest and its policy.
+//! A new plugin for a sidecar: a program, its manifest, and its policy or the samples of a format.
 
 use std::fs;
 use std::path::Path;
@@ -6,6 +6,7 @@ use std::path::Path;
 use anyhow::Context as _;
 use serde_json::json;
 
+use super::format;
 use crate::cli::{Language, Output};
 use crate::program::MANIFEST;
 use crate::{dev, print};
@@ -21,19 +22,33 @@ pub(super) struct Template {
     source: &'static str,
     /// None for a program that is compiled.
     interpreter: Option<&'static str>,
+    is_format: bool,
 }
 
 impl Template {
-    pub(super) fn of(language: Language) -> Option<Self> {
-        let (file, source, interpreter) = match language {
+    pub(super) fn of(language: Language, is_format: bool) -> Option<Self> {
+        let (file, interpreter, plugin, format) = match language {
             Language::Rust => return None,
-            Language::Python => {
-                ("plugin.py", include_str!("../../../../templates/plugin.py"), Some("python3"))
-            }
-            Language::Node => ("plugin.mjs", include_str!("../../../../templates/plugin.mjs"), Some("node")),
-            Language::Go => ("plugin.go", include_str!("../../../../templates/plugin.go"), None),
+            Language::Python => (
+                "plugin.py",
+                Some("python3"),
+                include_str!("../../../../templates/plugin.py"),
+                include_str!("../../../../templates/format/plugin.py"),
+            ),
+            Language::Node => (
+                "plugin.mjs",
+                Some("node"),
+                include_str!("../../../../templates/plugin.mjs"),
+                include_str!("../../../../templates/format/plugin.mjs"),
+            ),
+            Language::Go => (
+                "plugin.go",
+                None,
+                include_str!("../../../../templates/plugin.go"),
+                include_str!("../../../../templates/format/plugin.go"),
+            ),
         };
-        Some(Self { file, source, interpreter })
+        Some(Self { file, source: if is_format { format } else { plugin }, interpreter, is_format })
     }
 
     pub(super) fn create(
@@ -50,6 +65,10 @@ impl Template {
         if output == Output::Json {
             return print::json(&json!({ "plugin": name, "path": directory, "sdk": null }));
         }
+        if self.is_format {
+            format::print_next_steps(directory, name, self.file);
+            return Ok(());
+        }
         let (place, gossamer) = (directory.display(), dev::this_program());
         let url = format!("http://127.0.0.1:5000/artifacts/{name}/docs/README.md");
         println!("Created {place}. The plugin is in {}, and its routes in policy.rego.\n", self.file);
@@ -64,15 +83,21 @@ impl Template {
             Some(interpreter) => vec![located(interpreter), self.file.to_owned()],
             None => vec!["./plugin".to_owned()],
         };
-        let mesh = json!({ "version": "0.1.0", "media_types": media_types, "policy": "policy.rego", "events": "/events", "backfill": true });
         fs::create_dir_all(directory)?;
+        let mesh = if self.is_format {
+            format::write_samples(directory)?;
+            json!({ "version": "0.1.0", "format": format::description() })
+        } else {
+            fs::write(directory.join("policy.rego"), POLICY)?;
+            json!({ "version": "0.1.0", "media_types": media_types, "policy": "policy.rego", "events": "/events", "backfill": true })
+        };
         fs::write(
             directory.join(MANIFEST),
             format!("{:#}\n", json!({ "name": name, "command": command, "mesh": mesh })),
         )?;
-        fs::write(directory.join("policy.rego"), POLICY)?;
         if self.interpreter.is_none() {
-            fs::write(directory.join("go.mod"), "module local/plugin\n\ngo 1.22\n")?;
+            let go = if self.is_format { "1.23" } else { "1.22" };
+            fs::write(directory.join("go.mod"), format!("module local/plugin\n\ngo {go}\n"))?;
             fs::write(directory.join(".gitignore"), "/plugin\n")?;
         }
         fs::write(directory.join(self.file), self.source)
