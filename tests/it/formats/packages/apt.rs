@@ -1,0 +1,149 @@
+//! apt with own suites, and with archives of reprepro, apt-ftparchive and dpkg-scanpackages as upstreams.
+
+use super::{World, blocks};
+
+const INDEX: &str = "dists/stable/main/binary-amd64";
+
+/// With the page's key, and one for upstreams. Also returns the page's other commands.
+fn world() -> Option<(World, String)> {
+    let programs =
+        ["nginx", "apt-get", "apt-ftparchive", "dpkg-scanpackages", "reprepro", "gpg", "xz", "zstd", "ar"];
+    let (world, page) = (World::new(&programs)?, blocks("apt", "sh"));
+    let (key, rest) = page.split_at(page.find("gossamer push").unwrap());
+    world.write("env", world.read("env") + include_str!("apt/functions.sh"));
+    world.sh(&format!(
+        "prepare; {key}gpg --batch --passphrase '' --quick-generate-key upstream@example.org ed25519 sign never
+        gpg --armor --export upstream@example.org >etc/keyrings/upstream.asc; gpgconf --kill gpg-agent"
+    ));
+    Some((world.with_packages("", &["apt"]), rest.to_owned()))
+}
+
+#[test]
+fn the_page_works_and_own_suites_stay_consistent() {
+    let Some((world, page)) = world() else { return };
+    world.write(
+        "www/debian/conf/distributions",
+        "Codename: trixie\nArchitectures: amd64\nComponents: main\nSignWith: upstream@example.org\n",
+    );
+    world.sh(
+        "deb demo 1.0; deb demo 1.1; reprepro -b www/debian includedeb trixie $(deb other 2.0) $(deb demo 9)
+        gpgconf --kill gpg-agent; find www -name '*.deb' -exec touch -d '4 days ago' {} +",
+    );
+    world.sh(&format!("mount --bind etc /etc/apt\n{page}"));
+    assert_eq!(world.sh("cat root/demo root/other"), "1.0\n2.0");
+
+    let fields = "sed -n '/^Package: other/,/^$/p' | grep -vE '^(Filename|MD5sum|SHA1|SHA512):' | sort";
+    assert_eq!(
+        world.sh(&format!("push other_2.0_all.deb; get {INDEX}/Packages | {fields}")),
+        world.sh(&format!("<www/debian/dists/trixie/main/binary-amd64/Packages {fields}"))
+    );
+    world.sh("cp etc/keyrings/team.asc etc/trusted.gpg.d");
+    uploads_switch_all_documents_together(&world);
+    bad_uploads_leave_nothing(&world);
+
+    world.sh("gossamer repo promote apt/team apt/live demo@1.0; gossamer package delete apt/team demo");
+    world.refuses("push --suite new $(deb demo 1.0)", "other content");
+    let sources = r#"client "deb $url testing contrib" "deb ${url%team}live stable main"; versions demo"#;
+    assert_eq!(world.sh(sources), "1.0");
+}
+
+fn uploads_switch_all_documents_together(world: &World) {
+    world.sh(&format!(
+        r#"client "deb $url stable main"; get {INDEX}/Packages.gz -o before; get dists/stable/InRelease --etag-save etag"#
+    ));
+    assert_eq!(world.sh("status dists/stable/InRelease --etag-compare etag"), "304");
+    world.sh("for package in '1.0~rc1 amd64 none' '1.0+b amd64 xz' '1:1.0+b amd64 zstd' '3 s390x'; do
+            cp $(deb g++ $package) same.deb; push same.deb
+        done
+        push --suite stable/updates same.deb $(deb g++ 4); apt-get update");
+    assert_eq!(world.sh("versions g++"), "1:1.0+b 1.0+b 1.0~rc1");
+    world.sh(&format!(
+        "get {INDEX}/by-hash/SHA256/$(sha256sum before | cut -c-64) | cmp - before
+        for name in InRelease Release Release.gpg; do get dists/stable/$name -O; done
+        gpg --no-autostart --verify Release.gpg Release; gpg --no-autostart --decrypt InRelease | diff -B - Release
+        mkdir got; cd got; apt-get download g++=1.0+b g++=1.0~rc1 g++=1:1.0+b"
+    ));
+    assert_eq!(world.sh("get pool/stable/-/main/g++/g%2b%2b_1.0+b_amd64.deb -r 2-5"), "arch");
+    let nested = r#"client "deb [arch=s390x,riscv64] $url stable/updates main"; grep -h ^Version state/lists/*s390x_Packages"#;
+    assert_eq!(world.sh(nested), "Version: 3\nVersion: 4");
+    assert_eq!(
+        world.sh("status dists/stable/InRelease -H Authorization:; status dists/none/InRelease"),
+        "401 404"
+    );
+}
+
+fn bad_uploads_leave_nothing(world: &World) {
+    let before = world.sh("get dists/stable/InRelease");
+    world.refuses("head -c -20 $(deb bad 1) >cut.deb; push cut.deb", "cut off");
+    world.refuses(
+        "ar x bad_1_all.deb; head -c 200M /dev/zero | zstd -1 >data.tar.zst
+        ar rc endless.deb debian-binary control.tar.gz data.tar.zst; push endless.deb",
+        "inflates too much",
+    );
+    world.refuses("push $(deb demo 1.1)", "other content");
+    world.refuses("push --suite 'a b' bad_1_all.deb", "\"a b\"");
+    world.refuses("get upload?distribution=a -T bad_1_all.deb", "takes suite and component");
+    world.refuses("gossamer repo set apt/team --option architectures=a/b", "amd64,arm64");
+    assert_eq!(world.sh("status upload -T bad_1_all.deb -u bob:a-long-password"), "403");
+    assert_eq!(world.sh("push demo_1.0_all.deb; get dists/stable/InRelease"), before);
+}
+
+#[test]
+fn an_upstream_passes_with_its_signature_and_its_packages_are_checked() {
+    let Some((world, _)) = world() else { return };
+    let client = r#"client "deb $url trixie main" "deb-src $url trixie main""#;
+    world.sh(r"cp etc/keyrings/upstream.asc etc/trusted.gpg.d; push $(deb own 1); mkdir -p www/debian/pool; cd www/debian/pool
+        for name in other own acme-tool changed unfetched; do deb $name 2+b~1; done; echo code >other_2.tar.gz
+        printf 'Format: 1.0\nSource: other\nBinary: other\nVersion: 2\nFiles:\n %s 5 other_2.tar.gz\n' $(md5sum *.gz | cut -c-32) >other_2.dsc
+        touch -d '4 days ago' *; deb young 1; cd; archive
+        gossamer repo set apt/team --upstream https://mirror.example.org/debian --reserve 'acme-*' --minimum-age 3d --refresh 0s");
+    world.sh(&format!(
+        "{client}; apt-get download other; apt-get source -d --only-source other
+        grep translated state/lists/*Translation-en; grep binary-amd64/by-hash mirror.log"
+    ));
+    assert_eq!(world.sh("for name in own acme-tool; do status pool/${name}_2+b~1_all.deb; done"), "404 404");
+    world.refuses("apt-get download young", "403");
+    world.refuses("get pool/young_1_all.deb", "minimum age");
+    world.sh("gossamer repo set apt/team --age-exception young; apt-get download young");
+    world.sh(
+        "cd www/debian/pool; sed -i s/debian-binary/DEBIAN-BINARY/ changed*; touch -d '4 days ago' changed*",
+    );
+    world.refuses("apt-get download changed", "502");
+
+    world.sh(
+        "(cd www/debian/pool; rm changed*; deb young 2); archive; apt-get update; apt-get download young=2",
+    );
+    let hidden = "status dists/stable/main/i18n/Translation-en; status dists/trixie/main/binary-amd64/Packages.diff/Index";
+    assert_eq!(world.sh(hidden), "404 404");
+    let asked = world.read("mirror.log");
+    assert!(["own_", "acme", "stable", ".diff"].iter().all(|name| !asked.contains(name)), "{asked}");
+
+    for outage in ["echo '<html>Sign in</html>' >www/debian/dists/trixie/InRelease", "touch www/down"] {
+        world.sh(&format!("{outage}; rm other*.deb; {client}; apt-get download other"));
+    }
+    assert_eq!(world.sh("status pool/unfetched_2+b~1_all.deb; status dists/sid/InRelease"), "502 502");
+    flat_repositories_pass(&world);
+}
+
+fn flat_repositories_pass(world: &World) {
+    let flat = |script: &str| world.sh(&format!("url=${{url%team}}flat; {script}"));
+    let publish = |version: u8| {
+        flat(&format!(
+            "cd www/flat; deb flat {version}; dpkg-scanpackages -m . >Packages; rm -f Release*; apt-ftparchive release . >Release
+            gpg -u upstream@example.org -abo Release.gpg Release; gpgconf --kill gpg-agent; touch -d '1 hour ago {version} min' *"
+        ))
+    };
+    flat(
+        "rm www/down; mkdir -p www/flat/bare; gossamer repo set apt/flat --upstream https://mirror.example.org/flat --refresh 1h",
+    );
+    publish(1);
+    flat(r#"client "deb $url ./"; apt-get download flat=1"#);
+    publish(2);
+    assert_eq!(flat(r#"client "deb $url /"; versions flat"#), "1", "the index stays with its Release");
+    assert_eq!(flat("gossamer repo set apt/flat --refresh 0s >&2; apt-get update >&2; versions flat"), "2 1");
+    flat(
+        r#"(cd www/flat/bare; deb bare 1; dpkg-scanpackages . | gzip >Packages.gz)
+        url=${url%flat}bare; gossamer repo set apt/bare --upstream https://mirror.example.org/flat
+        client "deb [trusted=yes] $url/bare ./"; apt-get download bare"#,
+    );
+}
