@@ -5,6 +5,8 @@ mod contract;
 mod host;
 #[doc(hidden)]
 pub mod rules;
+#[doc(hidden)]
+pub mod xml;
 
 use std::process::ExitCode;
 use std::sync::Arc;

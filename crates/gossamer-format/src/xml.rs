@@ -1,0 +1,92 @@
+//! Reads and writes XML without attributes. Pure.
+
+use std::io::Read;
+
+use quick_xml::escape::{escape, unescape};
+use quick_xml::events::Event;
+
+use crate::{Error, Result};
+
+const TEXT_BYTES_MAX: u64 = 16 << 20;
+const DEPTH_MAX: usize = 200;
+const EVENTS_MAX: usize = 2_000_000;
+
+#[derive(Default)]
+pub struct Element {
+    name: Vec<u8>,
+    text: String,
+    children: Vec<Element>,
+}
+
+impl Element {
+    fn find(&self, path: &str) -> Option<&Self> {
+        path.split('/')
+            .try_fold(self, |at, name| at.children.iter().find(|child| child.name == name.as_bytes()))
+    }
+
+    pub fn children(&self, path: &str) -> &[Self] {
+        self.find(path).map_or(&[], |found| &found.children)
+    }
+
+    /// That of a descendant, or with an empty path its own. Empty if there is none.
+    pub fn text(&self, path: &str) -> &str {
+        if path.is_empty() { self.text.trim() } else { self.find(path).map_or("", |found| found.text.trim()) }
+    }
+}
+
+/// Entities other than XML's own stay as they are written. Maven allows those of HTML.
+pub fn parse(text: &str, root: &str) -> Result<Element> {
+    let invalid = |cause: &str| Error::invalid(format!("the content is no XML <{root}>: {cause}"));
+    let mut reader = quick_xml::Reader::from_str(text);
+    reader.config_mut().expand_empty_elements = true;
+    let (mut parents, mut open) = (Vec::new(), Element::default());
+    for _ in 0..EVENTS_MAX {
+        match reader.read_event().map_err(|error| invalid(&error.to_string()))? {
+            Event::Start(_) if parents.len() == DEPTH_MAX => break,
+            Event::Start(tag) => {
+                parents.push(std::mem::take(&mut open));
+                open.name = tag.local_name().as_ref().into();
+            }
+            Event::End(_) if parents.len() > 1 => {
+                let child = std::mem::replace(&mut open, parents.pop().unwrap_or_default());
+                open.children.push(child);
+            }
+            Event::End(_) if open.name == root.as_bytes() => return Ok(open),
+            Event::End(_) | Event::Eof => return Err(invalid("it is cut off, or something else")),
+            Event::Text(text) => open.text.push_str(&String::from_utf8_lossy(&text)),
+            Event::CData(text) => open.text.push_str(&String::from_utf8_lossy(&text)),
+            Event::GeneralRef(name) => {
+                let written = format!("&{};", String::from_utf8_lossy(&name));
+                open.text.push_str(unescape(&written).as_deref().unwrap_or(&written));
+            }
+            Event::Empty(_) | Event::Comment(_) | Event::Decl(_) | Event::PI(_) | Event::DocType(_) => {}
+        }
+    }
+    Err(invalid("it has too many elements or levels"))
+}
+
+/// An element with those of the fields that have a text, and then `more` XML. Nothing if it would be empty.
+pub fn element(name: &str, fields: &[(&str, &str)], more: &str) -> String {
+    let is_illegal = |letter: char| letter.is_control() || matches!(letter, '\u{fffe}' | '\u{ffff}');
+    let fields = fields.iter().filter(|(_, text)| !text.is_empty());
+    let fields =
+        fields.map(|(name, text)| format!("<{name}>{}</{name}>", escape(text.replace(is_illegal, " "))));
+    let lines = Vec::from_iter(fields.chain(more.lines().map(String::from))).join("\n  ");
+    if lines.is_empty() { lines } else { format!("<{name}>\n  {lines}\n</{name}>\n") }
+}
+
+/// Decodes UTF-8, UTF-16 with a byte order mark, or else Latin-1.
+pub fn decode(content: impl Read) -> Result<String> {
+    let mut bytes = Vec::new();
+    if content.take(TEXT_BYTES_MAX + 1).read_to_end(&mut bytes)? as u64 > TEXT_BYTES_MAX {
+        return Err(Error::invalid("a file of metadata has at most 16 MiB"));
+    }
+    let units = bytes.as_chunks().0.iter().skip(1).copied();
+    Ok(match bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&bytes) {
+        [0xff, 0xfe, ..] => String::from_utf16_lossy(&Vec::from_iter(units.map(u16::from_le_bytes))),
+        [0xfe, 0xff, ..] => String::from_utf16_lossy(&Vec::from_iter(units.map(u16::from_be_bytes))),
+        rest => {
+            str::from_utf8(rest).map_or_else(|_| rest.iter().copied().map(char::from).collect(), String::from)
+        }
+    })
+}

@@ -1,0 +1,145 @@
+//! Maven repositories, for Maven and Gradle. Metadata and checksums are derived from the files, never stored.
+
+mod content;
+mod layout;
+mod metadata;
+#[cfg(test)]
+mod tests;
+mod version;
+
+use std::fs;
+
+use gossamer_format::{
+    Changes, Command, Description, Document, Download, Error, Facts, Fetch, File, Format, Index, Listing,
+    Lookup, Request, Result, Route, Source, Target, Upload, Upstream, escape, xml,
+};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use time::OffsetDateTime;
+
+use layout::{Artifact, CHECKSUMS, Directory, METADATA, split_checksum};
+
+/// The format of the plugin `maven`.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Maven;
+
+impl Format for Maven {
+    fn describe(&self) -> Description {
+        let mut description = Description::new("maven", env!("CARGO_PKG_VERSION"), "Maven artifacts");
+        let get = "mvn dependency:get -DremoteRepositories=gossamer::::{url} -Dartifact={package}:{version}";
+        let deploy = "mvn deploy -DaltDeploymentRepository=gossamer::default::{url}";
+        description.commands = vec![Command::new("Install", get), Command::new("Publish", deploy)];
+        description.routes = vec![Route::file("/{name+}", "{name}")];
+        description.checksums = ["md5", "sha1", "sha512"].map(String::from).into();
+        description.proxy = true;
+        description
+    }
+
+    fn route(&self, request: &Request) -> Result<Target> {
+        match (request.method.as_str(), split_checksum(&request.path)) {
+            ("GET", None) => target(&request.path),
+            ("GET", Some((path, algorithm))) => {
+                Ok(Target::Checksum { algorithm: algorithm.into(), of: target(path)?.into() })
+            }
+            ("PUT", _) => Ok(Target::Write),
+            _ => Err(Error::new(405, "deploy with PUT, and delete with `gossamer package delete`")),
+        }
+    }
+
+    fn inspect(&self, request: &Request, body: &mut fs::File) -> Result<Upload> {
+        if Directory::of_metadata(&request.path).is_some() {
+            return xml::parse(&xml::decode(body)?, "metadata").map(|_| Upload::default());
+        }
+        let Some((path, algorithm)) = split_checksum(&request.path) else {
+            return content::inspect(&Artifact::parse(&request.path)?, body);
+        };
+        // It describes the client's copy of something that we derive.
+        if path.ends_with(METADATA) || split_checksum(path).is_some() {
+            return Ok(Upload::default());
+        }
+        let edit = json!([path, algorithm, content::checksum(&xml::decode(body)?, algorithm)?]);
+        let mut upload = Upload::edit(Artifact::parse(path)?.directory.package(), edit);
+        upload.prefix = path.into();
+        Ok(upload)
+    }
+
+    fn edit(&self, edit: &Value, files: &[File]) -> Result<Changes> {
+        let (name, algorithm, stated) = <(&str, &str, &str)>::deserialize(edit)?;
+        match files.iter().find(|file| file.name == name).map(|file| file.checksum(algorithm)) {
+            Some(actual) if actual == stated => Ok(Changes::default()),
+            Some(actual) => Err(Error::invalid(format!("{name} has the {algorithm} {actual}, not {stated}"))),
+            // Builds attach these as artifacts, which Maven uploads in parallel with what they describe.
+            None if matches!(algorithm, "sha256" | "sha512") => Ok(Changes::default()),
+            None => Err(Error::invalid(format!("upload {name} before its checksum"))),
+        }
+    }
+
+    fn render(&self, index: &Index) -> Result<Vec<Document>> {
+        let text = metadata::render(index.view.as_str().unwrap_or_default(), &index.files)?;
+        Ok(vec![Document::new("application/xml", text)])
+    }
+
+    fn sort(&self, mut versions: Vec<String>) -> Result<Vec<String>> {
+        versions.sort_by_cached_key(|text| version::key(text));
+        Ok(versions)
+    }
+
+    fn upstream_index(&self, path: &str, upstream: &Upstream) -> Result<Vec<File>> {
+        let directory = Directory::of_metadata(path).ok_or_else(|| Error::not_found(path))?;
+        // The host has checked the directory as an artifact's. It may also be a group's, or a release's.
+        let mut names = vec![format!("{}:*", directory.path.replace('/', "."))];
+        let parent = Directory::new(directory.group_path, None).map(|parent| parent.package());
+        names.extend(parent.filter(|_| directory.artifact_id.starts_with(char::is_numeric)));
+        if names.len() > upstream.public(names)?.len() {
+            return Err(Error::not_found(path));
+        }
+        let text = xml::decode(&*upstream.get(escape::path(path).to_string())?.content)?;
+        metadata::read(directory, &xml::parse(&text, "metadata")?)
+    }
+
+    fn upstream_file(&self, mut file: File, upstream: &Upstream) -> Result<File> {
+        file.kind = Artifact::parse(&file.name)?.file().kind;
+        for (algorithm, _) in CHECKSUMS {
+            if let Some(found) = upstream.find(format!("{}.{algorithm}", escape::path(&file.name)))? {
+                let checksum = content::checksum(&xml::decode(&*found.content)?, algorithm)?;
+                file.checksums.insert(algorithm.into(), checksum);
+                return Ok(file);
+            }
+            // Mostly the file is missing too, which saves asking for the other checksums.
+            upstream.get(head(&file.name))?;
+        }
+        file.facts = Facts::new(&json!({ "unverified": true }))?;
+        Ok(file)
+    }
+
+    fn upstream_time(&self, file: &File, upstream: &Upstream) -> Result<Option<OffsetDateTime>> {
+        let pom = Artifact::parse(&file.name)?.directory.file_name(&file.version, ".pom");
+        Ok(upstream.find(head(&pom))?.and_then(|pom| pom.last_modified))
+    }
+
+    /// What has its checksum passes as it is: builds depend on old files that we would refuse as uploads.
+    fn verify(&self, file: &File, body: &mut fs::File) -> Result<Option<Listing>> {
+        if file.facts.parse::<Value>()?.get("unverified").is_some() {
+            content::inspect(&Artifact::parse(&file.name)?, body)?;
+        }
+        Ok(None)
+    }
+}
+
+fn target(path: &str) -> Result<Target> {
+    if let Some(directory) = Directory::of_metadata(path) {
+        let mut lookup = Lookup::new(directory.package(), path, Some(path.into()));
+        lookup.also = directory.version.is_none().then(|| layout::plugins(directory.path));
+        return Ok(Target::Index(lookup));
+    }
+    let file = Artifact::parse(path).map_err(|_| Error::not_found(path))?.file();
+    let mut download = Download::new(path, file.package, Source::Path { index: None });
+    download.version = file.version;
+    Ok(Target::File(download))
+}
+
+fn head(name: &str) -> Fetch {
+    let mut fetch = Fetch::from(escape::path(name).to_string());
+    fetch.head = true;
+    fetch
+}

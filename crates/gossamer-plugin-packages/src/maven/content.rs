@@ -1,0 +1,77 @@
+//! Reads what clients deploy: POMs, Gradle's modules, archives and checksums.
+
+use std::fs;
+
+use gossamer_format::{Content, Error, File, Kind, Result, Upload, archive, xml};
+use serde_json::Value;
+
+use super::layout::{Artifact, CHECKSUMS};
+use super::{metadata, version};
+
+pub(super) fn inspect(artifact: &Artifact, body: &mut fs::File) -> Result<Upload> {
+    let Artifact { directory, classifier, extension, .. } = *artifact;
+    let (mut file, mut plugin, size) = (artifact.file(), None, body.metadata()?.len());
+    match extension {
+        "pom" if classifier.is_empty() => {
+            let pom = xml::parse(&xml::decode(body)?, "project")?;
+            let inherited = |own, parent| pom.text(if pom.text(own).is_empty() { parent } else { own });
+            let group = inherited("groupId", "parent/groupId");
+            check_name(&file, [group, pom.text("artifactId"), inherited("version", "parent/version")])?;
+            file.description = Vec::from_iter(pom.text("description").split_whitespace().take(100)).join(" ");
+        }
+        "module" if classifier.is_empty() => {
+            let module: Value = serde_json::from_str(&xml::decode(body)?)?;
+            let field = |key: &str| module.get("component")?.get(key)?.as_str();
+            // With a URL it is one platform's part of the component that it names.
+            if field("url").is_none() {
+                check_name(&file, ["group", "module", "version"].map(|key| field(key).unwrap_or_default()))?;
+            }
+        }
+        "jar" | "war" | "ear" | "aar" | "zip" => archive::zip(body, &mut |mut member| {
+            if (member.path, classifier, extension) == ("META-INF/maven/plugin.xml", "", "jar") {
+                plugin = plugin_prefix(artifact, &xml::parse(&xml::decode(&mut member.content)?, "plugin")?)?;
+            }
+            Ok(())
+        })?,
+        "tar" | "tgz" | "tar.gz" | "tar.bz2" | "tar.xz" | "tar.zst" => {
+            archive::tar(body, size, &mut |_| Ok(()))?
+        }
+        _ => {}
+    }
+    let prefix = format!("{}/{}/", directory.path, version::base(&file.version));
+    // Platforms deploy their classifiers as separate builds, and retention must spare the last of each.
+    let pointer = version::Build::of(&file.version).map(|_| {
+        let mut pointer = artifact.file();
+        (pointer.name, pointer.kind) = (format!("{prefix}.last-{classifier}.{extension}"), Kind::Pointer);
+        pointer
+    });
+    let mut upload = Upload::default();
+    upload.prefix = if plugin.is_some() { String::new() } else { prefix };
+    upload.files.extend([Some(file), plugin, pointer].into_iter().flatten());
+    Ok(upload)
+}
+
+/// A file of the jar's version, so that both are promoted and deleted together. A shaded jar may have another's descriptor.
+fn plugin_prefix(jar: &Artifact, descriptor: &xml::Element) -> Result<Option<File>> {
+    let mut file = jar.file();
+    metadata::set_plugin(&mut file, jar.directory.group_path, descriptor, "goalPrefix")?;
+    file.content = Content::Bytes(descriptor.text("goalPrefix").to_owned().into());
+    let package = format!("{}:{}", descriptor.text("groupId"), descriptor.text("artifactId"));
+    Ok((package == file.package).then_some(file))
+}
+
+/// Only the build knows the value of a property such as `${revision}`.
+fn check_name(file: &File, stated: [&str; 3]) -> Result<()> {
+    let path = format!("{}:{}", file.package, version::base(&file.version));
+    let agree =
+        path.split(':').zip(stated).all(|(part, text)| text.contains("${") || version::base(text) == part);
+    let reason = format!("the file describes {:.300}, but its path is that of {path}", stated.join(":"));
+    if agree { Ok(()) } else { Err(Error::invalid(reason)) }
+}
+
+/// The digest in a checksum file, which may also have the file's name, before or after it.
+pub(super) fn checksum(text: &str, algorithm: &str) -> Result<String> {
+    let is_digest = |word: &&str| CHECKSUMS.contains(&(algorithm, word.len())) && hex::decode(word).is_ok();
+    let digest = text.split_whitespace().find(is_digest).map(str::to_lowercase);
+    digest.ok_or_else(|| Error::invalid(format!("the checksum file has no {algorithm} in hex")))
+}

@@ -1,0 +1,100 @@
+//! The paths of a Maven repository. Pure.
+
+use gossamer_format::{Error, File, Kind, Result};
+
+use super::version::{self, Build, SNAPSHOT};
+
+pub(super) const METADATA: &str = "/maven-metadata.xml";
+/// With their lengths in hex. Nearly every upstream has the first.
+pub(super) const CHECKSUMS: [(&str, usize); 4] = [("sha1", 40), ("sha256", 64), ("sha512", 128), ("md5", 32)];
+
+/// That of a version, or else of an artifact, which may also be that of a group.
+#[derive(Clone, Copy)]
+pub(super) struct Directory<'a> {
+    /// Without the version.
+    pub path: &'a str,
+    pub group_path: &'a str,
+    pub artifact_id: &'a str,
+    pub version: Option<&'a str>,
+}
+
+/// One file of a version.
+pub(super) struct Artifact<'a> {
+    pub path: &'a str,
+    pub directory: Directory<'a>,
+    /// As in the file's name, so with a snapshot's timestamp.
+    pub version: &'a str,
+    pub classifier: &'a str,
+    pub extension: &'a str,
+}
+
+impl<'a> Directory<'a> {
+    pub(super) fn new(path: &'a str, version: Option<&'a str>) -> Option<Self> {
+        let (group_path, artifact_id) = path.rsplit_once('/').unwrap_or(("", path));
+        // With dots, one group would have several paths.
+        let is_valid = !group_path.contains('.') && path.split('/').chain(version).all(is_segment);
+        is_valid.then_some(Self { path, group_path, artifact_id, version })
+    }
+
+    pub(super) fn of_metadata(path: &'a str) -> Option<Self> {
+        let path = path.strip_suffix(METADATA)?;
+        match path.rsplit_once('/') {
+            Some((path, version)) if version.ends_with(SNAPSHOT) => Self::new(path, Some(version)),
+            Some(_) | None => Self::new(path, None),
+        }
+    }
+
+    pub(super) fn package(&self) -> String {
+        format!("{}:{}", self.group_path.replace('/', "."), self.artifact_id)
+    }
+
+    pub(super) fn file_name(&self, version: &str, suffix: &str) -> String {
+        format!("{}/{}/{}-{version}{suffix}", self.path, version::base(version), self.artifact_id)
+    }
+}
+
+impl<'a> Artifact<'a> {
+    pub(super) fn parse(path: &'a str) -> Result<Self> {
+        let layout = "GROUP/WITH/SLASHES/ARTIFACT/VERSION/ARTIFACT-VERSION[-CLASSIFIER].EXTENSION";
+        Self::split(path).ok_or_else(|| Error::invalid(format!("{path:?} is not {layout}")))
+    }
+
+    fn split(path: &'a str) -> Option<Self> {
+        let mut parts = path.rsplitn(3, '/');
+        let (name, base) = (parts.next().filter(|name| is_segment(name))?, parts.next()?);
+        let directory = Directory::new(parts.next().filter(|path| path.contains('/'))?, Some(base))?;
+        let rest = name.strip_prefix(directory.artifact_id)?.strip_prefix('-')?;
+        let after_build = || Some(Build::split(rest.strip_prefix(base.strip_suffix(SNAPSHOT)?)?)?.1);
+        let suffix = rest.strip_prefix(base).or_else(after_build)?;
+        let version = rest.strip_suffix(suffix).filter(|version| version::base(version) == base)?;
+        // A dot before a digit belongs to a classifier such as `jdk1.8`.
+        let mut dots = suffix.match_indices('.').filter_map(|(at, _)| suffix.split_at_checked(at + 1));
+        let (before, extension) =
+            dots.find(|(_, it)| !it.starts_with(char::is_numeric) || it.starts_with("7z"))?;
+        let classifier = if before == "." { "" } else { before.strip_prefix('-')?.strip_suffix('.')? };
+        let is_valid = before != "-." && !extension.is_empty();
+        is_valid.then_some(Self { path, directory, version, classifier, extension })
+    }
+
+    pub(super) fn file(&self) -> File {
+        let mut file = File::new(self.path, self.directory.package(), self.version);
+        file.kind = if self.version.ends_with(SNAPSHOT) { Kind::Mutable } else { Kind::Immutable };
+        file.group = version::retention_group(self.version);
+        file
+    }
+}
+
+/// The path that a checksum file is about, and its algorithm.
+pub(super) fn split_checksum(path: &str) -> Option<(&str, &str)> {
+    path.rsplit_once('.').filter(|(_, extension)| CHECKSUMS.iter().any(|(name, _)| name == extension))
+}
+
+/// Where the prefixes of a group's plugins are kept. No client can write there.
+pub(super) fn plugins(group_path: &str) -> String {
+    format!(".plugins/{group_path}/.prefixes/")
+}
+
+fn is_segment(text: &str) -> bool {
+    let is_allowed = |letter: char| letter.is_alphanumeric() || "-_.+~ ,=!#$%&'()@".contains(letter);
+    (1..=255).contains(&text.len()) && !text.starts_with('.') && text.chars().all(is_allowed)
+}
