@@ -1,0 +1,150 @@
+"""Fills servers that run already, measures them in turns, and prints a table. A server is NAME,URL,PID[,PID].
+
+Usage: measure.py install FORMAT DIRECTORY ROUNDS SERVER...
+       measure.py publish FORMAT SMALL LARGE SAMPLES SERVER
+"""
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+import time
+import urllib.error
+import urllib.request
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from statistics import median
+
+from formats import FORMATS
+
+
+def family(pids):
+    children = subprocess.run(["pgrep", "-P", ",".join(pids)], stdout=subprocess.PIPE, text=True).stdout.split()
+    return pids + (family(children) if children else [])
+
+
+class Server:
+    def __init__(self, argument):
+        self.name, self.url, *self.pids = argument.split(",")
+
+    def processor_seconds(self):
+        # The clocks of clock_getcpuclockid(3). The ticks in /proc are too coarse.
+        return sum(time.clock_gettime(~int(pid) << 3 | 2) for pid in family(self.pids))
+
+    def settle(self):
+        """Waits for what it still does in the background, for at most 30 s. Returns its processor time."""
+        spent = self.processor_seconds()
+        for _ in range(600):
+            time.sleep(0.05)
+            before, spent = spent, self.processor_seconds()
+            if spent - before < 0.005:
+                break
+        return spent
+
+    def reset_peak(self):
+        for pid in family(self.pids):
+            Path("/proc", pid, "clear_refs").write_text("5")
+
+    def peak_mib(self):
+        """Pages that its processes share count for each."""
+        states = (Path("/proc", pid, "status").read_text() for pid in family(self.pids))
+        return sum(int(re.search(r"VmHWM:\s*(\d+)", state)[1]) for state in states) / 1024
+
+
+def send(url, path, body=None, content_type=None):
+    method, headers = ("PUT", {"Content-Type": content_type}) if body else ("GET", {})
+    request = urllib.request.Request(f"{url}/{path}", body, headers, method=method)
+    try:
+        with urllib.request.urlopen(request, timeout=120) as answer:
+            return answer.read()
+    except urllib.error.HTTPError as error:
+        sys.exit(f"{method} {url}/{path}: {error.code} {error.read().decode()}")
+
+
+def medians(samples):
+    return [median(column) for column in zip(*samples, strict=True)]
+
+
+def print_table(title, columns, samples):
+    print(f"\n| {title} | {' | '.join(columns)} |\n{'|---' * (len(columns) + 1)}|")
+    for name, rows in samples.items():
+        cells = (f"{median(column):.1f} ({min(column):.1f} to {max(column):.1f})" for column in zip(*rows, strict=True))
+        print(f"| {name} | {' | '.join(cells)} |")
+
+
+def print_ratio(samples, name, base):
+    pairs = zip(medians(samples[name]), medians(samples[base]), strict=True)
+    print(f"| {name} / {base} | {' | '.join(f'{ours / theirs:.2f}' for ours, theirs in pairs)} |")
+
+
+def install_once(client, real, server, count):
+    project = Path("project")
+    client.write_project(real, server.url, project)
+    # A registry in the environment would override the project's.
+    environment = {key: value for key, value in os.environ.items() if key.lower() != "npm_config_registry"}
+    server.reset_peak()
+    spent, began = server.settle(), time.perf_counter()
+    subprocess.run(client.command, cwd=project, env=environment, check=True, stdout=subprocess.DEVNULL)
+    sample = (time.perf_counter() - began) * 1000, (server.settle() - spent) * 1000, server.peak_mib()
+    if client.installed(project) != count:
+        sys.exit(f"{client.installed(project)} of {count} packages came from {server.name}")
+    shutil.rmtree(project)
+    return sample
+
+
+def install(format_name, directory, rounds, *servers):
+    client, real, servers = FORMATS[format_name], Path(directory), [Server(server) for server in servers]
+    count = sum(file.suffix != ".json" for file in real.glob("files/*"))
+    for server in servers:
+        if server.name == "nginx":
+            client.write_site(real, server.url)
+        elif server.name != "proxy":
+            for upload in client.uploads(real, server.url):
+                send(server.url, *upload)
+        install_once(client, real, server, count)  # warms the server
+    samples = {server.name: [] for server in servers}
+    for _ in range(int(rounds)):
+        for server in servers:
+            samples[server.name].append(install_once(client, real, server, count))
+        servers.append(servers.pop(0))
+    columns = ["elapsed, ms", "server's processor time, ms", "server's peak memory, MiB"]
+    print_table(f"{format_name}, {count} packages", columns, samples)
+    for base in filter(samples.get, ["nginx", "Verdaccio"]):
+        for name in ("hosted", "proxy"):
+            print_ratio(samples, name, base)
+
+
+def fill(client, url, count):
+    """Returns the index of the last package."""
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(lambda number: send(url, *client.generated(f"sample-{number}", url)), range(count)))
+    return send(url, client.index(f"sample-{count - 1}"))
+
+
+def publish(format_name, small, large, count, server):
+    client, server = FORMATS[format_name], Server(server)
+    urls = {size: f"{server.url}/of-{size}" for size in (small, large)}
+    indexes = {fill(client, url, int(size) - 1) for size, url in urls.items()}
+    samples = {size: [] for size in urls}
+    for number in range(int(count)):
+        for size, url in urls.items():
+            name = f"timed-{size}-{number}"
+            upload = client.generated(name, url)
+            spent, began = server.settle(), time.perf_counter()
+            send(url, *upload)
+            acknowledged = time.perf_counter()
+            index = send(url, client.index(name))
+            seconds = acknowledged - began, time.perf_counter() - began, server.settle() - spent
+            samples[size].append([1000 * figure for figure in seconds])
+            if index in indexes:
+                sys.exit(f"{url}/{client.index(name)} has not changed with {name}")
+            indexes.add(index)
+    columns = ["upload, ms", f"with GET {client.index('NAME')}, ms", "server's processor time for both, ms"]
+    print_table(f"{format_name}, package number", columns, samples)
+    print_ratio(samples, large, small)
+    print(f"\nThe server's peak memory was {server.peak_mib():.0f} MiB.")
+
+
+if __name__ == "__main__":
+    {"install": install, "publish": publish}[sys.argv[1]](*sys.argv[2:])
