@@ -9,6 +9,7 @@ mod import;
 mod lifecycle;
 mod manual;
 mod outgoing;
+mod packages;
 mod restore;
 mod sessions;
 mod signatures;

@@ -48,7 +48,7 @@ pub(super) fn absent_versions(admin: &Admin) -> Vec<api::Finding> {
 
 /// Whether what a plugin reports about itself is more than a warning, because requests fail meanwhile.
 pub(super) fn is_fault(reported: &api::Finding) -> bool {
-    ["signing-key-missing", "signed-summary-outdated", "program-silent", "upstream-failing"]
+    ["signing-key-missing", "signed-summary-outdated", "program-silent", "upstream-failing", "index-failing"]
         .iter()
         .any(|cause| reported.cause == *cause)
 }
