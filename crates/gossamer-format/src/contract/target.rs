@@ -61,6 +61,8 @@ pub struct Download {
     pub source: Source,
     /// If the repository itself has the version, the answer is this view of the package in place of a file.
     pub view: Option<Value>,
+    /// The file that clients ask for if this one is 404. If only that is stored, this one is 404 in an outage, too.
+    pub fallback: Option<String>,
     /// By default `application/octet-stream`.
     pub content_type: String,
 }

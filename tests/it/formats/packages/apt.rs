@@ -141,6 +141,7 @@ fn flat_repositories_pass(world: &World) {
     publish(2);
     assert_eq!(flat(r#"client "deb $url /"; versions flat"#), "1", "the index stays with its Release");
     assert_eq!(flat("gossamer repo set apt/flat --refresh 0s >&2; apt-get update >&2; versions flat"), "2 1");
+    flat(r#"touch www/down; rm flat_*.deb; client "deb $url ./"; apt-get download flat=1; rm www/down"#);
     flat(
         r#"(cd www/flat/bare; deb bare 1; dpkg-scanpackages . | gzip >Packages.gz)
         url=${url%flat}bare; gossamer repo set apt/bare --upstream https://mirror.example.org/flat

@@ -132,6 +132,10 @@ fn a_refusal_leaves_nothing_and_rights_and_quotas_hold() {
     world.sh("gossamer package delete npm/small app --forget");
     world.refuses("gossamer repo set npm/team --option colour=red", "no option");
     world.refuses("gossamer repo set npm/team --reserve app@1", "only whole packages");
+    // The most that fitted beside the plugins of 0.1.0.
+    let agent = |own: u8| format!("admin token create --agent '*' --media-types $(seq -s, -f a/b%g {own})");
+    world.sh(&agent(21));
+    world.refuses(&agent(22), "at most 32");
 }
 
 #[test]

@@ -73,7 +73,10 @@ impl Remote {
                 if error.status() != 404 {
                     flights.forget(&self.flight_key(&what));
                 }
-                Err(error)
+                match &download.fallback {
+                    Some(other) if self.kept(other).await?.is_some() => Err(Error::not_found(name)),
+                    Some(_) | None => Err(error),
+                }
             }
             (Ok(()), _) => self.kept(name).await?.ok_or_else(|| {
                 flights.forget(&self.flight_key(&what));
