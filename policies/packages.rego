@@ -13,6 +13,10 @@ import rego.v1
 # Yanking and deprecating are pushes, and must stay possible for a blocked version.
 output := {"action": "forward"} if {
 	input.access.action == "push"
+} else := {"action": "deny", "reason": "the file was purged"} if {
+	input.access.artifact.artifact_type == "application/vnd.gossamer.blob.v1"
+	startswith(input.access.repository, "artifacts/")
+	endswith(input.access.repository, "upstream")
 } else := deny("is blocked") if {
 	is_among(data.blocked)
 } else := deny(sprintf("was published at %s, less than %v days ago", [release.published, minimum_age_days])) if {
@@ -26,9 +30,20 @@ release := input.access.artifact.package
 deny(why) := {"action": "deny", "reason": sprintf("%s %s %s", [release.name, release.version, why])}
 
 is_among(listed) if {
-	some version in listed[release.format][release.name]
-	version in {release.version, "*"}
+	some name, versions in listed[release.format]
+	spelled(name) == release.name
+	some version in versions
+	version in {release.version, general_version, "*"}
 }
+
+# cargo's 1.0.0 also names 1.0.0+build, and Maven's 1.0-SNAPSHOT all its builds.
+general_version := split(release.version, "+")[0] if {
+	release.format == "cargo"
+} else := regex.replace(release.version, `[0-9]{8}[.][0-9]{6}-[0-9]+$`, "SNAPSHOT")
+
+spelled(name) := replace(replace(lower(name), "_", "-"), ".", "-") if {
+	release.format in {"cargo", "pypi"}
+} else := name
 
 is_excepted if is_among(data.age_exceptions)
 

@@ -149,7 +149,11 @@ fn a_new_plugin_is_an_example_under_another_name() {
 fn a_new_plugin_builds_and_keeps_the_contract() {
     let target = std::env::var_os("GOSSAMER_BUILDS").unwrap_or_else(|| env!("CARGO_TARGET_TMPDIR").into());
     let directory = tempfile::tempdir().unwrap();
-    for arguments in [&["first"][..], &["second", "--media-type", "application/vnd.second.v1+json"], &["third", "--format"]] {
+    for arguments in [
+        &["first"][..],
+        &["second", "--media-type", "application/vnd.second.v1+json"],
+        &["third", "--format"],
+    ] {
         let gossamer = || {
             let mut command = Command::new(PROGRAMS.gossamer);
             command.current_dir(&directory).env("CARGO_TARGET_DIR", &target);

@@ -48,6 +48,7 @@ pub struct Client {
     /// Without a limit on silence, which counts from the beginning of a request.
     uploads: Routes,
     pub(crate) limits: RateLimits,
+    upstream: Option<Box<Url>>,
 }
 
 /// Why a request was not sent.
@@ -110,6 +111,7 @@ impl Client {
             routes: Routes::new(guard, settings, None, builder),
             uploads,
             limits: RateLimits::default(),
+            upstream: None,
         }
     }
 
@@ -130,6 +132,13 @@ impl Client {
         client
     }
 
+    /// The same client, for which each request is as if this URL had redirected to it: an index may name any other.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn for_upstream(self, url: &Url) -> Self {
+        Self { upstream: Some(Box::new(url.clone())), ..self }
+    }
+
     /// A request for [`send`](Self::send). Sent by itself, it is guarded, but ignores the settings.
     pub fn request(&self, method: Method, url: &Url) -> Result<RequestBuilder, RequestError> {
         check_literal(&self.routes.guard, url)?;
@@ -144,7 +153,8 @@ impl Client {
     /// [`Status::of`] a refusal says if any were withheld.
     pub async fn send(&self, request: RequestBuilder) -> Result<Response, SendError> {
         let mut request = built(request.build())?;
-        let (first, netrc) = (request.url().clone(), self.routes.settings.netrc().await?);
+        let first = self.upstream.as_deref().unwrap_or(request.url()).clone();
+        let netrc = self.routes.settings.netrc().await?;
         for _ in 0..=REDIRECTS_MAX {
             let url = request.url().clone();
             let is_first = url.origin() == first.origin();

@@ -50,6 +50,12 @@ pub trait Format: Send + Sync + 'static {
         Ok(())
     }
 
+    /// The versions of a package that clients cannot choose, such as incomplete ones. Retention does not count
+    /// them. The files come as in an [`Index`].
+    fn unusable(&self, _files: &[File]) -> Result<Vec<String>> {
+        Ok(Vec::new())
+    }
+
     /// Refuses values of the repository's options that the format cannot use, before they are stored.
     fn check_options(&self, _options: &BTreeMap<String, String>) -> Result<()> {
         Ok(())

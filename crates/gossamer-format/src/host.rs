@@ -45,6 +45,7 @@ struct Shared {
     permits: permits::Permits,
     proxy: proxy::Proxy,
     signer: signer::Signer,
+    started: time::OffsetDateTime,
 }
 
 impl Host {
@@ -61,6 +62,7 @@ impl Host {
             as_plugin: context.registry.as_plugin(),
             cache: cache::Cache::default(),
             permits: permits::Permits::default(),
+            started: time::OffsetDateTime::now_utc().truncate_to_second(),
         });
         Ok(Self { lifecycle: Lifecycle::start(context, lifecycle::Packages(Arc::clone(&shared))), shared })
     }

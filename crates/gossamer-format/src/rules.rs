@@ -34,6 +34,9 @@ pub fn check_patterns(key: &str, patterns: &[String]) -> Result<(), String> {
     }
     let is_valid = |pattern: &&String| {
         (1..=PATTERN_BYTES_MAX).contains(&pattern.len())
+            && !split_version(pattern)
+                .1
+                .is_some_and(|range| range.is_empty() || range.starts_with(['^', '~', '<', '>', '=']))
             && pattern.chars().all(|letter| letter.is_ascii_graphic() && !",\"'".contains(letter))
     };
     match patterns.iter().find(|pattern| !is_valid(pattern)) {
@@ -51,6 +54,13 @@ pub fn matches(pattern: &str, package: &str) -> bool {
 /// Whether a package is reserved, in any case, and with `-`, `_` or `.` for each other. `@acme` and `com.acme` also
 /// reserve what follows them after `/` or `:`.
 pub fn is_reserved(patterns: &[String], package: &str) -> bool {
+    // Coordinates may be written as the path that they have.
+    if let Some((group, artifact)) = package.split_once(':').filter(|(_, artifact)| !artifact.contains(':')) {
+        let paths = Vec::from_iter(patterns.iter().filter(|pattern| pattern.contains('/')).cloned());
+        if is_reserved(&paths, &format!("{}/{artifact}", group.replace('.', "/"))) {
+            return true;
+        }
+    }
     let fold = |text: &str| text.trim_end_matches(['/', ':']).to_lowercase().replace(['_', '.'], "-");
     let package = fold(package);
     let parents = package.match_indices(['/', ':']).filter_map(|(end, _)| package.get(..end));
@@ -108,13 +118,18 @@ mod tests {
             ("@acme", "@acme/ui", "@acmes/ui"),
             ("Acme_*", "acme-core", "acme"),
             ("com.acme", "com.acme:core", "com.acmes:core"),
+            ("com/acme/*", "com.acme:core", "com.acmes:core"),
             ("example.com/*", "example.com/A/b/v2", "example.org/a"),
             ("example.com/", "example.com/a", "example.comm"),
         ] {
             let patterns = [pattern.to_owned()];
             assert!(is_reserved(&patterns, reserved) && !is_reserved(&patterns, free), "{pattern}");
         }
-        assert!(["", "a b", "a,b", "'a*'"].iter().all(|bad| check_patterns("", &[bad.to_string()]).is_err()));
+        assert!(
+            ["", "a b", "a,b", "a@^2", "'a*'"]
+                .iter()
+                .all(|bad| check_patterns("", &[bad.to_string()]).is_err())
+        );
     }
 
     proptest! {

@@ -55,7 +55,7 @@ impl Format for Apt {
             _ => return Err(Error::new(405, "use PUT upload, or `gossamer package delete`")),
         };
         let mut download = Download::new(path, "", source);
-download.fallback = path.strip_suffix("InRelease").map(|directory| format!("{directory}Release"));
+        download.fallback = path.strip_suffix("InRelease").map(|directory| format!("{directory}Release"));
         Ok(match layout::suite_of(path) {
             Some(suite) => Target::Tree(Tree::new(layout::pool(suite), suite, download)),
             None => Target::File(download),

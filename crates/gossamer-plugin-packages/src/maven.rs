@@ -31,6 +31,7 @@ impl Format for Maven {
         description.commands = vec![Command::new("Install", get), Command::new("Publish", deploy)];
         description.routes = vec![Route::file("/{name+}", "{name}")];
         description.checksums = ["md5", "sha1", "sha512"].map(String::from).into();
+        description.forgotten_groups = vec!["*SNAPSHOT".into()];
         description.proxy = true;
         description
     }
@@ -84,6 +85,18 @@ impl Format for Maven {
         Ok(versions)
     }
 
+    /// Failed deployments. Of a snapshot, pointers keep the last file of each kind.
+    fn unusable(&self, files: &[File]) -> Result<Vec<String>> {
+        let is_whole = |files: &[File]| {
+            let mut needs =
+                files.iter().filter_map(|pom| pom.facts.parse::<Value>().ok()?.get("needs").cloned());
+            needs.any(|name| files.iter().any(|file| name == file.name))
+        };
+        let partial =
+            files.chunk_by(|one, next| one.version == next.version).filter(|it| !is_whole(it)).flatten();
+        Ok(partial.filter(|it| !it.group.ends_with(version::SNAPSHOT)).map(|it| it.version.clone()).collect())
+    }
+
     fn upstream_index(&self, path: &str, upstream: &Upstream) -> Result<Vec<File>> {
         let directory = Directory::of_metadata(path).ok_or_else(|| Error::not_found(path))?;
         // The host has checked the directory as an artifact's. It may also be a group's, or a release's.
@@ -132,8 +145,11 @@ fn target(path: &str) -> Result<Target> {
         lookup.also = directory.version.is_none().then(|| layout::plugins(directory.path));
         return Ok(Target::Index(lookup));
     }
-    let file = Artifact::parse(path).map_err(|_| Error::not_found(path))?.file();
-    let mut download = Download::new(path, file.package, Source::Path { index: None });
+    let artifact = Artifact::parse(path).map_err(|_| Error::not_found(path))?;
+    let (file, directory) = (artifact.file(), artifact.directory);
+    let snapshot = directory.version.filter(|it| it.ends_with(version::SNAPSHOT)).map(|it| format!("/{it}"));
+    let index = Some([directory.path, &snapshot.unwrap_or_default(), METADATA].concat());
+    let mut download = Download::new(path, file.package, Source::Path { index });
     download.version = file.version;
     Ok(Target::File(download))
 }

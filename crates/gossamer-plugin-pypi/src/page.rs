@@ -16,6 +16,8 @@ use crate::names::Project;
 /// Largest page, in bytes: some hundred thousand files.
 pub(crate) const PAGE_BYTES_MAX: usize = 64 * 1024 * 1024;
 
+const UNLISTED_MAX: usize = 20_000;
+
 /// The version of the API that the pages implement.
 const API_VERSION: &str = "1.1";
 
@@ -29,6 +31,9 @@ pub(crate) struct ProjectPage {
     #[serde(default)]
     versions: Vec<String>,
     files: Vec<Entry>,
+    /// Files that an upstream has ceased to list, for their first sightings. Stored, but not sent to clients.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    unlisted: Vec<Entry>,
 }
 
 /// The page of a repository, with its projects.
@@ -98,6 +103,7 @@ impl ProjectPage {
             name: project.to_string(),
             versions: versions.into_iter().map(ToString::to_string).collect(),
             files: files.into_iter().map(|(_, entry)| entry).collect(),
+            unlisted: Vec::new(),
         }
     }
 
@@ -115,17 +121,28 @@ impl ProjectPage {
 
     /// The page with a date for each file that has none: what the page `before` has for the same content, or `now`.
     pub(crate) fn sighted(mut self, before: Option<&Self>, now: OffsetDateTime) -> Self {
-        let known: BTreeMap<_, _> =
-            before.into_iter().flat_map(Self::files).map(|entry| (&entry.filename, entry)).collect();
-        for entry in self.files.iter_mut().filter(|entry| entry.published().is_none()) {
-            let same = known.get(&entry.filename).filter(|known| known.hashes == entry.hashes);
-            entry.first_seen = same.and_then(|known| known.published()).or(Some(now));
+        let known = before.into_iter().flat_map(|page| page.files.iter().chain(&page.unlisted));
+        let mut known: BTreeMap<_, _> = known.map(|entry| (&entry.filename, entry)).collect();
+        for entry in &mut self.files {
+            let same = known
+                .remove(&entry.filename)
+                .filter(|known| known.hashes.iter().all(|(name, hash)| entry.hashes.get(name) == Some(hash)));
+            if entry.published().is_none() {
+                entry.first_seen = same.and_then(|known| known.published()).or(Some(now));
+            }
         }
+        self.unlisted = known
+            .into_values()
+            .filter(|entry| entry.first_seen.is_some())
+            .take(UNLISTED_MAX)
+            .cloned()
+            .collect();
         self
     }
 
     /// The page for clients, with URLs of the files below its own.
     pub(crate) fn relative(mut self) -> Self {
+        self.unlisted.clear();
         for entry in &mut self.files {
             entry.url = relative(&entry.filename);
             entry.first_seen = None;

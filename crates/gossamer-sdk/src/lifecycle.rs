@@ -24,6 +24,8 @@ use self::copy::is_marked_as_snapshot;
 pub use self::copy::is_snapshot;
 use self::hosted::AnyHosted;
 pub use self::newest::{Item, Newest};
+#[doc(hidden)]
+pub use self::retention::kept_versions;
 use crate::beskar::{Answer, ApiError, Parameters, required};
 use crate::layout::{AnyRepository, Layout, Repository};
 use crate::{Context, Effect, Event, RepositoryName, TagEntry};
@@ -136,6 +138,16 @@ pub trait Hosted: Send + Sync + 'static {
         repository: &Repository<Self::Layout>,
         parts: &[RepositoryName],
     ) -> impl Future<Output = Result<(), ApiError>> + Send;
+
+    /// Deletes old versions, if it takes more than to delete their manifests.
+    #[doc(hidden)]
+    fn delete_surplus<'a>(
+        &'a self,
+        _repository: Repository<Self::Layout>,
+        _items: &'a [Item],
+    ) -> Option<BoxFuture<'a, Result<(), ApiError>>> {
+        None
+    }
 
     /// Adds every file that is a version of something.
     fn versions(

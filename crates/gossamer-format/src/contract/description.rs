@@ -31,6 +31,8 @@ pub struct Description {
     pub upload_bytes_max: Option<u64>,
     /// The format's own settings of a repository, with their defaults.
     pub options: BTreeMap<String, String>,
+    /// Patterns of groups of which retention leaves no trace, since their names are never used twice, and many.
+    pub forgotten_groups: Vec<String>,
     /// Whether a repository can have an upstream.
     pub proxy: bool,
     /// Whether the format gives packages in lower case and with `-` for `_`. The host does that to what users type.

@@ -59,6 +59,10 @@ impl Error {
         Self::new(501, format!("the format lacks the function {function}"))
     }
 
+    pub(crate) fn is_of_quota(&self) -> bool {
+        self.to_string().starts_with("the quota of ")
+    }
+
     pub fn status(&self) -> u16 {
         match self {
             Self::Refused { status: status @ 400..600, .. } => *status,

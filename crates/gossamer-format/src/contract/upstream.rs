@@ -31,6 +31,8 @@ pub struct Fetch {
     pub accept: Option<String>,
     /// HEAD in place of GET.
     pub head: bool,
+    /// Whether a refusal, such as 401 or 403, counts as 404.
+    pub optional: bool,
     /// JSON to POST, in a relay.
     pub post: Option<String>,
     /// Whether many indexes need this small document, so that it is remembered for a minute.

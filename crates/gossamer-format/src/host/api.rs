@@ -150,8 +150,17 @@ async fn delete_repository(
         ))
         .into());
     }
+    let settings = host.settings(&repository).await.ok().filter(|settings| settings.revision.is_some());
     // First, or the upstream would be asked for the names that were local.
     host.delete_settings(&repository).await?;
+    if let Err(error) = host.context.registry.delete_repository(repository.content()).await {
+        if let Some(mut settings) = settings {
+            // Only after a refusal is it certain that the local names are still there.
+            settings.upstream = settings.upstream.filter(|_| error.status().is_client_error());
+            host.store_settings(&host.as_plugin, &repository, &settings, Some(Expected::Absent)).await?;
+        }
+        return Err(Error::from(error).into());
+    }
     delete_parts(&host.context, &repository).await.map_err(Failure::Sdk)?;
     host.proxy.forget(&repository);
     Ok(Answer(json!({})))

@@ -1,10 +1,13 @@
 //! Decides what an upload, an edit or a deletion commits, so that a published file never changes. Pure.
 
-use gossamer_sdk::files::calls::{Change, Expected, Name};
+use gossamer_sdk::files::calls::{Change, Commit, Expected, Name};
 use time::OffsetDateTime;
 
 use super::row::{self, DELETED, Row};
 use crate::{Content, Error, File, Kind, Result, Upload};
+
+/// With room for the rest of the call.
+const COMMIT_BYTES_MAX: usize = Commit::BYTES_MAX - (64 << 10);
 
 /// Changes to one package.
 #[derive(Default)]
@@ -13,6 +16,25 @@ pub(super) struct Plan {
     pub(super) steps: Vec<Vec<Change>>,
     /// The files whose content must be stored first.
     pub(super) contents: Vec<File>,
+}
+
+impl Plan {
+    /// One, unless the registry would not take it.
+    pub(super) fn into_commits(self) -> Result<Vec<Vec<Change>>> {
+        let (mut commits, mut last, mut bytes) = (Vec::new(), Vec::new(), 0);
+        for step in self.steps {
+            let more = serde_json::to_vec(&step)?.len();
+            if last.len() + step.len() > Commit::CHANGES_MAX || bytes + more > COMMIT_BYTES_MAX {
+                commits.push(std::mem::take(&mut last));
+                bytes = 0;
+            }
+            bytes += more;
+            last.extend(step);
+        }
+        commits.push(last);
+        commits.retain(|changes| !changes.is_empty());
+        Ok(commits)
+    }
 }
 
 /// Completes what a format has found in an upload, and refuses what it must not say.

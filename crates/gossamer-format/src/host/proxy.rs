@@ -7,6 +7,7 @@ mod indexes;
 mod listings;
 mod names;
 mod offer;
+mod reconcile;
 mod relay;
 
 use std::sync::Arc;
@@ -86,7 +87,7 @@ impl Proxy {
     /// Forgets the failures of a repository's upstream, and the recent answers of all.
     pub(super) fn forget(&self, repository: &Repository) {
         self.revalidate();
-        for kind in ["indexes", "files", "storage", "relays"] {
+        for kind in ["indexes", "files", "storage", "relays", "changes"] {
             self.health.forget(&format!("{kind} of {repository}"));
         }
     }
@@ -113,12 +114,17 @@ impl Shared {
 
     /// Deletes what was fetched of a package, or if that is empty of all. Returns the number of files.
     pub(super) async fn purge(&self, repository: &Repository, package: &str) -> Result<usize> {
+        // Indexes have the first sightings of their versions.
+        let keeps_indexes = self.settings(repository).await?.minimum_age_seconds > 0;
+        let is_index = |file: &File| file.name.split('/').nth(1) == Some("indexes");
         let mut count = 0;
         // The files last: a purge that fails in between leaves what clients need in an outage.
         for part in [repository.metadata().clone(), part(repository, FETCHED)?] {
             let mut rows = Vec::new();
             self.each_row(&part, query(package, "")?, &mut |row| rows.push(row)).await?;
-            rows.retain(|row| !dates::is_sighting(&row.file));
+            if part == *repository.metadata() {
+                rows.retain(|row| !(dates::is_sighting(&row.file) || keeps_indexes && is_index(&row.file)));
+            }
             let deleted = Self::delete_rows(&self.context.registry, &part, &rows).await;
             self.proxy.forget(repository);
             count = deleted.map(|()| rows.len())?;
@@ -203,4 +209,9 @@ impl Remote {
 
 fn slow() -> Error {
     Error::new(503, "the upstream is slow; try again")
+}
+
+/// In place of a 404 for an index that is in use: a proxy whose own upstream is away may answer so to everything.
+fn vanished() -> Error {
+    Error::new(502, "the upstream no longer has it; if that is right, use `gossamer package purge`")
 }

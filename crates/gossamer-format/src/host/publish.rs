@@ -23,8 +23,6 @@ const INSPECTIONS_AT_ONCE: usize = 4;
 /// Changes to a package wait for each other, so only another instance, or a promotion, causes a second attempt.
 const ATTEMPTS_MAX: u32 = 30;
 const PAUSE: Duration = Duration::from_millis(10);
-/// So that a commit with the largest facts stays within its limit.
-const STEPS_PER_COMMIT: usize = 120;
 
 impl Shared {
     pub(super) async fn write(
@@ -54,6 +52,9 @@ impl Shared {
             Ok((Arc::new(upload), Arc::new(body)))
         };
         let (upload, body) = self.call(inspect).await?;
+        if !upload.files.is_empty() {
+            self.require_retained(repository, &upload).await?;
+        }
         if upload.edit.is_some() || !upload.files.is_empty() {
             self.publish(repository, &upload, &body).await?;
         }
@@ -122,7 +123,7 @@ impl Shared {
     }
 
     /// False if the package has changed since it was listed.
-    async fn apply(
+    pub(super) async fn apply(
         &self,
         repository: &Repository,
         (package, revision): (&str, Digest),
@@ -130,13 +131,11 @@ impl Shared {
     ) -> Result<bool> {
         let mut revision = Some((package.parse().map_err(Error::invalid)?, revision));
         let frees_room = plan.contents.is_empty();
-        for steps in plan.steps.chunks(STEPS_PER_COMMIT) {
+        for changes in plan.into_commits()? {
             let mut commit: Commit = self.commit("file")?;
-            commit.changes = steps.concat();
+            commit.changes = changes;
             commit.package_revisions.extend(revision.take());
-            if commit.changes.is_empty() {
-                continue;
-            }
+
             let Err(error) = self.context.registry.commit_files(repository.content(), &commit).await else {
                 continue;
             };
@@ -174,6 +173,6 @@ fn now() -> OffsetDateTime {
     OffsetDateTime::now_utc().truncate_to_millisecond()
 }
 
-fn busy(package: &str) -> Error {
+pub(super) fn busy(package: &str) -> Error {
     Error::new(503, format!("{package} keeps changing; try again"))
 }

@@ -63,8 +63,9 @@ impl Shared {
             (Target::Index(lookup), true) => self.index(&repository, &lookup, &request.url).boxed().await?,
             (Target::Search(search), true) => self.search(&repository, search, &request.url).boxed().await?,
             (Target::Checksum { algorithm, of }, true) => {
-                let hex = self.checksum(&repository, &algorithm, *of, &request.url).boxed().await?;
-                Arc::new(Rendered::new(Document::text(hex)))
+                let hex = self.checksum(&repository, &algorithm, *of, &request.url).boxed();
+                let Ok(hex) = tokio::time::timeout(WAIT, hex).await else { return wait_again(&request) };
+                Arc::new(Rendered::new(Document::text(hex?)))
             }
             (Target::PublicKey, true) => {
                 Arc::new(Rendered::new(self.signer.public_key(repository.path()).await?))
@@ -179,6 +180,8 @@ fn wait_again(request: &Request) -> Result<Response> {
     if waited >= WAITS_MAX {
         return Err(Error::new(503, "the file is still being fetched from the upstream; try again"));
     }
-    let location = format!("{}/{}?waited={}", request.url, escape::path(&request.path), waited + 1);
+    // Without the host: a client that knows the core by another name would not send its credentials there.
+    let base = request.url.splitn(4, '/').nth(3).unwrap_or_default();
+    let location = format!("/{base}/{}?waited={}", escape::path(&request.path), waited + 1);
     Ok(Redirect::temporary(&location).into_response())
 }

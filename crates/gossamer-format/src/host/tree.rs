@@ -24,6 +24,8 @@ const ATTEMPTS_MAX: usize = 5;
 /// Documents stay under their hashes for this many editions, and beyond the first number only for a while.
 const EDITIONS_KEPT: std::ops::Range<usize> = 4..60;
 const KEPT_FOR: Duration = Duration::minutes(10);
+/// An edition that could not be stored is then rendered again.
+const UNSTORED_FOR: Duration = Duration::seconds(30);
 
 /// The facts of each stored document.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -86,10 +88,10 @@ impl Shared {
         if let Some(known) = known.as_ref().filter(|known| known.began > arrived) {
             return Ok(Arc::clone(&known.state));
         }
-        let unstored = known.as_ref().map(|known| &known.state).filter(|state| state.unstored.is_some());
+        let served = known.as_ref().map(|known| &known.state);
         for _ in 0..ATTEMPTS_MAX {
             let began = Instant::now();
-            let updated = self.update(repository, tree, unstored).await;
+            let updated = self.update(repository, tree, served).await;
             let Some(state) =
                 updated.inspect_err(|error| self.signer.note(repository.as_str(), Err(error)))?
             else {
@@ -110,7 +112,7 @@ impl Shared {
         &self,
         repository: &Repository,
         tree: &Tree,
-        unstored: Option<&Arc<State>>,
+        served: Option<&Arc<State>>,
     ) -> Result<Option<Arc<State>>> {
         let (part, package) = (part(repository, PART)?, hashed(&tree.prefix));
         // In this order, an edition never replaces one of newer files.
@@ -127,11 +129,16 @@ impl Shared {
             stored.files().filter_map(|file| Some((file.facts.parse::<Edition>().ok()?, file.published?)));
         let last = Arc::new(State { edition: last.max_by_key(|(_, time)| *time), unstored: None });
         let time_of = |state: &Arc<State>| state.edition.as_ref().map(|(_, time)| *time);
-        let last = unstored.filter(|state| time_of(state) > time_of(&last)).unwrap_or(&last);
+        let retried = Some(OffsetDateTime::now_utc() - UNSTORED_FOR);
+        let unstored = served.filter(|state| state.unstored.is_some());
+        let last = unstored.filter(|state| time_of(state) > time_of(&last).max(retried)).unwrap_or(&last);
         let key = self.signer.key(repository.path()).await?;
         let key_hash = key.as_deref().map(hashed);
-        if let Some((edition, _)) = &last.edition {
-            if edition.content == content && (key.is_none() || edition.key == key_hash) {
+        let served = served.and_then(time_of);
+        if let Some((edition, time)) = &last.edition {
+            // After a restore, clients may have a later edition, and would ignore this one.
+            let is_current = *time >= served.unwrap_or(self.started) && edition.key == key_hash;
+            if edition.content == content && (is_current || key.is_none() && edition.key.is_some()) {
                 return Ok(Some(Arc::clone(last)));
             }
             if edition.wants_signature && edition.key.is_some() && key.is_none() {
@@ -142,7 +149,7 @@ impl Shared {
             }
         }
 
-        let time = time_after(time_of(last)).await;
+        let time = time_after(time_of(last).max(served)).await;
         let (view, name) = (tree.view.clone(), repository.path().to_owned());
         let index = Index { view, repository: name, options, time: Some(time), ..Index::default() };
         let documents = self.call(move |format| render(format, index, &rows, key.as_deref())).await?;

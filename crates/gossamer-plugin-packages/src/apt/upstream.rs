@@ -77,7 +77,8 @@ fn release(path: &str, content: &[u8]) -> Result<Listing> {
     let mut files = BTreeMap::new();
     for (algorithm, field, _) in CHECKSUMS {
         // apt-ftparchive also lists the Release that it is writing.
-        let is_index = |file: &File| !is_unreadable(&file.name) && !is_release(&file.name);
+        let is_index =
+            |File { name, .. }: &File| !is_unreadable(name) && !is_release(name) && !name.ends_with("deb");
         for mut file in table(release.get(field), directory, algorithm).filter(is_index) {
             // `verify` cannot tell from a hash which index it has.
             (file.kind, file.facts) = (Kind::Mutable, Facts::new(&file.name)?);

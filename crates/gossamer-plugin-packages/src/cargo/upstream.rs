@@ -49,7 +49,8 @@ pub(super) fn created(file: &File, upstream: &Upstream) -> Result<Option<OffsetD
     let Some(api) = Configuration::of(upstream)?.api.filter(has_same_origin) else { return Ok(None) };
     let base = format!("{}/api/v1/crates/{}", api.trim_end_matches('/'), Name::of(file));
     // The list saves a request for each version, but may be only a first page.
-    for fetch in [shared(&format!("{base}/versions")), format!("{base}/{}", file.version).into()] {
+    for mut fetch in [shared(&format!("{base}/versions")), format!("{base}/{}", file.version).into()] {
+        fetch.optional = true;
         let answer = upstream.find(fetch)?.and_then(|answer| serde_json::from_slice(content(answer)).ok());
         let answer: Value = answer.unwrap_or_default();
         let list = answer.get("versions").and_then(Value::as_array).into_iter().flatten();

@@ -103,15 +103,21 @@ pub(super) fn own_go_mod(module: &str, version: &str, go_mod: Option<Vec<u8>>) -
 }
 
 pub(super) fn directive<'a>(go_mod: &'a str, name: &str) -> Option<&'a str> {
-    let mut block = None;
+    let word = directives(go_mod, name).into_iter().find(|words| words.len() == 1)?.pop()?;
+    word.strip_prefix('"').map_or(Some(word), |rest| rest.strip_suffix('"'))
+}
+
+/// The arguments of each directive with this name.
+pub(super) fn directives<'a>(go_mod: &'a str, name: &str) -> Vec<Vec<&'a str>> {
+    let (mut block, mut found) = (None, Vec::new());
     for line in go_mod.trim_start_matches('\u{feff}').lines() {
         let line = line.split("//").next().unwrap_or_default().trim();
-        let mut words = block.into_iter().chain(line.split_whitespace());
+        let mut words = block.into_iter().chain(line.split(['[', ',', ']']).flat_map(str::split_whitespace));
         if line.ends_with(['(', ')']) {
             block = line.strip_suffix('(').map(str::trim);
-        } else if let (true, Some(word), None) = (words.next() == Some(name), words.next(), words.next()) {
-            return word.strip_prefix('"').map_or(Some(word), |rest| rest.strip_suffix('"'));
+        } else if words.next() == Some(name) {
+            found.push(words.collect());
         }
     }
-    None
+    found
 }

@@ -49,7 +49,7 @@ pub(super) fn locate(mut file: File, upstream: &Upstream) -> Result<File> {
     let (asked, path) = split(&file.name);
     let found = address(path, upstream).filter(|(database, _)| *database == asked);
     file.url = Some(found.ok_or_else(|| Error::new(404, "the option sumdb does not name this database"))?.1);
-    file.kind = if matches!(path, "supported" | "latest") { Kind::Mutable } else { Kind::Immutable };
+    file.kind = Kind::Mutable; // only go can tell a wrong answer, so none is kept for good
     Ok(file)
 }
 

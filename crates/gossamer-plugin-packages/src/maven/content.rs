@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use gossamer_format::{Content, Error, File, Kind, Result, Upload, archive, xml};
-use serde_json::Value;
+use gossamer_format::{Content, Error, Facts, File, Kind, Result, Upload, archive, xml};
+use serde_json::{Value, json};
 
 use super::layout::{Artifact, CHECKSUMS};
 use super::{metadata, version};
@@ -17,6 +17,13 @@ pub(super) fn inspect(artifact: &Artifact, body: &mut fs::File) -> Result<Upload
             let inherited = |own, parent| pom.text(if pom.text(own).is_empty() { parent } else { own });
             let group = inherited("groupId", "parent/groupId");
             check_name(&file, [group, pom.text("artifactId"), inherited("version", "parent/version")])?;
+            let main = match pom.text("packaging") {
+                "" | "bundle" | "maven-plugin" => "jar",
+                known @ ("jar" | "war" | "ear" | "aar") => known,
+                _ => "pom",
+            };
+            file.facts =
+                Facts::new(&json!({ "needs": directory.file_name(&file.version, &format!(".{main}")) }))?;
             file.description = Vec::from_iter(pom.text("description").split_whitespace().take(100)).join(" ");
         }
         "module" if classifier.is_empty() => {

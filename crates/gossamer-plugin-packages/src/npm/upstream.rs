@@ -1,6 +1,6 @@
 //! Reads what an upstream sends.
 
-use std::{fs, io::BufReader};
+use std::{fs, io::BufReader, io::Read as _};
 
 use gossamer_format::{Error, Facts, Fetch, File, Result, Upstream, archive};
 use time::{OffsetDateTime, format_description::well_known::Rfc3339};
@@ -14,7 +14,7 @@ pub(super) fn index(package: &str, upstream: &Upstream) -> Result<Vec<File>> {
     let packument: Object = serde_json::from_str(text.trim_start_matches('\u{feff}'))?;
     let (times, tags): (Object, Object) = (packument.get("time"), packument.get("dist-tags"));
     let versions = match packument.get::<Option<Object>>("versions") {
-        Some(versions) if packument.text("name").eq_ignore_ascii_case(package) => versions,
+        Some(versions) if packument.text("name") == package => versions,
         None if times.0.contains_key("unpublished") => return Err(Error::not_found(package)),
         Some(_) | None => return Err(Error::new(502, format!("the answer is no packument of {package}"))),
     };
@@ -38,7 +38,7 @@ pub(super) fn index(package: &str, upstream: &Upstream) -> Result<Vec<File>> {
 /// Without a checksum, only the content tells a file from an error page.
 pub(super) fn verify(file: &File, content: &mut fs::File) -> Result<()> {
     if file.name.starts_with("-/") {
-        serde_json::from_reader::<_, Object>(BufReader::new(content))?;
+        serde_json::from_reader::<_, Object>(BufReader::new(content.take(16 << 20)))?;
     } else if file.facts.parse::<Object>().unwrap_or_default().checksums().is_empty() {
         archive::tar(&mut &*content, content.metadata()?.len(), &mut |_| Ok(()))?;
     }

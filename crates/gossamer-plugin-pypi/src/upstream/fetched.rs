@@ -1,5 +1,7 @@
 //! The files that were fetched from an upstream: their manifests, their download while rules apply, and their purge.
 
+use std::collections::BTreeMap;
+
 use axum::body::Body;
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Request, StatusCode, header};
@@ -12,6 +14,7 @@ use super::{CONFIG_TYPE, Setting, Upstreams, ensure_old_enough, tag, version, wa
 use crate::error::ApiError;
 use crate::file::FILE_TYPE;
 use crate::names::Place;
+use crate::page::ProjectPage;
 
 /// Annotations of the layer, which admission policies see.
 const PACKAGE: &str = "dev.gossamer.file.package";
@@ -89,6 +92,37 @@ impl Upstreams {
         Ok(Some(layer.digest))
     }
 
+    /// The page with the earlier entries of stored files that the upstream has changed, if there are any.
+    pub(super) async fn as_fetched(
+        &self,
+        place: &Place,
+        setting: &Setting,
+        page: &ProjectPage,
+        before: &ProjectPage,
+    ) -> Result<Option<ProjectPage>, ApiError> {
+        let mut files: BTreeMap<_, _> = page.files().iter().map(|entry| (&entry.filename, entry)).collect();
+        let mut changed = None;
+        for old in before.files() {
+            if let Some(new) = files.get_mut(&old.filename)
+                && old
+                    .hashes
+                    .iter()
+                    .any(|(name, hash)| new.hashes.get(name).is_some_and(|other| other != hash))
+                && let Some(tag) = tag(setting, &old.filename)
+                && let Some((_, stored)) =
+                    self.registry.manifest(place.upstream(), &Reference::Tag(tag)).await?
+                && stored.layers().iter().all(|layer| new.hashes.get("sha256") != Some(&layer.digest.hex()))
+            {
+                (*new, changed) = (old, Some(&old.filename));
+            }
+        }
+        let Some(name) = changed else { return Ok(None) };
+        let reason =
+            format!("{name}: the upstream has changed it; clients get the first content until a purge");
+        self.health.record(&format!("changes of {}", place.repository), Some(reason));
+        Ok(Some(ProjectPage::new(&place.project, files.into_values().cloned())))
+    }
+
     /// Deletes what a project has from any upstream. Returns the number of files.
     pub(crate) async fn purge(&self, place: &Place, setting: Option<&Setting>) -> Result<usize, ApiError> {
         // The page has the first sightings, without which its files would be withheld anew.
@@ -112,6 +146,7 @@ impl Upstreams {
         if let Some(setting) = setting {
             self.pages.forget(&setting.page_key(place));
         }
+        self.health.forget(&format!("changes of {}", place.repository));
         Ok(files)
     }
 }

@@ -129,11 +129,14 @@ impl Upstreams {
         Ok(match answer {
             Ok(Answer::Same) => (last.ok_or(ApiError::Upstream), setting.rules.refresh()),
             Ok(Answer::Nothing) => (Err(ApiError::NotFound(place.to_string())), NOTHING_FRESH),
-            Ok(Answer::Page { mut page, etag, .. }) => {
-                if page.files().iter().any(|entry| entry.published().is_none()) {
-                    let before = self.last_page(place, setting).await?;
-                    page = page.sighted(before.as_ref(), OffsetDateTime::now_utc());
+            Ok(Answer::Page { mut page, mut etag, .. }) => {
+                let before = self.last_page(place, setting).await?;
+                if let Some(before) = &before
+                    && let Some(corrected) = self.as_fetched(place, setting, &page, before).await?
+                {
+                    (page, etag) = (corrected, None);
                 }
+                let page = page.sighted(before.as_ref(), OffsetDateTime::now_utc());
                 let digest = self.remember(place, setting, &page).await?;
                 *known() = etag.map(|etag| (digest, etag));
                 (Ok(digest), setting.rules.refresh())

@@ -146,7 +146,8 @@ fn a_file_without_a_time_dates_from_the_first_sighting_of_its_content() {
         "<a href=demo-1.zip#sha256=aa><a href=demo-2.zip#sha256=dd><a href=demo-3.zip data-upload-time=soon>
         <a href=demo-4.zip data-upload-time=2026-01-01T00:00:00>",
     );
-    let page = page.sighted(Some(&before), later);
+    let incomplete = read("<a href=demo-0.zip>").sighted(Some(&before), later);
+    let page = page.sighted(Some(&incomplete), later);
     let dates: Vec<_> = page.files().iter().map(|entry| entry.published().unwrap()).collect();
     assert_eq!(dates, [first, later, later, first]);
     assert!(!serde_json::to_string(&page.relative()).unwrap().contains("first-seen"));

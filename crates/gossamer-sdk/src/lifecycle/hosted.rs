@@ -42,6 +42,12 @@ pub(super) trait AnyHosted: Send + Sync {
         copy: &AnyRepository,
     ) -> BoxFuture<'_, Result<bool, ApiError>>;
 
+    fn delete_surplus<'a>(
+        &'a self,
+        repository: &AnyRepository,
+        items: &'a [Item],
+    ) -> Option<BoxFuture<'a, Result<(), ApiError>>>;
+
     /// The files of all versions but the newest `keep` of each group.
     fn surplus(&self, repository: &AnyRepository, keep: usize) -> BoxFuture<'_, Result<Vec<Item>, ApiError>>;
 }
@@ -49,6 +55,14 @@ pub(super) trait AnyHosted: Send + Sync {
 impl<H: Hosted> AnyHosted for H {
     fn plugin(&self) -> &'static str {
         self.plugin_name()
+    }
+
+    fn delete_surplus<'a>(
+        &'a self,
+        repository: &AnyRepository,
+        items: &'a [Item],
+    ) -> Option<BoxFuture<'a, Result<(), ApiError>>> {
+        Hosted::delete_surplus(self, repository.typed(), items)
     }
 
     fn replaces(&self) -> bool {

@@ -28,17 +28,22 @@ impl<V: Ord> Newest<V> {
 
     /// In any order. The files of one version stay or go together.
     pub fn add(&mut self, group: String, version: V, item: Item) {
-        self.count(group, version, Some(item));
-    }
-
-    /// Without an item, the version counts, but loses nothing.
-    #[doc(hidden)]
-    pub fn count(&mut self, group: String, version: V, item: Option<Item>) {
         let versions = self.groups.entry(group).or_default();
-        versions.entry(version).or_default().extend(item);
+        versions.entry(version).or_default().push(item);
         if versions.len() > self.keep {
             self.surplus.extend(versions.pop_first().into_iter().flat_map(|(_, items)| items));
         }
+    }
+
+    #[doc(hidden)]
+    pub fn kept(&self) -> usize {
+        self.keep
+    }
+
+    /// For a format that does its own counting.
+    #[doc(hidden)]
+    pub fn add_surplus(&mut self, item: Item) {
+        self.surplus.push(item);
     }
 
     /// By name.

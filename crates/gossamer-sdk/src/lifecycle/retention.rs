@@ -11,8 +11,8 @@ use tracing::{info, warn};
 
 use super::{AnyLifecycle, Item, is_marked_as_snapshot, last, parts_of};
 use crate::beskar::ApiError;
-use crate::layout::AnyRepository;
-use crate::{Chain, Document, Precondition};
+use crate::layout::{AnyRepository, Layout, Repository};
+use crate::{Chain, Document, Precondition, RegistryClient};
 
 const PART: &str = "gossamer.retention";
 const SETTING: Document =
@@ -33,6 +33,20 @@ struct Setting {
     keep_versions: u32,
 }
 
+/// How many versions a repository keeps; 0 for all.
+#[doc(hidden)]
+pub async fn kept_versions<L: Layout>(
+    registry: &RegistryClient,
+    repository: &Repository<L>,
+) -> Result<u32, ApiError> {
+    setting(registry, &repository.erase()).await
+}
+
+async fn setting(registry: &RegistryClient, repository: &AnyRepository) -> Result<u32, ApiError> {
+    let Ok(part) = repository.part(PART) else { return Ok(0) };
+    Ok(SETTING.read(registry, &part).await?.map_or(0, |(_, Setting { keep_versions })| keep_versions))
+}
+
 impl AnyLifecycle {
     pub(super) fn changed(&self, repository: &str) {
         let mut changes = self.changes.lock().unwrap_or_else(PoisonError::into_inner);
@@ -43,7 +57,7 @@ impl AnyLifecycle {
     }
 
     pub(super) async fn kept(&self, repository: &AnyRepository) -> Result<u32, ApiError> {
-        match self.setting(repository).await? {
+        match setting(&self.context.registry, repository).await? {
             0 => self.ensure_exists(repository, true).await.map(|()| 0),
             kept => Ok(kept),
         }
@@ -54,14 +68,6 @@ impl AnyLifecycle {
         let parts = parts_of(&self.context, repository.as_str()).await?;
         let exists = parts.iter().any(|part| counts_setting || last(part) != PART);
         exists.then_some(()).ok_or_else(|| ApiError::NotFound(repository.to_string()))
-    }
-
-    async fn setting(&self, repository: &AnyRepository) -> Result<u32, ApiError> {
-        let Ok(part) = repository.part(PART) else { return Ok(0) };
-        Ok(SETTING
-            .read(&self.context.registry, &part)
-            .await?
-            .map_or(0, |(_, Setting { keep_versions })| keep_versions))
     }
 
     pub(super) async fn keep(
@@ -102,6 +108,9 @@ impl AnyLifecycle {
     async fn delete(&self, repository: &AnyRepository, items: &[Item]) -> Result<(), ApiError> {
         if items.is_empty() {
             return Ok(());
+        }
+        if let Some(deletion) = self.format.delete_surplus(repository, items) {
+            return deletion.await;
         }
         let deletes: Vec<_> = items
             .iter()
@@ -152,7 +161,7 @@ impl AnyLifecycle {
         if !self.context.inbox.owns(repository.content()).await? {
             return Ok(());
         }
-        let surplus = self.surplus(repository, self.setting(repository).await?).await?;
+        let surplus = self.surplus(repository, setting(&self.context.registry, repository).await?).await?;
         self.context.inbox.as_owner(repository.content(), self.delete(repository, &surplus)).await?
     }
 }

@@ -48,9 +48,11 @@ pub(super) fn drop_single_dots<B>(gateway: &Gateway, request: &mut Request<B>) -
     let path = request.uri().path();
     if path.contains("/./") && request.method().is_safe() && gateway.refusals(request).is_some() {
         let path = path.split('/').filter(|segment| *segment != ".").collect::<Vec<_>>().join("/");
+        let cleaned = with_path(request.uri(), &path)?;
+        let sent = std::mem::replace(request.uri_mut(), cleaned);
         // `./api/…` would become a management call behind the checks for those.
-        if !super::is_management(&path) {
-            *request.uri_mut() = with_path(request.uri(), &path)?;
+        if super::is_management(&path) || gateway.refusals(request).is_none() {
+            *request.uri_mut() = sent;
         }
     }
     Ok(())

@@ -61,11 +61,14 @@ impl Issuer {
     /// Adds the media types of bundled plugins: to a plugin's grant that has none, and to that of their agent.
     #[doc(hidden)]
     pub fn completed(&self, mut grant: Grant) -> Grant {
-let is_newer = |plugin: &str| !BUNDLED_IN_0_1.contains(&plugin);
-let mut bundled = Vec::from_iter(&self.state.settings.bundled);
-bundled.sort_by_key(|(plugin, _)| is_newer(plugin.as_str()));
-for (plugin, patterns) in bundled {
-if is_newer(plugin.as_str()) && grant.media_types.len() + patterns.len() > Grant::MEDIA_TYPES_MAX { continue; }
+        let is_newer = |plugin: &str| !BUNDLED_IN_0_1.contains(&plugin);
+        let mut bundled = Vec::from_iter(&self.state.settings.bundled);
+        bundled.sort_by_key(|(plugin, _)| is_newer(plugin.as_str()));
+        for (plugin, patterns) in bundled {
+            if is_newer(plugin.as_str()) && grant.media_types.len() + patterns.len() > Grant::MEDIA_TYPES_MAX
+            {
+                continue;
+            }
             let is_wanted = match &grant.role {
                 Role::Plugin(name) => name == plugin && grant.media_types.is_empty(),
                 Role::Agent => grant.covers(plugin, &[]).is_ok() && grant.covers(plugin, patterns).is_err(),

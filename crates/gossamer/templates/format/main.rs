@@ -56,9 +56,14 @@ impl Format for Charts {
         let chart = read_chart(body)?;
         let is_name = chart.name.starts_with(|first: char| first.is_ascii_alphanumeric())
             && chart.name.chars().all(|letter| letter.is_ascii_alphanumeric() || "._-".contains(letter));
-        let version = semver::Version::parse(chart.version.strip_prefix('v').unwrap_or(&chart.version));
-        let (true, Ok(version)) = (is_name, version) else {
-            return Err(Error::invalid("Chart.yaml needs a valid name and a semantic version"));
+        // Helm also takes 1.0 and 2024.01.15.
+        let text = chart.version.strip_prefix('v').unwrap_or(&chart.version);
+        let (numbers, rest) = text.split_at(text.find(['-', '+']).unwrap_or(text.len()));
+        let has_numbers = numbers.splitn(3, '.').all(|number| number.parse::<u64>().is_ok());
+        let version = semver::Version::parse(&format!("0.0.0{rest}"));
+        let has_type = matches!(chart.r#type.as_deref(), None | Some("" | "application" | "library"));
+        let (true, Ok(version)) = (is_name && has_type && has_numbers, version) else {
+            return Err(Error::invalid("Chart.yaml needs a valid name and type, and a semantic version"));
         };
         let name = format!("{}-{}.tgz", chart.name, chart.version);
         if request.method == "PUT" && request.path != name {

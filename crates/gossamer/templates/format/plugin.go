@@ -45,7 +45,8 @@ type metadata struct {
 }
 
 var validName = regexp.MustCompile(`^[A-Za-z0-9][\w.-]*$`)
-var validVersion = regexp.MustCompile(`^v?\d+(\.\d+){0,2}(-[0-9A-Za-z.-]+)?(\+[0-9A-Za-z.-]+)?$`)
+var part = `(0|[1-9][0-9]*|[0-9]*[A-Za-z-][0-9A-Za-z-]*)`
+var validVersion = regexp.MustCompile(`^v?\d+(\.\d+){0,2}(-` + part + `(\.` + part + `)*)?(\+[0-9A-Za-z-]+(\.[0-9A-Za-z-]+)*)?$`)
 
 // route says what a request is about.
 func route(call arguments) (int, any) {
@@ -70,8 +71,9 @@ func inspect(call arguments) (int, any) {
 	if err := json.Unmarshal(found[0].Yaml, &chart); err != nil {
 		return 400, object{"reason": "Chart.yaml has a value of the wrong type: " + err.Error()}
 	}
-	if !validName.MatchString(chart.Name) || !validVersion.MatchString(chart.Version) {
-		return 400, object{"reason": "Chart.yaml needs a valid name and a semantic version"}
+	validType := slices.Contains([]string{"", "application", "library"}, chart.Type)
+	if !validType || !validName.MatchString(chart.Name) || !validVersion.MatchString(chart.Version) {
+		return 400, object{"reason": "Chart.yaml needs a valid name and type, and a semantic version"}
 	}
 	name := chart.Name + "-" + chart.Version + ".tgz"
 	if call.Request.Method == "PUT" && call.Request.Path != name {

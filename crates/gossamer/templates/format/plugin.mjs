@@ -9,7 +9,8 @@ import { json } from "node:stream/consumers";
 /** @typedef {(call: Arguments) => [status: number, result: unknown]} FormatFunction */
 
 const NAME = /^[A-Za-z0-9][\w.-]*$/;
-const VERSION = /^v?\d+(\.\d+){0,2}(?<pre>-[0-9A-Za-z.-]+)?(\+[0-9A-Za-z.-]+)?$/;
+const PART = "(0|[1-9][0-9]*|[0-9]*[A-Za-z-][0-9A-Za-z-]*)";
+const VERSION = new RegExp(`^v?[0-9]+([.][0-9]+){0,2}(?<pre>-${PART}([.]${PART})*)?([+][0-9A-Za-z-]+([.][0-9A-Za-z-]+)*)?$`);
 
 // What the index has of Chart.yaml. One value of another type would make helm reject the whole index.
 const TEXTS = ["apiVersion", "name", "version", "appVersion", "kubeVersion", "description", "type", "home", "icon"];
@@ -45,8 +46,9 @@ function inspect({ request, body }) {
   const wrong = Object.keys(chart).find((key) => !hasItsType(key, chart[key]));
   if (wrong) return [400, { reason: `Chart.yaml has a value of the wrong type: ${wrong}` }];
   const version = VERSION.exec(String(chart.version));
-  if (!version || !NAME.test(String(chart.name ?? ""))) {
-    return [400, { reason: "Chart.yaml needs a valid name and a semantic version" }];
+  const hasType = ["", "application", "library"].includes(String(chart.type ?? ""));
+  if (!version || !hasType || !NAME.test(String(chart.name ?? ""))) {
+    return [400, { reason: "Chart.yaml needs a valid name and type, and a semantic version" }];
   }
   const name = `${chart.name}-${chart.version}.tgz`;
   if (request.method === "PUT" && request.path !== name) {

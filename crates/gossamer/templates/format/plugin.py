@@ -10,7 +10,8 @@ from typing import Any
 Json = dict[str, Any]
 
 NAME = r"[A-Za-z0-9][A-Za-z0-9._-]*"
-VERSION = r"v?[0-9]+(\.[0-9]+){0,2}(?P<pre>-[0-9A-Za-z.-]+)?(\+[0-9A-Za-z.-]+)?"
+PART = "(0|[1-9][0-9]*|[0-9]*[A-Za-z-][0-9A-Za-z-]*)"
+VERSION = rf"v?[0-9]+(\.[0-9]+){{0,2}}(?P<pre>-{PART}(\.{PART})*)?(\+[0-9A-Za-z-]+(\.[0-9A-Za-z-]+)*)?"
 
 # What the index has of Chart.yaml. One value of another type would make helm reject the whole index.
 TEXTS = ["apiVersion", "name", "version", "appVersion", "kubeVersion", "description", "type", "home", "icon"]
@@ -44,8 +45,9 @@ def inspect(request: Json, body: Json) -> object:
         if not isinstance(value, TYPES[key]) or not all(isinstance(item, str) for item in items):
             raise Refusal(400, f"Chart.yaml has a value of the wrong type: {key}")
     version = re.fullmatch(VERSION, chart.get("version", ""))
-    if not version or not re.fullmatch(NAME, chart.get("name", "")):
-        raise Refusal(400, "Chart.yaml needs a valid name and a semantic version")
+    has_type = chart.get("type", "") in ("", "application", "library")
+    if not version or not has_type or not re.fullmatch(NAME, chart.get("name", "")):
+        raise Refusal(400, "Chart.yaml needs a valid name and type, and a semantic version")
     name = f"{chart['name']}-{chart['version']}.tgz"
     if request["method"] == "PUT" and request["path"] != name:
         raise Refusal(400, f"by its Chart.yaml, this file is {name}")

@@ -40,6 +40,7 @@ fn the_page_works_and_own_suites_stay_consistent() {
     world.sh("cp etc/keyrings/team.asc etc/trusted.gpg.d");
     uploads_switch_all_documents_together(&world);
     bad_uploads_leave_nothing(&world);
+    a_restored_suite_is_newer_than_the_lost_one(&world);
 
     world.sh("gossamer repo promote apt/team apt/live demo@1.0; gossamer package delete apt/team demo");
     world.refuses("push --suite new $(deb demo 1.0)", "other content");
@@ -70,6 +71,15 @@ fn uploads_switch_all_documents_together(world: &World) {
         world.sh("status dists/stable/InRelease -H Authorization:; status dists/none/InRelease"),
         "401 404"
     );
+}
+
+fn a_restored_suite_is_newer_than_the_lost_one(world: &World) {
+    let said = world.sh(r#"url=${url%team}lost; gossamer push apt --repo lost demo_1.0_all.deb >&2; client "deb $url stable main"
+        gossamer backup saved --config core.toml >&2
+        gossamer push apt --repo lost demo_1.1_all.deb >&2 & apt-get update >&2; wait $!; apt-get update >&2; versions demo
+        gossamer repo delete artifacts/apt/lost --yes >&2; gossamer restore saved --repository artifacts/apt/lost >&2
+        apt-get update >&2; versions demo"#);
+    assert_eq!(said, "1.1 1.0\n1.0");
 }
 
 fn bad_uploads_leave_nothing(world: &World) {
@@ -113,14 +123,25 @@ fn an_upstream_passes_with_its_signature_and_its_packages_are_checked() {
     world.sh(
         "(cd www/debian/pool; rm changed*; deb young 2); archive; apt-get update; apt-get download young=2",
     );
+    world.sh("for name in Contents-all dep11/Components-all.yml; do get dists/trixie/main/$name | grep listed; done");
+    world.refuses("sed -i s/listed/LISTED/ www/debian/dists/trixie/main/Contents-amd64; get dists/trixie/main/Contents-amd64", "does not match");
     let hidden = "status dists/stable/main/i18n/Translation-en; status dists/trixie/main/binary-amd64/Packages.diff/Index";
     assert_eq!(world.sh(hidden), "404 404");
     let asked = world.read("mirror.log");
     assert!(["own_", "acme", "stable", ".diff"].iter().all(|name| !asked.contains(name)), "{asked}");
 
-    for outage in ["echo '<html>Sign in</html>' >www/debian/dists/trixie/InRelease", "touch www/down"] {
+    for outage in [
+        "echo '<html>Sign in</html>' >www/debian/dists/trixie/InRelease",
+        "rm www/debian/dists/trixie/InRelease",
+        "touch www/down",
+    ] {
         world.sh(&format!("{outage}; rm other*.deb; {client}; apt-get download other"));
     }
+    world.refuses(
+        &format!("echo 'Acquire::Max-ValidTime 1;' >etc/apt.conf.d/short; sleep 2; {client}"),
+        "is expired",
+    );
+    world.sh("rm etc/apt.conf.d/short");
     assert_eq!(world.sh("status pool/unfetched_2+b~1_all.deb; status dists/sid/InRelease"), "502 502");
     flat_repositories_pass(&world);
 }

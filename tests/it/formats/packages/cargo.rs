@@ -107,6 +107,10 @@ fn cargo_publishes_builds_searches_and_yanks() {
         source(&world, name, version, "");
         world.refuses(&publish(&format!("{name}-{version}")), cause);
     }
+    world.sh("gossamer repo promote cargo/team cargo/live acme_parser; gossamer repo snapshot cargo/live cargo/frozen");
+    let lines =
+        |repository: &str| world.get(&format!("/artifacts/cargo/{repository}/{}", index("acme_parser")));
+    assert_eq!(lines("frozen"), lines("team"));
     rights_are_checked(&world);
     bad_archives_leave_nothing(&world);
 }
@@ -166,6 +170,7 @@ fn cargo_gets_public_crates_through_the_repository() {
     assert!(log.lines().all(|line| line.contains("\"gossamer") && !line.contains("/api/")), "{log}");
 
     young_versions_are_withheld(&world);
+    an_index_may_be_on_another_host_whose_api_refuses(&world);
     own_names_stay_here(&world);
 
     mirror(&world, "Changed", "1.0.0+a", Some(OLD));
@@ -220,4 +225,19 @@ fn own_names_stay_here(world: &World) {
     assert_eq!(world.read("mirror.log"), "");
     world.sh("gossamer repo set cargo/team --merge in_house");
     assert_eq!(versions(world, "in-house"), ["1.0.0", "9.0.0"]);
+}
+
+fn an_index_may_be_on_another_host_whose_api_refuses(world: &World) {
+    let config = world
+        .read("www/index/config.json")
+        .replace("https://mirror.example.org\"", "http://127.0.0.1:8000\"");
+    let server = format!(
+        "server {{ listen 127.0.0.1:8000; root www; location /api {{ return 403; }}
+        location /index/config.json {{ return 200 '{config}'; }} }}"
+    );
+    world.sh("rm nginx.pid");
+    let _nginx = world.nginx(super::HOST, &server);
+    world.sh("gossamer repo set cargo/split --upstream http://127.0.0.1:8000/index --minimum-age 3d");
+    let status = |version| world.status("", &download("other", version).replace("team", "split"));
+    assert_eq!(["1.0.0", "1.3.0"].map(status), ["200", "403"]);
 }

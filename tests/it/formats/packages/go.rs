@@ -60,6 +60,9 @@ fn every_kind_of_version_resolves(world: &World) {
     assert_eq!(list("-versions example.org/acme/Big/v2"), "Big/v2 v2.9.0 v2.10.0 v2.11.0-RC.1");
     assert_eq!(list("example.org/acme/tip@0123456"), format!("tip {PSEUDO}"));
     assert!(list("-f {{.Time}} example.org/acme/Big/v2@v2.11.0-RC.1").starts_with("20"));
+    world.sh("gossamer repo keep go/team 1; gossamer repo promote go/team go/live; gossamer repo snapshot go/live go/frozen
+        forget; GOPROXY=${REPO%team}frozen go -C app get example.org/acme/greet");
+    assert_eq!(list("example.org/acme/greet"), "greet v1.0.0");
     world.refuses("push v1.0.0 greet", "409");
     world.refuses("get example.org/acme/none/@v/list", "404");
 }
@@ -93,6 +96,7 @@ fn what_go_could_not_install_is_refused(world: &World) {
         ("z.close(); os.truncate('bad.zip', 100)", "cut off"),
         ("z.writestr(p + 'zeros', bytes(160 << 20))", "inflates too much"),
         ("z.writestr(p + 'LICENSE', bytes(17 << 20))", "16 MiB"),
+        ("z.writestr(p + 'go.mod', bytes(17 << 20))", "16 MiB"),
         ("z.writestr('example.org/', '')", "is not below"),
         ("z.writestr(p + 'a.go', 'again')", "twice"),
         ("z.filelist[0].external_attr = 0o120777 << 16", "symbolic link"),
@@ -147,7 +151,10 @@ fn young_and_backdated_versions_are_withheld(world: &World) {
     assert_eq!(world.sh(list), "v1.0.0");
     assert_eq!(world.sh("get example.com/young/@latest | jq -r .Version"), "v1.0.0");
     world.refuses("go -C app get example.com/young@v1.1.0", "minimum age");
-    world.refuses("get example.com/young/@v/v1.2.0.zip", "minimum age");
+    world.refuses("gossamer package purge go/team; get example.com/young/@v/v1.2.0.zip", "minimum age");
+    let chain = "GOPROXY=$REPO,https://mirror.example.org/go go list -m";
+    world.refuses(&format!("{chain} example.com/young@v1.1.0"), "minimum age");
+    world.sh(&format!("REPO=${{REPO%team}}empty; {chain} example.com/young@v1.0.0"));
     world.sh("settings --age-exception example.com/young@v1.2.0; go -C app get example.com/young@v1.2.0");
     world.sh("settings --option time=commit");
     assert_eq!(world.sh(list), "v1.0.0\nv1.1.0\nv1.2.0");
@@ -186,6 +193,8 @@ fn an_upstream_may_compress_and_lack_a_database(world: &World) {
     world.sh("rm nginx.pid");
     let _nginx = world.nginx(HOST, server);
     world.sh("gossamer repo set go/plain --upstream http://127.0.0.1:8000/go/
-        forget; GOSUMDB=off GOPROXY=${REPO%team}plain go -C app get example.com/Public");
+        forget; GOSUMDB=off GOPROXY=${REPO%team}plain go -C app get example.com/Public
+        gossamer repo set go/plain --option sumdb=sum.example.org --option sumdb_url=https://mirror.example.org/go/sumdb/sum.example.org
+        forget; GOPROXY=${REPO%team}plain go -C app get example.com/Public");
     assert!(world.read("app/go.mod").contains("example.com/Public v1.10.0"));
 }

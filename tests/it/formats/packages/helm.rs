@@ -87,12 +87,14 @@ fn make_charts(world: &World) {
         "appVersion: 1.10\r\ndescription: 'Café \"<b>\" 🙂'\r\nkeywords: [http, 2]\r\nhome:\r\n",
     );
     world.chart("web", "2.0.0-rc.1+b7", "appVersion: 1.0");
-    world.chart("constructor", "v1.0.0", "deprecated: true");
+    world.chart("constructor", "v1.01", "deprecated: true");
     world.sh("mkdir good; cp *.tgz good");
     world.chart("typed", "1.0.0", "keywords: [[a]]");
     world.chart("broken", "1.0.0", "home: [");
+    world.chart("padded", "1.0.0-01", "");
+    world.chart("odd", "1.0.0", "type: foo");
     world.chart("unversioned", "latest", "");
-    world.chart("constructor", "v1.0.0", "description: changed");
+    world.chart("constructor", "v1.01", "description: changed");
     world.sh("head -c -1 web-1.9.0.tgz >cut.tgz; cp web-1.9.0.tgz liar-1.9.0.tgz; tar czf two.tgz web typed; tar czf none.tgz env
         tar czf twice.tgz web web; tar cf plain.tgz web; tar czPf out.tgz web/../env
         head -c 1M /dev/zero | gzip >zeros; cat web-1.9.0.tgz $(yes zeros | head -200) >endless.tgz");
@@ -101,7 +103,7 @@ fn make_charts(world: &World) {
 /// Uploads the good charts at once, and then the bad ones. Returns the index without its times.
 fn publish(world: &World, repository: &str) -> String {
     let url = format!("{CHARTS}/{repository}");
-    world.sh(&format!("ls good/web* | xargs -P3 -I% {CURL} -T % {url}/; {CURL} --data-binary @good/constructor-v1.0.0.tgz {url}/api/charts"));
+    world.sh(&format!("ls good/web* | xargs -P3 -I% {CURL} -T % {url}/; {CURL} --data-binary @good/constructor-v1.01.tgz {url}/api/charts"));
     for (file, cause) in [
         ("cut", "cut off"),
         ("endless", "inflates too much"),
@@ -111,10 +113,12 @@ fn publish(world: &World, repository: &str) -> String {
         ("two", "one directory"),
         ("none", "one directory"),
         ("twice", "Chart.yaml"),
+        ("odd-1.0.0", "name and type"),
+        ("padded-1.0.0-01", "semantic version"),
         ("typed-1.0.0", "Chart.yaml"),
         ("broken-1.0.0", "invalid"),
         ("unversioned-latest", "semantic version"),
-        ("constructor-v1.0.0", "409"),
+        ("constructor-v1.01", "409"),
     ] {
         world.refuses(&format!("{CURL} -T {file}.tgz {url}/"), cause);
     }
@@ -130,7 +134,7 @@ fn found(world: &World, repository: &str) -> String {
 fn helm_finds_and_fetches(world: &World) {
     world.refuses(&format!("helm repo add team {CHARTS}/team"), "401");
     world.refuses(&format!("curl -fsS -u bob:a-long-password -T web-1.9.0.tgz {CHARTS}/other/"), "403");
-    assert_eq!(found(world, "team"), "v1.0.0/ 2.0.0-rc.1+b7/1.0 1.10.0/1.10 1.9.0/1234e567");
+    assert_eq!(found(world, "team"), "v1.01/ 2.0.0-rc.1+b7/1.0 1.10.0/1.10 1.9.0/1234e567");
     world.sh("mkdir got; helm pull team/web --devel -d got; cmp got/* web-2.0.0-rc.1+b7.tgz");
     world.chart(
         "shop",
@@ -155,7 +159,7 @@ fn charts_are_promoted_frozen_and_retired(world: &World) {
         gossamer repo promote charts/team charts/stable web@1.10.0; gossamer repo keep charts/team 1");
     world.refuses(&format!("{CURL} -T web-1.10.0.tgz {CHARTS}/frozen/"), "snapshot");
     assert_eq!(found(world, "frozen"), "1.9.0/1234e567");
-    assert_eq!(found(world, "team"), "v1.0.0/ 2.0.0-rc.1+b7/1.0 1.10.0/1.10");
+    assert_eq!(found(world, "team"), "v1.01/ 2.0.0-rc.1+b7/1.0 1.10.0/1.10");
     world.chart("web", "1.11.0", "");
     world.sh(&format!("{CURL} -T web-1.11.0.tgz {CHARTS}/team/"));
     world.eventually(&format!(

@@ -102,12 +102,31 @@ fn versions_are_promoted_frozen_trimmed_found_and_restored() {
         "app"
     );
 
+    retention_and_promotion_change_no_version(&world);
     world.sh("gossamer backup saved --config core.toml; gossamer repo delete artifacts/npm/stable --yes");
     world.refuses("get stable/app", "404");
     world.sh(
         "gossamer restore saved --repository artifacts/npm/stable; get stable/app/-/app-1.9.0.tgz | tar -tz",
     );
     assert_eq!(world.sh("versions stable/app"), "1.8.0 1.9.0 1.10.0");
+}
+
+fn retention_and_promotion_change_no_version(world: &World) {
+    world.refuses("publish test app 1.8.0 other old", "cannot be used again");
+    let promote = |rest: &str| format!("gossamer repo promote npm/stable npm/{rest} 2>&1");
+    world.sh(r#"get stable/app -X PUT -d '{"versions": {"1.10.0": {"deprecated": "no"}}}'"#);
+    let said = world.sh(&promote("test"));
+    for warning in ["app@1.8.0 was deleted", "app@1.10.0 keeps its other state", "latest stays at 1.11.0"] {
+        assert!(said.contains(warning), "{said}");
+    }
+    world.refuses(&promote("test app@1.8.0"), "not among the 2 highest");
+    world.sh(&format!("gossamer repo keep npm/test 9; {}", promote("test app@1.8.0")));
+    assert_eq!(
+        world.sh("versions test/app; get test/app/latest | jq -r .version"),
+        "1.2.0 1.8.0 1.10.0 1.11.0\n1.11.0"
+    );
+    world.sh("gossamer repo keep npm/test 2");
+    assert_eq!(world.sh("versions test/app"), "1.2.0 1.10.0 1.11.0");
 }
 
 #[test]
@@ -134,8 +153,8 @@ fn a_refusal_leaves_nothing_and_rights_and_quotas_hold() {
     world.refuses("gossamer repo set npm/team --reserve app@1", "only whole packages");
     // The most that fitted beside the plugins of 0.1.0.
     let agent = |own: u8| format!("admin token create --agent '*' --media-types $(seq -s, -f a/b%g {own})");
-    world.sh(&agent(21));
-    world.refuses(&agent(22), "at most 32");
+    world.sh(&agent(22));
+    world.refuses(&agent(23), "at most 32");
 }
 
 #[test]
@@ -178,9 +197,21 @@ fn names_and_ages_hold_for_what_was_fetched_before_and_in_an_outage() {
 
 #[test]
 fn an_unreliable_upstream_costs_time_and_nothing_else() {
-    let Some(mut world) = world("").map(with_plugin) else { return };
+    let Some(world) = world("") else { return };
+    world.sh("echo default login a password b >netrc; chmod 600 netrc; echo export GOSSAMER_NETRC=$HOME/netrc >>env");
+    let mut world = with_plugin(world);
     world.processes.push(world.listen("web", 8000, "python3 -m http.server -b 127.0.0.1 -d www 8000"));
     world.processes.push(world.unreliable("http://127.0.0.1:8000"));
+    world.write("rules", "/slow-1 22s");
+    world.sh(&format!(
+        "gossamer repo set npm/slow --upstream {UNRELIABLE}/npm/; FILES={UNRELIABLE}; offer slow 1.0.0:1"
+    ));
+    let _slow = world.start(
+        super::HOST,
+        "slow.log",
+        ". ./env; get slow/slow/-/slow-1.0.0.tgz -o slow.tgz -w '%{url_effective}'",
+    );
+    world.eventually("grep slow-1 unreliable.log");
     world.write("seed", "1");
     world.sh(&format!(
         "gossamer repo set npm/team --upstream {UNRELIABLE}/npm/ --refresh 0s; FILES={UNRELIABLE}
@@ -190,6 +221,57 @@ fn an_unreliable_upstream_costs_time_and_nothing_else() {
     assert_eq!(world.sh("versions team/a"), "1.0.0 2.0.0");
     world.sh("get team/b/-/b-1.0.0.tgz | tar -tz");
     world.refuses("get team/b/-/b-2.0.0.tgz", "does not match its sha1");
+    indexes_stay_true_to_what_was_fetched(&world);
+    only_not_found_is_a_miss(&world);
+    time_releases_a_version(&world);
     world.write("rules", "/npm/c 600s");
     assert_eq!(world.sh("versions team/c"), "1.0.0 2.0.0");
+
+    world.sh("offer elsewhere 1.0.0:1; get team/elsewhere/-/elsewhere-1.0.0.tgz | tar -tz");
+    assert_eq!(world.sh("cut -d' ' -f3 mirror.log"), "-", "another host gets no login");
+    assert_eq!(world.sh("grep ^GET unreliable.log | cut -d' ' -f4,5 | sort -u"), "Basic YTpi");
+    world.eventually("grep waited= slow.log && cmp slow.tgz www/slow-1.0.0.tgz");
+}
+
+fn indexes_stay_true_to_what_was_fetched(world: &World) {
+    let sums = "get team/d/1.0.0 | jq -r .dist.shasum; get team/d/-/d-1.0.0.tgz | sha1sum | cut -c-40";
+    let first = world.sh(sums);
+    let new = world.sh("pack d 1.0.0 other | tee www/d-1.0.0.tgz | sha1sum | cut -c-40");
+    world.sh(&format!("sed -i s/{first:.40}/{new}/ www/npm/d"));
+    assert_eq!(world.sh(sums), first);
+    world.refuses("admin doctor", "the upstream has changed it");
+    world.sh("gossamer package purge npm/team d");
+    assert_eq!(world.sh(sums), format!("{new}\n{new}"));
+    assert_eq!(world.sh("rm www/npm/d; versions team/d"), "1.0.0 2.0.0");
+    world.refuses("gossamer package purge npm/team d; get team/d", "404");
+    world.refuses("cp www/npm/e www/npm/E; get team/E", "no packument of E");
+}
+
+fn only_not_found_is_a_miss(world: &World) {
+    for (theirs, ours) in [(410, 404), (451, 404), (401, 502), (429, 502)] {
+        world.write("rules", format!("/npm/new {theirs}"));
+        world.refuses("get team/new", &format!("error: {ours}"));
+    }
+    world.refuses(r#"get team/-/npm/v1/security/advisories/bulk -d '{"e": ["1.0.0"]}'"#, "error: 502");
+    world.refuses("rm rules; gossamer repo set npm/team --refresh 1s; get team/new", "404");
+    world.sh("offer new 1.0.0:1");
+    world.eventually("get team/new");
+}
+
+fn time_releases_a_version(world: &World) {
+    let forget = |name: &str| format!("jq 'del(.time)' www/npm/{name} >bare; mv bare www/npm/{name}");
+    world.sh(&format!(
+        "gossamer repo set npm/team --refresh 0s --minimum-age 1h; offer g 1.0.0:1; {}; {}",
+        forget("e"),
+        forget("g")
+    ));
+    assert_eq!(world.sh("versions team/e"), "1.0.0 2.0.0");
+    let refusal = "get team/g | grep -o 'until [0-9TZ:-]*'";
+    let until = world.sh(refusal);
+    assert_eq!(world.sh(&format!("sleep 1; gossamer package purge npm/team g >&2; {refusal}")), until);
+    assert_eq!(world.sh("offer g 1.0.0:1; versions team/g"), "1.0.0");
+    world.sh(
+        "gossamer repo set npm/team --minimum-age 3s; get team/g --etag-save etag; offer g 1.0.0:1 2.0.0:0",
+    );
+    world.eventually("get team/g --etag-compare etag | grep -F g-2.0.0");
 }

@@ -158,9 +158,11 @@ fn files_are_checked_and_metadata_is_derived() {
 
     world.sh(
         "for build in 1-linux 2-mac 3-mac; do put g/a/3-SNAPSHOT/a-3-20260101.120000-$build.jar <a.jar; done
-        deploy g a 3-rc1; gossamer repo keep maven/team 1",
+        put g/a/2/a-2.jar <a.jar; echo signed | put g/a/2/a-2.jar.asc; deploy g a 2.1; deploy g a 3-rc1; gossamer repo keep maven/team 1",
     );
-    assert_eq!(listed(&world, "g/a", "version"), "2 3-rc1 3-SNAPSHOT");
+    assert_eq!(listed(&world, "g/a", "version"), "2 2.1 3-rc1 3-SNAPSHOT", "2.1 lacks its jar");
+    assert_eq!(world.sh("get g/a/2/a-2.jar.asc"), "signed");
+    world.refuses("deploy g a 1.5", "not among the 1 highest");
     assert_eq!(listed(&world, "g/a/3-SNAPSHOT", "value"), "3-20260101.120000-1 3-20260101.120000-3");
     world.refuses("get g/a/3-SNAPSHOT/a-3-20260101.120000-2-mac.jar", "404");
     world.sh("gossamer package delete maven/team g:a@3-SNAPSHOT");
@@ -217,4 +219,24 @@ fn an_upstream_is_verified_filtered_and_outlived() {
     }
     world.refuses("get g/new/1/new-1.pom", "error: 50");
     world.sh("gossamer repo set maven/team --age-exception g:a@2; get g/a/2/a-2.pom");
+    an_upstream_may_lack_head_dates_and_sha1(&world);
+}
+
+fn an_upstream_may_lack_head_dates_and_sha1(world: &World) {
+    let server = "server { listen 127.0.0.1:8000; root www; if ($request_method = HEAD) { return 403; }
+        location /maven2/g/a/2/ { add_header Last-Modified ''; } }";
+    world.sh("rm nginx.pid");
+    let _nginx = world.nginx(super::HOST, server);
+    world.sh("gossamer repo set maven/team --upstream http://127.0.0.1:8000/maven2; gossamer repo set maven/team --remove --age-exception g:a@2");
+    assert_eq!(listed(world, "g/a", "version"), "1");
+    world.sh("sleep 2; gossamer repo set maven/team --minimum-age 2s; get g/a/2/a-2.pom");
+    for sum in ["md5", "sha256", "sha512"] {
+        let file = format!("g/a/1/a-1-{sum}.txt");
+        let state = format!("{sum}sum www/maven2/{file} >www/maven2/{file}.{sum}");
+        world.refuses(
+            &format!("echo a >www/maven2/{file}; {state}; echo b >www/maven2/{file}; get {file}"),
+            sum,
+        );
+        assert_eq!(world.sh(&format!("{state}; get {file}")), "b");
+    }
 }

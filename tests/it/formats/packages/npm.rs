@@ -116,6 +116,7 @@ fn guards_against_the_upstream(world: &World) {
     world.refuses("ask ms/2.0.0", "minimum age");
     world.sh("gossamer repo set npm/team --age-exception ms@2.0.0 --refresh 0s; cp www/ms-1.0.0.tgz www/ms-2.0.0.tgz");
     assert_eq!(document(world, "ms/latest")["version"], "2.0.0");
+    world.sh("package wary wary 1.0.0; cd wary; pnpm_config_minimum_release_age=1440 pnpm add ms; grep ms@1.0.0 pnpm-lock.yaml");
     world.refuses("ask ms/-/ms-2.0.0.tgz", "502");
 
     world.write("www/npm/-/npm/v1/keys", r#"{"keys": []}"#);
@@ -166,6 +167,7 @@ fn every_client_publishes_installs_from_verdaccio_and_audits() {
         ));
         assert_eq!(said, "@acme/pnpm 1.0.0\n@acme/yarn 1.0.0\n@acme/berry 1.0.0\n1000", "{client}");
     }
+    world.sh("mkdir offline; cd app-yarn; rm -r node_modules; YARN_YARN_OFFLINE_MIRROR=$HOME/offline yarn --cache-folder empty; test -s ~/offline/@acme-yarn-1.0.0.tgz");
     assert!(!world.read("app-berry/yarn.lock").contains("__archiveUrl"));
     audits(&world);
     logs_in(&world);

@@ -79,6 +79,15 @@ fn a_young_file_is_withheld_from_pip_even_if_it_was_fetched_before() {
     world.sh("echo '<p>' >>www/acme-core/index.html");
     assert!(page(&world, "acme-core").contains("9.0") && status(&world, OLD) == "200");
     assert_eq!(world.read("mirror.log").matches(".whl ").count(), 3);
+
+    // The page keeps the hash of the stored bytes, and its change does not stop a restore.
+    world.eventually(&format!("{} | grep file.package", layers("other.upstream")));
+    let hash =
+        world.sh(&format!("gossamer backup saved --config core.toml >&2; sha256sum www/{OLD} | cut -c-64"));
+    world.sh("sed -Ei 's/[0-9a-f]([0-9a-f]{63})/\\10/g' www/other/index.html; echo >>www/other/index.html");
+    assert!(page(&world, "other").contains(&hash));
+    world.refuses("GOSSAMER_TOKEN_FILE=admin.token gossamer doctor", "the upstream has changed it");
+    world.sh("gossamer restore saved --repository artifacts/pypi/team");
 }
 
 #[test]
@@ -112,6 +121,9 @@ fn a_reserved_name_never_reaches_the_upstream_and_can_be_published_searched_and_
     );
     world.refuses("gossamer package delete pypi/team acme-core@3 --forget", "not found");
     world.sh("gossamer repo set pypi/team --remove --reserve 'Acme_*'; gossamer package delete pypi/team acme-core");
+    assert_eq!(status(&world, public), "404");
+    world.sh("gossamer backup saved --config core.toml; gossamer repo delete artifacts/pypi/team --yes
+        gossamer restore saved --repository artifacts/pypi/team");
     assert_eq!(status(&world, public), "404");
     world.sh("gossamer package delete pypi/team acme-core --forget");
     assert_eq!(status(&world, public), "200");

@@ -144,7 +144,8 @@ fn one_admission_rule_covers_own_and_fetched_packages_of_every_format() {
         "output := deny(\"is unwanted\") if {\ninput.access.artifact.package.version == \"9.0.0\"\n} else :=";
     world.write("admission.rego", EXAMPLE.replacen("output :=", pushes, 1));
     let blocked = r#"{"own": ["2.0.0"], "other": ["2.0.0"]}"#;
-    world.write("admission.json", format!(r#"{{"blocked": {{"npm": {blocked}, "pypi": {blocked}}}}}"#));
+    let capitals = blocked.to_uppercase();
+    world.write("admission.json", format!(r#"{{"blocked": {{"npm": {blocked}, "pypi": {capitals}}}}}"#));
     let settings = "admission = { policy = 'admission.rego', data = 'admission.json' }";
     let world = world.with_packages(settings, &["npm", "pypi"]);
     use_registry(&world, &format!("{URL}/artifacts"));
@@ -177,5 +178,41 @@ fn one_admission_rule_covers_own_and_fetched_packages_of_every_format() {
         world.refuses(&format!("pip install -i {index} {name}=={version}"), "403");
         shows(&world, &format!("curl -s {index}/{name}/{name}-{version}-py3-none-any.whl"), &[&reason]);
     }
-    world.sh("gossamer package delete npm/team own@2.0.0");
+    // With rules, pypi itself serves what it has fetched.
+    world.sh("gossamer package delete npm/team own@2.0.0; gossamer repo set pypi/team --minimum-age 1s");
+    shows(&world, &format!("curl -s {index}/other/other-2.0.0-py3-none-any.whl"), &["is blocked"]);
+}
+
+#[test]
+fn a_block_names_a_package_as_its_users_do() {
+    let Some(world) = World::new(&["nginx", "dpkg-deb"]) else { return };
+    world.write("admission.rego", EXAMPLE);
+    world.write(
+        "admission.json",
+        r#"{"blocked": {"cargo": {"My_Crate": ["1.0.0"]}, "maven": {"g:a": ["1-SNAPSHOT"]},
+            "go": {"example.org/A": ["v1.0.0"]}, "apt": {"demo": ["1:1.0"]}}}"#,
+    );
+    let settings = "admission = { policy = 'admission.rego', data = 'admission.json' }";
+    let world = world.with_packages(settings, &["cargo", "maven", "go", "apt"]);
+    world.write("module/go.mod", "module example.org/A\n");
+    world.write("My_Crate-1.0.0+b/Cargo.toml", "[package]\nname = 'My_Crate'\nversion = '1.0.0+b'");
+    world.write("apt.sh", include_str!("apt/functions.sh"));
+    world.sh("tar czf crate My_Crate-*; . ./apt.sh; push $(deb demo 1:1.0); gossamer push go --repo team --version v1.0.0 module");
+    let parts =
+        [br#"{"name": "My_Crate", "vers": "1.0.0+b"}"#.to_vec(), std::fs::read(world.path("crate")).unwrap()];
+    world.write(
+        "body",
+        parts.map(|part| [(part.len() as u32).to_le_bytes().to_vec(), part].concat()).concat(),
+    );
+    let curl = format!("curl -sS --fail-with-body -u x:$TOKEN {URL}/artifacts");
+    let build = "maven/team/g/a/1-SNAPSHOT/a-1-20260101.120000-1.txt";
+    world.sh(&format!("{curl}/cargo/team/api/v1/crates/new -T body; {curl}/{build} -T body"));
+    for path in [
+        build,
+        "cargo/team/api/v1/crates/My_Crate/1.0.0+b/download",
+        "go/team/example.org/%21a/@v/v1.0.0.zip",
+        "apt/team/pool/stable/-/main/demo/1/demo_1.0_all.deb",
+    ] {
+        world.refuses(&format!("{curl}/{path}"), "is blocked");
+    }
 }

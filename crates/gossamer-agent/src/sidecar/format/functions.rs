@@ -83,6 +83,10 @@ impl Format for ProgramFormat {
         self.caller.optional::<()>("check", &[argument("new", new)?, argument("present", present)?]).map(drop)
     }
 
+    fn unusable(&self, files: &[File]) -> Result<Vec<String>> {
+        Ok(self.caller.optional("unusable", &[argument("files", files)?])?.unwrap_or_default())
+    }
+
     fn check_options(&self, options: &BTreeMap<String, String>) -> Result<()> {
         self.caller.optional::<()>("check_options", &[argument("options", options)?]).map(drop)
     }

@@ -36,6 +36,15 @@ fn facts_beyond_what_the_registry_takes_come_back() {
     assert_eq!(table["a"].file.facts.as_str(), facts.as_str());
 }
 
+#[test]
+fn a_deletion_is_one_commit_as_far_as_the_registry_takes_it() {
+    let file = |number: u16| row::of_content(File::new(number.to_string(), "p", "1"), b"");
+    let mut table = BTreeMap::new();
+    apply(&mut table, of_upload(&Vec::from_iter((0..501).map(file)), &[]).unwrap());
+    let commits = of_deletion(table.values().collect(), false).unwrap().into_commits().unwrap();
+    assert_eq!(Vec::from_iter(commits.iter().map(Vec::len)), [1000, 2]);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::default() })]
 

@@ -32,7 +32,10 @@ impl Dates {
         for file in files.iter().filter(|file| !file.version.is_empty() && file.kind != Kind::Pointer) {
             let time = match file.published {
                 _ if authors_choose && is_late => Some(now),
-                Some(stated) if !authors_choose && stated <= now => continue,
+                Some(stated) if !authors_choose && stated <= now => {
+                    self.settle(file, Some(stated));
+                    continue;
+                }
                 stated => stated.map(|stated| stated.min(now)),
             };
             self.0.entry(key(file)).or_insert(Date {

@@ -106,13 +106,13 @@ impl Remote {
         Ok(Answer { is_same: etag.is_some() && known.1.etag.as_deref() == etag, ..known.1.clone() })
     }
 
-    async fn read(&self, fetch: &Fetch, etag: Option<&str>) -> Result<Answer> {
+    async fn begin(&self, method: Method, fetch: &Fetch, etag: Option<&str>) -> Result<Option<Response>> {
         let mut request = match &fetch.post {
             Some(json) => self
                 .request(Method::POST, &fetch.url)?
                 .header(header::CONTENT_TYPE, "application/json")
                 .body(json.clone()),
-            None => self.request(if fetch.head { Method::HEAD } else { Method::GET }, &fetch.url)?,
+            None => self.request(method, &fetch.url)?,
         };
         for (name, value) in [
             (header::ACCEPT, fetch.accept.as_deref()),
@@ -121,7 +121,17 @@ impl Remote {
         ] {
             request = value.into_iter().fold(request, |request, value| request.header(&name, value));
         }
-        let Some(answer) = self.send(request.timeout(ANSWER_MAX), false).await? else {
+        self.send(request.timeout(ANSWER_MAX), false).await
+    }
+
+    async fn read(&self, fetch: &Fetch, etag: Option<&str>) -> Result<Answer> {
+        let is_refusal = |answer: &Response| matches!(answer.status().as_u16(), 400 | 401 | 403 | 405 | 501);
+        let mut answer = self.begin(if fetch.head { Method::HEAD } else { Method::GET }, fetch, etag).await?;
+        // The URL of a bucket is signed for one method.
+        if fetch.head && answer.as_ref().is_some_and(is_refusal) {
+            answer = self.begin(Method::GET, fetch, etag).await?;
+        }
+        let Some(answer) = answer.filter(|answer| !(fetch.optional && is_refusal(answer))) else {
             return Ok(Answer::default());
         };
         if answer.status() == StatusCode::NOT_MODIFIED && etag.is_some() {
@@ -129,8 +139,11 @@ impl Remote {
         }
         let (headers, is_packed) =
             (answer.headers().clone(), is_packed(require_ok(&answer)?)? && !fetch.head);
-        let mut content =
-            gossamer_egress::read(answer, DOCUMENT_BYTES_MAX).await.map_err(|error| failed(&error))?;
+        let mut content = bytes::Bytes::new();
+        if !fetch.head {
+            content =
+                gossamer_egress::read(answer, DOCUMENT_BYTES_MAX).await.map_err(|error| failed(&error))?;
+        }
         if is_packed {
             content = functions::blocking(move || row::gunzip(&content, DOCUMENT_BYTES_MAX))
                 .await
@@ -155,7 +168,7 @@ impl Remote {
         } else {
             gossamer_egress::Fetch::BRIEF
         };
-        let client = host.proxy.client.for_repository(repository.as_str());
+        let client = host.proxy.client.for_repository(repository.as_str()).for_upstream(url);
         let answer = client.fetch(request, how).await.map_err(|error| failed(&error))?;
         if !has_checksum && url.scheme() == "https" && answer.url().scheme() != "https" {
             return Err(Error::new(

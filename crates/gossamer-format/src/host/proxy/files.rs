@@ -99,7 +99,14 @@ impl Remote {
         };
         let file = self.locate(download, listed).await.inspect_err(failure)?;
         self.require_age(&file, OffsetDateTime::now_utc())?;
-        let fetched = self.download(file).await;
+        let mut fetched = self.download(file).await;
+        if let Some(other) = &download.fallback
+            && fetched.as_ref().is_err_and(|error| error.status() == 404)
+            && self.kept(name).await?.is_some()
+            && self.open(&File::new(other, "", "")).await.is_err()
+        {
+            fetched = Err(super::vanished());
+        }
         self.record("files", name, fetched.as_ref().err());
         if is_listed_index && fetched.as_ref().is_err_and(|error| error.status() != 404) {
             host.proxy.revalidate(); // the upstream has probably changed since its listing was fetched
@@ -108,8 +115,7 @@ impl Remote {
         let validity = if file.kind == Kind::Mutable { validity } else { Duration::ZERO };
         let kept = self.keep(file, body, listing).await;
         // That a policy refuses a package is no fault.
-        let is_fault =
-            |error: &&Error| error.status() != 403 || error.to_string().starts_with("the quota of ");
+        let is_fault = |error: &&Error| error.status() != 403 || error.is_of_quota();
         self.record("storage", name, kept.as_ref().err().filter(is_fault));
         kept.map(|()| validity)
     }

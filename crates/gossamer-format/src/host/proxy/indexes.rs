@@ -116,7 +116,7 @@ impl Remote {
             blocking(move || Ok(serde_json::from_slice(&row::gunzip(&packed, STORED_BYTES_MAX)?)?)).await;
         let unreadable = |error| {
             Error::internal(format!(
-                "cannot read a stored index, which `gossamer package purge` deletes: {error}"
+                "cannot read a stored index, which `gossamer package purge` deletes if there is no minimum age: {error}"
             ))
         };
         Ok(Found { digest, index: self.remember(digest, index.map_err(unreadable)?), failure: None })
@@ -131,7 +131,13 @@ impl Remote {
         let _lock = host.permits.acquire(format!("index {repository} {name}"), 1).await;
         let _permit = host.permits.acquire(format!("indexes {repository}"), FETCHES_AT_ONCE).await;
         let last = self.last(name).await?;
-        let read = self.read_index(name, last.as_ref().map(|last| &*last.index)).await;
+        let mut read = self.read_index(name, package, last.as_ref().map(|last| &*last.index)).await;
+        if read.as_ref().is_err_and(|error| error.status() == 404)
+            && let Some(last) = &last
+            && self.has_fetched(package, &last.index).await?
+        {
+            read = Err(super::vanished());
+        }
         self.record("indexes", name, read.as_ref().err());
         let mut index = match (read?, &last) {
             (Some(index), _) => index,
@@ -160,7 +166,12 @@ impl Remote {
     }
 
     /// None if nothing has changed.
-    async fn read_index(&self, name: &str, last: Option<&UpstreamIndex>) -> Result<Option<UpstreamIndex>> {
+    async fn read_index(
+        &self,
+        name: &str,
+        package: &str,
+        last: Option<&UpstreamIndex>,
+    ) -> Result<Option<UpstreamIndex>> {
         let description = &self.0.host.description;
         let mut exchange = self.exchange();
         let reader = format!("{} {:?}", description.version, self.0.settings.revision);
@@ -177,8 +188,12 @@ impl Remote {
             }
         }
         let name = name.to_owned();
-        let files =
+        let mut files =
             self.ask(&mut exchange, move |format, upstream| format.upstream_index(&name, upstream)).await?;
+        if self.reconcile(package, &mut files, last).await? {
+            // So that a purge shows the new content.
+            exchange.requests.iter_mut().for_each(|(_, etag)| *etag = None);
+        }
         let mut dates = last.map(|last| last.dates.clone()).unwrap_or_default();
         if last.is_some_and(|last| last.options != exchange.upstream.options) {
             dates.reopen(description.authors_choose_times);
@@ -219,12 +234,12 @@ impl Remote {
     }
 
     pub(super) async fn stated_time(&self, file: &File) -> Result<Option<OffsetDateTime>> {
-        let file = file.clone();
+        let (is_needed, file) = (self.has_minimum_age(file), file.clone());
         match self
             .ask(&mut self.exchange(), move |format, upstream| format.upstream_time(&file, upstream))
             .await
         {
-            Err(error) if error.status() == 404 => Ok(None),
+            Err(error) if error.status() == 404 || !is_needed => Ok(None),
             result => result,
         }
     }

@@ -13,7 +13,7 @@ use crate::host::Shared;
 use crate::host::functions::blocking;
 use crate::host::row::{self, Row};
 use crate::host::store::{hashed, part};
-use crate::{Facts, File, Kind, Listing, Result};
+use crate::{Error, Facts, File, Kind, Listing, Result};
 
 /// Clients may still work with an earlier one.
 const EDITIONS_MAX: usize = 3;
@@ -23,16 +23,21 @@ struct Lines(Vec<u8>);
 impl Remote {
     /// The file as the newest listing has it. Its `group` changes when it has to be fetched again.
     pub(super) async fn listed(&self, name: &str) -> Result<Option<File>> {
+        let mut unnamed = None;
         for listing in self.listings("").await? {
             if name.starts_with(&listing.file.facts.parse::<String>()?)
                 && let Some(mut file) = self.lines(&listing).await?.find(name)?
             {
                 file.group =
                     file.checksums.values().next_back().cloned().unwrap_or_else(|| listing.manifest.hex());
-                return Ok(Some(file));
+                // The guards go by the package, which not every listing of a file knows.
+                if !file.package.is_empty() {
+                    return Ok(Some(file));
+                }
+                unnamed.get_or_insert(file);
             }
         }
-        Ok(None)
+        Ok(unnamed)
     }
 
     /// The newest first.
@@ -107,6 +112,9 @@ fn encode(files: &[File]) -> Result<(String, Bytes)> {
         }
         lines.extend(format!("\n{}\t", file.name).bytes());
         serde_json::to_writer(&mut lines, file)?;
+        if lines.len() > DOCUMENT_BYTES_MAX {
+            return Err(Error::new(502, "an index of the upstream names too many files"));
+        }
     }
     Ok((beginning.to_owned(), row::gzip(&lines)?.into()))
 }

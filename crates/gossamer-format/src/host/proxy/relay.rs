@@ -20,6 +20,7 @@ impl Shared {
         request: Arc<Request>,
         body: Body,
     ) -> Result<Document> {
+        let _permit = self.permits.acquire(format!("relays {repository}"), super::FETCHES_AT_ONCE).await;
         let body = read(&request, body).await?;
         let settings = self.settings(repository).await?;
         let url = settings.upstream.clone().unwrap_or_default();

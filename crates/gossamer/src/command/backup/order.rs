@@ -4,11 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gossamer_server::backup::SnapshotEntry;
 
-/// pypi writes these pages anew from the files, or fetches them again.
-const PAGE_TYPES: [&str; 2] = [
-    "application/vnd.gossamer.pypi.page.v1.config+json",
-    "application/vnd.gossamer.pypi.upstream.page.v1+json",
-];
+/// pypi writes these pages anew from the files.
+const PAGE_TYPE: &str = "application/vnd.gossamer.pypi.page.v1.config+json";
 
 /// The part that marks a plugin's repository as a snapshot.
 pub(super) const MARKS: &str = "gossamer.snapshot";
@@ -19,7 +16,7 @@ pub(super) enum Phase {
     /// Tells a plugin that this will be a snapshot, whose metadata it must not write.
     Begin,
     /// The metadata of a hosted yum repository, only if there is none. The plugin replaces it as packages arrive, and
-    /// learns from it whether it must sign. Likewise the indexes that a package format has kept of its upstream.
+    /// learns from it whether it must sign. Likewise what a package format has kept of its upstream.
     Generated,
     /// Keys must be there before packages.
     Settings,
@@ -40,19 +37,22 @@ pub(super) fn phases(entries: Vec<SnapshotEntry>) -> BTreeMap<Phase, Vec<Snapsho
         (part == MARKS || entry.tag.as_deref() == Some("sync")).then(|| owner.to_owned())
     });
     let copies = copies.collect();
+    let filled = entries.iter().filter(|entry| entry.tag.as_ref().is_some_and(|tag| tag != "simple"));
+    let filled = filled.map(|entry| entry.repository.clone()).collect();
     let mut phases = BTreeMap::<_, Vec<_>>::new();
     for entry in entries {
-        if let Some(phase) = phase(&entry, &copies) {
+        if let Some(phase) = phase(&entry, &copies, &filled) {
             phases.entry(phase).or_default().push(entry);
         }
     }
     phases
 }
 
-fn phase(entry: &SnapshotEntry, copies: &BTreeSet<String>) -> Option<Phase> {
+fn phase(entry: &SnapshotEntry, copies: &BTreeSet<String>, filled: &BTreeSet<String>) -> Option<Phase> {
     let plugin = entry.repository.strip_prefix("artifacts/").and_then(|path| path.split('/').next());
     let (owner, part) = entry.repository.rsplit_once('/').unwrap_or_default();
-    let is_page = entry.artifact_type.as_deref().is_some_and(|kind| PAGE_TYPES.contains(&kind));
+    let is_page = entry.artifact_type.as_deref() == Some(PAGE_TYPE);
+    let is_emptied = is_page && part != "simple.index" && !filled.contains(&entry.repository);
     // By the type, because a user's own plugin may have a format's name, and parts called alike.
     let of_format = |kind: &str| {
         plugin.is_some_and(|name| {
@@ -60,6 +60,8 @@ fn phase(entry: &SnapshotEntry, copies: &BTreeSet<String>) -> Option<Phase> {
         })
     };
     Some(match (plugin, part, entry.tag.as_deref()) {
+// Only its page keeps the name of a project without files from the upstream.
+(Some("pypi"), _, Some(_)) if is_emptied || part.ends_with(".upstream") => Phase::Generated,
         (Some("pypi"), ..) if is_page => return None,
         // The state of a sync, which begins anew.
         (Some("yum" | "ostree" | "mirror"), "repodata" | "settings", Some("sync")) => return None,
@@ -69,6 +71,7 @@ fn phase(entry: &SnapshotEntry, copies: &BTreeSet<String>) -> Option<Phase> {
         (Some(_), MARKS, Some("begun")) => Phase::Begin,
         (Some(_), MARKS, _) => Phase::Freeze,
         (_, "upstream.index", _) if of_format("index") => Phase::Generated,
+(_, "upstream", _) if of_format("upstream") => Phase::Generated,
         (_, "settings", _) if of_format("settings") => Phase::Index,
         (Some("pypi"), "simple.index", Some("upstream")) => Phase::Index,
         (Some("yum"), "repodata", Some("properties")) => Phase::Settings,

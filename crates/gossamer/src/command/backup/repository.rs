@@ -46,6 +46,9 @@ struct Report {
     kept: Vec<String>,
     conflicts: Vec<String>,
     failures: Vec<String>,
+    /// The files behind such tags, which are hashes.
+    #[serde(skip)]
+    files: BTreeMap<String, String>,
 }
 
 /// An entry, and what the core has in its place.
@@ -124,7 +127,10 @@ impl Restorer {
         for (phase, entries) in phases {
             let mut items = stream::iter(entries).map(|entry| self.look_up(entry)).buffered(AT_ONCE);
             while let Some(item) = items.try_next().await? {
-                if phase == Phase::Generated && item.found.is_some() {
+                if item.has_moved() {
+                    report.files.extend(self.file_name(&item.entry).map(|file| (name(&item.entry), file)));
+                }
+                if phase == Phase::Generated && item.has_moved() {
                     report.present += 1;
                 } else if !item.has_moved() || self.options.overwrite {
                     plan.entry(phase).or_default().push(item);
@@ -142,6 +148,15 @@ impl Restorer {
             indexes.retain(|item| !report.kept.iter().any(|kept| name(&item.entry) == format!("{kept}.sig")));
         }
         Ok(plan)
+    }
+
+    fn file_name(&self, entry: &SnapshotEntry) -> Option<String> {
+        let stored = self.snapshot.manifest(&entry.repository, entry.digest).ok()??;
+        let annotations = &stored.manifest.layers().first()?.annotations;
+        annotations
+            .get("org.opencontainers.image.title")
+            .filter(|_| entry.repository.starts_with("artifacts/"))
+            .cloned()
     }
 
     async fn look_up(&self, entry: SnapshotEntry) -> anyhow::Result<Item> {
@@ -267,8 +282,18 @@ impl Report {
     }
 
     fn print(&self, address: &str) {
-        let Self { snapshot, dry_run, repositories, restored, present, replaced, kept, conflicts, failures } =
-            self;
+        let Self {
+            snapshot,
+            dry_run,
+            repositories,
+            restored,
+            present,
+            replaced,
+            kept,
+            conflicts,
+            failures,
+            files,
+        } = self;
         if conflicts.is_empty() {
             let verb = if *dry_run { "Would restore" } else { "Restored" };
             println!(
@@ -279,7 +304,10 @@ impl Report {
         for (label, names) in
             [("replaced", replaced), ("kept", kept), ("changed", conflicts), ("failed", failures)]
         {
-            names.iter().for_each(|name| println!("{label}: {name}"));
+            for name in names {
+                println!("{label}: {name}");
+                files.get(name).iter().for_each(|file| println!("  the file {file:?}"));
+            }
         }
     }
 

@@ -50,8 +50,7 @@ fn check() -> Verdict {
         {
             warnings
                 .push(format!("{variable} is no setting of Gossamer, unless your own format has that name"));
-        }
-        if let Some(keys) = path(&variable) {
+        } else if let Some(keys) = path(&variable) {
             check_signing_keys(&keys).context(variable)?;
         }
     }

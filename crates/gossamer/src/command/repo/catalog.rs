@@ -92,7 +92,9 @@ pub(super) async fn delete(api: &Api, name: &str, is_confirmed: bool) -> anyhow:
     } else if parts.iter().any(|part| part.plugin().is_some()) {
         let repository = Managed::new(api, &format, name);
         if is_of_format(&repository).await {
-            repository.call(Method::DELETE, "", json!({})).await?;
+            let deleted = repository.call(Method::DELETE, "", json!({})).await;
+            deleted
+                .with_context(|| format!("cannot delete all of {name}; check its packages and settings"))?;
             return ensure_gone(api, name).await;
         }
     }

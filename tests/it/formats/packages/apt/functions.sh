@@ -32,7 +32,8 @@ deb() (
 archive() (
   cd www/debian || exit
   main=dists/trixie/main
-  mkdir -p $main/binary-amd64/Packages.diff $main/source $main/i18n
+  mkdir -p $main/binary-amd64/Packages.diff $main/source $main/i18n $main/dep11
+    echo listed | tee $main/Contents-all $main/Contents-amd64 >$main/dep11/Components-all.yml
   rm -f dists/trixie/*Release
   apt-ftparchive packages pool >$main/binary-amd64/Packages
   apt-ftparchive sources pool >$main/source/Sources

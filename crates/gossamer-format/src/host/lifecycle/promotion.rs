@@ -1,0 +1,188 @@
+//! Selects the versions of a promotion, and tells what it leaves different in the target.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures::future::BoxFuture;
+use gossamer_sdk::beskar::ApiError;
+use gossamer_sdk::files::calls::Naming;
+use gossamer_sdk::lifecycle::{Selection, Treatment};
+use gossamer_sdk::{Tag, TagEntry};
+
+use super::{retention, stored};
+use crate::host::row::Row;
+use crate::host::store::{Repository, Rows, query};
+use crate::host::{Shared, changes, functions};
+use crate::{Error, File, Format, Kind, Result, rules};
+
+const WARNINGS_MAX: usize = 10;
+
+/// The versions that a promotion copies.
+#[derive(Default)]
+pub(super) struct Versions {
+    tags: BTreeSet<Tag>,
+    matched: BTreeSet<String>,
+    /// Then what is no file goes along, such as a signature.
+    is_whole: bool,
+    warning: Option<String>,
+}
+
+/// One package of the source.
+#[derive(Default)]
+struct Package {
+    selected: Vec<File>,
+    /// The versions that the user has named as such.
+    named: BTreeSet<String>,
+    /// Those that are not selected.
+    pointers: Vec<File>,
+    warnings: BTreeSet<String>,
+}
+
+impl Shared {
+    /// Refuses what an upload to the target would be refused for.
+    pub(super) async fn select(
+        &self,
+        source: &Repository,
+        target: &Repository,
+        patterns: &[String],
+    ) -> Result<Versions> {
+        let mut versions = Versions { is_whole: patterns.is_empty(), ..Versions::default() };
+        let mut packages = BTreeMap::<_, Package>::new();
+        let mut visit = |Row { file, is_deleted, .. }| {
+            if is_deleted || file.package.is_empty() {
+                return;
+            }
+            let matching: Vec<_> =
+                patterns.iter().filter(|pattern| self.is_named(pattern, &file)).cloned().collect();
+            let package = packages.entry(file.package.clone()).or_default();
+            if matching.iter().any(|pattern| rules::split_version(pattern).1 == Some(&file.version)) {
+                package.named.insert(file.version.clone());
+            }
+            if versions.is_whole || !matching.is_empty() {
+                versions.matched.extend(matching);
+                package.selected.push(file);
+            } else if file.kind == Kind::Pointer {
+                package.pointers.push(file);
+            }
+        };
+        self.each_row(source.content(), query("", "")?, &mut visit).await?;
+        packages.retain(|_, package| !package.selected.is_empty());
+        let (keep, mut warnings) = (self.kept_versions(target).await?, Vec::new());
+        for (name, package) in packages {
+            let present = self.rows(target.content(), &name, "").await?;
+            let package = self
+                .call(move |format| {
+                    package
+                        .forwards(format, &present)?
+                        .compared(format, &present.all)?
+                        .retained(format, &present, keep)
+                })
+                .await?;
+            versions.tags.extend(package.selected.iter().map(|file| Naming::Sha256.tag(&file.name)));
+            warnings.extend(package.warnings);
+        }
+        if let Some(more @ 1..) = warnings.len().checked_sub(WARNINGS_MAX) {
+            warnings.truncate(WARNINGS_MAX);
+            warnings.push(format!("and {more} more"));
+        }
+        versions.warning = (!warnings.is_empty()).then(|| warnings.join("; "));
+        if let Some(warning) = versions.warning.as_ref().filter(|_| versions.tags.is_empty()) {
+            return Err(Error::conflict(warning));
+        }
+        Ok(versions)
+    }
+}
+
+impl Package {
+    /// Without what the target's retention would delete at once.
+    fn retained(mut self, format: &dyn Format, target: &Rows, keep: usize) -> Result<Self> {
+        let names = retention::surplus(format, keep, target.files().cloned().collect(), &self.selected)?;
+        let old = self.selected.extract_if(.., |file| names.contains(&file.name));
+        self.warnings.extend(old.map(|file| retention::too_old(&file, keep)));
+        Ok(self)
+    }
+
+    /// Without the pointers that would move down in the target, as `latest` would from a fix that only the target has.
+    fn forwards(mut self, format: &dyn Format, target: &Rows) -> Result<Self> {
+        let present: BTreeMap<_, _> = target
+            .files()
+            .filter(|file| file.kind == Kind::Pointer)
+            .map(|file| (&file.name, &*file.version))
+            .collect();
+        let moved =
+            self.selected.iter().filter(|file| present.contains_key(&file.name)).map(|file| &*file.version);
+        let ranks = functions::ranks(format, moved.chain(present.values().copied()).collect())?;
+        let is_behind = |file: &mut File| {
+            present.get(&file.name).is_some_and(|other| ranks.get(*other) > ranks.get(&file.version))
+        };
+        self.pointers.extend(self.selected.extract_if(.., is_behind));
+        Ok(self)
+    }
+
+    fn compared(mut self, format: &dyn Format, target: &[Row]) -> Result<Self> {
+        let by_name: BTreeMap<_, _> =
+            target.iter().map(|row| ((row.file.name.as_str(), row.is_deleted), row)).collect();
+        let find = |file: &File| {
+            [false, true].into_iter().find_map(|is_deleted| by_name.get(&(&*file.name, is_deleted)).copied())
+        };
+        let (mut new, mut left_out) = (Vec::new(), BTreeMap::new());
+        for file in &self.selected {
+            let File { name, package, version, .. } = file;
+            let same = find(file).filter(|row| row.file.checksum("sha256") == file.checksum("sha256"));
+            let warning = match same {
+                Some(row) if row.is_deleted && !self.named.contains(version) => {
+                    left_out.insert(name.clone(), version.clone());
+                    format!(
+                        "{package}@{version} was deleted in the target, and is promoted only by that name"
+                    )
+                }
+                Some(row) if !row.is_deleted && row.file.facts.as_str() != file.facts.as_str() => format!(
+                    "{package}@{version} keeps its other state in the target: yank or deprecate it there"
+                ),
+                Some(_) => continue,
+                None => {
+                    new.extend(changes::is_new(file, target)?.then(|| file.clone()));
+                    continue;
+                }
+            };
+            self.warnings.insert(warning);
+        }
+        let is_left_out = |file: &File| {
+            left_out.contains_key(&file.name)
+                || file.kind == Kind::Pointer && left_out.values().any(|version| *version == file.version)
+        };
+        self.selected.retain(|file| !is_left_out(file));
+        // Users know nothing of pointers with hidden names.
+        for pointer in self.pointers.iter().filter(|pointer| !pointer.name.contains("/.")) {
+            let other = find(pointer).map(|row| &row.file.version).filter(|other| **other != pointer.version);
+            self.warnings
+                .extend(other.map(|other| format!("{} stays at {other} in the target", pointer.name)));
+        }
+        if new.is_empty() || target.is_empty() {
+            return Ok(self);
+        }
+        format.check(&new, &Vec::from_iter(target.iter().map(|row| row.file.clone()))).map(|()| self)
+    }
+}
+
+impl Selection for Versions {
+    fn matches(&self, pattern: &str) -> bool {
+        self.matched.contains(pattern)
+    }
+
+    fn treatment(&self, entry: &TagEntry) -> Result<Treatment, ApiError> {
+        let is_copied = self.tags.contains(&entry.tag) || (self.is_whole && stored(entry).is_none());
+        Ok(if is_copied { Treatment::Copy } else { Treatment::Skip })
+    }
+
+    fn warning(&self) -> Option<&str> {
+        self.warning.as_deref()
+    }
+
+    fn deleted(&self) -> &[String] {
+        &[]
+    }
+
+    fn publish(&self) -> BoxFuture<'_, Result<(), ApiError>> {
+        Box::pin(async { Ok(()) })
+    }
+}
