@@ -108,6 +108,15 @@ impl Format for Cargo {
         Yank::deserialize(edit)?.apply(files)
     }
 
+    fn unusable(&self, files: &[File]) -> Result<Vec<String>> {
+        let is_yanked = |line: Value| line.get("yanked") == Some(&Value::Bool(true));
+        Ok(files
+            .iter()
+            .filter(|it| it.facts.parse().is_ok_and(is_yanked))
+            .map(|it| it.version.clone())
+            .collect())
+    }
+
     fn upstream_index(&self, index: &str, upstream: &Upstream) -> Result<Vec<File>> {
         upstream::files(Name::parse(index)?, upstream)
     }

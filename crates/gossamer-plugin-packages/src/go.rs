@@ -115,7 +115,7 @@ impl Format for Go {
 
     /// Those that the latest version retracts.
     fn unusable(&self, files: &[File]) -> Result<Vec<String>> {
-        let latest = files.iter().max_by_key(|&file| Stability::of(&file.version));
+        let latest = files.iter().max_by_key(|&it| (!it.version.contains('+'), Stability::of(&it.version)));
         let ranges: Vec<Vec<String>> = latest.and_then(|file| file.facts.parse().ok()).unwrap_or_default();
         let key = |text: Option<&String>| semver::Version::parse(text?.trim_matches('"').get(1..)?).ok();
         let is_in = |it| ranges.iter().any(|ends| (key(ends.first())..=key(ends.last())).contains(&it));

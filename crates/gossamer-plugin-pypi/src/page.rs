@@ -31,7 +31,7 @@ pub(crate) struct ProjectPage {
     #[serde(default)]
     versions: Vec<String>,
     files: Vec<Entry>,
-    /// Files that an upstream has ceased to list, for their first sightings. Stored, but not sent to clients.
+    /// Files that an upstream has ceased to list, for their dates and hashes. Stored, but not sent to clients.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     unlisted: Vec<Entry>,
 }
@@ -111,6 +111,10 @@ impl ProjectPage {
         &self.files
     }
 
+    pub(crate) fn ever_listed(&self) -> impl Iterator<Item = &Entry> {
+        self.files.iter().chain(&self.unlisted)
+    }
+
     /// The page with the current entries of these tags, none for a tag without a file, in place of the old ones.
     pub(crate) fn with(&self, project: &Project, changed: BTreeMap<Tag, Option<Entry>>) -> Self {
         let is_changed = |name: &str| filename::tag(name).is_some_and(|tag| changed.contains_key(&tag));
@@ -121,7 +125,7 @@ impl ProjectPage {
 
     /// The page with a date for each file that has none: what the page `before` has for the same content, or `now`.
     pub(crate) fn sighted(mut self, before: Option<&Self>, now: OffsetDateTime) -> Self {
-        let known = before.into_iter().flat_map(|page| page.files.iter().chain(&page.unlisted));
+        let known = before.into_iter().flat_map(Self::ever_listed);
         let mut known: BTreeMap<_, _> = known.map(|entry| (&entry.filename, entry)).collect();
         for entry in &mut self.files {
             let same = known
@@ -131,12 +135,7 @@ impl ProjectPage {
                 entry.first_seen = same.and_then(|known| known.published()).or(Some(now));
             }
         }
-        self.unlisted = known
-            .into_values()
-            .filter(|entry| entry.first_seen.is_some())
-            .take(UNLISTED_MAX)
-            .cloned()
-            .collect();
+        self.unlisted = known.into_values().take(UNLISTED_MAX).cloned().collect();
         self
     }
 

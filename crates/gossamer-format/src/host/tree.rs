@@ -211,6 +211,9 @@ fn render(
 ) -> Result<BTreeMap<String, Document>> {
     index.files = rows.files().cloned().collect();
     index.deleted = rows.all.iter().filter(|row| row.is_deleted).map(|row| row.file.clone()).collect();
+    // A promotion or a restore may have brought one back.
+    let live: BTreeSet<_> = rows.files().map(|file| &file.name).collect();
+    index.deleted.retain(|file| !live.contains(&file.name));
     functions::sort(format, &mut index.files)?;
     let mut documents = BTreeMap::new();
     for document in format.render(&index)? {

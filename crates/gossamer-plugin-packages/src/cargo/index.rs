@@ -28,19 +28,9 @@ impl Yank {
         let mut changes = Changes::default();
         if line.insert("yanked".into(), Value::Bool(*yanked)) != Some(Value::Bool(*yanked)) {
             file.facts = Facts::new(&line)?;
-            file.group = group(&file.version, *yanked).into();
             changes.put.push(file);
         }
         Ok(changes)
-    }
-}
-
-/// Keeps versions that cargo would not choose from pushing out those that it would.
-pub(super) fn group(version: &str, yanked: bool) -> &'static str {
-    match (yanked, without_build(version).contains('-')) {
-        (true, _) => "yanked",
-        (false, true) => "pre-release",
-        (false, false) => "",
     }
 }
 

@@ -8,8 +8,7 @@ use semver::{Version, VersionReq};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
-use super::index::group;
-use super::names::{Name, fits_file_name};
+use super::names::{Name, fits_file_name, without_build};
 
 /// The metadata includes the README.
 const METADATA_BYTES_MAX: u64 = 16 << 20;
@@ -94,7 +93,7 @@ impl Metadata {
             self.deps.iter().flatten().cloned().map(Dependency::for_index).collect::<Result<_>>()?;
         let mut file = File::new(name.file(version), name.package(), version);
         file.kind = Kind::Once;
-        file.group = group(version, false).into();
+        file.group = if without_build(version).contains('-') { "pre-release" } else { "" }.into();
         file.description = self.description.as_deref().unwrap_or_default().trim().into();
         file.facts = Facts::new(&json!({
             "name": self.name, "vers": version, "deps": dependencies, "yanked": false, "links": self.links,

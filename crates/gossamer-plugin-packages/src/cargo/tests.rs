@@ -224,7 +224,8 @@ fn yanked_versions_and_pre_releases_are_counted_apart() {
     let files = [published("demo", "1.0.0-rc.1"), published("demo", "1.0.0+a-b")];
     assert_eq!([&files[0].group, &files[1].group], ["pre-release", ""]);
     let yanked = Cargo.edit(&edit("1.0.0", true), &files).unwrap().put;
-    assert_eq!((yanked[0].group.as_str(), &lines("demo", &yanked)[0]["yanked"]), ("yanked", &json!(true)));
+    assert_eq!((yanked[0].group.as_str(), &lines("demo", &yanked)[0]["yanked"]), ("", &json!(true)));
+    assert_eq!(Cargo.unusable(&[files[0].clone(), yanked[0].clone()]).unwrap(), ["1.0.0+a-b"]);
     assert!(Cargo.edit(&edit("1.0.0", true), &yanked).unwrap().put.is_empty());
     let restored = Cargo.edit(&edit("1.0.0+a-b", false), &yanked).unwrap().put;
     assert_eq!((restored[0].group.as_str(), restored[0].facts.as_str()), ("", files[1].facts.as_str()));

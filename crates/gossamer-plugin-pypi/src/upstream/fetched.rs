@@ -102,7 +102,7 @@ impl Upstreams {
     ) -> Result<Option<ProjectPage>, ApiError> {
         let mut files: BTreeMap<_, _> = page.files().iter().map(|entry| (&entry.filename, entry)).collect();
         let mut changed = None;
-        for old in before.files() {
+        for old in before.ever_listed() {
             if let Some(new) = files.get_mut(&old.filename)
                 && old
                     .hashes

@@ -205,6 +205,10 @@ impl Upstreams {
         page: &ProjectPage,
     ) -> Result<Digest, ApiError> {
         let content = Bytes::from(serde_json::to_vec(page).map_err(ApiError::internal)?);
+        if content.len() > PAGE_BYTES_MAX {
+            warn!(%place, "The page of an upstream is too long to be stored");
+            return Err(ApiError::Upstream);
+        }
         let size = content.len() as u64;
         let digest = self.registry.put_blob(place.upstream(), content).await?;
         let media_type = PAGE_TYPE.parse().map_err(ApiError::internal)?;

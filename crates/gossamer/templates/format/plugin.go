@@ -13,7 +13,6 @@ import (
 )
 
 type object = map[string]any
-
 type member struct{ Yaml json.RawMessage }
 
 type file struct {

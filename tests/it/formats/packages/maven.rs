@@ -167,6 +167,9 @@ fn files_are_checked_and_metadata_is_derived() {
     world.refuses("get g/a/3-SNAPSHOT/a-3-20260101.120000-2-mac.jar", "404");
     world.sh("gossamer package delete maven/team g:a@3-SNAPSHOT");
     assert_eq!(listed(&world, "g/a", "latest"), "3-rc1");
+    world.sh("gossamer repo promote maven/team maven/live; gossamer package delete maven/live g:a@2
+        put g/a/2/a-2-sources.jar <a.jar; gossamer repo promote maven/team maven/live 2>&1 | grep 'g:a@2 was deleted'");
+    assert_eq!(listed(&world, "../live/g/a", "version"), "2.1 3-rc1");
 }
 
 #[test]

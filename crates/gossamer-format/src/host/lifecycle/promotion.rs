@@ -54,7 +54,8 @@ impl Shared {
             let matching: Vec<_> =
                 patterns.iter().filter(|pattern| self.is_named(pattern, &file)).cloned().collect();
             let package = packages.entry(file.package.clone()).or_default();
-            if matching.iter().any(|pattern| rules::split_version(pattern).1 == Some(&file.version)) {
+            if matching.iter().any(|pattern| rules::split_version(pattern).1.is_some_and(|it| file.is_of(it)))
+            {
                 package.named.insert(file.version.clone());
             }
             if versions.is_whole || !matching.is_empty() {
@@ -124,33 +125,34 @@ impl Package {
         let find = |file: &File| {
             [false, true].into_iter().find_map(|is_deleted| by_name.get(&(&*file.name, is_deleted)).copied())
         };
-        let (mut new, mut left_out) = (Vec::new(), BTreeMap::new());
-        for file in &self.selected {
-            let File { name, package, version, .. } = file;
-            let same = find(file).filter(|row| row.file.checksum("sha256") == file.checksum("sha256"));
-            let warning = match same {
-                Some(row) if row.is_deleted && !self.named.contains(version) => {
-                    left_out.insert(name.clone(), version.clone());
-                    format!(
-                        "{package}@{version} was deleted in the target, and is promoted only by that name"
-                    )
-                }
-                Some(row) if !row.is_deleted && row.file.facts.as_str() != file.facts.as_str() => format!(
-                    "{package}@{version} keeps its other state in the target: yank or deprecate it there"
-                ),
-                Some(_) => continue,
-                None => {
-                    new.extend(changes::is_new(file, target)?.then(|| file.clone()));
-                    continue;
-                }
-            };
-            self.warnings.insert(warning);
-        }
-        let is_left_out = |file: &File| {
-            left_out.contains_key(&file.name)
-                || file.kind == Kind::Pointer && left_out.values().any(|version| *version == file.version)
+        let same =
+            |file: &File| find(file).filter(|row| row.file.checksum("sha256") == file.checksum("sha256"));
+        let deleted = self.selected.iter().filter(|file| same(file).is_some_and(|row| row.is_deleted));
+        let deleted: BTreeSet<_> =
+            deleted.map(|file| file.version.clone()).filter(|it| !self.named.contains(it)).collect();
+        let live: BTreeSet<_> =
+            target.iter().filter(|row| !row.is_deleted).map(|row| &row.file.version).collect();
+        let is_left_out = |file: &mut File| {
+            deleted.contains(&file.version)
+                && (!live.contains(&file.version) || same(file).is_some_and(|row| row.is_deleted))
         };
-        self.selected.retain(|file| !is_left_out(file));
+        for File { package, version, .. } in self.selected.extract_if(.., is_left_out) {
+            self.warnings
+                .insert(format!("{package}@{version} was deleted in the target: name it to promote it"));
+        }
+        let mut new = Vec::new();
+        for file in &self.selected {
+            let File { package, version, facts, .. } = file;
+            match same(file) {
+                Some(row) if !row.is_deleted && row.file.facts.as_str() != facts.as_str() => {
+                    let advice = "yank or deprecate it there";
+                    self.warnings
+                        .insert(format!("{package}@{version} keeps its other state in the target: {advice}"));
+                }
+                Some(_) => {}
+                None => new.extend(changes::is_new(file, target)?.then(|| file.clone())),
+            }
+        }
         // Users know nothing of pointers with hidden names.
         for pointer in self.pointers.iter().filter(|pointer| !pointer.name.contains("/.")) {
             let other = find(pointer).map(|row| &row.file.version).filter(|other| **other != pointer.version);

@@ -96,7 +96,7 @@ impl Shared {
         refused
     }
 
-    /// Spares a version that was tagged since it was counted.
+    /// Counts again, since a version may have been tagged, yanked or deleted meanwhile.
     async fn retire(
         &self,
         repository: &Repository,
@@ -105,10 +105,10 @@ impl Shared {
     ) -> Result<()> {
         let _lock = self.permits.acquire(format!("package {repository} {package}"), 1).await;
         let rows = self.rows(repository.content(), package, "").await?;
-        let tagged: BTreeSet<_> =
-            rows.files().filter(|file| file.kind == Kind::Pointer).map(|file| &file.version).collect();
+        let (keep, files) = (self.kept_versions(repository).await?, rows.files().cloned().collect());
+        let names = self.call(move |format| surplus(format, keep, files, &[])).await?;
         let old: Vec<_> =
-            rows.all.iter().filter(|row| is_old(row) && !tagged.contains(&row.file.version)).collect();
+            rows.all.iter().filter(|row| is_old(row) && names.contains(&row.file.name)).collect();
         let mut plan = Plan::default();
         for row in &old {
             let forgets =

@@ -16,13 +16,15 @@ pub(super) enum Phase {
     /// Tells a plugin that this will be a snapshot, whose metadata it must not write.
     Begin,
     /// The metadata of a hosted yum repository, only if there is none. The plugin replaces it as packages arrive, and
-    /// learns from it whether it must sign. Likewise what a package format has kept of its upstream.
+    /// learns from it whether it must sign. Likewise the indexes that a package format has kept of its upstream.
     Generated,
     /// Keys must be there before packages.
     Settings,
     /// Includes signatures, which an admission policy may require for a tag.
     Untagged,
     Content,
+    /// From an upstream, and only what the repository lacks.
+    Fetched,
     /// Names the content, or an upstream, whose packages would stand in for the local ones that are not back yet.
     Index,
     /// A snapshot takes nothing after this.
@@ -60,8 +62,9 @@ fn phase(entry: &SnapshotEntry, copies: &BTreeSet<String>, filled: &BTreeSet<Str
         })
     };
     Some(match (plugin, part, entry.tag.as_deref()) {
-// Only its page keeps the name of a project without files from the upstream.
-(Some("pypi"), _, Some(_)) if is_emptied || part.ends_with(".upstream") => Phase::Generated,
+        // Only its page keeps the name of a project without files from the upstream.
+        (Some("pypi"), _, Some(_)) if is_emptied => Phase::Generated,
+        (Some("pypi"), _, Some(_)) if part.ends_with(".upstream") => Phase::Fetched,
         (Some("pypi"), ..) if is_page => return None,
         // The state of a sync, which begins anew.
         (Some("yum" | "ostree" | "mirror"), "repodata" | "settings", Some("sync")) => return None,
@@ -71,7 +74,7 @@ fn phase(entry: &SnapshotEntry, copies: &BTreeSet<String>, filled: &BTreeSet<Str
         (Some(_), MARKS, Some("begun")) => Phase::Begin,
         (Some(_), MARKS, _) => Phase::Freeze,
         (_, "upstream.index", _) if of_format("index") => Phase::Generated,
-(_, "upstream", _) if of_format("upstream") => Phase::Generated,
+        (_, "upstream", _) if of_format("upstream") => Phase::Fetched,
         (_, "settings", _) if of_format("settings") => Phase::Index,
         (Some("pypi"), "simple.index", Some("upstream")) => Phase::Index,
         (Some("yum"), "repodata", Some("properties")) => Phase::Settings,

@@ -130,7 +130,7 @@ impl Restorer {
                 if item.has_moved() {
                     report.files.extend(self.file_name(&item.entry).map(|file| (name(&item.entry), file)));
                 }
-                if phase == Phase::Generated && item.has_moved() {
+                if matches!(phase, Phase::Generated | Phase::Fetched) && item.has_moved() {
                     report.present += 1;
                 } else if !item.has_moved() || self.options.overwrite {
                     plan.entry(phase).or_default().push(item);
@@ -193,7 +193,7 @@ impl Restorer {
                 (self.show)(progress);
             }
             // Later phases rely on earlier ones. But one lost manifest must not hold back the tags that do not need it.
-            if report.failures.len() > failed_before && *phase != Phase::Untagged {
+            if report.failures.len() > failed_before && !matches!(phase, Phase::Untagged | Phase::Fetched) {
                 return;
             }
         }
