@@ -54,7 +54,8 @@ pub struct Lookup {
 #[non_exhaustive]
 pub struct Download {
     pub name: String,
-    /// Nothing is asked of the upstream if this is local or reserved. Empty if the name does not tell it.
+    /// Nothing is asked of the upstream if this is local or reserved. It must be that of the own file of this name,
+    /// or empty if the name does not tell it.
     pub package: String,
     /// For [`Source::Path`]. A file without a version is never withheld.
     pub version: String,

@@ -30,7 +30,7 @@ impl Shared {
     ) -> Result<Arc<Rendered>> {
         let part = repository.content();
         let (own, settings) =
-            futures::try_join!(self.rows(part, &lookup.package, ""), self.settings(repository))?;
+            futures::try_join!(self.rows(part, &lookup.package, ""), self.leased_settings(repository))?;
         let also = match &lookup.also {
             Some(prefix) => Some(self.rows(part, "", prefix).await?),
             None => None,

@@ -141,12 +141,20 @@ impl Shared {
         repository: &Repository,
         download: &Download,
     ) -> Result<(RepositoryName, Row)> {
-        let (own, settings) =
-            futures::try_join!(self.row(repository.content(), &download.name), self.settings(repository))?;
-        if let Some(own) = own {
+        let remote = self.remote(repository, self.leased_settings(repository).await?)?;
+        let remote = remote.filter(|_| !matches!(download.source, Source::Local));
+        // A package that is not merged has only own files or only the upstream's, and cores serve most own ones.
+        let mut hidden = None;
+        if let Some(remote) = remote.as_ref().filter(|remote| remote.is_exclusive(&download.package)) {
+            match remote.file(download).boxed().await {
+                Err(error) if error.status() == 404 => hidden = Some(error),
+                result => return result,
+            }
+        }
+        if let Some(own) = self.row(repository.content(), &download.name).await? {
             return Ok((repository.content().clone(), own));
         }
-        let remote = self.remote(repository, settings)?.filter(|_| !matches!(download.source, Source::Local));
+        hidden.map_or(Ok(()), Err)?;
         remote.ok_or_else(|| Error::not_found(&download.name))?.file(download).boxed().await
     }
 

@@ -1,10 +1,12 @@
 //! The settings of a repository.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use gossamer_sdk::files::calls::{Expected, Naming};
 use gossamer_sdk::{Digest, RegistryClient};
 use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
 
 use super::Shared;
 use super::row::{self, Row};
@@ -13,6 +15,8 @@ use crate::{Description, Error, Facts, File, Kind, Result, rules};
 
 /// The part, and its one file.
 const NAME: &str = "settings";
+/// Downloads share one reading for this long. A change waits as long, so that all instances then go by it.
+const LEASE: Duration = Duration::from_millis(200);
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -88,6 +92,20 @@ impl Shared {
         Ok(Settings { revision: Some(listed.manifest), ..settings.ok_or_else(unreadable)? })
     }
 
+    pub(super) async fn leased_settings(&self, repository: &Repository) -> Result<Settings> {
+        let (now, known) = (Instant::now(), self.cache.get::<(Instant, Settings)>(repository.as_str()));
+        if let Some(known) = known.filter(|known| now < known.0) {
+            return Ok(known.1.clone());
+        }
+        let settings = self.settings(repository).await?;
+        self.cache.put(
+            repository.as_str(),
+            serde_json::to_vec(&settings)?.len(),
+            (now + LEASE, settings.clone()),
+        );
+        Ok(settings)
+    }
+
     /// The format's own settings, with their defaults.
     pub(super) fn options(&self, settings: &Settings) -> BTreeMap<String, String> {
         self.description.options.clone().into_iter().chain(settings.options.clone()).collect()
@@ -95,6 +113,7 @@ impl Shared {
 
     pub(super) async fn delete_settings(&self, repository: &Repository) -> Result<()> {
         self.context.registry.delete_repository(&part(repository, NAME)?).await?;
+        tokio::time::sleep(LEASE).await;
         Ok(())
     }
 
@@ -112,7 +131,11 @@ impl Shared {
             Err(error) if error.unmet().is_some() => {
                 Err(Error::conflict("the settings were changed at the same time"))
             }
-            result => Ok(result.map(drop)?),
+            result => {
+                result?;
+                tokio::time::sleep(LEASE).await;
+                Ok(())
+            }
         }
     }
 }

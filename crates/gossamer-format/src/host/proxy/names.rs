@@ -29,6 +29,11 @@ impl Remote {
         self.0.settings.merged.iter().any(|pattern| rules::matches(&self.0.host.spelled(pattern), package))
     }
 
+    /// Whether one local file would hide all that the upstream has of it.
+    pub(in crate::host) fn is_exclusive(&self, package: &str) -> bool {
+        !package.is_empty() && !self.is_merged(package)
+    }
+
     /// For a caller that knows all local names.
     pub(super) fn is_public_among(&self, package: &str, is_local: impl Fn(&str) -> bool) -> bool {
         self.hiding(package).is_some_and(|names| !names.into_iter().any(is_local))
