@@ -30,6 +30,7 @@ struct Load {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn two_hundred_renewals_and_a_new_root_under_load_fail_no_request() {
+    gossamer_tests::running::alone();
     let mut mesh = TestMesh::start_with(PROGRAMS, SETTINGS).await;
     for number in 1..=INSTANCES {
         mesh.start_plugin("static", &format!("static-{number}")).await;
@@ -140,6 +141,7 @@ const SHORT: &str = "certificate_seconds = 3\nroot_overlap_seconds = 9\n";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_old_root_is_retired_and_only_its_certificates_are_refused() {
+    gossamer_tests::running::alone();
     let mut mesh = TestMesh::start_with(PROGRAMS, SHORT).await;
     mesh.start_plugin("static", "static-1").await;
     mesh.start_further_core("second").await;

@@ -142,7 +142,7 @@ impl TestMesh {
             addresses: Addresses::reserve(&environment),
             environment,
             client: client.build().unwrap(),
-            directory: tempfile::tempdir().unwrap(),
+            directory: crate::running::directory().unwrap(),
         };
         mesh.start_core();
         mesh

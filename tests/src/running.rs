@@ -11,6 +11,8 @@ const ALONE_WAIT_MAX: Duration = Duration::from_secs(300);
 /// The other tests must outwait both that time and its run.
 const OTHERS_WAIT_MAX: Duration = Duration::from_secs(900);
 
+const MEMORY: &str = "/dev/shm";
+
 static COUNTS: Mutex<Counts> = Mutex::new(Counts { running: 0, exclusive: 0 });
 static ENDED: Condvar = Condvar::new();
 
@@ -41,6 +43,14 @@ pub fn alone() {
 /// is appended to the file that `GOSSAMER_TIMES` names.
 pub(crate) fn start() {
     register(false);
+}
+
+/// A directory for the calling test's processes. For one that is alone it is in memory, where the machine has room: the
+/// disk may still be writing for the tests before it, and then one `fsync` takes seconds.
+pub(crate) fn directory() -> std::io::Result<tempfile::TempDir> {
+    let is_alone = TEST.with(|test| test.get().is_some_and(|test| test.is_exclusive));
+    let has_room = rustix::fs::statvfs(MEMORY).is_ok_and(|space| space.f_bavail * space.f_frsize >= 1 << 30);
+    if is_alone && has_room { tempfile::tempdir_in(MEMORY) } else { tempfile::tempdir() }
 }
 
 fn register(is_exclusive: bool) {
