@@ -48,6 +48,14 @@ plugins:
       url: https://git.example.org/data/plugins.git
       auth: env:GIT_TOKEN
 
+    # Go modules, built with the `go` program. `url` is a module proxy (https, http or file), by default the machine's
+    # GOPROXY. `auth` is for https. `timeout` is for one platform's build with its downloads. Default: 15m.
+    - type: go
+      name: modules
+      url: https://registry.example.org/artifacts/go/team
+      auth: env:MODULES_TOKEN
+      timeout: 15m
+
     # An OCI registry, such as that of a core. A plugin is an artifact with one layer, as `oras push` makes it; an index
     # can have one for each platform.
     - type: oci
@@ -87,6 +95,14 @@ plugins:
       config:
         version: 2.1.0
         ref: v{version}
+
+    # The import path of a main package. It is built at what follows an @ or at `ref`, or else at `version`, or else at
+    # the latest version. The lock pins the module's version and that of Go.
+    - provider: modules
+      output: task-neo
+      path: example.org/plugins/task/neo
+      config:
+        version: 0.2.0
 
     # repository:tag or repository@digest.
     - provider: mesh

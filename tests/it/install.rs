@@ -1,9 +1,11 @@
 //! The plugin manager: real downloads from real servers, cut off, changed and killed.
 
+mod go;
 mod providers;
 mod server;
 mod shared;
 
+use std::ffi::OsString;
 use std::fs;
 use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt as _;
@@ -26,6 +28,7 @@ pub(crate) struct Machine {
     home: TempDir,
     /// The core that it asks.
     core: String,
+    variables: Vec<(&'static str, OsString)>,
 }
 
 // === impl Machine ===
@@ -36,7 +39,7 @@ impl Machine {
     }
 
     pub(crate) fn beside(core: &str) -> Self {
-        Self { home: tempfile::tempdir().unwrap(), core: core.to_owned() }
+        Self { home: tempfile::tempdir().unwrap(), core: core.to_owned(), variables: Vec::new() }
     }
 
     pub(crate) fn path(&self, name: &str) -> PathBuf {
@@ -60,7 +63,7 @@ impl Machine {
         let mut command = Command::new(PROGRAMS.gossamer);
         command.arg("plugin").args(arguments).current_dir(self.home.path());
         command.env("HOME", self.home.path()).env("GOSSAMER_ADDRESS", &self.core);
-        command.env_remove("GOSSAMER_PLUGINS").env_remove("GOSSAMER_TOKEN");
+        command.env_remove("GOSSAMER_PLUGINS").env_remove("GOSSAMER_TOKEN").envs(self.variables.clone());
         command
     }
 

@@ -10,6 +10,7 @@ use serde_saphyr::Spanned;
 use url::Url;
 
 use crate::credentials::{Account, Secret, decode};
+use crate::go::{DEFAULT_TIMEOUT, names};
 use crate::plan::{Desired, Wanted};
 use crate::provider::{Cloud, Provider};
 use crate::{InvalidPlatform, Platform, Version};
@@ -28,7 +29,7 @@ pub(crate) struct Entry {
     pub(crate) provider: Provider,
     /// Below the provider's URL or bucket; `{os}` and `{arch}` stand for the platform.
     pub(crate) path: String,
-    /// The branch, tag or commit, for `git`.
+    /// The branch, tag or commit, for `git` and `go`.
     pub(crate) reference: Option<String>,
     version: Option<Version>,
     platforms: BTreeSet<Platform>,
@@ -74,6 +75,7 @@ struct ProviderEntry {
     region: Option<Spanned<String>>,
     auth: Option<Spanned<String>>,
     service_account: Option<Spanned<String>>,
+    timeout: Option<Spanned<String>>,
 }
 
 #[derive(Deserialize)]
@@ -219,15 +221,8 @@ impl ProviderEntry {
                 Provider::Git { url: place, shown: url.value, auth: self.auth(directory)? }
             }
             "oci" => Provider::Oci { base: self.url(&["http", "https"])?, auth: self.auth(directory)? },
-            "go" => {
-                return Err(wrong(
-                    &self.kind,
-                    "type",
-                    "providers of type go are not supported, because they would build programs on every machine; \
-                     build the plugin once, and offer it by url, file, s3, gcs, git or oci",
-                ));
-            }
-            _ => return Err(wrong(&self.kind, "type", "must be url, file, s3, gcs, git or oci")),
+            "go" => self.go(directory)?,
+            _ => return Err(wrong(&self.kind, "type", "must be url, file, s3, gcs, git, go or oci")),
         };
         let rest = [
             ("url", &self.url),
@@ -235,6 +230,7 @@ impl ProviderEntry {
             ("region", &self.region),
             ("auth", &self.auth),
             ("service_account", &self.service_account),
+            ("timeout", &self.timeout),
         ];
         match rest.into_iter().find_map(|(key, value)| Some((key, value.as_ref()?))) {
             Some((key, value)) => {
@@ -276,6 +272,32 @@ impl ProviderEntry {
         let secret = Secret::reference(&text.value, directory);
         let reason = "must be env:NAME or file:PATH, which holds a token or user:password";
         secret.map(Some).ok_or_else(|| wrong(&text, "auth", reason))
+    }
+
+    fn go(&mut self, directory: &Path) -> Result<Provider, Wrong> {
+        if let Some(text) =
+            self.url.as_ref().filter(|text| text.value.contains([',', '|']) || !text.value.contains("://"))
+        {
+            return Err(wrong(
+                text,
+                "url",
+                "must be the URL of one module proxy; the package belongs in `path`",
+            ));
+        }
+        let proxy = if self.url.is_some() { Some(self.url(&["http", "https", "file"])?) } else { None };
+        let is_secure = proxy.as_ref().is_some_and(|proxy| proxy.scheme() == "https");
+        if let Some(text) = self.auth.as_ref().filter(|_| !is_secure) {
+            return Err(wrong(text, "auth", "needs a `url` with https://, since go sends it nowhere else"));
+        }
+        let timeout = match self.timeout.take() {
+            None => DEFAULT_TIMEOUT,
+            Some(text) => {
+                gossamer_disk::duration::parse(&text.value).filter(|timeout| !timeout.is_zero()).ok_or_else(
+                    || wrong(&text, "timeout", "must be a duration above zero, such as 90s or 15m"),
+                )?
+            }
+        };
+        Ok(Provider::Go { proxy, auth: self.auth(directory)?, timeout })
     }
 
     fn bucket(&mut self, cloud: Cloud, directory: &Path) -> Result<Provider, Wrong> {
@@ -335,8 +357,8 @@ impl PluginEntry {
             return Err(wrong(&path, "path", "must be a path below the provider's place"));
         }
         let reference = match reference {
-            Some(text) if !matches!(known, Provider::Git { .. }) => {
-                return Err(wrong(&text, "config.ref", "has a meaning only for git"));
+            Some(text) if !matches!(known, Provider::Git { .. } | Provider::Go { .. }) => {
+                return Err(wrong(&text, "config.ref", "has a meaning only for git and go"));
             }
             Some(text) if text.value.starts_with('-') => {
                 return Err(wrong(&text, "config.ref", "must be a branch, tag or commit"));
@@ -350,6 +372,9 @@ impl PluginEntry {
         };
         let platforms = platforms.into_iter().flatten().map(platform).collect::<Result<_, _>>()?;
         let entry = Entry { provider: known.clone(), path: filled, reference, version: parsed, platforms };
+        if entry.is_built() {
+            return Ok((name, entry.with_go_query().map_err(|reason| wrong(&path, "path", reason))?));
+        }
         Ok((name, entry))
     }
 }
@@ -359,7 +384,30 @@ impl PluginEntry {
 impl Entry {
     /// An image index can have an artifact for each platform under one name.
     fn is_universal(&self) -> bool {
-        !Platform::is_in(&self.path) && !matches!(self.provider, Provider::Oci { .. })
+        !Platform::is_in(&self.path) && !matches!(self.provider, Provider::Oci { .. }) && !self.is_built()
+    }
+
+    /// Whether its artifacts are compiled here.
+    pub(crate) fn is_built(&self) -> bool {
+        matches!(self.provider, Provider::Go { .. })
+    }
+
+    /// Leaves the package in `path`, and puts the version to ask go for into `reference`.
+    fn with_go_query(self) -> Result<Self, &'static str> {
+        let (package, query) = match (self.path.split_once('@'), self.reference) {
+            (Some(_), Some(_)) => return Err("has a version after @, so `config` must not have a ref"),
+            (Some((package, query)), None) => (package, Some(query.to_owned())),
+            (None, reference) => {
+                (self.path.as_str(), reference.or_else(|| self.version.as_ref().map(names::query_for)))
+            }
+        };
+        if !names::is_package(package) {
+            return Err("must be the import path of one main package, such as example.org/plugins/neo");
+        }
+        if !query.as_deref().is_none_or(names::is_query) {
+            return Err("must have a version, a branch, a commit or `latest` after @ or in `config.ref`");
+        }
+        Ok(Self { path: package.to_owned(), reference: query, ..self })
     }
 }
 

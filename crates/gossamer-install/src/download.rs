@@ -17,6 +17,7 @@ use url::Url;
 
 use crate::credentials::Credentials;
 use crate::git::Export;
+use crate::go::Build;
 use crate::registry::Registry;
 use crate::{Cause, Error, objects};
 
@@ -40,6 +41,7 @@ pub(crate) enum Remote {
     Object { store: Arc<dyn ObjectStore>, path: String, place: String },
     Blob { registry: Arc<Registry>, repository: RepositoryName, digest: Digest },
     Git(Export),
+    Go(Box<Build>),
 }
 
 /// Content from `offset` on.
@@ -72,6 +74,10 @@ impl Remote {
     ) -> Result<Option<String>, Error> {
         if let Self::Git(export) = self {
             return export.run(to).await.map(Some);
+        }
+        if let Self::Go(build) = self {
+            watch(0, None);
+            return Ok(Some(build.run(to).await?.to_string()));
         }
         let mut partial = Partial::open(to, is_pinned).await.map_err(Error::files("write", to))?;
         let is_fetched = matches!(self, Self::Http { .. } | Self::Blob { .. });
@@ -160,6 +166,7 @@ impl Remote {
                 .map_err(|error| objects::failure(error, place)),
             Self::Blob { registry, repository, digest } => registry.blob(repository, digest, from).await,
             Self::Git(export) => Err(Error::unsuitable(&export.place, "git has no single answer")),
+            Self::Go(build) => Err(Error::unsuitable(&build.place, "go has no single answer")),
         }
     }
 
@@ -169,6 +176,7 @@ impl Remote {
             Self::Http { url, .. } => url.to_string(),
             Self::File(path) => path.display().to_string(),
             Self::Object { place, .. } | Self::Git(Export { place, .. }) => place.clone(),
+            Self::Go(build) => build.place.clone(),
             Self::Blob { repository, digest, .. } => format!("{repository}@{digest}"),
         }
     }

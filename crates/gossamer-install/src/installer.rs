@@ -6,7 +6,9 @@ use std::path::{Path, PathBuf};
 use futures::stream::{self, StreamExt as _};
 use gossamer_oci::{Digest, PluginName};
 
-use crate::plan::{Content, Desired, State, Step};
+use crate::config::Entry;
+use crate::go::names::Revision;
+use crate::plan::{Content, Desired, Reason, State, Step};
 use crate::provider::Located;
 use crate::store::hash;
 use crate::unpack::{Limits, unpack};
@@ -77,6 +79,13 @@ impl Origin<'_> {
             Self::Published(_) | Self::Nowhere => None,
         }
     }
+
+    fn builds(&self, plugin: &PluginName) -> bool {
+        match self {
+            Self::Config(config) => config.entries.get(plugin).is_some_and(Entry::is_built),
+            Self::Published(_) | Self::Nowhere => false,
+        }
+    }
 }
 
 // === impl Installer ===
@@ -104,9 +113,12 @@ impl Installer<'_> {
             let plugins: BTreeSet<_> = changes.iter().filter_map(Step::plugin).cloned().collect();
             return Err(Error::Frozen { plugins: plugins.into_iter().collect() });
         }
-        let pinned = changes.into_iter().map(async |step| (self.pin(&step).await, step));
+        let groups = changes.chunk_by(|one, next| {
+            one.plugin() == next.plugin() && one.plugin().is_some_and(|plugin| self.origin.builds(plugin))
+        });
+        let pinned = groups.map(|steps| self.pin_together(steps, &lock));
         let pinned: Vec<_> = stream::iter(pinned).buffered(PARALLEL).collect().await;
-        for (result, step) in pinned {
+        for (result, step) in pinned.into_iter().flatten() {
             match (&step, result) {
                 (Step::Pin { plugin, platform, .. }, Ok(Some(pin))) => {
                     if let Some(wanted) = desired.as_ref().and_then(|desired| desired.get(plugin)) {
@@ -218,10 +230,29 @@ impl Installer<'_> {
         }
     }
 
-    /// Finds out what a source has now. None for steps that only forget something.
-    async fn pin(&self, step: &Step) -> Result<Option<Pin>, Error> {
+    /// Pins the platforms of a plugin that is built, or takes a single other step. All get one revision, even if `latest`
+    /// has moved since the first was pinned. If one fails, only that one is returned.
+    async fn pin_together(&self, steps: &[Step], lock: &Lock) -> Vec<(Result<Option<Pin>, Error>, Step)> {
+        let only_adds = steps.iter().all(|step| matches!(step, Step::Pin { reason: Reason::New, .. }));
+        let plugin =
+            steps.first().and_then(Step::plugin).filter(|plugin| only_adds && self.origin.builds(plugin));
+        let mut sibling =
+            plugin.and_then(|plugin| lock.plugins.get(plugin)?.artifacts.values().next().cloned());
+        let mut pinned = Vec::new();
+        for step in steps {
+            sibling = match self.pin(step, sibling.as_ref()).await {
+                Ok(pin) => pin,
+                Err(error) => return vec![(Err(error), step.clone())],
+            };
+            pinned.push((Ok(sibling.clone()), step.clone()));
+        }
+        pinned
+    }
+
+    /// Finds out what a source has now, or at the revision of `sibling`. None for steps that only forget something.
+    async fn pin(&self, step: &Step, sibling: Option<&Pin>) -> Result<Option<Pin>, Error> {
         let Step::Pin { plugin, platform, source, .. } = step else { return Ok(None) };
-        let Located { remote, file, revision, digest } = self.locate(plugin, platform, None).await?;
+        let Located { remote, file, revision, digest } = self.locate(plugin, platform, sibling).await?;
         let stage = self.store.stage()?;
         let mut artifact = stage.path().join("artifact");
         let mut commit = None;
@@ -235,6 +266,8 @@ impl Installer<'_> {
         }
         self.store.keep(&artifact, &actual)?;
         (self.progress)(Progress::Downloaded { plugin });
+        let built = commit.as_deref().and_then(|text| text.parse::<Revision>().ok());
+        let file = built.map_or(file, |built| built.file(plugin, platform));
         Ok(Some(Pin { source: source.clone(), revision: revision.or(commit), file, digest: actual, size }))
     }
 

@@ -5,6 +5,7 @@ mod credentials;
 mod download;
 mod error;
 mod git;
+mod go;
 mod installer;
 mod lock;
 mod objects;

@@ -35,7 +35,7 @@ pub struct LockedPlugin {
 pub struct Pin {
     /// Where it came from.
     pub source: String,
-    /// What `source` meant then: a commit, or the digest of a manifest.
+    /// What `source` meant then: a commit, the digest of a manifest, or a Go module's version, hash and toolchain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revision: Option<String>,
     /// The name of the file, which a program that is not in an archive keeps.

@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use gossamer_egress::{Client, Guard, Settings};
 use gossamer_oci::{Digest, Reference, RepositoryName};
@@ -12,6 +13,8 @@ use crate::config::Entry;
 use crate::credentials::{Account, Credentials, Secret};
 use crate::download::Remote;
 use crate::git::Export;
+use crate::go::Build;
+use crate::go::names::LATEST;
 use crate::objects;
 use crate::registry::Registry;
 use crate::{Error, Platform};
@@ -23,6 +26,7 @@ pub(crate) enum Provider {
     File { directory: PathBuf, shown: String },
     Bucket { cloud: Cloud, bucket: String, endpoint: Option<Url>, region: Option<String>, account: Account },
     Git { url: String, shown: String, auth: Option<Secret> },
+    Go { proxy: Option<Url>, auth: Option<Secret>, timeout: Duration },
     Oci { base: Url, auth: Option<Secret> },
 }
 
@@ -55,6 +59,10 @@ impl Provider {
             Self::Bucket { cloud: Cloud::S3, bucket, .. } => format!("s3://{bucket}/{path}"),
             Self::Bucket { cloud: Cloud::Gcs, bucket, .. } => format!("gs://{bucket}/{path}"),
             Self::Git { shown, .. } => format!("git+{shown}@{}#{path}", reference.unwrap_or("HEAD")),
+            Self::Go { proxy: None, .. } => format!("go:{path}@{}", reference.unwrap_or(LATEST)),
+            Self::Go { proxy: Some(proxy), .. } => {
+                format!("go+{}#{path}@{}", proxy.as_str().trim_end_matches('/'), reference.unwrap_or(LATEST))
+            }
             Self::Oci { base, .. } => {
                 let port = base.port().map(|port| format!(":{port}")).unwrap_or_default();
                 format!("oci://{}{port}/{path}", base.host_str().unwrap_or_default())
@@ -66,8 +74,8 @@ impl Provider {
 // === impl Entry ===
 
 impl Entry {
-    /// Finds the artifact for `platform`. `commit` is the one to use, if the lock has one.
-    pub(crate) async fn locate(&self, platform: &Platform, commit: Option<&str>) -> Result<Located, Error> {
+    /// Finds the artifact for `platform`. `revision` is the one to use, if the lock has one.
+    pub(crate) async fn locate(&self, platform: &Platform, revision: Option<&str>) -> Result<Located, Error> {
         let path = platform.fill(&self.path);
         let place = platform.fill(&self.provider.describe(&self.path, self.reference.as_deref()));
         let file = path.rsplit('/').next().unwrap_or_default().to_owned();
@@ -88,9 +96,22 @@ impl Entry {
             }
             Provider::Git { url, auth, .. } => {
                 let credentials = Credentials::of(auth.as_ref())?;
-                let (reference, commit) = (self.reference.clone(), commit.map(str::to_owned));
+                let (reference, commit) = (self.reference.clone(), revision.map(str::to_owned));
                 Remote::Git(Export { url: url.clone(), credentials, reference, commit, path, place })
             }
+            Provider::Go { proxy, auth, timeout } => Remote::Go(Box::new(Build {
+                proxy: proxy.clone(),
+                credentials: Credentials::of(auth.as_ref())?,
+                package: path,
+                query: self.reference.as_deref().unwrap_or(LATEST).to_owned(),
+                locked: revision
+                    .map(str::parse)
+                    .transpose()
+                    .map_err(|reason| Error::unsuitable(&place, reason))?,
+                platform: platform.clone(),
+                timeout: *timeout,
+                place: format!("{place} for {platform}"),
+            })),
             Provider::Oci { base, auth } => {
                 let registry = Registry::open(base, Credentials::of(auth.as_ref())?).await?;
                 let (repository, reference) =

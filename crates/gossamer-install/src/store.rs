@@ -211,11 +211,13 @@ impl Store {
         fs::remove_file(&path).map_err(Error::files("remove", &path))
     }
 
-    /// Removes downloads that never became complete.
+    /// Removes downloads that never became complete, and the directories in which git or go was killed.
     pub(crate) fn discard_partial(&self) -> Result<(), Error> {
         let partial = self.private("partial");
         for name in names(&partial)? {
-            fs::remove_file(partial.join(&name)).map_err(Error::files("remove", &partial.join(&name)))?;
+            let path = partial.join(name);
+            let removed = if path.is_dir() { fs::remove_dir_all(&path) } else { fs::remove_file(&path) };
+            removed.map_err(Error::files("remove", &path))?;
         }
         Ok(())
     }

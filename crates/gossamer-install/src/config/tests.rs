@@ -77,6 +77,7 @@ fn the_example_shows_every_provider_and_every_key() {
         ("greeter", "oci://127.0.0.1:5000/plugins/greeter:0.3.0"),
         ("notes", "file:./dist/notes.zip"),
         ("sensor", "gs://team-plugins/sensor_linux_amd64.zip"),
+        ("task-neo", "go+https://registry.example.org/artifacts/go/team#example.org/plugins/task/neo@v0.2.0"),
         ("transport", "s3://team-plugins/etl/transport.tar.gz"),
     ];
     let config = Config::read(&path).unwrap();
@@ -97,7 +98,11 @@ fn the_example_shows_every_provider_and_every_key() {
 #[test]
 fn errors_name_the_line_and_the_key_and_no_secret() {
     let providers = [
-        ("type: go", "line 3: plugins.providers[0].type: providers of type go"),
+        ("type: go, url: example.test/a", "line 3: plugins.providers[0].url: must be the URL of one"),
+        ("type: go, url: 'https://h/a,direct'", "url: must be the URL of one module proxy"),
+        ("type: go, url: 'http://h', auth: 'env:A'", "auth: needs a `url` with https://"),
+        ("type: go, timeout: 0s", "timeout: must be a duration"),
+        ("type: file, url: ., timeout: 1s", "timeout: has no meaning for the type file"),
         ("type: ftp", "line 3: plugins.providers[0].type: must be url"),
         ("type: s3", "plugins.providers[0].bucket: is missing"),
         ("type: url, url: 'http://h', auth: hunter2", "line 3: plugins.providers[0].auth: must be env:NAME"),
@@ -131,6 +136,39 @@ fn errors_name_the_line_and_the_key_and_no_secret() {
         refuses(&format!("{provider}  - {{{plugin}}}\n"), expected);
     }
     refuses("plugins:\n  providers: [\n", "line");
+}
+
+#[test]
+fn go_is_asked_for_one_package_at_one_version() {
+    let text = |keys: &str| {
+        format!(
+            "plugins:\n  providers: [{{type: go, name: p}}]\n  plugins: [{{provider: p, output: a, {keys}}}]"
+        )
+    };
+    for (keys, query) in [
+        ("path: a.test/b, config: {}", "latest"),
+        ("path: a.test/b@v1.2.3", "v1.2.3"),
+        ("path: 'a.test/b@v{version}', config: {version: 1.2.3}", "v1.2.3"),
+        ("path: a.test/b, config: {version: 1.20}", "v1.20"),
+        ("path: a.test/b, config: {version: v1.2.3}", "v1.2.3"),
+        ("path: a.test/b, config: {version: 0123abc}", "0123abc"),
+        ("path: a.test/b, config: {version: 1.2.3, ref: main}", "main"),
+    ] {
+        assert_eq!(sources(&read(&text(keys)).unwrap())[0].1, format!("go:a.test/b@{query}"));
+    }
+    for path in [
+        "-a.b",
+        "./b",
+        "cmd/go",
+        "a.test/...",
+        "a.test/b/",
+        "https://a.test/b",
+        "a.test/b@",
+        "a.test/b@v1@v2",
+    ] {
+        refuses(&text(&format!("path: '{path}'")), "line 3: plugins.plugins[0].path: must");
+    }
+    refuses(&text("path: a.test/b@v1, config: {ref: main}"), "must not have a ref");
 }
 
 fn refuses(text: &str, expected: &str) {
