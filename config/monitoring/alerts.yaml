@@ -123,3 +123,31 @@ groups:
         annotations:
           summary: "A sync at {{ $labels.instance }} has been due or running for a day"
           description: "See the mirror's status, and the plugin's log."
+      - alert: GossamerJobsFailed
+        expr: max by (project) (gossamer_jobs_failed_runs) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "Runs of the project {{ $labels.project }} have failed"
+          description: "See gossamer job status --project {{ $labels.project }} and gossamer doctor."
+      - alert: GossamerJobsOverdue
+        expr: max by (project) (gossamer_jobs_overdue_runs) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Runs of the project {{ $labels.project }} are overdue"
+          description: "See gossamer job status --project {{ $labels.project }} and gossamer doctor."
+      - alert: GossamerJobsStopped
+        expr: max by (project) (gossamer_jobs_project_stopped) > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "Jobs of the project {{ $labels.project }} cannot start"
+          description: "See gossamer job status --project {{ $labels.project }} and gossamer doctor."
+      - alert: GossamerJobsNotificationsFailing
+        expr: max by (project) (gossamer_jobs_failing_channels) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Notifications of the project {{ $labels.project }} do not arrive"
+          description: "See gossamer job status --project {{ $labels.project }} and gossamer doctor."

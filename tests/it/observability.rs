@@ -136,6 +136,33 @@ async fn requests_are_counted_and_logged_and_changes_are_audited_without_secrets
         && line["client"].is_string()));
 }
 
+/// Each lasts while its project moves from one instance to another, and ends with its cause.
+fn alerts_of_jobs() -> Value {
+    let mut series = Vec::new();
+    let mut tests = Vec::new();
+    for (name, metric, severity, summary) in [
+        ("GossamerJobsFailed", "failed_runs", "warning", "Runs of the project demo have failed"),
+        ("GossamerJobsOverdue", "overdue_runs", "warning", "Runs of the project demo are overdue"),
+        ("GossamerJobsStopped", "project_stopped", "critical", "Jobs of the project demo cannot start"),
+        (
+            "GossamerJobsNotificationsFailing",
+            "failing_channels",
+            "warning",
+            "Notifications of the project demo do not arrive",
+        ),
+    ] {
+        for (instance, values) in [("a", "1x19 0x20"), ("b", "_x20 1x9 0x10")] {
+            let labelled = format!("gossamer_jobs_{metric}{{instance={instance:?}, project=\"demo\"}}");
+            series.push(json!({ "series": labelled, "values": values }));
+        }
+        let annotations = json!({ "summary": summary, "description": "See gossamer job status --project demo and gossamer doctor." });
+        let alert = json!({ "exp_labels": { "project": "demo", "severity": severity }, "exp_annotations": annotations });
+        tests.push(json!({ "eval_time": "20m", "alertname": name, "exp_alerts": [alert] }));
+        tests.push(json!({ "eval_time": "31m", "alertname": name, "exp_alerts": [] }));
+    }
+    json!({ "interval": "1m", "input_series": series, "alert_rule_test": tests })
+}
+
 #[test]
 fn promtool_accepts_alerts_and_panels_and_an_alert_fires() {
     let Some(promtool) = tool::find("promtool") else { return };
@@ -157,7 +184,7 @@ fn promtool_accepts_alerts_and_panels_and_an_alert_fires() {
     let alerts = format!("{MONITORING}/alerts.yaml");
     for (name, content) in [
         ("panels", json!({ "groups": [{ "name": "panels", "rules": queries.collect::<Vec<_>>() }] })),
-        ("test", json!({ "rule_files": [alerts], "tests": [test] })),
+        ("test", json!({ "rule_files": [alerts], "tests": [test, alerts_of_jobs()] })),
     ] {
         std::fs::write(directory.path().join(name), content.to_string()).unwrap();
     }

@@ -8,15 +8,17 @@ use axum::Router;
 use gossamer_sdk::{Context, Effect, Event, Finding, Plugin, PluginError, Retry};
 use tracing::warn;
 
-use crate::api;
 use crate::host::Host;
 use crate::types::{PROJECT_TYPE, ProjectName};
 use crate::worker::Project;
+use crate::{api, report};
+
+type Projects = Mutex<BTreeMap<ProjectName, Arc<Project>>>;
 
 /// The jobs plugin.
 pub struct Jobs {
     pub(crate) host: Arc<Host>,
-    projects: Mutex<BTreeMap<ProjectName, Arc<Project>>>,
+    projects: Arc<Projects>,
 }
 
 impl Plugin for Jobs {
@@ -26,12 +28,14 @@ impl Plugin for Jobs {
     const REPOSITORIES: &'static [&'static str] = &["artifacts/jobs/*/project"];
 
     async fn start(context: Context) -> Result<Self, PluginError> {
-        let jobs = Self { host: Arc::new(Host::open(context).await?), projects: Mutex::default() };
+        let jobs = Self { host: Arc::new(Host::open(context).await?), projects: Arc::default() };
         // After a restart, the cores do not repeat what this instance owns.
         let known = jobs.host.projects()?.read_dir().into_iter().flatten().flatten();
         for name in known.filter_map(|entry| entry.file_name().to_str()?.parse().ok()) {
             jobs.ensure(name)?;
         }
+        let projects = Arc::clone(&jobs.projects);
+        jobs.host.context.spawn(report::meter(move || all_owned(&projects)));
         Ok(jobs)
     }
 
@@ -66,7 +70,8 @@ impl Plugin for Jobs {
         let confinement = self.host.provider.is_none().then(|| self.host.confinement.finding());
         let secrets = crate::secrets::findings(&self.host.secrets);
         let deployers = crate::worker::findings(self.all().values().map(Arc::as_ref));
-        confinement.flatten().into_iter().chain(secrets).chain(deployers).collect()
+        let runs = report::findings(&all_owned(&self.projects));
+        runs.into_iter().chain(confinement.flatten()).chain(secrets).chain(deployers).collect()
     }
 }
 
@@ -90,6 +95,11 @@ impl Jobs {
     fn all(&self) -> MutexGuard<'_, BTreeMap<ProjectName, Arc<Project>>> {
         self.projects.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+fn all_owned(projects: &Projects) -> Vec<Arc<Project>> {
+    let all = projects.lock().unwrap_or_else(PoisonError::into_inner);
+    all.values().filter(|project| !project.commands.is_closed()).cloned().collect()
 }
 
 impl fmt::Debug for Jobs {
