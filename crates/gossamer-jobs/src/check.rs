@@ -1,5 +1,6 @@
 //! Everything that can be known of a job without running it.
 
+mod order;
 mod project;
 
 use std::collections::BTreeSet;
@@ -13,7 +14,7 @@ pub use project::{CheckedJob, CheckedProject, Finding, Missing};
 
 use crate::context::ContextError;
 use crate::dependencies::{Dependencies, Known, resolve};
-use crate::job::{Job, JobName, Spec};
+use crate::job::{Dependency, Job, JobName, Spec};
 use crate::plan::Step;
 use crate::plugin::{Kind, Plugin, PluginError, Plugins};
 use crate::run::{PlanError, plan};
@@ -41,6 +42,7 @@ pub struct Neighbour {
     directory: PathBuf,
     name: JobName,
     destination: String,
+    dependencies: Vec<Dependency>,
 }
 
 /// Where a job is.
@@ -57,13 +59,41 @@ impl Neighbour {
     /// Its plugin may be faulty or missing, which is no problem of the others.
     pub async fn of(job: &Job, directory: PathBuf, plugins: &Plugins) -> Self {
         let destination = async { plugins.get(Kind::Task, &job.task.name).await?.destination(job).await };
-        Self { directory, name: job.name.clone(), destination: destination.await.unwrap_or_default() }
+        Self {
+            directory,
+            name: job.name.clone(),
+            destination: destination.await.unwrap_or_default(),
+            dependencies: job.dependencies.clone(),
+        }
     }
 }
 
 impl Findings {
     /// Asks the job's plugins, and compares it with its neighbours.
     pub async fn examine(&mut self, runtime: &Runtime, around: Surroundings<'_>) {
+        self.examine_without_order(runtime, around).await;
+        let Spec { project, job, .. } = runtime.spec();
+        let named =
+            |other: &Neighbour| (other.name.to_string(), order::strict(&project.name, &other.dependencies));
+        let mut graph: order::Graph = around.neighbours.iter().map(named).collect();
+        graph.insert(job.name.to_string(), self.strict_upstream(runtime.spec()));
+        self.problems.extend(order::circle(&graph, job.name.as_str()));
+        self.warnings.extend(order::add_tolerated(
+            &mut graph,
+            &project.name,
+            job.name.as_str(),
+            &job.dependencies,
+        ));
+    }
+
+    /// The jobs that write what this one reads, and its [strict](order::strict) dependencies.
+    fn strict_upstream(&self, spec: &Spec) -> BTreeSet<String> {
+        let writers = self.dependencies.jobs.iter().filter(|upstream| upstream.destination.is_some());
+        let named = order::strict(&spec.project.name, &spec.job.dependencies);
+        writers.map(|upstream| upstream.job.clone()).chain(named).collect()
+    }
+
+    async fn examine_without_order(&mut self, runtime: &Runtime, around: Surroundings<'_>) {
         let twins = around
             .neighbours
             .iter()
@@ -77,13 +107,16 @@ impl Findings {
             Err(PlanError::Plugin(error)) => self.unusable("hooks", &error, around.missing),
             Err(error @ PlanError::Circle(_)) => self.problems.push(problem("hooks", error.to_string())),
         }
-        match depends_on(around.neighbours, runtime).await {
+        let found = depends_on(around.neighbours, runtime).await;
+        // A check without the plugin is partial, and only warns.
+        let is_certain = around.is_project && found.is_ok();
+        for name in order::strict(&runtime.project().name, &runtime.job().dependencies) {
+            let exists = |name: &str| around.neighbours.iter().any(|other| other.name.as_str() == name);
+            let fault = order::fault(&name, exists).map(|reason| problem("dependencies", reason));
+            if is_certain { &mut self.problems } else { &mut self.warnings }.extend(fault);
+        }
+        match found {
             Ok((destination, dependencies)) => {
-                let unknown = dependencies
-                    .unknown_jobs
-                    .iter()
-                    .map(|job| problem("dependencies", format!("there is no job {job:?} in this project")));
-                if around.is_project { &mut self.problems } else { &mut self.warnings }.extend(unknown);
                 let unread = |destination| {
                     problem("task", format!("no known job writes to {destination}, which this job reads"))
                 };

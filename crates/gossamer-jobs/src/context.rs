@@ -10,7 +10,8 @@ use std::collections::BTreeMap;
 use gossamer_drivers::manifest::Name;
 use gossamer_gotime::{Civil, Zone, layout};
 use serde::Deserialize;
-use time::UtcDateTime;
+use time::format_description::well_known::Rfc3339;
+use time::{OffsetDateTime, UtcDateTime};
 
 use crate::assets::Assets;
 use crate::job::{Job, Spec, Unit};
@@ -82,15 +83,15 @@ impl Instance {
     /// Creates the run of `job` that is scheduled at `scheduled_at` and begins `now`. `destination` is what it writes
     /// to. `None` if the time is beyond the calendar.
     pub fn new(job: &Job, destination: String, scheduled_at: UtcDateTime, now: UtcDateTime) -> Option<Self> {
-        Self::covering((job.window.period(scheduled_at)?, &Zone::default()), destination, scheduled_at, now)
+        Self::of(&Spec::new(Project::unnamed(), job.clone()), destination, scheduled_at, now)
     }
 
     /// Like [`new`](Self::new), for every version.
     pub fn of(spec: &Spec, destination: String, scheduled_at: UtcDateTime, now: UtcDateTime) -> Option<Self> {
-        let (period, zone) = (
-            spec.period(scheduled_at)?,
-            spec.window.as_ref().and_then(Calendar::zone).cloned().unwrap_or_default(),
-        );
+        let period = spec.period(scheduled_at)?;
+        let interval = &spec.job.schedule.interval;
+        let clock = spec.window.as_ref().and_then(Calendar::location).or(interval.window_clock());
+        let zone = clock.map(|clock| clock.zone.clone()).unwrap_or_default();
         let mut instance = Self::covering((period, &zone), destination, scheduled_at, now)?;
         if spec.version >= 3 {
             let day = |time, zone| written(time, zone, "2006-01-02");
@@ -98,7 +99,10 @@ impl Instance {
                 variable("START_DATE", day(period.start, &zone)?),
                 variable("END_DATE", day(period.end, &zone)?),
                 variable("SCHEDULE_TIME", rfc3339(scheduled_at)),
-                variable("SCHEDULE_DATE", crate::job::format_date(scheduled_at.date())),
+                variable(
+                    "SCHEDULE_DATE",
+                    crate::job::format_date(interval.local_times(scheduled_at)?.1.date()),
+                ),
             ]);
         }
         Some(instance)
@@ -126,6 +130,13 @@ impl Instance {
             .into_iter()
             .flat_map(|(name, value)| [(format!("inst.{name}"), value.clone()), (name, value)]);
         own.chain(project.values()).collect()
+    }
+
+    /// From `DSTART` to `DEND`.
+    pub(crate) fn period(&self) -> Option<Period> {
+        let variables = self.all(DatumKind::Variable);
+        let time = |name: &str| OffsetDateTime::parse(variables.get(name)?, &Rfc3339).ok()?.checked_to_utc();
+        Some(Period { start: time("DSTART")?, end: time("DEND")? })
     }
 
     fn all(&self, kind: DatumKind) -> Values {

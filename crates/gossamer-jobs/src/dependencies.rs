@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use crate::job::{Dependency, DependencyKind, JobName};
+use crate::job::{Dependency, DependencyKind, JobName, Spec};
 
 /// What is known of a job to compare it with others.
 #[derive(Clone, Debug)]
@@ -34,6 +34,24 @@ pub struct Upstream {
     pub destination: Option<String>,
 }
 
+/// `NAME` for a job of `project`, and `PROJECT/NAME` for another. Projects are deployed under names in small letters.
+pub(crate) fn upstream_name(project: &str, written: &str) -> String {
+    match written.split_once('/') {
+        Some((named, job)) if named.eq_ignore_ascii_case(project) && !job.contains('/') => job.to_owned(),
+        Some((named, job)) => format!("{}/{job}", named.to_ascii_lowercase()),
+        None => written.to_owned(),
+    }
+}
+
+/// Whether a job names `upstream` only with the type `extra`, so that it may be nothing that is deployed.
+#[doc(hidden)]
+pub fn is_extra(spec: &Spec, upstream: &str) -> bool {
+    let given = spec.job.dependencies.iter();
+    let mut naming =
+        given.filter(|given| upstream_name(&spec.project.name, &given.job) == upstream).peekable();
+    naming.peek().is_some() && naming.all(|given| given.kind == DependencyKind::Extra)
+}
+
 /// Finds the jobs that must run before `job`, which reads `destinations` and names `given` in its specification.
 pub fn resolve(
     job: &Known<'_>,
@@ -42,13 +60,23 @@ pub fn resolve(
     known: &[Known<'_>],
 ) -> Dependencies {
     let mut found = Dependencies::default();
-    for Dependency { job: name, kind } in given {
+    for dependency in given {
+        let name = upstream_name(job.project, &dependency.job);
+        if found.jobs.iter().any(|upstream| upstream.job == name) {
+            continue;
+        }
         let is_known = known.iter().any(|other| other.project == job.project && other.job.as_str() == name);
+        // As in Optimus, the name says where a job is.
+        let kind = match (dependency.kind == DependencyKind::Extra && !is_known, name.contains('/')) {
+            (true, _) => DependencyKind::Extra,
+            (false, true) => DependencyKind::Inter,
+            (false, false) => DependencyKind::Intra,
+        };
         // Jobs of other projects and things outside of all cannot be checked here.
-        if *kind == DependencyKind::Intra && !is_known {
+        if kind == DependencyKind::Intra && !is_known {
             found.unknown_jobs.push(name.clone());
         }
-        found.jobs.push(Upstream { job: name.clone(), kind: kind.to_string(), destination: None });
+        found.jobs.push(Upstream { job: name, kind: kind.to_string(), destination: None });
     }
     for destination in destinations {
         let is_own = destination == job.destination;
@@ -63,7 +91,10 @@ pub fn resolve(
             let (kind, name) = if other.project == job.project {
                 (DependencyKind::Intra, other.job.to_string())
             } else {
-                (DependencyKind::Inter, format!("{}/{}", other.project, other.job))
+                (
+                    DependencyKind::Inter,
+                    upstream_name(job.project, &format!("{}/{}", other.project, other.job)),
+                )
             };
             if !found.jobs.iter().any(|upstream| upstream.job == name) {
                 let destination = Some(destination.clone());

@@ -1,6 +1,7 @@
 //! Reads the files that people write, and reports everything that is wrong with one at once.
 
 use std::fmt;
+use std::num::NonZeroU16;
 use std::str::FromStr;
 
 use gossamer_drivers::manifest::Problem;
@@ -79,8 +80,43 @@ pub(crate) fn word_unless_empty<T: FromStr<Err: fmt::Display>>(place: Place<'_>,
     if node == Node::Text(String::new()) { None } else { word(place, node) }
 }
 
+/// Drops the keys of an object that are not set, so that those which do not apply cause no warning.
+pub(crate) fn without_empty(mut node: Node) -> Node {
+    if let Node::Object(entries) = &mut node {
+        entries.retain(|(_, node)| is_set(node));
+    }
+    node
+}
+
+pub(crate) fn is_set(node: &Node) -> bool {
+    *node != Node::Null && *node != Node::Text(String::new())
+}
+
 pub(crate) fn warn(place: &mut Place<'_>, reason: &str) {
     place.findings.warnings.push(Problem { path: place.path.clone(), reason: reason.to_owned() });
+}
+
+/// Reads a key that a release has accepted with any value. Projects that were deployed with it must still open, so its
+/// errors are warnings.
+pub(crate) fn lenient<T>(
+    read: impl FnOnce(Place<'_>, Node) -> Option<T>,
+) -> impl FnOnce(Place<'_>, Node) -> Option<T> {
+    move |place, node| {
+        let mut own = Findings::default();
+        let value = read(Place { path: place.path, findings: &mut own }, node);
+        let ignored = own
+            .errors
+            .into_iter()
+            .map(|Problem { path, reason }| Problem { path, reason: format!("has no effect: {reason}") });
+        place.findings.warnings.extend(ignored.chain(own.warnings));
+        value
+    }
+}
+
+/// Reads a number of runs at a time.
+pub(crate) fn concurrency(mut place: Place<'_>, node: Node) -> Option<NonZeroU16> {
+    let text = place.hear(node.scalar()).filter(|text| !text.is_empty())?;
+    place.hear(text.parse().map_err(|_| format!("{text:?} is not a number from 1 to {}", u16::MAX)))
 }
 
 pub(crate) fn boolean(mut place: Place<'_>, node: Node) -> Option<bool> {

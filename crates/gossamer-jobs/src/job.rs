@@ -1,6 +1,9 @@
 //! The specification of a job: what its author writes into `job.yaml`.
 
 mod defaults;
+mod metadata;
+#[doc(hidden)]
+pub mod notify;
 mod read;
 mod spec;
 mod trigger;
@@ -23,6 +26,7 @@ use crate::interval::Interval;
 use crate::project::Project;
 use crate::window::Window;
 
+pub use metadata::{Amounts, Resources};
 pub use spec::{Retry, Spec};
 pub use trigger::Trigger;
 
@@ -145,9 +149,18 @@ pub(crate) fn format_date(date: Date) -> String {
 // === impl Schedule ===
 
 impl Schedule {
-    /// Whether a time lies on a day from the first to the last.
+    /// The first moment of the first day, in the zone of the interval.
+    pub fn start(&self) -> time::UtcDateTime {
+        let midnight = self.start_date.midnight().as_utc();
+        let first = self.interval.clock().first(midnight.unix_timestamp());
+        time::UtcDateTime::from_unix_timestamp(first).unwrap_or(midnight)
+    }
+
+    /// Whether a time lies on a day from the first to the last, in the zone of the interval.
     pub fn includes(&self, time: time::UtcDateTime) -> bool {
-        self.start_date <= time.date() && self.end_date.is_none_or(|end| time.date() <= end)
+        self.interval.local_times(time).is_some_and(|(first, last)| {
+            self.start_date <= last.date() && self.end_date.is_none_or(|end| first.date() <= end)
+        })
     }
 }
 

@@ -3,6 +3,7 @@
 pub mod assets;
 pub mod bundle;
 pub mod check;
+mod clock;
 pub mod context;
 pub mod dependencies;
 pub mod document;

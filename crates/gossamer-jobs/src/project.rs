@@ -1,11 +1,13 @@
 //! The project that a job belongs to, from the configuration file of Optimus's command line.
 
 use std::collections::BTreeMap;
+use std::num::NonZeroU16;
 use std::path::{Component, Path, PathBuf};
 
+use gossamer_drivers::manifest::Problem;
 use gossamer_drivers::manifest::document::{Fields, Node, Place};
 
-use crate::document::{self, InvalidDocument, list, pairs, text};
+use crate::document::{self, InvalidDocument, concurrency, lenient, list, pairs, text, without_empty};
 use crate::template::Values;
 use crate::window::Calendar;
 
@@ -35,6 +37,8 @@ pub struct ProjectFile {
     /// With the directories of their jobs, relative to the file.
     namespaces: Vec<(PathBuf, Namespace)>,
     preset_path: Option<String>,
+    pub(crate) concurrency: Option<NonZeroU16>,
+    pub(crate) warnings: Vec<Problem>,
 }
 
 /// The name of a project that has no file.
@@ -73,7 +77,7 @@ impl ProjectFile {
     ///
     /// Everything that is wrong with it, each with its path.
     pub fn from_yaml(yaml: &str) -> Result<Self, InvalidDocument> {
-        document::read(yaml, root).map(|checked| checked.value)
+        document::read(yaml, root).map(|checked| Self { warnings: checked.warnings, ..checked.value })
     }
 
     /// Returns the project of the job in `directory`, which is relative to the file.
@@ -120,6 +124,7 @@ fn root(place: Place<'_>, node: Node) -> Option<ProjectFile> {
     fields.optional("project", |place, node| {
         let mut fields = place.fields(node)?;
         file.config.extend(variables(&mut fields));
+        file.concurrency = fields.optional("concurrency", lenient(concurrency));
         (file.name, file.preset_path) = (fields.optional("name", text), fields.optional("preset_path", text));
         Some(())
     });
@@ -151,7 +156,7 @@ fn namespace(place: Place<'_>, node: Node) -> Option<(PathBuf, Namespace)> {
 /// Parses the file that `preset_path` names: windows by name.
 pub(crate) fn presets(yaml: &str) -> Result<BTreeMap<String, Calendar>, InvalidDocument> {
     let window = |place: Place<'_>, node| {
-        let mut fields = place.fields(node)?;
+        let mut fields = place.fields(without_empty(node))?;
         let window = Calendar::third_version(&mut fields);
         fields.end();
         Some(window)

@@ -8,6 +8,7 @@ use time::{Date, Duration, Month, UtcDateTime};
 mod calendar;
 #[cfg(test)]
 mod tests;
+pub(crate) mod zoned;
 
 pub(crate) use calendar::Calendar;
 
@@ -85,7 +86,12 @@ impl Window {
             }
             Truncation::Month => return self.months(scheduled_at.date()),
         };
-        let end = end.checked_add(self.offset.0)?;
+        self.untruncated(end)
+    }
+
+    /// The period without regard to `truncate_to`.
+    pub(crate) fn untruncated(&self, time: UtcDateTime) -> Option<Period> {
+        let end = time.checked_add(self.offset.0)?;
         Some(Period { start: end.checked_sub(self.size.0)?, end })
     }
 

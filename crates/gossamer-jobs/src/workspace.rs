@@ -26,7 +26,7 @@ pub const DEFAULTS_FILE: &str = "this.yaml";
 /// The directory with the files of a job, beside its specification.
 pub const ASSETS_DIRECTORY: &str = "assets";
 
-const PROJECT_FILES: [&str; 4] = [FILES[0], FILES[1], "optimus.yml", ".optimus.yml"];
+pub(crate) const PROJECT_FILES: [&str; 4] = [FILES[0], FILES[1], "optimus.yml", ".optimus.yml"];
 
 /// The deepest directory that is searched for jobs, and the most directories. A project has some thousand jobs.
 const DEPTH_MAX: usize = 16;
@@ -165,6 +165,10 @@ impl Workspace {
         let mut spec = Spec::with_presets(&texts, files, (&project, &self.presets))
             .map_err(|invalid| ReadError::Invalid(path, invalid))?;
         spec.warnings.append(&mut warnings);
+        if let Some(file) = &self.file {
+            spec.value.project_concurrency = file.concurrency;
+            spec.warnings.extend(file.warnings.iter().cloned());
+        }
         Ok(spec)
     }
 

@@ -8,12 +8,12 @@ use std::sync::Arc;
 use gossamer_drivers::manifest::Problem;
 use serde::{Deserialize, Serialize};
 
-use super::{Findings, Neighbour, Surroundings, problem};
-use crate::job::{DependencyKind, Spec};
+use super::{Findings, Neighbour, Surroundings, order, problem};
+use crate::job::Spec;
 use crate::lines;
 use crate::plugin::{PluginError, Plugins};
 use crate::runtime::Runtime;
-use crate::workspace::{ASSETS_DIRECTORY, DEFAULTS_FILE, JOB_FILE, ReadError, Workspace};
+use crate::workspace::{ASSETS_DIRECTORY, DEFAULTS_FILE, JOB_FILE, PROJECT_FILES, ReadError, Workspace};
 use gossamer_failure::chain;
 
 /// What a plugin is that cannot be used. Only the machine that runs a job must have it.
@@ -97,36 +97,36 @@ impl CheckedProject {
                 is_project: is_whole,
                 missing,
             };
-            findings.examine(&Runtime::sharing(spec.value.clone(), Arc::clone(&plugins)), around).await;
-            let upstream = upstream(&spec.value, &mut findings);
+            findings
+                .examine_without_order(&Runtime::sharing(spec.value.clone(), Arc::clone(&plugins)), around)
+                .await;
+            let upstream = findings.strict_upstream(&spec.value);
             checked.report(&directory.join(JOB_FILE), findings.problems, findings.warnings);
             checked.jobs.insert(
                 spec.value.job.name.to_string(),
                 CheckedJob { spec: spec.value, upstream, directory },
             );
         }
-        checked.refuse_circles();
+        checked.order();
         checked
     }
 
-    fn refuse_circles(&mut self) {
-        let mut left: BTreeMap<_, _> = self.jobs.iter().collect();
-        // What nothing needs and what needs nothing is in no circle.
-        loop {
-            let needed: BTreeSet<_> =
-                left.values().flat_map(|job| &job.upstream).filter(|name| left.contains_key(name)).collect();
-            let before = left.len();
-            left.retain(|name, job| {
-                needed.contains(name) && job.upstream.iter().any(|name| needed.contains(name))
-            });
-            if left.len() == before {
-                break;
-            }
+    /// Refuses a circle, and adds the dependencies that count only if they make none.
+    fn order(&mut self) {
+        let mut jobs = std::mem::take(&mut self.jobs);
+        let mut graph: order::Graph =
+            jobs.iter().map(|(name, job)| (name.clone(), job.upstream.clone())).collect();
+        if let Some((job, circle)) =
+            jobs.iter().find_map(|(name, job)| Some((job, order::circle(&graph, name)?)))
+        {
+            self.report(&job.directory.join(JOB_FILE), vec![circle], Vec::new());
         }
-        let Some(file) = left.values().next().map(|job| job.directory.join(JOB_FILE)) else { return };
-        let names: Vec<_> = left.keys().map(|name| name.as_str()).collect();
-        let circle = problem("dependencies", format!("these jobs wait for each other: {}", names.join(", ")));
-        self.report(&file, vec![circle], Vec::new());
+        for (name, CheckedJob { spec, upstream, directory }) in &mut jobs {
+            let warnings = order::add_tolerated(&mut graph, &spec.project.name, name, &spec.job.dependencies);
+            self.report(&directory.join(JOB_FILE), Vec::new(), warnings);
+            *upstream = graph.get(name).cloned().unwrap_or_default();
+        }
+        self.jobs = jobs;
     }
 
     fn unreadable(&mut self, error: ReadError) {
@@ -154,7 +154,9 @@ impl CheckedProject {
         let is_job = file.ends_with(JOB_FILE) && !problem.path.is_empty();
         let above = file.ancestors().skip(1).take_while(|above| is_job && above.starts_with(&self.root));
         let candidates = [file.to_owned()].into_iter().chain(above.map(|above| above.join(DEFAULTS_FILE)));
-        let found = candidates.filter_map(|file| {
+        let is_of_project = is_job && problem.path.starts_with("project.");
+        let of_project = PROJECT_FILES.iter().filter(|_| is_of_project).map(|name| self.root.join(name));
+        let found = candidates.chain(of_project).filter_map(|file| {
             Some((lines::find(&gossamer_disk::text::read(&file).ok()?, &problem.path), file))
         });
         let best = found
@@ -184,32 +186,6 @@ fn in_asset(job: &Path, Problem { path, reason }: &Problem) -> Option<(PathBuf, 
     };
     let line = words.next().and_then(|line| line.parse().ok()).or_else(mentioned).unwrap_or(1);
     Some((file, line))
-}
-
-fn upstream(spec: &Spec, findings: &mut Findings) -> BTreeSet<String> {
-    let own = format!("{}/", spec.project.name);
-    let mut all: BTreeSet<_> = findings
-        .dependencies
-        .jobs
-        .iter()
-        .filter(|job| job.destination.is_some())
-        .map(|job| job.job.clone())
-        .collect();
-    for (place, dependency) in spec.job.dependencies.iter().enumerate() {
-        let path = format!("dependencies[{place}]");
-        match dependency.kind {
-            DependencyKind::Extra => {
-                findings.warnings.push(problem(&path, "has no effect: no project knows it".to_owned()))
-            }
-            DependencyKind::Inter if !dependency.job.contains('/') || dependency.job.starts_with(&own) => {
-                findings
-                    .problems
-                    .push(problem(&path, "a job of another project is written PROJECT/NAME".to_owned()));
-            }
-            DependencyKind::Intra | DependencyKind::Inter => all.extend([dependency.job.clone()]),
-        }
-    }
-    all
 }
 
 impl Finding {

@@ -1,17 +1,25 @@
 //! Reads `job.yaml`.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroU16;
 use std::time::Duration;
 
 use gossamer_drivers::manifest::document::{Fields, Node, Place};
 use time::{Date, UtcDateTime};
 
-use super::{Behavior, Dependency, Job, Retry, Schedule, Spec, Trigger, Unit, check_owner, parse_date};
+use super::notify::Notify;
+use super::{
+    Behavior, Dependency, Job, Retry, Schedule, Spec, Trigger, Unit, check_owner, metadata, parse_date,
+};
 use crate::assets::Assets;
-use crate::document::{boolean, list, pairs, text, warn, word, word_unless_empty};
+use crate::clock::Clock;
+use crate::document::{
+    boolean, concurrency, lenient, list, pairs, text, warn, without_empty, word, word_unless_empty,
+};
+use crate::interval::Interval;
 use crate::plugin::Kind;
 use crate::project::Project;
-use crate::window::{Calendar, Span, Window};
+use crate::window::{Calendar, Span, Window, parse_duration};
 
 /// As for manifests.
 const RETRIES_MAX: u32 = 1000;
@@ -19,8 +27,21 @@ const RETRIES_MAX: u32 = 1000;
 /// A task or hook, and the version of its plugin.
 type Versioned = (Unit, Option<String>);
 
-/// The window of version 1, and what replaces it.
-type Windows = (Window, Option<Calendar>);
+struct Windows {
+    /// That of version 1.
+    window: Window,
+    is_untruncated: bool,
+    /// Whether it has a size or an offset, but not even an empty `truncate_to`.
+    omits_truncation: bool,
+    /// What replaces it.
+    calendar: Option<Calendar>,
+}
+
+#[derive(Default)]
+struct Limits {
+    concurrency: Option<NonZeroU16>,
+    timeout: Option<Duration>,
+}
 
 pub(super) fn spec(
     place: Place<'_>,
@@ -35,22 +56,24 @@ pub(super) fn spec(
     let owner = fields.required("owner", owner);
     let description = fields.optional("description", text).unwrap_or_default();
     let (on, schedule, has_schedule) = starts(&mut fields);
-    let (behavior, retry) = fields.optional("behavior", behavior).unwrap_or_default();
+    let (behavior, limits, retry, notify) = fields.optional("behavior", behavior).unwrap_or_default();
     let task = fields.required("task", |place, node| task(place, node, version.unwrap_or(1), presets));
     let inline = fields.optional("asset", pairs).unwrap_or_default();
     let assets = fields.place("asset").hear(Assets::collect(inline.into_iter().chain(files)));
     let labels = fields.optional("labels", pairs).unwrap_or_default();
     let dependencies =
         fields.optional("dependencies", |place, node| list(place, node, dependency)).unwrap_or_default();
-    if let Some(job) = repeated(dependencies.iter().map(|dependency| dependency.job.as_str())) {
-        fields.place("dependencies").wrong(format!("{job} is given twice"));
-    }
     let hooks = fields.optional("hooks", |place, node| list(place, node, hook)).unwrap_or_default();
     if let Some(hook) = repeated(hooks.iter().map(|(hook, _)| hook.name.as_str())) {
         fields.place("hooks").wrong(format!("{hook} is given twice, but runs once in a job"));
     }
+    let metadata = fields.optional("metadata", lenient(metadata::read)).unwrap_or_default();
+    if let (Some(schedule), Some((_, windows))) = (&schedule, &task) {
+        compare_zones(fields.place("task.window"), &schedule.interval, windows);
+        compare_truncations(fields.place("task.window.truncate_to"), schedule, windows);
+    }
     fields.end();
-    let (task, (window, calendar)) = task?;
+    let (task, Windows { window, is_untruncated, calendar, .. }) = task?;
     let units = hooks.iter().map(|hook| (Kind::Hook, hook)).chain([(Kind::Task, &task)]);
     let plugin_versions = units
         .filter_map(|(kind, (unit, version))| Some(((kind, unit.name.clone()), version.clone()?)))
@@ -76,7 +99,14 @@ pub(super) fn spec(
         plugin_versions,
         on,
         has_schedule,
+        concurrency: limits.concurrency,
+        project_concurrency: None,
+        timeout: limits.timeout,
+        resources: metadata.resources,
+        service_account: metadata.service_account,
+        notify,
         window: calendar,
+        is_untruncated,
     })
 }
 
@@ -113,7 +143,7 @@ fn schedule(place: Place<'_>, node: Node) -> Option<Schedule> {
     let mut fields = place.fields(node)?;
     let start_date = fields.required("start_date", date);
     let end_date = fields.optional("end_date", date_unless_empty).flatten();
-    let interval = fields.required("interval", word);
+    let interval = interval(&mut fields);
     if let (Some(start), Some(end)) = (start_date, end_date)
         && end < start
     {
@@ -121,6 +151,46 @@ fn schedule(place: Place<'_>, node: Node) -> Option<Schedule> {
     }
     fields.end();
     Some(Schedule { start_date: start_date?, end_date, interval: interval? })
+}
+
+/// `interval` in `timezone`.
+fn interval(fields: &mut Fields<'_>) -> Option<Interval> {
+    let clock: Option<Clock> = fields.optional("timezone", lenient(word_unless_empty));
+    let interval: Interval = fields.required("interval", word)?;
+    let Some(clock) = clock else { return Some(interval) };
+    let named = &interval.clock().name;
+    if named.is_empty() {
+        return Some(interval.with_clock(clock));
+    }
+    if *named != clock.name {
+        warn(&mut fields.place("timezone"), &format!("has no effect: the interval is in {named}"));
+    }
+    Some(interval)
+}
+
+/// The default of version 1 is `d` here and in early Optimus, and none in later. That matters unless slots are at midnight.
+fn compare_truncations(mut place: Place<'_>, schedule: &Schedule, windows: &Windows) {
+    let interval = &schedule.interval;
+    let mut slots =
+        std::iter::successors(interval.next(schedule.start()), |slot| interval.next(*slot)).take(2);
+    let is_midnight =
+        |slot| interval.local_times(slot).is_some_and(|(local, _)| local == local.truncate_to_day());
+    if windows.omits_truncation && windows.calendar.is_none() && !slots.all(is_midnight) {
+        warn(&mut place, "is missing, so it is d, but later Optimus truncates nothing; write d or \"\"");
+    }
+}
+
+fn compare_zones(mut place: Place<'_>, interval: &Interval, windows: &Windows) {
+    if let Some(clock) = interval.window_clock()
+        && let Some(location) = windows.calendar.as_ref().and_then(Calendar::location)
+        && !clock.changes_with(location)
+    {
+        let reason = format!(
+            "is in {} and the schedule in {}, so a window can be repeated or left out when clocks change; use one zone",
+            location.name, clock.name
+        );
+        warn(&mut place, &reason);
+    }
 }
 
 fn date(mut place: Place<'_>, node: Node) -> Option<Date> {
@@ -132,15 +202,20 @@ fn date_unless_empty(place: Place<'_>, node: Node) -> Option<Option<Date>> {
     if node == Node::Text(String::new()) { Some(None) } else { date(place, node).map(Some) }
 }
 
-fn behavior(place: Place<'_>, node: Node) -> Option<(Behavior, Retry)> {
+fn behavior(place: Place<'_>, node: Node) -> Option<(Behavior, Limits, Retry, Notify)> {
     let mut fields = place.fields(node)?;
     let behavior = Behavior {
         depends_on_past: fields.optional("depends_on_past", boolean).unwrap_or_default(),
         catch_up: fields.optional("catch_up", boolean).unwrap_or_default(),
     };
+    let limits = Limits {
+        concurrency: fields.optional("concurrency", lenient(concurrency)),
+        timeout: fields.optional("timeout", lenient(timeout)),
+    };
     let retry = fields.optional("retry", retry).unwrap_or_default();
+    let notify = Notify::read(&mut fields);
     fields.end();
-    Some((behavior, retry))
+    Some((behavior, limits, retry, notify))
 }
 
 fn retry(place: Place<'_>, node: Node) -> Option<Retry> {
@@ -155,6 +230,13 @@ fn retry(place: Place<'_>, node: Node) -> Option<Retry> {
     }
     fields.end();
     Some(retry)
+}
+
+fn timeout(mut place: Place<'_>, node: Node) -> Option<Duration> {
+    let text = place.hear(node.scalar()).filter(|text| !text.is_empty())?;
+    let length = parse_duration(&text).filter(|length| length.whole_seconds() > 0);
+    let invalid = || format!("{text:?} is not a second or more in the units h, m and s, such as 1h30m");
+    place.hear(length.map(time::Duration::unsigned_abs).ok_or_else(invalid))
 }
 
 fn delay(mut place: Place<'_>, node: Node) -> Option<Duration> {
@@ -183,28 +265,34 @@ fn window(
     version: u8,
     presets: &BTreeMap<String, Calendar>,
 ) -> Option<Windows> {
-    let (mut fields, mut window) = (place.fields(node)?, Window::default());
+    let has = |key| matches!(&node, Node::Object(entries) if entries.iter().any(|(known, _)| known == key));
+    let has_truncation = has("truncate_to");
+    let omits_truncation = !has_truncation && (has("size") || has("offset"));
+    let mut fields = place.fields(without_empty(node))?;
+    let mut window = Window::default();
+    let mut is_untruncated = false;
     let calendar = match (fields.optional("preset", word_unless_empty::<String>), version) {
         (Some(name), _) => {
+            let key = name.to_lowercase();
+            let preset = presets.get(&key).or_else(|| presets.get(key.strip_prefix('@')?));
             let unknown = || format!("the project's preset_path has no {name:?}");
-            Some(
-                fields
-                    .place("preset")
-                    .hear(presets.get(&name.to_lowercase()).cloned().ok_or_else(unknown))?,
-            )
+            Some(fields.place("preset").hear(preset.cloned().ok_or_else(unknown))?)
         }
         (None, 1) => {
             window.size = fields.optional("size", word_unless_empty).unwrap_or(window.size);
             window.offset = fields.optional("offset", word_unless_empty).unwrap_or(window.offset);
-            window.truncate_to =
-                fields.optional("truncate_to", word_unless_empty).unwrap_or(window.truncate_to);
+            let truncation = fields.optional("truncate_to", |place, node| {
+                if node == Node::Text("None".to_owned()) { None } else { word(place, node) }
+            });
+            is_untruncated = has_truncation && truncation.is_none();
+            window.truncate_to = truncation.unwrap_or(window.truncate_to);
             None
         }
         (None, 2) => Some(Calendar::second_version(&mut fields)),
         (None, _) => Some(Calendar::third_version(&mut fields)),
     };
     fields.end();
-    Some((window, calendar))
+    Some(Windows { window, is_untruncated, omits_truncation, calendar })
 }
 
 fn dependency(mut place: Place<'_>, node: Node) -> Option<Dependency> {

@@ -1,16 +1,18 @@
 //! A job with all that later versions of the format have added, and with its project.
 
 use std::collections::BTreeMap;
+use std::num::NonZeroU16;
 use std::time::Duration;
 
 use gossamer_drivers::manifest::{Name, Problem};
 use time::UtcDateTime;
 
-use super::{Job, Trigger, defaults, read};
+use super::notify::Notify;
+use super::{Job, Resources, Trigger, defaults, read};
 use crate::document::{self, Checked, InvalidDocument};
 use crate::plugin::Kind;
 use crate::project::Project;
-use crate::window::{Calendar, Period};
+use crate::window::{Calendar, Period, Truncation, zoned};
 
 /// The longest pause between two attempts.
 const DELAY_MAX: Duration = Duration::from_secs(24 * 60 * 60);
@@ -29,8 +31,21 @@ pub struct Spec {
     pub on: Option<Trigger>,
     /// Without one, only pushes start it, and the job has a daily schedule for its windows alone.
     pub has_schedule: bool,
+    /// `behavior.concurrency`: the most runs of the job at a time.
+    pub concurrency: Option<NonZeroU16>,
+    /// `project.concurrency` in the project's file: the most runs of all its jobs at a time.
+    pub project_concurrency: Option<NonZeroU16>,
+    /// `behavior.timeout`, for a whole run.
+    pub timeout: Option<Duration>,
+    pub resources: Resources,
+    /// `metadata.kubernetes.service_account`.
+    pub service_account: Option<String>,
+    #[doc(hidden)]
+    pub notify: Notify,
     /// In place of the job's window.
     pub(crate) window: Option<Calendar>,
+    /// Whether the job's window has an empty `truncate_to`, which its type cannot say.
+    pub(crate) is_untruncated: bool,
 }
 
 /// `behavior.retry`, for each step of a run.
@@ -62,11 +77,15 @@ impl Spec {
         around: (&Project, &BTreeMap<String, Calendar>),
     ) -> Result<Checked<Self>, InvalidDocument> {
         let nodes = texts.iter().map(|text| document::parse(text)).collect::<Result<Vec<_>, _>>()?;
+        let own = nodes.first().map(defaults::window_keys).unwrap_or_default();
         let merged = nodes
             .into_iter()
             .reduce(defaults::inherit)
             .ok_or_else(|| InvalidDocument::whole("there is no file"))?;
-        document::read_node(merged, |place, node| read::spec(place, node, files, around))
+        let warnings = defaults::unlike_optimus(&own, &merged);
+        let mut spec = document::read_node(merged, |place, node| read::spec(place, node, files, around))?;
+        spec.warnings.extend(warnings);
+        Ok(spec)
     }
 
     /// A job of version 1.
@@ -79,23 +98,54 @@ impl Spec {
             plugin_versions: BTreeMap::new(),
             on: None,
             has_schedule: true,
+            concurrency: None,
+            project_concurrency: None,
+            timeout: None,
+            resources: Resources::default(),
+            service_account: None,
+            notify: Notify::default(),
             window: None,
+            is_untruncated: false,
         }
     }
 
     /// The time that a run covers. `None` if that is beyond the calendar.
     pub fn period(&self, scheduled_at: UtcDateTime) -> Option<Period> {
+        let interval = &self.job.schedule.interval;
+        let window = &self.job.window;
         match &self.window {
-            Some(window) => window.period(scheduled_at, &self.job.schedule.interval),
-            None => self.job.window.period(scheduled_at),
+            Some(calendar) => calendar.period(scheduled_at, interval),
+            None if self.is_untruncated => {
+                zoned::period(scheduled_at, interval, false, |time| window.untruncated(time))
+            }
+            None => {
+                let is_by_day = window.truncate_to != Truncation::Hour;
+                zoned::period(scheduled_at, interval, is_by_day, |time| window.period(time))
+            }
         }
     }
 }
 
 impl Checked<Spec> {
     pub(crate) fn into_job(self) -> Result<Checked<Job>, InvalidDocument> {
+        let notifies = self.value.notify != Notify::default();
         let Self {
-            value: Spec { job, version, retry, plugin_versions, window, on, has_schedule, .. },
+            value:
+                Spec {
+                    job,
+                    version,
+                    retry,
+                    plugin_versions,
+                    window,
+                    on,
+                    has_schedule,
+                    concurrency,
+                    timeout,
+                    resources,
+                    service_account,
+                    is_untruncated,
+                    ..
+                },
             mut warnings,
         } = self;
         let problem = |path: &str, reason: String| Problem { path: path.to_owned(), reason };
@@ -107,10 +157,17 @@ impl Checked<Spec> {
         if !has_schedule {
             return Err(InvalidDocument { problems: vec![problem("schedule", "is missing".to_owned())] });
         }
+        if is_untruncated {
+            warnings.push(problem("task.window.truncate_to", "is d without its `Spec`".to_owned()));
+        }
         let lost = [
             (retry != Retry::default(), "behavior.retry"),
             (!plugin_versions.is_empty(), "task.version"),
             (on.is_some(), "on"),
+            (notifies, "behavior.notify"),
+            (concurrency.is_some(), "behavior.concurrency"),
+            (timeout.is_some(), "behavior.timeout"),
+            (resources != Resources::default() || service_account.is_some(), "metadata"),
         ];
         warnings.extend(
             lost.into_iter()

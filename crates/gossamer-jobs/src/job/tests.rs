@@ -1,6 +1,7 @@
 //! Specifications that are read, refused and written.
 
-use super::{DependencyKind, Job};
+use super::{Amounts, DependencyKind, Job, Spec};
+use crate::project::{self, Project};
 
 const NEO: &str = r#"
 version: 1
@@ -78,7 +79,6 @@ fn problems_name_their_paths() {
         ("LIMIT: 10", "LIMIT: [10]", "task.config.LIMIT: must be a string, not a list"),
         ("size: 24h", "size: 1d", "task.window.size: \"1d\" is not a length of time"),
         ("truncate_to: h", "truncate_to: y", "task.window.truncate_to: \"y\" is none of"),
-        ("job: other/weather", "job: telescope", "dependencies: telescope is given twice"),
         ("type: inter", "type: outer", "dependencies[1].type: \"outer\" is none of"),
         ("  - name: notify", "  - nom: notify", "hooks[0].name: is missing"),
         ("catch_up: true", "catch_up: 1", "behavior.catch_up: must be true or false"),
@@ -108,4 +108,70 @@ fn assets_are_in_the_specification_or_beside_it_but_not_in_both() {
     assert_eq!(job.assets.iter().map(|(name, _)| name).collect::<Vec<_>>(), ["other.sql", "query.sql"]);
     let twice = Job::from_yaml(&yaml, beside("query.sql")).unwrap_err().to_string();
     assert_eq!(twice, "asset: there are two assets called \"query.sql\"");
+}
+
+/// A job with these keys below a `this.yaml` with those, and the paths of its warnings.
+fn inheriting(own: &str, defaults: &str) -> (Spec, Vec<String>) {
+    let base = "{version: 3, owner: somebody, task: {name: t}, schedule: {start_date: 2020-01-01, interval: '@daily'}}";
+    let presets = project::presets("presets: {Week: {window: {size: 1w, offset: ''}}}").unwrap();
+    let texts = [&format!("{{name: job, {own}}}"), &format!("{{{defaults}}}"), base];
+    let spec = Spec::with_presets(&texts, [], (&Project::unnamed(), &presets)).unwrap();
+    (spec.value, spec.warnings.into_iter().map(|warning| warning.path).collect())
+}
+
+#[test]
+fn limits_and_metadata_are_inherited_key_by_key() {
+    let (spec, warnings) = inheriting(
+        "behavior: {concurrency: 2, timeout: ''}, metadata: {resource: {request: {cpu: 0.25}}}",
+        "behavior: {concurrency: 9, timeout: 1h30m}, schedule: {timezone: Asia/Tokyo}, metadata: \
+         {resource: {request: {cpu: 1, memory: 1Gi}}, kubernetes: {service_account: loader}}",
+    );
+    assert_eq!(warnings, [""; 0]);
+    assert_eq!((spec.concurrency.unwrap().get(), spec.timeout.unwrap().as_secs()), (2, 5400));
+    assert_eq!(spec.resources.request, Amounts { cpu_millis: Some(250), memory_bytes: Some(1 << 30) });
+    assert_eq!(spec.service_account.unwrap(), "loader");
+    assert_eq!(spec.job.schedule.interval.to_string(), "CRON_TZ=Asia/Tokyo @daily");
+}
+
+#[test]
+fn a_bad_value_of_a_key_that_was_ignored_is_a_warning() {
+    for (own, path) in [
+        ("behavior: {concurrency: 0}", "behavior.concurrency"),
+        ("behavior: {timeout: 0}", "behavior.timeout"),
+        ("behavior: {timeout: 30M}", "behavior.timeout"),
+        ("schedule: {timezone: Berlin}", "schedule.timezone"),
+        ("metadata: [1]", "metadata"),
+        ("metadata: {resource: {limit: {memory: 512m}}}", "metadata.resource.limit.memory"),
+        ("metadata: {kubernetes: {service_account: a/b}}", "metadata.kubernetes.service_account"),
+        ("task: {window: {truncate_to: x}}", "task.window.truncate_to"),
+    ] {
+        assert_eq!(inheriting(own, ""), (inheriting("", "").0, vec![path.to_owned()]));
+    }
+}
+
+#[test]
+fn the_nearest_window_decides() {
+    for (own, defaults, days, warned) in [
+        ("size: 2d", "preset: week", 2, 0),
+        ("preset: '@WEEK'", "size: 2d", 7, 0),
+        ("size: ''", "preset: week", 7, 1),
+    ] {
+        let [own, defaults] = [own, defaults].map(|window| format!("task: {{window: {{{window}}}}}"));
+        let (spec, warnings) = inheriting(&own, &defaults);
+        let period = spec.period(spec.job.schedule.start()).unwrap();
+        assert_eq!(((period.end - period.start).whole_days(), warnings.len()), (days, warned), "{own}");
+    }
+}
+
+#[test]
+fn a_missing_truncation_is_a_warning_where_it_matters() {
+    for (interval, expected) in [("@hourly", "task.window.truncate_to"), ("@weekly", "")] {
+        let schedule = format!("schedule: {{interval: '{interval}'}}");
+        assert_eq!(inheriting("version: 1, task: {window: {size: 1h}}", &schedule).1.concat(), expected);
+    }
+}
+
+#[test]
+fn a_dependency_may_be_given_twice() {
+    assert_eq!(read(&NEO.replace("other/weather", "telescope")).unwrap().dependencies.len(), 2);
 }

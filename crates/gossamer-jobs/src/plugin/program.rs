@@ -113,7 +113,7 @@ impl Program {
         let request = CompileTaskAssetsRequest {
             job_configs: Some(wire::configs(&job.task.config)),
             job_assets: Some(wire::wire_assets(&job.assets)),
-            task_window: Some(wire::window(&job.window)),
+            task_window: Some(wire::window(&job.window, instance)),
             instance_schedule: Some(wire::schedule(instance)),
             instance_data: instance.data.iter().map(wire::datum).collect(),
             options: wire::options(false),

@@ -12,7 +12,7 @@ use crate::proto::{
     InstanceSpecData, PluginAnswer, PluginOptions, PluginQuestion, ProjectSpecification, TaskAssets,
     TaskConfigs, TaskWindow, task_assets, task_configs,
 };
-use crate::window::{Span, Window};
+use crate::window::{Period, Window};
 
 /// Plugins written in Go read the options of every request, without checking whether there are any.
 pub(super) fn options(dry_run: bool) -> Option<PluginOptions> {
@@ -86,17 +86,21 @@ pub(super) fn assets(wire: Option<TaskAssets>) -> Result<Assets, InvalidAsset> {
     Assets::collect(assets.into_iter().map(|task_assets::Asset { name, value }| (name, value)))
 }
 
-pub(super) fn window(window: &Window) -> TaskWindow {
-    let Window { size, offset, truncate_to } = window;
-    let duration = |span: Span| Duration {
-        seconds: span.duration().whole_seconds(),
-        nanos: span.duration().subsec_nanoseconds(),
+/// Plugins compute the period themselves, by version 1 and in UTC. Where that would not give the run's, they get a window
+/// that does.
+pub(super) fn window(window: &Window, instance: &Instance) -> TaskWindow {
+    let differs = |period: &Period| Some(*period) != window.period(instance.scheduled_at);
+    let (size, offset, truncate_to) = match instance.period().filter(differs) {
+        Some(Period { start, end }) => {
+            (end - start, end - instance.scheduled_at.truncate_to_second(), String::new())
+        }
+        None => (window.size.duration(), window.offset.duration(), window.truncate_to.to_string()),
     };
-    TaskWindow {
-        size: Some(duration(*size)),
-        offset: Some(duration(*offset)),
-        truncate_to: truncate_to.to_string(),
-    }
+    let duration = |length: time::Duration| Duration {
+        seconds: length.whole_seconds(),
+        nanos: length.subsec_nanoseconds(),
+    };
+    TaskWindow { size: Some(duration(size)), offset: Some(duration(offset)), truncate_to }
 }
 
 pub(super) fn schedule(instance: &Instance) -> Timestamp {

@@ -8,7 +8,7 @@ use time::UtcDateTime;
 
 use super::{Registered, Runtime};
 use crate::context::{Context, Instance};
-use crate::job::{Behavior, Dependency, Job, Schedule, Unit, format_date};
+use crate::job::{Behavior, Dependency, Job, Schedule, Spec, Unit, format_date};
 use crate::plugin::{rfc3339, wire};
 use crate::proto::instance_spec_data::Type;
 use crate::proto::{
@@ -23,24 +23,24 @@ const RUNNING: &str = "running";
 pub(super) fn answer(runtime: &Runtime, registered: Registered) -> RegisterInstanceResponse {
     let Registered { instance: Instance { scheduled_at, data }, context: Context { envs, files } } =
         registered;
-    let (project, job) = (runtime.project(), runtime.job());
+    let project = runtime.project();
     let namespace = project.namespace.clone();
     let instance = InstanceSpec {
         state: RUNNING.to_owned(),
         scheduled_at: Some(Timestamp { seconds: scheduled_at.unix_timestamp(), nanos: 0 }),
         data: data.iter().map(wire::datum).collect(),
-        job_name: job.name.to_string(),
+        job_name: runtime.job().name.to_string(),
     };
     RegisterInstanceResponse {
         project: Some(wire::project(project)),
-        job: Some(JobSpecification { version: runtime.spec().version.into(), ..specification(job) }),
+        job: Some(specification(runtime.spec())),
         instance: Some(instance),
         namespace: Some(NamespaceSpecification { name: namespace.name, config: namespace.config }),
         context: Some(InstanceContext { envs, files }),
     }
 }
 
-fn specification(job: &Job) -> JobSpecification {
+fn specification(spec: &Spec) -> JobSpecification {
     let Job {
         name,
         owner,
@@ -53,12 +53,12 @@ fn specification(job: &Job) -> JobSpecification {
         labels,
         dependencies,
         hooks,
-    } = job;
+    } = &spec.job;
     let Schedule { start_date, end_date, interval } = schedule;
     let Behavior { depends_on_past, catch_up } = behavior;
     let Window { size, offset, truncate_to } = window;
     JobSpecification {
-        version: 1,
+        version: spec.version.into(),
         name: name.to_string(),
         owner: owner.clone(),
         start_date: format_date(*start_date),
@@ -70,7 +70,7 @@ fn specification(job: &Job) -> JobSpecification {
         config: items(&task.config),
         window_size: size.to_string(),
         window_offset: offset.to_string(),
-        window_truncate_to: truncate_to.to_string(),
+        window_truncate_to: if spec.is_untruncated { String::new() } else { truncate_to.to_string() },
         dependencies: dependencies
             .iter()
             .map(|Dependency { job, kind }| JobDependency { name: job.clone(), r#type: kind.to_string() })

@@ -6,7 +6,8 @@ use gossamer_drivers::manifest::document::Fields;
 use gossamer_gotime::{Civil, Zone};
 use time::{Duration, UtcDateTime};
 
-use super::{Period, SPAN_MAX, parse_duration};
+use super::{Period, SPAN_MAX, parse_duration, zoned};
+use crate::clock::Clock;
 use crate::document::word_unless_empty;
 use crate::interval::Interval;
 
@@ -15,7 +16,7 @@ pub(crate) enum Calendar {
     /// The end is moved first, and the size counts from there.
     Offset { size: Length, offset: Length, unit: Unit },
     /// The size counts from the aligned time, and both ends are moved.
-    Shifted { size: Length, shift: Length, unit: Unit, zone: Zone },
+    Shifted { size: Length, shift: Length, unit: Unit, location: Option<Clock> },
     /// From one time of the schedule to the next.
     Incremental,
 }
@@ -63,33 +64,36 @@ impl Calendar {
         let Some(Counted(size, own)) = fields.optional("size", word_unless_empty) else {
             return Self::Incremental;
         };
-        size.check_size(fields);
         let Counted(shift, _) = fields.optional("shift_by", word_unless_empty).unwrap_or_default();
-        let name: String = fields.optional("location", word_unless_empty).unwrap_or_default();
-        let zone = fields
-            .place("location")
-            .hear(Zone::named(&name).map_err(|_| format!("{name:?} is not a zone, such as Asia/Jakarta")));
-        Self::Shifted {
-            size,
-            shift,
-            unit: fields.optional("truncate_to", word_unless_empty).unwrap_or(own),
-            zone: zone.unwrap_or_default(),
-        }
+        let unit = fields.optional("truncate_to", word_unless_empty);
+        let location = fields.optional("location", word_unless_empty);
+        size.check_size(fields);
+        Self::Shifted { size, shift, unit: unit.unwrap_or(own), location }
     }
 
     pub(crate) fn period(&self, scheduled_at: UtcDateTime, interval: &Interval) -> Option<Period> {
+        let utc = Zone::default();
         match self {
             Self::Offset { size, offset, unit } => {
-                let utc = Zone::default();
-                let end = offset.add(unit.truncate(scheduled_at, &utc)?, 1, &utc)?;
-                Some(Period { start: size.add(end, -1, &utc)?, end })
-            }
-            Self::Shifted { size, shift, unit, zone } => {
-                let end = unit.truncate(scheduled_at, zone)?;
-                Some(Period {
-                    start: shift.add(size.add(end, -1, zone)?, 1, zone)?,
-                    end: shift.add(end, 1, zone)?,
+                zoned::period(scheduled_at, interval, unit.is_by_day(), |time| {
+                    let end = offset.add(unit.truncate(time, &utc)?, 1, &utc)?;
+                    Some(Period { start: size.add(end, -1, &utc)?, end })
                 })
+            }
+            Self::Shifted { size, shift, unit, location } => {
+                let period = |time, zone: &Zone| {
+                    let end = unit.truncate(time, zone)?;
+                    Some(Period {
+                        start: shift.add(size.add(end, -1, zone)?, 1, zone)?,
+                        end: shift.add(end, 1, zone)?,
+                    })
+                };
+                match location.as_ref().filter(|own| Some(*own) != interval.window_clock()) {
+                    Some(own) => period(scheduled_at, &own.zone),
+                    None => {
+                        zoned::period(scheduled_at, interval, unit.is_by_day(), |time| period(time, &utc))
+                    }
+                }
             }
             Self::Incremental => {
                 let start = interval.latest(scheduled_at.checked_sub(Duration::NANOSECOND)?)?;
@@ -98,9 +102,8 @@ impl Calendar {
         }
     }
 
-    /// The zone in which the ends of a period are written.
-    pub(crate) fn zone(&self) -> Option<&Zone> {
-        if let Self::Shifted { zone, .. } = self { Some(zone) } else { None }
+    pub(crate) fn location(&self) -> Option<&Clock> {
+        if let Self::Shifted { location, .. } = self { location.as_ref() } else { None }
     }
 }
 
@@ -116,13 +119,17 @@ impl Length {
     }
 
     fn check_size(self, fields: &mut Fields<'_>) {
-        if self.months < 0 || self.days < 0 || self.rest.is_negative() {
+        if (self.months, self.days, self.rest) < (0, 0, Duration::ZERO) {
             fields.place("size").wrong("cannot be negative");
         }
     }
 }
 
 impl Unit {
+    fn is_by_day(self) -> bool {
+        !matches!(self, Self::None | Self::Hour)
+    }
+
     fn truncate(self, time: UtcDateTime, zone: &Zone) -> Option<UtcDateTime> {
         let at = civil(time, zone)?;
         let day = Civil { hour: 0, minute: 0, second: 0, ..at };
@@ -238,6 +245,11 @@ mod tests {
             (3, "size: 1d, location: Europe/Berlin", "2024-04-01T02:00", "2024-03-30T23:00 2024-03-31T22:00"),
             (3, "size: 1M, shift_by: -2d", "2024-03-10T02:00", "2024-01-30T00:00 2024-02-28T00:00"),
             (3, "size: 2h, truncate_to: None", "2024-03-10T02:20", "2024-03-10T00:20 2024-03-10T02:20"),
+            (1, "size: 1h, truncate_to: ''", "2024-03-10T15:20", "2024-03-10T14:20 2024-03-10T15:20"),
+            (1, "offset: -1M, truncate_to: None", "2024-03-10T15:20", "2024-02-08T15:20 2024-02-09T15:20"),
+            (1, "", "2024-03-10T02:00", "2024-03-09T00:00 2024-03-10T00:00"),
+            (1, "truncate_to: null", "2024-03-10T02:00", "2024-03-09T02:00 2024-03-10T02:00"),
+            (2, "size: 1M-24h, location: ''", "2024-03-10T02:00", "2024-02-11T02:00 2024-03-10T02:00"),
             (3, "", "2024-03-10T02:00", "2024-03-09T02:00 2024-03-10T02:00"),
         ] {
             let yaml = format!(

@@ -24,9 +24,13 @@ fn the_jobs_of_a_project_are_found_and_a_broken_one_hides_no_other() {
         fs::create_dir_all(root.path().join(directory)).unwrap();
         fs::write(root.path().join(directory).join("job.yaml"), text).unwrap();
     }
-    fs::write(root.path().join("optimus.yaml"), "project: { name: sky }").unwrap();
+    fs::write(root.path().join("optimus.yaml"), "project: { name: sky, concurrency: 3 }").unwrap();
     let workspace = Workspace::around(&root.path().join("jobs/one")).unwrap();
     assert_eq!(workspace.project(&root.path().join("jobs/one")).name, "sky");
+    assert_eq!(
+        workspace.spec(&root.path().join("jobs/one")).unwrap().value.project_concurrency.unwrap().get(),
+        3
+    );
     let (found, broken): (Vec<_>, Vec<_>) = workspace.jobs().into_iter().partition(Result::is_ok);
     let mut names: Vec<_> = found.into_iter().map(|job| job.unwrap().job.value.name.to_string()).collect();
     names.sort();
