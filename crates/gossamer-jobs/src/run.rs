@@ -1,6 +1,8 @@
 //! Runs a job on this machine: its steps one after the other, each by a driver.
 
 mod capture;
+mod limits;
+mod log;
 mod remote;
 mod secrets;
 mod step;
@@ -10,6 +12,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use gossamer_drivers::manifest::Name;
 use gossamer_drivers::{Drivers, Exit, Manifest, Secret, Secrets, Signal, Task};
 use serde::Serialize;
@@ -23,6 +26,8 @@ use crate::runtime::Runtime;
 use capture::Capture;
 use gossamer_failure::chain;
 
+#[doc(hidden)]
+pub use log::Log;
 pub use remote::Remote;
 pub use step::StepError;
 
@@ -55,6 +60,34 @@ pub struct Extras<'a> {
     pub credentials: BTreeMap<String, Secret>,
     /// Runs the steps in place of the drivers.
     pub remote: Option<&'a dyn Remote>,
+    #[doc(hidden)]
+    pub journal: Option<&'a dyn Journal>,
+    /// The first steps of the plan, which earlier attempts have finished.
+    #[doc(hidden)]
+    pub finished: Vec<StepReport>,
+    /// For all steps, in place of a file for each.
+    #[doc(hidden)]
+    pub log: Option<Log>,
+    /// For a job without a timeout of its own.
+    #[doc(hidden)]
+    pub default_timeout: Option<Duration>,
+    /// Since the first attempt began.
+    #[doc(hidden)]
+    pub elapsed: Duration,
+    /// The run sets this when its time is up, for `remote` to stop its step.
+    #[doc(hidden)]
+    pub timed_out: Option<CancellationToken>,
+}
+
+/// Lets a later attempt continue a run.
+#[doc(hidden)]
+pub trait Journal: Sync {
+    /// Takes each step that was skipped or has ended by itself.
+    fn finish(&self, report: &StepReport);
+
+    /// Called before a step would run. Makes the finished steps durable. Returns a result as [`Remote::run`] does if
+    /// the step must not be started, for example because an earlier attempt has done so.
+    fn before<'a>(&'a self, step: &'a Step) -> BoxFuture<'a, Option<Result<(u32, Exit), String>>>;
 }
 
 /// What became of a run.
@@ -108,7 +141,13 @@ struct Attempts {
     output: String,
     /// For all secrets that the run has had by the last attempt.
     mask: Mask,
+    /// It was told to stop, so even an exit with 0 does not mean that its work is done.
+    was_stopped: bool,
 }
+
+/// In the directory of a run, the one that its steps share.
+#[doc(hidden)]
+pub const SHARED_DIRECTORY: &str = "alloc";
 
 /// The time from the request to stop to SIGKILL: short, as for any program in a terminal.
 const GRACE: Duration = Duration::from_secs(10);
@@ -143,18 +182,40 @@ impl Run<'_> {
     pub async fn run_with(&self, plan: &Plan, extras: &Extras<'_>) -> Report {
         // A host has already chosen the project by the name that it has authorised, and that choice stays.
         let secrets = self.secrets.for_project(&self.runtime.project().name);
-        let run =
-            Run { secrets: &secrets, directory: self.directory.clone(), stop: self.stop.clone(), ..*self };
-        run.steps(plan, extras).await
+        let stop = self.stop.child_token();
+        let run = Run { secrets: &secrets, directory: self.directory.clone(), stop, ..*self };
+        let timeout =
+            self.stop.run_until_cancelled(run.timeout(plan, extras.default_timeout)).await.flatten();
+        let mut steps = std::pin::pin!(run.steps(plan, extras));
+        let Some(timeout) = timeout else { return steps.await };
+        if let Some(left) = timeout.checked_sub(extras.elapsed)
+            && let Ok(report) = tokio::time::timeout(left, &mut steps).await
+        {
+            return report;
+        }
+        if self.stop.is_cancelled() {
+            return steps.await;
+        }
+        run.stop.cancel();
+        extras.timed_out.iter().for_each(CancellationToken::cancel);
+        let mut report = steps.await;
+        if let (State::Stopped, Some(last)) = (report.state, report.steps.last_mut()) {
+            let reason = format!("the run has exceeded its timeout of {timeout:?} (behavior.timeout)");
+            (self.tell)(&reason);
+            last.error = Some(last.error.iter().fold(reason, |reason, error| format!("{reason}; {error}")));
+            report.state = State::Failed;
+        }
+        report
     }
 
     async fn steps(&self, plan: &Plan, extras: &Extras<'_>) -> Report {
-        let mut mask = Mask::default();
-        let mut outcomes = Vec::new();
-        let mut steps = Vec::new();
-        while !self.stop.is_cancelled() {
+        let mut mask = self.stop.run_until_cancelled(self.mask_of_finished(extras)).await.unwrap_or_default();
+        let mut steps = extras.finished.clone();
+        let state = loop {
+            let outcomes: Vec<_> = steps.iter().map(|report| report.outcome.clone()).collect();
             let report = match plan.next(&outcomes) {
-                Next::End => break,
+                Next::End if outcomes.contains(&Outcome::Failed) => break State::Failed,
+                Next::End => break State::Success,
                 Next::Skip(step, why) => {
                     if let Skip::Needs(need) = &why {
                         self.tell(step, &format!("does not run, as {need} did not succeed"));
@@ -163,13 +224,12 @@ impl Run<'_> {
                 }
                 Next::Run(step) => self.step((step, outcomes.len()), extras, &mut mask).await,
             };
-            outcomes.push(report.outcome.clone());
+            if report.outcome == Outcome::Failed && self.stop.is_cancelled() {
+                steps.push(report);
+                break State::Stopped;
+            }
+            extras.journal.iter().for_each(|journal| journal.finish(&report));
             steps.push(report);
-        }
-        let state = match (self.stop.is_cancelled(), outcomes.contains(&Outcome::Failed)) {
-            (true, _) => State::Stopped,
-            (false, true) => State::Failed,
-            (false, false) => State::Success,
         };
         Report {
             project: self.runtime.project().name.clone(),
@@ -180,6 +240,51 @@ impl Run<'_> {
         }
     }
 
+    /// The steps of earlier attempts may have left their secrets in the shared directory.
+    async fn mask_of_finished(&self, extras: &Extras<'_>) -> Mask {
+        let mut mask = Mask::default();
+        for (position, StepReport { step, runs, .. }) in extras.finished.iter().enumerate() {
+            if *runs > 0 && extras.remote.is_none() {
+                let task = self.prepare(step, position, *runs).await.ok().map(|(_, task)| task);
+                if let Err(error) = self.forget_secret(step, position) {
+                    self.tell(step, &chain(&error));
+                }
+                mask = self.extend_mask(&mask, extras, task.as_ref()).await;
+            }
+        }
+        mask
+    }
+
+    /// Runs a step here or elsewhere, unless the journal has its result.
+    async fn dispatch(
+        &self,
+        (step, position): (&Step, usize),
+        extras: &Extras<'_>,
+        attempts: &mut Attempts,
+    ) -> Result<(), String> {
+        let known = match extras.journal {
+            Some(journal) => journal.before(step).await.transpose()?,
+            None => None,
+        };
+        let ended = match (known, extras.remote) {
+            (Some(known), _) => Some(known),
+            (None, Some(remote)) => self.remotely(remote, step, position, extras).await?,
+            (None, None) => {
+                let log = extras.log.clone().unwrap_or_else(|| Log::copied_to(&self.log(step, position)));
+                let ran = self.attempts((step, position), extras, &log, attempts).await;
+                if let Err(error) = log.close() {
+                    self.tell(step, &format!("has an incomplete log: {error}"));
+                }
+                return ran.map_err(|error| chain(&error));
+            }
+        };
+        if let Some((runs, exit)) = ended {
+            attempts.runs = runs;
+            attempts.exit = Some(exit);
+        }
+        Ok(())
+    }
+
     async fn step(
         &self,
         (step, position): (&Step, usize),
@@ -187,24 +292,12 @@ impl Run<'_> {
         mask: &mut Mask,
     ) -> StepReport {
         let mut attempts = Attempts { mask: mask.clone(), ..Attempts::default() };
-        let failed = match extras.remote {
-            Some(remote) => match self.remotely(remote, step, position, extras).await {
-                Ok(Some((runs, exit))) => {
-                    attempts.runs = runs;
-                    attempts.exit = Some(exit);
-                    None
-                }
-                Ok(None) => None,
-                Err(error) => Some(error),
-            },
-            None => {
-                self.attempts((step, position), extras, &mut attempts).await.err().map(|error| chain(&error))
-            }
-        };
+        let failed = self.dispatch((step, position), extras, &mut attempts).await.err();
         if let Err(error) = self.forget_secret(step, position) {
             self.tell(step, &chain(&error));
         }
-        let succeeded = failed.is_none() && attempts.exit.is_some_and(Exit::is_success);
+        let succeeded =
+            failed.is_none() && !attempts.was_stopped && attempts.exit.is_some_and(Exit::is_success);
         let outcome = if succeeded { Outcome::Succeeded } else { Outcome::Failed };
         mask.clone_from(&attempts.mask);
         let mut report = StepReport::new(step, outcome, attempts);
@@ -224,6 +317,7 @@ impl Run<'_> {
         &self,
         (step, position): (&Step, usize),
         extras: &Extras<'_>,
+        log: &Log,
         attempts: &mut Attempts,
     ) -> Result<(), StepError> {
         loop {
@@ -234,15 +328,19 @@ impl Run<'_> {
             task.environment.extend(extras.variables.clone());
             task.credentials.extend(extras.credentials.clone());
             let retry = self.runtime.spec().retry;
-            manifest.retry_attempts =
-                Some(retry.count).filter(|count| *count > 0).unwrap_or(manifest.retry_attempts);
+            manifest.retry_attempts = self.retries(&manifest);
             attempts.mask = self.extend_mask(&attempts.mask, extras, Some(&task)).await;
-            let capture = Capture::open(&self.log(step, position), &attempts.mask, self.is_loud).await;
-            let capture = capture.map_err(StepError::Output)?;
+            let capture = Capture::open(log, &attempts.mask, self.is_loud).map_err(StepError::Output)?;
             let (stdout, stderr) = capture.paths();
-            let ended = self.attempt(manifest.driver_name(), Task { stdout, stderr, ..task }).await;
+            let warn = |what: &str| {
+                let what = attempts.mask.apply(what);
+                log.note(&format!("{} {} {what}", step.kind, step.name));
+                self.tell(step, &what);
+            };
+            let ended = self.attempt(manifest.driver_name(), Task { stdout, stderr, ..task }, &warn).await;
             attempts.output = capture.end().await;
-            let Some(exit) = ended? else { return Ok(()) };
+            let Some((exit, was_stopped)) = ended? else { return Ok(()) };
+            attempts.was_stopped = was_stopped;
             attempts.runs += 1;
             attempts.exit = Some(exit);
             if self.stop.is_cancelled() || !manifest.is_retried(attempts.runs, exit) {
@@ -254,27 +352,41 @@ impl Run<'_> {
         }
     }
 
-    /// Runs a step once. `None` if it was stopped before it had begun.
-    async fn attempt(&self, driver: &str, task: Task) -> Result<Option<Exit>, StepError> {
+    fn retries(&self, manifest: &Manifest) -> u32 {
+        Some(self.runtime.spec().retry.count).filter(|count| *count > 0).unwrap_or(manifest.retry_attempts)
+    }
+
+    /// Runs a step once, and returns its exit and whether it was stopped. `None` if that was before it had begun.
+    async fn attempt(
+        &self,
+        driver: &str,
+        task: Task,
+        warn: &(dyn Fn(&str) + Sync),
+    ) -> Result<Option<(Exit, bool)>, StepError> {
         let driver = self.drivers.get(driver)?;
         let too_late = async {
             self.stop.cancelled().await;
             tokio::time::sleep(GRACE).await;
         };
-        let id = tokio::select! {
-            started = driver.start(task) => started?.task,
+        let (handle, warning) = tokio::select! {
+            started = self.start_limited(&**driver, task) => started?,
             // After that time, it is still fetching its image, and leaves nothing behind.
             () = too_late => return Ok(None),
         };
-        let exit = tokio::select! {
-            exit = driver.wait(&id) => exit?,
+        warning.iter().for_each(|warning| warn(warning));
+        let id = handle.task;
+        let ended = tokio::select! {
+            biased;
+            exit = driver.wait(&id) => (exit?, false),
             () = self.stop.cancelled() => {
                 driver.stop(&id, Signal::TERM, GRACE).await?;
-                driver.wait(&id).await?
+                (driver.wait(&id).await?, true)
             }
         };
-        driver.destroy(&id, false).await?;
-        Ok(Some(exit))
+        if let Err(error) = driver.destroy(&id, false).await {
+            warn(&format!("has ended, but was not cleaned up: {}", chain(&error)));
+        }
+        Ok(Some(ended))
     }
 
     fn log(&self, step: &Step, position: usize) -> PathBuf {
@@ -288,7 +400,7 @@ impl Run<'_> {
 
 impl StepReport {
     fn new(step: &Step, outcome: Outcome, attempts: Attempts) -> Self {
-        let Attempts { runs, exit, output, mask: _ } = attempts;
+        let Attempts { runs, exit, output, mask: _, was_stopped: _ } = attempts;
         Self { step: step.clone(), outcome, runs, exit, error: None, output }
     }
 }

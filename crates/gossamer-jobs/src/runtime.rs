@@ -7,7 +7,7 @@ mod rest;
 use std::collections::BTreeSet;
 use std::io;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use gossamer_drivers::manifest::Name;
 use time::format_description::well_known::Rfc3339;
@@ -33,6 +33,7 @@ struct Shared {
     spec: Spec,
     plugins: Arc<Plugins>,
     instances: Mutex<Instances>,
+    execution_time: OnceLock<UtcDateTime>,
 }
 
 /// What a task or hook says of itself.
@@ -89,7 +90,13 @@ impl Runtime {
     }
 
     pub(crate) fn sharing(spec: Spec, plugins: Arc<Plugins>) -> Self {
-        Self(Arc::new(Shared { spec, plugins, instances: Mutex::default() }))
+        Self(Arc::new(Shared { spec, plugins, instances: Mutex::default(), execution_time: OnceLock::new() }))
+    }
+
+    /// Gives all steps this `EXECUTION_TIME`, whenever they register.
+    #[doc(hidden)]
+    pub fn fix_execution_time(&self, time: UtcDateTime) {
+        self.0.execution_time.get_or_init(|| time);
     }
 
     pub fn spec(&self) -> &Spec {
@@ -180,6 +187,7 @@ impl Runtime {
     ) -> Result<Registered, RegisterError> {
         let project = self.project();
         let job = self.job();
+        let now = self.0.execution_time.get().copied().unwrap_or(now);
         let Request { project: asked_project, job: asked_job, kind, name, scheduled_at } = request;
         // Images pass on the variable PROJECT, which a configuration may have set to something else.
         let has_own = job

@@ -1,137 +1,155 @@
 //! One attempt at a run: its directory, the server that its steps ask, and the steps.
 
-pub(crate) mod log;
+mod directory;
+mod journal;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeMap;
-use std::fs::{self, DirBuilder};
-use std::io;
 use std::net::SocketAddr;
-use std::os::unix::fs::DirBuilderExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
+use std::{fs, io};
 
 use axum::Router;
-use bytes::Bytes;
-use gossamer_drivers::Secret;
-use gossamer_jobs::plan::Outcome;
-use gossamer_jobs::run::{self, Extras, Remote, Report, StepReport, plan};
+use gossamer_drivers::{Secret, Secrets};
+use gossamer_jobs::run::{self, Extras, Report};
 use gossamer_jobs::runtime::{Runtime, Server};
 use gossamer_sdk::feed::Push;
 use gossamer_sdk::{Chain, PluginError};
 use time::OffsetDateTime;
-use tokio_util::sync::CancellationToken;
-use tracing::info;
+use tracing::{info, warn};
 
+pub(crate) use journal::Conclusion;
+
+use crate::attempt::Attempt;
 use crate::deployer::Deployer;
 use crate::deployment::Deployment;
 use crate::host::Host;
 use crate::provider::Steps;
-use crate::record::{Run, State};
+use crate::record::Run;
 use crate::relay;
 use crate::types::ProjectName;
+use journal::Journal;
 
-/// In a run's directory: its address and password, so that a step at a provider can go on using them after a restart.
-const ENDPOINT: &str = "private/endpoint";
+const RETRY_AFTER: Duration = Duration::from_secs(5);
 
-#[derive(Clone, Debug)]
-pub(crate) struct Signals {
-    /// Ends the steps on this machine.
-    pub(crate) stop: CancellationToken,
-    /// Set before `stop` if no other owner is to continue the run.
-    pub(crate) cancelled: CancellationToken,
-}
+/// Whoever may push can start such runs, with content on which a step hangs.
+const TIMEOUT_OF_PUSHES: Duration = Duration::from_secs(3600);
 
 pub(crate) struct Execution {
     pub(crate) host: Arc<Host>,
     pub(crate) project: ProjectName,
-    pub(crate) deployment: Arc<Deployment>,
+    /// The one that the run began with, or why the run cannot go on.
+    pub(crate) deployment: Result<Arc<Deployment>, String>,
     pub(crate) deployer: Option<Deployer>,
     pub(crate) directory: PathBuf,
-    pub(crate) signals: Signals,
+    pub(crate) endpoint: Endpoint,
+    pub(crate) attempt: Attempt,
     pub(crate) run: Run,
 }
 
-impl Execution {
-    /// Returns the run with its output. It has not ended if it was interrupted.
-    pub(crate) async fn execute(self) -> (Run, Bytes) {
-        let (state, reason) = match self.steps().await {
-            Ok(report) if report.state == run::State::Success => (State::Success, None),
-            _ if self.signals.stop.is_cancelled() && !self.signals.cancelled.is_cancelled() => {
-                return (self.run, Bytes::new());
-            }
-            Ok(report) if report.state == run::State::Stopped => {
-                (State::Cancelled, report.steps.iter().find_map(failure))
-            }
-            Ok(report) => (State::Failed, report.steps.iter().find_map(failure)),
-            Err(error) => (State::Failed, Some(Chain(error.as_ref()).to_string())),
-        };
-        let output = log::whole(&self.directory)
-            .await
-            .unwrap_or_else(|error| format!("[cannot read the output: {error}]\n").into());
-        (self.run.ended(state, reason, OffsetDateTime::now_utc()), output.into())
-    }
+/// How steps reach the run's server.
+pub(crate) struct Endpoint {
+    /// 0 for any.
+    port: u16,
+    password: Secret,
+}
 
-    async fn steps(&self) -> Result<Report, PluginError> {
-        let Self { host, project, deployment, deployer: _, directory, signals, run } = self;
-        let job = deployment.jobs.get(&run.job).ok_or("its job is no longer deployed")?;
-        let runtime = Runtime::of(job.spec.clone(), host.plugins(deployment.files.path()).await?);
-        let plan = plan(&runtime).await?;
-        let (server, password) = self.serve(&runtime).await?;
-        let password = Secret::new(password);
+impl Endpoint {
+    /// That of an earlier attempt in this directory, or a new one.
+    pub(crate) fn of(directory: &Path) -> io::Result<Self> {
+        let known = fs::read_to_string(directory.join(directory::ENDPOINT)).unwrap_or_default();
+        let mut random = [0; 32];
+        if let Some((port, password)) = known.split_once(' ')
+            && password.len() == 2 * random.len()
+        {
+            return Ok(Self { port: port.parse().unwrap_or(0), password: Secret::new(password) });
+        }
+        getrandom::fill(&mut random).map_err(io::Error::other)?;
+        Ok(Self { port: 0, password: Secret::new(hex::encode(random)) })
+    }
+}
+
+impl Execution {
+    pub(crate) async fn execute(self) -> Conclusion {
+        let Self { host, project, directory, endpoint, attempt, run, .. } = &self;
         // The right to deploy was checked for this name. That in optimus.yaml is only a claim.
         let secrets = host.secrets.for_project(&project.to_string());
         let key =
             format!("{}/{project}/{}/{}", host.context.mesh, run.id, run.queued_at.unix_timestamp_nanos());
-        let steps = host.provider.as_ref().map(|(kind, provider)| Steps {
+        let remote = host.provider.as_ref().map(|(kind, provider)| Steps {
             kind: *kind,
             provider: &**provider,
-            key,
-            signals,
+            key: &key,
+            attempt,
             secrets: &secrets,
-            password: &password,
+            password: &endpoint.password,
+            retry_after: RETRY_AFTER,
         });
+        let prepared = self.prepare_directory().await;
+        let has_shared = remote.is_none() && matches!(prepared, Ok(true));
+        let is_shared_lost = attempt.state().progress.shared.is_some() && !has_shared;
+        let mark = format!("{}/{}", run.queued_at.unix_timestamp_nanos(), run.attempts);
+        let journal = Journal { attempt, remote, directory, mark, is_shared_lost };
+        let report = match prepared {
+            Err(error) if host.provider.is_none() => Err(format!("cannot create its directory: {error}")),
+            Ok(_) | Err(_) => {
+                self.steps(&journal, &secrets).await.map_err(|error| Chain(error.as_ref()).to_string())
+            }
+        };
+        journal.conclude(report).await
+    }
+
+    async fn prepare_directory(&self) -> io::Result<bool> {
+        let directory = self.directory.clone();
+        let mark = self.attempt.state().progress.shared.clone();
+        tokio::task::spawn_blocking(move || directory::prepare(&directory, mark.as_deref())).await?
+    }
+
+    async fn steps(&self, journal: &Journal<'_>, secrets: &Secrets) -> Result<Report, PluginError> {
+        let Self { host, project, directory, endpoint, attempt, run, .. } = self;
+        let deployment = self.deployment.clone()?;
+        let job = deployment.jobs.get(&run.job).ok_or("its job is no longer deployed")?;
+        let mut spec = job.spec.clone();
+        spec.service_account = host.service_accounts.choose(project, job.spec.service_account.as_deref())?;
+        let runtime = Runtime::of(spec, host.plugins(deployment.files.path()).await?);
+        let now = OffsetDateTime::now_utc();
+        let started_at = run.started_at.unwrap_or(now);
+        runtime.fix_execution_time(started_at.to_utc());
+        let server = self.serve(&runtime).await?;
         let mut extras = Extras::default();
-        extras.remote = steps.as_ref().map(|steps| -> &dyn Remote { steps });
+        extras.elapsed = (now - started_at).try_into().unwrap_or_default();
         extras.variables.insert("GOSSAMER_RUN".to_owned(), run.id.clone());
         if let Some(push) = &run.push {
             extras.variables.extend(
                 variables(push, server.address()).map(|(name, value)| (format!("GOSSAMER_{name}"), value)),
             );
-            extras.credentials.insert("GOSSAMER_REGISTRY_PASSWORD".to_owned(), password.clone());
+            extras.credentials.insert("GOSSAMER_REGISTRY_PASSWORD".to_owned(), endpoint.password.clone());
+            extras.default_timeout = Some(TIMEOUT_OF_PUSHES);
         }
         let steps = run::Run {
             runtime: &runtime,
             address: server.address(),
             scheduled_at: run.scheduled_at.to_utc(),
             drivers: &host.drivers,
-            secrets: &secrets,
+            secrets,
             manifests: &BTreeMap::new(),
             directory: directory.clone(),
             is_loud: false,
-            tell: &|what| info!(%project, run = run.id, what, "A step did not succeed"),
-            stop: signals.stop.clone(),
+            tell: &|what| info!(%project, run = run.id, what, "A step has a problem"),
+            stop: attempt.signals.stop.clone(),
         };
-        Ok(steps.run_with(&plan, &extras).await)
+        journal.run(&steps, extras).await
     }
 
-    /// Empties the directory of what an earlier attempt has left.
-    async fn serve(&self, runtime: &Runtime) -> io::Result<(Server, String)> {
-        let file = self.directory.join(ENDPOINT);
-        let known = fs::read_to_string(&file).ok().filter(|_| self.host.provider.is_some());
-        let known = known.as_deref().and_then(|text| text.split_once(' '));
-        let (port, password) = match known {
-            Some((port, password)) if !password.is_empty() => {
-                (port.parse().unwrap_or(0), password.to_owned())
-            }
-            Some(_) | None => {
-                let mut random = [0; 32];
-                getrandom::fill(&mut random).map_err(io::Error::other)?;
-                (0, hex::encode(random))
-            }
-        };
+    async fn serve(&self, runtime: &Runtime) -> io::Result<Server> {
+        let port = self.endpoint.port;
+        let password = self.endpoint.password.expose();
         let registry =
             self.run.push.clone().zip(self.deployer.clone()).map_or_else(Router::new, |(push, deployer)| {
-                relay::router(self.host.context.registry.clone(), deployer, push, &password)
+                relay::router(self.host.context.registry.clone(), deployer, push, password)
             });
         let server = match runtime.serve_with((self.host.address, port).into(), registry.clone()).await {
             Err(_) if port != 0 => runtime.serve_with((self.host.address, 0).into(), registry).await,
@@ -139,12 +157,15 @@ impl Execution {
         };
         let server = server
             .map_err(|error| io::Error::other(format!("cannot listen on {}: {error}", self.host.address)))?;
-        drop(tokio::fs::remove_dir_all(&self.directory).await);
-        DirBuilder::new().recursive(true).mode(0o700).create(file.parent().unwrap_or(&self.directory))?;
-        if self.host.provider.is_some() {
-            fs::write(file, format!("{} {password}", server.address().port()))?;
+        let served_port = server.address().port();
+        if self.host.provider.is_some()
+            && served_port != port
+            && let Err(error) =
+                fs::write(self.directory.join(directory::ENDPOINT), format!("{served_port} {password}"))
+        {
+            warn!(run = self.run.id, %error, "Cannot save a run's address, so its step loses it at a restart");
         }
-        Ok((server, password))
+        Ok(server)
     }
 }
 
@@ -157,18 +178,4 @@ fn variables(push: &Push, address: SocketAddr) -> [(&'static str, String); 6] {
         ("TAG", push.tag.as_ref().map(ToString::to_string).unwrap_or_default()),
         ("MEDIA_TYPE", push.media_type.as_ref().map(ToString::to_string).unwrap_or_default()),
     ]
-}
-
-fn failure(report: &StepReport) -> Option<String> {
-    let what = report
-        .error
-        .clone()
-        .or(report.exit.map(|exit| exit.to_string()))
-        .filter(|_| report.outcome == Outcome::Failed)?;
-    Some(format!(
-        "{} {}: {}",
-        report.step.kind,
-        report.step.name,
-        what.chars().take(1000).collect::<String>()
-    ))
 }

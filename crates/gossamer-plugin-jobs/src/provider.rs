@@ -1,100 +1,249 @@
-//! The steps of one run at a compute provider.
+//! The steps of one run at a compute provider, which forgets a step some time after its end.
 
-use std::fs::File;
-use std::io::{self, Write as _};
-use std::path::{Path, PathBuf};
-use std::sync::OnceLock;
+use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use gossamer_compute::{Error, Kind, Provider, State, Status, Stream};
+use gossamer_drivers::manifest::Credential;
 use gossamer_drivers::{Ended, Exit, Manifest, Secret, Secrets};
-use gossamer_jobs::mask::{Mask, MaskedStream};
+use gossamer_jobs::mask::Mask;
 use gossamer_jobs::run::Remote;
 use gossamer_sdk::Chain;
+use time::OffsetDateTime;
 use tokio::time::{Instant, sleep};
 use tracing::warn;
 
-use crate::execution::Signals;
+use crate::attempt::{Attempt, STOPPED};
+use crate::progress::{Submitted, shortened};
 
-const RETRY_AFTER: Duration = Duration::from_secs(5);
+/// Providers keep an ended step for hours. So one that is unknown this soon after it was submitted has never arrived.
+const REMEMBERED_FOR: Duration = Duration::from_secs(15 * 60);
+
+/// How long a cancelled step is followed. Providers kill it half a minute after SIGTERM.
+const LAST_WORDS_MAX: Duration = Duration::from_secs(90);
+
+/// How often a step ran and how it ended, or why that is not known.
+pub(crate) type StepResult = Result<(u32, Exit), String>;
 
 pub(crate) struct Steps<'a> {
     pub(crate) kind: Kind,
     pub(crate) provider: &'a (dyn Provider + 'static),
     /// The same for every owner, so that the next finds the steps that this one has started.
-    pub(crate) key: String,
-    pub(crate) signals: &'a Signals,
+    pub(crate) key: &'a str,
+    pub(crate) attempt: &'a Attempt,
     /// Those of the project, as this run sees them.
     pub(crate) secrets: &'a Secrets,
     /// Of the run's relay.
     pub(crate) password: &'a Secret,
-}
-
-/// One step, across all attempts to follow it.
-struct Step {
-    manifest: Manifest,
-    /// With this key, the provider starts the step only once.
-    key: String,
-    /// How long it may run, if the provider does not enforce that itself.
-    limit: Option<Duration>,
-    /// The provider's name for it, once it is started.
-    started: OnceLock<String>,
-}
-
-/// Where the output of a step goes, masked.
-struct Log {
-    file: File,
-    stdout: MaskedStream,
-    stderr: MaskedStream,
+    /// The pause after a call that has failed.
+    pub(crate) retry_after: Duration,
 }
 
 impl Remote for Steps<'_> {
-    fn run(
-        &self,
-        mut manifest: Manifest,
-        position: usize,
-        log: PathBuf,
-    ) -> BoxFuture<'_, Result<(u32, Exit), String>> {
-        async move {
-            // Nomad has no limit of its own.
-            let limit = manifest.execution_timeout.take_if(|_| self.kind == Kind::Nomad);
-            let step = Step { manifest, key: format!("{}/{position}", self.key), limit, started: OnceLock::new() };
-            let patiently = async {
-                let mask = self.mask(&step.manifest).await?;
-                loop {
-                    match self.follow(&step, &log, &mask).await {
-                        Err(Error::Unavailable(reason)) => {
-                            warn!(provider = %self.kind, reason = mask.apply(&reason), "Cannot follow a step, will retry")
-                        }
-                        ended => return ended.map_err(|error| format!("{}: {error}", self.kind)),
-                    }
-                    sleep(RETRY_AFTER).await;
-                }
-            };
-            if let Some(ended) = self.signals.stop.run_until_cancelled(patiently).await {
-                return ended.and_then(exit);
-            }
-            if let Some(run) = step.started.get().filter(|_| self.signals.cancelled.is_cancelled()) {
-                self.provider.cancel(run).await.map_err(|error| {
-                    format!("it may go on, as {} did not cancel {run}: {error}", self.kind)
-                })?;
-            }
-            Err("it was stopped".to_owned())
-        }
-        .boxed()
+    fn run(&self, manifest: Manifest, _position: usize, _log: PathBuf) -> BoxFuture<'_, StepResult> {
+        let run = async move {
+            let names = manifest.credentials.iter().map(|credential| credential.secret.clone());
+            self.attempt.state().progress.secrets.extend(names);
+            let mask = self.mask().await?;
+            let run = self.start(&manifest, &mask).await?;
+            self.result_of(&run, &mask).await
+        };
+        self.until_shutdown(run).boxed()
     }
 }
 
 impl Steps<'_> {
+    /// Follows the step that an earlier attempt has started, if there is one.
+    pub(crate) async fn resume(&self) -> Option<StepResult> {
+        self.attempt.state().progress.submitted.as_ref()?;
+        let resume = async {
+            let mask = self.mask().await?;
+            let Some(run) = self.submitted(&mask).await? else { return Ok(None) };
+            self.result_of(&run, &mask).await.map(Some)
+        };
+        self.until_shutdown(resume).await.transpose()
+    }
+
+    async fn until_shutdown<T>(&self, work: impl Future<Output = Result<T, String>>) -> Result<T, String> {
+        let result = self.attempt.signals.shutdown.run_until_cancelled(work).await;
+        self.attempt.live.reason.send_replace(None);
+        result.unwrap_or_else(|| Err(STOPPED.to_owned()))
+    }
+
+    /// With this key, the provider starts the current step only once, as long as it remembers it.
+    fn step_key(&self) -> String {
+        format!("{}/{}", self.key, self.attempt.state().steps.len())
+    }
+
+    /// Records the intent first, as the answer may be lost.
+    async fn start(&self, manifest: &Manifest, mask: &Mask) -> Result<String, String> {
+        let abort = &self.attempt.signals.abort;
+        // A step that has only waited for the provider to come back is never in doubt.
+        if let Some(run) = abort.run_until_cancelled(self.find(manifest, mask)).await.ok_or(STOPPED)?? {
+            self.note_intent(manifest);
+            return self.record_name(run).await;
+        }
+        let mut recorded_at: Option<Instant> = None;
+        while !abort.is_cancelled() {
+            self.note_intent(manifest);
+            if recorded_at.is_none_or(|time| time.elapsed() > REMEMBERED_FOR / 10) {
+                self.attempt.record().await?;
+                recorded_at = Some(Instant::now());
+            }
+            match self.provider.start_once(manifest, &self.step_key()).await {
+                Ok(run) => return self.record_name(run).await,
+                Err(error @ Error::Unavailable(_)) => self.pause(&error, mask).await,
+                Err(error) => return Err(format!("{}: {error}", self.kind)),
+            }
+            if let Some(run) = self.submitted(mask).await? {
+                return Ok(run);
+            }
+        }
+        Err(STOPPED.to_owned())
+    }
+
+    fn note_intent(&self, manifest: &Manifest) {
+        self.attempt.state().progress.submitted = Some(Submitted {
+            provider: self.kind.to_string(),
+            manifest: manifest.name.to_string(),
+            at: OffsetDateTime::now_utc(),
+            run: None,
+        });
+    }
+
+    async fn record_name(&self, run: String) -> Result<String, String> {
+        if let Some(submitted) = &mut self.attempt.state().progress.submitted {
+            submitted.run = Some(run.clone());
+        }
+        self.attempt.record().await.map(|()| run)
+    }
+
+    /// The provider's name for the current step. None if it was not started.
+    async fn submitted(&self, mask: &Mask) -> Result<Option<String>, String> {
+        let Some(submitted) = self.attempt.state().progress.submitted.clone() else { return Ok(None) };
+        if submitted.run.is_some() {
+            return Ok(submitted.run);
+        }
+        let manifest =
+            Manifest::named(submitted.manifest.parse().map_err(|error| Chain(&error).to_string())?);
+        match self.find(&manifest, mask).await? {
+            Some(run) => self.record_name(run).await.map(Some),
+            None if (OffsetDateTime::now_utc() - submitted.at).unsigned_abs() < REMEMBERED_FOR => {
+                self.attempt.state().progress.submitted = None;
+                Ok(None)
+            }
+            None => Err(format!(
+                "{} has forgotten it or never got it, so its result is unknown; replay the run if that is safe",
+                self.kind
+            )),
+        }
+    }
+
+    async fn find(&self, manifest: &Manifest, mask: &Mask) -> Result<Option<String>, String> {
+        loop {
+            match self.provider.find(manifest, &self.step_key()).await {
+                Err(error @ Error::Unavailable(_)) => self.pause(&error, mask).await,
+                found => return found.map_err(|error| format!("{}: {error}", self.kind)),
+            }
+        }
+    }
+
+    /// Follows a step also while it is being cancelled, for its last words.
+    async fn result_of(&self, run: &str, mask: &Mask) -> StepResult {
+        let cancel = async {
+            self.attempt.signals.abort.cancelled().await;
+            loop {
+                match self.provider.cancel(run).await {
+                    Ok(()) | Err(Error::NotFound(_)) => break,
+                    Err(error @ Error::Unavailable(_)) => self.pause(&error, mask).await,
+                    Err(error) => {
+                        return format!("it may go on, as {} did not cancel {run}: {error}", self.kind);
+                    }
+                }
+            }
+            sleep(LAST_WORDS_MAX).await;
+            format!("{} was told to cancel {run}, but has not reported its end", self.kind)
+        };
+        let followed = tokio::select! {
+            biased;
+            reason = cancel => Err(reason),
+            followed = self.follow(run, mask) => followed,
+        };
+        let note = |reason: &String| {
+            self.attempt
+                .live
+                .log
+                .note(&mask.apply(&format!("the rest of the step's output is missing: {reason}")));
+        };
+        exit(&followed.inspect_err(note)?)
+    }
+
+    /// Only the provider knows the result, so no error ends this while it may still know the step.
+    async fn follow(&self, run: &str, mask: &Mask) -> Result<Status, String> {
+        let log = &self.attempt.live.log;
+        let mut has_output = false;
+        loop {
+            let mut stdout = mask.stream();
+            let mut stderr = mask.stream();
+            let mut is_repetition = has_output;
+            let mut sink = |stream, bytes: &[u8]| {
+                if std::mem::take(&mut is_repetition) {
+                    log.note(&format!(
+                        "{} answers again; the step's output follows from its beginning",
+                        self.kind
+                    ));
+                }
+                has_output = true;
+                log.write(&match stream {
+                    Stream::Stdout => stdout.push(bytes),
+                    Stream::Stderr => stderr.push(bytes),
+                });
+            };
+            let report = |status: &Status| {
+                let pending = (status.state == State::Pending).then_some("the step has not started yet");
+                self.show_reason(status.reason.as_deref().or(pending), mask);
+            };
+            match self.provider.follow(run, &mut sink, report).await {
+                Ok(status) => {
+                    log.write(&[stdout.finish(), stderr.finish()].concat());
+                    return Ok(status);
+                }
+                Err(Error::NotFound(_)) => {
+                    return Err(format!(
+                        "{} has forgotten {run}, so its result is unknown; replay the run if that is safe",
+                        self.kind
+                    ));
+                }
+                Err(error) => self.pause(&error, mask).await,
+            }
+        }
+    }
+
+    async fn pause(&self, error: &Error, mask: &Mask) {
+        let reason = error.to_string();
+        warn!(provider = %self.kind, reason = mask.apply(&reason), "A call for a step has failed, will retry");
+        self.show_reason(Some(&reason), mask);
+        sleep(self.retry_after).await;
+    }
+
+    fn show_reason(&self, reason: Option<&str>, mask: &Mask) {
+        let reason =
+            reason.map(|reason| format!("waits at {}: {}", self.kind, shortened(&mask.apply(reason))));
+        self.attempt.live.reason.send_replace(reason);
+    }
+
     /// The provider reads a step's secrets itself, so only those are known here that this machine has a source for, too.
-    async fn mask(&self, manifest: &Manifest) -> Result<Mask, String> {
-        for credential in &manifest.credentials {
-            match self.secrets.resolve(std::slice::from_ref(credential)).await {
+    pub(crate) async fn mask(&self) -> Result<Mask, String> {
+        let names: BTreeSet<_> = self.attempt.state().progress.secrets.clone();
+        for secret in names {
+            let name = "SECRET".parse().map_err(|error| Chain(&error).to_string())?;
+            match self.secrets.resolve(&[Credential { name, secret: secret.clone() }]).await {
                 Ok(_) | Err(gossamer_drivers::Error::Refused { .. }) => {}
                 Err(error) => {
-                    warn!(secret = credential.secret, error = %Chain(&error), "Cannot read a secret, so it is not masked");
+                    warn!(secret, error = %Chain(&error), "Cannot read a secret, so it is not masked")
                 }
             }
         }
@@ -103,67 +252,19 @@ impl Steps<'_> {
         let built = tokio::task::spawn_blocking(move || Mask::default().with(&known));
         built.await.map_err(|error| error.to_string())
     }
-
-    /// None if it took too long.
-    async fn follow(&self, step: &Step, log: &Path, mask: &Mask) -> Result<Option<Status>, Error> {
-        let Step { manifest, key, limit, started } = step;
-        let run = self.provider.start_once(manifest, key).await?;
-        let run = started.get_or_init(|| run);
-        let mut log = Log::create(log, mask)
-            .map_err(|error| Error::Unavailable(format!("cannot write the log: {error}")))?;
-        let (began, mut beginnings) = tokio::sync::watch::channel(None);
-        let mut sink = |stream, bytes: &[u8]| log.write(stream, bytes);
-        let note =
-            |status: &Status| _ = began.send_replace((status.state == State::Running).then(Instant::now));
-        let too_late = async {
-            loop {
-                let deadline = beginnings.borrow_and_update().zip(*limit).map(|(began, limit)| began + limit);
-                tokio::select! {
-                    () = tokio::time::sleep_until(deadline.unwrap_or_else(Instant::now)), if deadline.is_some() => return,
-                    _ = beginnings.changed() => {}
-                }
-            }
-        };
-        let ended = tokio::select! {
-            ended = self.provider.follow(run, &mut sink, note) => Some(ended?),
-            () = too_late => self.provider.cancel(run).await.map(|()| None)?,
-        };
-        log.finish();
-        Ok(ended)
-    }
 }
 
-impl Log {
-    fn create(path: &Path, mask: &Mask) -> io::Result<Self> {
-        Ok(Self { file: File::create(path)?, stdout: mask.stream(), stderr: mask.stream() })
-    }
-
-    /// A full disk is no reason to lose sight of the step.
-    fn write(&mut self, stream: Stream, bytes: &[u8]) {
-        let masked = match stream {
-            Stream::Stdout => self.stdout.push(bytes),
-            Stream::Stderr => self.stderr.push(bytes),
-        };
-        drop(self.file.write_all(&masked));
-    }
-
-    fn finish(mut self) {
-        drop(self.file.write_all(&[self.stdout.finish(), self.stderr.finish()].concat()));
-    }
-}
-
-fn exit(status: Option<Status>) -> Result<(u32, Exit), String> {
-    let Some(status) = status else {
-        return Ok((1, Exit { ended: Ended::Signal(15), oom_killed: false, timed_out: true }));
+/// An error where the provider says more than an exit can.
+fn exit(status: &Status) -> StepResult {
+    let code = status.exit_code.and_then(|code| i32::try_from(code).ok());
+    let ended = match (status.state, code) {
+        (State::Succeeded, _) => Ended::Code(0),
+        (State::Failed, _) if status.timed_out => code.map_or(Ended::Signal(15), Ended::Code),
+        (State::Failed, Some(code)) if code != 0 && status.reason.is_none() => Ended::Code(code),
+        (State::Failed | State::Cancelled | State::Pending | State::Running, _) => {
+            return Err(status.to_string());
+        }
     };
-    let failure = status
-        .exit_code
-        .and_then(|code| i32::try_from(code).ok())
-        .filter(|code| *code != 0 && status.state == State::Failed);
-    let code =
-        if status.state == State::Succeeded { 0 } else { failure.ok_or_else(|| status.to_string())? };
-    Ok((
-        u32::try_from(status.attempts).unwrap_or(u32::MAX),
-        Exit { ended: Ended::Code(code), oom_killed: false, timed_out: false },
-    ))
+    let runs = u32::try_from(status.attempts).unwrap_or(u32::MAX);
+    Ok((runs, Exit { ended, oom_killed: false, timed_out: status.timed_out }))
 }

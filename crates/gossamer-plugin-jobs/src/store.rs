@@ -7,7 +7,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use gossamer_jobs::bundle;
 use gossamer_sdk::{
-    Chain, ClientError, Digest, Format, Image, Manifest, Precondition, RegistryClient, RepositoryName, Tag,
+    Chain, ClientError, Descriptor, Digest, Format, Image, Manifest, Precondition, RegistryClient,
+    RepositoryName, Tag,
 };
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -36,6 +37,12 @@ pub(crate) struct Saved {
     #[serde(default)]
     pub(crate) limit: Limit,
     pub(crate) last: Option<Verdict>,
+    /// The names of jobs.
+    #[serde(default)]
+    pub(crate) paused: std::collections::BTreeSet<String>,
+    /// The jobs whose start has moved earlier, with the old one in seconds since 1970, until those slots are recorded.
+    #[serde(default)]
+    pub(crate) backfills: std::collections::BTreeMap<String, i64>,
     /// Of the feed, while a job has `on`.
     pub(crate) cursor: Option<String>,
     #[serde(with = "time::serde::rfc3339::option")]
@@ -58,6 +65,10 @@ pub(crate) struct Store {
     name: ProjectName,
     /// What the tags of state and runs point at. No run is called like the state.
     manifests: HashMap<String, Digest>,
+    /// The layers of the state. They keep the bundles of unfinished runs from garbage collection.
+    kept_bundles: Vec<Descriptor>,
+    /// The bundle of each run that has begun and not ended.
+    used_bundles: HashMap<String, Digest>,
     /// Why a write is being repeated.
     trouble: watch::Sender<Option<String>>,
 }
@@ -68,7 +79,14 @@ impl Store {
         name: ProjectName,
         trouble: watch::Sender<Option<String>>,
     ) -> Self {
-        Self { registry, name, manifests: HashMap::new(), trouble }
+        Self {
+            registry,
+            name,
+            manifests: HashMap::new(),
+            kept_bundles: Vec::new(),
+            used_bundles: HashMap::new(),
+            trouble,
+        }
     }
 
     pub(crate) async fn load(&mut self) -> Result<(Saved, Vec<Run>), Error> {
@@ -77,10 +95,12 @@ impl Store {
             self.registry.manifest(&self.name.state, &tag(DEPLOYED)?.into()).await?
         {
             saved = record(&self.name, &manifest)?.unwrap_or_default();
+            self.kept_bundles = manifest.layers().to_vec();
             self.manifests.insert(DEPLOYED.to_owned(), digest);
         }
         let runs = self.runs(&self.name, None).await?;
         self.manifests.extend(runs.iter().map(|(digest, run)| (run.id.clone(), *digest)));
+        runs.iter().for_each(|(_, run)| self.note_bundle(run));
         Ok((saved, runs.into_iter().map(|(_, run)| run).collect()))
     }
 
@@ -97,7 +117,8 @@ impl Store {
             after =
                 page.last().map(|last| last.tag.clone()).filter(|last| last.as_str().starts_with(&prefix));
             for entry in page {
-                let run: Option<Run> = record(project, &entry.manifest)?;
+                let log_bytes = entry.manifest.layers().first().map_or(0, |layer| layer.size);
+                let run = record(project, &entry.manifest)?.map(|run| Run { log_bytes, ..run });
                 runs.extend(
                     run.filter(|run| run.id == entry.tag.as_str() && job.is_none_or(|job| job == run.job))
                         .map(|run| (entry.digest, run)),
@@ -128,16 +149,47 @@ impl Store {
 
     /// `new` is the content of a bundle that was not saved before.
     pub(crate) async fn save(&mut self, saved: &Saved, new: Option<Bytes>) -> Result<(), Error> {
-        let image =
+        let mut image =
             image(&self.name, STATE_TYPE, saved.bundle.map(|bundle| ("application/json", bundle)), saved)?;
-        self.put(self.name.state.clone(), DEPLOYED, &image, new).await
+        let is_still_used = |layer: &&Descriptor| {
+            saved.bundle.is_none_or(|(current, _)| current != layer.digest)
+                && self.used_bundles.values().any(|used| *used == layer.digest)
+        };
+        image.layers.extend(self.kept_bundles.iter().filter(is_still_used).cloned());
+        self.put(self.name.state.clone(), DEPLOYED, &image, new).await?;
+        self.kept_bundles = image.layers;
+        Ok(())
     }
 
+    /// Without a new `log`, the run keeps the one that it names.
     pub(crate) async fn save_run(&mut self, run: &mut Run, log: Option<Bytes>) -> Result<(), Error> {
-        let layer = log.as_ref().map(|log| (Digest::sha256(log), log.len() as u64));
-        run.log = layer.map(|(digest, _)| digest);
-        let image = image(&self.name, RUN_TYPE, layer.map(|layer| ("text/plain", layer)), run)?;
-        self.put(self.name.runs.clone(), &run.id, &image, log).await
+        if let Some(log) = &log {
+            run.log = Some(Digest::sha256(log));
+            run.log_bytes = log.len() as u64;
+        } else if let Some(kept) = &run.log
+            && matches!(self.registry.blob_size(&self.name.runs, kept).await, Ok(None))
+        {
+            // Somebody has deleted it, and the registry would refuse the record for ever.
+            run.log = None;
+        }
+        let layer = run.log.map(|digest| ("text/plain", (digest, run.log_bytes)));
+        let image = image(&self.name, RUN_TYPE, layer, run)?;
+        self.put(self.name.runs.clone(), &run.id, &image, log).await?;
+        self.note_bundle(run);
+        Ok(())
+    }
+
+    fn note_bundle(&mut self, run: &Run) {
+        match run.progress.as_ref().and_then(|progress| progress.bundle) {
+            Some((bundle, _)) => self.used_bundles.insert(run.id.clone(), bundle),
+            None => self.used_bundles.remove(&run.id),
+        };
+    }
+
+    pub(crate) async fn log(&self, run: &Run) -> Result<Option<Bytes>, Error> {
+        let Some(digest) = &run.log else { return Ok(None) };
+        let Some(body) = self.registry.blob(&self.name.runs, digest).await? else { return Ok(None) };
+        Ok(Some(axum::body::to_bytes(body, usize::MAX).await.map_err(io::Error::other)?))
     }
 
     /// A registry that deletes nothing keeps the record, which does no harm.

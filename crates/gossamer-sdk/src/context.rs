@@ -34,6 +34,9 @@ pub struct Context {
 pub(crate) struct Background {
     tasks: TaskTracker,
     ending: CancellationToken,
+    /// Set before `ending`, which waits for the `guards`.
+    stopping: CancellationToken,
+    guards: TaskTracker,
 }
 
 // === impl Context ===
@@ -46,6 +49,13 @@ impl Context {
     pub fn spawn(&self, work: impl Future<Output = ()> + Send + 'static) {
         self.background.spawn(Box::pin(work));
     }
+
+    /// For background work that has to end in order. The token is cancelled when the plugin stops, and no work is
+    /// dropped until the guard is, or the time for draining is up.
+    #[doc(hidden)]
+    pub fn delay_stop(&self) -> (CancellationToken, impl Send + use<>) {
+        (self.background.stopping.child_token(), self.background.guards.token())
+    }
 }
 
 // === impl Background ===
@@ -55,6 +65,13 @@ impl Background {
         let ending = self.ending.clone();
         let work = Delegation::current().scope(work);
         self.tasks.spawn(async move { ending.run_until_cancelled(work).await });
+    }
+
+    /// Tells those that [delay the stop](Context::delay_stop), and waits for them.
+    pub(crate) async fn finish(&self) {
+        self.stopping.cancel();
+        self.guards.close();
+        self.guards.wait().await;
     }
 
     /// Drops the running tasks and waits until they are gone.

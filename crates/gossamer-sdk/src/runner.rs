@@ -464,6 +464,9 @@ impl Running {
             warn!(unfinished = self.requests.len(), "Draining took too long, dropping what is left");
         }
         // 4. The plugin's background tasks.
+        if timeout_at(deadline, self.own.finish()).await.is_err() {
+            warn!("Background tasks did not finish in time, dropping them");
+        }
         if timeout(BACKGROUND_MAX, self.own.end()).await.is_err() {
             warn!("Background tasks did not stop in time");
         }

@@ -102,7 +102,7 @@ impl Run<'_> {
         .parse()?;
         let mut task = Task::new(&manifest, id, directory, &BTreeMap::new(), credentials)?;
         // Hooks find there what the task has left for them.
-        task.shared = self.directory.join("alloc");
+        task.shared = self.directory.join(super::SHARED_DIRECTORY);
         let local = task.local();
         write(&local, &context, &hidden.envs).map_err(StepError::Files)?;
         let seen = if is_container { container::LOCAL.into() } else { local };

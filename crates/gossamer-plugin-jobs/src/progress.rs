@@ -1,0 +1,112 @@
+//! What is recorded of a run's steps, so that any owner can continue it.
+
+use std::collections::BTreeSet;
+
+use gossamer_drivers::Exit;
+use gossamer_jobs::plan::{Next, Outcome, Plan};
+use gossamer_jobs::run::StepReport;
+use gossamer_sdk::Digest;
+use serde::{Deserialize, Serialize};
+use time::OffsetDateTime;
+
+/// Of a reason, which is part of a manifest.
+const REASON_CHARS_MAX: usize = 1000;
+
+/// A task or hook that has ended or was skipped.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct FinishedStep {
+    /// `task` or `hook`.
+    pub kind: String,
+    pub name: String,
+    pub outcome: StepOutcome,
+    /// How often it ran.
+    pub runs: u32,
+    /// How its last run ended.
+    pub exit: Option<Exit>,
+    /// Why it has failed, if its exit does not say it all.
+    pub error: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum StepOutcome {
+    Succeeded,
+    Failed,
+    Skipped,
+}
+
+/// Of a run that has begun and not ended.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Progress {
+    /// The blob of the project that it began with, and its size.
+    pub(crate) bundle: Option<(Digest, u64)>,
+    /// The step after the finished ones, if a provider may have it.
+    pub(crate) submitted: Option<Submitted>,
+    /// The names of the secrets that its steps have had at a provider.
+    pub(crate) secrets: BTreeSet<String>,
+    /// Identifies the shared directory, if finished steps have left something there.
+    pub(crate) shared: Option<String>,
+    /// The attempts that began by following a submitted step.
+    pub(crate) resumptions: u32,
+    /// Whether the last attempt has stored all its output.
+    pub(crate) is_log_whole: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Submitted {
+    pub(crate) provider: String,
+    /// The name of its manifest.
+    pub(crate) manifest: String,
+    /// It had not been started before this time.
+    #[serde(with = "time::serde::rfc3339")]
+    pub(crate) at: OffsetDateTime,
+    /// The provider's name for it, once that has answered.
+    pub(crate) run: Option<String>,
+}
+
+impl FinishedStep {
+    pub(crate) fn of(report: &StepReport) -> Self {
+        Self {
+            kind: report.step.kind.to_string(),
+            name: report.step.name.to_string(),
+            outcome: match report.outcome {
+                Outcome::Succeeded => StepOutcome::Succeeded,
+                Outcome::Failed => StepOutcome::Failed,
+                Outcome::Skipped(_) => StepOutcome::Skipped,
+            },
+            runs: report.runs,
+            exit: report.exit,
+            error: report.error.as_deref().map(shortened),
+        }
+    }
+
+    pub(crate) fn failure(&self) -> Option<String> {
+        let what = self.error.clone().or(self.exit.map(|exit| exit.to_string()))?;
+        (self.outcome == StepOutcome::Failed).then(|| format!("{} {}: {what}", self.kind, self.name))
+    }
+}
+
+/// None unless `plan` begins with these steps.
+pub(crate) fn reports(finished: &[FinishedStep], plan: &Plan) -> Option<Vec<StepReport>> {
+    let mut outcomes = Vec::new();
+    let report = |known: &FinishedStep| {
+        let (step, outcome) = match plan.next(&outcomes) {
+            Next::Run(step) if known.outcome == StepOutcome::Succeeded => (step, Outcome::Succeeded),
+            Next::Run(step) => (step, Outcome::Failed),
+            Next::Skip(step, why) => (step, Outcome::Skipped(why)),
+            Next::End => return None,
+        };
+        outcomes.push(outcome.clone());
+        let FinishedStep { runs, exit, error, .. } = known.clone();
+        let report = StepReport { step: step.clone(), outcome, runs, exit, error, output: String::new() };
+        (FinishedStep::of(&report) == *known).then_some(report)
+    };
+    finished.iter().map(report).collect()
+}
+
+pub(crate) fn shortened(reason: &str) -> String {
+    reason.chars().take(REASON_CHARS_MAX).collect()
+}
