@@ -2,9 +2,15 @@
 
 mod aws;
 pub(crate) mod definition;
+mod failure;
+mod logs;
+mod queue;
+pub(crate) mod settings;
+mod size;
 mod status;
 
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 
 use async_trait::async_trait;
 use gossamer_drivers::Manifest;
@@ -14,30 +20,20 @@ use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
 use self::aws::{Aws, Service};
-use self::definition::{DIGEST, EXECUTION_ROLE, Roles};
-use self::status::Job;
+use self::definition::DIGEST;
+use self::queue::{Queue, SUBMISSION};
+use self::settings::{Platform, Settings};
+use self::status::{Job, Jobs};
 use crate::error::optional;
-use crate::http::variable;
-use crate::manifest::{self, SecretName, without_nulls};
-use crate::{Cursor, Error, Parameters, Provider, Registration, Sink, Status, Stream};
-
-const QUEUE: &str = "GOSSAMER_BATCH_QUEUE";
-
-/// Where Batch writes, unless a definition says otherwise.
-const LOG_GROUP: &str = "/aws/batch/job";
+use crate::manifest::{self, SecretName};
+use crate::{Cursor, Error, Parameters, Provider, Registration, Sink, Status};
 
 pub(crate) struct Batch {
     batch: Service,
     logs: Service,
     secrets: Service,
-    roles: Roles,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Definitions {
-    job_definitions: Vec<Definition>,
-    next_token: Option<String>,
+    settings: Settings,
+    platform_of_queue: OnceLock<Platform>,
 }
 
 #[derive(Deserialize)]
@@ -46,23 +42,12 @@ struct Definition {
     tags: Option<BTreeMap<String, String>>,
 }
 
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Submitted {
-    job_id: String,
-    #[serde(default)]
-    job_name: String,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Summaries {
-    job_summary_list: Vec<Submitted>,
-}
-
-#[derive(Deserialize)]
-struct Jobs {
-    jobs: Vec<Job>,
+/// Which revision will do, if it has the same definition.
+#[derive(Clone, Copy)]
+enum Reuse {
+    Newest,
+    /// Jobs that share a plugin take turns, and would otherwise add a revision each time.
+    Any,
 }
 
 #[derive(Deserialize)]
@@ -71,16 +56,10 @@ struct Secret {
     arn: String,
 }
 
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Lines {
-    events: Vec<Line>,
-    next_forward_token: String,
-}
-
-#[derive(Deserialize)]
-struct Line {
-    message: String,
+impl Definition {
+    fn digest(&self) -> Option<&str> {
+        self.tags.as_ref()?.get(DIGEST).map(String::as_str)
+    }
 }
 
 impl Batch {
@@ -90,7 +69,8 @@ impl Batch {
             batch: aws.service("batch", "BATCH")?,
             logs: aws.service("logs", "CLOUDWATCH_LOGS")?,
             secrets: aws.service("secretsmanager", "SECRETS_MANAGER")?,
-            roles: Roles { execution: variable(EXECUTION_ROLE), job: variable("GOSSAMER_BATCH_JOB_ROLE") },
+            settings: Settings::from_env()?,
+            platform_of_queue: OnceLock::new(),
         })
     }
 
@@ -108,18 +88,48 @@ impl Batch {
         Ok(key.map_or_else(|| arn.clone(), |key| format!("{arn}:{key}::")))
     }
 
-    async fn newest(&self, name: &str) -> Result<Option<Definition>, Error> {
-        let (mut newest, mut token) = (None, None);
-        loop {
-            let query =
-                without_nulls(json!({ "jobDefinitionName": name, "status": "ACTIVE", "nextToken": token }));
-            let page: Definitions = self.batch.call("v1/describejobdefinitions", &query).await?;
-            newest =
-                page.job_definitions.into_iter().chain(newest).max_by_key(|definition| definition.revision);
-            if page.next_token.is_none() || page.next_token == token {
-                return Ok(newest);
-            }
-            token = page.next_token;
+    fn queue(&self) -> Result<Queue<'_>, Error> {
+        Ok(Queue { batch: &self.batch, name: self.settings.queue()? })
+    }
+
+    /// EC2 if there is no queue, or no permission to look at it.
+    async fn platform(&self) -> Result<Platform, Error> {
+        if let Some(known) = self.settings.platform.or(self.platform_of_queue.get().copied()) {
+            return Ok(known);
+        }
+        let Ok(queue) = self.queue() else { return Ok(Platform::Ec2) };
+        match queue.platform().await {
+            Ok(Some(platform)) => Ok(*self.platform_of_queue.get_or_init(|| platform)),
+            Err(error @ Error::Unavailable(_)) => Err(error),
+            Ok(None) | Err(_) => Ok(Platform::Ec2),
+        }
+    }
+
+    /// Revisions never change, so a job that names one gets exactly this manifest.
+    async fn revision(&self, manifest: &Manifest, reuse: Reuse) -> Result<u64, Error> {
+        let platform = self.platform().await?;
+        // All that can be refused without the secrets is refused at once.
+        definition::check(manifest, &self.settings, platform)?;
+        let mut arns = BTreeMap::new();
+        for credential in &manifest.credentials {
+            arns.insert(credential.secret.as_str(), self.arn(credential).await?);
+        }
+        let wanted = definition::of(manifest, &self.settings, platform, &arns)?;
+        let digest = wanted.pointer(&format!("/tags/{DIGEST}")).and_then(Value::as_str);
+        let query = json!({ "jobDefinitionName": manifest.name, "status": "ACTIVE" });
+        let known: Vec<Definition> =
+            self.batch.list("v1/describejobdefinitions", query, "jobDefinitions").await?;
+        let newest = known.iter().max_by_key(|definition| definition.revision);
+        if newest.is_some_and(|newest| newest.digest().is_none()) {
+            return Err(Error::name_taken("a job definition"));
+        }
+        let same = match reuse {
+            Reuse::Newest => newest.filter(|newest| newest.digest() == digest),
+            Reuse::Any => known.iter().find(|known| known.digest() == digest),
+        };
+        match same {
+            Some(same) => Ok(same.revision),
+            None => Ok(self.batch.call::<Definition>("v1/registerjobdefinition", &wanted).await?.revision),
         }
     }
 
@@ -129,59 +139,48 @@ impl Batch {
     }
 }
 
-fn queue() -> Result<String, Error> {
-    variable(QUEUE).ok_or_else(|| Error::Settings(format!("set {QUEUE} to the name of a job queue")))
-}
-
 #[async_trait]
 impl Provider for Batch {
     async fn register(&self, manifest: &Manifest) -> Result<Registration, Error> {
-        let (name, mut arns) = (manifest.name.to_string(), BTreeMap::new());
-        // What can be refused without asking AWS is refused first, and all at once.
-        definition::of(manifest, &self.roles, &arns)?;
-        for credential in &manifest.credentials {
-            arns.insert(credential.secret.as_str(), self.arn(credential).await?);
-        }
-        let wanted = definition::of(manifest, &self.roles, &arns)?;
-        if let Some(Definition { revision, tags }) = self.newest(&name).await? {
-            let digest = tags.and_then(|mut tags| tags.remove(DIGEST));
-            let digest = digest.ok_or_else(|| Error::name_taken("a job definition"))?;
-            if wanted.pointer(&format!("/tags/{DIGEST}")) == Some(&Value::String(digest)) {
-                return Ok(Registration { name, revision });
-            }
-        }
-        let Definition { revision, .. } = self.batch.call("v1/registerjobdefinition", &wanted).await?;
-        Ok(Registration { name, revision })
+        Ok(Registration {
+            name: manifest.name.to_string(),
+            revision: self.revision(manifest, Reuse::Newest).await?,
+        })
     }
 
     async fn submit(&self, manifest: &Manifest, parameters: &Parameters) -> Result<String, Error> {
-        let queue = queue()?;
+        let queue = self.queue()?;
         let values = manifest::values(manifest, parameters)?;
         let Registration { name, revision } = self.register(manifest).await?;
+        let submission = manifest::random_id()?;
         let job = json!({
-            "jobName": name, "jobQueue": queue, "jobDefinition": format!("{name}:{revision}"), "parameters": values,
+            "jobName": name, "jobQueue": queue.name, "jobDefinition": format!("{name}:{revision}"), "parameters": values,
+            "containerOverrides": { "environment": [{ "name": SUBMISSION, "value": submission }] },
         });
-        Ok(self.batch.call::<Submitted>("v1/submitjob", &job).await?.job_id)
+        queue.submit(&job, &name, Some(&submission)).await
     }
 
     async fn start_once(&self, manifest: &Manifest, key: &str) -> Result<String, Error> {
-        let (queue, run) = (queue()?, manifest::run_name(manifest, key));
-        let named = json!({ "jobQueue": queue, "filters": [{ "name": "JOB_NAME", "values": [run] }] });
-        let Summaries { job_summary_list: known } = self.batch.call("v1/listjobs", &named).await?;
-        if let Some(known) = known.into_iter().find(|known| known.job_name == run) {
-            return Ok(known.job_id);
+        if let Some(known) = self.find(manifest, key).await? {
+            return Ok(known);
         }
+        let queue = self.queue()?;
+        let run = manifest::run_name(manifest, key);
         // Runs that differ only in their variables share a revision.
-        let Registration { name, revision } =
-            self.register(&Manifest { environment: Vec::new(), ..manifest.clone() }).await?;
+        let revision =
+            self.revision(&Manifest { environment: Vec::new(), ..manifest.clone() }, Reuse::Any).await?;
         let variables = manifest::variables(&manifest.environment, &manifest.credentials).into_iter();
         let variables: Vec<_> =
             variables.map(|(name, value)| json!({ "name": name, "value": value })).collect();
         let job = json!({
-            "jobName": run, "jobQueue": queue, "jobDefinition": format!("{name}:{revision}"),
+            "jobName": run, "jobQueue": queue.name, "jobDefinition": format!("{}:{revision}", manifest.name),
             "containerOverrides": { "environment": variables },
         });
-        Ok(self.batch.call::<Submitted>("v1/submitjob", &job).await?.job_id)
+        queue.submit(&job, &run, None).await
+    }
+
+    async fn find(&self, manifest: &Manifest, key: &str) -> Result<Option<String>, Error> {
+        self.queue()?.find(&manifest::run_name(manifest, key), None).await
     }
 
     async fn status(&self, run: &str) -> Result<Status, Error> {
@@ -189,24 +188,7 @@ impl Provider for Batch {
     }
 
     async fn logs(&self, run: &str, cursor: &mut Cursor, sink: &mut Sink<'_>) -> Result<(), Error> {
-        let job = self.job(run).await?;
-        for stream in job.log_streams() {
-            loop {
-                let query = without_nulls(json!({
-                    "logGroupName": LOG_GROUP, "logStreamName": stream, "startFromHead": true,
-                    "nextToken": cursor.tokens.get(stream),
-                }));
-                // A stream is named before it exists.
-                let page = optional(self.logs.call("Logs_20140328.GetLogEvents", &query).await)?;
-                let Some(Lines { events, next_forward_token: token }) = page else { break };
-                events.into_iter().for_each(|line| sink(Stream::Stdout, (line.message + "\n").as_bytes()));
-                // A page may be empty before the end, which only the same token shows.
-                if cursor.tokens.insert(stream.to_owned(), token.clone()) == Some(token) {
-                    break;
-                }
-            }
-        }
-        Ok(())
+        logs::pass_on(&self.logs, &self.job(run).await?, cursor, sink).await
     }
 
     async fn cancel(&self, run: &str) -> Result<(), Error> {

@@ -1,26 +1,27 @@
 //! Kubernetes: a manifest is a suspended CronJob, and a run is a Job.
 
 pub(crate) mod definition;
+mod logs;
+mod request;
 mod status;
 
 use std::pin::pin;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use futures::{AsyncBufReadExt as _, StreamExt as _};
+use futures::StreamExt as _;
 use gossamer_drivers::Manifest;
 use k8s_openapi::api::batch::v1::{CronJob, Job};
 use k8s_openapi::api::core::v1::{Event, Pod};
-use kube::api::{ListParams, LogParams, Patch, PatchParams, PostParams, WatchParams};
+use kube::api::{ListParams, Patch, PatchParams, PostParams, WatchParams};
 use kube::{Api, Client, Config, ResourceExt as _};
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
-use self::definition::LABEL;
-use crate::{Cursor, Error, Parameters, Provider, Registration, Sink, State, Status, Stream, manifest};
-
-/// The client itself would wait for ever.
-const ANSWER_MAX: Duration = Duration::from_secs(30);
+use self::definition::{LABEL, Settings};
+use self::request::{answer, retried};
+use crate::error::optional;
+use crate::{Cursor, Error, Parameters, Provider, Registration, Sink, State, Status, manifest};
 
 /// A Job does not change when its pod does, so a watch on it is not enough for long.
 const WATCH_MAX: Duration = Duration::from_secs(2);
@@ -28,14 +29,12 @@ const WATCH_MAX: Duration = Duration::from_secs(2);
 /// Keeps a watch that fails at once from making a busy loop.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// The offset in a log that has been read to its end.
-const WHOLE: usize = usize::MAX;
-
 pub(crate) struct Kubernetes {
     definitions: Api<CronJob>,
     jobs: Api<Job>,
     pods: Api<Pod>,
     events: Api<Event>,
+    settings: Settings,
 }
 
 impl Kubernetes {
@@ -48,32 +47,64 @@ impl Kubernetes {
             jobs: Api::default_namespaced(client.clone()),
             pods: Api::default_namespaced(client.clone()),
             events: Api::default_namespaced(client),
+            settings: Settings::from_env()?,
         })
     }
 
     /// Refuses any other Job, so that a mistyped name cancels nothing.
     async fn job(&self, run: &str) -> Result<Job, Error> {
         let is_name = !run.is_empty() && run.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
-        let job = if is_name { answer(self.jobs.get_opt(run)).await? } else { None };
+        let job = if is_name { retried(|| self.jobs.get_opt(run)).await? } else { None };
         job.filter(|job| job.labels().contains_key(LABEL)).ok_or_else(|| Error::no_run(run))
     }
 
     async fn pods(&self, job: &Job) -> Result<Vec<Pod>, Error> {
         let label = format!("batch.kubernetes.io/controller-uid={}", job.uid().unwrap_or_default());
-        let mut pods = answer(self.pods.list(&ListParams::default().labels(&label))).await?.items;
+        let of_job = ListParams::default().labels(&label);
+        let mut pods = retried(|| self.pods.list(&of_job)).await?.items;
         pods.sort_by_key(Pod::creation_timestamp);
         Ok(pods)
     }
 
-    /// Why a Job has no pod, such as a quota or Pod Security. The user may lack the right to see it.
-    async fn obstacle(&self, job: &Job) -> Option<String> {
-        let fields = format!("involvedObject.uid={},reason=FailedCreate", job.uid()?);
-        answer(self.events.list(&ListParams::default().fields(&fields).limit(1)))
-            .await
-            .ok()?
-            .items
-            .pop()?
-            .message
+    /// The last warning about the pod that waits, such as a missing Secret, or else about the Job that cannot create one,
+    /// such as a quota or Pod Security. The user may lack the right to see it.
+    async fn obstacle(&self, job: &Job, pods: &[Pod]) -> Option<String> {
+        let fields = match pods.last().filter(|pod| !status::has_ended(pod)) {
+            Some(pod) if status::is_explained(pod) => return None,
+            Some(pod) => format!("involvedObject.uid={},type=Warning", pod.uid()?),
+            None => format!("involvedObject.uid={},reason=FailedCreate", job.uid()?),
+        };
+        let events = answer(self.events.list(&ListParams::default().fields(&fields))).await.ok()?.items;
+        let last = events.into_iter().max_by_key(|event| event.last_timestamp.clone())?;
+        status::explanation(last.reason.as_deref(), last.message.as_deref())
+    }
+
+    fn new_job(&self, run: &str, manifest: &Manifest, parameters: &Parameters) -> Result<Job, Error> {
+        let job = definition::job(run, manifest, &manifest::values(manifest, parameters)?, &self.settings)?;
+        serde_json::from_value(job).map_err(|error| Error::Rejected(error.to_string()))
+    }
+
+    /// Only this run has the Job's name, so one that exists was created by a request whose answer was lost.
+    async fn create(&self, job: &Job) -> Result<(), Error> {
+        let created = retried(|| async {
+            match self.jobs.create(&PostParams::default(), job).await {
+                Err(kube::Error::Api(status)) if status.is_already_exists() => Ok(()),
+                answer => answer.map(drop),
+            }
+        });
+        match created.await {
+            // The quota is checked before the name, and this very Job may have filled it.
+            Err(Error::Denied(reason))
+                if reason.contains("exceeded quota") || reason.contains("unknown for quota") =>
+            {
+                optional(self.job(&job.name_any()).await)?.map(drop).ok_or(Error::Unavailable(reason))
+            }
+            Err(Error::Unavailable(reason)) => Err(Error::Unavailable(format!(
+                "{reason}; the run {} may have been started all the same",
+                job.name_any()
+            ))),
+            answer => answer,
+        }
     }
 
     async fn watch(&self, run: &str) -> Option<()> {
@@ -86,78 +117,46 @@ impl Kubernetes {
 #[async_trait]
 impl Provider for Kubernetes {
     async fn register(&self, manifest: &Manifest) -> Result<Registration, Error> {
-        let (name, object) = (definition::name(manifest.name.as_str()), definition::cron_job(manifest)?);
-        let known = answer(self.definitions.get_opt(&name)).await?;
+        let name = definition::name(manifest.name.as_str());
+        let object = Patch::Apply(definition::cron_job(manifest, &self.settings)?);
+        let known = retried(|| self.definitions.get_opt(&name)).await?;
         if known.is_some_and(|known| !known.labels().contains_key(LABEL)) {
             return Err(Error::name_taken("a CronJob"));
         }
         let how = PatchParams::apply("gossamer").force().validation_strict();
-        let stored = answer(self.definitions.patch(&name, &how, &Patch::Apply(object))).await?;
+        let stored = retried(|| self.definitions.patch(&name, &how, &object)).await?;
         Ok(Registration { name, revision: stored.metadata.generation.unwrap_or(1).unsigned_abs() })
     }
 
     async fn submit(&self, manifest: &Manifest, parameters: &Parameters) -> Result<String, Error> {
-        let job = definition::job(manifest, &manifest::values(manifest, parameters)?)?;
-        let job: Job = serde_json::from_value(job).map_err(|error| Error::Rejected(error.to_string()))?;
+        let run = format!("{}-{}", definition::name(manifest.name.as_str()), manifest::random_id()?);
+        let job = self.new_job(&run, manifest, parameters)?;
         self.register(manifest).await?;
-        Ok(answer(self.jobs.create(&PostParams::default(), &job)).await?.name_any())
+        self.create(&job).await?;
+        Ok(run)
     }
 
     async fn start_once(&self, manifest: &Manifest, key: &str) -> Result<String, Error> {
-        let (name, job) = (
-            manifest::run_name(manifest, key),
-            definition::job(manifest, &manifest::values(manifest, &Parameters::new())?)?,
-        );
-        let mut job: Job = serde_json::from_value(job).map_err(|error| Error::Rejected(error.to_string()))?;
-        (job.metadata.name, job.metadata.generate_name) = (Some(name.clone()), None);
-        if crate::error::optional(self.job(&name).await)?.is_none() {
-            answer(self.jobs.create(&PostParams::default(), &job)).await?;
+        let run = manifest::run_name(manifest, key);
+        if optional(self.job(&run).await)?.is_none() {
+            self.create(&self.new_job(&run, manifest, &Parameters::new())?).await?;
         }
-        Ok(name)
+        Ok(run)
     }
 
     async fn status(&self, run: &str) -> Result<Status, Error> {
         let job = self.job(run).await?;
-        let mut status = status::of(&job, &self.pods(&job).await?);
-        if status.state == State::Pending && status.attempts == 0 {
-            status.reason = self.obstacle(&job).await;
+        let pods = self.pods(&job).await?;
+        let mut status = status::of(&job, &pods);
+        if status.state == State::Pending {
+            status.reason = self.obstacle(&job, &pods).await.or(status.reason);
         }
         Ok(status)
     }
 
     async fn logs(&self, run: &str, cursor: &mut Cursor, sink: &mut Sink<'_>) -> Result<(), Error> {
-        for pod in self.pods(&self.job(run).await?).await? {
-            let Some(state) = status::container(&pod).filter(|state| state.waiting.is_none()) else {
-                continue;
-            };
-            let (name, mut position) = (pod.name_any(), 0);
-            let seen = cursor.offsets.entry(name.clone()).or_default();
-            if *seen == WHOLE {
-                continue;
-            }
-            let how = LogParams {
-                container: Some("main".to_owned()),
-                follow: cursor.follows,
-                ..LogParams::default()
-            };
-            let Some(log) = crate::error::optional(answer(self.pods.log_stream(&name, &how)).await)? else {
-                continue;
-            };
-            let (mut log, lost) =
-                (pin!(log), |error| Error::Unavailable(format!("the log of {name}: {error}")));
-            // A log has no offsets, so what was seen before a connection broke is read again and skipped.
-            while let piece @ [_, ..] = log.fill_buf().await.map_err(lost)? {
-                sink(Stream::Stdout, piece.get(seen.saturating_sub(position)..).unwrap_or_default());
-                let length = piece.len();
-                position += length;
-                *seen = position.max(*seen);
-                log.consume_unpin(length);
-            }
-            if state.terminated.is_some() {
-                *seen = WHOLE;
-            }
-        }
-        Ok(())
+        let job = self.job(run).await?;
+        logs::pass_on(&self.pods, &job, &self.pods(&job).await?, cursor, sink).await
     }
 
     async fn cancel(&self, run: &str) -> Result<(), Error> {
@@ -166,25 +165,14 @@ impl Provider for Kubernetes {
             let patch = json!({
                 "metadata": { "annotations": { status::CANCELLED: "true" } }, "spec": { "activeDeadlineSeconds": 1 },
             });
-            answer(self.jobs.patch(run, &PatchParams::default(), &Patch::Merge(patch))).await?;
+            let patch = Patch::Merge(patch);
+            let how = PatchParams::default();
+            retried(|| self.jobs.patch(run, &how, &patch)).await?;
         }
         Ok(())
     }
 
     async fn changed(&self, run: &str) {
         drop(tokio::join!(timeout(WATCH_MAX, self.watch(run)), sleep(PAUSE)));
-    }
-}
-
-async fn answer<T>(request: impl Future<Output = kube::Result<T>>) -> Result<T, Error> {
-    match timeout(ANSWER_MAX, request).await {
-        Ok(Ok(answer)) => Ok(answer),
-        Ok(Err(kube::Error::Api(status))) => Err(Error::of_status(status.code, status.message)),
-        Ok(Err(error @ kube::Error::Auth(_))) => Err(Error::Denied(gossamer_failure::chain(&error))),
-        Ok(Err(error)) => Err(Error::Unavailable(format!(
-            "Kubernetes cannot be reached: {}",
-            gossamer_failure::chain(&error)
-        ))),
-        Err(_) => Err(Error::Unavailable(format!("Kubernetes did not answer in {} s", ANSWER_MAX.as_secs()))),
     }
 }

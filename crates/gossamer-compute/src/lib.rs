@@ -6,7 +6,9 @@ mod http;
 mod kubernetes;
 mod manifest;
 mod nomad;
+mod pod_log;
 mod provider;
+mod step;
 #[cfg(test)]
 mod tests;
 

@@ -6,7 +6,7 @@ use gossamer_drivers::Manifest;
 use gossamer_drivers::manifest::{Argument, Credential, Problem, Variable};
 use serde_json::{Map, Value};
 
-use crate::{Error, Parameters};
+use crate::{Error, Parameters, step};
 
 /// The attributes that a provider cannot honour.
 #[derive(Default)]
@@ -34,7 +34,11 @@ impl Refusals {
     pub(crate) fn local(&mut self, driver: Option<&str>, drivers: &[&str], config: &Map<String, Value>) {
         let reason = format!("this provider has only {}", drivers.join(", "));
         self.add_if(driver.is_some_and(|driver| !drivers.contains(&driver)), "driver", &reason);
-        self.add_if(!config.is_empty(), "config", "it is for a driver on this machine");
+        self.add_if(
+            config.keys().any(|key| key != step::KEY),
+            "config",
+            "it is for a driver on this machine",
+        );
     }
 
     pub(crate) fn secret<'a>(&mut self, credential: &'a Credential) -> Option<SecretName<'a>> {
@@ -90,6 +94,13 @@ pub(crate) fn run_name(manifest: &Manifest, key: &str) -> String {
     let letters = manifest.name.as_str().chars().filter(char::is_ascii_alphanumeric).take(30);
     let name: String = letters.chain(['-']).chain(sha256(key.as_bytes()).chars().take(24)).collect();
     name.trim_start_matches('-').to_ascii_lowercase()
+}
+
+/// Ten hexadecimal digits, by which a run is found again if the answer to its start is lost.
+pub(crate) fn random_id() -> Result<String, Error> {
+    let mut bytes = [0; 5];
+    aws_lc_rs::rand::fill(&mut bytes).map_err(Error::settings)?;
+    Ok(hex::encode(bytes))
 }
 
 /// The object without its null members, at any depth.

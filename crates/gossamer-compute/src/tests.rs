@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use serde_json::{Value, json};
 
-use crate::batch::definition::Roles;
+use crate::batch::settings::{Platform, Settings};
 use crate::manifest::SecretName;
 use crate::{Error, Kind, batch, kubernetes, nomad};
 
@@ -16,11 +16,13 @@ fn definition(kind: Kind, additions: &Value) -> Result<Value, Error> {
         json!({ "name": "a", "image_and_tag": "a:1", "compute_environment": { "vcpu": 1, "memory": 64 } });
     document.as_object_mut().unwrap().extend(additions.as_object().unwrap().clone());
     let manifest = Manifest::from_json(&document.to_string()).unwrap().manifest;
-    let roles = Roles { execution: Some("role".to_owned()), job: None };
+    let settings = Settings { execution_role: Some("role".to_owned()), ..Settings::default() };
     match kind {
         Kind::Nomad => nomad::definition::of(&manifest).map(|definition| definition.job),
-        Kind::Kubernetes => kubernetes::definition::cron_job(&manifest),
-        Kind::AwsBatch => batch::definition::of(&manifest, &roles, &BTreeMap::new()),
+        Kind::Kubernetes => {
+            kubernetes::definition::cron_job(&manifest, &kubernetes::definition::Settings::default())
+        }
+        Kind::AwsBatch => batch::definition::of(&manifest, &settings, Platform::Ec2, &BTreeMap::new()),
     }
 }
 
@@ -47,8 +49,8 @@ fn each_attribute_changes_the_definition_or_is_refused_by_name() {
         ),
         ("retry_attempts", json!(9), ""),
         ("retry_attempts", json!(10), "aws-batch"),
-        ("execution_timeout", json!(60), "nomad"),
-        ("execution_timeout", json!(59), "nomad aws-batch"),
+        ("execution_timeout", json!(60), ""),
+        ("execution_timeout", json!(59), "aws-batch"),
         ("privileged", json!(true), ""),
         ("linux_parameters", device, "kubernetes"),
         ("user", json!("1000"), ""),
@@ -69,6 +71,51 @@ fn each_attribute_changes_the_definition_or_is_refused_by_name() {
                 assert_ne!(changed.expect(&case), definition(kind, &json!({})).unwrap(), "{case}");
             }
         }
+    }
+}
+
+#[test]
+fn the_resources_of_a_job_overrule_those_of_its_manifest_in_amounts_that_the_provider_has() {
+    let step = json!({ "cpu_millis": { "request": 1250 }, "memory_bytes": { "request": 1000, "limit": 100_000_000 } });
+    let of = |kind, pointer| {
+        definition(kind, &json!({ "config": { "step": step } })).unwrap().pointer(pointer).cloned().unwrap()
+    };
+    assert_eq!(
+        of(Kind::Kubernetes, "/spec/jobTemplate/spec/template/spec/containers/0/resources"),
+        json!({ "requests": { "cpu": "1250m", "memory": "1000" }, "limits": { "cpu": "1250m", "memory": "100000000" } })
+    );
+    assert_eq!(of(Kind::Nomad, "/TaskGroups/0/Tasks/0/Resources"), json!({ "CPU": 1250, "MemoryMB": 96 }));
+    assert_eq!(
+        of(Kind::AwsBatch, "/containerProperties/resourceRequirements"),
+        json!([{ "type": "VCPU", "value": "2" }, { "type": "MEMORY", "value": "96" }])
+    );
+}
+
+#[test]
+fn fargate_gets_one_of_its_sizes_and_nothing_of_the_host() {
+    let settings = Settings { execution_role: Some("role".to_owned()), ..Settings::default() };
+    for (attributes, expected) in [
+        ("", Ok(["0.25", "512"])),
+        ("compute_environment: { vcpu: 0.5, memory: 3072 }", Ok(["0.5", "3072"])),
+        ("compute_environment: { vcpu: 16 }", Ok(["16", "32768"])),
+        ("config: { step: { memory_bytes: { limit: 9000000000 } } }", Ok(["2", "9216"])),
+        ("compute_environment: { vcpu: 0.25, memory: 1536 }", Err("the next is vcpu 0.25 with memory 2048")),
+        ("compute_environment: { vcpu: 33 }", Err("at most")),
+        ("privileged: true", Err("privileged: Fargate")),
+        ("linux_parameters: { devices: [{ host_path: /dev/a, container_path: /dev/a }] }", Err("no devices")),
+    ] {
+        let manifest =
+            Manifest::from_yaml(&format!("name: a\nimage_and_tag: a:1\n{attributes}")).unwrap().manifest;
+        let with = |settings| batch::definition::of(&manifest, settings, Platform::Fargate, &BTreeMap::new());
+        match expected {
+            Ok(size) => {
+                let container = &with(&settings).unwrap()["containerProperties"];
+                assert_eq!([0, 1].map(|index| &container["resourceRequirements"][index]["value"]), size);
+                assert_eq!(container.get("privileged").or(container.get("linuxParameters")), None);
+            }
+            Err(reason) => assert!(with(&settings).unwrap_err().to_string().contains(reason), "{attributes}"),
+        }
+        assert!(with(&Settings::default()).unwrap_err().to_string().contains("EXECUTION_ROLE"));
     }
 }
 

@@ -1,5 +1,7 @@
 //! Manifests at compute providers: a real Nomad, a real Kubernetes control plane, and moto for AWS Batch.
 
+mod deployed;
+
 use gossamer_tests::site::Site;
 use serde_json::{Value, json};
 
@@ -7,6 +9,8 @@ use super::{kubernetes, nomad, site};
 
 /// A text that each scheduler would like to interpret.
 const AWKWARD: &str = "${HOME} $${NOMAD_TASK_NAME} %{if} $(PLAIN) $$ {{ x }} \"q\" \\ é #";
+
+const UNTIL_STOPPED: &str = "trap 'echo last words; exit 0' TERM; echo begun; while :; do sleep 0.2; done";
 
 /// A shell with the commands of one provider.
 struct User<'a> {
@@ -61,10 +65,8 @@ impl<'a> User<'a> {
 #[test]
 fn nomad_runs_retries_and_cancels_a_manifest_and_reads_its_secrets_itself() {
     let Some(site) = site(&[nomad::HOST], &["nomad", "unshare"]) else { return };
-    site.write("agent.hcl", format!("{}acl {{ enabled = true }}\n", nomad::AGENT));
-    let _nomad = nomad::start(&site);
-    site.until(nomad::HOST, "nomad acl bootstrap -json >acl.json");
-    let user = User::of(&site, nomad::HOST, "nomad", "export NOMAD_TOKEN=$(jq -r .SecretID acl.json)");
+    let agent = nomad::start(&site);
+    let user = User::of(&site, nomad::HOST, "nomad", &format!("export {}", nomad::TOKEN));
     let script = "printf '%s\\n' \"$1\" \"$2\" \"$PLAIN\" \"$KEY\"; echo attempt >&2; exit $3";
     let manifest = json!({
         "name": "Report_1", "driver": "raw_exec", "command": ["/bin/sh", "-c", script, "sh", AWKWARD, "Ref::day", "Ref::code"],
@@ -92,7 +94,7 @@ fn nomad_runs_retries_and_cancels_a_manifest_and_reads_its_secrets_itself() {
     assert_eq!(site.read("errors"), "attempt\nattempt\n");
     assert_eq!(user.json(&format!("m cancel {} --output json", failed["run"])), failed);
 
-    let long = json!({ "name": "long", "driver": "raw_exec", "command": ["/bin/sh", "-c", "echo begun; exec sleep 600"] });
+    let long = json!({ "name": "long", "driver": "raw_exec", "command": ["/bin/sh", "-c", UNTIL_STOPPED] });
     site.write("long.json", long.to_string());
     let detached = user.run("m run long.json --detach");
     user.until(&format!("m logs {detached} | grep begun"));
@@ -101,6 +103,7 @@ fn nomad_runs_retries_and_cancels_a_manifest_and_reads_its_secrets_itself() {
     let mut attached = site.start(nomad::HOST, "attached.log", &command);
     user.until(&format!("grep begun attached.log; kill -INT {}", attached.id()));
     assert!(!attached.wait().success() && attached.logged().contains(": cancelled"), "{}", attached.logged());
+    assert!(attached.logged().contains("last words"), "{}", attached.logged());
 
     user.revision(&json!({ "name": "image", "image_and_tag": "a:1", "privileged": true }));
     let unplaced = user.run("m run manifest.json --detach");
@@ -108,6 +111,35 @@ fn nomad_runs_retries_and_cancels_a_manifest_and_reads_its_secrets_itself() {
     user.is_refused("m cancel long", "knows no run");
     user.run("nomad job inspect long | jq '.Job.Meta = {}' | nomad job run -json -");
     user.is_refused("m register long.json", "name: a job has this name");
+    nomad_keeps_versions_apart_and_limits_time(&user);
+
+    nomad::fill_disk(&site, &agent);
+    let collected = user.json("m run 1.json --output json")["run"].clone();
+    user.until(&format!("m logs {collected} --follow 2>&1 | grep 'log is missing: .* has collected'"));
+    assert_eq!(user.json(&format!("m status {collected} --output json"))["state"], "succeeded");
+}
+
+fn nomad_keeps_versions_apart_and_limits_time(user: &User<'_>) {
+    let detach = |name: &str, attribute: &str, value: Value| {
+        let command = ["/bin/sh", "-c", UNTIL_STOPPED];
+        user.revision(&json!({ "name": name, "driver": "raw_exec", "command": command, attribute: value }));
+        user.run("m run manifest.json --detach")
+    };
+    let limited = detach("limited", "execution_timeout", json!(1));
+    let blocked =
+        detach("blocked", "credentials", json!([{ "name": "KEY", "value": "nomad/jobs/Report_1:API_KEY" }]));
+    for version in ["1", "2", "3", "4"] {
+        let manifest = json!({ "name": "migrate", "driver": "raw_exec", "command": ["/bin/echo", version] });
+        user.site.write(&format!("{version}.json"), manifest.to_string());
+    }
+    let together =
+        "for n in 1 2 3 4; do (m run $n.json && echo ok) >$n.out & done; wait; cat [1-4].out | xargs";
+    assert_eq!(user.run(together), "1 ok 2 ok 3 ok 4 ok");
+    user.until(&format!("m status {blocked} | grep 'Missing: .* policy must let the job blocked read it'"));
+    // No command of ours looks at this run before it has ended.
+    user.until(&format!("nomad job allocs -json {limited} | jq -e '.[0].TaskStates.main.State == \"dead\"'"));
+    let status = user.json(&format!("m status {limited} --output json"));
+    assert_eq!([&status["state"], &status["timed_out"]], [&json!("failed"), &json!(true)]);
 }
 
 /// Stands in for a kubelet: it answers every request for a log with one line.
@@ -181,9 +213,10 @@ fn kubernetes_admits_retries_and_cancels_the_job_of_a_manifest() {
     user.is_refused("m cancel other", "knows no run");
     site.write("other.json", json!({ "name": "other", "image_and_tag": "a:1" }).to_string());
     user.is_refused("m register other.json", "name: a CronJob has this name");
+    deployed::on_kubernetes(&user);
 }
 
-const AWS: &str = r#"export AWS_ENDPOINT_URL=http://127.0.0.1:5000 AWS_EC2_METADATA_DISABLED=true AWS_PROFILE=work
+const AWS: &str = r#"export AWS_ENDPOINT_URL=http://127.0.0.1:5100 AWS_EC2_METADATA_DISABLED=true AWS_PROFILE=work
     export GOSSAMER_BATCH_QUEUE=queue GOSSAMER_BATCH_EXECUTION_ROLE=arn:aws:iam::123456789012:role/batch
     aws() { service=$1 path=$2; shift 2; curl -sS --fail-with-body --aws-sigv4 aws:amz:eu-west-1:$service -u a:b $AWS_ENDPOINT_URL/$path "$@"; }
     batch() { aws batch v1/$1 --json "$2"; }
@@ -199,9 +232,9 @@ const ACCOUNT: &str = r#"curl -sSf $AWS_ENDPOINT_URL/moto-api/config --json '{"b
 
 #[test]
 fn batch_gets_revisions_and_the_arns_of_secrets_and_gives_status_and_logs() {
-    let Some(site) = site(&["aws"], &["moto_server"]) else { return };
+    let Some(site) = site(&["aws"], &["moto_server", "python3"]) else { return };
     let moto =
-        "AWS_EC2_METADATA_DISABLED=true DOCKER_HOST=unix://$PWD/none exec moto_server -H 127.0.0.1 -p 5000";
+        "AWS_EC2_METADATA_DISABLED=true DOCKER_HOST=unix://$PWD/none exec moto_server -H 127.0.0.1 -p 5100";
     let _moto = site.start("aws", "moto.log", moto);
     let user = User::of(&site, "aws", "aws-batch", AWS);
     user.until("mkdir -p .aws; curl -sf $AWS_ENDPOINT_URL/moto-api/data.json");
@@ -255,5 +288,6 @@ fn batch_gets_revisions_and_the_arns_of_secrets_and_gives_status_and_logs() {
         "GOSSAMER_BATCH_QUEUE=other m run manifest.json --parameter day=1",
         "other does not exist",
     );
+    deployed::on_fargate(&user);
     user.is_refused("rm .aws/credentials; m status unknown", "set AWS_PROFILE or AWS_ACCESS_KEY_ID");
 }

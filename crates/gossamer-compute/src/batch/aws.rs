@@ -1,5 +1,8 @@
 //! Signed requests to AWS, with the credentials that its own command would use.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
 use aws_lc_rs::{digest, hmac};
 use bytes::Bytes;
 use gossamer_egress::{Client, SendError, read};
@@ -11,9 +14,14 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 use url::Url;
 
+use super::failure;
 use crate::Error;
 use crate::http::{self as web, ANSWER_BYTES_MAX, variable};
 use crate::manifest::sha256;
+
+const RETRY_AFTER_MAX: Duration = Duration::from_secs(60);
+
+const PAGES_MAX: usize = 1000;
 
 type Signed<T> = reqsign_core::Result<T>;
 
@@ -29,6 +37,7 @@ pub(super) struct Service {
     machine: Machine,
     signer: Signer<Credential>,
     base: Url,
+    has_signed: AtomicBool,
 }
 
 /// What the signer needs from this machine.
@@ -66,13 +75,43 @@ impl Aws {
             .map_err(|error| Error::Settings(format!("the endpoint of {name} is not a URL: {error}")))?;
         let signer =
             Signer::new(context.clone(), DefaultCredentialProvider::new(), RequestSigner::new(name, region));
-        Ok(Service { machine: machine.clone(), signer, base })
+        Ok(Service { machine: machine.clone(), signer, base, has_signed: AtomicBool::new(false) })
     }
 }
 
 impl Service {
-    /// An operation is a path, such as `v1/submitjob`, or a target, such as `secretsmanager.DescribeSecret`.
+    /// For operations that do no harm if they happen twice.
     pub(super) async fn call<T: DeserializeOwned>(&self, operation: &str, body: &Value) -> Result<T, Error> {
+        web::retrying(|| self.call_once(operation, body)).await
+    }
+
+    /// The items in `field` of all pages.
+    pub(super) async fn list<T: DeserializeOwned>(
+        &self,
+        operation: &str,
+        mut query: Value,
+        field: &str,
+    ) -> Result<Vec<T>, Error> {
+        let mut items = Vec::new();
+        for _ in 0..PAGES_MAX {
+            let mut page: serde_json::Map<String, Value> = self.call(operation, &query).await?;
+            let listed = page.remove(field).unwrap_or_default();
+            items.extend(serde_json::from_value::<Vec<T>>(listed).map_err(Error::unreadable)?);
+            let token = page
+                .remove("nextToken")
+                .filter(|token| !token.is_null() && query.get("nextToken") != Some(token));
+            let Some((token, members)) = token.zip(query.as_object_mut()) else { return Ok(items) };
+            members.insert("nextToken".to_owned(), token);
+        }
+        Err(Error::unreadable(format!("{operation} has more than {PAGES_MAX} pages")))
+    }
+
+    /// An operation is a path, such as `v1/submitjob`, or a target, such as `secretsmanager.DescribeSecret`.
+    pub(super) async fn call_once<T: DeserializeOwned>(
+        &self,
+        operation: &str,
+        body: &Value,
+    ) -> Result<T, Error> {
         let body = Bytes::from(body.to_string());
         let request = if operation.contains('/') {
             http::Request::post(format!("{}{operation}", self.base))
@@ -84,22 +123,31 @@ impl Service {
         };
         let request = request.header("x-amz-content-sha256", sha256(&body)).body(());
         let (mut head, ()) = request.map_err(Error::settings)?.into_parts();
-        self.signer.sign(&mut head, None).await.map_err(|error| {
-            Error::Denied(format!(
-                "{}; set AWS_PROFILE or AWS_ACCESS_KEY_ID",
-                gossamer_failure::chain(&error)
-            ))
-        })?;
-        // These services answer both with 400.
-        match web::json(self.machine.send(http::Request::from_parts(head, body)).await?).await {
-            Err(Error::Rejected(said)) if said.contains("ResourceNotFoundException") => {
-                Err(Error::NotFound(said))
-            }
-            Err(Error::Rejected(said)) if said.contains("ThrottlingException") => {
-                Err(Error::Unavailable(said))
-            }
-            other => other,
+        self.sign(&mut head).await?;
+        let answer = self.machine.send(http::Request::from_parts(head, body)).await?;
+        let status = answer.status();
+        if status.is_success() {
+            return web::json(answer).await;
         }
+        let headers = answer.headers().clone();
+        let header = |name: &str| headers.get(name)?.to_str().ok();
+        let said = read(answer, ANSWER_BYTES_MAX).await.unwrap_or_default();
+        let error = failure::of(operation, status.as_u16(), header("x-amzn-errortype"), &said);
+        let seconds = header("retry-after").and_then(|seconds| seconds.parse().ok());
+        if let (Error::Unavailable(_), Some(seconds)) = (&error, seconds) {
+            tokio::time::sleep(Duration::from_secs(seconds).min(RETRY_AFTER_MAX)).await;
+        }
+        Err(error)
+    }
+
+    async fn sign(&self, head: &mut http::request::Parts) -> Result<(), Error> {
+        let signed = self.signer.sign(head, None).await.map_err(|error| gossamer_failure::chain(&error));
+        // If there were credentials before, their source is probably away only for a moment.
+        if self.has_signed.fetch_or(signed.is_ok(), Ordering::Relaxed) {
+            return signed
+                .map_err(|reason| Error::Unavailable(format!("cannot renew the credentials: {reason}")));
+        }
+        signed.map_err(|reason| Error::Denied(format!("{reason}; set AWS_PROFILE or AWS_ACCESS_KEY_ID")))
     }
 }
 

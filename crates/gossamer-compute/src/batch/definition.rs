@@ -1,4 +1,4 @@
-//! A manifest as a job definition for EC2.
+//! A manifest as a job definition.
 
 use std::collections::BTreeMap;
 
@@ -6,31 +6,29 @@ use gossamer_drivers::Manifest;
 use gossamer_drivers::manifest::ComputeEnvironment;
 use serde_json::{Value, json};
 
+use super::settings::{EXECUTION_ROLE, PUBLIC_IP, Platform, Settings};
+use super::size::Size;
 use crate::Error;
 use crate::manifest::{Refusals, path, sha256, variables, without_nulls};
+use crate::step::Step;
 
 /// The tag that marks a definition as ours. Its value is a digest of the definition, which Batch returns with additions.
 pub(super) const DIGEST: &str = "gossamer:digest";
 
-pub(super) const EXECUTION_ROLE: &str = "GOSSAMER_BATCH_EXECUTION_ROLE";
-
-#[derive(Default)]
-pub(crate) struct Roles {
-    /// Reads the secrets and pulls the image.
-    pub(crate) execution: Option<String>,
-    /// The program's own.
-    pub(crate) job: Option<String>,
-}
-
 /// `arns` has what Batch calls each secret of the manifest.
-pub(crate) fn of(manifest: &Manifest, roles: &Roles, arns: &BTreeMap<&str, String>) -> Result<Value, Error> {
+pub(crate) fn of(
+    manifest: &Manifest,
+    settings: &Settings,
+    platform: Platform,
+    arns: &BTreeMap<&str, String>,
+) -> Result<Value, Error> {
     let Manifest {
         name,
         image_and_tag,
         description,
         command,
         parameters,
-        compute_environment: ComputeEnvironment { vcpu, memory, extra_hosts: _ },
+        compute_environment: ComputeEnvironment { vcpu: _, memory: _, extra_hosts: _ }, // see `check`
         environment,
         credentials,
         retry_attempts,
@@ -41,7 +39,9 @@ pub(crate) fn of(manifest: &Manifest, roles: &Roles, arns: &BTreeMap<&str, Strin
         driver: _,
         config: _,
     } = manifest;
-    check(manifest, roles)?;
+    let size = check(manifest, settings, platform)?;
+    let is_fargate = platform == Platform::Fargate;
+    let public_ip = if settings.has_public_ip { "ENABLED" } else { "DISABLED" };
     let plain = variables(environment, credentials);
     let secrets = credentials.iter();
     let secrets =
@@ -53,16 +53,20 @@ pub(crate) fn of(manifest: &Manifest, roles: &Roles, arns: &BTreeMap<&str, Strin
         "image": image_and_tag.as_ref().map(|image| image.as_str()),
         "command": command.as_ref().map(|command| command.iter().map(ToString::to_string).collect::<Vec<_>>()),
         "resourceRequirements": [
-            { "type": "VCPU", "value": vcpu.map(|vcpu| vcpu.to_string()) },
-            { "type": "MEMORY", "value": memory.map(|memory| memory.to_string()) },
+            { "type": "VCPU", "value": size.vcpu() },
+            { "type": "MEMORY", "value": size.mebibytes.to_string() },
         ],
         "environment": plain.iter().map(|(name, value)| json!({ "name": name, "value": value })).collect::<Vec<_>>(),
-        "secrets": secrets.collect::<Vec<_>>(), "linuxParameters": { "devices": devices.collect::<Vec<_>>() },
-        "privileged": privileged, "user": user, "executionRoleArn": roles.execution, "jobRoleArn": roles.job,
+        "secrets": secrets.collect::<Vec<_>>(),
+        "linuxParameters": (!is_fargate).then(|| json!({ "devices": devices.collect::<Vec<_>>() })),
+        "privileged": (!is_fargate).then_some(privileged), "user": user,
+        "executionRoleArn": settings.execution_role, "jobRoleArn": settings.job_role,
+        "networkConfiguration": is_fargate.then(|| json!({ "assignPublicIp": public_ip })),
     });
     let tagged = |digest: Option<String>| {
         without_nulls(json!({
             "jobDefinitionName": name, "type": "container", "containerProperties": container, "parameters": parameters,
+            "platformCapabilities": is_fargate.then_some(["FARGATE"]),
             "retryStrategy": { "attempts": retry_attempts.saturating_add(1) },
             "timeout": execution_timeout.map(|timeout| json!({ "attemptDurationSeconds": timeout.as_secs() })),
             "tags": { "description": description.as_deref().map(tag), DIGEST: digest },
@@ -71,7 +75,7 @@ pub(crate) fn of(manifest: &Manifest, roles: &Roles, arns: &BTreeMap<&str, Strin
     Ok(tagged(Some(sha256(tagged(None).to_string().as_bytes()))))
 }
 
-fn check(manifest: &Manifest, roles: &Roles) -> Result<(), Error> {
+pub(super) fn check(manifest: &Manifest, settings: &Settings, platform: Platform) -> Result<Size, Error> {
     let Manifest {
         image_and_tag,
         environment,
@@ -82,21 +86,27 @@ fn check(manifest: &Manifest, roles: &Roles) -> Result<(), Error> {
         config,
         ..
     } = manifest;
-    let ComputeEnvironment { vcpu, memory, extra_hosts } = &manifest.compute_environment;
+    let is_fargate = platform == Platform::Fargate;
+    if is_fargate && settings.execution_role.is_none() {
+        return Err(Error::Settings(format!(
+            "Fargate needs a role that pulls images and writes logs; set {EXECUTION_ROLE} to its ARN"
+        )));
+    }
+    if !is_fargate && settings.has_public_ip {
+        return Err(Error::Settings(format!("{PUBLIC_IP} is only for Fargate")));
+    }
+    let step = Step::without_mounts(manifest)?;
+    let extra_hosts = &manifest.compute_environment.extra_hosts;
     let mut refusals = Refusals::default();
     refusals.local(driver.as_deref(), &["container"], config);
     let plain = variables(environment, credentials);
     for (is_refused, path, reason) in [
         (image_and_tag.is_none(), "image_and_tag", "Batch runs only images"),
+        (is_fargate && manifest.privileged, "privileged", "Fargate has no privileged containers"),
         (
-            vcpu.is_none_or(|vcpu| vcpu.millis() % 1000 != 0),
-            "compute_environment.vcpu",
-            "Batch needs a whole number",
-        ),
-        (
-            memory.is_none_or(|memory| memory.mebibytes() < 4),
-            "compute_environment.memory",
-            "Batch needs at least 4",
+            is_fargate && !manifest.linux_parameters.devices.is_empty(),
+            "linux_parameters",
+            "Fargate has no devices",
         ),
         (!extra_hosts.is_empty(), "compute_environment.extraHosts", "Batch cannot add names of hosts"),
         (*retry_attempts > 9, "retry_attempts", "Batch retries at most 9 times"),
@@ -113,10 +123,14 @@ fn check(manifest: &Manifest, roles: &Roles) -> Result<(), Error> {
     ] {
         refusals.add_if(is_refused, path, reason);
     }
-    for credential in credentials.iter().filter(|_| roles.execution.is_none()) {
+    for credential in credentials.iter().filter(|_| settings.execution_role.is_none()) {
         refusals.add(path(credential), format!("set {EXECUTION_ROLE} to the ARN of a role that may read it"));
     }
-    refusals.or(())
+    let size = match platform {
+        Platform::Ec2 => Size::on_ec2(manifest, &step, &mut refusals),
+        Platform::Fargate => Size::on_fargate(manifest, &step, &mut refusals),
+    };
+    refusals.or(size)
 }
 
 /// A text within the limits of a tag's value.

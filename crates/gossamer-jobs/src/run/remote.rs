@@ -6,11 +6,13 @@ use std::path::{Path, PathBuf};
 use futures::future::BoxFuture;
 use gossamer_drivers::manifest::{Argument, Credential, Variable};
 use gossamer_drivers::{Exit, Manifest};
+use serde_json::{Value, json};
 use time::UtcDateTime;
 
 use super::{Extras, Run};
 use crate::assets::VARIABLES_FILE;
 use crate::context::Context;
+use crate::job::Resources;
 use crate::output;
 use crate::plan::Step;
 use crate::runtime::Request;
@@ -31,6 +33,9 @@ pub trait Remote: Sync {
 /// The assets travel in variables, which the kernel and the providers limit.
 const FILES_BYTES_MAX: usize = 96 * 1024;
 
+/// Has the secret for a plugin's `secretpath`. Kubernetes may give a file instead, in this variable with `_FILE`.
+const SECRET_VARIABLE: &str = "GOSSAMER_SECRET";
+
 /// Writes the files from their variables, and becomes the step's own command.
 const PROLOGUE: &str = r#"set -e
 [ -d "$JOB_DIR" ] && [ -w "$JOB_DIR" ] || JOB_DIR=$(mktemp -d "${NOMAD_TASK_DIR:-${TMPDIR:-/tmp}}/job.XXXXXX")
@@ -42,6 +47,10 @@ done
 if [ -n "${GOSSAMER_SECRET+set}" ]; then
   file=${GOOGLE_APPLICATION_CREDENTIALS:-$JOB_DIR/secret}; mkdir -p "$(dirname "$file")"
   (umask 077; printf %s "$GOSSAMER_SECRET" >"$file"); unset GOSSAMER_SECRET; export GOOGLE_APPLICATION_CREDENTIALS="$file"
+elif [ -n "${GOSSAMER_SECRET_FILE-}" ]; then
+  [ -f "$GOSSAMER_SECRET_FILE" ] ||
+    { echo "gossamer: no Secret optimus-$INSTANCE_TYPE-$INSTANCE_NAME has the key ${GOSSAMER_SECRET_FILE##*/}" >&2; exit 1; }
+  mkdir -p "$(dirname "$GOOGLE_APPLICATION_CREDENTIALS")"; (umask 077; cat "$GOSSAMER_SECRET_FILE" >"$GOOGLE_APPLICATION_CREDENTIALS")
 fi
 exec "$@""#;
 
@@ -71,9 +80,20 @@ impl Run<'_> {
         variables.extend(extras.variables.clone());
         variables
             .extend(extras.credentials.iter().map(|(name, value)| (name.clone(), value.expose().to_owned())));
-        if schema.secret_path.is_some() {
-            secrets.insert("GOSSAMER_SECRET".to_owned(), format!("optimus-{}-{}", step.kind, step.name));
+        let mut secret_file = None;
+        if let Some(path) = &schema.secret_path {
+            let secret = format!("optimus-{}-{}", step.kind, step.name);
+            secret_file = Some(json!({
+                "secret": secret, "path": path.to_string_lossy(), "variable": SECRET_VARIABLE,
+                "is_copied": manifest.command.is_some(),
+            }));
+            secrets.insert(SECRET_VARIABLE.to_owned(), secret);
         }
+        // Else a project could name any secret or service account there.
+        if !manifest.config.is_empty() {
+            return Err("config: it is for a driver on this machine, not for a provider".to_owned());
+        }
+        manifest.config.insert("step".to_owned(), self.beyond_manifest(secret_file.as_ref()));
         if let Some(command) = &mut manifest.command {
             command
                 .splice(..0, ["/bin/sh", "-c", PROLOGUE, "sh"].map(|word| Argument::Text(word.to_owned())));
@@ -88,8 +108,6 @@ impl Run<'_> {
                     (format!("GOSSAMER_FILE_{number}"), content),
                 ]);
             }
-        } else if schema.secret_path.is_some() {
-            return Err("on a provider, a plugin with a secretpath needs an entrypoint".to_owned());
         }
         for (name, value) in variables {
             manifest.environment.push(Variable { name: name.parse().map_err(|error| chain(&error))?, value });
@@ -105,6 +123,17 @@ impl Run<'_> {
         let count = self.runtime.spec().retry.count;
         manifest.retry_attempts = if count > 0 { count } else { manifest.retry_attempts };
         Ok(manifest)
+    }
+
+    /// What a manifest has no attributes for, as `gossamer-compute` reads it.
+    fn beyond_manifest(&self, secret_file: Option<&Value>) -> Value {
+        let spec = self.runtime.spec();
+        let Resources { request, limit } = spec.resources;
+        json!({
+            "cpu_millis": { "request": request.cpu_millis, "limit": limit.cpu_millis },
+            "memory_bytes": { "request": request.memory_bytes, "limit": limit.memory_bytes },
+            "service_account": spec.service_account, "secret_file": secret_file,
+        })
     }
 
     /// The context without secrets, and the name of the secret of each variable that is one. The provider reads them.

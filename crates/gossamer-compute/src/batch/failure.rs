@@ -1,0 +1,83 @@
+//! What the errors of AWS mean. Most have the status 400, so their codes decide, as in AWS's own clients.
+
+use serde_json::Value;
+
+use crate::Error;
+
+/// Begins the text of an error that AWS sent instead of doing anything.
+const THROTTLED: &str = "throttled: ";
+
+/// Those without `Throttl` in them.
+const THROTTLING_CODES: [&str; 8] = [
+    "TooManyRequestsException",
+    "ProvisionedThroughputExceededException",
+    "TransactionInProgressException",
+    "RequestLimitExceeded",
+    "BandwidthLimitExceeded",
+    "LimitExceededException",
+    "SlowDown",
+    "PriorRequestNotComplete",
+];
+
+const MESSAGE_CHARACTERS_MAX: usize = 1000;
+
+/// `header` is `x-amzn-ErrorType`.
+pub(super) fn of(operation: &str, status: u16, header: Option<&str>, body: &[u8]) -> Error {
+    let document: Value = serde_json::from_slice(body).unwrap_or_default();
+    let field = |names: [&str; 2]| names.into_iter().find_map(|name| document.get(name)?.as_str());
+    // A code can be `namespace#Code:address`.
+    let code =
+        header.or(field(["__type", "code"])).and_then(|code| code.split(':').next()?.rsplit('#').next());
+    let code = code.unwrap_or_default();
+    let text = String::from_utf8_lossy(body);
+    let said: String =
+        field(["message", "Message"]).unwrap_or(&text).chars().take(MESSAGE_CHARACTERS_MAX).collect();
+    let message = format!("{operation} answered {}: {}", format!("{status} {code}").trim_end(), said.trim());
+    if status == 429 || code.contains("Throttl") || THROTTLING_CODES.contains(&code) {
+        return Error::Unavailable(format!("{THROTTLED}{message}"));
+    }
+    match code {
+        "RequestTimeout" | "RequestTimeoutException" | "ServiceUnavailableException" => {
+            Error::Unavailable(message)
+        }
+        "ResourceNotFoundException" => Error::NotFound(message),
+        "AccessDeniedException" | "ExpiredTokenException" | "UnrecognizedClientException" => {
+            Error::Denied(message)
+        }
+        _ if status == 408 => Error::Unavailable(message),
+        _ => Error::of_status(status, message),
+    }
+}
+
+/// Whether the call may have had its effect.
+pub(super) fn is_ambiguous(error: &Error) -> bool {
+    matches!(error, Error::Unavailable(reason) if !reason.starts_with(THROTTLED))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_code_of_an_error_decides_and_its_message_does_not() {
+        for (status, header, body, kind, may_have_happened) in [
+            (429, None, "", "Unavailable", false),
+            (400, Some("TooManyRequestsException:http://a/"), "{}", "Unavailable", false),
+            (400, None, r#"{"__type": "a.b#ThrottlingException"}"#, "Unavailable", false),
+            (400, None, r#"{"code": "RequestTimeout"}"#, "Unavailable", true),
+            (502, None, "<html>", "Unavailable", true),
+            (400, None, r#"{"__type": "AccessDeniedException"}"#, "Denied", false),
+            (
+                400,
+                Some("ClientException"),
+                r#"{"message": "no queue ThrottlingException"}"#,
+                "Rejected",
+                false,
+            ),
+        ] {
+            let error = of("call", status, header, body.as_bytes());
+            assert!(format!("{error:?}").starts_with(kind), "{error:?}");
+            assert_eq!(is_ambiguous(&error), may_have_happened, "{error:?}");
+        }
+    }
+}

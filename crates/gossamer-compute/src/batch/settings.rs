@@ -1,0 +1,54 @@
+//! What the operator says about the jobs in Batch.
+
+use crate::Error;
+use crate::http::variable;
+
+pub(super) const EXECUTION_ROLE: &str = "GOSSAMER_BATCH_EXECUTION_ROLE";
+pub(super) const PUBLIC_IP: &str = "GOSSAMER_BATCH_PUBLIC_IP";
+const PLATFORM: &str = "GOSSAMER_BATCH_PLATFORM";
+const QUEUE: &str = "GOSSAMER_BATCH_QUEUE";
+
+#[derive(Default)]
+pub(crate) struct Settings {
+    pub(crate) queue: Option<String>,
+    /// Without one, that of the queue.
+    pub(crate) platform: Option<Platform>,
+    /// Reads the secrets and pulls the image.
+    pub(crate) execution_role: Option<String>,
+    /// The program's own.
+    pub(crate) job_role: Option<String>,
+    pub(crate) has_public_ip: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Platform {
+    Ec2,
+    Fargate,
+}
+
+impl Settings {
+    pub(super) fn from_env() -> Result<Self, Error> {
+        Ok(Self {
+            queue: variable(QUEUE),
+            platform: either(PLATFORM, [("ec2", Platform::Ec2), ("fargate", Platform::Fargate)])?,
+            execution_role: variable(EXECUTION_ROLE),
+            job_role: variable("GOSSAMER_BATCH_JOB_ROLE"),
+            has_public_ip: either(PUBLIC_IP, [("true", true), ("false", false)])?.unwrap_or(false),
+        })
+    }
+
+    pub(super) fn queue(&self) -> Result<&str, Error> {
+        self.queue
+            .as_deref()
+            .ok_or_else(|| Error::Settings(format!("set {QUEUE} to the name of a job queue")))
+    }
+}
+
+fn either<T: Copy>(name: &str, choices: [(&str, T); 2]) -> Result<Option<T>, Error> {
+    let Some(text) = variable(name) else { return Ok(None) };
+    let [(one, _), (other, _)] = choices;
+    let chosen = choices.into_iter().find(|(word, _)| word.eq_ignore_ascii_case(&text));
+    chosen
+        .map(|(_, value)| Some(value))
+        .ok_or_else(|| Error::Settings(format!("{name} is {one} or {other}, not {text:?}")))
+}
