@@ -1,6 +1,6 @@
 //! Requests to the providers that are plain JSON over HTTP.
 
-use gossamer_egress::{Client, Guard, Settings, read};
+use gossamer_egress::{Client, Fetch, Guard, Settings, read};
 use reqwest::Response;
 use serde::de::DeserializeOwned;
 
@@ -10,6 +10,9 @@ use crate::Error;
 pub(crate) const ANSWER_BYTES_MAX: usize = 32 << 20;
 
 const MESSAGE_CHARACTERS_MAX: usize = 1000;
+
+/// How the providers ask for patience. Their status codes do not tell: AWS may send 400, and Nomad sends 500.
+const BUSY: [&str; 4] = ["too many requests", "toomanyrequests", "throttl", "no cluster leader"];
 
 pub(crate) fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok().map(|value| value.trim().to_owned()).filter(|value| !value.is_empty())
@@ -22,6 +25,26 @@ pub(crate) fn settings() -> Result<Settings, Error> {
 /// Unguarded, since the operator has named the address.
 pub(crate) fn client(settings: Settings) -> Result<Client, Error> {
     Client::with(Guard::open(), settings).map_err(Error::settings)
+}
+
+/// Repeats a call while the provider is unavailable: for seconds, or for minutes if it says that it is busy. A call
+/// whose answer was lost may have had its effect, so it must be idempotent.
+pub(crate) async fn retrying<T, F>(mut call: impl FnMut() -> F) -> Result<T, Error>
+where
+    F: Future<Output = Result<T, Error>>,
+{
+    let mut retries = Fetch::PATIENT.retries();
+    loop {
+        let reason = match call().await {
+            Err(Error::Unavailable(reason)) => reason,
+            answer => return answer,
+        };
+        let is_busy = BUSY.iter().any(|words| reason.to_lowercase().contains(words));
+        let goes_on = if is_busy { retries.wait_while_busy().await } else { retries.wait().await };
+        if !goes_on {
+            return Err(Error::Unavailable(reason));
+        }
+    }
 }
 
 pub(crate) async fn accepted(answer: Response) -> Result<Response, Error> {

@@ -10,11 +10,15 @@ use serde::Serialize;
 use tokio::time::{Instant, sleep};
 
 use crate::Error;
+use crate::pod_log::PodLog;
 
 const POLL: Duration = Duration::from_secs(1);
 
 /// How long a run is followed without an answer: an election or a restart of the scheduler takes less.
 const OUTAGE_MAX: Duration = Duration::from_secs(120);
+
+/// How long the result of a run waits for the end of its log.
+const LOG_OUTAGE_MAX: Duration = Duration::from_secs(15);
 
 /// Values of the `Ref::` arguments of a command.
 pub type Parameters = BTreeMap<String, String>;
@@ -33,6 +37,12 @@ pub trait Provider: Send + Sync {
 
     /// Starts a run of a manifest that is not registered, or finds the one that was started with the same key.
     async fn start_once(&self, manifest: &Manifest, key: &str) -> Result<String, Error>;
+
+    /// The run that [`start_once`](Self::start_once) would find. Starts nothing, and uses only the manifest's name.
+    async fn find(&self, manifest: &Manifest, key: &str) -> Result<Option<String>, Error> {
+        let run = crate::manifest::run_name(manifest, key);
+        Ok(crate::error::optional(self.status(&run).await)?.map(|_| run))
+    }
 
     async fn status(&self, run: &str) -> Result<Status, Error>;
 
@@ -67,6 +77,9 @@ pub struct Status {
     pub exit_code: Option<i64>,
     /// Why it waits or has failed, in the provider's words.
     pub reason: Option<String>,
+    /// Whether it is known to have failed because of its `execution_timeout`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub timed_out: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -93,12 +106,16 @@ pub enum Stream {
 pub struct Cursor {
     /// Whether a provider may wait for more output.
     pub(crate) follows: bool,
+    /// Whether the run was last reported as pending. To wait for output now would leave that report standing.
+    pub(crate) is_pending: bool,
     pub(crate) offsets: HashMap<String, usize>,
     pub(crate) tokens: HashMap<String, String>,
+    pub(crate) pods: BTreeMap<String, PodLog>,
 }
 
 impl dyn Provider {
-    /// Passes on the output of a run and each new status, until the run has ended.
+    /// Passes on the output of a run and each new status, until the run has ended. Output that cannot be read is no
+    /// error: a line in its place says what is missing. To get the last output of a cancelled run, keep following.
     pub async fn follow(
         &self,
         run: &str,
@@ -106,26 +123,53 @@ impl dyn Provider {
         mut report: impl FnMut(&Status) + Send,
     ) -> Result<Status, Error> {
         let mut cursor = Cursor { follows: true, ..Cursor::default() };
-        let (mut known, mut failing_since) = (None, None);
+        let mut known = None;
+        let mut has_told_of_denial = false;
         loop {
-            // In this order, the output of a run that has ended is complete.
-            let step = async {
-                let status = self.status(run).await?;
-                if known.as_ref() != Some(&status) && !status.state.has_ended() {
-                    report(known.insert(status.clone()));
-                }
-                self.logs(run, &mut cursor, sink).await.map(|()| status)
-            };
-            match step.await {
-                Ok(status) if status.state.has_ended() => return Ok(status),
-                Ok(_) => failing_since = None,
-                Err(Error::Unavailable(_))
-                    if failing_since.get_or_insert_with(Instant::now).elapsed() < OUTAGE_MAX => {}
-                Err(error) => return Err(error),
+            let status = self.status_despite_outage(run).await?;
+            if status.state.has_ended() {
+                self.rest_of_log(run, &mut cursor, sink).await;
+                return Ok(status);
+            }
+            cursor.is_pending = status.state == State::Pending;
+            if known.as_ref() != Some(&status) {
+                report(known.insert(status));
+            }
+            // After a failure, the next call goes on at the cursor. Only a denial is unlikely to pass.
+            if let Err(error @ Error::Denied(_)) = self.logs(run, &mut cursor, sink).await
+                && !has_told_of_denial
+            {
+                has_told_of_denial = true;
+                note(sink, &format!("the run goes on, but its log cannot be read: {error}"));
             }
             self.changed(run).await;
         }
     }
+
+    async fn status_despite_outage(&self, run: &str) -> Result<Status, Error> {
+        let began = Instant::now();
+        loop {
+            match self.status(run).await {
+                Err(Error::Unavailable(_)) if began.elapsed() < OUTAGE_MAX => sleep(POLL).await,
+                answer => return answer,
+            }
+        }
+    }
+
+    async fn rest_of_log(&self, run: &str, cursor: &mut Cursor, sink: &mut Sink<'_>) {
+        let began = Instant::now();
+        while let Err(error) = self.logs(run, cursor, sink).await {
+            if !matches!(error, Error::Unavailable(_)) || began.elapsed() >= LOG_OUTAGE_MAX {
+                return note(sink, &format!("the rest of the log is missing: {error}"));
+            }
+            sleep(POLL).await;
+        }
+    }
+}
+
+/// Adds a line of our own to a log, whose last line may be unfinished.
+pub(crate) fn note(sink: &mut Sink<'_>, text: &str) {
+    sink(Stream::Stderr, format!("\ngossamer: {text}\n").as_bytes());
 }
 
 impl State {

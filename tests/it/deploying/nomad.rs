@@ -10,12 +10,14 @@ use super::{CONFIG, CURL, site};
 
 pub(super) const HOST: &str = "host";
 
-/// The fingerprints on the list would call the metadata addresses of clouds.
-pub(super) const AGENT: &str = r#"
+/// The fingerprints on the list would call the metadata addresses of clouds. The settings for collection are Nomad's
+/// defaults, which `-dev` would raise.
+const AGENT: &str = r#"
 bind_addr = "127.0.0.1"
 disable_update_check = true
 log_level = "warn"
 server { oidc_issuer = "http://127.0.0.1:4646" }
+acl { enabled = true }
 consul {
   auto_advertise = false
   server_auto_join = false
@@ -25,8 +27,9 @@ client {
   network_interface = "eth0"
   cpu_total_compute = 8000
   memory_total_mb = 16000
-  gc_disk_usage_threshold = 100
-  gc_inode_usage_threshold = 100
+  gc_disk_usage_threshold = 80
+  gc_inode_usage_threshold = 70
+  gc_interval = "1m"
   options = {
     "fingerprint.denylist" = "env_aws,env_gce,env_azure,env_digitalocean,consul,vault"
     "driver.denylist" = "docker,java,qemu,exec"
@@ -39,11 +42,33 @@ plugin "raw_exec" {
 
 const VARIABLES: &str = "-detach -var cores=cores.test -var gossamer=$PWD/gossamer -var user=nobody";
 
-/// Starts the agent of `agent.hcl`.
+/// Gives a command the management token.
+pub(super) const TOKEN: &str = "NOMAD_TOKEN=$(jq -r .SecretID acl.json)";
+
+/// Starts an agent with ACLs. The site's `nomad` command then has the management token.
 pub(super) fn start(site: &Site) -> Process {
-    // In a namespace of processes, so that the tasks end with the agent.
-    let agent = "exec unshare --pid --fork --mount-proc --kill-child nomad agent -dev -config agent.hcl -data-dir $PWD/nomad";
-    site.start(HOST, "nomad.log", agent)
+    site.write("agent.hcl", AGENT);
+    // On a file system of its own, since what Nomad collects depends on how full that is. In a namespace of processes,
+    // so that the tasks end with the agent.
+    let agent = "mkdir nomad; mount -t tmpfs -o size=32g,mode=755 tmpfs nomad
+        DOCKER_HOST=unix://$PWD/none exec unshare --pid --fork --mount-proc --kill-child nomad agent -dev -config agent.hcl -data-dir $PWD/nomad";
+    let agent = site.start(HOST, "nomad.log", agent);
+    site.until(HOST, "nomad acl bootstrap -json >acl.json");
+    let wrapper = format!("#!/bin/sh\n{TOKEN} exec $(command -v nomad) \\\"\\$@\\\"");
+    site.run(HOST, &format!("echo \"{wrapper}\" >bin/nomad; chmod +x bin/nomad"));
+    agent
+}
+
+/// Brings the agent's disk above the threshold at which it collects an allocation as soon as that has ended.
+pub(super) fn fill_disk(site: &Site, agent: &Process) {
+    let fill = "fallocate -l 56m $0/ballast; mount -o remount,size=64m $0";
+    site.run(
+        HOST,
+        &format!(
+            "nsenter --mount --pid=/proc/{0}/ns/pid_for_children --target {0} sh -ec '{fill}' $PWD/nomad",
+            agent.id()
+        ),
+    );
 }
 
 /// Uploads and downloads files of many repositories, one after the other, until there is a file `enough`.
@@ -82,13 +107,9 @@ fn nodes(site: &Site) -> BTreeSet<String> {
 fn under_nomad_a_python_sidecar_scales_moves_and_is_upgraded_without_a_token_a_failure_or_a_lost_event() {
     let Some(site) = site(&[HOST], &["nomad", "python3", "unshare"]) else { return };
     site.name(&[("cores.test", site.net.address(HOST).to_string())]);
-    site.write("agent.hcl", AGENT);
     // Tasks run as nobody, who may not be able to reach the program where it was built.
-    site.run(
-        HOST,
-        "ln -L bin/gossamer gossamer || cp -L bin/gossamer gossamer; install -d -o nobody core; mkdir nomad",
-    );
-    let _nomad = start(&site);
+    site.run(HOST, "ln -L bin/gossamer gossamer || cp -L bin/gossamer gossamer; install -d -o nobody core");
+    let agent = start(&site);
     site.until(HOST, "nomad var put -force nomad/jobs/gossamer ca_certificate=@ca.crt ca_key=@ca.key admin_token=@admin.token");
     let core = r#"-var nomad=http://127.0.0.1:4646 -var data=$PWD/core -var 'plugins={static=[], notes=["application/vnd.notes.*"]}'"#;
     site.run(HOST, &format!("nomad job run {VARIABLES} {core} {CONFIG}/nomad/core.nomad.hcl"));
@@ -135,7 +156,11 @@ fn under_nomad_a_python_sidecar_scales_moves_and_is_upgraded_without_a_token_a_f
     let digests: String = stored.lines().map(|text| oci::digest(text.as_bytes()) + "\n").collect();
     assert!(stored.lines().count() > 50, "{stored}");
     site.write("digests", digests);
-    site.until(HOST, "cat nomad/alloc/*/alloc/logs/plugin.stdout.* | grep -o 'sha256:[0-9a-f]*' >handled; ! grep -vxFf handled digests");
+    let logs = format!("/proc/{}/cwd/nomad/alloc/*/alloc/logs/plugin.stdout.*", agent.id());
+    site.until(
+        HOST,
+        &format!("cat {logs} | grep -o 'sha256:[0-9a-f]*' >handled; ! grep -vxFf handled digests"),
+    );
     assert_eq!(site.json(HOST, "gossamer token list --output json")["tokens"], serde_json::json!([]));
     assert_eq!(site.run(HOST, "gossamer mesh members --output json | jq '.members | length'"), "4");
     site.until(HOST, "gossamer doctor");

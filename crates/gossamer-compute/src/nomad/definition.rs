@@ -6,18 +6,26 @@ use gossamer_drivers::Manifest;
 use gossamer_drivers::manifest::{Argument, ComputeEnvironment, Credential};
 use serde_json::{Value, json};
 
+use super::auxiliary;
 use crate::Error;
 use crate::manifest::{Refusals, SecretName, path, references, variables, without_nulls};
+use crate::step::{MEBIBYTE, Step};
 
 pub(super) const TASK: &str = "main";
 
 /// The key of the job's `Meta` that marks it as ours. Its value is a dollar sign: see [`variable`].
 pub(super) const MARK: &str = "gossamer_dollar";
 
-const SECOND: u64 = 1_000_000_000;
+/// The key of the job's `Meta` with the seconds of an `execution_timeout`.
+pub(super) const TIMEOUT: &str = "gossamer_timeout";
+
+pub(super) const SECOND: u64 = 1_000_000_000;
 
 /// Nomad counts restarts within an interval. This one never ends.
 const INTERVAL: u64 = 100 * 365 * 24 * 3600 * SECOND;
+
+/// What Nomad gives a task that does not say.
+const DEFAULT_MEBIBYTES: u64 = 300;
 
 pub(crate) struct Definition {
     pub(crate) job: Value,
@@ -41,7 +49,7 @@ pub(crate) fn of(manifest: &Manifest) -> Result<Definition, Error> {
         description,
         command,
         parameters,
-        compute_environment: ComputeEnvironment { vcpu, memory, extra_hosts: _ },
+        compute_environment: ComputeEnvironment { vcpu, memory: _, extra_hosts: _ },
         environment,
         credentials,
         retry_attempts,
@@ -51,8 +59,6 @@ pub(crate) fn of(manifest: &Manifest) -> Result<Definition, Error> {
     } = manifest;
     let mut refusals = Refusals::default();
     let (driver, config) = driver(manifest, &mut refusals);
-    let reason = "Nomad cannot limit the time of a task; begin the command with timeout(1)";
-    refusals.add_if(execution_timeout.is_some(), "execution_timeout", reason);
     let is_fraction = vcpu.is_some_and(|vcpu| vcpu.millis() % 1000 != 0);
     refusals.add_if(is_fraction, "compute_environment.vcpu", "Nomad reserves whole processors");
     let used: BTreeSet<&str> = references(command.as_deref()).collect();
@@ -64,7 +70,9 @@ pub(crate) fn of(manifest: &Manifest) -> Result<Definition, Error> {
     }
     let (optional, required): (Vec<&str>, Vec<&str>) =
         used.iter().partition(|name| parameters.contains_key(**name));
+    let timeout = execution_timeout.map(|timeout| timeout.as_secs().to_string());
     let mut meta = BTreeMap::from([(MARK, "$")]);
+    meta.extend(timeout.as_deref().map(|seconds| (TIMEOUT, seconds)));
     meta.extend(description.as_deref().map(|description| ("gossamer_description", description)));
     meta.extend(
         parameters
@@ -84,20 +92,41 @@ pub(crate) fn of(manifest: &Manifest) -> Result<Definition, Error> {
     let task = json!({
         "Name": TASK, "Driver": driver, "Config": config, "User": user, "Env": env, "KillTimeout": 30 * SECOND,
         "KillSignal": "SIGTERM",
-        "Resources": { "Cores": vcpu.map(|vcpu| vcpu.millis() / 1000), "MemoryMB": memory.map(|memory| memory.mebibytes()) },
+        "Resources": resources(manifest)?,
         "Templates": (!secrets.is_empty()).then_some([template]),
     });
     let job = json!({
         "ID": name, "Name": name, "Type": "batch", "Datacenters": ["*"], "Meta": meta,
         "ParameterizedJob": { "Payload": "forbidden", "MetaRequired": required, "MetaOptional": optional },
-        "TaskGroups": [{
-            "Name": TASK,
-            "RestartPolicy": { "Attempts": retry_attempts, "Delay": SECOND, "Interval": INTERVAL, "Mode": "fail" },
-            "ReschedulePolicy": { "Attempts": 0, "Unlimited": false },
-            "Tasks": [task],
-        }],
+        "TaskGroups": [group(task, auxiliary::tasks(manifest, driver), *retry_attempts)],
     });
     refusals.or(Definition { job: without_nulls(job), secrets })
+}
+
+fn resources(manifest: &Manifest) -> Result<Value, Error> {
+    let step = Step::without_mounts(manifest)?;
+    // Nomad counts shares in MHz. A processor is taken to have 1000.
+    let shares = step.cpu_millis.lower();
+    let cores =
+        manifest.compute_environment.vcpu.filter(|_| shares.is_none()).map(|vcpu| vcpu.millis() / 1000);
+    // What is reserved is also the limit, so a mere request must not lower it. Nomad takes no less than 10.
+    let memory = step.memory(manifest);
+    let least = if memory.limit.is_some() { 10 } else { DEFAULT_MEBIBYTES };
+    let mebibytes = memory.upper().map(|bytes| bytes.div_ceil(MEBIBYTE).max(least));
+    Ok(json!({ "CPU": shares, "Cores": cores, "MemoryMB": mebibytes }))
+}
+
+fn group(main: Value, auxiliary: Vec<Value>, retry_attempts: u32) -> Value {
+    let tasks: Vec<_> = [main].into_iter().chain(auxiliary).collect();
+    json!({
+        "Name": TASK,
+        "RestartPolicy": { "Attempts": retry_attempts, "Delay": SECOND, "Interval": INTERVAL, "Mode": "fail" },
+        "ReschedulePolicy": { "Attempts": 0, "Unlimited": false },
+        // A node that does not answer may still be running the task. Once `LostAfter` has passed, Nomad replaces
+        // the allocation despite `Replace`, so it is we who give up on the node.
+        "Disconnect": { "Replace": false, "LostAfter": INTERVAL, "Reconcile": "keep_original" },
+        "Tasks": tasks,
+    })
 }
 
 fn driver<'a>(manifest: &'a Manifest, refusals: &mut Refusals) -> (&'a str, Value) {
@@ -107,8 +136,9 @@ fn driver<'a>(manifest: &'a Manifest, refusals: &mut Refusals) -> (&'a str, Valu
         &["container", "docker", "exec", "raw_exec"],
         &manifest.config,
     );
+    let prefix = auxiliary::prefix(manifest).iter().map(|word| literal(word));
     let command: Option<Vec<_>> =
-        manifest.command.as_ref().map(|command| command.iter().map(argument).collect());
+        manifest.command.as_ref().map(|command| prefix.chain(command.iter().map(argument)).collect());
     let hosts: Vec<_> =
         compute_environment.extra_hosts.iter().map(|host| literal(&host.to_string())).collect();
     let driver = manifest.driver_name();
@@ -153,8 +183,12 @@ fn secret(job: &str, credential: &Credential, refusals: &mut Refusals) -> Option
     let is_path = path.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_~/".contains(&byte));
     refusals.add_if(!is_path, &attribute, "the path of a Nomad variable has letters, digits and -_~/");
     refusals.add_if(!is_word(variable), &attribute, "Nomad takes letters, digits and '_' as its name");
-    let value = format!("{{{{ (index . {}).Value | toJSON }}}}", json!(key));
-    let line = format!("{{{{ with nomadVar \"{path}\" }}}}{variable}={value}{{{{ end }}}}\n");
+    let item = format!("(index . {})", json!(key));
+    // Without this check, a missing item would be an empty text.
+    let complaint = json!(format!("the variable {path} has no {key}"));
+    let check = format!("{{{{ if not {item}.Key }}}}{{{{ sprig_fail {complaint} }}}}{{{{ end }}}}");
+    let value = format!("{{{{ {item}.Value | toJSON }}}}");
+    let line = format!("{{{{ with nomadVar \"{path}\" }}}}{check}{variable}={value}{{{{ end }}}}\n");
     Some((line, Item { attribute, path, key: key.to_owned() }))
 }
 

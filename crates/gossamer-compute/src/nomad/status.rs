@@ -1,109 +1,152 @@
 //! Nomad's jobs, allocations and evaluations as the status of a run.
 
-use std::collections::BTreeMap;
-
-use serde::Deserialize;
 use serde_json::Value;
 
+use super::auxiliary::{TIME_IS_UP, TIMER};
+use super::definition::{SECOND, TASK};
+use super::objects::{Allocation, Evaluation, Event, Job, Run, Task};
 use crate::{State, Status};
 
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-pub(super) struct Job {
-    pub(super) version: u64,
-    pub(super) dispatched: bool,
-    pub(super) parameterized_job: Option<Value>,
-    stop: bool,
-    meta: Option<BTreeMap<String, String>>,
-}
+/// How long a run waits for a node that has stopped answering.
+pub(super) const LOST_AFTER: u64 = 120 * SECOND;
 
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-pub(super) struct Allocation {
-    #[serde(rename = "ID")]
-    pub(super) id: String,
-    pub(super) create_index: u64,
-    client_status: String,
-    task_states: Option<BTreeMap<String, Task>>,
-}
+/// The events that say why a program was not started.
+const START_FAILURES: [&str; 4] =
+    ["Driver Failure", "Setup Failure", "Failed Validation", "Task hook failed"];
 
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct Task {
-    restarts: u64,
-    /// The last ten.
-    events: Option<Vec<Event>>,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct Event {
-    r#type: String,
-    exit_code: i64,
-    display_message: String,
-}
-
-#[derive(Deserialize)]
-pub(super) struct Evaluation {
-    #[serde(rename = "FailedTGAllocs")]
-    failures: Option<BTreeMap<String, BTreeMap<String, Value>>>,
-}
-
-impl Job {
-    pub(super) fn is_ours(&self) -> bool {
-        self.meta.as_ref().is_some_and(|meta| meta.contains_key(super::definition::MARK))
-    }
-}
-
-impl Allocation {
-    fn task(&self) -> Option<&Task> {
-        self.task_states.as_ref()?.get(super::definition::TASK)
-    }
-
-    fn events(&self) -> &[Event] {
-        self.task().and_then(|task| task.events.as_deref()).unwrap_or_default()
-    }
-
-    /// Whether it has logs, on a client that can be asked.
-    pub(super) fn has_logs(&self) -> bool {
-        !["lost", "unknown"].contains(&self.client_status.as_str())
-            && self.events().iter().any(|event| ["Started", "Terminated"].contains(&event.r#type.as_str()))
-    }
-}
-
-/// `allocations` are in the order of their creation.
-pub(super) fn of(job: &Job, allocations: &[Allocation], evaluations: &[Evaluation]) -> Status {
-    let Some(last) = allocations.last() else {
-        let state = if job.stop { State::Cancelled } else { State::Pending };
-        return Status { state, reason: unplaced(evaluations).filter(|_| !job.stop), ..Status::default() };
+pub(super) fn of(run: &Run) -> Status {
+    let Run { job, allocations, evaluations, now: _ } = run;
+    let Some(allocation) = decisive(allocations) else {
+        let (state, reason) = if job.stop {
+            (State::Cancelled, None)
+        } else if job.status == "dead" {
+            (State::Failed, Some("it has ended, and Nomad no longer knows how".to_owned()))
+        } else {
+            (State::Pending, unplaced(evaluations))
+        };
+        return Status { state, reason, ..Status::default() };
     };
-    let latest = |kinds: &[&str]| last.events().iter().rfind(|event| kinds.contains(&event.r#type.as_str()));
-    let exit_code = latest(&["Terminated"]).map(|event| event.exit_code);
-    let state = match last.client_status.as_str() {
-        "pending" => State::Pending,
-        "running" | "unknown" => State::Running,
-        _ if job.stop => State::Cancelled,
-        // An allocation that was drained is complete, too.
-        "complete" if exit_code == Some(0) && latest(&["Killing"]).is_none() => State::Succeeded,
-        _ => State::Failed,
+    let task = allocation.main();
+    let has_ended = allocation.has_ended() || (allocation.is_unreachable() && job.stop);
+    let exceeded = exceeded_timeout(job, allocation).filter(|_| has_ended && !task.has_succeeded());
+    let (state, reason) = match exceeded {
+        Some(seconds) => {
+            (State::Failed, Some(format!("it timed out after its execution_timeout of {seconds} s")))
+        }
+        None if has_ended => result(job, allocation),
+        None => progress(job, allocation),
     };
-    let failure = latest(&["Driver Failure", "Setup Failure", "Failed Validation", "Template", "Killing"]);
-    let reason = failure.map(|event| event.display_message.clone());
-    let reason = reason.or_else(|| (last.client_status == "lost").then(|| "its node was lost".to_owned()));
+    // What a program answers to being stopped is not why it has failed.
+    let exit = if state == State::Failed { task.own_exit() } else { task.last("Terminated") };
     Status {
         state,
-        attempts: allocations.iter().filter_map(Allocation::task).map(|task| task.restarts + 1).sum(),
-        exit_code,
-        reason: reason.filter(|_| matches!(state, State::Pending | State::Failed)),
+        attempts: allocations.iter().filter_map(|allocation| allocation.task(TASK)).map(Task::attempts).sum(),
+        exit_code: exit.map(|event| event.exit_code),
+        reason,
+        timed_out: exceeded.is_some(),
     }
+}
+
+/// Whether the job has to be stopped: Nomad might repeat a run that has ended, or would let it go on for too long.
+pub(super) fn must_stop(run: &Run) -> bool {
+    let Some(allocation) = decisive(&run.allocations).filter(|_| !run.job.stop) else { return false };
+    if allocation.has_ended() {
+        allocation.disruption().is_some()
+    } else if allocation.is_unreachable() {
+        run.now.saturating_sub(allocation.modify_time) >= LOST_AFTER
+    } else {
+        // The second is for a node whose clock is a little behind the server's.
+        allocation.main().state == "running"
+            && is_overdue(&run.job, allocation, run.now.saturating_sub(SECOND))
+    }
+}
+
+/// A success stands, whatever Nomad places after it.
+fn decisive(allocations: &[Allocation]) -> Option<&Allocation> {
+    allocations.iter().find(|allocation| allocation.main().has_succeeded()).or(allocations.last())
+}
+
+/// Whether an attempt that has no timer is past its limit at this time.
+fn is_overdue(job: &Job, allocation: &Allocation, time: u64) -> bool {
+    let limit = job.timeout_seconds().filter(|_| allocation.task(TIMER).is_none());
+    let start = allocation.main().last("Started");
+    limit.zip(start).is_some_and(|(seconds, start)| time.saturating_sub(start.time) / SECOND >= seconds)
+}
+
+/// The seconds of the limit, if the task was stopped because of it.
+fn exceeded_timeout(job: &Job, allocation: &Allocation) -> Option<u64> {
+    let task = allocation.main();
+    let kill = task.last_attempt().iter().find(|event| event.kind == "Killing").filter(|_| !task.failed)?;
+    let alarm = allocation.task(TIMER).and_then(Task::own_exit);
+    let is_by_timer = alarm.is_some_and(|exit| exit.exit_code == TIME_IS_UP && exit.time <= kill.time);
+    job.timeout_seconds().filter(|_| is_by_timer || is_overdue(job, allocation, kill.time))
+}
+
+fn progress(job: &Job, allocation: &Allocation) -> (State, Option<String>) {
+    let task = allocation.main();
+    if allocation.is_unreachable() {
+        return (State::Running, Some(format!("its node {} does not answer", allocation.node_name)));
+    }
+    if task.state == "running" {
+        return (State::Running, None);
+    }
+    let latest =
+        |kinds: &[&str]| task.last_attempt().iter().rfind(|event| kinds.contains(&event.kind.as_str()));
+    let obstacle = latest(&START_FAILURES).or_else(|| latest(&["Template", "Driver"]));
+    (State::Pending, obstacle.map(|event| explained(job, event)))
+}
+
+fn result(job: &Job, allocation: &Allocation) -> (State, Option<String>) {
+    let task = allocation.main();
+    if task.has_succeeded() {
+        return (State::Succeeded, None);
+    }
+    let reason = if task.failed {
+        failure(job, task)
+    } else if let Some(disruption) = allocation.disruption() {
+        Some(disruption)
+    } else if job.stop {
+        return (State::Cancelled, None);
+    } else if let Some(timer) = allocation.task(TIMER).filter(|timer| timer.failed) {
+        let cause = failure(job, timer).unwrap_or_else(|| "it needs /bin/sh, sleep and rm".to_owned());
+        Some(format!("the task that keeps its execution_timeout has failed: {cause}"))
+    } else if task.has_started() {
+        Some("Nomad stopped it before its end".to_owned())
+    } else {
+        Some(format!("Nomad did not start it: {}", allocation.client_description))
+    };
+    (State::Failed, reason)
+}
+
+/// None if the exit code says all.
+fn failure(job: &Job, task: &Task) -> Option<String> {
+    let is_cause = |event: &&Event| {
+        START_FAILURES.contains(&event.kind.as_str()) || (event.kind == "Killing" && event.fails_task)
+    };
+    let cause = task.last_attempt().iter().rfind(is_cause).map(|event| explained(job, event));
+    cause.or_else(|| Some(task.own_exit()?.message.clone()).filter(|message| !message.is_empty()))
+}
+
+/// Nomad calls a variable missing also if the task may not read it.
+fn explained(job: &Job, event: &Event) -> String {
+    let said = event.display_message.trim();
+    if !said.contains("nomad.var.") {
+        return said.to_owned();
+    }
+    format!("{said}; the variable must exist, and an ACL policy must let the job {} read it", job.identity())
 }
 
 fn unplaced(evaluations: &[Evaluation]) -> Option<String> {
-    let metrics = evaluations.iter().find_map(|evaluation| evaluation.failures.as_ref()?.values().next())?;
+    let failures = evaluations.iter().filter_map(|evaluation| {
+        Some((evaluation.modify_index, evaluation.failures.as_ref()?.values().next()?))
+    });
+    let (_, metrics) = failures.max_by_key(|(index, _)| *index)?;
     let causes =
         |key: &str| metrics.get(key).and_then(Value::as_object).into_iter().flat_map(|causes| causes.keys());
     let exhausted = causes("DimensionExhausted").map(|resource| format!("not enough {resource}"));
-    let causes: Vec<_> = causes("ConstraintFiltered").cloned().chain(exhausted).collect();
+    let quotas = metrics.get("QuotaExhausted").and_then(Value::as_array).into_iter().flatten();
+    let quotas = quotas.filter_map(Value::as_str).map(|quota| format!("quota: {quota}"));
+    let causes: Vec<_> = causes("ConstraintFiltered").cloned().chain(exhausted).chain(quotas).collect();
     Some(if causes.is_empty() {
         "no node is available".to_owned()
     } else {

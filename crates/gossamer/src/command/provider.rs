@@ -2,7 +2,9 @@
 
 use std::io::Write as _;
 use std::process::ExitCode;
+use std::time::Duration;
 
+use futures::FutureExt as _;
 use gossamer_compute::{Cursor, Error, Kind, Parameters, Provider, State, Status, Stream};
 use gossamer_drivers::Manifest;
 use serde_json::json;
@@ -11,6 +13,9 @@ use crate::cli::{AtProvider, Output, ProviderRun};
 use crate::command::{manifest, stop_signal};
 use crate::exit::{Class, Failure};
 use crate::print;
+
+/// How long a submission may go on after a signal. Only its answer names the run to cancel.
+const SUBMISSION_GRACE: Duration = Duration::from_secs(10);
 
 pub(super) async fn run(command: AtProvider, output: Output) -> anyhow::Result<ExitCode> {
     match command {
@@ -55,9 +60,20 @@ pub(super) async fn submit(
     detach: bool,
     output: Output,
 ) -> anyhow::Result<ExitCode> {
+    if detach && kind == Kind::Nomad && manifest.execution_timeout.is_some() && manifest.command.is_none() {
+        let refusal = "nomad: execution_timeout: for an image without a command, it holds only while the run is followed";
+        return Err(Failure::new(Class::Failed, refusal)
+            .advise("Add a command, or leave out --detach.")
+            .into());
+    }
     let provider = connect(kind).await?;
-    let stopping = stop_signal()?;
-    let run = provider.submit(manifest, parameters).await.map_err(failure(kind))?;
+    let stopping = stop_signal()?.shared();
+    let run = tokio::select! {
+        run = provider.submit(manifest, parameters) => run.map_err(failure(kind))?,
+        () = stopping.clone().then(|()| tokio::time::sleep(SUBMISSION_GRACE)) => {
+            anyhow::bail!("stopped before {kind} had answered; it may have started the run")
+        }
+    };
     if detach {
         match output {
             Output::Json => print::json(&json!({ "run": run }))?,
@@ -70,7 +86,8 @@ pub(super) async fn submit(
         |stream, bytes: &[u8]| pass_on(if output == Output::Json { Stream::Stderr } else { stream }, bytes);
     let ended = tokio::select! {
         ended = provider.follow(&run, &mut sink, |status| eprintln!("gossamer: {run}: {status}")) => ended,
-        () = stopping => cancel(&*provider, &run).await,
+        // The run is still followed while it stops, for the sake of its last output.
+        status = stopping.then(|()| cancel_until_signal(&*provider, &run)) => status,
     };
     let advice = format!("The run may go on: see `gossamer manifest status --provider {kind} {run}`.");
     let status = ended.map_err(|error| failure(kind)(error).advise(advice))?;
@@ -82,13 +99,22 @@ pub(super) async fn submit(
     Ok(ExitCode::from(if status.state == State::Succeeded { 0 } else { code.unwrap_or(1) }))
 }
 
-/// Waits for the end, or for a further signal.
+/// Asks for the end of a run that is being followed. Returns only at a failure or a further signal.
+async fn cancel_until_signal(provider: &dyn Provider, run: &str) -> Result<Status, Error> {
+    let mut signal = std::pin::pin!(next_signal());
+    eprintln!("gossamer: {run}: cancelling");
+    tokio::select! {
+        asked = provider.cancel(run) => asked?,
+        () = &mut signal => return Err(Error::Unavailable("the cancellation is not confirmed".to_owned())),
+    }
+    signal.await;
+    provider.status(run).await
+}
+
+/// Waits for the end, or for a signal.
 async fn cancel(provider: &dyn Provider, run: &str) -> Result<Status, Error> {
     provider.cancel(run).await?;
-    let stopping = async {
-        if let Ok(stopping) = stop_signal() { stopping.await } else { std::future::pending().await }
-    };
-    let mut stopping = std::pin::pin!(stopping);
+    let mut stopping = std::pin::pin!(next_signal());
     let mut status = provider.status(run).await?;
     if !status.state.has_ended() {
         eprintln!("gossamer: {run}: cancelling");
@@ -100,6 +126,10 @@ async fn cancel(provider: &dyn Provider, run: &str) -> Result<Status, Error> {
         }
     }
     Ok(status)
+}
+
+async fn next_signal() {
+    if let Ok(stopping) = stop_signal() { stopping.await } else { std::future::pending().await }
 }
 
 async fn connect(kind: Kind) -> Result<Box<dyn Provider>, Failure> {
