@@ -10,6 +10,7 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
+use gossamer_jobs::run::Log;
 use gossamer_sdk::beskar::ApiError;
 use serde::Deserialize;
 use time::OffsetDateTime;
@@ -17,9 +18,8 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
 use crate::Jobs;
-use crate::execution::log;
-use crate::history::Decision;
-use crate::record::{self, Run};
+use crate::health::Health;
+use crate::record::Run;
 use crate::store::{self, Error};
 use crate::types::{Job, ProjectName, Replay, Runs, Status, Wanted};
 use crate::worker::{Command, Order, Project, View};
@@ -46,6 +46,9 @@ pub(crate) fn router(jobs: Arc<Jobs>) -> Router {
         .route("/artifacts/jobs/{project}/runs/{id}/log", get(output))
         .route("/artifacts/jobs/{project}/runs/{id}/cancel", post(cancel))
         .route("/artifacts/jobs/{project}/replay", post(replay))
+        .route("/artifacts/jobs/{project}/jobs/{job}/trigger", post(trigger))
+        .route("/artifacts/jobs/{project}/jobs/{job}/pause", post(pause))
+        .route("/artifacts/jobs/{project}/jobs/{job}/resume", post(resume))
         .with_state(jobs)
 }
 
@@ -78,18 +81,30 @@ async fn loaded(jobs: &Jobs, name: &str) -> Result<Arc<Project>, ApiError> {
 async fn status(State(jobs): Shared, Path(name): Path<String>) -> Result<Json<Status>, ApiError> {
     let (project, now) = (loaded(&jobs, &name).await?, OffsetDateTime::now_utc());
     let (view, trouble) = (project.view.borrow(), project.trouble.borrow().clone());
-    let jobs = view.deployment.iter().flat_map(|deployment| &deployment.jobs).map(|(name, job)| Job {
-        name: name.clone(),
-        interval: job.spec.has_schedule.then(|| job.spec.job.schedule.interval.to_string()),
-        next: view.history.next_slot(&job.spec, now),
-        on: job.spec.on.iter().flat_map(|on| on.repositories()).map(str::to_owned).collect(),
-        upstream: job.upstream.iter().cloned().collect(),
+    let jobs = view.deployment.iter().flat_map(|deployment| &deployment.jobs).map(|(name, job)| {
+        let health = Health::of(view.history.of_job(name), job.spec.notify.sla, view.is_paused(name), now);
+        Job {
+            name: name.clone(),
+            interval: job.spec.has_schedule.then(|| job.spec.job.schedule.interval.to_string()),
+            next: view.history.next_slot(&job.spec, now),
+            on: job.spec.on.iter().flat_map(|on| on.repositories()).map(str::to_owned).collect(),
+            upstream: job.upstream.iter().cloned().collect(),
+            paused: view.is_paused(name),
+            last_run: health.last.map(|run| explained(&view, run)),
+            failed: health.failed,
+            overdue: health.overdue,
+            undelivered: view.undelivered.get(name).cloned().unwrap_or_default(),
+        }
     });
     Ok(Json(Status {
         deployed: view.saved.deployed,
         deployer: view.deployer().map(str::to_owned),
         last: view.saved.last.clone(),
-        problem: trouble.or(view.problem.clone()).or(view.feed_problem.clone()).or(view.deployer_problem()),
+        problem: trouble
+            .or(view.problem.clone())
+            .or(view.feed_problem.clone())
+            .or(view.deployer_problem())
+            .or(view.schedule_problem(now)),
         missed_pushes_at: view.saved.missed_pushes_at,
         jobs: jobs.collect(),
     }))
@@ -128,11 +143,11 @@ async fn run(State(jobs): Shared, Path((name, id)): Path<(String, String)>) -> R
 }
 
 fn explained(view: &View, run: &Run) -> Run {
-    let deployment = view.deployment.as_ref().filter(|_| run.state == record::State::Waiting);
-    match deployment.map(|deployment| view.history.decide(run, &deployment.jobs, OffsetDateTime::now_utc())) {
-        Some(Decision::Wait(reason)) => Run { reason: Some(reason), ..run.clone() },
-        Some(Decision::Start | Decision::End(..)) | None => run.clone(),
+    let run = &Run { progress: None, ..run.clone() };
+    if let Some(reason) = view.live.get(&run.id).and_then(|live| live.reason.borrow().clone()) {
+        return Run { reason: Some(reason), ..run.clone() };
     }
+    Run { reason: view.waits_for(run, OffsetDateTime::now_utc()).or(run.reason.clone()), ..run.clone() }
 }
 
 async fn output(
@@ -141,9 +156,12 @@ async fn output(
     Query(Offset { from }): Query<Offset>,
 ) -> Result<Response, ApiError> {
     let project = loaded(&jobs, &name).await?;
+    let from = usize::try_from(from).unwrap_or(usize::MAX);
+    let live = project.view.borrow().live.get(&id).cloned();
     let run = project.view.borrow().run(&id)?.clone();
-    let output = match run.log {
-        Some(blob) => {
+    let output = match (live.filter(|_| !run.state.has_ended()), run.log) {
+        (Some(live), _) => live.log.so_far(from).into(),
+        (None, Some(blob)) => {
             // A log is no artifact for admission to judge, but reading it takes the user's `pull`.
             let registry = &jobs.host.context.registry;
             registry.manifest(&project.name.runs, &blob.into()).await?;
@@ -152,13 +170,11 @@ async fn output(
                 to_bytes(body.ok_or_else(|| ApiError::NotFound(format!("the log of {id}")))?, usize::MAX)
                     .await
                     .map_err(ApiError::internal)?;
-            whole.slice(usize::try_from(from).unwrap_or(usize::MAX).min(whole.len())..)
+            // Until the run has ended, only the beginning stays as it is.
+            let end = if run.state.has_ended() { whole.len() } else { whole.len().min(Log::HALF_BYTES) };
+            whole.slice(from.min(end)..end)
         }
-        // Its files go once its end is recorded, and the next request gets the rest.
-        None if run.state == record::State::Running => {
-            log::so_far(&project.directory_of(&run), from).await.unwrap_or_default().into()
-        }
-        None => Bytes::new(),
+        (None, None) => Bytes::new(),
     };
     Ok(([(header::CONTENT_TYPE, "text/plain; charset=utf-8")], output).into_response())
 }
@@ -176,6 +192,27 @@ async fn replay(
     Json(replay): Json<Replay>,
 ) -> Result<Json<Runs>, ApiError> {
     order(&jobs, &name, Order::Replay(replay)).await
+}
+
+async fn trigger(
+    State(jobs): Shared,
+    Path((name, job)): Path<(String, String)>,
+) -> Result<Json<Runs>, ApiError> {
+    order(&jobs, &name, Order::Trigger(job)).await
+}
+
+async fn pause(
+    State(jobs): Shared,
+    Path((name, job)): Path<(String, String)>,
+) -> Result<Json<Runs>, ApiError> {
+    order(&jobs, &name, Order::Pause(job)).await
+}
+
+async fn resume(
+    State(jobs): Shared,
+    Path((name, job)): Path<(String, String)>,
+) -> Result<Json<Runs>, ApiError> {
+    order(&jobs, &name, Order::Resume(job)).await
 }
 
 async fn order(jobs: &Jobs, name: &str, order: Order) -> Result<Json<Runs>, ApiError> {

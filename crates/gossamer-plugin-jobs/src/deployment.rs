@@ -14,6 +14,8 @@ use tempfile::TempDir;
 use crate::deployer::Deployer;
 use crate::history::{Job, Jobs};
 use crate::host::Host;
+use crate::service_accounts;
+use crate::types::ProjectName;
 
 /// Of each kind in a verdict, which is part of a manifest.
 const FINDINGS_MAX: usize = 100;
@@ -60,8 +62,32 @@ impl Deployment {
         self.jobs.values().any(|job| job.spec.on.is_some())
     }
 
+    pub(crate) fn add_warnings(&mut self, warnings: Vec<Finding>) {
+        self.warnings.extend(shortened(warnings));
+    }
+
     pub(crate) fn add_problems(&mut self, problems: Vec<Finding>) {
         self.problems.extend(shortened(problems));
+    }
+
+    /// Finds the accounts that jobs ask for and will not get. Runs check again, as the setting may change.
+    pub(crate) fn check_service_accounts(&mut self, host: &Host, project: &ProjectName) {
+        let mut problems = Vec::new();
+        let mut warnings = Vec::new();
+        for (name, job) in &self.jobs {
+            let finding = |reason: &str| Finding::whole(format!("job {name}: {reason}"));
+            let wanted = job.spec.service_account.as_deref();
+            match host.service_accounts.choose(project, wanted) {
+                Err(reason) => problems.push(finding(&reason)),
+                Ok(None) if wanted.is_some() => warnings.push(finding(&format!(
+                    "its service account has no effect, except on Kubernetes with {}",
+                    service_accounts::SETTING
+                ))),
+                Ok(_) => {}
+            }
+        }
+        self.add_problems(problems);
+        self.warnings.extend(shortened(warnings));
     }
 
     /// The first patterns in the jobs' `on`, each with a repository that it matches.
@@ -121,7 +147,7 @@ impl Deployment {
     }
 }
 
-fn shortened(mut findings: Vec<Finding>) -> Vec<Finding> {
+pub(crate) fn shortened(mut findings: Vec<Finding>) -> Vec<Finding> {
     let more = findings.len().saturating_sub(FINDINGS_MAX);
     findings.truncate(FINDINGS_MAX);
     findings.iter_mut().for_each(|finding| finding.reason = finding.reason.chars().take(1000).collect());

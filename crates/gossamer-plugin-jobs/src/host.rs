@@ -11,20 +11,23 @@ use gossamer_compute::{Kind, Provider};
 use gossamer_drivers::{Config, Drivers, Secrets, exec};
 use gossamer_jobs::plugin::Plugins;
 use gossamer_sdk::{Context, PluginError};
-use tokio::sync::Semaphore;
 
 use crate::confinement::{self, StepConfinement};
+use crate::permits::Permits;
+use crate::service_accounts::{self, ServiceAccounts};
+use crate::webhooks::Webhooks;
 
 const PARALLEL: u16 = 8;
 
 /// The settings. Any other with their prefix is a mistake.
-const KNOWN: [&str; 6] = [
+const KNOWN: [&str; 7] = [
     "GOSSAMER_JOBS_PROVIDER",
     "GOSSAMER_JOBS_ADDRESS",
     "GOSSAMER_JOBS_PARALLEL",
     confinement::HIDE,
     confinement::EXPOSE,
     confinement::UNCONFINED,
+    service_accounts::SETTING,
 ];
 
 pub(crate) static PROGRAM: OnceLock<Program> = OnceLock::new();
@@ -47,11 +50,13 @@ pub(crate) struct Host {
     pub(crate) drivers: Drivers,
     pub(crate) confinement: Arc<StepConfinement>,
     pub(crate) secrets: Secrets,
+    pub(crate) webhooks: Webhooks,
     pub(crate) provider: Option<(Kind, Box<dyn Provider>)>,
+    pub(crate) service_accounts: ServiceAccounts,
     /// Where steps reach this machine.
     pub(crate) address: IpAddr,
     /// One for each run that goes on.
-    pub(crate) permits: Arc<Semaphore>,
+    pub(crate) permits: Arc<Permits>,
     plugins: fn(&Path) -> Plugins,
     trusted_plugins: Option<FindTrusted>,
 }
@@ -62,6 +67,7 @@ pub(crate) struct Settings {
     address: Option<IpAddr>,
     parallel: Option<NonZeroU16>,
     config: Config,
+    service_accounts: ServiceAccounts,
 }
 
 impl Program {
@@ -102,7 +108,12 @@ impl Settings {
             Some(file) => read(&file).map_err(|error| format!("cannot use {}: {error}", file.display()))?,
             None => Config::default(),
         };
-        Ok(Self { provider, address, parallel, config })
+        let service_accounts = setting::<ServiceAccounts>(service_accounts::SETTING)?;
+        if service_accounts.is_some() && provider != Some(Kind::Kubernetes) {
+            return Err(format!("{} is only for the provider kubernetes", service_accounts::SETTING).into());
+        }
+        let service_accounts = service_accounts.unwrap_or_default();
+        Ok(Self { provider, service_accounts, address, parallel, config })
     }
 }
 
@@ -110,7 +121,8 @@ impl Host {
     pub(crate) async fn open(context: Context) -> Result<Self, PluginError> {
         let Program { executor, plugins, trusted_plugins, locations } =
             PROGRAM.get().ok_or("start this plugin with `main_with`")?.clone();
-        let Settings { provider, address, parallel, config } = Settings::from_environment()?;
+        let Settings { provider, service_accounts, address, parallel, config } =
+            Settings::from_environment()?;
         let (drivers, failures) = Drivers::open_on_demand(&config, executor.clone()).await;
         if let Some(failure) = failures.into_iter().next() {
             return Err(failure.into());
@@ -126,13 +138,15 @@ impl Host {
             Some(kind) => Some((kind, kind.connect().await?)),
             None => None,
         };
-        let permits = Arc::new(Semaphore::new(parallel.map_or(PARALLEL, NonZeroU16::get).into()));
+        let permits = Arc::new(Permits::new(parallel.map_or(PARALLEL, NonZeroU16::get).into()));
         Ok(Self {
             context,
             drivers,
             confinement,
             secrets: config.secrets,
+            webhooks: Webhooks::from_environment(),
             provider,
+            service_accounts,
             address: address.unwrap_or(Ipv4Addr::LOCALHOST.into()),
             permits,
             plugins,

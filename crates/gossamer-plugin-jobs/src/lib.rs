@@ -1,19 +1,27 @@
 #![doc = include_str!("../README.md")]
 
 mod api;
+mod attempt;
 mod confinement;
 mod deployer;
 mod deployment;
 mod execution;
+mod health;
 mod history;
 mod host;
+mod notify;
+mod permits;
 mod plugin;
+mod progress;
 mod provider;
 mod record;
 mod relay;
+mod report;
 mod secrets;
+mod service_accounts;
 mod store;
 pub mod types;
+mod webhooks;
 mod worker;
 
 pub use host::Program;

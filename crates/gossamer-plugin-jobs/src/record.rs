@@ -1,5 +1,8 @@
 //! The record of a run.
 
+mod notice;
+mod scheduling;
+
 use std::fmt;
 
 use gossamer_sdk::Digest;
@@ -7,10 +10,14 @@ use gossamer_sdk::feed::Push;
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 
+use crate::progress::{FinishedStep, Progress};
+pub(crate) use notice::Notice;
+pub(crate) use scheduling::{Before, Cause, Scheduling, Window};
+
 /// Of a job's name in the ID of a run, which is a tag of at most 128 bytes.
 const NAME_BYTES_MAX: usize = 80;
 
-/// One slot of a job's schedule, or one push that has started the job.
+/// One slot of a job's schedule, one push that has started the job, or a run on demand.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Run {
@@ -20,6 +27,13 @@ pub struct Run {
     #[serde(with = "time::serde::rfc3339")]
     pub scheduled_at: OffsetDateTime,
     pub push: Option<Push>,
+    /// Somebody started it outside the schedule. It stands for no slot, and no job waits for it.
+    #[serde(default)]
+    pub is_on_demand: bool,
+    #[serde(default)]
+    pub(crate) window: Option<Window>,
+    #[serde(default, skip_serializing_if = "Scheduling::is_empty")]
+    pub(crate) scheduling: Scheduling,
     pub state: State,
     /// Why it waits or has not succeeded.
     pub reason: Option<String>,
@@ -40,6 +54,22 @@ pub struct Run {
     pub deployed: Option<Digest>,
     /// The blob with its output.
     pub log: Option<Digest>,
+    /// The size of that blob, which is stored in the manifest's layer.
+    #[serde(skip)]
+    pub(crate) log_bytes: u64,
+    /// In the order in which they ran.
+    #[serde(default)]
+    pub steps: Vec<FinishedStep>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) progress: Option<Box<Progress>>,
+    /// It was cancelled, and its step has yet to end.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_cancelling: bool,
+    /// Like the next field, it is set whenever the run is recorded.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) unsent: Vec<Notice>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_missed_sla: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -77,6 +107,9 @@ impl Run {
             job: job.to_owned(),
             scheduled_at: scheduled_at.into(),
             push,
+            is_on_demand: false,
+            window: None,
+            scheduling: Scheduling::default(),
             state: State::Waiting,
             reason: None,
             attempts: 0,
@@ -87,23 +120,61 @@ impl Run {
             next_slot: None,
             deployed: None,
             log: None,
+            log_bytes: 0,
+            steps: Vec::new(),
+            progress: None,
+            is_cancelling: false,
+            unsent: Vec::new(),
+            has_missed_sla: false,
         }
     }
 
+    pub(crate) fn on_demand(job: &str, now: OffsetDateTime) -> Self {
+        let run = Self::new(job, now, None, now);
+        Self { id: format!("{}.manual", run.id), is_on_demand: true, ..run }
+    }
+
     pub(crate) fn key(&self) -> Key {
-        (self.scheduled_at, self.push.as_ref().map_or(0, |push| push.sequence))
+        let without_push = if self.is_on_demand { u64::MAX } else { 0 };
+        (self.scheduled_at, self.push.as_ref().map_or(without_push, |push| push.sequence))
+    }
+
+    pub(crate) fn is_slot(&self) -> bool {
+        self.push.is_none() && !self.is_on_demand && !self.scheduling.is_withdrawn
+    }
+
+    /// It has begun, and waits for its next attempt.
+    pub(crate) fn is_interrupted(&self) -> bool {
+        self.state == State::Waiting && self.attempts > 0
+    }
+
+    /// A step of it may be going on at a provider.
+    pub(crate) fn is_submitted(&self) -> bool {
+        self.progress.as_ref().is_some_and(|progress| progress.submitted.is_some())
+    }
+
+    /// It became due, and nothing has happened to it since.
+    pub(crate) fn is_queued_by_schedule(&self) -> bool {
+        self.state == State::Waiting
+            && self.attempts == 0
+            && self.replays == 0
+            && self.scheduling.interval.is_some()
     }
 
     pub(crate) fn replayed(&self, now: OffsetDateTime) -> Self {
         Self {
             replays: self.replays + 1,
             next_slot: self.next_slot,
+            id: self.id.clone(),
+            is_on_demand: self.is_on_demand,
+            window: self.window,
+            scheduling: Scheduling { cause: None, ..self.scheduling.clone() },
             ..Self::new(&self.job, self.scheduled_at, self.push.clone(), now)
         }
     }
 
     pub(crate) fn ended(self, state: State, reason: Option<String>, now: OffsetDateTime) -> Self {
-        Self { state, reason, ended_at: Some(now), ..self }
+        Self { state, reason, ended_at: Some(now), progress: None, is_cancelling: false, ..self }
     }
 }
 

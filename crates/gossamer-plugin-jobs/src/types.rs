@@ -9,6 +9,7 @@ use gossamer_sdk::{Descriptor, Digest, Image, InvalidMediaType, RepositoryName};
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 
+pub use crate::progress::{FinishedStep, StepOutcome};
 pub use crate::record::{Run, State};
 
 pub(crate) const PROJECT_TYPE: &str = "application/vnd.gossamer.jobs.project.v1+json";
@@ -71,6 +72,20 @@ pub struct Job {
     /// The repositories whose pushes start it.
     pub on: Vec<String>,
     pub upstream: Vec<String>,
+    #[serde(default)]
+    pub paused: bool,
+    /// The newest that does not wait.
+    #[serde(default)]
+    pub last_run: Option<Run>,
+    /// The runs that have failed within a day, and the last slot if it has failed earlier.
+    #[serde(default)]
+    pub failed: usize,
+    /// The runs that should have ended by now.
+    #[serde(default)]
+    pub overdue: usize,
+    /// A sentence about each channel that keeps failing.
+    #[serde(default)]
+    pub undelivered: Vec<String>,
 }
 
 /// The query of `GET /artifacts/jobs/PROJECT/runs`.

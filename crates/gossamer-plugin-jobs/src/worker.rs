@@ -2,10 +2,13 @@
 
 mod commands;
 mod deploying;
+mod notifying;
 mod pushes;
 mod rights;
+mod running;
+mod starting;
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,29 +20,28 @@ use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
-use tracing::{info, warn};
+use tracing::warn;
 
 pub(crate) use commands::{Command, Order};
 pub(crate) use rights::findings;
 
+use crate::attempt::{Checkpoint, Live, Signals};
 use crate::deployer::{CheckError, Rights};
 use crate::deployment::Deployment;
-use crate::execution::{Execution, Signals};
-use crate::history::{Decision, History};
+use crate::execution::Conclusion;
+use crate::history::History;
 use crate::host::Host;
+use crate::permits::Share;
 use crate::record::{Run, State};
 use crate::store::{Error, Saved, Store};
 use crate::types::ProjectName;
+use notifying::Notifier;
 use pushes::CheckedPage;
-use rights::Permission;
 
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// How often other projects are read, a project that cannot run here is tried again, and old runs are forgotten.
 const UPKEEP_EVERY: Duration = Duration::from_secs(10);
-
-/// A run that ends the plugin each time must not do so for ever.
-const ATTEMPTS_MAX: u32 = 20;
 
 /// What requests see of a project.
 #[derive(Debug, Default)]
@@ -48,10 +50,14 @@ pub(crate) struct View {
     pub(crate) saved: Saved,
     pub(crate) deployment: Option<Arc<Deployment>>,
     pub(crate) history: History,
+    /// By the IDs of the runs that go on.
+    pub(crate) live: HashMap<String, Live>,
     /// Why it cannot be loaded or run here.
     pub(crate) problem: Option<String>,
     /// Why the feed cannot be read.
     pub(crate) feed_problem: Option<String>,
+    /// By job, the channels that keep failing.
+    pub(crate) undelivered: BTreeMap<String, Vec<String>>,
     /// The last answer about the rights of the deployer.
     last_check: Option<Result<Rights, CheckError>>,
 }
@@ -72,7 +78,13 @@ struct Worker {
     host: Arc<Host>,
     project: Arc<Project>,
     store: Store,
-    executions: JoinSet<(Run, Bytes)>,
+    share: Share,
+    notifier: Notifier,
+    executions: JoinSet<Conclusion>,
+    checkpoints: mpsc::Receiver<Checkpoint>,
+    checkpoint_sender: mpsc::Sender<Checkpoint>,
+    /// An ended run with its log while that is being written, in case the worker is stopped meanwhile.
+    unrecorded: Option<(Run, Option<Bytes>)>,
     signals: HashMap<String, Signals>,
     /// Ends all executions.
     stop: CancellationToken,
@@ -90,17 +102,12 @@ impl Project {
     pub(crate) fn start(host: &Arc<Host>, name: ProjectName, directory: PathBuf) -> Arc<Self> {
         let (commands, mut received) = mpsc::channel(16);
         let (view, trouble) = (watch::Sender::default(), watch::Sender::default());
-        let project = Arc::new(Self {
-            name,
-            view,
-            trouble,
-            pushed: Notify::new(),
-            commands,
-            directory,
-            stop: CancellationToken::new(),
-        });
+        let (stop, guard) = host.context.delay_stop();
+        let project =
+            Arc::new(Self { name, view, trouble, pushed: Notify::new(), commands, directory, stop });
         let (this, owner) = (Arc::clone(&project), Arc::clone(host));
         host.context.spawn(async move {
+            let _guard = guard;
             let (inbox, key) = (&owner.context.inbox, this.name.pushed());
             while !this.stop.is_cancelled() && inbox.owns(key).await.unwrap_or(true) {
                 let mut worker = Worker::new(&owner, &this);
@@ -134,11 +141,17 @@ impl Project {
 
 impl Worker {
     fn new(host: &Arc<Host>, project: &Arc<Project>) -> Self {
+        let (checkpoint_sender, checkpoints) = mpsc::channel(16);
         Self {
             store: Store::new(host.context.registry.clone(), project.name.clone(), project.trouble.clone()),
             host: Arc::clone(host),
             project: Arc::clone(project),
+            share: host.permits.join(),
+            notifier: Notifier::of(std::iter::empty()),
             executions: JoinSet::new(),
+            checkpoints,
+            checkpoint_sender,
+            unrecorded: None,
             signals: HashMap::new(),
             stop: CancellationToken::new(),
             page: JoinSet::new(),
@@ -157,17 +170,21 @@ impl Worker {
         upkeep.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             self.record_due().await?;
-            self.start_ready().await?;
+            let has_more = self.start_ready().await?;
+            self.notify().await?;
             self.ask_feed();
             let to_next_second = Duration::from_secs(1)
                 .saturating_sub(Duration::from_nanos(OffsetDateTime::now_utc().nanosecond().into()));
             tokio::select! {
                 Some(ended) = self.executions.join_next() => self.record_end(ended.map_err(std::io::Error::other)?).await?,
+                Some(checkpoint) = self.checkpoints.recv() => self.record_checkpoint(checkpoint).await?,
                 Some(page) = self.page.join_next() => self.record_pushes(page.map_err(std::io::Error::other)?).await?,
+                Some(sent) = self.notifier.requests.join_next() => self.note_sent(sent.map_err(std::io::Error::other)?),
                 Some(command) = commands.recv() => self.obey(command).await?,
                 () = project.pushed.notified() => self.look_at_push().await?,
                 _ = upkeep.tick() => self.upkeep().await?,
-                () = sleep(to_next_second) => {}
+                () = self.share.changed() => {}
+                () = sleep(if has_more { Duration::ZERO } else { to_next_second }) => {}
             }
         }
     }
@@ -175,6 +192,7 @@ impl Worker {
     async fn load(&mut self) -> Result<(), Error> {
         let (saved, runs) = self.store.load().await?;
         let mut history = History::default();
+        history.paused.clone_from(&saved.paused);
         // Whoever ran them is gone or fenced off.
         runs.into_iter().for_each(|run| {
             history.insert(if run.state == State::Running {
@@ -192,6 +210,7 @@ impl Worker {
                 drop(tokio::fs::remove_dir_all(left).await);
             }
         }
+        self.notifier = Notifier::of(history.all());
         self.cursor.clone_from(&saved.cursor);
         self.project.view.send_replace(View { saved, history, ..View::default() });
         self.reopen().await;
@@ -200,89 +219,22 @@ impl Worker {
         Ok(())
     }
 
-    /// Stops the steps on this machine. What has ended by itself meanwhile is recorded if that is still possible.
-    async fn end(&mut self) {
-        self.stop.cancel();
-        while let Some(ended) = self.executions.join_next().await {
-            if let Some(ended) = ended.ok().filter(|(run, _)| run.state.has_ended()) {
-                drop(tokio::time::timeout(RETRY_AFTER, self.record_end(ended)).await);
-            }
-        }
-    }
-
     fn deployment(&self) -> Option<Arc<Deployment>> {
         self.project.view.borrow().deployment.clone()
     }
 
     async fn record(&mut self, mut run: Run, log: Option<Bytes>) -> Result<(), Error> {
+        self.add_notices(&mut run);
         self.store.save_run(&mut run, log).await?;
         self.project.view.send_modify(|view| view.history.insert(run));
         Ok(())
     }
 
-    async fn record_due(&mut self) -> Result<(), Error> {
-        let (Some(deployment), now) = (self.deployment(), OffsetDateTime::now_utc()) else { return Ok(()) };
-        for job in deployment.jobs.values() {
-            loop {
-                let Some(run) = self.project.view.borrow().history.due(&job.spec, now) else { break };
-                self.record(run, None).await?;
-            }
-        }
-        Ok(())
-    }
-
-    async fn start_ready(&mut self) -> Result<(), Error> {
-        let Some(deployment) = self.deployment() else { return Ok(()) };
-        while let Ok(permit) = Arc::clone(&self.host.permits).try_acquire_owned() {
-            // Runs that end faster than they start keep this loop going, and a crash would repeat all that are unrecorded.
-            while let Some(ended) = self.executions.try_join_next() {
-                self.record_end(ended.map_err(std::io::Error::other)?).await?;
-            }
-            let now = OffsetDateTime::now_utc();
-            let with_pushes = self.pushes_wait_until <= Instant::now();
-            let next = self.project.view.borrow().next(&deployment, now, with_pushes);
-            let Some(mut run) = next else { break };
-            if run.state != State::Running {
-                self.record(run, None).await?;
-                continue;
-            }
-            match self.permission(&run).await? {
-                Permission::Granted => {}
-                Permission::Refused(reason) => {
-                    self.record(run.ended(State::Cancelled, Some(reason), now), None).await?;
-                    continue;
-                }
-                Permission::Undecided => continue,
-            }
-            (run.attempts, run.started_at, run.deployed) =
-                (run.attempts + 1, Some(now), Some(deployment.manifest));
-            self.record(run.clone(), None).await?;
-            let signals = Signals { stop: self.stop.child_token(), cancelled: CancellationToken::new() };
-            self.signals.insert(run.id.clone(), signals.clone());
-            let execution = Execution {
-                host: Arc::clone(&self.host),
-                project: self.project.name.clone(),
-                deployment: Arc::clone(&deployment),
-                deployer: self.deployer(),
-                directory: self.project.directory_of(&run),
-                signals,
-                run,
-            };
-            self.executions.spawn(async move {
-                let ended = execution.execute().await;
-                drop(permit);
-                ended
-            });
-        }
-        Ok(())
-    }
-
-    async fn record_end(&mut self, (run, log): (Run, Bytes)) -> Result<(), Error> {
-        info!(project = %self.project.name, run = run.id, state = %run.state, reason = run.reason, "A run has ended");
-        let directory = self.project.directory_of(&run);
-        self.signals.remove(&run.id);
-        self.record(run, Some(log).filter(|log| !log.is_empty())).await?;
-        drop(tokio::fs::remove_dir_all(directory).await);
+    async fn save(&mut self, change: impl FnOnce(&mut Saved)) -> Result<(), Error> {
+        let mut saved = self.project.view.borrow().saved.clone();
+        change(&mut saved);
+        self.store.save(&saved, None).await?;
+        self.project.view.send_modify(|view| view.set_saved(saved));
         Ok(())
     }
 
@@ -291,7 +243,7 @@ impl Worker {
         self.look_at_push().await?;
         self.read_other_projects().await;
         let expired = self.project.view.borrow().history.expired();
-        for run in expired.into_iter().take(1000) {
+        for run in expired.into_iter().filter(|run| run.unsent.is_empty()).take(1000) {
             self.store.forget(&run).await;
             self.project.view.send_modify(|view| view.history.remove(&run));
         }
@@ -304,33 +256,24 @@ impl Worker {
             self.project.view.borrow().history.waiting().map(|run| run.job.clone()).collect();
         let needed: BTreeSet<_> =
             waiting.iter().filter_map(|job| deployment.jobs.get(job)).flat_map(|job| &job.upstream).collect();
-        let mut foreign = std::collections::BTreeMap::new();
+        let mut foreign = BTreeMap::new();
         for name in needed {
             let Some((Ok(project), job)) = name.split_once('/').map(|(project, job)| (project.parse(), job))
             else {
+                foreign.insert(name.clone(), std::iter::empty::<Run>().collect());
                 continue;
             };
             // What cannot be read is waited for.
-            let runs = self.store.runs(&project, Some(job)).await.unwrap_or_default();
-            foreign.insert(name.clone(), runs.into_iter().map(|(_, run)| (run.key(), run)).collect());
+            let Ok(runs) = self.store.runs(&project, Some(job)).await else { continue };
+            foreign.insert(name.clone(), runs.into_iter().map(|(_, run)| run).collect());
         }
         self.project.view.send_modify(|view| view.history.foreign = foreign);
     }
 }
 
 impl View {
-    /// The oldest waiting run that need wait no longer, in its next state.
-    fn next(&self, deployment: &Deployment, now: OffsetDateTime, with_pushes: bool) -> Option<Run> {
-        let mut waiting = self.history.waiting().filter(|run| with_pushes || run.push.is_none());
-        waiting.find_map(|run| match self.history.decide(run, &deployment.jobs, now) {
-            Decision::Wait(_) => None,
-            Decision::End(state, reason) => Some(run.clone().ended(state, Some(reason), now)),
-            Decision::Start if run.attempts >= ATTEMPTS_MAX => Some(run.clone().ended(
-                State::Failed,
-                Some(format!("it was interrupted {ATTEMPTS_MAX} times")),
-                now,
-            )),
-            Decision::Start => Some(Run { state: State::Running, ..run.clone() }),
-        })
+    fn set_saved(&mut self, saved: Saved) {
+        self.history.paused.clone_from(&saved.paused);
+        self.saved = saved;
     }
 }

@@ -1,6 +1,9 @@
 //! Deployed jobs on a private core: schedules, rights, pushes, crashes, and Nomad.
 
 mod limits;
+mod notifying;
+mod scheduling;
+mod steps;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -423,12 +426,12 @@ fn the_neo_job_fires_on_schedule() {
 #[test]
 fn under_nomad_the_neo_job_fires_and_a_step_outlives_the_plugin() {
     let Some(mesh) = Mesh::new(&["python3", "nomad", "unshare"], "") else { return };
-    mesh.site.write("agent.hcl", nomad::AGENT);
     let (_nomad, feed) = (nomad::start(&mesh.site), neo(&mesh));
     mesh.site.until(HOST, "nomad var put -force nomad/jobs/neo optimus-task-neo=@key.json && nomad var put -force db password=swordfish");
+    mesh.sh(r#"echo 'namespace "default" { variables { path "db" { capabilities = ["read"] } } }' | nomad acl policy apply -namespace default -job shell db -"#);
     mesh.sh("sed -i 's/^manifest:/&\\n  driver: raw_exec/' sky/optimus-plugin-*.yaml");
-    let settings =
-        format!("GOSSAMER_JOBS_PROVIDER=nomad GOSSAMER_JOBS_ADDRESS={}", mesh.site.net.address(HOST));
+    let address = mesh.site.net.address(HOST);
+    let settings = format!("{} GOSSAMER_JOBS_PROVIDER=nomad GOSSAMER_JOBS_ADDRESS={address}", nomad::TOKEN);
     let mut jobs = mesh.plugin("jobs", "one", &settings);
     neo_fires_twice(&mesh, &feed);
 
@@ -449,5 +452,5 @@ fn under_nomad_the_neo_job_fires_and_a_step_outlives_the_plugin() {
         "${x} '$y'\nswordfish ***"
     );
     assert_eq!(mesh.site.read("steps"), "begun\n");
-    mesh.sh("for job in $(curl -s 127.0.0.1:4646/v1/jobs | jq -r .[].ID); do nomad job inspect $job; done >definitions; grep -q shell definitions; ! grep -e swordfish -e s3cret definitions");
+    mesh.sh("for job in $(nomad operator api -X GET /v1/jobs </dev/null | jq -r .[].ID); do nomad job inspect $job; done >definitions; grep -q shell definitions; ! grep -e swordfish -e s3cret definitions");
 }

@@ -1,5 +1,9 @@
 //! Schedules, played through without a clock.
 
+mod loops;
+mod simulation;
+mod situations;
+
 use gossamer_jobs::job::Spec;
 use gossamer_jobs::project::Project;
 use rand::rngs::StdRng;
@@ -31,7 +35,9 @@ fn settle(
     let mut started = Vec::new();
     loop {
         let due = jobs.values().find_map(|job| history.due(&job.spec, now));
-        let mut decided = history.waiting().map(|run| (run.clone(), history.decide(run, jobs, now)));
+        let mut waiting: Vec<_> = history.waiting().collect();
+        waiting.sort_by_key(|run| run.key());
+        let mut decided = waiting.into_iter().map(|run| (run.clone(), history.decide(run, jobs, now)));
         let next = due.or_else(|| {
             decided.find_map(|(run, decision)| match decision {
                 Decision::Start => {
@@ -103,11 +109,14 @@ fn a_replay_frees_the_later_slots_and_the_jobs_downstream() {
     ]);
     let (mut history, now) = (History::default(), START + Duration::days(1));
     assert_eq!(ids(&settle(&mut history, &jobs, now, |_| true)), ["raw.20210525T000000Z"]);
-    assert!(history.unblocked(&jobs, now).is_empty());
+    assert!(history.unblocked(&jobs, &jobs.keys().cloned().collect(), now).is_empty());
     let replayed = history.replay(&jobs["raw"].spec, (START, now + Duration::days(9)), now).unwrap();
     assert_eq!(ids(&replayed), ["raw.20210525T000000Z"]);
     replayed.into_iter().for_each(|run| history.insert(run));
-    history.unblocked(&jobs, now).into_iter().for_each(|run| history.insert(run));
+    history
+        .unblocked(&jobs, &jobs.keys().cloned().collect(), now)
+        .into_iter()
+        .for_each(|run| history.insert(run));
     let expected =
         ["raw.20210525T000000Z", "sum.20210525T000000Z", "raw.20210526T000000Z", "sum.20210526T000000Z"];
     assert_eq!(ids(&settle(&mut history, &jobs, now, |_| false)), expected);
@@ -122,9 +131,7 @@ fn a_job_of_another_project_is_awaited_by_its_records() {
     let (mut history, mut other, now) = (History::default(), History::default(), START + Duration::days(1));
     assert!(settle(&mut history, &ours, now, |_| false).is_empty());
     settle(&mut other, &theirs, START, |_| false);
-    history
-        .foreign
-        .insert("other/raw".to_owned(), other.all().map(|run| (run.key(), run.clone())).collect::<Series>());
+    history.foreign.insert("other/raw".to_owned(), other.all().cloned().collect::<Series>());
     assert_eq!(ids(&settle(&mut history, &ours, now, |_| false)), ["sum.20210525T000000Z"]);
 }
 

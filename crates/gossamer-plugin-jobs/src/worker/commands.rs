@@ -1,10 +1,13 @@
 //! What users ask of a project's owner.
 
+use std::sync::Arc;
+
 use gossamer_sdk::beskar::ApiError;
 use time::OffsetDateTime;
 use tokio::sync::oneshot;
 
 use super::{View, Worker};
+use crate::deployment::Deployment;
 use crate::history::REPLAYED_MAX;
 use crate::record::{Run, State};
 use crate::store::Error;
@@ -20,14 +23,27 @@ pub(crate) enum Order {
     Replay(Replay),
     /// With the ID of a run.
     Cancel(String),
+    /// This and the following with the name of a job.
+    Trigger(String),
+    Pause(String),
+    Resume(String),
 }
 
 impl Worker {
     pub(super) async fn obey(&mut self, Command { order, answer }: Command) -> Result<(), Error> {
+        if let Order::Cancel(id) = &order
+            && self.cancel_begun(id).await?
+        {
+            drop(answer.send(Ok(Vec::new())));
+            return Ok(());
+        }
         let now = OffsetDateTime::now_utc();
         let changed = match &order {
+            Order::Trigger(job) => self.project.view.borrow().triggered(job, now),
+            Order::Pause(job) => self.set_paused(job, true).await?,
+            Order::Resume(job) => self.set_paused(job, false).await?,
             Order::Replay(replay) => self.project.view.borrow().replayed(replay, now),
-            Order::Cancel(id) => self.project.view.borrow().run(id).and_then(|run| self.cancel(run, now)),
+            Order::Cancel(id) => self.project.view.borrow().run(id).and_then(|run| Self::cancel(run, now)),
         };
         let changed = match changed {
             Ok(changed) => self.change(changed, now).await.map(Ok)?,
@@ -37,10 +53,30 @@ impl Worker {
         Ok(())
     }
 
+    /// Returns the runs that the brake on loops lets go.
+    async fn set_paused(&mut self, job: &str, is_paused: bool) -> Result<Result<Vec<Run>, ApiError>, Error> {
+        let deployment = match self.project.view.borrow().deployment_with(job) {
+            Ok(deployment) => deployment,
+            Err(error) => return Ok(Err(error)),
+        };
+        if is_paused {
+            self.save(|saved| _ = saved.paused.insert(job.to_owned())).await?;
+            return Ok(Ok(Vec::new()));
+        }
+        self.save(|saved| _ = saved.paused.remove(job)).await?;
+        Ok(Ok(self.project.view.borrow().history.resumed(job, &deployment.jobs)))
+    }
+
     /// Also queues what has not run because of these.
-    async fn change(&mut self, mut next: Vec<Run>, now: OffsetDateTime) -> Result<Vec<Run>, Error> {
+    pub(super) async fn change(
+        &mut self,
+        mut next: Vec<Run>,
+        now: OffsetDateTime,
+    ) -> Result<Vec<Run>, Error> {
         let mut changed = Vec::new();
         while !next.is_empty() {
+            let queued = next.iter().filter(|run| run.state == State::Waiting && !run.is_on_demand);
+            let jobs = queued.map(|run| run.job.clone()).collect();
             for run in next {
                 self.record(run.clone(), None).await?;
                 changed.push(run);
@@ -49,18 +85,13 @@ impl Worker {
             next = view
                 .deployment
                 .iter()
-                .flat_map(|deployment| view.history.unblocked(&deployment.jobs, now))
+                .flat_map(|deployment| view.history.unblocked(&deployment.jobs, &jobs, now))
                 .collect();
         }
         Ok(changed)
     }
 
-    fn cancel(&self, run: &Run, now: OffsetDateTime) -> Result<Vec<Run>, ApiError> {
-        if let Some(signals) = self.signals.get(&run.id) {
-            signals.cancelled.cancel();
-            signals.stop.cancel();
-            return Ok(Vec::new());
-        }
+    fn cancel(run: &Run, now: OffsetDateTime) -> Result<Vec<Run>, ApiError> {
         if run.state.has_ended() {
             return Err(ApiError::FailedPrecondition(format!("{} has ended: {}", run.id, run.state)));
         }
@@ -71,6 +102,33 @@ impl Worker {
 impl View {
     pub(crate) fn run(&self, id: &str) -> Result<&Run, ApiError> {
         self.history.find(id).ok_or_else(|| ApiError::NotFound(format!("the run {id}")))
+    }
+
+    fn deployment_with(&self, job: &str) -> Result<Arc<Deployment>, ApiError> {
+        match (&self.deployment, &self.problem) {
+            (Some(deployment), _) if deployment.jobs.contains_key(job) => Ok(Arc::clone(deployment)),
+            (None, Some(problem)) => Err(ApiError::FailedPrecondition(problem.clone())),
+            (Some(_) | None, _) => Err(ApiError::NotFound(format!("the job {job}"))),
+        }
+    }
+
+    fn triggered(&self, name: &str, now: OffsetDateTime) -> Result<Vec<Run>, ApiError> {
+        if self.deployment_with(name)?.jobs.get(name).is_some_and(|job| !job.spec.has_schedule) {
+            return Err(ApiError::FailedPrecondition(format!(
+                "{name} has no schedule and needs an artifact; push one, or replay one of its runs"
+            )));
+        }
+        if self.history.waiting().filter(|run| run.is_on_demand).nth(REPLAYED_MAX - 1).is_some() {
+            return Err(ApiError::FailedPrecondition(format!(
+                "{REPLAYED_MAX} runs on demand are waiting already"
+            )));
+        }
+        // IDs have whole seconds.
+        let mut run = Run::on_demand(name, now);
+        while self.history.get(name, run.key()).is_some() {
+            run = Run::on_demand(name, run.scheduled_at + time::Duration::SECOND);
+        }
+        Ok(vec![Run { queued_at: now, ..run }])
     }
 
     fn replayed(
@@ -85,6 +143,11 @@ impl View {
                 return invalid(format!("say from when {name} is to be replayed, or give the ID of a run"));
             }
             let run = self.run(name)?;
+            if run.scheduling.is_withdrawn {
+                return invalid(format!(
+                    "{name} is a slot of an earlier schedule; replay its job with --from"
+                ));
+            }
             return run
                 .state
                 .has_ended()

@@ -6,11 +6,13 @@ use bytes::Bytes;
 use gossamer_jobs::bundle;
 use gossamer_jobs::check::Finding;
 use gossamer_sdk::{Chain, Digest, Manifest};
+use time::OffsetDateTime;
 use tracing::{info, warn};
 
 use super::Worker;
 use crate::deployer::{Deployer, Limit};
-use crate::deployment::Deployment;
+use crate::deployment::{Deployment, shortened};
+use crate::history::REPLAYED_MAX;
 use crate::secrets;
 use crate::store::{Error, Saved};
 use crate::types::Verdict;
@@ -64,6 +66,7 @@ impl Worker {
         }
         if let Some((deployment, bundle)) = &accepted {
             saved = with_deployed(saved, manifest, bundle);
+            verdict.warnings.extend(self.note_edits(deployment, &mut saved));
             saved.cursor = match self.cursor.clone() {
                 _ if !deployment.follows_pushes() => None,
                 None => Some(self.host.context.registry.feed(None).await?.cursor),
@@ -77,7 +80,7 @@ impl Worker {
             (self.cursor, self.page) = (saved.cursor.clone(), tokio::task::JoinSet::new());
         }
         self.project.view.send_modify(|view| {
-            view.saved = saved;
+            view.set_saved(saved);
             if let Some((deployment, _)) = accepted {
                 (view.deployment, view.problem, view.feed_problem) = (Some(Arc::new(deployment)), None, None);
                 view.last_check = None;
@@ -86,12 +89,39 @@ impl Worker {
         Ok(())
     }
 
+    /// Notes in `saved` what follows from the edits of schedules, and returns what the user should know of them.
+    fn note_edits(&self, new: &Deployment, saved: &mut Saved) -> Vec<Finding> {
+        saved.paused.retain(|job| new.jobs.contains_key(job));
+        let view = self.project.view.borrow();
+        let mut warnings = Vec::new();
+        for (name, old) in view.deployment.iter().flat_map(|old| &old.jobs) {
+            let Some(spec) = new.jobs.get(name).map(|job| &job.spec) else { continue };
+            warnings.extend(view.history.left_out(&old.spec, spec));
+            let old_start = old.spec.job.schedule.start();
+            if !spec.job.behavior.catch_up || spec.job.schedule.start_date >= old.spec.job.schedule.start_date
+            {
+                continue;
+            }
+            if view.history.backfill(spec, old_start.into(), OffsetDateTime::now_utc()).is_some() {
+                saved.backfills.insert(name.clone(), old_start.unix_timestamp());
+            } else {
+                warnings.push(format!(
+                    "the earlier start_date of {name} adds more than {REPLAYED_MAX} slots; they run only with `gossamer job replay`"
+                ));
+            }
+        }
+        shortened(warnings.into_iter().map(Finding::whole).collect())
+    }
+
     /// Opens a pushed project, and checks what its jobs may use.
     async fn examine(&self, manifest: Digest, bundle: &Bytes) -> Result<Deployment, Error> {
         let name = &self.project.name;
         let mut deployment = self.open(manifest, bundle).await?;
         let problems = secrets::problems(&self.host, name, &deployment).await?;
         deployment.add_problems(problems);
+        deployment.check_service_accounts(&self.host, name);
+        let warnings = self.channel_warnings(&deployment).await;
+        deployment.add_warnings(warnings);
         deployment.warn_of_rights(&self.host).await;
         let accepted = with_deployed(Saved::default(), manifest, bundle);
         if let Some(deployer) = Deployer::of(&self.host.context.registry, name, &accepted) {
@@ -100,7 +130,7 @@ impl Worker {
         Ok(deployment)
     }
 
-    async fn open(&self, manifest: Digest, bundle: &Bytes) -> Result<Deployment, Error> {
+    pub(super) async fn open(&self, manifest: Digest, bundle: &Bytes) -> Result<Deployment, Error> {
         Ok(Deployment::open(&self.host, &self.project.directory.join("files"), manifest, bundle).await?)
     }
 }

@@ -3,15 +3,14 @@
 use std::time::Duration;
 
 use gossamer_sdk::ClientError;
-use gossamer_sdk::feed::{Page, Push};
+use gossamer_sdk::feed::Page;
 use time::OffsetDateTime;
 use tokio::time::{Instant, sleep};
 use tracing::error;
 
 use super::{RETRY_AFTER, Worker};
 use crate::deployer::{CheckError, Rights};
-use crate::history::Job;
-use crate::record::Run;
+use crate::history::starts;
 use crate::store::Error;
 
 /// Beyond this many waiting runs, further pushes wait in the event log.
@@ -41,7 +40,7 @@ impl Worker {
             }
             let page = registry.feed(Some(&cursor)).await?;
             let wanted =
-                page.pushes.iter().filter(|push| deployment.jobs.values().any(|job| starts(push, job)));
+                page.pushes.iter().filter(|push| deployment.jobs.values().any(|job| starts(push, &job.spec)));
             let repositories = wanted.map(|push| push.repository.clone()).collect();
             // Also for an empty page, so that the status tells of a problem before a push meets it.
             let rights = deployer.rights(repositories).await;
@@ -63,16 +62,12 @@ impl Worker {
         let mut must_save =
             page.has_gap || (!page.pushes.is_empty() && self.cursor_saved_at.elapsed() >= SAVE_EVERY);
         for push in page.pushes.iter().filter(|push| rights.may_pull(&push.repository)) {
-            for (name, job) in &deployment.jobs {
-                if !starts(push, job) {
-                    continue;
-                }
-                let run = Run::new(name, push.time, Some(push.clone()), OffsetDateTime::now_utc());
-                if self.project.view.borrow().history.get(name, run.key()).is_none() {
-                    self.record(run, None).await?;
-                }
-                must_save = true;
+            let changed =
+                self.project.view.borrow().history.pushed(push, &deployment.jobs, OffsetDateTime::now_utc());
+            for run in changed {
+                self.record(run, None).await?;
             }
+            must_save |= deployment.jobs.values().any(|job| starts(push, &job.spec));
             self.start_ready().await?;
         }
         self.cursor = Some(page.cursor);
@@ -89,9 +84,4 @@ impl Worker {
         }
         Ok(())
     }
-}
-
-fn starts(push: &Push, job: &Job) -> bool {
-    job.spec.on.as_ref().is_some_and(|on| on.matches(&push.repository, push.media_type.as_ref()))
-        && job.spec.job.schedule.includes(push.time.to_utc())
 }

@@ -45,10 +45,7 @@ impl Worker {
         self.project.view.send_modify(|view| view.last_check = Some(checked.clone()));
         let is_known = checked.as_ref().is_ok_and(|rights| rights.deployer().is_some());
         if is_known && self.project.view.borrow().saved.limit == Limit::Nothing {
-            let mut saved = self.project.view.borrow().saved.clone();
-            saved.limit = Limit::Pull;
-            self.store.save(&saved, None).await?;
-            self.project.view.send_modify(|view| view.saved = saved);
+            self.save(|saved| saved.limit = Limit::Pull).await?;
         }
         Ok(())
     }

@@ -74,6 +74,30 @@ pub(crate) enum Deployed {
         #[command(flatten)]
         project: InProject,
     },
+    /// Run a deployed job now, outside its schedule, even if it is paused.
+    Trigger {
+        /// The name of a job.
+        job: String,
+        /// Print its output until it ends, and exit with 7 unless it succeeds.
+        #[arg(long, short)]
+        follow: bool,
+        #[command(flatten)]
+        project: InProject,
+    },
+    /// Start no more runs of a job until it is resumed. Those that have begun go on.
+    Pause {
+        /// The name of a job.
+        job: String,
+        #[command(flatten)]
+        project: InProject,
+    },
+    /// Let a job go on that was paused, or held as part of a loop.
+    Resume {
+        /// The name of a job.
+        job: String,
+        #[command(flatten)]
+        project: InProject,
+    },
     /// End a run that waits or goes on.
     Cancel {
         /// The ID of a run.

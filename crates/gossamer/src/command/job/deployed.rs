@@ -3,9 +3,10 @@
 use std::io::Write as _;
 use std::path::Path;
 use std::process::ExitCode;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
+use gossamer_jobs::job::JobName;
 use gossamer_jobs::runtime::parse_time;
 use gossamer_jobs::workspace::Workspace;
 use gossamer_plugin_jobs::types::{Job, ProjectName, Replay, Run, Runs, State, Status, Wanted};
@@ -20,6 +21,9 @@ use crate::cli::{Deployed, InProject, Output};
 use crate::command::answer::items;
 use crate::exit::{Class, Failure};
 use crate::print;
+
+/// How long a log is followed while no instance of the plugin answers.
+const OWNER_CHANGE_MAX: Duration = Duration::from_secs(60);
 
 pub(super) async fn run(command: Deployed, api: &Api, output: Output) -> anyhow::Result<ExitCode> {
     match command {
@@ -41,6 +45,16 @@ pub(super) async fn run(command: Deployed, api: &Api, output: Output) -> anyhow:
             let request = api.request(Method::POST, &format!("{}/replay", base(api, project).await?));
             list(&api.send(request.json(&replay)).await?.json::<Runs>().await?.runs, output)?;
         }
+        Deployed::Trigger { job, follow, project } => {
+            let base = base(api, project).await?;
+            let runs = order(api, &base, &job, "trigger").await?;
+            if let Some(run) = runs.first().filter(|_| follow) {
+                return logs(api, &base, &run.id, true, output).await;
+            }
+            list(&runs, output)?;
+        }
+        Deployed::Pause { job, project } => switch(api, project, &job, "pause", output).await?,
+        Deployed::Resume { job, project } => switch(api, project, &job, "resume", output).await?,
         Deployed::Cancel { run, project } => {
             let path = path_of(&base(api, project).await?, &run);
             api.send(api.request(Method::POST, &format!("{path}/cancel"))).await?;
@@ -53,6 +67,21 @@ pub(super) async fn run(command: Deployed, api: &Api, output: Output) -> anyhow:
         }
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Returns the runs that have changed.
+async fn order(api: &Api, base: &str, job: &str, verb: &str) -> anyhow::Result<Vec<Run>> {
+    let path = format!("{base}/jobs/{}/{verb}", job.parse::<JobName>()?);
+    Ok(api.send(api.request(Method::POST, &path)).await?.json::<Runs>().await?.runs)
+}
+
+/// Pauses or resumes a job, and shows its status.
+async fn switch(api: &Api, project: InProject, job: &str, verb: &str, output: Output) -> anyhow::Result<()> {
+    let base = base(api, project).await?;
+    order(api, &base, job, verb).await?;
+    let mut status: Status = get(api, &base).await?;
+    status.jobs.retain(|other| other.name == job);
+    show(&status, output)
 }
 
 pub(super) async fn get<T: DeserializeOwned>(api: &Api, path: &str) -> anyhow::Result<T> {
@@ -114,6 +143,36 @@ async fn runs(api: &Api, base: &str, mut wanted: Wanted, limit: usize) -> anyhow
     Ok(runs)
 }
 
+fn after_common_lines<'a>(shown: &[u8], log: &'a [u8]) -> &'a [u8] {
+    let mut rest = log;
+    for line in shown.split_inclusive(|byte| *byte == b'\n') {
+        let Some(after) = rest.strip_prefix(line) else { break };
+        rest = after;
+    }
+    rest
+}
+
+/// The log is that after `seen` bytes if the run still has these replays and attempts, and else all of it.
+async fn run_and_log(
+    api: &Api,
+    path: &str,
+    attempt: Option<(u32, u32)>,
+    seen: usize,
+) -> anyhow::Result<(Run, Vec<u8>)> {
+    // In this order, the output of a run that has ended is complete.
+    let run: Run = get(api, path).await?;
+    let from = if attempt == Some((run.replays, run.attempts)) { seen } else { 0 };
+    let log = api.send(api.request(Method::GET, &format!("{path}/log?from={from}"))).await?.bytes().await?;
+    // The request may have waited for the next owner, in whose log the offset means something else.
+    if from > 0 && !log.is_empty() && !run.state.has_ended() {
+        let Run { attempts, .. } = get(api, path).await?;
+        if attempts != run.attempts {
+            return Ok((run, Vec::new()));
+        }
+    }
+    Ok((run, log.into()))
+}
+
 async fn logs(api: &Api, base: &str, name: &str, follows: bool, output: Output) -> anyhow::Result<ExitCode> {
     let mut path = path_of(base, name);
     if api.find(api.request(Method::GET, &path)).await?.is_none() {
@@ -126,19 +185,30 @@ async fn logs(api: &Api, base: &str, name: &str, follows: bool, output: Output) 
         path = path_of(base, &newest.id);
     }
     let (mut seen, mut attempt) = (Vec::new(), None);
+    let mut answered_at = Instant::now();
     let run = loop {
-        // In this order, the output of a run that has ended is complete.
-        let run: Run = get(api, &path).await?;
-        if attempt.replace((run.replays, run.attempts)) != Some((run.replays, run.attempts)) {
-            seen.clear();
+        let (run, more) = match run_and_log(api, &path, attempt, seen.len()).await {
+            Err(error)
+                if follows
+                    && Failure::status_of(&error).is_some_and(|status| status.is_server_error())
+                    && answered_at.elapsed() < OWNER_CHANGE_MAX =>
+            {
+                tokio::time::sleep(Duration::from_secs(1)).await;
+                continue;
+            }
+            answer => answer?,
+        };
+        answered_at = Instant::now();
+        // The log of the next attempt begins with what was recorded, which may be less than was shown.
+        let mut shown = Vec::new();
+        match attempt.replace((run.replays, run.attempts)) {
+            Some((replays, _)) if replays != run.replays => seen.clear(),
+            Some((_, attempts)) if attempts != run.attempts => shown = std::mem::take(&mut seen),
+            Some(_) | None => {}
         }
-        let more = api
-            .send(api.request(Method::GET, &format!("{path}/log?from={}", seen.len())))
-            .await?
-            .bytes()
-            .await?;
+        let new = after_common_lines(&shown, &more);
         if output == Output::Text
-            && std::io::stdout().write_all(&more).and_then(|()| std::io::stdout().flush()).is_err()
+            && std::io::stdout().write_all(new).and_then(|()| std::io::stdout().flush()).is_err()
         {
             return Ok(ExitCode::SUCCESS);
         }
@@ -164,17 +234,21 @@ pub(super) fn show(status: &Status, output: Output) -> anyhow::Result<()> {
     if output == Output::Json {
         return print::json(status);
     }
+    let last = |run: &Run| format!("{} {}", written(Some(run.scheduled_at)), run.state);
     let row = |job: &Job| {
         [
             job.name.clone(),
             job.interval.clone().unwrap_or_default(),
-            written(job.next),
+            if job.paused { "paused".to_owned() } else { written(job.next) },
+            job.last_run.as_ref().map(last).unwrap_or_default(),
+            job.failed.to_string(),
+            job.overdue.to_string(),
             job.on.join(" "),
             job.upstream.join(" "),
         ]
     };
     print::table(
-        ["JOB", "INTERVAL", "NEXT", "ON", "AFTER"],
+        ["JOB", "INTERVAL", "NEXT", "LAST RUN", "FAILED", "OVERDUE", "ON", "AFTER"],
         &status.jobs.iter().map(row).collect::<Vec<_>>(),
     );
     status
@@ -184,6 +258,9 @@ pub(super) fn show(status: &Status, output: Output) -> anyhow::Result<()> {
         .for_each(|problem| println!("the last push was refused: {problem}"));
     status.deployer.iter().for_each(|deployer| println!("pushes start jobs where {deployer} may pull"));
     status.problem.iter().for_each(|problem| println!("problem: {problem}"));
+    for job in &status.jobs {
+        job.undelivered.iter().for_each(|line| println!("job {}: {line}", job.name));
+    }
     if status.missed_pushes_at.is_some() {
         println!(
             "pushes before {} may have started no run: the event log had been trimmed",

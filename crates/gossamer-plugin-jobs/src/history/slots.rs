@@ -1,0 +1,214 @@
+//! Which slots get runs, so that each window has one although schedules are edited and clocks jump.
+
+use std::collections::BTreeMap;
+
+use gossamer_jobs::job::Spec;
+use time::{Duration, OffsetDateTime};
+
+use super::{History, Jobs, REPLAYED_MAX, Series, replay_command, written};
+use crate::record::{Before, Run, Scheduling, State, Window};
+
+/// Slots of one job that are recorded ahead of their runs while it catches up.
+const AHEAD_MAX: usize = 100;
+/// The clocks of two owners may differ by this much without anybody being told.
+const SKEW_MAX: Duration = Duration::MINUTE;
+
+impl History {
+    /// The first slot that has no run and will get one. It may lie ahead.
+    pub(crate) fn next_slot(&self, spec: &Spec, now: OffsetDateTime) -> Option<OffsetDateTime> {
+        let series = self.series(spec.job.name.as_str());
+        let last = series.slots(..=now).next_back();
+        // Records lie ahead if the clock is or was wrong. Which of the two is unknown, so they count, and only the slots
+        // that they have skipped get runs.
+        if let Some(early) = series.slots_after(now).next() {
+            let skipped = latest_open(spec, last, now).filter(|slot| {
+                matches!(early.scheduling.before, Before::Missed(missed) if *slot <= missed)
+                    && !has_same_window(spec, early, *slot)
+            });
+            return skipped.or_else(|| successor(spec, series.slots(..).next_back()));
+        }
+        if spec.job.behavior.catch_up { successor(spec, last) } else { latest_open(spec, last, now) }
+    }
+
+    /// The next record that the schedule of a job calls for: the run of a slot that is due, or the withdrawal of one
+    /// that was queued by another schedule.
+    pub(crate) fn due(&self, spec: &Spec, now: OffsetDateTime) -> Option<Run> {
+        let name = spec.job.name.as_str();
+        let series = self.series(name);
+        if let Some(outdated) = series.slots(..).next_back().filter(|run| is_outdated(spec, run)) {
+            let reason = "the schedule was edited before it began".to_owned();
+            let mut withdrawn = outdated.clone().ended(State::Cancelled, Some(reason), now);
+            withdrawn.scheduling.is_withdrawn = true;
+            return Some(withdrawn);
+        }
+        let ahead_max = if spec.job.behavior.catch_up { AHEAD_MAX } else { 1 };
+        let mut ahead = series.slots(..=now).rev().take_while(|run| run.state == State::Waiting);
+        if self.paused.contains(name) || ahead.nth(ahead_max - 1).is_some() {
+            return None;
+        }
+        let slot = self.next_slot(spec, now).filter(|slot| *slot <= now)?;
+        let mut run = of_slot(spec, series, slot, now);
+        run.scheduling.interval = Some(spec.job.schedule.interval.to_string());
+        Some(run)
+    }
+
+    /// The slots of a job from one time to another, as they are to be run again. None if there are too many.
+    pub(crate) fn replay(
+        &self,
+        spec: &Spec,
+        (from, to): (OffsetDateTime, OffsetDateTime),
+        now: OffsetDateTime,
+    ) -> Option<Vec<Run>> {
+        let series = self.series(spec.job.name.as_str());
+        let first = from.checked_sub(Duration::NANOSECOND).and_then(|before| slot_after(spec, before));
+        let slots = std::iter::successors(first, |slot| slot_after(spec, *slot));
+        // Later ones get their runs anyway, and a record among them would hide those before it.
+        let pending = self.next_slot(spec, now);
+        let slots =
+            slots.take_while(|slot| *slot <= to.min(now) && pending.is_none_or(|pending| *slot < pending));
+        let slots: Vec<_> = slots.take(REPLAYED_MAX + 1).collect();
+        if slots.len() > REPLAYED_MAX {
+            return None;
+        }
+        let again = |known: &Run| known.state.has_ended().then(|| known.replayed(now));
+        let of_schedule = slots.into_iter().filter_map(|slot| match run_for(spec, series, slot) {
+            Some(known) => again(known),
+            None => Some(of_slot(spec, series, slot, now)),
+        });
+        // What has failed under an earlier schedule still holds back other jobs.
+        let recorded = series.slots(from..).take_while(|run| run.scheduled_at <= to);
+        let others = recorded.filter(|run| run.state != State::Success || run.scheduled_at > now);
+        let all = of_schedule.chain(others.filter_map(again));
+        Some(all.map(|run| (run.key(), run)).collect::<BTreeMap<_, _>>().into_values().collect())
+    }
+
+    /// The runs that a job lacks before `until`, which was its start before an edit. None if there are too many.
+    pub(crate) fn backfill(
+        &self,
+        spec: &Spec,
+        until: OffsetDateTime,
+        now: OffsetDateTime,
+    ) -> Option<Vec<Run>> {
+        let mut runs =
+            self.replay(spec, (spec.job.schedule.start().into(), until - Duration::SECOND), now)?;
+        runs.retain(|run| run.replays == 0);
+        Some(runs)
+    }
+
+    /// Tells of the time that an edit of a job leaves between two windows.
+    pub(crate) fn left_out(&self, old: &Spec, new: &Spec) -> Option<String> {
+        let series = self.series(new.job.name.as_str());
+        let last = series.slots(..).rfind(|run| !is_outdated(new, run))?;
+        let covered = last.window.or_else(|| Window::of(old, last.scheduled_at))?.end;
+        let next_start = |spec| Some(Window::of(spec, successor(spec, Some(last))?)?.start);
+        let start = next_start(new)?;
+        (start > covered && next_start(old)? <= covered).then(|| {
+            format!(
+                "after this edit, no window of {} has the time from {} to {}; `gossamer job replay` runs earlier slots",
+                last.job,
+                written(covered),
+                written(start)
+            )
+        })
+    }
+
+    /// Tells of runs that have begun although their slots lie ahead.
+    pub(crate) fn clock_problem(&self, jobs: &Jobs, now: OffsetDateTime) -> Option<String> {
+        let early = |job: &String| {
+            let mut ahead = self.series(job).slots_after(now.saturating_add(SKEW_MAX));
+            ahead.rfind(|run| run.state != State::Waiting)
+        };
+        let last = jobs.keys().find_map(early)?;
+        Some(format!(
+            "{} ran before its time, unless this machine's clock is behind. If the clock is right, {} runs such slots again when they are due",
+            last.id,
+            replay_command(&last.job, now, last.scheduled_at)
+        ))
+    }
+}
+
+/// The slot that follows the run of a slot, or else the first.
+pub(super) fn successor(spec: &Spec, last: Option<&Run>) -> Option<OffsetDateTime> {
+    let next = slot_after(spec, last.map_or(OffsetDateTime::UNIX_EPOCH, |last| last.scheduled_at))?;
+    if last.is_some_and(|last| has_same_window(spec, last, next)) {
+        slot_after(spec, next)
+    } else {
+        Some(next)
+    }
+}
+
+/// Of the slots after `last`, the latest that is due, or else the first.
+fn latest_open(spec: &Spec, last: Option<&Run>, now: OffsetDateTime) -> Option<OffsetDateTime> {
+    let next = successor(spec, last)?;
+    if next > now { Some(next) } else { latest(spec, now).filter(|slot| is_within_dates(spec, *slot)) }
+}
+
+/// The last time at which the interval was due, whatever the job's dates.
+pub(super) fn latest(spec: &Spec, time: OffsetDateTime) -> Option<OffsetDateTime> {
+    spec.job.schedule.interval.latest(time.checked_to_utc()?).map(Into::into)
+}
+
+pub(super) fn is_within_dates(spec: &Spec, time: OffsetDateTime) -> bool {
+    spec.has_schedule && spec.job.schedule.includes(time.to_utc())
+}
+
+fn slot_after(spec: &Spec, time: OffsetDateTime) -> Option<OffsetDateTime> {
+    let schedule = &spec.job.schedule;
+    let before_start = schedule.start().checked_sub(Duration::SECOND)?;
+    let next = schedule.interval.next(time.checked_to_utc()?.max(before_start))?.into();
+    is_within_dates(spec, next).then_some(next)
+}
+
+/// False for an hourly job with a window of whole days, for example, which is meant to run each window again and again.
+pub(super) fn has_own_window(spec: &Spec, slot: OffsetDateTime) -> bool {
+    let next = spec.job.schedule.interval.next(slot.to_utc()).map(Into::into);
+    let window = Window::of(spec, slot);
+    [latest(spec, slot - Duration::SECOND), next]
+        .into_iter()
+        .flatten()
+        .all(|other| Window::of(spec, other) != window)
+}
+
+/// Whether a run that an earlier schedule made has the window of this slot.
+fn has_same_window(spec: &Spec, run: &Run, slot: OffsetDateTime) -> bool {
+    let covered = run.window.filter(|_| run.attempts > 0).or_else(|| Window::of(spec, run.scheduled_at));
+    covered.is_some() && covered == Window::of(spec, slot) && has_own_window(spec, slot)
+}
+
+/// The run of a slot, or that which has had its window at another time.
+fn run_for<'a>(spec: &Spec, series: &'a Series, slot: OffsetDateTime) -> Option<&'a Run> {
+    let neighbours = [series.slots(..slot).next_back(), series.slots_after(slot).next()];
+    series
+        .slot(slot)
+        .or_else(|| neighbours.into_iter().flatten().find(|run| has_same_window(spec, run, slot)))
+}
+
+fn is_outdated(spec: &Spec, run: &Run) -> bool {
+    // Without the run that follows skipped slots, turning on `catch_up` would bring them back.
+    let is_replaced =
+        || is_of_other_interval(spec, run) && !matches!(run.scheduling.before, Before::Missed(_));
+    run.is_queued_by_schedule() && (is_replaced() || !is_within_dates(spec, run.scheduled_at))
+}
+
+pub(super) fn is_of_other_interval(spec: &Spec, run: &Run) -> bool {
+    run.scheduling
+        .interval
+        .as_ref()
+        .is_some_and(|interval| *interval != spec.job.schedule.interval.to_string())
+}
+
+fn of_slot(spec: &Spec, series: &Series, slot: OffsetDateTime, now: OffsetDateTime) -> Run {
+    let last = series.slots(..slot).next_back();
+    let before =
+        match latest(spec, slot - Duration::SECOND).filter(|previous| is_within_dates(spec, *previous)) {
+            None => Before::Nothing,
+            Some(_) if successor(spec, last) == Some(slot) => Before::Run,
+            Some(previous) => Before::Missed(previous),
+        };
+    Run {
+        next_slot: slot_after(spec, slot),
+        window: Window::of(spec, slot),
+        scheduling: Scheduling { before, ..Scheduling::default() },
+        ..Run::new(spec.job.name.as_str(), slot, None, now)
+    }
+}

@@ -1,0 +1,231 @@
+//! Edits, wrong clocks, missing upstream runs, limits and pauses, one at a time.
+
+use super::*;
+
+/// `more` has further lines of its file.
+pub(super) fn windowed(
+    name: &str,
+    interval: &str,
+    size: &str,
+    more: &str,
+    upstream: &[&str],
+) -> (String, Job) {
+    let truncate_to = if size == "1h" { "h" } else { "d" };
+    let yaml = format!(
+        "version: 1\nname: {name}\nowner: team\nschedule: {{start_date: '2021-05-25', interval: '{interval}'}}\n\
+         task: {{name: t, window: {{size: {size}, offset: '0', truncate_to: {truncate_to}}}}}\n{more}"
+    );
+    let spec = Spec::read(&[&yaml], [], &Project::unnamed()).unwrap().value;
+    (name.to_owned(), Job { spec, upstream: upstream.iter().map(|name| (*name).to_owned()).collect() })
+}
+
+pub(super) const CATCH_UP: &str = "behavior: {catch_up: true}";
+
+fn hour(hours: i64) -> OffsetDateTime {
+    START + Duration::hours(hours)
+}
+
+/// The hours since the start of the slots that run by then.
+fn ran(history: &mut History, jobs: &Jobs, hours: i64) -> Vec<i64> {
+    settle(history, jobs, hour(hours), |_| false)
+        .iter()
+        .map(|run| (run.scheduled_at - START).whole_hours())
+        .collect()
+}
+
+fn states(history: &History, job: &str) -> String {
+    history.of_job(job).map(|run| run.state.to_string().remove(0)).collect()
+}
+
+fn record_due(history: &mut History, jobs: &Jobs, now: OffsetDateTime) {
+    while let Some(run) = jobs.values().find_map(|job| history.due(&job.spec, now)) {
+        history.insert(run);
+    }
+}
+
+/// Does what a text advises.
+fn replay_as_told(history: &mut History, jobs: &Jobs, text: &str, now: OffsetDateTime) {
+    let words: Vec<_> = text.split('`').nth(1).unwrap().split(' ').collect();
+    let time = |text| OffsetDateTime::parse(text, &super::super::Rfc3339).unwrap();
+    let runs = history.replay(&jobs[words[3]].spec, (time(words[5]), time(words[7])), now).unwrap();
+    runs.into_iter().for_each(|run| history.insert(run));
+    history
+        .unblocked(jobs, &[words[3].to_owned()].into(), now)
+        .into_iter()
+        .for_each(|run| history.insert(run));
+}
+
+#[test]
+fn another_time_of_day_neither_repeats_a_window_nor_skips_one() {
+    for behavior in ["", CATCH_UP] {
+        let at = |interval| Jobs::from([windowed("load", interval, "24h", behavior, &[])]);
+        let mut history = History::default();
+        assert_eq!(ran(&mut history, &at("0 2 * * *"), 2), [2]);
+        assert!(ran(&mut history, &at("0 5 * * *"), 25).is_empty());
+        assert_eq!(ran(&mut history, &at("0 1 * * *"), 27), [25]);
+        let replayed = history.replay(&at("0 1 * * *")["load"].spec, (START, hour(27)), hour(27)).unwrap();
+        assert_eq!(ids(&replayed), ["load.20210525T020000Z", "load.20210526T010000Z"]);
+    }
+}
+
+#[test]
+fn a_job_that_is_due_many_times_in_one_window_goes_on_after_an_edit() {
+    let at = |interval| Jobs::from([windowed("load", interval, "24h", CATCH_UP, &[])]);
+    let mut history = History::default();
+    assert_eq!(ran(&mut history, &at("@daily"), 0), [0]);
+    assert_eq!(ran(&mut history, &at("@hourly"), 2), [1, 2]);
+}
+
+#[test]
+fn an_edit_withdraws_the_queued_slots_and_tells_of_time_that_is_left_out() {
+    let hourly = Jobs::from([windowed("load", "@hourly", "1h", CATCH_UP, &[])]);
+    let daily = Jobs::from([windowed("load", "0 2 * * *", "24h", CATCH_UP, &[])]);
+    let mut history = History::default();
+    record_due(&mut history, &hourly, hour(30));
+    assert_eq!(ran(&mut history, &daily, 30), [2, 26]);
+    assert_eq!(history.left_out(&daily["load"].spec, &daily["load"].spec), None);
+    let warning = history.left_out(&daily["load"].spec, &hourly["load"].spec).unwrap();
+    assert!(warning.contains("from 2021-05-26T00:00:00Z to 2021-05-26T02:00:00Z"), "{warning}");
+}
+
+#[test]
+fn turning_on_catch_up_with_an_edit_brings_back_no_skipped_slot() {
+    let mut history = History::default();
+    record_due(&mut history, &Jobs::from([windowed("load", "0 2 * * *", "24h", "", &[])]), hour(50));
+    assert_eq!(
+        ran(&mut history, &Jobs::from([windowed("load", "0 3 * * *", "24h", CATCH_UP, &[])]), 75),
+        [50, 75]
+    );
+}
+
+#[test]
+fn an_earlier_start_adds_only_the_slots_before_the_old_one() {
+    let mut jobs = Jobs::from([windowed("load", "@daily", "24h", CATCH_UP, &[])]);
+    let mut history = History::default();
+    ran(&mut history, &jobs, 24);
+    jobs.get_mut("load").unwrap().spec.job.schedule.start_date = hour(-48).date();
+    history
+        .backfill(&jobs["load"].spec, START, hour(24))
+        .unwrap()
+        .into_iter()
+        .for_each(|run| history.insert(run));
+    assert_eq!(ran(&mut history, &jobs, 24), [-48, -24]);
+    assert_eq!(history.backfill(&jobs["load"].spec, START, hour(24)), Some(Vec::new()));
+}
+
+#[test]
+fn after_a_clock_was_ahead_the_skipped_slots_run_and_the_early_one_is_named() {
+    let jobs = Jobs::from([windowed("load", "@hourly", "1h", "", &[])]);
+    let mut history = History::default();
+    let clock = [0, 1, 4, 1, 2, 0, 3];
+    assert_eq!(clock.map(|hours| ran(&mut history, &jobs, hours)).concat(), [0, 1, 4, 2, 3]);
+    let problem = history.clock_problem(&jobs, hour(3) + Duration::SECOND).unwrap();
+    replay_as_told(&mut history, &jobs, &problem, hour(3));
+    assert_eq!(history.clock_problem(&jobs, hour(3)), None);
+    assert_eq!([3, 4, 5].map(|hours| ran(&mut history, &jobs, hours)), [vec![], vec![4], vec![5]]);
+}
+
+#[test]
+fn a_clock_that_is_behind_repeats_no_slot_whose_record_has_expired() {
+    let jobs = Jobs::from([windowed("load", "@hourly", "1h", CATCH_UP, &[])]);
+    let mut history = History::default();
+    settle(&mut history, &jobs, hour(9), |_| false).iter().take(5).for_each(|run| history.remove(run));
+    assert!(ran(&mut history, &jobs, 2).is_empty());
+}
+
+#[test]
+fn a_slot_that_the_upstream_has_skipped_holds_back_its_window_until_it_is_replayed() {
+    for (interval, size) in [("@daily", "24h"), ("@hourly", "1h")] {
+        let jobs = Jobs::from([
+            windowed("load", interval, size, "", &[]),
+            windowed("sum", "0 2 * * *", "24h", CATCH_UP, &["load"]),
+        ]);
+        let mut history = History::default();
+        ran(&mut history, &jobs, 26);
+        ran(&mut history, &jobs, 74);
+        assert_eq!(states(&history, "sum"), if size == "1h" { "uuuu" } else { "usus" });
+
+        let mut other = History::default();
+        other.foreign.insert("raw/load".to_owned(), history.of_job("load").cloned().collect());
+        ran(&mut other, &Jobs::from([windowed("sum", "0 2 * * *", "24h", CATCH_UP, &["raw/load"])]), 74);
+        assert_eq!(states(&other, "sum"), states(&history, "sum"));
+
+        let reasons: Vec<_> = history.of_job("sum").filter_map(|run| run.reason.clone()).collect();
+        reasons.iter().for_each(|reason| replay_as_told(&mut history, &jobs, reason, hour(74)));
+        ran(&mut history, &jobs, 74);
+        assert_eq!(states(&history, "sum"), "ssss", "{reasons:?}");
+    }
+}
+
+#[test]
+fn skipped_slots_do_no_harm_if_a_later_run_has_their_window() {
+    let jobs = Jobs::from([
+        windowed("load", "@hourly", "24h", "", &[]),
+        windowed("sum", "@hourly", "24h", CATCH_UP, &["load"]),
+    ]);
+    let mut history = History::default();
+    ran(&mut history, &jobs, 1);
+    ran(&mut history, &jobs, 4);
+    assert_eq!(states(&history, "sum"), "sssss");
+}
+
+#[test]
+fn nothing_succeeds_before_the_start_of_its_upstream() {
+    let mut jobs = Jobs::from([
+        windowed("load", "@daily", "24h", CATCH_UP, &[]),
+        windowed("sum", "@daily", "24h", CATCH_UP, &["load"]),
+    ]);
+    jobs.get_mut("load").unwrap().spec.job.schedule.start_date = hour(48).date();
+    let mut history = History::default();
+    assert!(ran(&mut history, &jobs, 24).is_empty());
+    ran(&mut history, &jobs, 48);
+    assert_eq!(states(&history, "sum"), "uus");
+}
+
+#[test]
+fn a_failed_day_holds_back_each_week_that_has_it() {
+    let jobs = Jobs::from([
+        windowed("load", "0 1 * * *", "24h", CATCH_UP, &[]),
+        windowed("week", "0 2 * * *", "168h", CATCH_UP, &["load"]),
+        windowed("day", "0 2 * * *", "24h", CATCH_UP, &["load"]),
+    ]);
+    let mut history = History::default();
+    settle(&mut history, &jobs, hour(9 * 24 + 2), |run| run.id == "load.20210526T010000Z");
+    assert_eq!(states(&history, "week"), "suuuuuuuss");
+    assert_eq!(states(&history, "day"), "sussssssss");
+}
+
+#[test]
+fn a_paused_job_runs_only_on_demand_and_that_stands_for_no_slot() {
+    let jobs = Jobs::from([
+        windowed("load", "@daily", "24h", CATCH_UP, &[]),
+        windowed("sum", "@daily", "24h", CATCH_UP, &["load"]),
+    ]);
+    let mut history = History::default();
+    history.paused.insert("load".to_owned());
+    history.insert(Run::on_demand("load", hour(24)));
+    assert_eq!(ids(&settle(&mut history, &jobs, hour(24), |_| true)), ["load.20210526T000000Z.manual"]);
+    let reason = "waits for a run of load, which is paused".to_owned();
+    assert_eq!(history.decide(history.waiting().next().unwrap(), &jobs, hour(24)), Decision::Wait(reason));
+    history.paused.clear();
+    assert_eq!(ran(&mut history, &jobs, 48), [0, 0, 24, 24, 48, 48]);
+}
+
+#[test]
+fn jobs_take_turns_within_their_limits_and_that_of_the_project() {
+    for (limit, expected) in [(0, "many one many many"), (3, "many one many"), (1, "many")] {
+        let mut jobs = Jobs::from([
+            windowed("many", "@hourly", "1h", "behavior: {catch_up: true, concurrency: 3}", &[]),
+            windowed("one", "0 5-9 * * *", "1h", CATCH_UP, &[]),
+        ]);
+        jobs.values_mut().for_each(|job| job.spec.project_concurrency = std::num::NonZeroU16::new(limit));
+        let mut history = History::default();
+        record_due(&mut history, &jobs, hour(9));
+        let mut started = Vec::new();
+        while let Some((run, _)) = history.next(&jobs, hour(9), true) {
+            started.push(run.job.clone());
+            history.insert(Run { state: State::Running, ..run.clone() });
+        }
+        assert_eq!(started.join(" "), expected);
+    }
+}

@@ -1,0 +1,279 @@
+//! Whether a job upstream has done all that a run needs.
+
+use std::collections::BTreeSet;
+
+use gossamer_jobs::job::Spec;
+use time::{Duration, OffsetDateTime};
+
+use super::slots::{has_own_window, is_of_other_interval, latest, successor};
+use super::{Decision, History, Jobs, KEPT_MIN, NO_RUNS, Series, replay_command, written};
+use crate::record::{Before, Run, State, Window};
+
+/// A run, and one of the jobs that it depends on.
+struct Dependency<'a> {
+    run: &'a Run,
+    spec: &'a Spec,
+    name: &'a str,
+    /// Unknown for a job of another project.
+    upstream: Option<&'a Spec>,
+    series: &'a Series,
+    /// False for an upstream that will record no further slot.
+    has_more_slots: bool,
+    is_paused: bool,
+    now: OffsetDateTime,
+}
+
+/// The times after one and up to another.
+#[derive(Clone, Copy)]
+struct Times {
+    after: OffsetDateTime,
+    until: OffsetDateTime,
+}
+
+impl History {
+    /// Why the jobs upstream keep a run from starting.
+    pub(super) fn obstacle(&self, run: &Run, jobs: &Jobs, now: OffsetDateTime) -> Option<Decision> {
+        let job = jobs.get(&run.job)?;
+        worst(job.upstream.iter().filter_map(|name| {
+            let upstream = jobs.get(name).map(|job| &job.spec);
+            let series = if upstream.is_some() { self.jobs.get(name) } else { self.foreign.get(name) };
+            // The type `extra` may name something that no project has.
+            let has_no_runs =
+                upstream.is_none() && series.is_some_and(|runs| runs.range(..).next().is_none());
+            if has_no_runs && gossamer_jobs::dependencies::is_extra(&job.spec, name) {
+                return None;
+            }
+            let dependency = Dependency {
+                run,
+                spec: &job.spec,
+                name,
+                upstream,
+                series: series.unwrap_or(&NO_RUNS),
+                has_more_slots: upstream.is_none_or(|spec| self.next_slot(spec, now).is_some()),
+                is_paused: self.paused.contains(name),
+                now,
+            };
+            dependency.obstacle()
+        }))
+    }
+
+    /// The runs that did not start because of one of the `changed` jobs, and would not be refused now.
+    pub(crate) fn unblocked(&self, jobs: &Jobs, changed: &BTreeSet<String>, now: OffsetDateTime) -> Vec<Run> {
+        let downstream = jobs.iter().filter(|(_, job)| !job.upstream.is_disjoint(changed));
+        downstream
+            .flat_map(|(name, _)| self.of_job(name))
+            .filter(|run| run.state == State::UpstreamFailed)
+            .filter(|run| !matches!(self.obstacle(run, jobs, now), Some(Decision::End(..))))
+            .map(|run| run.replayed(now))
+            .collect()
+    }
+}
+
+impl Dependency<'_> {
+    fn obstacle(&self) -> Option<Decision> {
+        if self.run.push.is_some() {
+            if let Some(same) = self.series.get(self.run.key()) {
+                return unsuccessful(same);
+            }
+            if self.awaits_same_push() {
+                return Some(self.wait());
+            }
+        }
+        let last = self.runs_until(self.run.key()).next();
+        let needed = self.needed();
+        let runs = needed.iter().flat_map(|times| {
+            self.runs_until((times.until, 0)).take_while(|run| run.scheduled_at > times.after)
+        });
+        let unsuccessful = runs.chain(last).filter_map(unsuccessful);
+        let gaps = needed.iter().filter_map(|times| self.gaps(*times));
+        worst(unsuccessful.chain(gaps).chain(self.unrecorded()).chain(self.later_writer()))
+            .or_else(|| last.is_none().then(|| self.without_earlier_run()).flatten())
+    }
+
+    /// The newest first.
+    fn runs_until(&self, key: crate::record::Key) -> impl Iterator<Item = &Run> {
+        self.series.range(..=key).rev().filter(|run| run.is_slot() || run.push.is_some())
+    }
+
+    /// Whether the upstream follows such pushes too, and has not come to this one.
+    fn awaits_same_push(&self) -> bool {
+        let Some(push) = self.run.push.as_ref().filter(|_| self.run.replays == 0) else { return false };
+        let mut pushes = self.series.range(..).rev().filter_map(|run| run.push.as_ref());
+        let is_behind = pushes.clone().next().is_none_or(|newest| newest.sequence < push.sequence);
+        is_behind
+            && match self.upstream {
+                Some(spec) => super::starts(push, spec),
+                None => pushes
+                    .any(|other| other.repository == push.repository && other.media_type == push.media_type),
+            }
+    }
+
+    /// The times of the upstream's runs that a run needs besides the last: since its own previous slot, and those that
+    /// have written its window.
+    fn needed(&self) -> Vec<Times> {
+        let until = self.run.scheduled_at;
+        let just_before = until - Duration::SECOND;
+        let previous = self.run.is_slot().then(|| latest(self.spec, just_before)).flatten();
+        let mut needed = vec![Times { after: previous.unwrap_or(just_before), until }];
+        // Jobs that run many times a day mostly keep the default window of one day, and do not use it.
+        let is_used = |window: &Window| {
+            window.end - window.start > Duration::hours(25) || has_own_window(self.spec, until)
+        };
+        if let Some(window) = self.window().filter(|window| self.run.push.is_none() && is_used(window)) {
+            let lag = self.lag().unwrap_or(until - window.end).max(Duration::ZERO);
+            let after = window.start.saturating_add(lag);
+            let until = window.end.saturating_add(lag).min(until);
+            needed.extend((after < until).then_some(Times { after, until }));
+        }
+        needed
+    }
+
+    fn window(&self) -> Option<Window> {
+        Window::of(self.spec, self.run.scheduled_at)
+    }
+
+    fn window_of(&self, run: &Run) -> Option<Window> {
+        run.window.or_else(|| Window::of(self.upstream?, run.scheduled_at))
+    }
+
+    /// How long after the end of a window the upstream runs it.
+    fn lag(&self) -> Option<Duration> {
+        let time = self.run.scheduled_at;
+        let nearest = self.series.slots(..=time).next_back().or_else(|| self.series.slots(..).next())?;
+        Some(nearest.scheduled_at - self.window_of(nearest)?.end)
+    }
+
+    /// The upstream's runs of later slots. Those that a wrong clock has recorded say nothing about the slots before them.
+    fn slots_after(&self, time: OffsetDateTime) -> impl Iterator<Item = &Run> {
+        self.series.slots_after(time).take_while(|run| run.scheduled_at <= self.now)
+    }
+
+    /// Looks for slots that the upstream has skipped.
+    fn gaps(&self, times: Times) -> Option<Decision> {
+        let mut previous = self.series.slots(..=times.after).next_back();
+        let mut found = Vec::new();
+        for next in self.slots_after(times.after) {
+            found.extend(self.gap(previous, next, times));
+            previous = Some(next);
+            if next.scheduled_at >= times.until {
+                break;
+            }
+        }
+        worst(found.into_iter())
+    }
+
+    fn gap(&self, previous: Option<&Run>, next: &Run, times: Times) -> Option<Decision> {
+        let Before::Missed(last) = next.scheduling.before else { return None };
+        let first = match previous {
+            Some(previous) => Some(first_missed(previous, last)?),
+            None => None,
+        };
+        // A run needs the upstream's last slot however long ago that was.
+        let lacks_last_slot =
+            next.scheduled_at > self.run.scheduled_at && times.until == self.run.scheduled_at;
+        if first.is_some_and(|first| first > times.until) || (last <= times.after && !lacks_last_slot) {
+            return None;
+        }
+        if self.makes_up_for_gap(previous, next) {
+            return unsuccessful(next);
+        }
+        let to = (next.scheduled_at - Duration::SECOND).min(times.until);
+        let last_slot = self.upstream.and_then(|spec| latest(spec, to)).unwrap_or(last);
+        let from = (times.after + Duration::SECOND).min(last_slot);
+        let from = previous.map_or(from, |previous| from.max(previous.scheduled_at + Duration::SECOND));
+        Some(self.missing(from, to))
+    }
+
+    /// Whether the window of `next` reaches back over all that the run would have needed of the skipped slots.
+    fn makes_up_for_gap(&self, previous: Option<&Run>, next: &Run) -> bool {
+        let covered = previous.filter(|run| run.state == State::Success).and_then(|run| self.window_of(run));
+        let needed_from = covered.map(|window| window.end).max(self.window().map(|window| window.start));
+        self.window_of(next).zip(needed_from).is_some_and(|(window, from)| window.start <= from)
+    }
+
+    /// Looks for a slot that is due and follows the upstream's last record.
+    fn unrecorded(&self) -> Option<Decision> {
+        let time = self.run.scheduled_at;
+        if self.slots_after(time).next().is_some() {
+            return None;
+        }
+        let last = self.series.slots(..=time).next_back();
+        let next = match self.upstream {
+            Some(spec) => successor(spec, last),
+            None => last?.next_slot,
+        };
+        let next = next.filter(|next| *next <= time)?;
+        Some(if self.has_more_slots { self.wait() } else { self.missing(next, time) })
+    }
+
+    /// An edit of both schedules can put the upstream's run of a window after the run that reads it.
+    fn later_writer(&self) -> Option<Decision> {
+        let own = self.window().filter(|_| self.run.is_slot())?;
+        let last = self.series.slots(..=self.run.scheduled_at).next_back();
+        let written =
+            last.and_then(|run| self.window_of(run)).map_or(own.start, |window| window.end.max(own.start));
+        let adds = |window: Window| written < window.end && window.end <= own.end;
+        if let Some(next) = self.series.slots_after(self.run.scheduled_at).next() {
+            return adds(self.window_of(next)?).then(|| unsuccessful(next))?;
+        }
+        let upstream =
+            self.upstream.filter(|_| self.has_more_slots && is_of_other_interval(self.spec, self.run))?;
+        adds(Window::of(upstream, successor(upstream, last)?)?).then(|| self.wait())
+    }
+
+    fn without_earlier_run(&self) -> Option<Decision> {
+        let ends_within_window =
+            |run| self.window_of(run).zip(self.window()).is_some_and(|(window, own)| window.end <= own.end);
+        match self.series.slots(..).next() {
+            Some(first) if first.scheduling.before == Before::Run && self.series.len() >= KEPT_MIN => {
+                return None;
+            }
+            Some(first) if ends_within_window(first) || self.makes_up_for_gap(None, first) => {
+                return unsuccessful(first);
+            }
+            None if self.has_more_slots && self.series.range(..).all(|run| run.push.is_none()) => {
+                return Some(self.wait());
+            }
+            Some(_) | None => {}
+        }
+        let reason = format!("{} had never run by {}", self.name, written(self.run.scheduled_at));
+        Some(Decision::End(State::UpstreamFailed, reason))
+    }
+
+    fn wait(&self) -> Decision {
+        let paused = if self.is_paused { ", which is paused" } else { "" };
+        Decision::Wait(format!("waits for a run of {}{paused}", self.name))
+    }
+
+    fn missing(&self, from: OffsetDateTime, to: OffsetDateTime) -> Decision {
+        let command = replay_command(self.name, from, to);
+        let reason =
+            format!("{} has skipped slots, as it does without catch_up; {command} runs them", self.name);
+        Decision::End(State::UpstreamFailed, reason)
+    }
+}
+
+/// The first slot between a run and the slot `last` that has no run. None if replays have closed that gap.
+fn first_missed(previous: &Run, last: OffsetDateTime) -> Option<OffsetDateTime> {
+    if previous.scheduled_at >= last {
+        return None;
+    }
+    let next = previous.next_slot.filter(|next| *next <= last);
+    // After an edit, `next_slot` and `last` are of different schedules. The later one counts, which is that of a replay.
+    next.or(previous.scheduling.interval.is_some().then_some(last))
+}
+
+fn unsuccessful(run: &Run) -> Option<Decision> {
+    match run.state {
+        State::Success => None,
+        State::Waiting | State::Running => Some(Decision::Wait(format!("waits for {}", run.id))),
+        State::Failed | State::UpstreamFailed | State::Cancelled => {
+            Some(Decision::End(State::UpstreamFailed, format!("{} has not succeeded", run.id)))
+        }
+    }
+}
+
+/// An end, before a reason to wait.
+fn worst(obstacles: impl Iterator<Item = Decision>) -> Option<Decision> {
+    obstacles.min_by_key(|decision| matches!(decision, Decision::Wait(_)))
+}

@@ -1,0 +1,127 @@
+//! Records the slots that are due, and starts the runs whose turn it is.
+
+use time::OffsetDateTime;
+use tokio::time::Instant;
+
+use super::rights::Permission;
+use super::{View, Worker};
+use crate::history::{Decision, Jobs};
+use crate::permits::Permit;
+use crate::record::{Run, State, Window};
+use crate::store::Error;
+
+/// Runs that end faster than they start must not keep commands and schedules waiting.
+const STARTS_MAX: usize = 32;
+
+impl Worker {
+    pub(super) async fn record_due(&mut self) -> Result<(), Error> {
+        let Some(deployment) = self.deployment() else { return Ok(()) };
+        let now = OffsetDateTime::now_utc();
+        self.record_backfills(&deployment.jobs, now).await?;
+        for job in deployment.jobs.values() {
+            loop {
+                let Some(run) = self.project.view.borrow().history.due(&job.spec, now) else { break };
+                self.record(run, None).await?;
+            }
+        }
+        let released = self.project.view.borrow().history.waited_enough(&deployment.jobs, now);
+        for run in released {
+            self.record(run, None).await?;
+        }
+        Ok(())
+    }
+
+    async fn record_backfills(&mut self, jobs: &Jobs, now: OffsetDateTime) -> Result<(), Error> {
+        let backfills = self.project.view.borrow().saved.backfills.clone();
+        if backfills.is_empty() {
+            return Ok(());
+        }
+        let missing = |(job, until): (String, i64)| {
+            let until = OffsetDateTime::from_unix_timestamp(until).ok()?;
+            self.project.view.borrow().history.backfill(&jobs.get(&job)?.spec, until, now)
+        };
+        let runs = backfills.into_iter().filter_map(missing).flatten().collect();
+        self.change(runs, now).await?;
+        self.save(|saved| saved.backfills.clear()).await
+    }
+
+    /// Returns whether more may be ready.
+    pub(super) async fn start_ready(&mut self) -> Result<bool, Error> {
+        let Some(deployment) = self.deployment() else { return Ok(false) };
+        let jobs = &deployment.jobs;
+        for _ in 0..STARTS_MAX {
+            // A crash would repeat all that have ended and are not recorded.
+            while let Some(ended) = self.executions.try_join_next() {
+                self.record_end(ended.map_err(std::io::Error::other)?).await?;
+            }
+            let now = OffsetDateTime::now_utc();
+            let Some((mut run, decision)) = self.next(jobs, now) else {
+                self.share.pass(!jobs.is_empty());
+                return Ok(false);
+            };
+            if let Decision::End(state, reason) = decision {
+                self.record(run.ended(state, Some(reason), now), None).await?;
+                continue;
+            }
+            let Some(permit) = self.permit(&run, jobs) else { return Ok(false) };
+            match self.permission(&run).await? {
+                Permission::Granted => {}
+                // Only an attempt can stop a step that goes on at a provider.
+                Permission::Refused(_) if run.is_submitted() => run.is_cancelling = true,
+                Permission::Refused(reason) => {
+                    self.record(run.ended(State::Cancelled, Some(reason), now), None).await?;
+                    continue;
+                }
+                Permission::Undecided => continue,
+            }
+            if !run.is_interrupted() {
+                run.window = jobs.get(&run.job).and_then(|job| Window::of(&job.spec, run.scheduled_at));
+            }
+            self.begin(run, &deployment, permit).await?;
+        }
+        Ok(true)
+    }
+
+    fn next(&self, jobs: &Jobs, now: OffsetDateTime) -> Option<(Run, Decision)> {
+        let view = self.project.view.borrow();
+        let (run, decision) = view.history.next(jobs, now, self.pushes_wait_until <= Instant::now())?;
+        Some((run.clone(), decision))
+    }
+
+    fn permit(&mut self, run: &Run, jobs: &Jobs) -> Option<Permit> {
+        if run.is_interrupted() && self.host.provider.is_some() {
+            return Some(self.share.take());
+        }
+        let leaves_room = self.project.view.borrow().history.must_leave_room(run, jobs);
+        self.share.ask(leaves_room)
+    }
+}
+
+impl View {
+    pub(crate) fn is_paused(&self, job: &str) -> bool {
+        self.history.paused.contains(job)
+    }
+
+    /// Why a run has not started.
+    pub(crate) fn waits_for(&self, run: &Run, now: OffsetDateTime) -> Option<String> {
+        if run.state != State::Waiting {
+            return None;
+        }
+        let Some(deployment) = &self.deployment else { return self.problem.clone() };
+        match self.history.decide(run, &deployment.jobs, now) {
+            Decision::Wait(reason) | Decision::End(_, reason) => Some(reason),
+            Decision::Start => run.push.as_ref().and(self.deployer_problem()).or_else(|| {
+                let running = self.history.running().count();
+                Some(format!(
+                    "waits for its share of GOSSAMER_JOBS_PARALLEL; its project has {running} going on"
+                ))
+            }),
+        }
+    }
+
+    /// What keeps jobs from running until somebody acts.
+    pub(crate) fn schedule_problem(&self, now: OffsetDateTime) -> Option<String> {
+        let jobs = &self.deployment.as_ref()?.jobs;
+        self.history.loop_problem(jobs).or_else(|| self.history.clock_problem(jobs, now))
+    }
+}
