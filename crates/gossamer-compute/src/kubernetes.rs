@@ -13,6 +13,7 @@ use futures::StreamExt as _;
 use gossamer_drivers::Manifest;
 use k8s_openapi::api::batch::v1::{CronJob, Job};
 use k8s_openapi::api::core::v1::{Event, Pod};
+use k8s_openapi::jiff::Timestamp;
 use kube::api::{ListParams, Patch, PatchParams, PostParams, WatchParams};
 use kube::{Api, Client, Config, ResourceExt as _};
 use serde_json::json;
@@ -74,9 +75,34 @@ impl Kubernetes {
             Some(pod) => format!("involvedObject.uid={},type=Warning", pod.uid()?),
             None => format!("involvedObject.uid={},reason=FailedCreate", job.uid()?),
         };
-        let events = answer(self.events.list(&ListParams::default().fields(&fields))).await.ok()?.items;
-        let last = events.into_iter().max_by_key(|event| event.last_timestamp.clone())?;
+        let last = self.last_event(&fields).await.ok()??;
         status::explanation(last.reason.as_deref(), last.message.as_deref())
+    }
+
+    /// Whether the pod that counts as a success was stopped. Such a pod is soon gone, and only events tell of it.
+    async fn was_interrupted(&self, job: &Job, pods: &[Pod]) -> Result<bool, Error> {
+        if let Some(pod) = status::succeeded(pods) {
+            return Ok(status::was_stopped(pod));
+        }
+        if job.status.as_ref().and_then(|status| status.succeeded).unwrap_or(0) == 0 {
+            return Ok(false);
+        }
+        let creation =
+            format!("involvedObject.uid={},reason=SuccessfulCreate", job.uid().unwrap_or_default());
+        let message = self.last_event(&creation).await?.and_then(|event| event.message).unwrap_or_default();
+        let Some((_, pod)) = message.split_once("Created pod: ") else { return Ok(false) };
+        let kill = format!(
+            "involvedObject.name={pod},involvedObject.fieldPath=spec.containers{{main}},reason=Killing"
+        );
+        Ok(self.last_event(&kill).await?.is_some())
+    }
+
+    /// None also if the user may not list events.
+    async fn last_event(&self, fields: &str) -> Result<Option<Event>, Error> {
+        match answer(self.events.list(&ListParams::default().fields(fields))).await {
+            Err(Error::Denied(_)) => Ok(None),
+            events => Ok(events?.items.into_iter().max_by_key(|event| event.last_timestamp.clone())),
+        }
     }
 
     fn new_job(&self, run: &str, manifest: &Manifest, parameters: &Parameters) -> Result<Job, Error> {
@@ -145,9 +171,16 @@ impl Provider for Kubernetes {
     }
 
     async fn status(&self, run: &str) -> Result<Status, Error> {
-        let job = self.job(run).await?;
+        let mut job = self.job(run).await?;
         let pods = self.pods(&job).await?;
-        let mut status = status::of(&job, &pods);
+        if !status::has_annotation(&job, status::INTERRUPTED) && self.was_interrupted(&job, &pods).await? {
+            job.annotations_mut().insert(status::INTERRUPTED.to_owned(), "true".to_owned());
+            let patch =
+                Patch::Merge(json!({ "metadata": { "annotations": { status::INTERRUPTED: "true" } } }));
+            // Only later readers need it, and this user may lack the right.
+            drop(answer(self.jobs.patch(run, &PatchParams::default(), &patch)).await);
+        }
+        let mut status = status::of(&job, &pods, Timestamp::now());
         if status.state == State::Pending {
             status.reason = self.obstacle(&job, &pods).await.or(status.reason);
         }
@@ -160,7 +193,7 @@ impl Provider for Kubernetes {
     }
 
     async fn cancel(&self, run: &str) -> Result<(), Error> {
-        if !status::of(&self.job(run).await?, &[]).state.has_ended() {
+        if !status::of(&self.job(run).await?, &[], Timestamp::now()).state.has_ended() {
             // Unlike a deletion or a suspension, a deadline leaves a Job that has ended.
             let patch = json!({
                 "metadata": { "annotations": { status::CANCELLED: "true" } }, "spec": { "activeDeadlineSeconds": 1 },

@@ -10,18 +10,20 @@ mod status;
 #[cfg(test)]
 mod tests;
 
+use std::collections::HashMap;
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use async_trait::async_trait;
 use gossamer_drivers::Manifest;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, OwnedMutexGuard};
 use tokio::time::sleep;
 
 use self::api::Api;
 use self::objects::{Allocation, Job, Run};
 use self::start::Parent;
 use crate::error::optional;
-use crate::{Cursor, Error, Parameters, Provider, Registration, Sink, Status, http, manifest};
+use crate::{Cursor, Error, Parameters, Provider, Registration, Sink, State, Status, http, manifest};
 
 /// A node buffers a task's output for 100 ms, and does not wait for that before it reports the task's end.
 const LOG_FLUSH: Duration = Duration::from_millis(250);
@@ -29,12 +31,20 @@ const LOG_FLUSH: Duration = Duration::from_millis(250);
 pub(crate) struct Nomad {
     api: Api,
     /// Keeps the steps of this process from overwriting each other's parent job before it is dispatched.
-    dispatching: Mutex<()>,
+    dispatching: Mutex<HashMap<String, Arc<Mutex<()>>>>,
 }
 
 impl Nomad {
     pub(crate) fn from_env() -> Result<Self, Error> {
         Ok(Self { api: Api::from_env()?, dispatching: Mutex::default() })
+    }
+
+    async fn lock_parent(&self, name: &str) -> OwnedMutexGuard<()> {
+        let mut locks = self.dispatching.lock().await;
+        locks.retain(|_, lock| Arc::strong_count(lock) > 1);
+        let lock = Arc::clone(locks.entry(name.to_owned()).or_default());
+        drop(locks);
+        lock.lock_owned().await
     }
 
     /// Refuses any other job, so that a mistyped name cancels no service.
@@ -85,7 +95,7 @@ impl Provider for Nomad {
         start::check_secrets(&self.api, &definition.secrets).await?;
         // ACLs grant variables by a job's ID, and only a dispatch counts as its parent.
         if !definition.secrets.is_empty() {
-            let _turn = self.dispatching.lock().await;
+            let _turn = self.lock_parent(name).await;
             let parent = Parent::of_step(name, definition.job.clone());
             let started = parent.dispatch(&self.api, Parameters::new(), &id).await;
             // A failure here is not the step's, and the next `register` or `run` mends it.
@@ -111,6 +121,10 @@ impl Provider for Nomad {
         }
         match self.api.stop(run).await {
             Ok(()) => Ok(status::of(&self.run(run).await?)),
+            // That stop was only a precaution.
+            Err(Error::Denied(_)) if status.state == State::Succeeded && found.allocations.len() == 1 => {
+                Ok(status)
+            }
             Err(Error::Denied(_)) => {
                 let advice = "its job may go on, since this token cannot stop it".to_owned();
                 status.reason =

@@ -143,6 +143,12 @@ impl Secrets {
         self.entries.values().any(|entry| entry.projects.is_some())
     }
 
+    /// The names of all entries, as they are written.
+    #[doc(hidden)]
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.entries.keys().map(String::as_str)
+    }
+
     /// The names without `projects`.
     pub fn unbound(&self) -> impl Iterator<Item = &str> {
         self.entries.iter().filter(|(_, entry)| entry.projects.is_none()).map(|(name, _)| name.as_str())

@@ -1,6 +1,7 @@
 //! What is recorded of a run's steps, so that any owner can continue it.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use gossamer_drivers::Exit;
 use gossamer_jobs::plan::{Next, Outcome, Plan};
@@ -53,6 +54,22 @@ pub(crate) struct Progress {
     pub(crate) resumptions: u32,
     /// Whether the last attempt has stored all its output.
     pub(crate) is_log_whole: bool,
+    /// When a version that recorded no steps began it. None once the provider has been asked for them.
+    #[serde(with = "time::serde::rfc3339::option", skip_serializing_if = "Option::is_none")]
+    pub(crate) unrecorded_since: Option<OffsetDateTime>,
+    /// The first steps of the plan, as far as that version has come.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) adopted: Vec<Adopted>,
+}
+
+/// A step that must not be started, as a version that recorded no steps may have done so.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Adopted {
+    Found(Submitted),
+    /// The provider has forgotten it, but has a step that needs its success.
+    Succeeded,
+    Unknown,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -65,6 +82,9 @@ pub(crate) struct Submitted {
     pub(crate) at: OffsetDateTime,
     /// The provider's name for it, once that has answered.
     pub(crate) run: Option<String>,
+    /// Its `execution_timeout`, if the provider was not told of that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) timeout: Option<Duration>,
 }
 
 impl FinishedStep {
@@ -105,6 +125,31 @@ pub(crate) fn reports(finished: &[FinishedStep], plan: &Plan) -> Option<Vec<Step
         (FinishedStep::of(&report) == *known).then_some(report)
     };
     finished.iter().map(report).collect()
+}
+
+/// `found` has what the provider knows of each step of `plan`. The result ends with the last that it knows.
+pub(crate) fn adopted(found: &[Option<Submitted>], plan: &Plan) -> Vec<Adopted> {
+    let count = found.iter().rposition(Option::is_some).map_or(0, |last| last + 1);
+    let adopt = |(position, step): (usize, &Option<Submitted>)| match step {
+        Some(step) => Adopted::Found(step.clone()),
+        None if is_needed(position, found, plan) => Adopted::Succeeded,
+        None => Adopted::Unknown,
+    };
+    found.iter().take(count).enumerate().map(adopt).collect()
+}
+
+/// Whether a step that was found would have been skipped after a failure at this position.
+fn is_needed(position: usize, found: &[Option<Submitted>], plan: &Plan) -> bool {
+    let mut outcomes = vec![Outcome::Succeeded; position];
+    outcomes.push(Outcome::Failed);
+    for later in found.iter().skip(position + 1) {
+        outcomes.push(match plan.next(&outcomes) {
+            Next::Skip(..) if later.is_some() => return true,
+            Next::Skip(_, why) => Outcome::Skipped(why),
+            Next::Run(_) | Next::End => Outcome::Succeeded,
+        });
+    }
+    false
 }
 
 pub(crate) fn shortened(reason: &str) -> String {

@@ -1,5 +1,7 @@
 //! The steps of one run at a compute provider, which forgets a step some time after its end.
 
+mod bindings;
+
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -9,15 +11,19 @@ use futures::future::BoxFuture;
 use gossamer_compute::{Error, Kind, Provider, State, Status, Stream};
 use gossamer_drivers::manifest::Credential;
 use gossamer_drivers::{Ended, Exit, Manifest, Secret, Secrets};
+use gossamer_jobs::check;
 use gossamer_jobs::mask::Mask;
-use gossamer_jobs::run::Remote;
+use gossamer_jobs::plan::Plan;
+use gossamer_jobs::plugin::Phase;
+use gossamer_jobs::run::{Remote, Run};
 use gossamer_sdk::Chain;
 use time::OffsetDateTime;
-use tokio::time::{Instant, sleep};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout};
 use tracing::warn;
 
 use crate::attempt::{Attempt, STOPPED};
-use crate::progress::{Submitted, shortened};
+use crate::progress::{self, Adopted, Submitted, shortened};
 
 /// Providers keep an ended step for hours. So one that is unknown this soon after it was submitted has never arrived.
 const REMEMBERED_FOR: Duration = Duration::from_secs(15 * 60);
@@ -27,6 +33,9 @@ const LAST_WORDS_MAX: Duration = Duration::from_secs(90);
 
 /// How often a step ran and how it ended, or why that is not known.
 pub(crate) type StepResult = Result<(u32, Exit), String>;
+
+/// The number of the provider's attempt at a step, while one runs.
+type Running = watch::Sender<Option<u64>>;
 
 pub(crate) struct Steps<'a> {
     pub(crate) kind: Kind,
@@ -56,6 +65,61 @@ impl Remote for Steps<'_> {
 }
 
 impl Steps<'_> {
+    /// Looks for all steps of a run whose steps were not recorded: the first may be forgotten while a later one goes on.
+    pub(crate) async fn adopt(&self, run: &Run<'_>, plan: &Plan) -> Result<(), String> {
+        let Some(since) = self.attempt.state().progress.unrecorded_since else { return Ok(()) };
+        let names = check::secrets(run.runtime.spec(), run.runtime.plugins()).await;
+        self.attempt.state().progress.secrets.extend(names);
+        let mask = self.until_shutdown(self.mask()).await?;
+        let mut found = Vec::new();
+        for (position, step) in plan.steps().iter().enumerate() {
+            let (_, manifest) = run.manifest(step).await.map_err(|error| Chain(&error).to_string())?;
+            let name = self.until_shutdown(self.find(&manifest, &self.key_at(position), &mask)).await?;
+            let timeout = manifest.execution_timeout.filter(|_| self.kind == Kind::Nomad);
+            found.push(name.map(|name| Submitted {
+                run: Some(name),
+                at: since,
+                timeout,
+                ..self.intent(&manifest)
+            }));
+        }
+        let mut adopted = progress::adopted(&found, plan);
+        if adopted.is_empty() && !is_remembered(since) {
+            let ordinary = plan.steps().iter().take_while(|step| step.phase != Some(Phase::Fail));
+            adopted.extend(ordinary.map(|_| Adopted::Unknown));
+        }
+        let mut state = self.attempt.state();
+        state.progress.adopted = adopted;
+        state.progress.unrecorded_since = None;
+        Ok(())
+    }
+
+    /// The result of the current step, if it is adopted and forgotten. One that was found becomes the submitted step.
+    pub(crate) fn continue_adopted(&self) -> Option<StepResult> {
+        let mut state = self.attempt.state();
+        match state.progress.adopted.get(state.steps.len())?.clone() {
+            Adopted::Found(submitted) => {
+                state.progress.submitted = Some(submitted);
+                None
+            }
+            Adopted::Succeeded => {
+                self.attempt
+                    .live
+                    .log
+                    .note(&format!("the output of a step is missing: {} has forgotten it", self.kind));
+                Some(Ok((1, Exit { ended: Ended::Code(0), oom_killed: false, timed_out: false })))
+            }
+            Adopted::Unknown => Some(Err(self.in_doubt())),
+        }
+    }
+
+    fn in_doubt(&self) -> String {
+        format!(
+            "{} has forgotten it or never got it, so its result is unknown; replay the run if that is safe",
+            self.kind
+        )
+    }
+
     /// Follows the step that an earlier attempt has started, if there is one.
     pub(crate) async fn resume(&self) -> Option<StepResult> {
         self.attempt.state().progress.submitted.as_ref()?;
@@ -75,16 +139,28 @@ impl Steps<'_> {
 
     /// With this key, the provider starts the current step only once, as long as it remembers it.
     fn step_key(&self) -> String {
-        format!("{}/{}", self.key, self.attempt.state().steps.len())
+        self.key_at(self.attempt.state().steps.len())
+    }
+
+    fn key_at(&self, position: usize) -> String {
+        format!("{}/{position}", self.key)
     }
 
     /// Records the intent first, as the answer may be lost.
     async fn start(&self, manifest: &Manifest, mask: &Mask) -> Result<String, String> {
         let abort = &self.attempt.signals.abort;
         // A step that has only waited for the provider to come back is never in doubt.
-        if let Some(run) = abort.run_until_cancelled(self.find(manifest, mask)).await.ok_or(STOPPED)?? {
+        if let Some(run) =
+            abort.run_until_cancelled(self.find(manifest, &self.step_key(), mask)).await.ok_or(STOPPED)??
+        {
             self.note_intent(manifest);
             return self.record_name(run).await;
+        }
+        if self.kind == Kind::Nomad {
+            for Credential { secret, .. } in &manifest.credentials {
+                bindings::check(self.secrets, manifest.name.as_str(), secret)
+                    .map_err(|error| error.to_string())?;
+            }
         }
         let mut recorded_at: Option<Instant> = None;
         while !abort.is_cancelled() {
@@ -106,12 +182,17 @@ impl Steps<'_> {
     }
 
     fn note_intent(&self, manifest: &Manifest) {
-        self.attempt.state().progress.submitted = Some(Submitted {
+        self.attempt.state().progress.submitted = Some(self.intent(manifest));
+    }
+
+    fn intent(&self, manifest: &Manifest) -> Submitted {
+        Submitted {
             provider: self.kind.to_string(),
             manifest: manifest.name.to_string(),
             at: OffsetDateTime::now_utc(),
             run: None,
-        });
+            timeout: None,
+        }
     }
 
     async fn record_name(&self, run: String) -> Result<String, String> {
@@ -129,22 +210,19 @@ impl Steps<'_> {
         }
         let manifest =
             Manifest::named(submitted.manifest.parse().map_err(|error| Chain(&error).to_string())?);
-        match self.find(&manifest, mask).await? {
+        match self.find(&manifest, &self.step_key(), mask).await? {
             Some(run) => self.record_name(run).await.map(Some),
-            None if (OffsetDateTime::now_utc() - submitted.at).unsigned_abs() < REMEMBERED_FOR => {
+            None if is_remembered(submitted.at) => {
                 self.attempt.state().progress.submitted = None;
                 Ok(None)
             }
-            None => Err(format!(
-                "{} has forgotten it or never got it, so its result is unknown; replay the run if that is safe",
-                self.kind
-            )),
+            None => Err(self.in_doubt()),
         }
     }
 
-    async fn find(&self, manifest: &Manifest, mask: &Mask) -> Result<Option<String>, String> {
+    async fn find(&self, manifest: &Manifest, key: &str, mask: &Mask) -> Result<Option<String>, String> {
         loop {
-            match self.provider.find(manifest, &self.step_key()).await {
+            match self.provider.find(manifest, key).await {
                 Err(error @ Error::Unavailable(_)) => self.pause(&error, mask).await,
                 found => return found.map_err(|error| format!("{}: {error}", self.kind)),
             }
@@ -153,8 +231,12 @@ impl Steps<'_> {
 
     /// Follows a step also while it is being cancelled, for its last words.
     async fn result_of(&self, run: &str, mask: &Mask) -> StepResult {
+        let limit = self.attempt.state().progress.submitted.as_ref().and_then(|submitted| submitted.timeout);
+        let running = watch::Sender::new(None);
+        let mut is_overdue = false;
         let cancel = async {
-            self.attempt.signals.abort.cancelled().await;
+            let overdue = until_overdue(limit, &running);
+            is_overdue = self.attempt.signals.abort.run_until_cancelled(overdue).await.is_some();
             loop {
                 match self.provider.cancel(run).await {
                     Ok(()) | Err(Error::NotFound(_)) => break,
@@ -170,7 +252,7 @@ impl Steps<'_> {
         let followed = tokio::select! {
             biased;
             reason = cancel => Err(reason),
-            followed = self.follow(run, mask) => followed,
+            followed = self.follow(run, mask, &running) => followed,
         };
         let note = |reason: &String| {
             self.attempt
@@ -178,11 +260,17 @@ impl Steps<'_> {
                 .log
                 .note(&mask.apply(&format!("the rest of the step's output is missing: {reason}")));
         };
-        exit(&followed.inspect_err(note)?)
+        let mut status = followed.inspect_err(note)?;
+        if is_overdue && status.state == State::Cancelled {
+            status.state = State::Failed;
+            status.exit_code = None;
+            status.timed_out = true;
+        }
+        exit(&status)
     }
 
     /// Only the provider knows the result, so no error ends this while it may still know the step.
-    async fn follow(&self, run: &str, mask: &Mask) -> Result<Status, String> {
+    async fn follow(&self, run: &str, mask: &Mask, running: &Running) -> Result<Status, String> {
         let log = &self.attempt.live.log;
         let mut has_output = false;
         loop {
@@ -203,6 +291,8 @@ impl Steps<'_> {
                 });
             };
             let report = |status: &Status| {
+                let number = (status.state == State::Running).then_some(status.attempts);
+                running.send_if_modified(|known| std::mem::replace(known, number) != number);
                 let pending = (status.state == State::Pending).then_some("the step has not started yet");
                 self.show_reason(status.reason.as_deref().or(pending), mask);
             };
@@ -251,6 +341,21 @@ impl Steps<'_> {
         known.push(self.password.clone());
         let built = tokio::task::spawn_blocking(move || Mask::default().with(&known));
         built.await.map_err(|error| error.to_string())
+    }
+}
+
+fn is_remembered(submitted_at: OffsetDateTime) -> bool {
+    (OffsetDateTime::now_utc() - submitted_at).unsigned_abs() < REMEMBERED_FOR
+}
+
+/// Returns once one attempt has been seen running for as long as `limit`.
+async fn until_overdue(limit: Option<Duration>, running: &Running) {
+    let mut running = running.subscribe();
+    loop {
+        let left = running.borrow_and_update().and(limit).unwrap_or(Duration::MAX);
+        if timeout(left, running.changed()).await.is_err() {
+            return;
+        }
     }
 }
 

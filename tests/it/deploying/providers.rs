@@ -125,6 +125,9 @@ fn nomad_keeps_versions_apart_and_limits_time(user: &User<'_>) {
         user.revision(&json!({ "name": name, "driver": "raw_exec", "command": command, attribute: value }));
         user.run("m run manifest.json --detach")
     };
+    user.site
+        .write("step.json", json!({ "name": "a", "command": ["a"], "config": { "step": {} } }).to_string());
+    user.is_refused("m register step.json || m run step.json --detach", "config: it is for a driver");
     let limited = detach("limited", "execution_timeout", json!(1));
     let blocked =
         detach("blocked", "credentials", json!([{ "name": "KEY", "value": "nomad/jobs/Report_1:API_KEY" }]));
@@ -213,7 +216,22 @@ fn kubernetes_admits_retries_and_cancels_the_job_of_a_manifest() {
     user.is_refused("m cancel other", "knows no run");
     site.write("other.json", json!({ "name": "other", "image_and_tag": "a:1" }).to_string());
     user.is_refused("m register other.json", "name: a CronJob has this name");
+    kubernetes_takes_no_stopped_pod_for_a_success(&user, result["run"].as_str().unwrap());
     deployed::on_kubernetes(&user);
+}
+
+/// As after a drain, the pod is gone, and only the kubelet's event tells that it was stopped.
+fn kubernetes_takes_no_stopped_pod_for_a_success(user: &User<'_>, run: &str) {
+    let pod = user.run("jq -r .metadata.name pod.json");
+    user.run(&format!("kubectl delete pod {pod}; m status {run} | grep succeeded"));
+    let container =
+        json!({ "kind": "Pod", "namespace": "shop", "name": pod, "fieldPath": "spec.containers{main}" });
+    let event = json!({
+        "apiVersion": "v1", "kind": "Event", "metadata": { "name": "kill" }, "reason": "Killing", "involvedObject": container,
+    });
+    user.run(&format!("echo '{event}' | kubectl create -f -"));
+    user.until(&format!("m status {run} | grep 'failed.*before its end'"));
+    user.run(&format!("kubectl delete event kill; m status {run} | grep 'failed.*before its end'"));
 }
 
 const AWS: &str = r#"export AWS_ENDPOINT_URL=http://127.0.0.1:5100 AWS_EC2_METADATA_DISABLED=true AWS_PROFILE=work

@@ -110,10 +110,7 @@ async fn read(
 /// An API server that does not answer is no reason to give up a stream that may still deliver.
 async fn may_run(api: &Api<Pod>, name: &str) -> bool {
     let Ok(pod) = answer(api.get_opt(name)).await else { return true };
-    // The time of a deletion is the end of its grace period.
-    let is_killed =
-        |pod: &Pod| pod.metadata.deletion_timestamp.as_ref().is_some_and(|time| time.0 < Timestamp::now());
-    pod.is_some_and(|pod| !status::has_ended(&pod) && !is_killed(&pod))
+    pod.is_some_and(|pod| !status::has_ended(&pod) && !status::is_killed(&pod, Timestamp::now()))
 }
 
 fn deliver(pieces: Vec<Piece>, sink: &mut Sink<'_>) {

@@ -106,7 +106,7 @@ pub(crate) fn of(manifest: &Manifest) -> Result<Definition, Error> {
 fn resources(manifest: &Manifest) -> Result<Value, Error> {
     let step = Step::without_mounts(manifest)?;
     // Nomad counts shares in MHz. A processor is taken to have 1000.
-    let shares = step.cpu_millis.lower();
+    let shares = step.cpu_millis.lower().map(|shares| shares.max(auxiliary::SHARES_MIN));
     let cores =
         manifest.compute_environment.vcpu.filter(|_| shares.is_none()).map(|vcpu| vcpu.millis() / 1000);
     // What is reserved is also the limit, so a mere request must not lower it. Nomad takes no less than 10.

@@ -36,13 +36,14 @@ struct Reader<'a, 'sink> {
     sink: &'a mut Sink<'sink>,
 }
 
-/// Fails if the log of the last allocation cannot be read. For an earlier one, the log says so.
+/// Fails if the log of the last allocation that has started cannot be read. For an earlier one, the log says so.
 pub(super) async fn read(
     api: &Api,
     allocations: &[Allocation],
     cursor: &mut Cursor,
     sink: &mut Sink<'_>,
 ) -> Result<(), Error> {
+    let last = allocations.iter().rposition(|allocation| allocation.main().has_started());
     for (position, allocation) in allocations.iter().enumerate() {
         let task = allocation.main();
         let mut reader = Reader { api, allocation, cursor: &mut *cursor, sink: &mut *sink };
@@ -56,7 +57,7 @@ pub(super) async fn read(
             );
         }
         let read = reader.read().await;
-        if position + 1 == allocations.len() {
+        if Some(position) == last {
             return read;
         }
         if let Err(error) = read {

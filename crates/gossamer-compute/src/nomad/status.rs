@@ -38,9 +38,11 @@ pub(super) fn of(run: &Run) -> Status {
     };
     // What a program answers to being stopped is not why it has failed.
     let exit = if state == State::Failed { task.own_exit() } else { task.last("Terminated") };
+    let begun =
+        allocations.iter().filter(|other| other.main().has_started() || std::ptr::eq(*other, allocation));
     Status {
         state,
-        attempts: allocations.iter().filter_map(|allocation| allocation.task(TASK)).map(Task::attempts).sum(),
+        attempts: begun.filter_map(|allocation| allocation.task(TASK)).map(Task::attempts).sum(),
         exit_code: exit.map(|event| event.exit_code),
         reason,
         timed_out: exceeded.is_some(),
@@ -50,8 +52,13 @@ pub(super) fn of(run: &Run) -> Status {
 /// Whether the job has to be stopped: Nomad might repeat a run that has ended, or would let it go on for too long.
 pub(super) fn must_stop(run: &Run) -> bool {
     let Some(allocation) = decisive(&run.allocations).filter(|_| !run.job.stop) else { return false };
-    if allocation.has_ended() {
-        allocation.disruption().is_some()
+    let is_replaced = run.allocations.last().is_some_and(|last| !std::ptr::eq(last, allocation));
+    if is_replaced {
+        true
+    } else if allocation.has_ended() {
+        // Until its auxiliary tasks have ended too, a drain would replace it.
+        let is_replaceable = allocation.main().has_succeeded() && allocation.client_status != "complete";
+        is_replaceable || allocation.disruption().is_some()
     } else if allocation.is_unreachable() {
         run.now.saturating_sub(allocation.modify_time) >= LOST_AFTER
     } else {
@@ -61,9 +68,13 @@ pub(super) fn must_stop(run: &Run) -> bool {
     }
 }
 
-/// A success stands, whatever Nomad places after it.
+/// A success stands, whatever Nomad places after it, and so does the disruption of a program that had started.
 fn decisive(allocations: &[Allocation]) -> Option<&Allocation> {
-    allocations.iter().find(|allocation| allocation.main().has_succeeded()).or(allocations.last())
+    let succeeded = allocations.iter().find(|allocation| allocation.main().has_succeeded());
+    let disrupted = allocations
+        .iter()
+        .find(|allocation| allocation.main().has_started() && allocation.disruption().is_some());
+    succeeded.or(disrupted).or(allocations.last())
 }
 
 /// Whether an attempt that has no timer is past its limit at this time.

@@ -11,7 +11,6 @@ use serde_json::{Value, json};
 use super::definition::{MARK, SECOND, TIMEOUT};
 use super::status::LOST_AFTER;
 use super::*;
-use crate::State;
 
 /// An event a second. A number is an exit with that code.
 fn allocation(client: &str, state: &str, events: &[&str]) -> Value {
@@ -34,6 +33,12 @@ fn run(job: Value, allocations: &[&Value], now: u64) -> Run {
 fn a_run_that_is_taken_from_its_node_fails_and_is_not_repeated() {
     let mut drained = allocation("complete", "dead", &["Started", "Killing", "0", "Killed"]);
     drained["DesiredTransition"] = json!({ "Migrate": true });
+    let mut draining = allocation("running", "running", &["Started", "Killing"]);
+    draining["DesiredTransition"] = json!({ "Migrate": true });
+    let mut unstarted = allocation("complete", "dead", &["Killing"]);
+    unstarted["DesiredTransition"] = json!({ "Migrate": true });
+    let placed = allocation("pending", "pending", &[]);
+    let held = allocation("running", "dead", &["Started", "0"]);
     let silent = allocation("unknown", "running", &["Started"]);
     let lost = allocation("lost", "running", &["Started"]);
     let finished = allocation("lost", "dead", &["Started", "0"]);
@@ -41,7 +46,12 @@ fn a_run_that_is_taken_from_its_node_fails_and_is_not_repeated() {
     for (allocations, is_stopped, now, expected, must_stop) in [
         (vec![&drained], false, 0, "failed: its node n was drained", true),
         (vec![&drained], true, 0, "failed: its node n was drained", false),
-        (vec![&drained, &again], false, 0, "running in attempt 2", false),
+        (vec![&drained, &again], false, 0, "failed in attempt 2: its node n was drained", true),
+        (vec![&drained, &placed], false, 0, "failed: its node n was drained", true),
+        (vec![&draining, &placed], false, 0, "running", true),
+        (vec![&unstarted, &again], false, 0, "running", false),
+        (vec![&held], false, 0, "succeeded", true),
+        (vec![&held], true, 0, "succeeded", false),
         (vec![&silent], false, 0, "running: its node n does not answer", false),
         (vec![&silent], false, LOST_AFTER, "running", true),
         (vec![&silent], true, LOST_AFTER, "failed: its node n was lost", false),
@@ -162,4 +172,36 @@ async fn a_log_goes_on_where_it_broke_off_and_says_what_is_missing() {
     let expected = "\ngossamer: up to 90 MiB of stdout are missing here: Nomad has rotated them away\nabcd\n\
         gossamer: the rest of the log is missing: access is denied";
     assert!(log.starts_with(expected), "{log}");
+}
+
+#[test]
+fn a_step_in_an_image_has_no_timer_and_enough_shares() {
+    let text = "{ name: a, image_and_tag: 'a:1', command: [sh], execution_timeout: 5, config: { step: { cpu_millis: { request: 1 } } } }";
+    let job = definition::of(&Manifest::from_yaml(text).unwrap().manifest).unwrap().job;
+    let tasks = job["TaskGroups"][0]["Tasks"].as_array().unwrap();
+    let shares: Value = tasks.iter().map(|task| json!([task["Name"], task["Resources"]["CPU"]])).collect();
+    assert_eq!(shares, json!([["main", 10], ["keep-log", 10]]));
+    assert_eq!(job["Meta"][TIMEOUT], "5");
+}
+
+#[tokio::test]
+async fn a_step_is_a_job_of_its_own_if_the_token_may_not_dispatch() {
+    let nomad = mock(|target| match target.trim_end_matches('?') {
+        "/v1/jobs" | "/v1/validate/job" => (200, "{}".to_owned()),
+        path if path.starts_with("/v1/evaluations") => (200, "[]".to_owned()),
+        path if path.starts_with("/v1/job/") && !path.contains("dispatch") => (404, String::new()),
+        _ => (403, String::new()),
+    });
+    let text = "{ name: a, command: [work], credentials: [{ name: KEY, value: 'db:key' }] }";
+    let step = Manifest::from_yaml(text).unwrap().manifest;
+    assert_eq!(nomad.start_once(&step, "key").await.unwrap(), manifest::run_name(&step, "key"));
+}
+
+#[tokio::test]
+async fn only_steps_of_one_name_wait_for_each_other() {
+    use futures::FutureExt as _;
+    let api = Api::at("http://nomad.test".parse().unwrap()).unwrap();
+    let nomad = Nomad { api, dispatching: Mutex::default() };
+    let _held = nomad.lock_parent("a").await;
+    assert_eq!(["b", "a"].map(|name| nomad.lock_parent(name).now_or_never().is_some()), [true, false]);
 }

@@ -9,6 +9,19 @@ use gossamer_failure::chain;
 use super::Run;
 use crate::plan::Plan;
 
+/// What Docker, Podman and their runtimes say about a limit that they cannot set, in lower case.
+const UNSUPPORTED_LIMITS: [&str; 9] = [
+    "range of cpus",
+    "nanocpus",
+    "minimum memory limit",
+    "controller `cpu`",
+    "controller `memory`",
+    "cpu.max",
+    "cpu.cfs_",
+    "memory.max",
+    "memory.swap.max",
+];
+
 impl Run<'_> {
     /// The job's own, or else the default. That grows by what the manifests allow their steps, so it overrules none.
     pub(super) async fn timeout(&self, plan: &Plan, default: Option<Duration>) -> Option<Duration> {
@@ -45,11 +58,35 @@ impl Run<'_> {
         for (key, choice) in choices.into_iter().flatten() {
             match driver.start(choice).await {
                 Ok(handle) => return Ok((handle, warning)),
+                Err(error) if !is_unsupported_limit(&error) => return Err(error),
                 Err(error) => {
                     warning = Some(format!("runs without metadata.resource.{key}: {}", chain(&error)))
                 }
             }
         }
         Ok((driver.start(task).await?, warning))
+    }
+}
+
+fn is_unsupported_limit(error: &Error) -> bool {
+    let said = chain(error).to_lowercase();
+    matches!(error, Error::Refused { attribute, .. } if attribute.starts_with("compute_environment"))
+        || UNSUPPORTED_LIMITS.iter().any(|phrase| said.contains(phrase))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_error_about_a_limit_lifts_it() {
+        for (error, expected) in [
+            (Error::refused("compute_environment.vcpu", "no control group"), true),
+            (Error::failed("create a container")("Range of CPUs is from 0.01 to 2.00"), true),
+            (Error::failed("pull an image")("team/cpu-memory: connection reset"), false),
+            (Error::refused("user", "unknown"), false),
+        ] {
+            assert_eq!(is_unsupported_limit(&error), expected, "{error}");
+        }
     }
 }

@@ -111,7 +111,8 @@ impl Run<'_> {
         Ok((manifest, task))
     }
 
-    pub(super) async fn manifest(&self, step: &Step) -> Result<(&Schema, Manifest), StepError> {
+    #[doc(hidden)]
+    pub async fn manifest(&self, step: &Step) -> Result<(&Schema, Manifest), StepError> {
         let plugin = self.runtime.plugins().get(step.kind, &step.name).await?;
         let version = self.runtime.spec().plugin_versions.get(&(step.kind, step.name.clone()));
         let schema = plugin.schema_at(version.map(String::as_str))?;

@@ -55,6 +55,9 @@ impl run::Journal for Journal<'_> {
             if self.is_shared_lost && step.phase != Some(Phase::Fail) {
                 return Some(Err(SHARED_IS_LOST.to_owned()));
             }
+            if let Some(result) = self.remote.as_ref().and_then(Steps::continue_adopted) {
+                return Some(result);
+            }
             self.resume().await
         }
         .boxed()
@@ -69,11 +72,15 @@ impl Journal<'_> {
         mut extras: Extras<'a>,
     ) -> Result<Report, PluginError> {
         let plan = plan(run.runtime).await?;
+        if let Some(remote) = &self.remote {
+            remote.adopt(run, &plan).await?;
+        }
         extras.finished = progress::reports(&self.attempt.state().steps, &plan)
             .ok_or("the installed plugins now give its steps another order; replay the run")?;
         extras.journal = Some(self);
         extras.remote = self.remote.as_ref().map(|steps| -> &dyn Remote { steps });
         extras.log = Some(self.attempt.live.log.clone());
+        extras.kill = self.attempt.signals.kill.clone();
         extras.timed_out = Some(self.attempt.signals.abort.clone());
         Ok(run.run_with(&plan, &extras).await)
     }

@@ -23,7 +23,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::journal::{Conclusion, Journal};
 use crate::attempt::{Attempt, Checkpoint, Live, Signals, Snapshot};
-use crate::progress::StepOutcome;
+use crate::progress::{Progress, StepOutcome};
 use crate::provider::Steps;
 use crate::record::{Run, State};
 
@@ -38,6 +38,8 @@ struct World {
     signals: Signals,
     crash: CancellationToken,
     is_late: bool,
+    /// Nothing interrupts the run, and no step ends by itself.
+    is_calm: bool,
 }
 
 #[derive(Debug)]
@@ -51,6 +53,20 @@ struct Started {
 struct Fake(Mutex<World>);
 
 impl World {
+    fn new(seed: u64) -> Self {
+        let now = OffsetDateTime::now_utc();
+        Self {
+            random: StdRng::seed_from_u64(seed),
+            started: Vec::new(),
+            run: Run::new("load", now, None, now),
+            log: Vec::new(),
+            signals: Signals::below(&CancellationToken::new()),
+            crash: CancellationToken::new(),
+            is_late: false,
+            is_calm: false,
+        }
+    }
+
     fn known(&mut self, key: &str) -> Result<&mut Started, Error> {
         let known = self.started.iter_mut().find(|step| step.key == key && !step.is_forgotten);
         known.ok_or_else(|| Error::NotFound(key.to_owned()))
@@ -82,6 +98,7 @@ impl World {
     /// Returns whether the plugin has crashed.
     fn disturb(&mut self) -> bool {
         match self.random.random_range(0..400) {
+            _ if self.is_calm => {}
             0..12 => self.crash.cancel(),
             12..20 => self.signals.shutdown.cancel(),
             20 => {
@@ -187,7 +204,9 @@ impl Provider for Fake {
 
 fn runtime(directory: &Path) -> Runtime {
     for (name, kind) in STEPS.into_iter().zip(["hook, hooktype: pre", "task", "hook, hooktype: post"]) {
-        let plugin = format!("{{ name: {name}, plugintype: {kind}, manifest: {{ command: [work] }} }}");
+        let plugin = format!(
+            "{{ name: {name}, plugintype: {kind}, manifest: {{ command: [work], execution_timeout: 1 }} }}"
+        );
         std::fs::write(directory.join(format!("optimus-plugin-{name}.yaml")), plugin).unwrap();
     }
     let job =
@@ -195,6 +214,14 @@ fn runtime(directory: &Path) -> Runtime {
         behavior: { timeout: 24h }, task: { name: task }, hooks: [{ name: after }, { name: before }] }";
     let spec = Spec::read(&[job], [], &Project::unnamed()).unwrap().value;
     Runtime::of(spec, Plugins::find(&[directory.to_owned()], []))
+}
+
+async fn drivers(directory: &Path) -> Drivers {
+    let config: Config = toml::from_str(&format!("container.socket = {:?}", directory.join("none"))).unwrap();
+    let (drivers, _) =
+        Drivers::open_on_demand(&config, exec::Config { executor: "false".into(), arguments: Vec::new() })
+            .await;
+    drivers
 }
 
 /// Knows only what the registry has. None after a crash.
@@ -282,23 +309,10 @@ fn check(world: &World, state: State, reason: &str, seed: u64) -> &'static str {
 async fn each_step_runs_at_most_once_and_in_order_whatever_interrupts_the_run() {
     let directory = tempfile::tempdir().unwrap();
     let runtime = runtime(directory.path());
-    let config: Config =
-        toml::from_str(&format!("container.socket = {:?}", directory.path().join("none"))).unwrap();
-    let (drivers, _) =
-        Drivers::open_on_demand(&config, exec::Config { executor: "false".into(), arguments: Vec::new() })
-            .await;
+    let drivers = drivers(directory.path()).await;
     let mut ends = BTreeMap::<_, u32>::new();
     for seed in 0..500 {
-        let now = OffsetDateTime::now_utc();
-        let fake = Fake(Mutex::new(World {
-            random: StdRng::seed_from_u64(seed),
-            started: Vec::new(),
-            run: Run::new("load", now, None, now),
-            log: Vec::new(),
-            signals: Signals::below(&CancellationToken::new()),
-            crash: CancellationToken::new(),
-            is_late: false,
-        }));
+        let fake = Fake(Mutex::new(World::new(seed)));
         let end = loop {
             let conclusion = Box::pin(attempt(&fake, &runtime, &drivers, directory.path())).await;
             let mut world = fake.0.lock().unwrap();
@@ -315,4 +329,35 @@ async fn each_step_runs_at_most_once_and_in_order_whatever_interrupts_the_run() 
         *ends.entry(end).or_default() += 1;
     }
     assert!(ends.len() == 6 && ends["success"] > 100, "{ends:?}");
+}
+
+#[tokio::test]
+async fn a_run_without_recorded_steps_repeats_none_and_keeps_their_timeout() {
+    let directory = tempfile::tempdir().unwrap();
+    let runtime = runtime(directory.path());
+    let drivers = drivers(directory.path()).await;
+    for is_task_forgotten in [false, true] {
+        let mut world = World { is_calm: true, ..World::new(0) };
+        let unrecorded_since = Some(OffsetDateTime::now_utc() - time::Duration::hours(5));
+        world.run.progress = Some(Box::new(Progress { unrecorded_since, ..Progress::default() }));
+        let state = compute::State::Running;
+        world.started.push(Started {
+            key: "run/1".to_owned(),
+            name: "task".to_owned(),
+            state,
+            is_forgotten: is_task_forgotten,
+        });
+        let fake = Fake(Mutex::new(world));
+        let steps =
+            Box::pin(attempt(&fake, &runtime, &drivers, directory.path())).await.unwrap().snapshot.steps;
+        assert_eq!(fake.0.lock().unwrap().started.len(), 1);
+        if is_task_forgotten {
+            assert!(steps[0].failure().unwrap().contains("unknown"), "{steps:?}");
+        } else {
+            assert!(
+                steps[0].outcome == StepOutcome::Succeeded && steps[1].exit.unwrap().timed_out,
+                "{steps:?}"
+            );
+        }
+    }
 }

@@ -39,13 +39,15 @@ impl Worker {
     ) -> Result<(), Error> {
         let saved = self.project.view.borrow().saved.clone();
         let live = Live { log: self.log_so_far(&run).await?, ..Live::default() };
+        let unrecorded_since = (run.attempts > 0 && self.host.provider.is_some())
+            .then(|| run.started_at.unwrap_or(run.queued_at));
         if run.progress.is_none() {
             run.started_at = Some(OffsetDateTime::now_utc());
             run.deployed = Some(deployment.manifest);
         }
-        let progress = run
-            .progress
-            .get_or_insert_with(|| Box::new(Progress { bundle: saved.bundle, ..Progress::default() }));
+        let progress = run.progress.get_or_insert_with(|| {
+            Box::new(Progress { bundle: saved.bundle, unrecorded_since, ..Progress::default() })
+        });
         let is_resumption = progress.submitted.is_some();
         let is_exhausted =
             !is_resumption && run.attempts.saturating_sub(progress.resumptions) >= ATTEMPTS_MAX;

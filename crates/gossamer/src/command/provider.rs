@@ -21,6 +21,7 @@ pub(super) async fn run(command: AtProvider, output: Output) -> anyhow::Result<E
     match command {
         AtProvider::Register { file, provider: kind } => {
             let manifest = manifest::usable(&file)?;
+            refuse_step(kind, &manifest)?;
             let registered = connect(kind).await?.register(&manifest).await.map_err(failure(kind))?;
             match output {
                 Output::Json => print::json(&registered)?,
@@ -60,6 +61,7 @@ pub(super) async fn submit(
     detach: bool,
     output: Output,
 ) -> anyhow::Result<ExitCode> {
+    refuse_step(kind, manifest)?;
     if detach && kind == Kind::Nomad && manifest.execution_timeout.is_some() && manifest.command.is_none() {
         let refusal = "nomad: execution_timeout: for an image without a command, it holds only while the run is followed";
         return Err(Failure::new(Class::Failed, refusal)
@@ -97,6 +99,17 @@ pub(super) async fn submit(
     }
     let code = status.exit_code.and_then(|code| u8::try_from(code).ok()).filter(|code| *code != 0);
     Ok(ExitCode::from(if status.state == State::Succeeded { 0 } else { code.unwrap_or(1) }))
+}
+
+/// Providers refuse all of `config` but this key, which is for the jobs plugin alone.
+fn refuse_step(kind: Kind, manifest: &Manifest) -> Result<(), Failure> {
+    if manifest.config.contains_key("step") {
+        return Err(Failure::new(
+            Class::Failed,
+            format!("{kind}: config: it is for a driver on this machine"),
+        ));
+    }
+    Ok(())
 }
 
 /// Asks for the end of a run that is being followed. Returns only at a failure or a further signal.
