@@ -136,7 +136,8 @@ impl CollectionPolicy {
         let grace = GracePeriod { start: now.saturating_sub(self.grace()), end: now };
         let attachments = attachments::of(inventory);
         let recent = inventory.recent(&attachments, grace);
-        let expired = rule.map(|rule| rule.expired(inventory, &attachments, &recent, grace));
+        let rule_for_tags = rule.filter(|_| !has_records_as_tags(&inventory.repository));
+        let expired = rule_for_tags.map(|rule| rule.expired(inventory, &attachments, &recent, grace));
         let mut goes = expired.unwrap_or_default();
         let untagged = rule.and_then(|rule| rule.untagged_days).map(|days| days_before(now, days));
         let kept = inventory.kept(&goes, &attachments, untagged, &recent);
@@ -163,6 +164,13 @@ impl CollectionPolicy {
         let blobs = blobs.map(|(digest, ..)| removal(Item::Blob(*digest), "no manifest references it"));
         tags.chain(manifests).chain(blobs).collect()
     }
+}
+
+/// Such tags are no versions of each other. Without its record, a run of a job would be repeated.
+fn has_records_as_tags(repository: &RepositoryName) -> bool {
+    let in_project =
+        repository.as_str().strip_prefix("artifacts/jobs/").and_then(|rest| rest.split_once('/'));
+    matches!(in_project, Some((_, "project" | "state" | "runs" | "authors")))
 }
 
 // === impl Removal ===

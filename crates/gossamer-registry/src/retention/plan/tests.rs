@@ -122,3 +122,19 @@ fn days_beyond_the_calendar_keep_everything() {
     let policy = policy(json!([{ "repositories": ".*", "keep_days": u32::MAX, "untagged_days": u32::MAX }]));
     assert!(removed(&policy, &inventory(&["v1"])).is_empty());
 }
+
+#[test]
+fn a_project_of_jobs_loses_only_what_is_untagged() {
+    let policy = policy(json!([{ "repositories": ".*", "keep_newest": 0, "untagged_days": 0 }]));
+    let of = |repository: &str| Inventory { repository: name(repository), ..inventory(&["a", "b"]) };
+    for part in ["project", "state", "runs", "authors"] {
+        let mut inventory = of(&format!("artifacts/jobs/demo/{part}"));
+        inventory.tags.pop();
+        let items: Vec<_> =
+            policy.plan(&inventory, THEN + Duration::WEEK).into_iter().map(|it| it.item).collect();
+        assert_eq!(items, [Item::Manifest(digest("b"))], "{part}");
+    }
+    for other in ["artifacts/jobs/demo/image", "artifacts/jobs/runs", "team/jobs/demo/runs"] {
+        assert_eq!(removed(&policy, &of(other)), ["a", "b"], "{other}");
+    }
+}
