@@ -21,8 +21,9 @@ use super::transport::Transport;
 /// How many owners are read at a time when instances have changed.
 const SURVEY_MAX: usize = 256;
 
-/// How long an instance that has left may take to answer a STOP: the time for which it drains, and a little more.
-const DEPARTED_MAX: Duration = Duration::from_secs(7);
+/// How long an instance that has left may take to answer a STOP: the 10 s that a step of a job has to end, and time
+/// to store its log.
+const DEPARTED_MAX: Duration = Duration::from_secs(15);
 
 impl<L: EventLog, T: Transport> JobContext<L, T> {
     pub(super) async fn find_owner(self, holding: Holding) -> JobResult {
