@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use gossamer_drivers::manifest::Name;
-use gossamer_drivers::{Drivers, Exit, Manifest, Secret, Secrets, Signal, Task};
+use gossamer_drivers::{Drivers, Ended, Exit, Manifest, Secret, Secrets, Signal, Task};
 use serde::Serialize;
 use time::UtcDateTime;
 use tokio_util::sync::CancellationToken;
@@ -77,6 +77,9 @@ pub struct Extras<'a> {
     /// The run sets this when its time is up, for `remote` to stop its step.
     #[doc(hidden)]
     pub timed_out: Option<CancellationToken>,
+    /// Ends the grace period of a step on this machine that is being stopped.
+    #[doc(hidden)]
+    pub kill: CancellationToken,
 }
 
 /// Lets a later attempt continue a run.
@@ -168,6 +171,12 @@ pub async fn plan(runtime: &Runtime) -> Result<Plan, PlanError> {
         }
     }
     Ok(Plan::new(&job.task.name, &hooks)?)
+}
+
+/// A shell exits with 0 although a part of its pipeline was killed for lack of memory.
+fn exit_of_whole_step(exit: Exit) -> Exit {
+    let hides_kill = exit.oom_killed && exit.is_success();
+    if hides_kill { Exit { ended: Ended::Signal(Signal::KILL.number()), ..exit } } else { exit }
 }
 
 // === impl Run ===
@@ -337,9 +346,14 @@ impl Run<'_> {
                 log.note(&format!("{} {} {what}", step.kind, step.name));
                 self.tell(step, &what);
             };
-            let ended = self.attempt(manifest.driver_name(), Task { stdout, stderr, ..task }, &warn).await;
+            let task = Task { stdout, stderr, ..task };
+            let ended = self.attempt(manifest.driver_name(), task, &extras.kill, &warn).await;
             attempts.output = capture.end().await;
             let Some((exit, was_stopped)) = ended? else { return Ok(()) };
+            if exit.oom_killed {
+                warn("ran out of memory, and a process of it was killed");
+            }
+            let exit = exit_of_whole_step(exit);
             attempts.was_stopped = was_stopped;
             attempts.runs += 1;
             attempts.exit = Some(exit);
@@ -361,6 +375,7 @@ impl Run<'_> {
         &self,
         driver: &str,
         task: Task,
+        kill: &CancellationToken,
         warn: &(dyn Fn(&str) + Sync),
     ) -> Result<Option<(Exit, bool)>, StepError> {
         let driver = self.drivers.get(driver)?;
@@ -379,7 +394,10 @@ impl Run<'_> {
             biased;
             exit = driver.wait(&id) => (exit?, false),
             () = self.stop.cancelled() => {
-                driver.stop(&id, Signal::TERM, GRACE).await?;
+                match kill.run_until_cancelled(driver.stop(&id, Signal::TERM, GRACE)).await {
+                    Some(stopped) => stopped?,
+                    None => driver.stop(&id, Signal::KILL, Duration::ZERO).await?,
+                }
                 (driver.wait(&id).await?, true)
             }
         };
@@ -402,5 +420,20 @@ impl StepReport {
     fn new(step: &Step, outcome: Outcome, attempts: Attempts) -> Self {
         let Attempts { runs, exit, output, mask: _, was_stopped: _ } = attempts;
         Self { step: step.clone(), outcome, runs, exit, error: None, output }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_step_of_which_a_part_ran_out_of_memory_has_failed() {
+        let exit = |code, oom_killed| {
+            exit_of_whole_step(Exit { ended: Ended::Code(code), oom_killed, timed_out: false })
+        };
+        assert!(exit(0, false).is_success());
+        assert!(!exit(0, true).is_success());
+        assert_eq!(exit(3, true).ended, Ended::Code(3));
     }
 }

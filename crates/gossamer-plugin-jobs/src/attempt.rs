@@ -19,6 +19,8 @@ pub(crate) struct Signals {
     pub(crate) shutdown: CancellationToken,
     /// Ends the steps on this machine.
     pub(crate) stop: CancellationToken,
+    /// Leaves them no time for that, as another instance repeats them.
+    pub(crate) kill: CancellationToken,
     /// Ends the step at a provider, as the run is cancelled or its time is up.
     pub(crate) abort: CancellationToken,
 }
@@ -57,7 +59,12 @@ pub(crate) struct Attempt {
 impl Signals {
     pub(crate) fn below(worker: &CancellationToken) -> Self {
         let shutdown = worker.child_token();
-        Self { stop: shutdown.child_token(), abort: CancellationToken::new(), shutdown }
+        Self {
+            stop: shutdown.child_token(),
+            kill: CancellationToken::new(),
+            abort: CancellationToken::new(),
+            shutdown,
+        }
     }
 
     pub(crate) fn cancel(&self) {
