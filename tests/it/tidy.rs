@@ -280,6 +280,7 @@ const RENAMERS: &[(&str, &str)] = &[
     ("gossamer-node/src/private_paths.rs", "moves aside a directory that another user has made"),
     ("gossamer-agent/src/control.rs", "a socket"),
     ("gossamer-agent/src/homes.rs", "directories"),
+    ("gossamer-install/src/go.rs", "a program that was built"),
     ("gossamer-install/src/store.rs", "downloads, directories and links"),
     ("gossamer-registry/src/blobs", "uploads and blobs"),
     ("gossamer-server-routing/src/decisions/log/sink.rs", "a rotated log"),

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use gossamer_drivers::manifest::Name;
-use gossamer_drivers::{Drivers, Ended, Exit, Manifest, Secret, Secrets, Signal, Task};
+use gossamer_drivers::{Drivers, Exit, Manifest, Secret, Secrets, Signal, Task};
 use serde::Serialize;
 use time::UtcDateTime;
 use tokio_util::sync::CancellationToken;
@@ -171,12 +171,6 @@ pub async fn plan(runtime: &Runtime) -> Result<Plan, PlanError> {
         }
     }
     Ok(Plan::new(&job.task.name, &hooks)?)
-}
-
-/// A shell exits with 0 although a part of its pipeline was killed for lack of memory.
-fn exit_of_whole_step(exit: Exit) -> Exit {
-    let hides_kill = exit.oom_killed && exit.is_success();
-    if hides_kill { Exit { ended: Ended::Signal(Signal::KILL.number()), ..exit } } else { exit }
 }
 
 // === impl Run ===
@@ -353,7 +347,6 @@ impl Run<'_> {
             if exit.oom_killed {
                 warn("ran out of memory, and a process of it was killed");
             }
-            let exit = exit_of_whole_step(exit);
             attempts.was_stopped = was_stopped;
             attempts.runs += 1;
             attempts.exit = Some(exit);
@@ -420,20 +413,5 @@ impl StepReport {
     fn new(step: &Step, outcome: Outcome, attempts: Attempts) -> Self {
         let Attempts { runs, exit, output, mask: _, was_stopped: _ } = attempts;
         Self { step: step.clone(), outcome, runs, exit, error: None, output }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_step_of_which_a_part_ran_out_of_memory_has_failed() {
-        let exit = |code, oom_killed| {
-            exit_of_whole_step(Exit { ended: Ended::Code(code), oom_killed, timed_out: false })
-        };
-        assert!(exit(0, false).is_success());
-        assert!(!exit(0, true).is_success());
-        assert_eq!(exit(3, true).ended, Ended::Code(3));
     }
 }

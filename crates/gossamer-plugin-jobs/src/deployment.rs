@@ -66,6 +66,13 @@ impl Deployment {
         self.warnings.extend(shortened(warnings));
     }
 
+    /// Whether a job with a schedule depends on one that pushes start.
+    pub(crate) fn has_slots_after_pushes(&self) -> bool {
+        let mut upstream =
+            self.jobs.values().filter(|job| job.spec.has_schedule).flat_map(|job| &job.upstream);
+        upstream.any(|name| self.jobs.get(name).is_some_and(|job| job.spec.on.is_some()))
+    }
+
     pub(crate) fn add_problems(&mut self, problems: Vec<Finding>) {
         self.problems.extend(shortened(problems));
     }

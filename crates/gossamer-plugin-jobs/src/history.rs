@@ -17,6 +17,7 @@ use time::format_description::well_known::Rfc3339;
 use crate::record::{Key, Run, State};
 pub(crate) use queue::starts;
 pub(crate) use series::Series;
+pub(crate) use slots::set_window;
 
 /// Ended runs of one project. Its jobs share them evenly, but each keeps at least `KEPT_MIN`.
 const KEPT: usize = 100_000;
@@ -40,6 +41,9 @@ pub(crate) struct History {
     jobs: BTreeMap<String, Series>,
     /// The runs of the jobs of other projects that ours depend on, as last read.
     pub(crate) foreign: BTreeMap<String, Series>,
+    pub(crate) foreign_read_at: Option<OffsetDateTime>,
+    /// The pushes up to this time have their runs.
+    pub(crate) feed_read_until: Option<OffsetDateTime>,
     pub(crate) paused: BTreeSet<String>,
 }
 
@@ -108,9 +112,16 @@ impl History {
         for series in self.jobs.values().filter(|series| series.len() > kept) {
             let last = series.slots(..).next_back().map(Run::key);
             let old = series.range(..).rev().filter(|run| run.state.has_ended()).skip(kept);
-            let (unsuccessful, others): (Vec<_>, Vec<_>) = old
-                .filter(|run| Some(run.key()) != last)
-                .partition(|run| run.is_slot() && run.state != State::Success);
+            let (unsuccessful, others): (Vec<_>, Vec<_>) =
+                old.filter(|run| Some(run.key()) != last).partition(|run| {
+                    // The slot after a failure stays with it, or the failure would seem to be the last result for long.
+                    run.is_slot()
+                        && series
+                            .slots(..=run.scheduled_at)
+                            .rev()
+                            .take(2)
+                            .any(|run| run.state.has_ended() && run.state != State::Success)
+                });
             expired.extend(others.into_iter().chain(unsuccessful.into_iter().skip(KEPT_MIN)).cloned());
         }
         expired

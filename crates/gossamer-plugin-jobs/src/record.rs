@@ -168,7 +168,14 @@ impl Run {
             id: self.id.clone(),
             is_on_demand: self.is_on_demand,
             window: self.window,
-            scheduling: Scheduling { cause: None, ..self.scheduling.clone() },
+            scheduling: Scheduling {
+                cause: None,
+                succeeded_with: self
+                    .scheduling
+                    .succeeded_with
+                    .or(self.window.filter(|_| self.state == State::Success)),
+                ..self.scheduling.clone()
+            },
             ..Self::new(&self.job, self.scheduled_at, self.push.clone(), now)
         }
     }

@@ -37,6 +37,9 @@ pub(crate) struct Saved {
     #[serde(default)]
     pub(crate) limit: Limit,
     pub(crate) last: Option<Verdict>,
+    /// False for what 0.1.0 has accepted, which took an empty `truncate_to` for `d`.
+    #[serde(default)]
+    pub(crate) honours_empty_truncation: bool,
     /// The names of jobs.
     #[serde(default)]
     pub(crate) paused: std::collections::BTreeSet<String>,
@@ -128,6 +131,14 @@ impl Store {
                 return Ok(runs);
             }
         }
+    }
+
+    /// Whether the registry has a later attempt at this run, or its end.
+    pub(crate) async fn is_ahead_of(&self, run: &Run) -> Result<bool, Error> {
+        let found = self.registry.manifest(&self.name.runs, &tag(&run.id)?.into()).await?;
+        let Some((_, manifest)) = found else { return Ok(false) };
+        let stored: Option<Run> = record(&self.name, &manifest)?;
+        Ok(stored.is_some_and(|stored| stored.attempts > run.attempts || stored.ended_at.is_some()))
     }
 
     /// The project that was pushed last, and its manifest if its author had the right to deploy.

@@ -7,6 +7,7 @@ mod pushes;
 mod rights;
 mod running;
 mod starting;
+mod takeover;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::PathBuf;
@@ -168,6 +169,7 @@ impl Worker {
         self.load().await?;
         let (project, mut upkeep) = (Arc::clone(&self.project), tokio::time::interval(UPKEEP_EVERY));
         upkeep.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let mut takeover_checks = takeover::checks();
         loop {
             self.record_due().await?;
             let has_more = self.start_ready().await?;
@@ -182,6 +184,7 @@ impl Worker {
                 Some(sent) = self.notifier.requests.join_next() => self.note_sent(sent.map_err(std::io::Error::other)?),
                 Some(command) = commands.recv() => self.obey(command).await?,
                 () = project.pushed.notified() => self.look_at_push().await?,
+                _ = takeover_checks.tick() => self.check_takeover().await?,
                 _ = upkeep.tick() => self.upkeep().await?,
                 () = self.share.changed() => {}
                 () = sleep(if has_more { Duration::ZERO } else { to_next_second }) => {}
@@ -256,6 +259,7 @@ impl Worker {
             self.project.view.borrow().history.waiting().map(|run| run.job.clone()).collect();
         let needed: BTreeSet<_> =
             waiting.iter().filter_map(|job| deployment.jobs.get(job)).flat_map(|job| &job.upstream).collect();
+        let now = OffsetDateTime::now_utc();
         let mut foreign = BTreeMap::new();
         for name in needed {
             let Some((Ok(project), job)) = name.split_once('/').map(|(project, job)| (project.parse(), job))
@@ -267,7 +271,10 @@ impl Worker {
             let Ok(runs) = self.store.runs(&project, Some(job)).await else { continue };
             foreign.insert(name.clone(), runs.into_iter().map(|(_, run)| run).collect());
         }
-        self.project.view.send_modify(|view| view.history.foreign = foreign);
+        self.project.view.send_modify(|view| {
+            view.history.foreign = foreign;
+            view.history.foreign_read_at = Some(now);
+        });
     }
 }
 

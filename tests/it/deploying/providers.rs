@@ -133,7 +133,7 @@ fn nomad_keeps_versions_apart_and_limits_time(user: &User<'_>) {
         detach("blocked", "credentials", json!([{ "name": "KEY", "value": "nomad/jobs/Report_1:API_KEY" }]));
     for version in ["1", "2", "3", "4"] {
         let manifest = json!({ "name": "migrate", "driver": "raw_exec", "command": ["/bin/echo", version] });
-        user.site.write(&format!("{version}.json"), manifest.to_string());
+        user.site.write(format!("{version}.json"), manifest.to_string());
     }
     let together =
         "for n in 1 2 3 4; do (m run $n.json && echo ok) >$n.out & done; wait; cat [1-4].out | xargs";

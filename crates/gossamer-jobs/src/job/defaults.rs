@@ -14,10 +14,10 @@ pub(super) fn inherit(own: Node, mut defaults: Node) -> Node {
         entries.retain(|(key, _)| key != "name");
     }
     // A preset is a whole window, so it is not mixed with the keys of another.
-    let written = window_keys(&own);
-    let has = |key: &str| written.iter().any(|known| known == key);
-    if let Some(Node::Object(window)) = ["task", "window"].into_iter().try_fold(&mut defaults, entry_mut) {
-        window.retain(|(key, _)| !(has("preset") || (has("size") && key == "preset")));
+    if window_keys(&own).iter().any(|key| key == "preset")
+        && let Some(Node::Object(window)) = ["task", "window"].into_iter().try_fold(&mut defaults, entry_mut)
+    {
+        window.clear();
     }
     merge(own, defaults, false)
 }

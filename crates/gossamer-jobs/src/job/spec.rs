@@ -109,6 +109,12 @@ impl Spec {
         }
     }
 
+    /// Takes an empty `truncate_to` of version 1 for an absent one, as 0.1.0 did.
+    #[doc(hidden)]
+    pub fn truncate_by_default(&mut self) {
+        self.is_untruncated = false;
+    }
+
     /// The time that a run covers. `None` if that is beyond the calendar.
     pub fn period(&self, scheduled_at: UtcDateTime) -> Option<Period> {
         let interval = &self.job.schedule.interval;

@@ -150,9 +150,9 @@ fn a_bad_value_of_a_key_that_was_ignored_is_a_warning() {
 }
 
 #[test]
-fn the_nearest_window_decides() {
+fn a_preset_overrules_the_other_keys_of_a_window() {
     for (own, defaults, days, warned) in [
-        ("size: 2d", "preset: week", 2, 0),
+        ("size: 2d", "preset: week", 7, 2),
         ("preset: '@WEEK'", "size: 2d", 7, 0),
         ("size: ''", "preset: week", 7, 1),
     ] {

@@ -27,7 +27,6 @@ enum Brake {
 impl History {
     /// Of the jobs that were running at the time of a push, the one with the longest chain.
     pub(super) fn cause_at(&self, time: OffsetDateTime) -> Option<Cause> {
-        let depth = |run: &Run| run.scheduling.cause.as_ref().map_or(0, |cause| cause.depth);
         let chains = self
             .jobs
             .iter()
@@ -36,17 +35,19 @@ impl History {
         Some(Cause { job: job.clone(), depth: depth.saturating_add(1), has_waited: false })
     }
 
-    /// The waiting runs of a job whose suspected cause was idle at the time of a push for that job.
-    pub(super) fn cleared_by(&self, push: &Push, job: &str, jobs: &Jobs) -> Vec<Run> {
+    /// The waiting runs whose suspected cause was idle at the time of a push for it or for their own job.
+    pub(super) fn cleared_by(&self, push: &Push, jobs: &Jobs) -> Vec<Run> {
         let mut idle = BTreeMap::new();
         let was_idle = |job: &str| self.series(job).going_on_at(push.time).next().is_none();
-        braked(self.series(job).waiting(), jobs, Brake::Waits)
+        let is_started = |job: &str| jobs.get(job).is_some_and(|job| super::starts(push, &job.spec));
+        braked(self.waiting(), jobs, Brake::Waits)
+            .filter(|(run, cause)| is_started(&run.job) || is_started(&cause.job))
             .filter(|(_, cause)| *idle.entry(cause.job.as_str()).or_insert_with(|| was_idle(&cause.job)))
             .map(|(run, _)| with_cause(run, None))
             .collect()
     }
 
-    /// The runs whose suspected cause has been idle for twice as long as its last run took.
+    /// The runs whose suspected cause has been idle for twice as long as its last run took, or has begun a new chain.
     pub(crate) fn waited_enough(&self, jobs: &Jobs, now: OffsetDateTime) -> Vec<Run> {
         let has_been_idle = |job: &str| {
             let series = self.series(job);
@@ -54,10 +55,14 @@ impl History {
             series.begun().all(|run| run.push.is_none())
                 && last.is_none_or(|(start, end)| now - end >= (end - start).saturating_mul(2).max(WAIT_MIN))
         };
-        braked(self.waiting(), jobs, Brake::Waits)
-            .filter(|(_, cause)| has_been_idle(&cause.job))
-            .map(|(run, cause)| with_cause(run, Some(Cause { has_waited: true, ..cause.clone() })))
-            .collect()
+        let released = |(run, cause): (&Run, &Cause)| {
+            if self.series(&cause.job).begun().any(|run| run.push.is_some() && depth(run) < SUSPECTED) {
+                return Some(with_cause(run, None));
+            }
+            has_been_idle(&cause.job)
+                .then(|| with_cause(run, Some(Cause { has_waited: true, ..cause.clone() })))
+        };
+        braked(self.waiting(), jobs, Brake::Waits).filter_map(released).collect()
     }
 
     /// The runs of a job that the brake keeps from starting, as they are once a user has let them go on.
@@ -95,6 +100,10 @@ impl Brake {
             _ => (!cause.has_waited).then_some(Self::Waits),
         }
     }
+}
+
+fn depth(run: &Run) -> u32 {
+    run.scheduling.cause.as_ref().map_or(0, |cause| cause.depth)
 }
 
 fn suspected_depth(jobs: &Jobs) -> u32 {

@@ -16,9 +16,11 @@ impl History {
             let mut run = Run::new(name, push.time, Some(push.clone()), now);
             if self.get(name, run.key()).is_none() {
                 run.scheduling.cause = self.cause_at(push.time);
-                changed.extend(self.cleared_by(push, name, jobs));
                 changed.push(run);
             }
+        }
+        if !changed.is_empty() {
+            changed.extend(self.cleared_by(push, jobs));
         }
         changed
     }
@@ -38,7 +40,7 @@ impl History {
         let ready =
             self.jobs.iter().filter(|(_, series)| series.waiting_count() > 0).filter_map(|(name, series)| {
                 // This saves looking at each run of a long queue.
-                if jobs.get(name).is_some_and(|job| self.limit(&job.spec).is_some()) {
+                if jobs.get(name).is_some_and(|job| self.limit(&job.spec, jobs).is_some()) {
                     return None;
                 }
                 let mut decided =
@@ -62,14 +64,13 @@ impl History {
         turn.map_or(run.queued_at, |turn| turn.max(run.queued_at))
     }
 
-    /// Whether a run should leave its project's last permit to another job. It should if its own job has a run going on,
+    /// Whether a job should leave its project's last permit to another. It should if it has a run going on,
     /// which may hang, and states no limit.
-    pub(crate) fn must_leave_room(&self, run: &Run, jobs: &Jobs) -> bool {
-        let is_idle = |job: &String| self.series(job).begun().next().is_none();
-        !run.is_interrupted()
-            && !is_idle(&run.job)
-            && jobs.get(&run.job).is_some_and(|job| job.spec.concurrency.is_none())
-            && jobs.keys().any(is_idle)
+    pub(crate) fn must_leave_room(&self, job: &str, jobs: &Jobs) -> bool {
+        let is_idle = |job: &str| self.series(job).begun().next().is_none();
+        !is_idle(job)
+            && jobs.get(job).is_some_and(|job| job.spec.concurrency.is_none())
+            && jobs.keys().any(|job| is_idle(job))
     }
 
     pub(crate) fn decide(&self, run: &Run, jobs: &Jobs, now: OffsetDateTime) -> Decision {
@@ -80,7 +81,11 @@ impl History {
             return Decision::End(State::Cancelled, "its job is no longer deployed".to_owned());
         };
         let series = self.series(&run.job);
-        let waits_for = |other: &Run| format!("waits for {}", other.id);
+        let waits_for = |other: &Run| {
+            let advice =
+                if other.state.has_ended() { ", which has not succeeded and needs a replay" } else { "" };
+            format!("waits for {}{advice}", other.id)
+        };
         let held = if self.paused.contains(&run.job) && !run.is_on_demand {
             Some("its job is paused".to_owned())
         } else if run.is_slot() && run.scheduled_at > now {
@@ -88,8 +93,9 @@ impl History {
         } else {
             loops::brake(run, jobs).or_else(|| ahead_of(run, &job.spec, series).map(waits_for))
         };
-        let limited =
-            || unsuccessful_past(run, &job.spec, series).map(waits_for).or_else(|| self.limit(&job.spec));
+        let limited = || {
+            unsuccessful_past(run, &job.spec, series).map(waits_for).or_else(|| self.limit(&job.spec, jobs))
+        };
         held.map(Decision::Wait)
             .or_else(|| self.obstacle(run, jobs, now))
             .or_else(|| limited().map(Decision::Wait))
@@ -97,12 +103,14 @@ impl History {
     }
 
     /// The limit that a job or its project has reached.
-    fn limit(&self, spec: &Spec) -> Option<String> {
+    fn limit(&self, spec: &Spec, jobs: &Jobs) -> Option<String> {
         let series = self.series(spec.job.name.as_str());
         if let Some(limit) = spec.concurrency.filter(|limit| series.begun().count() >= limit.get().into()) {
             return Some(format!("waits for another run of its job: behavior.concurrency is {limit}"));
         }
-        let limit = spec.project_concurrency.filter(|limit| self.begun().count() >= limit.get().into())?;
+        let left = || usize::from(self.must_leave_room(spec.job.name.as_str(), jobs));
+        let limit =
+            spec.project_concurrency.filter(|limit| self.begun().count() + left() >= limit.get().into())?;
         Some(format!("waits for another run of its project: project.concurrency is {limit}"))
     }
 }

@@ -35,7 +35,10 @@ impl History {
     pub(crate) fn due(&self, spec: &Spec, now: OffsetDateTime) -> Option<Run> {
         let name = spec.job.name.as_str();
         let series = self.series(name);
-        if let Some(outdated) = series.slots(..).next_back().filter(|run| is_outdated(spec, run)) {
+        let last = series.slots(..).next_back().filter(|run| is_outdated(spec, run));
+        let is_too_early =
+            |run: &&Run| run.is_queued_by_schedule() && !is_within_dates(spec, run.scheduled_at);
+        if let Some(outdated) = last.or_else(|| series.waiting().take(AHEAD_MAX).find(is_too_early)) {
             let reason = "the schedule was edited before it began".to_owned();
             let mut withdrawn = outdated.clone().ended(State::Cancelled, Some(reason), now);
             withdrawn.scheduling.is_withdrawn = true;
@@ -70,7 +73,13 @@ impl History {
         if slots.len() > REPLAYED_MAX {
             return None;
         }
-        let again = |known: &Run| known.state.has_ended().then(|| known.replayed(now));
+        let again = |known: &Run| {
+            known.state.has_ended().then(|| {
+                let mut run = known.replayed(now);
+                set_window(&mut run, spec);
+                run
+            })
+        };
         let of_schedule = slots.into_iter().filter_map(|slot| match run_for(spec, series, slot) {
             Some(known) => again(known),
             None => Some(of_slot(spec, series, slot, now)),
@@ -95,13 +104,20 @@ impl History {
         Some(runs)
     }
 
-    /// Tells of the time that an edit of a job leaves between two windows.
+    /// Tells of the time that an edit of a job leaves between two windows, or puts into both.
     pub(crate) fn left_out(&self, old: &Spec, new: &Spec) -> Option<String> {
         let series = self.series(new.job.name.as_str());
         let last = series.slots(..).rfind(|run| !is_outdated(new, run))?;
         let covered = last.window.or_else(|| Window::of(old, last.scheduled_at))?.end;
         let next_start = |spec| Some(Window::of(spec, successor(spec, Some(last))?)?.start);
         let start = next_start(new)?;
+        if start < covered && next_start(old)? >= covered {
+            let (from, to) = (written(start), written(covered));
+            return Some(format!(
+                "after this edit, the next window of {} repeats the time from {from} to {to}",
+                last.job
+            ));
+        }
         (start > covered && next_start(old)? <= covered).then(|| {
             format!(
                 "after this edit, no window of {} has the time from {} to {}; `gossamer job replay` runs earlier slots",
@@ -172,7 +188,10 @@ pub(super) fn has_own_window(spec: &Spec, slot: OffsetDateTime) -> bool {
 /// Whether a run that an earlier schedule made has the window of this slot.
 fn has_same_window(spec: &Spec, run: &Run, slot: OffsetDateTime) -> bool {
     let covered = run.window.filter(|_| run.attempts > 0).or_else(|| Window::of(spec, run.scheduled_at));
-    covered.is_some() && covered == Window::of(spec, slot) && has_own_window(spec, slot)
+    // A run in the middle of its window has had only a part of it.
+    covered.is_some_and(|covered| covered.end <= run.scheduled_at || slot < covered.end)
+        && covered == Window::of(spec, slot)
+        && has_own_window(spec, slot)
 }
 
 /// The run of a slot, or that which has had its window at another time.
@@ -205,10 +224,19 @@ fn of_slot(spec: &Spec, series: &Series, slot: OffsetDateTime, now: OffsetDateTi
             Some(_) if successor(spec, last) == Some(slot) => Before::Run,
             Some(previous) => Before::Missed(previous),
         };
-    Run {
+    let mut run = Run {
         next_slot: slot_after(spec, slot),
-        window: Window::of(spec, slot),
         scheduling: Scheduling { before, ..Scheduling::default() },
         ..Run::new(spec.job.name.as_str(), slot, None, now)
-    }
+    };
+    set_window(&mut run, spec);
+    run
+}
+
+/// Again when the run starts, as its job may have been edited since.
+pub(crate) fn set_window(run: &mut Run, spec: &Spec) {
+    run.window = Window::of(spec, run.scheduled_at);
+    let previous = latest(spec, run.scheduled_at - Duration::SECOND).and_then(|slot| Window::of(spec, slot));
+    run.scheduling.adjoins =
+        previous.zip(run.window).is_some_and(|(previous, own)| own.start <= previous.end);
 }

@@ -41,6 +41,9 @@ fn settle(
         let next = due.or_else(|| {
             decided.find_map(|(run, decision)| match decision {
                 Decision::Start => {
+                    let spec = &jobs[&run.job].spec;
+                    let mut run = Run { attempts: 1, ..run };
+                    super::set_window(&mut run, spec);
                     started.push(run.clone());
                     let state = if fails(&run) { State::Failed } else { State::Success };
                     Some(run.ended(state, None, now))

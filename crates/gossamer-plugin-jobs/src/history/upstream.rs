@@ -1,13 +1,18 @@
 //! Whether a job upstream has done all that a run needs.
 
+mod coverage;
+
 use std::collections::BTreeSet;
 
 use gossamer_jobs::job::Spec;
 use time::{Duration, OffsetDateTime};
 
-use super::slots::{has_own_window, is_of_other_interval, latest, successor};
+use super::slots::{has_own_window, latest, successor};
 use super::{Decision, History, Jobs, KEPT_MIN, NO_RUNS, Series, replay_command, written};
 use crate::record::{Before, Run, State, Window};
+
+/// How long another project is given to record the run for a push.
+const RECORDED_WITHIN: Duration = Duration::seconds(5);
 
 /// A run, and one of the jobs that it depends on.
 struct Dependency<'a> {
@@ -20,6 +25,8 @@ struct Dependency<'a> {
     /// False for an upstream that will record no further slot.
     has_more_slots: bool,
     is_paused: bool,
+    /// The time up to which the upstream's runs for pushes are known.
+    pushes_known_until: Option<OffsetDateTime>,
     now: OffsetDateTime,
 }
 
@@ -51,20 +58,28 @@ impl History {
                 series: series.unwrap_or(&NO_RUNS),
                 has_more_slots: upstream.is_none_or(|spec| self.next_slot(spec, now).is_some()),
                 is_paused: self.paused.contains(name),
+                pushes_known_until: if upstream.is_some() {
+                    self.feed_read_until
+                } else {
+                    self.foreign_read_at.map(|time| time - RECORDED_WITHIN)
+                },
                 now,
             };
             dependency.obstacle()
         }))
     }
 
-    /// The runs that did not start because of one of the `changed` jobs, and would not be refused now.
+    /// The runs that did not start because of one of the `changed` jobs: queued again, or with what else they lack.
     pub(crate) fn unblocked(&self, jobs: &Jobs, changed: &BTreeSet<String>, now: OffsetDateTime) -> Vec<Run> {
         let downstream = jobs.iter().filter(|(_, job)| !job.upstream.is_disjoint(changed));
         downstream
             .flat_map(|(name, _)| self.of_job(name))
             .filter(|run| run.state == State::UpstreamFailed)
-            .filter(|run| !matches!(self.obstacle(run, jobs, now), Some(Decision::End(..))))
-            .map(|run| run.replayed(now))
+            .filter_map(|run| match self.obstacle(run, jobs, now) {
+                Some(Decision::End(_, reason)) if run.reason.as_ref() == Some(&reason) => None,
+                Some(Decision::End(_, reason)) => Some(Run { reason: Some(reason), ..run.clone() }),
+                Some(Decision::Start | Decision::Wait(_)) | None => Some(run.replayed(now)),
+            })
             .collect()
     }
 }
@@ -73,21 +88,34 @@ impl Dependency<'_> {
     fn obstacle(&self) -> Option<Decision> {
         if self.run.push.is_some() {
             if let Some(same) = self.series.get(self.run.key()) {
-                return unsuccessful(same);
+                return self.unsuccessful(same);
             }
             if self.awaits_same_push() {
                 return Some(self.wait());
             }
+        }
+        if self.may_lack_pushes() {
+            return Some(Decision::Wait(format!("waits until the pushes for {} have been read", self.name)));
         }
         let last = self.runs_until(self.run.key()).next();
         let needed = self.needed();
         let runs = needed.iter().flat_map(|times| {
             self.runs_until((times.until, 0)).take_while(|run| run.scheduled_at > times.after)
         });
-        let unsuccessful = runs.chain(last).filter_map(unsuccessful);
+        let unsuccessful = runs.chain(last).filter_map(|run| self.unsuccessful(run));
         let gaps = needed.iter().filter_map(|times| self.gaps(*times));
-        worst(unsuccessful.chain(gaps).chain(self.unrecorded()).chain(self.later_writer()))
+        worst(unsuccessful.chain(gaps).chain(self.unrecorded()).chain(self.uncovered()))
             .or_else(|| last.is_none().then(|| self.without_earlier_run()).flatten())
+    }
+
+    fn may_lack_pushes(&self) -> bool {
+        let has_pushes = || match self.upstream {
+            // The feed has been read up to a run's own push.
+            Some(spec) => spec.on.is_some() && self.run.push.is_none(),
+            None => self.series.range(..).rev().any(|run| run.push.is_some()),
+        };
+        let time = if self.upstream.is_some() { self.run.scheduled_at } else { self.run.queued_at };
+        self.pushes_known_until < Some(time) && has_pushes()
     }
 
     /// The newest first.
@@ -115,17 +143,22 @@ impl Dependency<'_> {
         let just_before = until - Duration::SECOND;
         let previous = self.run.is_slot().then(|| latest(self.spec, just_before)).flatten();
         let mut needed = vec![Times { after: previous.unwrap_or(just_before), until }];
-        // Jobs that run many times a day mostly keep the default window of one day, and do not use it.
-        let is_used = |window: &Window| {
-            window.end - window.start > Duration::hours(25) || has_own_window(self.spec, until)
-        };
-        if let Some(window) = self.window().filter(|window| self.run.push.is_none() && is_used(window)) {
+        if let Some(window) = self.used_window() {
             let lag = self.lag().unwrap_or(until - window.end).max(Duration::ZERO);
             let after = window.start.saturating_add(lag);
             let until = window.end.saturating_add(lag).min(until);
             needed.extend((after < until).then_some(Times { after, until }));
         }
         needed
+    }
+
+    /// Jobs that run many times a day mostly keep the default window, which is yesterday, and do not use it.
+    fn used_window(&self) -> Option<Window> {
+        let time = self.run.scheduled_at;
+        let window = self.window().filter(|_| self.run.push.is_none())?;
+        let is_yesterday = (23..=25).contains(&(window.end - window.start).whole_hours())
+            && (Duration::ZERO..Duration::hours(25)).contains(&(time - window.end));
+        (!is_yesterday || has_own_window(self.spec, time)).then_some(window)
     }
 
     fn window(&self) -> Option<Window> {
@@ -175,7 +208,7 @@ impl Dependency<'_> {
             return None;
         }
         if self.makes_up_for_gap(previous, next) {
-            return unsuccessful(next);
+            return self.unsuccessful(next);
         }
         let to = (next.scheduled_at - Duration::SECOND).min(times.until);
         let last_slot = self.upstream.and_then(|spec| latest(spec, to)).unwrap_or(last);
@@ -206,21 +239,6 @@ impl Dependency<'_> {
         Some(if self.has_more_slots { self.wait() } else { self.missing(next, time) })
     }
 
-    /// An edit of both schedules can put the upstream's run of a window after the run that reads it.
-    fn later_writer(&self) -> Option<Decision> {
-        let own = self.window().filter(|_| self.run.is_slot())?;
-        let last = self.series.slots(..=self.run.scheduled_at).next_back();
-        let written =
-            last.and_then(|run| self.window_of(run)).map_or(own.start, |window| window.end.max(own.start));
-        let adds = |window: Window| written < window.end && window.end <= own.end;
-        if let Some(next) = self.series.slots_after(self.run.scheduled_at).next() {
-            return adds(self.window_of(next)?).then(|| unsuccessful(next))?;
-        }
-        let upstream =
-            self.upstream.filter(|_| self.has_more_slots && is_of_other_interval(self.spec, self.run))?;
-        adds(Window::of(upstream, successor(upstream, last)?)?).then(|| self.wait())
-    }
-
     fn without_earlier_run(&self) -> Option<Decision> {
         let ends_within_window =
             |run| self.window_of(run).zip(self.window()).is_some_and(|(window, own)| window.end <= own.end);
@@ -229,15 +247,33 @@ impl Dependency<'_> {
                 return None;
             }
             Some(first) if ends_within_window(first) || self.makes_up_for_gap(None, first) => {
-                return unsuccessful(first);
+                return self.unsuccessful(first);
             }
             None if self.has_more_slots && self.series.range(..).all(|run| run.push.is_none()) => {
                 return Some(self.wait());
             }
             Some(_) | None => {}
         }
-        let reason = format!("{} had never run by {}", self.name, written(self.run.scheduled_at));
+        let reason = format!(
+            "{} had never run by {}; if this job needs no such early run, move its start_date",
+            self.name,
+            written(self.run.scheduled_at)
+        );
         Some(Decision::End(State::UpstreamFailed, reason))
+    }
+
+    fn unsuccessful(&self, run: &Run) -> Option<Decision> {
+        let name = || match self.name.split_once('/') {
+            Some((project, _)) => format!("{} of the project {project}", run.id),
+            None => run.id.clone(),
+        };
+        match run.state {
+            State::Success => None,
+            State::Waiting | State::Running => Some(Decision::Wait(format!("waits for {}", name()))),
+            State::Failed | State::UpstreamFailed | State::Cancelled => {
+                Some(Decision::End(State::UpstreamFailed, format!("{} has not succeeded", name())))
+            }
+        }
     }
 
     fn wait(&self) -> Decision {
@@ -261,16 +297,6 @@ fn first_missed(previous: &Run, last: OffsetDateTime) -> Option<OffsetDateTime> 
     let next = previous.next_slot.filter(|next| *next <= last);
     // After an edit, `next_slot` and `last` are of different schedules. The later one counts, which is that of a replay.
     next.or(previous.scheduling.interval.is_some().then_some(last))
-}
-
-fn unsuccessful(run: &Run) -> Option<Decision> {
-    match run.state {
-        State::Success => None,
-        State::Waiting | State::Running => Some(Decision::Wait(format!("waits for {}", run.id))),
-        State::Failed | State::UpstreamFailed | State::Cancelled => {
-            Some(Decision::End(State::UpstreamFailed, format!("{} has not succeeded", run.id)))
-        }
-    }
 }
 
 /// An end, before a reason to wait.

@@ -20,6 +20,10 @@ pub(crate) struct Scheduling {
     /// The interval by which the slot became due. None for a run that somebody asked for.
     pub(crate) interval: Option<String>,
     pub(crate) before: Before,
+    /// By its schedule, its window begins where the one before has ended, or earlier.
+    pub(crate) adjoins: bool,
+    /// The window with which it had succeeded before a replay gave it another.
+    pub(crate) succeeded_with: Option<Window>,
     /// The schedule was edited before the run began, so it stands for no slot.
     pub(crate) is_withdrawn: bool,
     pub(crate) cause: Option<Cause>,

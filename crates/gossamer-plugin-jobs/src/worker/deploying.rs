@@ -1,5 +1,6 @@
 //! Accepts or refuses what was pushed.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -17,14 +18,22 @@ use crate::secrets;
 use crate::store::{Error, Saved};
 use crate::types::Verdict;
 
+/// Jobs of other projects that a deployment looks for.
+const LOOKED_UP_MAX: usize = 20;
+
 impl Worker {
     /// Opens the accepted project unless it is open. It may need a plugin that this machine lacks.
     pub(super) async fn reopen(&mut self) {
-        let Saved { deployed, bundle, .. } = self.project.view.borrow().saved.clone();
+        let Saved { deployed, bundle, honours_empty_truncation, .. } =
+            self.project.view.borrow().saved.clone();
         let (Some(manifest), Some((bundle, _)), None) = (deployed, bundle, self.deployment()) else { return };
         let opened =
             async { self.open(manifest, &self.store.bundle(&self.project.name.state, &bundle).await?).await };
-        let opened = opened.await.map_err(|error| Chain(&error).to_string());
+        let mut opened = opened.await.map_err(|error| Chain(&error).to_string());
+        // Its windows change with the next deployment, which can warn of the time that this leaves out.
+        if let (Ok(opened), false) = (&mut opened, honours_empty_truncation) {
+            opened.jobs.values_mut().for_each(|job| job.spec.truncate_by_default());
+        }
         let opened =
             opened.and_then(|opened| opened.problems.first().map(Finding::to_string).map_or(Ok(opened), Err));
         self.project.view.send_modify(|view| {
@@ -113,6 +122,34 @@ impl Worker {
         shortened(warnings.into_iter().map(Finding::whole).collect())
     }
 
+    /// Tells of jobs that will not run, or will run without their upstream.
+    async fn schedule_warnings(&self, deployment: &Deployment) -> Vec<Finding> {
+        let mut warnings = Vec::new();
+        let mut foreign = BTreeSet::new();
+        for (name, job) in &deployment.jobs {
+            let schedule = &job.spec.job.schedule;
+            if job.spec.has_schedule && schedule.interval.next(schedule.start()).is_none() {
+                warnings.push(format!("{name} is never due by the interval {}", schedule.interval));
+            }
+            for upstream in &job.upstream {
+                let end = deployment.jobs.get(upstream).and_then(|job| job.spec.job.schedule.end_date);
+                if let Some(end) = end.filter(|end| schedule.end_date.is_none_or(|own| own > *end)) {
+                    warnings.push(format!(
+                        "{upstream} ends on {end}; after that, its last run is enough for {name}"
+                    ));
+                }
+                foreign.extend(upstream.split_once('/'));
+            }
+        }
+        for (project, job) in foreign.into_iter().take(LOOKED_UP_MAX) {
+            let Ok(name) = project.parse() else { continue };
+            if self.store.runs(&name, Some(job)).await.is_ok_and(|runs| runs.is_empty()) {
+                warnings.push(format!("the upstream job {project}/{job} has no run yet; check its name"));
+            }
+        }
+        shortened(warnings.into_iter().map(Finding::whole).collect())
+    }
+
     /// Opens a pushed project, and checks what its jobs may use.
     async fn examine(&self, manifest: Digest, bundle: &Bytes) -> Result<Deployment, Error> {
         let name = &self.project.name;
@@ -122,6 +159,8 @@ impl Worker {
         deployment.check_service_accounts(&self.host, name);
         let warnings = self.channel_warnings(&deployment).await;
         deployment.add_warnings(warnings);
+        let warnings = self.schedule_warnings(&deployment).await;
+        deployment.warnings.extend(warnings);
         deployment.warn_of_rights(&self.host).await;
         let accepted = with_deployed(Saved::default(), manifest, bundle);
         if let Some(deployer) = Deployer::of(&self.host.context.registry, name, &accepted) {
@@ -137,7 +176,7 @@ impl Worker {
 
 fn with_deployed(saved: Saved, manifest: Digest, bundle: &Bytes) -> Saved {
     let bundle = Some((Digest::sha256(bundle), bundle.len() as u64));
-    Saved { deployed: Some(manifest), bundle, limit: Limit::Pull, ..saved }
+    Saved { deployed: Some(manifest), bundle, limit: Limit::Pull, honours_empty_truncation: true, ..saved }
 }
 
 fn layer(manifest: Option<&Manifest>) -> Result<Digest, &'static str> {

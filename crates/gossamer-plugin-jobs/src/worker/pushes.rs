@@ -14,7 +14,7 @@ use crate::history::starts;
 use crate::store::Error;
 
 /// Beyond this many waiting runs, further pushes wait in the event log.
-const WAITING_MAX: usize = 10_000;
+pub(super) const WAITING_MAX: usize = 10_000;
 
 /// How much of the log the next owner reads again, if no push has started a run.
 const SAVE_EVERY: Duration = Duration::from_secs(60);
@@ -22,6 +22,8 @@ const SAVE_EVERY: Duration = Duration::from_secs(60);
 /// A page of the feed, and what the deployer may do where its pushes would start a job.
 pub(super) struct CheckedPage {
     page: Page,
+    /// No push up to this time follows the page.
+    read_until: Option<OffsetDateTime>,
     rights: Result<Rights, CheckError>,
 }
 
@@ -39,12 +41,17 @@ impl Worker {
                 sleep(RETRY_AFTER).await;
             }
             let page = registry.feed(Some(&cursor)).await?;
+            let mut read_until = page.pushes.last().map(|push| push.time);
+            let now = OffsetDateTime::now_utc();
+            if deployment.has_slots_after_pushes() && registry.feed(None).await?.cursor == page.cursor {
+                read_until = Some(now);
+            }
             let wanted =
                 page.pushes.iter().filter(|push| deployment.jobs.values().any(|job| starts(push, &job.spec)));
             let repositories = wanted.map(|push| push.repository.clone()).collect();
             // Also for an empty page, so that the status tells of a problem before a push meets it.
             let rights = deployer.rights(repositories).await;
-            Ok(CheckedPage { page, rights })
+            Ok(CheckedPage { page, read_until, rights })
         };
         self.page.spawn(page);
     }
@@ -55,7 +62,7 @@ impl Worker {
     ) -> Result<(), Error> {
         let problem = page.as_ref().err().map(|error| format!("cannot follow pushes: {}", error.reason()));
         self.project.view.send_modify(|view| view.feed_problem = problem);
-        let Ok(CheckedPage { page, rights }) = page else { return Ok(()) };
+        let Ok(CheckedPage { page, read_until, rights }) = page else { return Ok(()) };
         self.note_check(&rights).await?;
         // The cursor stays, so the same pushes are read again.
         let Some((rights, deployment)) = rights.ok().zip(self.deployment()) else { return Ok(()) };
@@ -71,6 +78,9 @@ impl Worker {
             self.start_ready().await?;
         }
         self.cursor = Some(page.cursor);
+        if read_until.is_some() {
+            self.project.view.send_modify(|view| view.history.feed_read_until = read_until);
+        }
         if must_save {
             let mut saved = self.project.view.borrow().saved.clone();
             saved.cursor.clone_from(&self.cursor);

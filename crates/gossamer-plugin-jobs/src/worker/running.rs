@@ -26,7 +26,7 @@ const ATTEMPTS_MAX: u32 = 20;
 /// How long a worker that ends waits for the registry.
 const LAST_WRITE_MAX: Duration = Duration::from_secs(10);
 
-/// When the logs of steps that are slow to stop are stored. The next owner takes over before these are killed.
+/// When the logs of steps that are slow to stop are stored, in case the plugin is killed before they end.
 const STORE_LOGS_AFTER: Duration = Duration::from_secs(2);
 
 impl Worker {
@@ -185,6 +185,7 @@ impl Worker {
         // Their conclusions have all that these wanted to record.
         self.checkpoints.close();
         while self.checkpoints.recv().await.is_some() {}
+        drop(self.check_takeover().await);
         let mut is_reachable = true;
         if let Some((run, log)) = self.unrecorded.take() {
             is_reachable = timeout(LAST_WRITE_MAX, self.record_ended(run, log)).await.is_ok();

@@ -3,11 +3,12 @@
 use time::OffsetDateTime;
 use tokio::time::Instant;
 
+use super::pushes::WAITING_MAX;
 use super::rights::Permission;
 use super::{View, Worker};
-use crate::history::{Decision, Jobs};
+use crate::history::{Decision, Jobs, set_window};
 use crate::permits::Permit;
-use crate::record::{Run, State, Window};
+use crate::record::{Run, State};
 use crate::store::Error;
 
 /// Runs that end faster than they start must not keep commands and schedules waiting.
@@ -74,8 +75,8 @@ impl Worker {
                 }
                 Permission::Undecided => continue,
             }
-            if !run.is_interrupted() {
-                run.window = jobs.get(&run.job).and_then(|job| Window::of(&job.spec, run.scheduled_at));
+            if let Some(job) = jobs.get(&run.job).filter(|_| !run.is_interrupted()) {
+                set_window(&mut run, &job.spec);
             }
             self.begin(run, &deployment, permit).await?;
         }
@@ -92,7 +93,8 @@ impl Worker {
         if run.is_interrupted() && self.host.provider.is_some() {
             return Some(self.share.take());
         }
-        let leaves_room = self.project.view.borrow().history.must_leave_room(run, jobs);
+        let leaves_room =
+            !run.is_interrupted() && self.project.view.borrow().history.must_leave_room(&run.job, jobs);
         self.share.ask(leaves_room)
     }
 }
@@ -111,6 +113,9 @@ impl View {
         match self.history.decide(run, &deployment.jobs, now) {
             Decision::Wait(reason) | Decision::End(_, reason) => Some(reason),
             Decision::Start => run.push.as_ref().and(self.deployer_problem()).or_else(|| {
+                if run.is_interrupted() {
+                    return Some("was interrupted, and is among the next to run".to_owned());
+                }
                 let running = self.history.running().count();
                 Some(format!(
                     "waits for its share of GOSSAMER_JOBS_PARALLEL; its project has {running} going on"
@@ -122,6 +127,11 @@ impl View {
     /// What keeps jobs from running until somebody acts.
     pub(crate) fn schedule_problem(&self, now: OffsetDateTime) -> Option<String> {
         let jobs = &self.deployment.as_ref()?.jobs;
+        if self.saved.cursor.is_some() && self.history.waiting_count() >= WAITING_MAX {
+            return Some(format!(
+                "{WAITING_MAX} runs wait, so no further pushes are read; resume or remove the job that has them"
+            ));
+        }
         self.history.loop_problem(jobs).or_else(|| self.history.clock_problem(jobs, now))
     }
 }

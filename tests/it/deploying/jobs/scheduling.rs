@@ -49,7 +49,9 @@ fn a_loop_is_held_and_a_job_that_hangs_leaves_room_for_the_others() {
     let _jobs = mesh.plugin("jobs", "one", "");
     mesh.sh("gossamer job deploy demo");
     mesh.sh(&mesh.push("team/app", 10));
-    mesh.runs_when("length == 10 and .[5].state == \"running\" and (.[6].reason | test(\"GOSSAMER_JOBS_PARALLEL\"))");
+    mesh.runs_when(
+        "length == 10 and .[5].state == \"running\" and (.[6].reason | test(\"GOSSAMER_JOBS_PARALLEL\"))",
+    );
     mesh.sh(&mesh.push("team/loop", 1));
     // Each wait is bounded, and a slow machine needs several.
     for count in [15, 18, 20] {
@@ -63,7 +65,27 @@ fn a_loop_is_held_and_a_job_that_hangs_leaves_room_for_the_others() {
     mesh.sh("rm -r demo");
     mesh.project(&[("bill", three_days(), "true")]);
     mesh.sh("gossamer job deploy demo --project later");
-    mesh.site.until(HOST, "[ $(gossamer job runs --project later --state success --output json | jq length) = 3 ]");
+    mesh.site.until(
+        HOST,
+        "[ $(gossamer job runs --project later --state success --output json | jq length) = 3 ]",
+    );
+}
+
+#[test]
+fn after_an_outage_a_slot_waits_for_the_pushes_that_its_upstream_has_missed() {
+    let Some(mesh) = Mesh::new(&[], "") else { return };
+    let report = json!({ "schedule": { "start_date": "2021-05-25", "interval": "@every 1s" }, "dependencies": [{ "job": "ingest" }] });
+    let ingest = json!({ "on": { "repositories": "team/*" } });
+    mesh.project(&[("ingest", ingest, "[ $GOSSAMER_REPOSITORY = team/good ]"), ("report", report, "true")]);
+    let mut jobs = mesh.plugin("jobs", "one", "");
+    mesh.sh("gossamer job deploy demo");
+    mesh.sh(&mesh.push("team/good", 1));
+    mesh.runs_when("any(.job == \"report\" and .state == \"success\")");
+    jobs.kill();
+    mesh.sh(&mesh.push("team/bad", 1));
+    let later = format!("map(select(.scheduled_at > \"{}\"))", mesh.sh("date -u +%FT%TZ; sleep 1"));
+    let _jobs = mesh.plugin("jobs", "one", "");
+    mesh.runs_when(&format!("{later} | .[0].state == \"upstream_failed\""));
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -105,7 +127,8 @@ fn each_window_runs_once_and_in_order_through_edits_clock_jumps_restarts_and_a_p
     let _nomad = nomad::start(&mesh.site);
     // The plugin's clock is always ahead, as its certificate is not valid earlier, and half an hour past the hour.
     let first: i64 = mesh.sh("echo $(($(date +%s) / 3600 + 2))").parse().unwrap();
-    let set_clock = |hour: i64| mesh.sh(&format!("echo +$(({hour} * 3600 + 1800 - $(date +%s))) >new; mv new clock"));
+    let set_clock =
+        |hour: i64| mesh.sh(&format!("echo +$(({hour} * 3600 + 1800 - $(date +%s))) >new; mv new clock"));
     let settings = format!(
         "{} GOSSAMER_JOBS_PROVIDER=nomad GOSSAMER_JOBS_ADDRESS={} LD_PRELOAD={library} \
          FAKETIME_TIMESTAMP_FILE=$PWD/clock FAKETIME_CACHE_DURATION=1 FAKETIME_DONT_FAKE_MONOTONIC=1",
@@ -122,12 +145,21 @@ fn each_window_runs_once_and_in_order_through_edits_clock_jumps_restarts_and_a_p
         mesh.site.until(HOST, &format!("grep 'load {end}' steps"));
         let mut troubles = [Trouble::Edit, Trouble::ClockBehind, Trouble::Restart];
         troubles.shuffle(&mut random);
-        for trouble in [Trouble::Forgetting].into_iter().chain(troubles) {
+        // Before the first window there are skipped slots, which a clock that is behind would run.
+        let possible =
+            troubles.into_iter().filter(|trouble| hour > first || !matches!(trouble, Trouble::ClockBehind));
+        for trouble in [Trouble::Forgetting].into_iter().chain(possible) {
             match trouble {
                 Trouble::Edit => deploy_hourly(&mesh, random.random_range(0..25), true),
-                Trouble::ClockBehind => drop(set_clock((hour - 1).max(first))),
+                Trouble::ClockBehind => {
+                    set_clock(hour - 1);
+                    mesh.site.until(HOST, "gossamer job status | grep 'ran before its time'");
+                }
                 Trouble::Forgetting => {
-                    mesh.site.until(HOST, "nomad system gc; nomad job status >known; grep -q shell known && ! grep clear known");
+                    mesh.site.until(
+                        HOST,
+                        "nomad system gc; nomad job status >known; grep -q shell known && ! grep clear known",
+                    );
                 }
                 Trouble::Restart => {
                     jobs.kill();

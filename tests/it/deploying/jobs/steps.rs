@@ -1,5 +1,6 @@
 //! What a run on the plugin's machine keeps when it is interrupted or stopped.
 
+use rustix::process::Signal;
 use serde_json::{Value, json};
 
 use super::{HOST, Mesh};
@@ -62,4 +63,34 @@ fn a_run_that_exceeds_its_timeout_fails_although_its_step_exits_with_zero() {
     mesh.sh("gossamer job deploy demo");
     mesh.refuses("cd demo; gossamer job run slow", &["timeout of 1s", "has failed"]);
     mesh.runs_when("any(.state == \"failed\" and (.reason | contains(\"timeout of 1s\")))");
+}
+
+#[test]
+fn a_step_is_killed_once_another_instance_repeats_it_but_has_its_time_in_a_handover() {
+    gossamer_tests::running::alone();
+    let Some(mesh) = Mesh::new(&[], "") else { return };
+    let job = json!({ "schedule": { "start_date": "2021-05-25", "interval": "@yearly" } });
+    // Each attempt holds a lock while it lives. The first takes longer to stop than handlers of events may.
+    let script = "echo >>$TOP/attempts; n=$(wc -l <$TOP/attempts); exec 9>$TOP/lock$n; flock 9
+        trap 'sleep 7.5; echo flushed; touch $TOP/flushed$n; exit' TERM
+        touch $TOP/began$n; until [ -e $TOP/go ]; do sleep 0.1; done";
+    mesh.project(&[("slow", job, script)]);
+    let mut instances = ["one", "two", "three"].map(|name| (name, mesh.plugin("jobs", name, "")));
+    mesh.site.until(HOST, "grep -q Ready one.log && grep -q Ready two.log && grep -q Ready three.log");
+    mesh.sh("gossamer job deploy demo");
+    let has_run = |name: &str| !mesh.sh(&format!("find {name} -path '*/demo/runs/*' -prune")).is_empty();
+    mesh.site.until(HOST, "[ -e began1 ]");
+    instances.sort_by_cached_key(|(name, _)| !has_run(name));
+    let [(_, first), others @ ..] = &mut instances;
+    assert!(first.stop().success());
+    mesh.site.until(HOST, "[ -e began2 ]");
+    let log = mesh.sh("gossamer job logs slow");
+    assert!(log.contains("its unfinished step begins again") && !log.contains("missing"), "{log}");
+
+    let (_, second) = others.iter().find(|(name, _)| has_run(name)).unwrap();
+    second.freeze();
+    mesh.site.until(HOST, "[ -e began3 ]");
+    second.signal(Signal::CONT);
+    mesh.site.until(HOST, "flock -n lock2 true");
+    mesh.sh("[ ! -e flushed2 ] && touch go");
 }

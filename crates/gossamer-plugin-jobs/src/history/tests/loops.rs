@@ -106,3 +106,28 @@ fn a_run_waits_for_the_upstream_run_of_its_own_push() {
     settle(&mut history, &jobs, START, |_| true);
     assert_eq!(history.find(&attest.id).unwrap().state, State::UpstreamFailed);
 }
+
+#[test]
+fn a_busy_job_does_not_hold_back_the_job_that_it_pushes_for() {
+    let (history, _) = play(&[("build", "a", 9, &["b"]), ("sign", "b", 1, &[])], 400, |tick| tick % 5 == 0);
+    assert_eq!(history.waiting().find(|run| run.queued_at < START + TICK * 350), None);
+}
+
+#[test]
+fn a_job_without_a_limit_leaves_the_last_run_of_its_project() {
+    let mut jobs = Jobs::from([following("scan", "a", &[]), following("sign", "b", &[])]);
+    for job in jobs.values_mut() {
+        (job.spec.concurrency, job.spec.project_concurrency) = (None, std::num::NonZeroU16::new(3));
+    }
+    let mut history = History::default();
+    for (repository, sequence) in ["a", "a", "a", "b"].into_iter().zip(1..) {
+        history
+            .pushed(&push(sequence, repository, START), &jobs, START)
+            .into_iter()
+            .for_each(|run| history.insert(run));
+        if let Some((run, _)) = history.next(&jobs, START, true) {
+            history.insert(Run { state: State::Running, ..run.clone() });
+        }
+    }
+    assert_eq!(history.running().map(|run| &run.job).collect::<Vec<_>>(), ["scan", "scan", "sign"]);
+}

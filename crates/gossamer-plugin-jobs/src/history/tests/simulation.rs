@@ -25,8 +25,7 @@ fn day(run: &Run) -> i64 {
 
 impl World {
     fn edit(&mut self) {
-        let load = self.random.random_range(0..24);
-        let report = self.random.random_range(load..24);
+        let [load, report] = [(); 2].map(|()| self.random.random_range(0..24));
         self.jobs = Jobs::from([
             windowed("load", &format!("0 {load} * * *"), "24h", CATCH_UP, &[]),
             windowed("report", &format!("0 {report} * * *"), "72h", CATCH_UP, &["load"]),

@@ -10,7 +10,7 @@ pub(super) fn windowed(
     more: &str,
     upstream: &[&str],
 ) -> (String, Job) {
-    let truncate_to = if size == "1h" { "h" } else { "d" };
+    let truncate_to = if ["1h", "6h"].contains(&size) { "h" } else { "d" };
     let yaml = format!(
         "version: 1\nname: {name}\nowner: team\nschedule: {{start_date: '2021-05-25', interval: '{interval}'}}\n\
          task: {{name: t, window: {{size: {size}, offset: '0', truncate_to: {truncate_to}}}}}\n{more}"
@@ -193,6 +193,88 @@ fn a_failed_day_holds_back_each_week_that_has_it() {
     settle(&mut history, &jobs, hour(9 * 24 + 2), |run| run.id == "load.20210526T010000Z");
     assert_eq!(states(&history, "week"), "suuuuuuuss");
     assert_eq!(states(&history, "day"), "sussssssss");
+}
+
+fn shifted((name, mut job): (String, Job), offset: &str) -> (String, Job) {
+    job.spec.job.window.offset = offset.parse().unwrap();
+    (name, job)
+}
+
+#[test]
+fn a_report_waits_for_a_load_of_its_window_that_is_due_later() {
+    let load = windowed("load", "0 5 * * *", "24h", CATCH_UP, &[]);
+    let jobs = Jobs::from([load, windowed("sum", "0 3 * * *", "24h", CATCH_UP, &["load"])]);
+    let mut history = History::default();
+    assert_eq!(ran(&mut history, &jobs, 28), [5, 3]);
+    let mut other = History::default();
+    other.foreign.insert("raw/load".to_owned(), history.of_job("load").cloned().collect());
+    assert_eq!(
+        ran(&mut other, &Jobs::from([windowed("sum", "0 3 * * *", "24h", CATCH_UP, &["raw/load"])]), 28),
+        [3]
+    );
+    assert_eq!(ran(&mut history, &jobs, 29), [29, 27]);
+}
+
+#[test]
+fn a_failure_holds_back_the_windows_that_overlap_its_own_whatever_their_offset() {
+    let jobs = Jobs::from([
+        windowed("load", "0 */6 * * *", "6h", CATCH_UP, &[]),
+        shifted(windowed("today", "30 */6 * * *", "24h", CATCH_UP, &["load"]), "24h"),
+        shifted(windowed("earlier", "0 13-20 * * *", "1h", CATCH_UP, &["load"]), "-12h"),
+    ]);
+    let mut history = History::default();
+    settle(&mut history, &jobs, hour(25), |run| run.id == "load.20210525T060000Z");
+    assert_eq!((states(&history, "today"), states(&history, "earlier")), ("suuus".into(), "uuuuuuss".into()));
+}
+
+#[test]
+fn time_that_an_edit_of_the_upstream_leaves_out_holds_back_its_readers() {
+    for fails in [false, true] {
+        let with = |interval, size| {
+            Jobs::from([
+                windowed("load", interval, size, CATCH_UP, &[]),
+                windowed("sum", "0 2 * * *", "24h", CATCH_UP, &["load"]),
+            ])
+        };
+        let mut history = History::default();
+        settle(&mut history, &with("0 2 * * *", "24h"), hour(26), |run| {
+            fails && run.id == "load.20210526T020000Z"
+        });
+        let jobs = with("@hourly", "1h");
+        ran(&mut history, &jobs, 50);
+        assert_eq!(states(&history, "sum"), if fails { "suu" } else { "ssu" });
+        if fails {
+            // This runs one hour, which does not make up for the day.
+            replay_as_told(
+                &mut history,
+                &jobs,
+                &super::super::replay_command("load", hour(26), hour(26)),
+                hour(50),
+            );
+            ran(&mut history, &jobs, 50);
+            assert_eq!(states(&history, "sum"), "suu");
+        }
+        let reason = history.of_job("sum").find_map(|run| run.reason.clone()).unwrap();
+        replay_as_told(&mut history, &jobs, &reason, hour(50));
+        ran(&mut history, &jobs, 50);
+        assert_eq!(states(&history, "sum"), "sss", "{reason}");
+    }
+}
+
+#[test]
+fn a_window_that_ran_before_its_end_is_not_passed_over() {
+    let mut history = History::default();
+    ran(&mut history, &Jobs::from([shifted(windowed("load", "@hourly", "24h", "", &[]), "24h")]), 10);
+    assert_eq!(ran(&mut history, &Jobs::from([windowed("load", "0 2 * * *", "24h", "", &[])]), 26), [26]);
+}
+
+#[test]
+fn a_later_start_withdraws_the_slots_before_it() {
+    let mut jobs = Jobs::from([windowed("load", "@daily", "24h", CATCH_UP, &[])]);
+    let mut history = History::default();
+    record_due(&mut history, &jobs, hour(72));
+    jobs.get_mut("load").unwrap().spec.job.schedule.start_date = hour(48).date();
+    assert_eq!(ran(&mut history, &jobs, 72), [48, 72]);
 }
 
 #[test]

@@ -1,0 +1,113 @@
+//! Whether the windows of an upstream's runs cover that of a run, wherever their slots lie.
+
+use time::{Duration, OffsetDateTime};
+
+use super::super::slots::{is_of_other_interval, successor};
+use super::super::{Decision, replay_command, written};
+use super::{Dependency, worst};
+use crate::record::{Before, Run, State, Window};
+
+impl Dependency<'_> {
+    pub(super) fn uncovered(&self) -> Option<Decision> {
+        let own = self.used_window()?;
+        let own = Window { end: own.end.min(self.run.scheduled_at), ..own };
+        let writers = self.writers(own);
+        let succeeded = writers.iter().flat_map(|(run, window)| {
+            let earlier = run.scheduling.succeeded_with.filter(|earlier| earlier != window);
+            [(run.state == State::Success).then_some(*window), earlier]
+        });
+        let open = without(own, succeeded.flatten().collect());
+        let unfinished = writers.iter().filter(|(_, window)| open.iter().any(|open| overlap(*open, *window)));
+        worst(unfinished.filter_map(|(run, _)| self.unsuccessful(run)))
+            .or_else(|| open.iter().find_map(|hole| self.hole(*hole, &writers)))
+            .or_else(|| self.unrecorded_writer(own, &open))
+    }
+
+    /// The upstream's runs from the last before a window on, with their windows.
+    fn writers(&self, own: Window) -> Vec<(&Run, Window)> {
+        let time = self.run.scheduled_at;
+        let with_window = |run| Some((run, self.window_of(run)?));
+        let mut writers = Vec::new();
+        for (run, window) in self.series.slots(..=time).rev().filter_map(with_window) {
+            writers.push((run, window));
+            if window.end <= own.start {
+                break;
+            }
+        }
+        writers.reverse();
+        let later = self.series.slots_after(time).filter_map(with_window);
+        writers.extend(
+            later.take_while(|(run, window)| window.end <= own.end && self.is_awaited(run.scheduled_at)),
+        );
+        writers
+    }
+
+    /// A run waits for later slots of the upstream only up to its own next one, or its job would fall behind for good.
+    fn is_awaited(&self, slot: OffsetDateTime) -> bool {
+        let next = if is_of_other_interval(self.spec, self.run) {
+            successor(self.spec, Some(self.run))
+        } else {
+            None
+        };
+        let next = next
+            .or_else(|| self.spec.job.schedule.interval.next(self.run.scheduled_at.to_utc()).map(Into::into));
+        self.run.is_slot() && next.is_some_and(|next| slot < next)
+    }
+
+    /// Time between two windows of an upstream whose windows adjoin otherwise, as an edit can leave it.
+    fn hole(&self, hole: Window, writers: &[(&Run, Window)]) -> Option<Decision> {
+        let (previous, _) = writers.iter().rfind(|(_, window)| window.end <= hole.start)?;
+        let mut later = self.slots_after(previous.scheduled_at).filter_map(|run| Some((run, run.window?)));
+        let (next, window) = later.next().filter(|(_, window)| window.start > hole.start)?;
+        let have_expired = self.series.len() >= super::KEPT_MIN
+            && next.scheduling.before == Before::Run
+            && previous.next_slot.is_some_and(|slot| slot < next.scheduled_at);
+        if !next.scheduling.adjoins || have_expired {
+            return None;
+        }
+        let lag = next.scheduled_at - window.end;
+        let from = hole.start.saturating_add(lag + Duration::SECOND);
+        let command = replay_command(self.name, from, window.start.saturating_add(lag));
+        let reason = format!(
+            "no window of {} has the time from {} to {}; {command} runs it",
+            self.name,
+            written(hole.start),
+            written(hole.end.min(window.start))
+        );
+        Some(Decision::End(State::UpstreamFailed, reason))
+    }
+
+    /// Waits for a slot that is yet to come, as that of a load at 05:00 is for a report at 03:00.
+    fn unrecorded_writer(&self, own: Window, open: &[Window]) -> Option<Decision> {
+        let last = self.series.slots(..).next_back().filter(|_| self.has_more_slots)?;
+        let (slot, window) = match self.upstream {
+            Some(spec) => {
+                successor(spec, Some(last)).and_then(|slot| Some((slot, Window::of(spec, slot)?)))?
+            }
+            None => {
+                let (slot, known) = last.next_slot.zip(last.window)?;
+                (slot, Window { start: known.end, end: known.end.saturating_add(slot - last.scheduled_at) })
+            }
+        };
+        let adds = window.end <= own.end && open.iter().any(|open| overlap(*open, window));
+        (adds && self.is_awaited(slot)).then(|| self.wait())
+    }
+}
+
+fn overlap(one: Window, other: Window) -> bool {
+    one.start.max(other.start) < one.end.min(other.end)
+}
+
+/// The parts of a window that none of the others has.
+fn without(whole: Window, mut others: Vec<Window>) -> Vec<Window> {
+    others.sort_by_key(|window| window.start);
+    let mut parts = Vec::new();
+    let mut start = whole.start;
+    for other in others {
+        parts.push(Window { start, end: other.start.min(whole.end) });
+        start = start.max(other.end);
+    }
+    parts.push(Window { start, ..whole });
+    parts.retain(|part| part.start < part.end);
+    parts
+}
