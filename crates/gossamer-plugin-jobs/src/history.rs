@@ -17,7 +17,7 @@ use time::format_description::well_known::Rfc3339;
 use crate::record::{Key, Run, State};
 pub(crate) use queue::starts;
 pub(crate) use series::Series;
-pub(crate) use slots::set_window;
+pub(crate) use slots::{late_upstream, set_window};
 
 /// Ended runs of one project. Its jobs share them evenly, but each keeps at least `KEPT_MIN`.
 const KEPT: usize = 100_000;

@@ -44,6 +44,9 @@ pub enum StepOutcome {
 pub(crate) struct Progress {
     /// The blob of the project that it began with, and its size.
     pub(crate) bundle: Option<(Digest, u64)>,
+    /// As the state of the project said of that bundle.
+    #[serde(default)]
+    pub(crate) honours_empty_truncation: bool,
     /// The step after the finished ones, if a provider may have it.
     pub(crate) submitted: Option<Submitted>,
     /// The names of the secrets that its steps have had at a provider.

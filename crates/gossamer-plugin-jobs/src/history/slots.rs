@@ -143,6 +143,21 @@ impl History {
     }
 }
 
+/// Tells of a job that is due before the upstream slot that writes its window.
+pub(crate) fn late_upstream(spec: &Spec, upstream: &Spec, now: OffsetDateTime) -> Option<String> {
+    let slot = slot_after(spec, now)?;
+    let later = slot_after(upstream, slot).filter(|later| Some(*later) < slot_after(spec, slot))?;
+    let own = Window::of(spec, slot).filter(|_| has_own_window(spec, slot))?;
+    let covered = Window::of(upstream, latest(upstream, slot)?)?.end.max(own.start);
+    let end = Window::of(upstream, later)?.end;
+    (covered < end && end <= own.end.min(slot)).then(|| {
+        format!(
+            "{} at {} will wait for {} at {}, which writes its window; schedule it later, or move its window back",
+            spec.job.name, written(slot), upstream.job.name, written(later)
+        )
+    })
+}
+
 /// The slot that follows the run of a slot, or else the first.
 pub(super) fn successor(spec: &Spec, last: Option<&Run>) -> Option<OffsetDateTime> {
     let next = slot_after(spec, last.map_or(OffsetDateTime::UNIX_EPOCH, |last| last.scheduled_at))?;
@@ -236,6 +251,7 @@ fn of_slot(spec: &Spec, series: &Series, slot: OffsetDateTime, now: OffsetDateTi
 /// Again when the run starts, as its job may have been edited since.
 pub(crate) fn set_window(run: &mut Run, spec: &Spec) {
     run.window = Window::of(spec, run.scheduled_at);
+    run.scheduling.next_window = run.next_slot.and_then(|slot| Window::of(spec, slot));
     let previous = latest(spec, run.scheduled_at - Duration::SECOND).and_then(|slot| Window::of(spec, slot));
     run.scheduling.adjoins =
         previous.zip(run.window).is_some_and(|(previous, own)| own.start <= previous.end);

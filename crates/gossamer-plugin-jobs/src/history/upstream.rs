@@ -98,12 +98,18 @@ impl Dependency<'_> {
             return Some(Decision::Wait(format!("waits until the pushes for {} have been read", self.name)));
         }
         let last = self.runs_until(self.run.key()).next();
-        let needed = self.needed();
-        let runs = needed.iter().flat_map(|times| {
-            self.runs_until((times.until, 0)).take_while(|run| run.scheduled_at > times.after)
-        });
+        let recent = self.since_previous_slot();
+        let of_window = self.times_of_window();
+        let within = |times: Times| {
+            self.runs_until((times.until, 0)).take_while(move |run| run.scheduled_at > times.after)
+        };
+        // Slots with a window are judged by what they cover.
+        let lacks_window = |run: &&Run| {
+            !run.is_slot() || self.window_of(run).is_none_or(|window| window.start >= window.end)
+        };
+        let runs = within(recent).chain(of_window.into_iter().flat_map(within).filter(lacks_window));
         let unsuccessful = runs.chain(last).filter_map(|run| self.unsuccessful(run));
-        let gaps = needed.iter().filter_map(|times| self.gaps(*times));
+        let gaps = [recent].into_iter().chain(of_window).filter_map(|times| self.gaps(times));
         worst(unsuccessful.chain(gaps).chain(self.unrecorded()).chain(self.uncovered()))
             .or_else(|| last.is_none().then(|| self.without_earlier_run()).flatten())
     }
@@ -136,20 +142,20 @@ impl Dependency<'_> {
             }
     }
 
-    /// The times of the upstream's runs that a run needs besides the last: since its own previous slot, and those that
-    /// have written its window.
-    fn needed(&self) -> Vec<Times> {
+    fn since_previous_slot(&self) -> Times {
         let until = self.run.scheduled_at;
         let just_before = until - Duration::SECOND;
         let previous = self.run.is_slot().then(|| latest(self.spec, just_before)).flatten();
-        let mut needed = vec![Times { after: previous.unwrap_or(just_before), until }];
-        if let Some(window) = self.used_window() {
-            let lag = self.lag().unwrap_or(until - window.end).max(Duration::ZERO);
-            let after = window.start.saturating_add(lag);
-            let until = window.end.saturating_add(lag).min(until);
-            needed.extend((after < until).then_some(Times { after, until }));
-        }
-        needed
+        Times { after: previous.unwrap_or(just_before), until }
+    }
+
+    /// The times at which the upstream writes the run's window.
+    fn times_of_window(&self) -> Option<Times> {
+        let window = self.used_window()?;
+        let lag = self.lag().unwrap_or(self.run.scheduled_at - window.end).max(Duration::ZERO);
+        let after = window.start.saturating_add(lag);
+        let until = window.end.saturating_add(lag).min(self.run.scheduled_at);
+        (after < until).then_some(Times { after, until })
     }
 
     /// Jobs that run many times a day mostly keep the default window, which is yesterday, and do not use it.

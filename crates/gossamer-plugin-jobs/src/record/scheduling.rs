@@ -22,6 +22,8 @@ pub(crate) struct Scheduling {
     pub(crate) before: Before,
     /// By its schedule, its window begins where the one before has ended, or earlier.
     pub(crate) adjoins: bool,
+    /// That of `next_slot`.
+    pub(crate) next_window: Option<Window>,
     /// The window with which it had succeeded before a replay gave it another.
     pub(crate) succeeded_with: Option<Window>,
     /// The schedule was edited before the run began, so it stands for no slot.

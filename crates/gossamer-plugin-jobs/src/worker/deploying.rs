@@ -13,7 +13,7 @@ use tracing::{info, warn};
 use super::Worker;
 use crate::deployer::{Deployer, Limit};
 use crate::deployment::{Deployment, shortened};
-use crate::history::REPLAYED_MAX;
+use crate::history::{REPLAYED_MAX, late_upstream};
 use crate::secrets;
 use crate::store::{Error, Saved};
 use crate::types::Verdict;
@@ -24,16 +24,16 @@ const LOOKED_UP_MAX: usize = 20;
 impl Worker {
     /// Opens the accepted project unless it is open. It may need a plugin that this machine lacks.
     pub(super) async fn reopen(&mut self) {
-        let Saved { deployed, bundle, honours_empty_truncation, .. } =
-            self.project.view.borrow().saved.clone();
-        let (Some(manifest), Some((bundle, _)), None) = (deployed, bundle, self.deployment()) else { return };
-        let opened =
-            async { self.open(manifest, &self.store.bundle(&self.project.name.state, &bundle).await?).await };
-        let mut opened = opened.await.map_err(|error| Chain(&error).to_string());
-        // Its windows change with the next deployment, which can warn of the time that this leaves out.
-        if let (Ok(opened), false) = (&mut opened, honours_empty_truncation) {
-            opened.jobs.values_mut().for_each(|job| job.spec.truncate_by_default());
-        }
+        let saved = self.project.view.borrow().saved.clone();
+        let (Some(manifest), Some((bundle, _)), None) = (saved.deployed, saved.bundle, self.deployment())
+        else {
+            return;
+        };
+        let opened = async {
+            self.open_accepted(&saved, manifest, &self.store.bundle(&self.project.name.state, &bundle).await?)
+                .await
+        };
+        let opened = opened.await.map_err(|error| Chain(&error).to_string());
         let opened =
             opened.and_then(|opened| opened.problems.first().map(Finding::to_string).map_or(Ok(opened), Err));
         self.project.view.send_modify(|view| {
@@ -132,7 +132,10 @@ impl Worker {
                 warnings.push(format!("{name} is never due by the interval {}", schedule.interval));
             }
             for upstream in &job.upstream {
-                let end = deployment.jobs.get(upstream).and_then(|job| job.spec.job.schedule.end_date);
+                let spec = deployment.jobs.get(upstream).map(|job| &job.spec);
+                warnings
+                    .extend(spec.and_then(|spec| late_upstream(&job.spec, spec, OffsetDateTime::now_utc())));
+                let end = spec.and_then(|spec| spec.job.schedule.end_date);
                 if let Some(end) = end.filter(|end| schedule.end_date.is_none_or(|own| own > *end)) {
                     warnings.push(format!(
                         "{upstream} ends on {end}; after that, its last run is enough for {name}"
@@ -169,7 +172,22 @@ impl Worker {
         Ok(deployment)
     }
 
-    pub(super) async fn open(&self, manifest: Digest, bundle: &Bytes) -> Result<Deployment, Error> {
+    /// Opens a project with the meaning that it had when it was accepted. Its windows change with the next deployment,
+    /// which can warn of the time that this leaves out.
+    pub(super) async fn open_accepted(
+        &self,
+        saved: &Saved,
+        manifest: Digest,
+        bundle: &Bytes,
+    ) -> Result<Deployment, Error> {
+        let mut opened = self.open(manifest, bundle).await?;
+        if !saved.honours_empty_truncation {
+            opened.jobs.values_mut().for_each(|job| job.spec.truncate_by_default());
+        }
+        Ok(opened)
+    }
+
+    async fn open(&self, manifest: Digest, bundle: &Bytes) -> Result<Deployment, Error> {
         Ok(Deployment::open(&self.host, &self.project.directory.join("files"), manifest, bundle).await?)
     }
 }

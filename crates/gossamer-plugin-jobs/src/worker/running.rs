@@ -46,14 +46,24 @@ impl Worker {
             run.deployed = Some(deployment.manifest);
         }
         let progress = run.progress.get_or_insert_with(|| {
-            Box::new(Progress { bundle: saved.bundle, unrecorded_since, ..Progress::default() })
+            Box::new(Progress {
+                bundle: saved.bundle,
+                honours_empty_truncation: saved.honours_empty_truncation,
+                unrecorded_since,
+                ..Progress::default()
+            })
         });
         let is_resumption = progress.submitted.is_some();
         let is_exhausted =
             !is_resumption && run.attempts.saturating_sub(progress.resumptions) >= ATTEMPTS_MAX;
         progress.resumptions += u32::from(is_resumption);
         progress.is_log_whole = false;
-        let given = Saved { deployed: run.deployed, bundle: progress.bundle, ..saved };
+        let given = Saved {
+            deployed: run.deployed,
+            bundle: progress.bundle,
+            honours_empty_truncation: progress.honours_empty_truncation,
+            ..saved
+        };
         let log = Some(Bytes::from(live.log.whole())).filter(|log| !log.is_empty());
         if is_exhausted {
             let reason = format!("it was interrupted {ATTEMPTS_MAX} times");
@@ -119,7 +129,7 @@ impl Worker {
         let problem = match self.store.bundle(&self.project.name.state, &bundle).await {
             Err(Error::Registry(ClientError::Nonsense(problem))) => problem.to_owned(),
             bundle => {
-                let opened = self.open(manifest, &bundle?).await?;
+                let opened = self.open_accepted(given, manifest, &bundle?).await?;
                 let Some(problem) = opened.problems.first() else { return Ok(Ok(Arc::new(opened))) };
                 problem.to_string()
             }

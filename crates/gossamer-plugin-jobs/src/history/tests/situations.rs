@@ -213,6 +213,9 @@ fn a_report_waits_for_a_load_of_its_window_that_is_due_later() {
         [3]
     );
     assert_eq!(ran(&mut history, &jobs, 29), [29, 27]);
+    let warning =
+        |job: &str, upstream: &str| super::super::late_upstream(&jobs[job].spec, &jobs[upstream].spec, START);
+    assert!(warning("sum", "load").is_some() && warning("load", "sum").is_none());
 }
 
 #[test]
@@ -275,6 +278,45 @@ fn a_later_start_withdraws_the_slots_before_it() {
     record_due(&mut history, &jobs, hour(72));
     jobs.get_mut("load").unwrap().spec.job.schedule.start_date = hour(48).date();
     assert_eq!(ran(&mut history, &jobs, 72), [48, 72]);
+}
+
+#[test]
+fn no_slot_of_another_project_is_awaited_that_only_repeats_its_window() {
+    let mut theirs = History::default();
+    ran(&mut theirs, &Jobs::from([windowed("load", "@hourly", "24h", CATCH_UP, &[])]), 26);
+    let mut history = History::default();
+    history.foreign.insert("raw/load".to_owned(), theirs.all().cloned().collect());
+    assert_eq!(
+        ran(&mut history, &Jobs::from([windowed("sum", "0 2 * * *", "6h", "", &["raw/load"])]), 26),
+        [26]
+    );
+}
+
+#[test]
+fn weekends_are_no_gap_of_a_job_for_weekdays_also_in_released_records() {
+    let mut jobs = Jobs::from([windowed("load", "0 2 * * 1-5", "24h", CATCH_UP, &[])]);
+    let mut history = History::default();
+    ran(&mut history, &jobs, 8 * 24 + 12);
+    for run in history.all().cloned().collect::<Vec<_>>() {
+        history.insert(Run { window: None, scheduling: crate::record::Scheduling::default(), ..run });
+    }
+    jobs.extend([windowed("week", "0 3 * * *", "168h", CATCH_UP, &["load"])]);
+    ran(&mut history, &jobs, 16 * 24 + 3);
+    assert_eq!(states(&history, "week"), "s".repeat(17));
+}
+
+#[test]
+fn a_later_run_of_the_same_window_makes_up_for_a_failure() {
+    let jobs = Jobs::from([
+        shifted(windowed("load", "@hourly", "24h", "", &[]), "24h"),
+        shifted(windowed("day", "@hourly", "24h", "", &["load"]), "24h"),
+        windowed("hour", "@hourly", "1h", "", &["load"]),
+    ]);
+    let mut history = History::default();
+    for hours in 0..6 {
+        settle(&mut history, &jobs, hour(hours), |run| run.job == "load" && hours % 3 == 0);
+    }
+    assert_eq!([states(&history, "day"), states(&history, "hour")], ["ussuss", "ussuss"]);
 }
 
 #[test]

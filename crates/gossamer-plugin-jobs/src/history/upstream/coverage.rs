@@ -17,7 +17,14 @@ impl Dependency<'_> {
             [(run.state == State::Success).then_some(*window), earlier]
         });
         let open = without(own, succeeded.flatten().collect());
-        let unfinished = writers.iter().filter(|(_, window)| open.iter().any(|open| overlap(*open, *window)));
+        let pending: Vec<_> =
+            writers.iter().filter(|(run, _)| !run.state.has_ended()).map(|(_, window)| *window).collect();
+        // A failure counts only where no other run may yet make up for it.
+        let unclaimed: Vec<_> = open.iter().flat_map(|open| without(*open, pending.clone())).collect();
+        let unfinished = writers.iter().filter(|(run, window)| {
+            let parts = if run.state.has_ended() { &unclaimed } else { &open };
+            parts.iter().any(|part| overlap(*part, *window))
+        });
         worst(unfinished.filter_map(|(run, _)| self.unsuccessful(run)))
             .or_else(|| open.iter().find_map(|hole| self.hole(*hole, &writers)))
             .or_else(|| self.unrecorded_writer(own, &open))
@@ -57,8 +64,8 @@ impl Dependency<'_> {
     /// Time between two windows of an upstream whose windows adjoin otherwise, as an edit can leave it.
     fn hole(&self, hole: Window, writers: &[(&Run, Window)]) -> Option<Decision> {
         let (previous, _) = writers.iter().rfind(|(_, window)| window.end <= hole.start)?;
-        let mut later = self.slots_after(previous.scheduled_at).filter_map(|run| Some((run, run.window?)));
-        let (next, window) = later.next().filter(|(_, window)| window.start > hole.start)?;
+        let next = self.slots_after(previous.scheduled_at).next()?;
+        let window = next.window.filter(|window| window.start > hole.start)?;
         let have_expired = self.series.len() >= super::KEPT_MIN
             && next.scheduling.before == Before::Run
             && previous.next_slot.is_some_and(|slot| slot < next.scheduled_at);
@@ -84,10 +91,7 @@ impl Dependency<'_> {
             Some(spec) => {
                 successor(spec, Some(last)).and_then(|slot| Some((slot, Window::of(spec, slot)?)))?
             }
-            None => {
-                let (slot, known) = last.next_slot.zip(last.window)?;
-                (slot, Window { start: known.end, end: known.end.saturating_add(slot - last.scheduled_at) })
-            }
+            None => last.next_slot.zip(last.scheduling.next_window)?,
         };
         let adds = window.end <= own.end && open.iter().any(|open| overlap(*open, window));
         (adds && self.is_awaited(slot)).then(|| self.wait())
