@@ -141,8 +141,7 @@ impl Worker {
     /// may be for a later attempt to carry it out.
     pub(super) async fn cancel_begun(&mut self, id: &str) -> Result<bool, Error> {
         let Some(run) = self.project.view.borrow().history.find(id).cloned() else { return Ok(false) };
-        let is_submitted = run.progress.as_ref().is_some_and(|progress| progress.submitted.is_some());
-        if !is_submitted && !self.signals.contains_key(id) {
+        if !run.is_submitted() && !self.signals.contains_key(id) {
             return Ok(false);
         }
         self.record(Run { is_cancelling: true, ..run }, None).await?;
