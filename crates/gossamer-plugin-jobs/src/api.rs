@@ -14,6 +14,7 @@ use gossamer_jobs::run::Log;
 use gossamer_sdk::beskar::ApiError;
 use serde::Deserialize;
 use time::OffsetDateTime;
+use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
@@ -223,6 +224,9 @@ async fn order(jobs: &Jobs, name: &str, order: Order) -> Result<Json<Runs>, ApiE
     })?;
     let (answer, answered) = oneshot::channel();
     let gone = || ApiError::Busy(format!("the owner of {name} is changing"));
-    project.commands.try_send(Command { order, answer }).map_err(|_| gone())?;
+    project.commands.try_send(Command { order, answer }).map_err(|error| match error {
+        TrySendError::Full(_) => ApiError::Busy(format!("too many commands for {name} are waiting")),
+        TrySendError::Closed(_) => gone(),
+    })?;
     Ok(Json(Runs { runs: answered.await.map_err(|_| gone())??, next: None }))
 }
