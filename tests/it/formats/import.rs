@@ -83,7 +83,7 @@ fn keys_mirrors_snapshots_and_referrers_arrive() {
     world.write(signed.file(), signed.content);
     world.write("key.asc", packager.public_key());
     world.rpm("www/epel", "b", "1.0");
-    world.until(HOST, "gossamer --address 127.0.0.1:6000 mesh plugins --output json | jq -e '[.plugins[].instances[].state] == [\"admitted\", \"admitted\", \"admitted\"]'");
+    world.until(HOST, "gossamer --address 127.0.0.1:6000 mesh plugins --output json | jq -ne 'input | [.plugins[].instances[].state] == [\"admitted\", \"admitted\", \"admitted\"]'");
     world.sh("export GOSSAMER_ADDRESS=127.0.0.1:6000; createrepo_c www/epel
         gossamer yum settings own --key key.asc; gossamer push yum --repo own a-*.rpm; gossamer repo snapshot yum/own yum/then
         gossamer yum mirror epel https://mirror.example.org/epel; gossamer yum sync epel
@@ -104,7 +104,10 @@ fn keys_mirrors_snapshots_and_referrers_arrive() {
     );
     let api = format!("{CORE}/artifacts/yum/api/v1/repository");
     let ask = |call: &str| format!("curl -fsS '{api}/{call}?repository=artifacts/yum/epel'");
-    world.eventually(&format!("{} | jq -e '[.repository_packages[].name] == [\"b\"]'", ask("package:list")));
+    world.eventually(&format!(
+        "{} | jq -ne 'input | [.repository_packages[].name] == [\"b\"]'",
+        ask("package:list")
+    ));
     assert_eq!(world.sh(&format!("{} | jq -c .logs", ask("logs"))), "[]");
     world.refuses("gossamer push yum --repo own www/epel", "not signed");
     world.refuses("gossamer push yum --repo then a-*.rpm", "is a snapshot");

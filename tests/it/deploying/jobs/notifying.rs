@@ -56,7 +56,9 @@ fn failures_are_heard_after_an_outage_a_replay_and_a_crash() {
     }
     let until = |script: &str| mesh.site.until(HOST, script);
     until("gossamer job status | grep 'slack://#data of failure (1 waiting): its host is loopback'");
-    until("gossamer job status --output json | jq -e '[.jobs[] | .failed, .overdue] == [1, 0, 0, 1]'");
+    until(
+        "gossamer job status --output json | jq -ne 'input | [.jobs[] | .failed, .overdue] == [1, 0, 0, 1]'",
+    );
     until(&format!(
         "{DOCTOR} | tee doctor | grep -cE 'runs-failed|runs-overdue|notifications-failing' | grep -x 3"
     ));
@@ -84,6 +86,6 @@ fn failures_are_heard_after_an_outage_a_replay_and_a_crash() {
     assert_eq!(mesh.sh("jq -s 'unique_by(.id) | length' heard refused"), "3");
     assert_eq!(mesh.sh("gossamer job logs broken"), "said");
     until(
-        "gossamer job status --output json | jq -e 'all(.jobs[]; .failed + .overdue == 0 and .undelivered == [])'",
+        "gossamer job status --output json | jq -ne 'input | all(.jobs[]; .failed + .overdue == 0 and .undelivered == [])'",
     );
 }

@@ -152,7 +152,7 @@ fn events_at_any_depth_go_with_the_requests_and_a_core_that_was_away_drops_what_
         )
     };
     let until_known = |port: u16, names: &str| {
-        mesh.until(&format!("{CURL} 127.0.0.1:{port}/api/v1/policies | jq -e '[.policies[] | select(.active).name] | debug == {names}'"));
+        mesh.until(&format!("{CURL} 127.0.0.1:{port}/api/v1/policies | jq -ne 'input | [.policies[] | select(.active).name] | debug == {names}'"));
     };
     let mut second = start();
     mesh.program("notes", "", &json!({}));

@@ -19,7 +19,7 @@ fn asked(world: &World, request: &str) -> usize {
 fn until_complete(world: &World, manifests: usize) {
     let marks = "[.tags[] | select(startswith(\"attachments\"))] | length";
     world.eventually(&format!(
-        "curl -fsS {CORE}/v2/hub/gossamer.cache/tags/list | jq -e '{marks} >= {manifests}'"
+        "curl -fsS {CORE}/v2/hub/gossamer.cache/tags/list | jq -ne 'input | {marks} >= {manifests}'"
     ));
 }
 
@@ -65,8 +65,10 @@ fn a_tag_moves_only_to_an_image_that_is_whole_and_also_when_the_upstream_is_slow
     assert_eq!(pull(&world, "hub/app:deleted"), "1");
     assert!(world.get("/v2/hub/app/tags/list").contains("deleted"));
 
-    world.write("rules", "HEAD.*/slow 3.5s");
+    // The upstream answers once the client has been served.
+    world.write("change", "# HEAD.*/slow\ntimeout 10 sh -c 'until [ -e go ]; do sleep 0.1; done' || true");
     assert_eq!(layers(&world, "slow"), "1");
+    world.write("go", "");
     until_complete(&world, 2);
     world.write("rules", "/blobs/ 60s");
     assert_eq!(layers(&world, "broken"), "1");
@@ -89,7 +91,7 @@ fn a_signed_image_is_kept_for_outages_until_its_unsigned_successor_is_pulled() {
     assert_eq!([layers(&world, "inspected"), pull(&world, "hub/app:pulled")], ["2", "3"]);
 
     world.write("rules", ". 503");
-    world.eventually(&format!("curl -fsS {CORE}/v2/hub/app/manifests/pulled | jq -e '.layers[2]'"));
+    world.eventually(&format!("curl -fsS {CORE}/v2/hub/app/manifests/pulled | jq -ne 'input | .layers[2]'"));
     assert_eq!(layers(&world, "inspected"), "1");
 }
 
