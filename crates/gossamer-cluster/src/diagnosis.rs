@@ -165,10 +165,13 @@ impl Observations {
         self.contacts_with(node).filter(answered).map(|(from, _)| from).collect()
     }
 
-    /// Every suspicion once, however many nodes have heard of it, grouped by the accused.
+    /// Every recent suspicion once, however many nodes have heard of it, grouped by the accused.
+    ///
+    /// Nodes report suspicions of any age. If all counted, one busy moment would be a finding until they restart.
     fn suspicions(&self) -> BTreeMap<NodeId, Vec<&Accusation>> {
         let mut by_accused: BTreeMap<NodeId, Vec<&Accusation>> = BTreeMap::new();
-        for accusation in self.reports.iter().flat_map(|report| &report.suspicions) {
+        let reported = self.reports.iter().flat_map(|report| &report.suspicions);
+        for accusation in reported.filter(|one| one.seconds_ago < chronicle::WINDOW.as_secs()) {
             let known = by_accused.entry(accusation.accused).or_default();
             if !known.iter().any(|other| other.is_same(accusation)) {
                 known.push(accusation);

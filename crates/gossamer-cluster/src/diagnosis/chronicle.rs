@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// How long events are remembered.
-const WINDOW: Duration = Duration::from_secs(10 * 60);
+pub(super) const WINDOW: Duration = Duration::from_secs(10 * 60);
 
 /// How many nodes are remembered; beyond that, new ones are ignored.
 const NODES_MAX: usize = 1_024;

@@ -131,6 +131,23 @@ fn whoever_accuses_everybody_in_vain_is_a_starved_observer() {
 }
 
 #[test]
+fn suspicions_count_for_ten_minutes() {
+    for (cause, pairs) in [
+        (Cause::StarvedObserver, [(2, 5), (3, 5), (4, 5)]),
+        (Cause::OneWayLink, [(4, 5), (4, 5), (4, 5)]),
+        (Cause::FlappingLink, [(5, 1), (5, 2), (5, 1)]),
+    ] {
+        for (oldest, expected) in [(599, vec![(cause, node(5))]), (600, vec![])] {
+            let mut observations = well(5);
+            let aged = pairs.into_iter().zip([oldest, 60, 30]);
+            report(&mut observations, 1).suspicions =
+                aged.map(|((accused, accuser), age)| refuted(accused, accuser, age)).collect();
+            assert_eq!(found(&observations), expected);
+        }
+    }
+}
+
+#[test]
 fn a_way_that_is_too_narrow_for_a_handshake_is_named() {
     let mut observations = well(3);
     cut(&mut observations, 3, Port::Open);
