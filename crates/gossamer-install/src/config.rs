@@ -407,6 +407,9 @@ impl Entry {
         if !query.as_deref().is_none_or(names::is_query) {
             return Err("must have a version, a branch, a commit or `latest` after @ or in `config.ref`");
         }
+        if query.iter().zip(&self.version).any(|(query, version)| names::contradicts(query, version)) {
+            return Err("asks for another version than `config.version` names; remove one of the two");
+        }
         Ok(Self { path: package.to_owned(), reference: query, ..self })
     }
 }

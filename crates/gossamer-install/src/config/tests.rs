@@ -147,6 +147,7 @@ fn go_is_asked_for_one_package_at_one_version() {
     };
     for (keys, query) in [
         ("path: a.test/b, config: {}", "latest"),
+        ("path: a.test/b@v1.2, config: {version: 1.2.3}", "v1.2"),
         ("path: a.test/b@v1.2.3", "v1.2.3"),
         ("path: 'a.test/b@v{version}', config: {version: 1.2.3}", "v1.2.3"),
         ("path: a.test/b, config: {version: 1.20}", "v1.20"),
@@ -169,6 +170,8 @@ fn go_is_asked_for_one_package_at_one_version() {
         refuses(&text(&format!("path: '{path}'")), "line 3: plugins.plugins[0].path: must");
     }
     refuses(&text("path: a.test/b@v1, config: {ref: main}"), "must not have a ref");
+    refuses(&text("path: a.test/b@v0.1.0, config: {version: 0.2.0}"), "another version");
+    refuses(&text("path: a.test/b, config: {version: v2.0.0, ref: v1}"), "another version");
 }
 
 fn refuses(text: &str, expected: &str) {

@@ -42,6 +42,15 @@ pub(crate) fn query_for(version: &Version) -> String {
     if is_number { format!("v{text}") } else { text }
 }
 
+/// Whether both name releases by their numbers, and different ones. `v1.2` may be `1.2.3`.
+pub(crate) fn contradicts(query: &str, version: &Version) -> bool {
+    let numbers = |text: &str| -> Option<Vec<u64>> {
+        text.strip_prefix('v')?.split('.').map(|number| number.parse().ok()).collect()
+    };
+    let both = numbers(query).zip(numbers(&query_for(version)));
+    both.is_some_and(|(asked, named)| !asked.starts_with(&named) && !named.starts_with(&asked))
+}
+
 // === impl Revision ===
 
 impl Revision {
