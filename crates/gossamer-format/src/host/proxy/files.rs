@@ -90,6 +90,10 @@ impl Remote {
         let Inner { host, repository, .. } = &*self.0;
         let name = &download.name;
         let _permit = host.permits.acquire(format!("files {repository}"), FETCHES_AT_ONCE).await;
+        // Another request's fetch may have ended since this one has looked.
+        if self.kept(name).await?.is_some_and(|kept| kept.file.kind != Kind::Mutable) {
+            return Ok(Duration::ZERO);
+        }
         let is_listed_index = listed.as_ref().is_some_and(|file| file.kind == Kind::Mutable);
         let validity = if listed.is_some() { Duration::ZERO } else { self.refresh() };
         let failure = |error: &Error| {
