@@ -105,7 +105,8 @@ async fn status(State(jobs): Shared, Path(name): Path<String>) -> Result<Json<St
             .or(view.problem.clone())
             .or(view.feed_problem.clone())
             .or(view.deployer_problem())
-            .or(view.schedule_problem(now)),
+            .or(view.schedule_problem())
+            .or(view.clock_problem(now)),
         missed_pushes_at: view.saved.missed_pushes_at,
         jobs: jobs.collect(),
     }))

@@ -97,6 +97,18 @@ impl Deployment {
         self.warnings.extend(shortened(warnings));
     }
 
+    pub(crate) fn warn_of_retry_delays(&mut self, host: &Host) {
+        let Some((provider, _)) = &host.provider else { return };
+        let delayed =
+            self.jobs.iter().filter(|(_, job)| job.spec.retry.count > 0 && !job.spec.retry.delay.is_zero());
+        let warnings = delayed.map(|(name, _)| {
+            Finding::whole(format!(
+                "job {name}: behavior.retry.delay has no effect, as {provider} makes the retries"
+            ))
+        });
+        self.add_warnings(warnings.collect());
+    }
+
     /// The first patterns in the jobs' `on`, each with a repository that it matches.
     fn followed(&self) -> Vec<(String, RepositoryName)> {
         let triggers = self.jobs.values().filter_map(|job| job.spec.on.as_ref());

@@ -7,6 +7,8 @@ mod slots;
 #[cfg(test)]
 mod tests;
 mod upstream;
+mod warnings;
+mod windows;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +19,8 @@ use time::format_description::well_known::Rfc3339;
 use crate::record::{Key, Run, State};
 pub(crate) use queue::starts;
 pub(crate) use series::Series;
-pub(crate) use slots::{late_upstream, set_window};
+pub(crate) use slots::set_window;
+pub(crate) use warnings::{late_upstream, unwritten};
 
 /// Ended runs of one project. Its jobs share them evenly, but each keeps at least `KEPT_MIN`.
 const KEPT: usize = 100_000;

@@ -19,6 +19,7 @@ const METER_EVERY: Duration = Duration::from_secs(5);
 #[derive(Default)]
 struct Report {
     stopped: Vec<String>,
+    early: Vec<String>,
     failed: Vec<String>,
     overdue: Vec<String>,
     undelivered: Vec<String>,
@@ -33,9 +34,11 @@ impl Report {
         let now = OffsetDateTime::now_utc();
         let trouble = project.trouble.borrow().clone();
         let view = project.view.borrow();
-        let problems = [trouble, view.problem.clone(), view.feed_problem.clone(), view.schedule_problem(now)];
+        let problems = [trouble, view.problem.clone(), view.feed_problem.clone(), view.schedule_problem()];
         self.stopped
             .extend(problems.iter().flatten().map(|problem| format!("project {}: {problem}", project.name)));
+        self.early
+            .extend(view.clock_problem(now).map(|problem| format!("project {}: {problem}", project.name)));
         self.ignores_pushes |= view.deployer_problem().is_some();
         for (name, job) in view.deployment.iter().flat_map(|deployment| &deployment.jobs) {
             let place = format!("project {}, job {name}", project.name);
@@ -65,7 +68,7 @@ impl Report {
         gauge!("gossamer_jobs_failed_runs", &labels).set(self.failed_runs as f64);
         gauge!("gossamer_jobs_overdue_runs", &labels).set(self.overdue_runs as f64);
         gauge!("gossamer_jobs_failing_channels", &labels).set(self.undelivered.len() as f64);
-        let is_stopped = self.ignores_pushes || !self.stopped.is_empty();
+        let is_stopped = self.ignores_pushes || !self.stopped.is_empty() || !self.early.is_empty();
         gauge!("gossamer_jobs_project_stopped", &labels).set(f64::from(is_stopped));
     }
 }
@@ -79,6 +82,7 @@ pub(crate) fn findings(projects: &[Arc<Project>]) -> Vec<Finding> {
             report.stopped,
             "Some or all of its runs do not start until the cause is removed.",
         ),
+        ("runs-early", report.early, "Check the clock. Without a replay, these slots do not run again."),
         (
             "runs-failed",
             report.failed,

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use gossamer_jobs::job::Spec;
 use time::{Duration, OffsetDateTime};
 
+use super::windows::{overlap, without};
 use super::{History, Jobs, REPLAYED_MAX, Series, replay_command, written};
 use crate::record::{Before, Run, Scheduling, State, Window};
 
@@ -12,6 +13,8 @@ use crate::record::{Before, Run, Scheduling, State, Window};
 const AHEAD_MAX: usize = 100;
 /// The clocks of two owners may differ by this much without anybody being told.
 const SKEW_MAX: Duration = Duration::MINUTE;
+/// The jobs that a problem names.
+const NAMED_MAX: usize = 10;
 
 impl History {
     /// The first slot that has no run and will get one. It may lie ahead.
@@ -91,6 +94,24 @@ impl History {
         Some(all.map(|run| (run.key(), run)).collect::<BTreeMap<_, _>>().into_values().collect())
     }
 
+    /// The slots without a run that now have parts of the window of `run`, after an edit has made windows shorter.
+    /// None if there are too many.
+    pub(crate) fn rest_of_window(&self, spec: &Spec, run: &Run, now: OffsetDateTime) -> Option<Vec<Run>> {
+        let Some((old, new)) = run.window.zip(Window::of(spec, run.scheduled_at)) else {
+            return Some(Vec::new());
+        };
+        let rest = without(old, vec![new]);
+        // Runs that a replay or a backfill has added do not name their interval.
+        let is_unedited = run.scheduling.interval.is_some() && !is_of_other_interval(spec, run);
+        if rest.is_empty() || !run.is_slot() || is_unedited {
+            return Some(Vec::new());
+        }
+        let has_part = |window: Window| rest.iter().any(|part| overlap(*part, window));
+        let mut runs = self.replay(spec, (old.start, run.scheduled_at), now)?;
+        runs.retain(|run| run.replays == 0 && run.window.is_some_and(has_part));
+        Some(runs)
+    }
+
     /// The runs that a job lacks before `until`, which was its start before an edit. None if there are too many.
     pub(crate) fn backfill(
         &self,
@@ -119,8 +140,13 @@ impl History {
             ));
         }
         (start > covered && next_start(old)? <= covered).then(|| {
+            let advice = if is_within_dates(new, last.scheduled_at) {
+                "`gossamer job replay` runs earlier slots"
+            } else {
+                "slots before start_date never run"
+            };
             format!(
-                "after this edit, no window of {} has the time from {} to {}; `gossamer job replay` runs earlier slots",
+                "after this edit, no window of {} has the time from {} to {}; {advice}",
                 last.job,
                 written(covered),
                 written(start)
@@ -128,34 +154,29 @@ impl History {
         })
     }
 
-    /// Tells of runs that have begun although their slots lie ahead.
+    /// Tells of the jobs with runs that have begun although their slots lie ahead.
     pub(crate) fn clock_problem(&self, jobs: &Jobs, now: OffsetDateTime) -> Option<String> {
         let early = |job: &String| {
             let mut ahead = self.series(job).slots_after(now.saturating_add(SKEW_MAX));
             ahead.rfind(|run| run.state != State::Waiting)
         };
-        let last = jobs.keys().find_map(early)?;
-        Some(format!(
+        let early: Vec<_> = jobs.keys().filter_map(early).collect();
+        let (first, others) = early.split_first()?;
+        let until = early.iter().map(|run| run.scheduled_at).max()?;
+        let problem = format!(
             "{} ran before its time, unless this machine's clock is behind. If the clock is right, {} runs such slots again when they are due",
-            last.id,
-            replay_command(&last.job, now, last.scheduled_at)
-        ))
+            first.id,
+            replay_command(&first.job, now, until)
+        );
+        let names: Vec<_> = others.iter().take(NAMED_MAX).map(|run| run.job.as_str()).collect();
+        Some(match others.len() {
+            0 => problem,
+            1..=NAMED_MAX => format!("{problem}. Do the same for {}", names.join(", ")),
+            count => {
+                format!("{problem}. Do the same for {} and {} more", names.join(", "), count - NAMED_MAX)
+            }
+        })
     }
-}
-
-/// Tells of a job that is due before the upstream slot that writes its window.
-pub(crate) fn late_upstream(spec: &Spec, upstream: &Spec, now: OffsetDateTime) -> Option<String> {
-    let slot = slot_after(spec, now)?;
-    let later = slot_after(upstream, slot).filter(|later| Some(*later) < slot_after(spec, slot))?;
-    let own = Window::of(spec, slot).filter(|_| has_own_window(spec, slot))?;
-    let covered = Window::of(upstream, latest(upstream, slot)?)?.end.max(own.start);
-    let end = Window::of(upstream, later)?.end;
-    (covered < end && end <= own.end.min(slot)).then(|| {
-        format!(
-            "{} at {} will wait for {} at {}, which writes its window; schedule it later, or move its window back",
-            spec.job.name, written(slot), upstream.job.name, written(later)
-        )
-    })
 }
 
 /// The slot that follows the run of a slot, or else the first.
@@ -183,7 +204,7 @@ pub(super) fn is_within_dates(spec: &Spec, time: OffsetDateTime) -> bool {
     spec.has_schedule && spec.job.schedule.includes(time.to_utc())
 }
 
-fn slot_after(spec: &Spec, time: OffsetDateTime) -> Option<OffsetDateTime> {
+pub(super) fn slot_after(spec: &Spec, time: OffsetDateTime) -> Option<OffsetDateTime> {
     let schedule = &spec.job.schedule;
     let before_start = schedule.start().checked_sub(Duration::SECOND)?;
     let next = schedule.interval.next(time.checked_to_utc()?.max(before_start))?.into();
@@ -198,6 +219,14 @@ pub(super) fn has_own_window(spec: &Spec, slot: OffsetDateTime) -> bool {
         .into_iter()
         .flatten()
         .all(|other| Window::of(spec, other) != window)
+}
+
+/// Jobs that run many times a day mostly keep the default window, which is yesterday, and do not use it.
+pub(super) fn used_window(spec: &Spec, time: OffsetDateTime) -> Option<Window> {
+    let window = Window::of(spec, time)?;
+    let is_yesterday = (23..=25).contains(&(window.end - window.start).whole_hours())
+        && (Duration::ZERO..Duration::hours(25)).contains(&(time - window.end));
+    (!is_yesterday || has_own_window(spec, time)).then_some(window)
 }
 
 /// Whether a run that an earlier schedule made has the window of this slot.

@@ -7,7 +7,8 @@ use std::collections::BTreeSet;
 use gossamer_jobs::job::Spec;
 use time::{Duration, OffsetDateTime};
 
-use super::slots::{has_own_window, latest, successor};
+use super::slots::{latest, successor, used_window};
+use super::windows::is_mostly_within;
 use super::{Decision, History, Jobs, KEPT_MIN, NO_RUNS, Series, replay_command, written};
 use crate::record::{Before, Run, State, Window};
 
@@ -41,8 +42,16 @@ impl History {
     /// Why the jobs upstream keep a run from starting.
     pub(super) fn obstacle(&self, run: &Run, jobs: &Jobs, now: OffsetDateTime) -> Option<Decision> {
         let job = jobs.get(&run.job)?;
+        // Whoever asks for a run may have replayed its upstream just before.
+        let is_requested =
+            run.replays > 0 || run.is_on_demand || (run.is_slot() && run.scheduling.interval.is_none());
+        let is_stale = is_requested
+            && self.foreign_read_at.is_some_and(|read| read < run.queued_at && run.queued_at <= now);
         worst(job.upstream.iter().filter_map(|name| {
             let upstream = jobs.get(name).map(|job| &job.spec);
+            if upstream.is_none() && is_stale {
+                return Some(Decision::Wait(format!("waits until the runs of {name} have been read")));
+            }
             let series = if upstream.is_some() { self.jobs.get(name) } else { self.foreign.get(name) };
             // The type `extra` may name something that no project has.
             let has_no_runs =
@@ -109,7 +118,14 @@ impl Dependency<'_> {
         };
         let runs = within(recent).chain(of_window.into_iter().flat_map(within).filter(lacks_window));
         let unsuccessful = runs.chain(last).filter_map(|run| self.unsuccessful(run));
-        let gaps = [recent].into_iter().chain(of_window).filter_map(|times| self.gaps(times));
+        // As one where they touch, so that one replay closes the gap.
+        let needed = match of_window {
+            Some(times) if times.until >= recent.after => {
+                [Some(Times { after: times.after.min(recent.after), ..recent }), None]
+            }
+            Some(_) | None => [Some(recent), of_window],
+        };
+        let gaps = needed.into_iter().flatten().filter_map(|times| self.gaps(times));
         worst(unsuccessful.chain(gaps).chain(self.unrecorded()).chain(self.uncovered()))
             .or_else(|| last.is_none().then(|| self.without_earlier_run()).flatten())
     }
@@ -158,13 +174,8 @@ impl Dependency<'_> {
         (after < until).then_some(Times { after, until })
     }
 
-    /// Jobs that run many times a day mostly keep the default window, which is yesterday, and do not use it.
     fn used_window(&self) -> Option<Window> {
-        let time = self.run.scheduled_at;
-        let window = self.window().filter(|_| self.run.push.is_none())?;
-        let is_yesterday = (23..=25).contains(&(window.end - window.start).whole_hours())
-            && (Duration::ZERO..Duration::hours(25)).contains(&(time - window.end));
-        (!is_yesterday || has_own_window(self.spec, time)).then_some(window)
+        self.run.push.is_none().then(|| used_window(self.spec, self.run.scheduled_at)).flatten()
     }
 
     fn window(&self) -> Option<Window> {
@@ -198,7 +209,8 @@ impl Dependency<'_> {
                 break;
             }
         }
-        worst(found.into_iter())
+        // The last one, as earlier runs name those before it.
+        worst(found.into_iter().rev())
     }
 
     fn gap(&self, previous: Option<&Run>, next: &Run, times: Times) -> Option<Decision> {
@@ -246,13 +258,16 @@ impl Dependency<'_> {
     }
 
     fn without_earlier_run(&self) -> Option<Decision> {
-        let ends_within_window =
-            |run| self.window_of(run).zip(self.window()).is_some_and(|(window, own)| window.end <= own.end);
+        let writes_window = |run| {
+            self.window_of(run)
+                .zip(self.window())
+                .is_some_and(|(window, own)| is_mostly_within(own, own.end, None, window))
+        };
         match self.series.slots(..).next() {
             Some(first) if first.scheduling.before == Before::Run && self.series.len() >= KEPT_MIN => {
                 return None;
             }
-            Some(first) if ends_within_window(first) || self.makes_up_for_gap(None, first) => {
+            Some(first) if writes_window(first) || self.makes_up_for_gap(None, first) => {
                 return self.unsuccessful(first);
             }
             None if self.has_more_slots && self.series.range(..).all(|run| run.push.is_none()) => {

@@ -131,6 +131,28 @@ impl View {
         Ok(vec![Run { queued_at: now, ..run }])
     }
 
+    fn replayed_run(&self, id: &str, now: OffsetDateTime) -> Result<Vec<Run>, ApiError> {
+        let run = self.run(id)?;
+        let outdated = || {
+            ApiError::InvalidArgument(format!(
+                "{id} is a slot of an earlier schedule; replay its job with --from"
+            ))
+        };
+        if run.scheduling.is_withdrawn {
+            return Err(outdated());
+        }
+        if !run.state.has_ended() {
+            return Err(ApiError::Aborted(format!("{id} is {}", run.state)));
+        }
+        let mut runs = Vec::new();
+        if let Some(job) = self.deployment.as_ref().and_then(|deployment| deployment.jobs.get(&run.job)) {
+            runs.extend(self.history.rest_of_window(&job.spec, run, now).ok_or_else(outdated)?);
+        }
+        // Last, so that a command that fails halfway can be repeated.
+        runs.push(run.replayed(now));
+        Ok(runs)
+    }
+
     fn replayed(
         &self,
         Replay { name, from, to }: &Replay,
@@ -142,17 +164,7 @@ impl View {
             if job.is_some() || to.is_some() {
                 return invalid(format!("say from when {name} is to be replayed, or give the ID of a run"));
             }
-            let run = self.run(name)?;
-            if run.scheduling.is_withdrawn {
-                return invalid(format!(
-                    "{name} is a slot of an earlier schedule; replay its job with --from"
-                ));
-            }
-            return run
-                .state
-                .has_ended()
-                .then(|| vec![run.replayed(now)])
-                .ok_or_else(|| ApiError::Aborted(format!("{name} is {}", run.state)));
+            return self.replayed_run(name, now);
         };
         let (job, to) =
             (job.ok_or_else(|| ApiError::NotFound(format!("the job {name}")))?, to.unwrap_or(now));

@@ -13,7 +13,7 @@ use tracing::{info, warn};
 use super::Worker;
 use crate::deployer::{Deployer, Limit};
 use crate::deployment::{Deployment, shortened};
-use crate::history::{REPLAYED_MAX, late_upstream};
+use crate::history::{REPLAYED_MAX, late_upstream, unwritten};
 use crate::secrets;
 use crate::store::{Error, Saved};
 use crate::types::Verdict;
@@ -126,19 +126,22 @@ impl Worker {
     async fn schedule_warnings(&self, deployment: &Deployment) -> Vec<Finding> {
         let mut warnings = Vec::new();
         let mut foreign = BTreeSet::new();
+        let now = OffsetDateTime::now_utc();
         for (name, job) in &deployment.jobs {
             let schedule = &job.spec.job.schedule;
             if job.spec.has_schedule && schedule.interval.next(schedule.start()).is_none() {
                 warnings.push(format!("{name} is never due by the interval {}", schedule.interval));
             }
             for upstream in &job.upstream {
+                // A project may have thousands of dependencies.
+                tokio::task::yield_now().await;
                 let spec = deployment.jobs.get(upstream).map(|job| &job.spec);
-                warnings
-                    .extend(spec.and_then(|spec| late_upstream(&job.spec, spec, OffsetDateTime::now_utc())));
+                warnings.extend(spec.and_then(|spec| late_upstream(&job.spec, spec, now)));
+                warnings.extend(spec.and_then(|spec| unwritten(&job.spec, spec, now)));
                 let end = spec.and_then(|spec| spec.job.schedule.end_date);
                 if let Some(end) = end.filter(|end| schedule.end_date.is_none_or(|own| own > *end)) {
                     warnings.push(format!(
-                        "{upstream} ends on {end}; after that, its last run is enough for {name}"
+                        "{upstream} ends on {end}; after that, {name} needs only that its last slot has run"
                     ));
                 }
                 foreign.extend(upstream.split_once('/'));
@@ -160,6 +163,7 @@ impl Worker {
         let problems = secrets::problems(&self.host, name, &deployment).await?;
         deployment.add_problems(problems);
         deployment.check_service_accounts(&self.host, name);
+        deployment.warn_of_retry_delays(&self.host);
         let warnings = self.channel_warnings(&deployment).await;
         deployment.add_warnings(warnings);
         let warnings = self.schedule_warnings(&deployment).await;

@@ -125,13 +125,17 @@ impl View {
     }
 
     /// What keeps jobs from running until somebody acts.
-    pub(crate) fn schedule_problem(&self, now: OffsetDateTime) -> Option<String> {
+    pub(crate) fn schedule_problem(&self) -> Option<String> {
         let jobs = &self.deployment.as_ref()?.jobs;
         if self.saved.cursor.is_some() && self.history.waiting_count() >= WAITING_MAX {
             return Some(format!(
                 "{WAITING_MAX} runs wait, so no further pushes are read; resume or remove the job that has them"
             ));
         }
-        self.history.loop_problem(jobs).or_else(|| self.history.clock_problem(jobs, now))
+        self.history.loop_problem(jobs)
+    }
+
+    pub(crate) fn clock_problem(&self, now: OffsetDateTime) -> Option<String> {
+        self.history.clock_problem(&self.deployment.as_ref()?.jobs, now)
     }
 }

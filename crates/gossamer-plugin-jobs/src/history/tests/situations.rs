@@ -265,6 +265,130 @@ fn time_that_an_edit_of_the_upstream_leaves_out_holds_back_its_readers() {
 }
 
 #[test]
+fn a_deployment_is_told_of_time_that_its_upstream_writes_too_late_or_never() {
+    let load = |interval, size| windowed("load", interval, size, "", &[]);
+    let daily = load("0 2 * * *", "24h");
+    for (load, size, expected) in [
+        (daily.clone(), "168h", None),
+        (load("0 5 * * *", "24h"), "24h", None),
+        (load("@hourly", "1h"), "168h", None),
+        (load("@hourly", "24h"), "1h", None),
+        (load("0 2 * * *', timezone: 'America/New_York", "24h"), "24h", None),
+        (load("0 2 * * *', timezone: 'Asia/Jakarta", "24h"), "24h", Some("24T17:00:00Z to 2021-05-25T00")),
+        (load("0 2 * * 1-5", "24h"), "24h", Some("28T00:00:00Z to 2021-05-29T00")),
+        (shifted(daily, "-48h"), "24h", Some("24T00:00:00Z to 2021-05-25T00")),
+    ] {
+        let sum = windowed("sum", "0 7 * * *", size, "", &["load"]);
+        let warning = super::super::unwritten(&sum.1.spec, &load.1.spec, START);
+        assert_eq!(warning.is_some(), expected.is_some(), "{warning:?}, {:?}", load.1.spec.job.schedule);
+        assert!(warning.iter().zip(expected).all(|(warning, time)| warning.contains(time)), "{warning:?}");
+    }
+}
+
+#[test]
+fn a_later_load_is_awaited_if_most_of_what_it_adds_is_in_the_window() {
+    for (interval, size, expected, order) in [
+        ("0 5 * * *", "24h", "su", [5, 3, 29].as_slice()),
+        ("0 5 * * *", "168h", "su", &[5, 3, 29]),
+        ("0 2 * * *", "24h", "ss", &[2, 3, 26, 27]),
+        ("0 2 * * *", "168h", "ss", &[2, 3, 26, 27]),
+    ] {
+        let mut jobs = Jobs::from([
+            windowed("load", interval, size, CATCH_UP, &[]),
+            windowed("sum", "0 3 * * *", "24h", CATCH_UP, &["load"]),
+        ]);
+        let to_hours = windowed("other", "@hourly", "1h", "", &[]).1.spec.job.window.truncate_to;
+        jobs.values_mut().for_each(|job| job.spec.job.window.truncate_to = to_hours);
+        let mut history = History::default();
+        let fails = |run: &Run| run.scheduled_at == hour(29);
+        let runs = (0..30).flat_map(|hours| settle(&mut history, &jobs, hour(hours), fails));
+        assert_eq!(runs.map(|run| (run.scheduled_at - START).whole_hours()).collect::<Vec<_>>(), order);
+        assert_eq!(states(&history, "sum"), expected);
+        let warning = super::super::late_upstream(&jobs["sum"].spec, &jobs["load"].spec, START);
+        assert_eq!(warning.is_some(), expected == "su");
+    }
+}
+
+#[test]
+fn a_later_load_is_awaited_if_it_alone_writes_the_window() {
+    let mut jobs = Jobs::from([
+        windowed("load", "0 5 * * *", "24h", CATCH_UP, &[]),
+        windowed("sum", "0 3 * * *", "1h", CATCH_UP, &["load"]),
+    ]);
+    let to_hours = jobs["sum"].spec.job.window.truncate_to;
+    jobs.values_mut().for_each(|job| job.spec.job.window.truncate_to = to_hours);
+    let mut history = History::default();
+    for hours in 0..30 {
+        settle(&mut history, &jobs, hour(hours), |run| run.scheduled_at == hour(29));
+    }
+    assert_eq!(states(&history, "sum"), "su");
+}
+
+#[test]
+fn an_hourly_job_is_told_of_the_weekend_of_its_upstream() {
+    let load = windowed("load", "0 * * * 1-5", "1h", "", &[]);
+    let sum = windowed("sum", "@hourly", "1h", "", &["load"]);
+    let warning = super::super::unwritten(&sum.1.spec, &load.1.spec, START).unwrap();
+    assert!(warning.starts_with("sum at 2021-05-29T00:00:00Z"), "{warning}");
+}
+
+#[test]
+fn a_replay_trusts_no_reading_of_another_project_from_before_it() {
+    let mut theirs = History::default();
+    ran(&mut theirs, &Jobs::from([windowed("load", "@daily", "24h", "", &[])]), 0);
+    let jobs = Jobs::from([windowed("sum", "@daily", "24h", "", &["raw/load"])]);
+    let mut history = History::default();
+    history.foreign.insert("raw/load".to_owned(), theirs.all().cloned().collect());
+    history.foreign_read_at = Some(hour(1));
+    assert_eq!(ran(&mut history, &jobs, 1), [0]);
+    replay_as_told(&mut history, &jobs, &super::super::replay_command("sum", START, START), hour(2));
+    history.insert(Run::on_demand("sum", hour(2)));
+    assert!(ran(&mut history, &jobs, 2).is_empty());
+    history.foreign_read_at = Some(hour(3));
+    assert_eq!(ran(&mut history, &jobs, 3), [0, 2]);
+}
+
+#[test]
+fn one_replay_brings_all_the_skipped_slots_that_a_run_needs() {
+    let jobs = Jobs::from([
+        windowed("load", "@hourly", "1h", "", &[]),
+        windowed("sum", "0 1 * * *", "24h", "", &["load"]),
+    ]);
+    let mut history = History::default();
+    ran(&mut history, &jobs, 52);
+    let reason = history.of_job("sum").find_map(|run| run.reason.clone()).unwrap();
+    replay_as_told(&mut history, &jobs, &reason, hour(52));
+    ran(&mut history, &jobs, 52);
+    assert_eq!(states(&history, "sum"), "s", "{reason}");
+}
+
+#[test]
+fn the_replay_of_a_run_covers_its_window_after_an_edit_has_split_it() {
+    let daily = Jobs::from([windowed("load", "@daily", "24h", "", &[])]);
+    let split = Jobs::from([windowed("load", "0 */6 * * *", "6h", "", &[])]);
+    let mut history = History::default();
+    let failed = settle(&mut history, &daily, hour(48), |_| true).remove(0);
+    let rest = |jobs: &Jobs| history.rest_of_window(&jobs["load"].spec, &failed, hour(49)).unwrap();
+    assert_eq!(rest(&daily), []);
+    assert_eq!(ids(&rest(&split)), ["06", "12", "18"].map(|hour| format!("load.20210526T{hour}0000Z")));
+    let mut backfilled = failed.clone();
+    backfilled.scheduling.interval = None;
+    assert_eq!(history.rest_of_window(&split["load"].spec, &backfilled, hour(49)), Some(rest(&split)));
+}
+
+#[test]
+fn every_job_that_ran_early_is_named_or_counted() {
+    for (count, end) in [(3, "for job01, job02"), (13, "job09, job10 and 2 more")] {
+        let job = |number| windowed(&format!("job{number:02}"), "@hourly", "1h", "", &[]);
+        let jobs: Jobs = (0..count).map(job).collect();
+        let mut history = History::default();
+        ran(&mut history, &jobs, 9);
+        let problem = history.clock_problem(&jobs, hour(1)).unwrap();
+        assert!(problem.ends_with(end), "{problem}");
+    }
+}
+
+#[test]
 fn a_window_that_ran_before_its_end_is_not_passed_over() {
     let mut history = History::default();
     ran(&mut history, &Jobs::from([shifted(windowed("load", "@hourly", "24h", "", &[]), "24h")]), 10);

@@ -3,6 +3,7 @@
 use time::{Duration, OffsetDateTime};
 
 use super::super::slots::{is_of_other_interval, successor};
+use super::super::windows::{is_mostly_within, overlap, without};
 use super::super::{Decision, replay_command, written};
 use super::{Dependency, worst};
 use crate::record::{Before, Run, State, Window};
@@ -10,13 +11,13 @@ use crate::record::{Before, Run, State, Window};
 impl Dependency<'_> {
     pub(super) fn uncovered(&self) -> Option<Decision> {
         let own = self.used_window()?;
-        let own = Window { end: own.end.min(self.run.scheduled_at), ..own };
+        let past = Window { end: own.end.min(self.run.scheduled_at), ..own };
         let writers = self.writers(own);
         let succeeded = writers.iter().flat_map(|(run, window)| {
             let earlier = run.scheduling.succeeded_with.filter(|earlier| earlier != window);
             [(run.state == State::Success).then_some(*window), earlier]
         });
-        let open = without(own, succeeded.flatten().collect());
+        let open = without(past, succeeded.flatten().collect());
         let pending: Vec<_> =
             writers.iter().filter(|(run, _)| !run.state.has_ended()).map(|(_, window)| *window).collect();
         // A failure counts only where no other run may yet make up for it.
@@ -42,10 +43,13 @@ impl Dependency<'_> {
             }
         }
         writers.reverse();
-        let later = self.series.slots_after(time).filter_map(with_window);
-        writers.extend(
-            later.take_while(|(run, window)| window.end <= own.end && self.is_awaited(run.scheduled_at)),
-        );
+        for (run, window) in self.series.slots_after(time).filter_map(with_window) {
+            let covered = writers.last().map(|(_, previous)| previous.end);
+            if !is_mostly_within(own, time, covered, window) || !self.is_awaited(run.scheduled_at) {
+                break;
+            }
+            writers.push((run, window));
+        }
         writers
     }
 
@@ -93,25 +97,9 @@ impl Dependency<'_> {
             }
             None => last.next_slot.zip(last.scheduling.next_window)?,
         };
-        let adds = window.end <= own.end && open.iter().any(|open| overlap(*open, window));
+        let covered = self.window_of(last).map(|previous| previous.end);
+        let adds = is_mostly_within(own, self.run.scheduled_at, covered, window)
+            && open.iter().any(|open| overlap(*open, window));
         (adds && self.is_awaited(slot)).then(|| self.wait())
     }
-}
-
-fn overlap(one: Window, other: Window) -> bool {
-    one.start.max(other.start) < one.end.min(other.end)
-}
-
-/// The parts of a window that none of the others has.
-fn without(whole: Window, mut others: Vec<Window>) -> Vec<Window> {
-    others.sort_by_key(|window| window.start);
-    let mut parts = Vec::new();
-    let mut start = whole.start;
-    for other in others {
-        parts.push(Window { start, end: other.start.min(whole.end) });
-        start = start.max(other.end);
-    }
-    parts.push(Window { start, ..whole });
-    parts.retain(|part| part.start < part.end);
-    parts
 }

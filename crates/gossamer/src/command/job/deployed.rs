@@ -26,6 +26,9 @@ use crate::print;
 /// How long a log is followed while no instance of the plugin answers.
 const OWNER_CHANGE_MAX: Duration = Duration::from_secs(60);
 
+/// How long the first run of a job that is due is awaited.
+const RECORDED_WITHIN: Duration = Duration::from_secs(30);
+
 pub(super) async fn run(command: Deployed, api: &Api, output: Output) -> anyhow::Result<ExitCode> {
     match command {
         Deployed::Status(project) => show(&get(api, &base(api, project).await?).await?, output)?,
@@ -174,16 +177,29 @@ async fn run_and_log(
     Ok((run, log.into()))
 }
 
+/// Waits for the first run of a job that is due, which is recorded a moment after its deployment.
+async fn newest_run(api: &Api, base: &str, name: &str) -> anyhow::Result<Run> {
+    let deadline = Instant::now() + RECORDED_WITHIN;
+    loop {
+        // In this order, because a slot ceases to be the next when its run is recorded.
+        let status: Status = get(api, base).await?;
+        let mut wanted = Wanted::default();
+        wanted.job = Some(name.to_owned());
+        if let Some(run) = runs(api, base, wanted, 1).await?.pop() {
+            return Ok(run);
+        }
+        let next = status.jobs.iter().find(|job| job.name == name && !job.paused).and_then(|job| job.next);
+        if next.is_none_or(|slot| slot > OffsetDateTime::now_utc()) || Instant::now() >= deadline {
+            return Err(Failure::new(Class::NotFound, format!("{name} has no run yet")).into());
+        }
+        tokio::time::sleep(Duration::from_millis(250)).await;
+    }
+}
+
 async fn logs(api: &Api, base: &str, name: &str, follows: bool, output: Output) -> anyhow::Result<ExitCode> {
     let mut path = path_of(base, name);
     if api.find(api.request(Method::GET, &path)).await?.is_none() {
-        let mut wanted = Wanted::default();
-        wanted.job = Some(name.to_owned());
-        let newest = runs(api, base, wanted, 1)
-            .await?
-            .pop()
-            .ok_or_else(|| Failure::new(Class::NotFound, format!("{name} has no run yet")))?;
-        path = path_of(base, &newest.id);
+        path = path_of(base, &newest_run(api, base, name).await?.id);
     }
     let (mut seen, mut attempt) = (Vec::new(), None);
     let mut answered_at = Instant::now();
