@@ -1,4 +1,5 @@
-//! Compiles the services of the go-plugin fixtures without protoc, and chooses how many tests run at once.
+//! Compiles the services of the go-plugin fixtures without protoc, and chooses how many tests run at once and how their
+//! programs are linked.
 
 use std::error::Error;
 use std::path::PathBuf;
@@ -17,6 +18,10 @@ fn main() -> Result<(), Box<dyn Error>> {
         // Tests with processes wait on timers for part of their time. Three keep two processors busy.
         let threads = (thread::available_parallelism()?.get() * 3).div_ceil(2);
         println!("cargo:rustc-env=RUST_TEST_THREADS={threads}");
+    }
+    if env::var("TARGET")?.ends_with("linux-gnu") {
+        // Else the loader would relocate 700 000 addresses at each of the thousands of starts.
+        println!("cargo:rustc-link-arg-bins=-no-pie");
     }
     for service in SERVICES {
         let file = format!("fixtures/goplugin/{service}.proto");

@@ -58,7 +58,7 @@ can "sleep 60 & kill \$!"
 
 /// What a step keeps with namespaces: new files beside what is hidden, which it can move from one directory to another.
 const WITH_NAMESPACES: &str = r#"
-can "file=\$(mktemp) && ln \$file $TOP/linked && rm \$file $TOP/linked"
+can "file=\$(mktemp -p ${TOP%/*}) && ln \$file $TOP/linked && rm \$file $TOP/linked"
 cannot "ls $JOB_DIR/../../../../../files"
 "#;
 

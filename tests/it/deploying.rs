@@ -32,6 +32,11 @@ const CONFIG: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../config");
 /// curl with the administrator's token. It fails unless the answer is a success.
 const CURL: &str = "curl -sS --fail-with-body -m 60 -u admin:$(cat admin.token)";
 
+/// Succeeds if `doctor` finds nothing but late timers and refuted suspicions, which are true of a machine that other
+/// tests keep busy.
+const NO_FINDINGS: &str = r#"gossamer doctor --output json | jq -ne 'input.findings | debug |
+    all(.cause == "starved-observer" or .confidence < 80 and any(.evidence[]; test("^it refuted [0-9]|and was refuted$")))'"#;
+
 /// Hosts with `ca.crt`, `ca.key` and `admin.token`, if the machine has `programs`.
 fn site(hosts: &[&str], programs: &[&str]) -> Option<Site> {
     for program in ["jq", "openssl"].iter().chain(programs) {

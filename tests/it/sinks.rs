@@ -146,7 +146,10 @@ async fn doctor_names_a_sink_for_as_long_as_it_is_away() {
     let mut receiver = Receiver::start().await;
     let (_kept, secret) = secret();
     let mesh = TestMesh::start_with(PROGRAMS, &webhook(&receiver.url(), &secret, LOOPBACK)).await;
-    let is_named = async || mesh.api("/api/v1/doctor").await["findings"][0]["cause"] == "sink-unavailable";
+    let is_named = async || {
+        let answer = mesh.api("/api/v1/doctor").await;
+        answer["findings"].as_array().unwrap().iter().any(|finding| finding["cause"] == "sink-unavailable")
+    };
     receiver.stop().await;
     push_some(&mesh, &["team/a"], 0..1).await;
     mesh.until("the outage is named", async || is_named().await).await;

@@ -105,7 +105,10 @@ impl Site {
                 "never succeeded: {script}\n{}",
                 String::from_utf8_lossy(&said)
             );
-            std::thread::sleep(Duration::from_millis(150));
+            // Each try starts programs, which take the processors from what is awaited.
+            std::thread::sleep(
+                (began.elapsed() / 8).clamp(Duration::from_millis(150), Duration::from_secs(1)),
+            );
         }
     }
 

@@ -71,7 +71,7 @@ fn populate(site: &Site) -> Vec<Process> {
     site.run(HOST, "gossamer push static --repo docs files; gossamer job deploy demo; gossamer job logs greet --follow
         o() { oras \"$@\" --plain-http -u admin --password-stdin <admin.token; }
         o push 127.0.0.1:5000/team/app:1 files/hello.txt; o attach --artifact-type application/spdx+json 127.0.0.1:5000/team/app:1 notes.json");
-    site.until(HOST, "gossamer events dead list --output json | jq -e '.letters | length == 2'");
+    site.until(HOST, "gossamer events dead list --output json | jq -ne 'input | .letters | length == 2'");
     all
 }
 

@@ -8,7 +8,7 @@ use gossamer_tests::{ports, tool};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use super::{LOOPBACK, core, site};
+use super::{LOOPBACK, NO_FINDINGS, core, site};
 use crate::{PROGRAMS, stores};
 
 struct Cores {
@@ -142,5 +142,5 @@ fn a_mesh_can_be_given_its_own_root_but_no_other_and_a_root_near_its_end_is_repo
     renew(3650);
     let _core = core(&site, "host", &with("."));
     site.until_instances("host", "static", 1);
-    site.until("host", "gossamer doctor");
+    site.until("host", NO_FINDINGS);
 }

@@ -2,7 +2,7 @@
 
 use rustix::process::Signal;
 
-use super::{LOOPBACK, core, site};
+use super::{LOOPBACK, NO_FINDINGS, core, site};
 
 const HOST: &str = "host";
 
@@ -38,7 +38,8 @@ fn what_init_writes_is_valid_private_and_serves_every_bundled_plugin() {
     for plugin in ["static", "yum", "pypi"] {
         site.until_instances("laptop", plugin, 1);
     }
-    site.run("laptop", "gossamer push static --repo docs admin.token; gossamer doctor");
+    site.run("laptop", "gossamer push static --repo docs admin.token");
+    site.until("laptop", NO_FINDINGS);
     // Only the agent was told of the collector, and it has no spans of its own.
     site.until(HOST, "grep 'POST /v1/traces' traces.log");
     let get = "curl -sS --fail --tls-max 1.2 --cacert 'my mesh/tls.pem' https://depot.test:5000/artifacts/static/docs/file/admin.token";

@@ -3,7 +3,7 @@
 use gossamer_tests::process::Process;
 use gossamer_tests::site::Site;
 
-use super::{CURL, LOOPBACK, core, site};
+use super::{CURL, LOOPBACK, NO_FINDINGS, core, site};
 
 const HOST: &str = "host";
 
@@ -78,9 +78,10 @@ fn a_refused_plugin_is_not_ready_until_it_gets_a_better_token_and_an_absent_one_
     site.until(HOST, "curl -sf 127.0.0.1:9100/readyz");
     site.run(
         HOST,
-        &format!("{CURL} -X PUT -d text 127.0.0.1:5000/artifacts/static/docs/file/a; gossamer doctor"),
+        &format!("{CURL} -X PUT -d text 127.0.0.1:5000/artifacts/static/docs/file/a; {NO_FINDINGS}"),
     );
     plugin.stop();
     site.until(HOST, "gossamer doctor | grep 'static has no instance'");
-    site.until(HOST, "gossamer events forget static && gossamer doctor");
+    site.until(HOST, "gossamer events forget static");
+    site.until(HOST, NO_FINDINGS);
 }

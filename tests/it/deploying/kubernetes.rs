@@ -66,7 +66,7 @@ fn text(value: &Value) -> &str {
 /// The first pod of a component of a release, once its controller has created it and Pod Security has admitted it.
 fn pod(site: &Site, release: &str, component: &str) -> Value {
     let labels = format!("app.kubernetes.io/instance={release},app.kubernetes.io/component={component}");
-    let get = format!("kubectl get pods -l {labels} -o json | jq -e '.items[0]'");
+    let get = format!("kubectl get pods -l {labels} -o json | jq -ne 'input | .items[0]'");
     site.until(API, &get);
     site.json(API, &get)
 }

@@ -6,7 +6,7 @@ use gossamer_tests::oci;
 use gossamer_tests::process::Process;
 use gossamer_tests::site::Site;
 
-use super::{CONFIG, CURL, site};
+use super::{CONFIG, CURL, NO_FINDINGS, site};
 
 pub(super) const HOST: &str = "host";
 
@@ -93,7 +93,7 @@ fn run_notes(site: &Site, options: &str) {
 fn settle(site: &Site, count: usize) {
     site.until(
         HOST,
-        "nomad job deployments -latest -json gossamer-notes | jq -e '.Status == \"successful\"'",
+        "nomad job deployments -latest -json gossamer-notes | jq -ne 'input | .Status == \"successful\"'",
     );
     site.until_instances(HOST, "notes", count);
 }
@@ -133,14 +133,16 @@ fn under_nomad_a_python_sidecar_scales_moves_and_is_upgraded_without_a_token_a_f
         site.run(HOST, &format!("nomad alloc stop -detach {allocation}"));
         site.until(
             HOST,
-            &format!("nomad alloc status -json {allocation} | jq -e '.ClientStatus == \"complete\"'"),
+            &format!(
+                "nomad alloc status -json {allocation} | jq -ne 'input | .ClientStatus == \"complete\"'"
+            ),
         );
         settle(&site, 2);
     }
     assert!(nodes(&site).is_disjoint(&before), "an instance has kept its disk");
     site.write("notes/plugin.json", site.read("notes/plugin.json").replace("0.1.0", "0.2.0"));
     run_notes(&site, "-preserve-counts");
-    site.until(HOST, "gossamer mesh members --output json | jq -e '[.members[] | select(.role == \"plugin/notes\") | .version] == [\"0.2.0\", \"0.2.0\"]'");
+    site.until(HOST, "gossamer mesh members --output json | jq -ne 'input | [.members[] | select(.role == \"plugin/notes\") | .version] == [\"0.2.0\", \"0.2.0\"]'");
     settle(&site, 2);
     site.write("enough", "");
     clients.iter_mut().for_each(|client| assert!(client.wait().success()));
@@ -163,5 +165,5 @@ fn under_nomad_a_python_sidecar_scales_moves_and_is_upgraded_without_a_token_a_f
     );
     assert_eq!(site.json(HOST, "gossamer token list --output json")["tokens"], serde_json::json!([]));
     assert_eq!(site.run(HOST, "gossamer mesh members --output json | jq '.members | length'"), "4");
-    site.until(HOST, "gossamer doctor");
+    site.until(HOST, NO_FINDINGS);
 }

@@ -140,7 +140,9 @@ fn nomad_keeps_versions_apart_and_limits_time(user: &User<'_>) {
     assert_eq!(user.run(together), "1 ok 2 ok 3 ok 4 ok");
     user.until(&format!("m status {blocked} | grep 'Missing: .* policy must let the job blocked read it'"));
     // No command of ours looks at this run before it has ended.
-    user.until(&format!("nomad job allocs -json {limited} | jq -e '.[0].TaskStates.main.State == \"dead\"'"));
+    user.until(&format!(
+        "nomad job allocs -json {limited} | jq -ne 'input | .[0].TaskStates.main.State == \"dead\"'"
+    ));
     let status = user.json(&format!("m status {limited} --output json"));
     assert_eq!([&status["state"], &status["timed_out"]], [&json!("failed"), &json!(true)]);
 }
@@ -156,7 +158,7 @@ fn end_pod(user: &User<'_>, code: u8) {
     let container = json!({ "name": "main", "image": "a:1", "imageID": "", "ready": false, "restartCount": 0, "state": state });
     let status = json!({ "status": { "phase": phase, "containerStatuses": [container] } });
     user.until(
-        "kubectl get pods --field-selector status.phase=Pending -o json | jq -e '.items[0]' >pod.json",
+        "kubectl get pods --field-selector status.phase=Pending -o json | jq -ne 'input | .items[0]' >pod.json",
     );
     user.run(&format!(
         "name=$(jq -r .metadata.name pod.json)

@@ -8,13 +8,9 @@ use rand::SeedableRng as _;
 use rand::seq::SliceRandom as _;
 use serde_json::{Value, json};
 
-use super::{CURL, LOOPBACK, core, site};
+use super::{CURL, LOOPBACK, NO_FINDINGS, core, site};
 
 const HOST: &str = "host";
-
-/// But for a machine that other tests keep busy.
-const NO_FINDINGS: &str =
-    r#"gossamer doctor --output json | jq -ne 'input.findings | debug | all(.cause == "starved-observer")'"#;
 
 struct Mesh {
     core: Process,
@@ -79,7 +75,7 @@ impl Mesh {
     /// Waits until the inbox of the only instance has so many events, and the core counts them as delivered.
     fn until_stored(&self, name: &str, count: usize) {
         self.until(&format!(
-            "gossamer events lanes --plugin {name} --output json | jq -e '.subscribers[0] | .lag == 0 and .inboxes[0].pending == {count}'"
+            "gossamer events lanes --plugin {name} --output json | jq -ne 'input | .subscribers[0] | .lag == 0 and .inboxes[0].pending == {count}'"
         ));
     }
 
@@ -269,5 +265,5 @@ fn among_failing_plugins_the_others_serve_and_each_event_is_handled_or_shown() {
     for (_, name) in &plugins {
         mesh.until(&format!("[ \"$(sort -u {name}.handled | xargs)\" = 'a b c d' ]"));
     }
-    mesh.until("gossamer events lanes --output json | jq -e '.unhandled == []'");
+    mesh.until("gossamer events lanes --output json | jq -ne 'input | .unhandled == []'");
 }

@@ -47,6 +47,8 @@ fn withheld(repository: &str) -> String {
 
 #[test]
 fn only_the_repositories_of_a_binding_get_its_login_or_certificate_and_doctor_names_the_unbound() {
+    // `doctor` reports a node whose timers are late.
+    gossamer_tests::running::alone();
     let Some(world) = World::new(&["rsync", "createrepo_c", "ostree"]) else { return };
     world.write("upstream.py", UPSTREAM);
     world.write("netrc", NETRC);
@@ -109,10 +111,11 @@ fn only_the_repositories_of_a_binding_get_its_login_or_certificate_and_doctor_na
 
 fn names_what_is_unbound_or_invalid(world: &World) {
     let doctor = "GOSSAMER_TOKEN_FILE=admin.token gossamer doctor";
-    let page = world.sh(doctor);
+    world.eventually(&format!("{doctor} >page; {doctor} --output json >page.json"));
+    let page = world.read("page");
     assert!(page.contains("No problems found.") && page.contains("login-unbound (warning)"), "{page}");
     assert!(!page.contains("secret") && !page.contains("mirror.example.org"), "{page}");
-    let answer: Value = serde_json::from_str(&world.sh(&format!("{doctor} --output json"))).unwrap();
+    let answer: Value = serde_json::from_str(&world.read("page.json")).unwrap();
     let [invalid, unbound] = &answer["warnings"].as_array().unwrap()[..] else { panic!("{answer}") };
     assert_eq!(unbound["nodes"].as_array().unwrap().len(), 5, "four plugins and the core");
     for (warning, line, start) in [

@@ -74,7 +74,7 @@ fn podman_twine_and_dnf_work_with_a_token_behind_nginx_until_it_is_revoked() {
     world.refuses(&format!("{podman} push app registry.example.org/other:1"), "denied");
     world.refuses(&format!("{twine}/other/"), "403");
     world.refuses(&format!("{WITH_TOKEN} repo delete -y artifacts/yum/team"), "`delete`");
-    world.eventually("gossamer access-token list --output json | jq -e '.tokens[0].last_used'");
+    world.eventually("gossamer access-token list --output json | jq -ne 'input | .tokens[0].last_used'");
     let id = &world.read("token")[5..21];
     let commits = world.logged("Committed");
     let ours = commits

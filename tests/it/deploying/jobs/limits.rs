@@ -168,6 +168,35 @@ fn the_deployer_outlasts_restarts_and_pushes_wait_while_nobody_knows_who_it_is()
 }
 
 #[test]
+fn an_empty_truncation_that_a_release_has_accepted_keeps_its_window_until_the_next_deployment() {
+    let Some(mesh) = Mesh::new(&[], "") else { return };
+    let schedule = json!({ "start_date": "2021-05-25", "end_date": "2021-05-25", "interval": "30 2 * * *" });
+    let behavior = json!({ "catch_up": true });
+    let window = json!({ "size": "1h", "offset": "0", "truncate_to": "" });
+    let task = json!({ "name": "shell", "window": window, "config": { "SCRIPT": "echo $DEND >$TOP/end" } });
+    mesh.project(&[("load", json!({ "schedule": schedule, "behavior": behavior, "task": task }), "")]);
+    let end_of_run = |replays: usize| {
+        mesh.runs_when(&format!("any(.replays == {replays} and .state == \"success\")"));
+        mesh.sh("cat end")
+    };
+    let replay = "gossamer job replay load.20210525T023000Z";
+    let mut jobs = mesh.plugin("jobs", "one", "");
+    mesh.sh("gossamer job deploy demo");
+    assert_eq!(end_of_run(0), "2021-05-25T02:30:00Z");
+
+    assert!(jobs.stop().success());
+    let released =
+        r#".annotations["dev.gossamer.jobs.record"] |= (fromjson | del(.honours_empty_truncation) | tojson)"#;
+    mesh.sh(&rewrite("admin:$(cat admin.token)", "state/manifests/deployed", released));
+    let _jobs = mesh.plugin("jobs", "one", "");
+    mesh.site.until(HOST, replay);
+    assert_eq!(end_of_run(1), "2021-05-25T00:00:00Z");
+
+    mesh.sh(&format!("gossamer job deploy demo; {replay}"));
+    assert_eq!(end_of_run(2), "2021-05-25T02:30:00Z");
+}
+
+#[test]
 fn a_secret_is_only_for_its_projects_and_no_log_shows_it() {
     let Some(mesh) = Mesh::new(&[], "") else { return };
     mesh.site.write("db", "it's tangerine\nline-4711\n");

@@ -102,7 +102,9 @@ pub(super) fn on_fargate(user: &User<'_>) {
     let run = user.run(&format!("{unreliable} m run manifest.json --parameter day=2 --detach"));
     assert_eq!(ids(), json!([earlier, run]));
 
-    user.run("gossamer job deploy sky");
+    user.run("sed -i 's/catch_up: true/&, retry: { count: 1, delay: 10m }/' sky/*/job.yaml");
+    let said = user.run("gossamer job deploy sky 2>&1");
+    assert!(said.contains("behavior.retry.delay has no effect"), "{said}");
     let log = log_after_success(user);
     assert!(log.contains("missing") && log.contains("AccessDeniedException"), "{log}");
     assert_eq!(ids().as_array().unwrap().len(), 3);
