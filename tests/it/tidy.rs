@@ -421,7 +421,7 @@ fn every_file_opens_with_a_description() {
 
 #[test]
 fn links_between_pages_lead_somewhere() {
-    let pages = ["docs", "."]
+    let pages = ["docs", "docs/guides", "."]
         .into_iter()
         .flat_map(|folder| fs::read_dir(root().join(folder)).unwrap())
         .map(|entry| entry.unwrap().path());

@@ -3,9 +3,13 @@
 use super::{HOST, World};
 use crate::registry::image_layout;
 
+pub(super) fn page(name: &str) -> String {
+    std::fs::read_to_string(format!("{}/../docs/{name}.md", env!("CARGO_MANIFEST_DIR"))).unwrap()
+}
+
 /// The blocks of a page in one language.
-pub(super) fn blocks(page: &str, language: &str) -> String {
-    let text = std::fs::read_to_string(format!("{}/../docs/{page}.md", env!("CARGO_MANIFEST_DIR"))).unwrap();
+pub(super) fn blocks(name: &str, language: &str) -> String {
+    let text = page(name);
     text.split(&format!("```{language}\n")).skip(1).map(|rest| rest.split("```").next().unwrap()).collect()
 }
 

@@ -21,11 +21,11 @@ impl World {
         self.start(HOST, &format!("{name}.log"), &run)
     }
 
-    fn sidecar(&self, plugin: &str, directory: &str) -> Process {
+    pub(super) fn sidecar(&self, plugin: &str, directory: &str) -> Process {
         self.instance(plugin, directory, &format!("gossamer sidecar --manifest {directory}/plugin.json"))
     }
 
-    fn until_admitted(&self, plugin: &str, count: usize) {
+    pub(super) fn until_admitted(&self, plugin: &str, count: usize) {
         let check = format!(
             "[.plugins[] | select(.name == \"{plugin}\") | .instances[].state] | length == {count} and all(. == \"admitted\")"
         );
@@ -165,19 +165,6 @@ fn charts_are_promoted_frozen_and_retired(world: &World) {
     world.eventually(&format!(
         "{CURL} {CHARTS}/team/index.yaml | jq -ne 'input.entries.web[-1].version == \"1.11.0\"'"
     ));
-}
-
-#[test]
-fn the_page_on_writing_formats_works() {
-    let Some(world) = World::new(&["helm"]) else { return };
-    let commands = blocks("writing-formats", "sh");
-    let (creating, using) = commands.split_at(commands.find("curl").unwrap());
-    let report = world.sh(creating);
-    assert!(report.ends_with("21 checks, 0 failed"), "{report}");
-    let dev = "unshare --pid --fork --mount-proc --kill-child gossamer dev --instances 1 --plugins '' --plugin charts";
-    let _dev = world.listen("dev", 5000, dev);
-    world.until_instances(HOST, "charts", 1);
-    assert!(world.sh(using).contains("A sample chart"));
 }
 
 #[test]

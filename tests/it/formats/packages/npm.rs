@@ -22,11 +22,14 @@ put() {
 "#;
 
 fn world() -> Option<World> {
+    Some(with_clients(World::new(&["nginx"])?)?.with_packages("", &["npm"]))
+}
+
+pub(super) fn with_clients(world: World) -> Option<World> {
     let tools =
         std::env::var_os("GOSSAMER_NPM_TOOLS").or_else(|| tool::skip("npm's clients are not installed"))?;
     let modules = PathBuf::from(tools).join("node_modules");
     let node = tool::find_node("typescript")?.join("bin/node");
-    let world = World::new(&["nginx"])?.with_packages("", &["npm"]);
     world.write("env", format!("{}\nTEAM={TEAM} MODULES={modules:?}{SHELL}", world.read("env")));
     world.write(".yarnrc", "disable-self-update-check true\n");
     world.sh(&format!(
@@ -49,7 +52,7 @@ fn document(world: &World, path: &str) -> Value {
 }
 
 /// A package in `www/npm`, whose 1.0.0 is old and whose 2.0.0 is new.
-fn mirror(world: &World, name: &str) {
+pub(super) fn mirror(world: &World, name: &str) {
     let version = |version: &str| {
         let file = format!("{name}-{version}.tgz");
         let sha512 = world.sh(&format!(

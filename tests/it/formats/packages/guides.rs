@@ -1,0 +1,172 @@
+//! The guides of the manual, as they are written, and what each of them promises.
+
+mod reader;
+
+use gossamer_tests::process::Process;
+use rustix::process::Signal;
+use serde_json::json;
+
+use self::reader::Reader;
+use super::{HOST, World, npm};
+use crate::registry::image_layout;
+
+const REGISTRY: &str = "registry.example.org:5000";
+const UNSIGNED: &str = "not signed with the key release";
+
+/// Ends a server's children with it.
+const WITH_CHILDREN: &str = "unshare --pid --fork --mount-proc --kill-child";
+
+/// The upstream's authority is the system's, as a public one would be. Each shell has mounts of its own.
+const SHELL: &str = "
+mount --bind $HOME/ca.crt /etc/ssl/certs/ca-certificates.crt
+unset SSL_CERT_FILE PIP_TARGET
+export REGISTRY_AUTH_FILE=$HOME/auth.json COSIGN_PASSWORD=secret
+";
+
+/// Goes on in the terminal of the CI job.
+const IN_JOB: &str = ". ./caching-for-ci.terminal";
+
+#[test]
+fn a_first_registry_caches_packages_demands_signatures_and_is_restored() {
+    let world = World::new(&["cosign", "docker-registry", "nginx", "podman", "skopeo"]);
+    let Some(world) = world.and_then(World::with_python).and_then(npm::with_clients) else { return };
+    world.write("env", world.read("env") + SHELL);
+    // A core that listens on every interface finds its address by this route.
+    world.sh("ip route replace default dev eth0");
+
+    let mut guide = Reader::open(&world, "first-registry");
+    guide.paste();
+    let mut core = start_core(&world, &mut guide);
+    let agent = guide.start("agent.log", WITH_CHILDREN);
+    guide.paste_one();
+    until_plugins(&world);
+    guide.finish();
+
+    caching_for_ci(&world, &mut core);
+    signed_images(&world, &mut core);
+    backup_and_restore(&world, core, agent);
+}
+
+#[test]
+fn a_format_is_generated_changed_tested_and_used() {
+    let Some(world) = World::new(&["helm"]) else { return };
+    let mut guide = Reader::open(&world, "writing-a-format");
+    guide.paste();
+    let below = "    file = {";
+    let changed = world.read("charts/plugin.py").replace(below, &(guide.take("python") + below));
+    world.write("charts/plugin.py", changed);
+    guide.paste();
+    let _dev = guide.start("dev.log", WITH_CHILDREN);
+    world.until_instances(HOST, "charts", 1);
+    guide.finish();
+    world.sh("cmp hello-0.9.0.tgz charts/samples/hello-0.9.0.tgz");
+}
+
+fn caching_for_ci(world: &World, core: &mut Process) {
+    let _upstreams = upstreams(world);
+    let mut guide = Reader::open(world, "caching-for-ci");
+    guide.paste();
+    // Unlike the reader's upstream, this one has no public address.
+    world.sh("echo \"allow = ['127.0.0.1']\" >>depot/core.toml");
+    interrupt(core);
+    *core = start_core(world, &mut guide);
+    until_plugins(world);
+    guide.finish();
+    assert!(world.read("job/node_modules/ms/index.js").contains("ms 1.0.0"), "2.0.0 is too young");
+
+    let curl = format!("{IN_JOB}; curl -fsS --cacert $CA -u token:$TOKEN https://{REGISTRY}/artifacts");
+    world.refuses(&format!("{curl}/static/team/file/new -T package.json"), "403");
+    world.refuses(&format!("{curl}/npm/team/@acme%2fui"), "404");
+    world.refuses(&format!("{curl}/pypi/team/simple/acme-ui/"), "404");
+    let asked = world.read("mirror.log");
+    assert!(asked.contains("/npm/ms") && !asked.contains("acme"), "{asked}");
+}
+
+fn signed_images(world: &World, core: &mut Process) {
+    world.write("depot/admission.rego", include_str!("../../../../policies/admission.rego"));
+    let mut guide = Reader::open(world, "signed-images");
+    guide.paste();
+    interrupt(core);
+    *core = start_core(world, &mut guide);
+    until_plugins(world);
+    guide.finish();
+
+    let image = format!("{REGISTRY}/prod/app:1");
+    world.sh(&format!(
+        "podman build --label org.opencontainers.image.source=other --tag {image} app; podman push {image}"
+    ));
+    world.refuses(&format!("podman pull {image}"), UNSIGNED);
+}
+
+fn backup_and_restore(world: &World, mut core: Process, agent: Process) {
+    let mut guide = Reader::open(world, "backup-and-restore");
+    guide.paste_one();
+    guide.paste_one();
+    let file = format!("https://{REGISTRY}/artifacts/static/team/file/hello.txt");
+    world.refuses(&format!("curl -fsS --cacert depot/tls.pem --netrc-file bob.netrc {file}"), "404");
+    guide.paste();
+    drop(agent);
+    interrupt(&mut core);
+    guide.paste();
+    let _core = start_core(world, &mut guide);
+    guide.paste();
+    let _agent = guide.start("agent.log", WITH_CHILDREN);
+    until_plugins(world);
+    world.sh("podman rmi -af");
+    guide.finish();
+
+    world.sh(&format!("podman pull {REGISTRY}/prod/app@$(cat app.digest)"));
+    world.refuses(&format!("podman pull --creds ada:$(cat ada.password) {REGISTRY}/prod/app:1"), UNSIGNED);
+    // The upstreams are gone, and so is all that the clients had of them.
+    world.sh(&format!(
+        "rm -r .npm job/node_modules job/vendor; {IN_JOB}
+        npm ci; pip install --target vendor six==1.16.0; podman pull {REGISTRY}/hub/alpine:3"
+    ));
+    assert!(world.read("job/node_modules/ms/index.js").contains("ms 1.0.0"));
+    assert_eq!(world.read("job/vendor/six.py"), "what = 'six 1.16.0'\n");
+}
+
+/// `ms`, `six` and `alpine` at https://mirror.example.org, which logs to `mirror.log`.
+fn upstreams(world: &World) -> [Process; 2] {
+    npm::mirror(world, "ms");
+    world.wheel("www/wheels", "six", "1.16.0");
+    let name = world.sh("ls www/wheels");
+    let file = json!({
+        "filename": name, "url": format!("/wheels/{name}"), "upload-time": "2021-05-05T00:00:00Z",
+        "hashes": {"sha256": world.sh("sha256sum www/wheels/* | cut -c-64")},
+    });
+    let project = json!({"meta": {"api-version": "1.0"}, "name": "six", "files": [file]});
+    world.write("www/simple/six/index", project.to_string());
+
+    let storage = "storage: { filesystem: { rootdirectory: registry } }";
+    world.write("registry.yaml", format!("version: 0.1\n{storage}\nhttp: {{ addr: '127.0.0.1:8000' }}"));
+    // It would take podman's variable for a setting of its own.
+    let serve = "env -u REGISTRY_AUTH_FILE docker-registry serve registry.yaml";
+    let registry = world.listen("registry", 8000, serve);
+    image_layout(&world.path("image"), 2);
+    world.sh("skopeo copy --dest-tls-verify=false oci:image:latest docker://127.0.0.1:8000/library/alpine:3");
+
+    let server = "server { listen 443 ssl; root www; access_log mirror.log;
+        ssl_certificate server.crt; ssl_certificate_key server.key;
+        location /simple/ { index index; default_type application/vnd.pypi.simple.v1+json; }
+        location /v2/ { proxy_pass http://127.0.0.1:8000; } }";
+    [registry, world.nginx(HOST, server)]
+}
+
+fn start_core(world: &World, guide: &mut Reader<'_>) -> Process {
+    let core = guide.start("core.log", "");
+    world.eventually(&format!("curl -fsS --cacert depot/tls.pem https://{REGISTRY}/readyz"));
+    core
+}
+
+/// Ctrl-C.
+fn interrupt(core: &mut Process) {
+    core.signal(Signal::INT);
+    assert!(core.wait().success());
+}
+
+fn until_plugins(world: &World) {
+    for plugin in ["static", "npm", "pypi"] {
+        world.until_instances(HOST, plugin, 1);
+    }
+}
