@@ -2,6 +2,7 @@
 
 mod binding;
 mod client;
+mod contacts;
 mod fetch;
 mod findings;
 mod flights;
@@ -19,6 +20,8 @@ mod trust;
 mod tunnel;
 
 pub use client::{Client, RequestError, SendError, read};
+#[doc(hidden)]
+pub use contacts::{Contact, Contacts};
 pub use fetch::{DOWNLOADS_MAX, patiently};
 pub use flights::{Flight, Flights, Reporter};
 pub use guard::{Forbidden, Guard, GuardedResolver, InvalidNetwork, Network};

@@ -43,6 +43,7 @@ pub(crate) fn router(plugin: Arc<Mirror>) -> Router {
         .route("/repository/sync", get(sync))
         .route("/repository/sync:config", get(sync_from))
         .route("/repository/sync:status", get(status))
+        .route("/repository/last-sync", get(last_sync))
         .route("/repository/sync:plan", get(plan))
         .route("/repository/generate:web", get(generate))
         .route("/repository/logs", get(list_logs))
@@ -175,6 +176,16 @@ async fn sync_from(State(plugin): Plugin, Parameters(fields, _): Request) -> Res
 async fn status(State(plugin): Plugin, Parameters(fields, _): Request) -> Result<Answer, ApiError> {
     let repository = fields.repository()?;
     plugin.properties(&repository).await?;
+    Ok(Answer(json!({ "sync_status": plugin.scheduler.status(&repository).await?.record("files") })))
+}
+
+/// For the console, which asks about every repository.
+async fn last_sync(State(plugin): Plugin, Parameters(fields, _): Request) -> Result<Answer, ApiError> {
+    let repository = fields.repository()?;
+    let stored = SETTINGS.read::<Properties>(&plugin.files.context().registry, repository.metadata()).await?;
+    if !stored.is_some_and(|(_, properties)| properties.mirror) {
+        return Ok(Answer(json!({ "sync_status": null })));
+    }
     Ok(Answer(json!({ "sync_status": plugin.scheduler.status(&repository).await?.record("files") })))
 }
 

@@ -52,6 +52,7 @@ pub(crate) fn router(plugin: Arc<Ostree>) -> Router {
         .route("/repository/remote", post(add_remote).put(replace_remote).delete(delete_remote))
         .route("/repository/summary", post(summarise))
         .route("/repository/sync", get(status).post(sync))
+        .route("/repository/last-sync", get(last_sync))
         .route("/doc/swagger.yaml", swagger(include_str!("swagger.yaml")));
     Router::new().nest("/artifacts/ostree/api/v1", api).with_state(plugin)
 }
@@ -253,6 +254,20 @@ async fn sync(
         begun => begun?,
     }
     Ok((StatusCode::ACCEPTED, done(())))
+}
+
+/// For the console, which asks about every repository.
+async fn last_sync(
+    State(plugin): Plugin,
+    Parameters(fields, _): Parameters<Fields>,
+) -> Result<Answer, ApiError> {
+    let repository = fields.repository()?;
+    let stored = SETTINGS.read::<Properties>(&plugin.files.context().registry, repository.metadata()).await?;
+    let Some((_, properties)) = stored else { return Ok(Answer(json!({ "sync_status": null }))) };
+    let status = plugin.scheduler.status(&repository).await?;
+    // The remote of a single sync is not stored.
+    let is_mirror = !properties.remotes.is_empty() || status.last.started.is_some();
+    Ok(Answer(json!({ "sync_status": is_mirror.then(|| status.record("files")) })))
 }
 
 async fn status(

@@ -70,6 +70,7 @@ pub(crate) fn router(plugin: Arc<Pypi>) -> Router {
         .route(&path("settings"), get(settings).put(change))
         .route(&path("packages"), get(search).delete(remove))
         .route(&path("fetched"), delete(purge))
+        .route(&path("last-sync"), get(last_sync))
         .with_state(plugin)
 }
 
@@ -78,6 +79,14 @@ async fn settings(
     Parameters(named, _): Parameters<Named>,
 ) -> Result<Answer, ApiError> {
     Ok(answer(&plugin.upstreams.settings(&named.repository.parse()?).await?))
+}
+
+async fn last_sync(
+    State(plugin): Plugin,
+    Parameters(named, _): Parameters<Named>,
+) -> Result<Answer, ApiError> {
+    let contact = plugin.upstreams.last_contact(&named.repository.parse()?).await?;
+    Ok(Answer(json!({ "sync_status": contact })))
 }
 
 async fn change(

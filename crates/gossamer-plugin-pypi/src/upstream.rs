@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex};
 
 use axum::http::request::Parts;
 use axum::response::Response;
-use gossamer_egress::{Client, Flights, Health, InvalidSettings, Status};
+use gossamer_egress::{Client, Contact, Contacts, Flights, Health, InvalidSettings, Status};
 use gossamer_format::rules::withholding;
 use gossamer_sdk::{Checksum, Context, Digest, Finding, RegistryClient, Tag};
 use pep440_rs::Version;
@@ -24,7 +24,7 @@ use url::Url;
 use crate::error::ApiError;
 use crate::filename::FileName;
 use crate::keyed_state::KeyedState;
-use crate::names::Place;
+use crate::names::{Place, Repository};
 use crate::page::{Entry, ProjectPage};
 use crate::page_format::PageFormat;
 use pull::{Stage, Wanted};
@@ -52,6 +52,7 @@ pub(crate) struct Upstreams {
     for_user: RegistryClient,
     client: Client,
     health: Health,
+    contacts: Contacts,
     /// For files being downloaded.
     directory: PathBuf,
     /// The digests under which the registry has the pages.
@@ -73,6 +74,7 @@ impl Upstreams {
             client: Client::from_env()?,
             directory: context.directory.clone(),
             health: Health::new("pypi".to_owned()),
+            contacts: Contacts::default(),
             pages: Flights::new(FLIGHTS_MAX),
             etags: KeyedState::default(),
             pulls: Flights::new(FLIGHTS_MAX),
@@ -83,6 +85,18 @@ impl Upstreams {
 
     pub(crate) fn findings(&self) -> Vec<Finding> {
         self.health.finding(Finding::new).into_iter().chain(self.client.findings(Finding::new)).collect()
+    }
+
+    /// Tells `doctor` and the console how a request has ended.
+    fn record(&self, kind: &str, place: &Place, setting: &Setting, failure: Option<String>) {
+        self.contacts.record(&contact_key(&place.repository, setting), failure.as_deref());
+        self.health.record(&format!("{kind} of {}", place.repository), failure);
+    }
+
+    /// None if the repository has no upstream.
+    pub(crate) async fn last_contact(&self, repository: &Repository) -> Result<Option<Contact>, ApiError> {
+        let setting = self.settings(repository).await?.of_upstream();
+        Ok(setting.map(|setting| self.contacts.last(&contact_key(repository, &setting))))
     }
 
     /// The client with the credentials of the project's repository.
@@ -140,6 +154,10 @@ impl Upstreams {
         let pull = self.pull(place, &setting, wanted)?;
         if is_judged { pull.stored(registry, place).await } else { pull.streamed(registry, place).await }
     }
+}
+
+fn contact_key(repository: &Repository, setting: &Setting) -> String {
+    format!("{repository} {}", setting.digest)
 }
 
 /// Refuses a file, or its metadata, that the minimum age withholds.

@@ -29,6 +29,7 @@ pub(crate) fn router(plugin: Arc<Yum>) -> Router {
         .route("/repository/sync", get(repositories::sync))
         .route("/repository/sync:url", get(repositories::sync_from))
         .route("/repository/sync:status", get(repositories::sync_status))
+        .route("/repository/last-sync", get(repositories::last_sync))
         .route("/repository/logs", get(list_logs))
         .route("/repository/package", get(package).delete(delete_package))
         .route("/repository/package:bytag", get(package_by_tag).delete(delete_package_by_tag))

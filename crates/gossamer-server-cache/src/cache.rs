@@ -19,7 +19,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use gossamer_egress::{Flight, Flights, Health, RemoteRegistry, Reporter};
+use gossamer_egress::{Contact, Contacts, Flight, Flights, Health, RemoteRegistry, Reporter};
 use gossamer_events::Origin;
 use gossamer_oci::{Descriptor, Digest, Reference, RepositoryName, Tag};
 use gossamer_registry::{Author, Registry};
@@ -61,6 +61,7 @@ pub struct Cache {
     attachments: Work<Digest, ()>,
     completions: Work<completion::Occasion, ()>,
     health: Health,
+    contacts: Contacts,
     /// When the upstream was last found to be away altogether.
     outage: Mutex<Option<Instant>>,
     grown: Notify,
@@ -90,6 +91,7 @@ impl Caches {
         let start = |Upstream { config, remote, pulls }| {
             let cache = Arc::new(Cache {
                 health: Health::new(format!("cache/{}", config.prefix)),
+                contacts: Contacts::default(),
                 config,
                 upstream: remote,
                 pulls,
@@ -122,6 +124,12 @@ impl Caches {
         let of_logins = tokio::task::spawn_blocking(move || client.findings(Finding::new)).await;
         let failing = self.0.iter().filter_map(|cache| cache.health.finding(Finding::new));
         failing.chain(of_logins.unwrap_or_default()).collect()
+    }
+
+    /// None if the repository is in no cache.
+    #[doc(hidden)]
+    pub fn last_contact(&self, repository: &RepositoryName) -> Option<Contact> {
+        Some(self.of(repository)?.contacts.last(repository.as_str()))
     }
 
     pub fn of(&self, repository: &RepositoryName) -> Option<&Arc<Cache>> {

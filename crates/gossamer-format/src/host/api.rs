@@ -75,6 +75,7 @@ pub(super) fn router(format: &str) -> Router<Arc<Shared>> {
         .route(&path("repository/settings"), get(settings).put(set))
         .route(&path("repository/packages"), get(search).delete(delete_package))
         .route(&path("repository/fetched"), delete(purge))
+        .route(&path("repository/last-sync"), get(last_sync))
 }
 
 async fn describe(State(host): Host) -> Answer {
@@ -84,6 +85,12 @@ async fn describe(State(host): Host) -> Answer {
 
 async fn settings(State(host): Host, Parameters(call, _): Parameters<Named>) -> Result<Answer, Failure> {
     show(&host, &host.repository(&call.repository)?).await
+}
+
+async fn last_sync(State(host): Host, Parameters(call, _): Parameters<Named>) -> Result<Answer, Failure> {
+    let repository = host.repository(&call.repository)?;
+    let remote = host.remote(&repository, host.settings(&repository).await?)?;
+    Ok(Answer(json!({ "sync_status": remote.map(|remote| remote.last_contact()) })))
 }
 
 async fn show(host: &Shared, repository: &Repository) -> Result<Answer, Failure> {

@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use gossamer_egress::{Client, Flight, Flights, Health, InvalidSettings};
+use gossamer_egress::{Client, Contact, Contacts, Flight, Flights, Health, InvalidSettings};
 use gossamer_sdk::{Delegation, Finding, TaskScope};
 use reqwest::Method;
 use time::OffsetDateTime;
@@ -45,6 +45,7 @@ const FAILED_FOR: Duration = Duration::from_secs(5);
 pub(super) struct Proxy {
     client: Client,
     health: Health,
+    contacts: Contacts,
     indexes: Flights<String, Result<gossamer_sdk::Digest>>,
     files: Flights<String, Result<()>>,
     /// Part of each flight's key. It grows when what is remembered may no longer be stored.
@@ -70,6 +71,7 @@ impl Proxy {
         Ok(Self {
             client: Client::from_env()?,
             health: Health::new(format.to_owned()),
+            contacts: Contacts::default(),
             indexes: Flights::new(FLIGHTS_MAX),
             files: Flights::new(FLIGHTS_MAX),
             generation: AtomicU64::new(0),
@@ -176,16 +178,27 @@ impl Remote {
         Duration::from_secs(self.0.settings.refresh_seconds.into())
     }
 
-    /// Tells `doctor` how a request for `what` has ended. A miss is no failure.
+    /// Tells `doctor` and the console how a request for `what` has ended. A miss is no failure.
     fn record(&self, kind: &str, what: &str, error: Option<&Error>) {
         let Inner { host, repository, .. } = &*self.0;
         let failure = error.filter(|error| error.status() != 404);
         if let Some(error) = failure {
             warn!(%repository, what, %error, "Cannot get or keep something of an upstream");
         }
-        host.proxy
-            .health
-            .record(&format!("{kind} of {repository}"), failure.map(|error| format!("{what}: {error}")));
+        let reason = failure.map(|error| format!("{what}: {error}"));
+        // That something was stored is no answer of the upstream.
+        if reason.is_some() || kind != "storage" {
+            host.proxy.contacts.record(&self.contact_key(), reason.as_deref());
+        }
+        host.proxy.health.record(&format!("{kind} of {repository}"), reason);
+    }
+
+    pub(super) fn last_contact(&self) -> Contact {
+        self.0.host.proxy.contacts.last(&self.contact_key())
+    }
+
+    fn contact_key(&self) -> String {
+        format!("{} {}", self.0.repository, self.0.prefix)
     }
 
     fn has_minimum_age(&self, file: &File) -> bool {

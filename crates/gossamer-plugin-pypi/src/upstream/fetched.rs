@@ -119,7 +119,7 @@ impl Upstreams {
         let Some(name) = changed else { return Ok(None) };
         let reason =
             format!("{name}: the upstream has changed it; clients get the first content until a purge");
-        self.health.record(&format!("changes of {}", place.repository), Some(reason));
+        self.record("changes", place, setting, Some(reason));
         Ok(Some(ProjectPage::new(&place.project, files.into_values().cloned())))
     }
 

@@ -125,7 +125,7 @@ impl Upstreams {
             (answer, _) => answer,
         };
         let failure = answer.as_ref().err().map(|error| format!("{}: {}", place.project, Chain(error)));
-        self.health.record(&format!("pages of {}", place.repository), failure);
+        self.record("pages", place, setting, failure);
         Ok(match answer {
             Ok(Answer::Same) => (last.ok_or(ApiError::Upstream), setting.rules.refresh()),
             Ok(Answer::Nothing) => (Err(ApiError::NotFound(place.to_string())), NOTHING_FRESH),

@@ -85,7 +85,7 @@ impl Upstreams {
         };
         let pulled = pulling.await.map_err(|error| Chain(error.as_ref()).to_string());
         let failure = pulled.as_ref().err().map(|error| format!("{}: {error}", wanted.name));
-        self.health.record(&format!("files of {}", place.repository), failure);
+        self.record("files", &place, &setting, failure);
         match pulled {
             Ok((digest, size)) => {
                 info!(%place, file = wanted.name, size, "Downloaded a file from its upstream");

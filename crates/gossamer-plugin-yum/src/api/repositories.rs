@@ -82,6 +82,19 @@ pub(super) async fn sync_status(
     Ok(Answer(json!({ "sync_status": status.record("packages") })))
 }
 
+/// For the console, which asks about every repository.
+pub(super) async fn last_sync(
+    State(plugin): Plugin,
+    Parameters(parameters, _): Request,
+) -> Result<Answer, ApiError> {
+    let repository = parameters.repository()?;
+    let stored = Properties::read(&plugin.context, &repository).await?;
+    if !stored.is_some_and(|(_, properties)| properties.mirror) {
+        return Ok(Answer(json!({ "sync_status": null })));
+    }
+    Ok(Answer(json!({ "sync_status": plugin.mirrors.status(&repository).await?.record("files") })))
+}
+
 impl Yum {
     /// The properties of a repository. None if there is no such repository.
     async fn properties(&self, repository: &Repository) -> Result<Option<Properties>, ApiError> {

@@ -77,12 +77,12 @@ impl RuleIndex {
         })
     }
 
-    /// Every repository that a rule lets `principal` pull from begins with one of these.
-    pub(super) fn pull_starts(&self, principal: &Principal) -> BTreeSet<&str> {
+    /// Every repository that a rule grants `principal` this action in begins with one of these.
+    pub(super) fn starts(&self, principal: &Principal, action: Action) -> BTreeSet<&str> {
         let names = names(principal);
         let places = names.iter().flat_map(|name| self.by_principal.find(name)).flatten();
         let rules = places.filter_map(|place| self.rules.get(*place));
-        let granting = rules.filter(|rule| rule.grants(Action::Pull) && rule.may_mean(&names));
+        let granting = rules.filter(|rule| rule.grants(action) && rule.may_mean(&names));
         granting
             .flat_map(|rule| &rule.repositories)
             .map(|pattern| pattern.start().trim_end_matches('/'))

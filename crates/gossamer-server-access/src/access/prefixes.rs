@@ -1,8 +1,23 @@
 //! How the names begin that a principal may pull from, so that a search need not ask the policy about all others.
 
-use super::{Access, Principal};
+use super::{Access, Action, Principal};
 
 impl Access {
+    /// Whether a rule may grant `create` on some name with this prefix. It decides what is offered, and allows nothing.
+    #[doc(hidden)]
+    pub fn might_create_below(&self, principal: &Principal, prefix: &str) -> bool {
+        if principal.is_anonymous()
+            || principal.token_scope().is_some_and(|scope| !scope.grants(Action::Create))
+        {
+            return false;
+        }
+        let rules = self.rules.load();
+        let owner = principal.owner();
+        let overlaps = |start: &str| start.starts_with(prefix) || prefix.starts_with(start);
+        let index = rules.authz.index().filter(|_| matches!(owner, Principal::User(_)));
+        index.is_none_or(|index| index.starts(&owner, Action::Create).into_iter().any(overlaps))
+    }
+
     /// Every repository that `principal` may pull from begins with one of these, and others may, too.
     #[doc(hidden)]
     pub fn pull_prefixes(&self, principal: &Principal) -> Vec<String> {
@@ -11,7 +26,7 @@ impl Access {
         // The administrator and nodes need no rule.
         let needs_rule = matches!(holder, Principal::User(_) | Principal::Anonymous) && !rules.is_all_public;
         match rules.authz.index().filter(|_| needs_rule) {
-            Some(index) => index.pull_starts(&holder).into_iter().map(str::to_owned).collect(),
+            Some(index) => index.starts(&holder, Action::Pull).into_iter().map(str::to_owned).collect(),
             None => vec![String::new()],
         }
     }

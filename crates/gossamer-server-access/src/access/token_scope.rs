@@ -47,6 +47,11 @@ impl<'a> TokenScope<'a> {
         self.entries().filter_map(move |entry| entry.strip_prefix(kind))
     }
 
+    /// In any repository.
+    pub(super) fn grants(self, action: Action) -> bool {
+        self.values(RIGHT).filter_map(Right::from_word).any(|given| given.grants(action))
+    }
+
     /// Decides as `authz.rego` does for a rule with these repositories and rights.
     pub(super) fn covers(self, question: &Question<'_>) -> bool {
         let has_right = self.values(RIGHT).filter_map(Right::from_word).any(|given| {

@@ -64,6 +64,7 @@ impl Proxied {
             Some(Miss::Refused(_)) => (self.is_locked_out().await, FAILED_FOR),
             Some(Miss::Limited(..) | Miss::Unavailable(_) | Miss::Registry(_)) => (true, FAILED_FOR),
         };
+        self.record_contact(miss.filter(|_| is_failure));
         let health = &self.cache.health;
         health.record(kind, miss.filter(|_| is_failure).map(|miss| format!("{}: {miss}", self.local)));
         if !is_failure {
@@ -71,6 +72,17 @@ impl Proxied {
             *self.outage() = None;
         }
         validity.min(self.cache.freshness())
+    }
+
+    /// For those who may pull the repository. The details of storage are for operators.
+    pub(super) fn record_contact(&self, failure: Option<&Miss>) {
+        let reason = failure.map(|miss| match miss {
+            Miss::Registry(_) => "what was fetched cannot be stored; `gossamer doctor` has the cause",
+            Miss::Unknown(why) | Miss::Refused(why) | Miss::Limited(why, _) | Miss::Unavailable(why) => {
+                why.as_str()
+            }
+        });
+        self.cache.contacts.record(self.local.as_str(), reason);
     }
 
     pub(super) fn has_just_failed(&self) -> bool {

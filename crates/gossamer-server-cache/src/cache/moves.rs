@@ -60,6 +60,7 @@ impl Proxied {
         };
         let moved = moving.await;
         self.cache.health.record(&kind, moved.as_ref().err().map(Miss::to_string));
+        self.record_contact(moved.as_ref().err());
         match moved {
             Ok(true) => reporter.finish(Ok(new.digest), Duration::ZERO),
             Ok(false) => {

@@ -1,0 +1,73 @@
+// The dialogs for promotions and snapshots.
+
+import { manage, ownName } from "./calls.js";
+import { advised, dialogButton, fileCount } from "./dialog.js";
+import { card, code, field, h, link, shownName } from "./dom.js";
+
+/** @import { Content, Json } from "./dom.js" */
+/** @import { Step } from "./dialog.js" */
+
+/** The pattern that matches only this name. @param {string} name */
+const literal = (name) => name.replace(/[*?[]/g, "[$&]");
+
+/** @param {string} label @param {string} value */
+const nameField = (label, value) => field(label, { name: "target", value, required: "", autocomplete: "off", autocapitalize: "none", spellcheck: "false" });
+
+/** @param {Json} repository @param {URLSearchParams} values */
+function target({ plugin }, values) {
+  const typed = (values.get("target") ?? "").trim().replace(/^artifacts\//, "");
+  if (!typed.startsWith(`${plugin}/`) || typed.endsWith("/")) throw new Error(`Name a repository of the same plugin, such as ${plugin}/stable.`);
+  return `artifacts/${typed}`;
+}
+
+/** @param {Json} repository @param {string} call @param {Json} fields */
+async function copyFrom(repository, call, fields) {
+  const answer = await manage(repository, "POST", call, { from: repository.repository, ...fields });
+  if (!Number.isInteger(answer.copied)) throw new Error("The plugin's answer does not say what it has copied.");
+  return answer;
+}
+
+/** @param {string} verb @param {Json} answer @param {Content} to */
+const result = (verb, { copied, present, warning }, to) => [
+  h("p", {}, `${verb} ${fileCount(copied)} to `, to, present ? `, which had ${present} already.` : "."),
+  warning && card("warn", String(warning)),
+];
+
+/** @param {Json} repository @param {Content} what @param {string[]} names None for everything. */
+export function promotion(repository, what, names) {
+  const subject = h("p", {}, "Promote ", what, " from ", code(shownName(repository.repository)), ".");
+  /** @param {URLSearchParams} values @returns {Promise<Step>} */
+  const preview = async (values) => {
+    const to = target(repository, values);
+    const fields = { repository: to, names: names.map(literal) };
+    const planned = await copyFrom(repository, "promote", { ...fields, dry_run: true });
+    const promote = async () => {
+      const done = await copyFrom(repository, "promote", fields).catch((error) => {
+        throw advised(error, "Some files may have been copied. Promote again to continue.");
+      });
+      return { content: result("Promoted", done, link(`repositories/${to}`, shownName(to))) };
+    };
+    return { content: [subject, result("This would copy", planned, code(shownName(to)))], button: "Promote now", next: promote };
+  };
+  return dialogButton("Promote", async () => ({ content: [subject, nameField("To the repository", `${repository.plugin}/`)], button: "Preview", next: preview }));
+}
+
+/** @param {Json} repository */
+export function snapshot(repository) {
+  /** @param {URLSearchParams} values */
+  const take = async (values) => {
+    const to = target(repository, values);
+    await copyFrom(repository, "snapshot", { repository: to }).catch((error) => {
+      throw advised(error, "If the snapshot was begun, take it again under the same name to finish it.");
+    });
+    return { content: h("p", {}, link(`repositories/${to}`, shownName(to)), " is a snapshot of ", code(shownName(repository.repository)), ".") };
+  };
+  return dialogButton("Take a snapshot", async () => ({
+    content: [
+      h("p", {}, "A snapshot is a copy of ", code(shownName(repository.repository)), " that nobody can change."),
+      nameField("Its name", `${repository.plugin}/${ownName(repository)}-${new Date().toISOString().slice(0, 10)}`),
+    ],
+    button: "Take it",
+    next: take,
+  }));
+}

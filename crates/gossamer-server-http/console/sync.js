@@ -1,0 +1,89 @@
+// Shows the last sync of a mirror, or how the upstream of a cache has last answered.
+
+import { get } from "./api.js";
+import { manage } from "./calls.js";
+import { fileCount, list } from "./dialog.js";
+import { card, h, when } from "./dom.js";
+
+/** @import { Content, Json } from "./dom.js" */
+
+const PROGRESS_MS = 2000;
+
+/** Several parts of a page want it, and share their `repository`. @type {WeakMap<Json, Promise<Json | null>>} */
+const statuses = new WeakMap();
+
+/** @param {Json} repository */
+export function syncStatus(repository) {
+  const status = statuses.get(repository) ?? ask(repository);
+  statuses.set(repository, status);
+  return status;
+}
+
+/** @param {Json} repository @returns {Promise<Json | null>} None without an upstream. */
+async function ask(repository) {
+  const call = `last-sync?${new URLSearchParams({ repository: repository.repository })}`;
+  if (repository.is_snapshot || (repository.plugin && !repository.presentation?.sync)) return null;
+  return (await (repository.plugin ? manage(repository, "GET", call) : get(call))).sync_status ?? null;
+}
+
+/** @param {Json | null} status */
+export const isMirror = (status) => typeof status?.syncing === "boolean";
+
+/** Not every browser reads Beskar's `2026-01-15 12:00:00 UTC`. @param {string} time */
+const at = (time) => when(time.replace(/ (.*) UTC$/, "T$1Z"));
+
+/** @param {...Content} content */
+const line = (...content) => h("p", {}, content);
+
+/** @param {Json} status */
+function mirror(status) {
+  const { syncing, start_time: started, end_time: ended, success_time: succeeded, sync_error: error, skipped = [], skipped_count: count = 0 } = status;
+  const progress = `${status.synced_files ?? 0} of ${fileCount(status.total_files ?? 0)}`;
+  const headline = () => {
+    if (syncing) return ["Syncing", started && [" since ", at(started)], `: ${progress}.`];
+    if (error) return ["The last sync failed", ended && [" on ", at(ended)], `: ${error}`];
+    if (ended) return ["Last synced on ", at(ended), `: ${progress}.`];
+    return started ? ["The sync of ", at(started), " was interrupted."] : "Never synced.";
+  };
+  const isWhole = ended && !count && !status.partly_published;
+  return card(
+    `sync ${error ? "bad" : isWhole ? "good" : "warn"}`,
+    line(h("strong", {}, "Mirror. "), headline()),
+    status.partly_published
+      ? line("Clients may see parts of two states until a sync succeeds.")
+      : (error || !ended) && succeeded && line("Clients see the state of ", at(succeeded), "."),
+    count > 0 && h("details", {}, h("summary", {}, `Skipped ${count} that could not be read`), list(skipped), count > skipped.length && `and ${count - skipped.length} more`),
+  );
+}
+
+/** @param {Json} status */
+function cache({ success_time: succeeded, error_time: failed, sync_error: error }) {
+  const hasRecovered = Date.parse(succeeded) > Date.parse(failed);
+  const tone = error ? (hasRecovered ? "warn" : "bad") : succeeded && "good";
+  const contact = succeeded ? ["The upstream last answered on ", at(succeeded), "."] : `The upstream has not ${error ? "answered" : "been asked"} since the last start.`;
+  return card(
+    `sync ${tone || ""}`,
+    line(h("strong", {}, "Cache. "), contact),
+    error && line(hasRecovered ? "An earlier request failed" : "The last request failed", failed && [" on ", at(failed)], `: ${error}`),
+  );
+}
+
+/** Never throws. It renews itself only while a sync runs. @param {Json} repository @returns {Promise<Content>} */
+export async function syncState(repository) {
+  const box = h("div");
+  const follow = () => {
+    if (!document.hidden) statuses.delete(repository);
+    if (box.isConnected) renew();
+  };
+  const renew = async () => {
+    try {
+      const status = await syncStatus(repository);
+      box.replaceChildren(status ? (isMirror(status) ? mirror : cache)(status) : "");
+      if (status?.syncing) setTimeout(follow, PROGRESS_MS);
+    } catch (error) {
+      box.replaceChildren(card("sync warn", `Cannot ask for the state of an upstream: ${error instanceof Error ? error.message : error}`));
+    }
+  };
+  await renew();
+  return box;
+}

@@ -1,0 +1,167 @@
+//! Deleting, promoting and snapshots in the console, and what it shows of upstreams.
+
+use gossamer_tests::process::Process;
+use gossamer_tests::site::Site;
+use serde_json::json;
+
+use super::HOST;
+use crate::deploying::browser::Browser;
+use crate::deploying::{CURL, LOOPBACK, core, site};
+
+/// The core is the upstream of its own cache.
+const SETTINGS: &str = "access.accounts = 'accounts'
+access.rules = [
+    { principals = ['user/ann'], repositories = ['team/*', 'artifacts/static/**'], actions = ['*'] },
+    { principals = ['user/ann'], repositories = ['**'], actions = ['pull'] },
+    { principals = ['anonymous'], repositories = ['team/*'], actions = ['pull'] },
+]
+[[caches]]
+prefix = 'hub'
+url = 'http://127.0.0.1:5000'";
+
+/// As a pattern it matches only its neighbour, and as a URL it ends early.
+const ODD: &str = "a[1]?#%2e";
+const NEIGHBOUR: &str = "a1x#%2e";
+
+fn populate(site: &Site) -> Vec<Process> {
+    site.run(HOST, "echo a-long-password | gossamer user add ann --accounts accounts");
+    let mut all = vec![core(site, HOST, &format!("{LOOPBACK}{SETTINGS}"))];
+    let plugins = ["static", "mirror", "npm"];
+    for plugin in plugins {
+        site.run(HOST, &format!("gossamer token create --plugin {plugin} >{plugin}.token"));
+        let command = format!(
+            "GOSSAMER_EGRESS_ALLOW=127.0.0.1 exec gossamer plugin run {plugin} --data {plugin} --join-file {plugin}.token"
+        );
+        all.push(site.start(HOST, &format!("{plugin}.log"), &command));
+    }
+    for plugin in plugins {
+        site.until_instances(HOST, plugin, 1);
+    }
+    site.write(format!("files/d/{ODD}"), "odd");
+    site.write(format!("files/d/{NEIGHBOUR}"), "other");
+    site.run(HOST, &format!("gossamer push static --repo docs files
+        echo a >a; oras push --plain-http -u admin --password-stdin 127.0.0.1:5000/team/app:1,old,latest a <admin.token
+        {CURL} 127.0.0.1:5000/v2/hub/team/app/manifests/1
+        gossamer mirror set tree http://127.0.0.1:5000/none/; gossamer mirror sync tree || true
+        gossamer repo set npm/main --upstream http://127.0.0.1:5000/api/v1/
+        {CURL} 127.0.0.1:5000/artifacts/npm/main/members || true"));
+    all
+}
+
+fn open(browser: &Browser<'_>, page: &str, heading: &str) {
+    browser.script(&format!("location.hash = '#/{page}'"));
+    browser.find("h1", heading);
+}
+
+fn names(site: &Site, repository: &str) -> String {
+    let list =
+        format!("{CURL} -H 'Accept: text/plain' 127.0.0.1:5000/artifacts/static/{repository}/ | cut -d/ -f2");
+    site.run(HOST, &list).trim().to_owned()
+}
+
+fn files(browser: &Browser<'_>) {
+    open(browser, "repositories/artifacts/static/docs?view=files&directory=d/", "static/docs");
+    browser.click("a", ODD);
+    browser.find("button", "Delete file");
+    browser.click("button", "Promote…");
+    browser.press("docs\n");
+    browser.find("div", "from and repository are the same");
+    browser.press("-stable\n");
+    browser.find("p", "This would copy 1 file to static/docs-stable.");
+    assert!(!browser.site.run(HOST, "gossamer repo list").contains("docs-stable"));
+    browser.click("button", "Promote now");
+    browser.click("button", "Close");
+    assert_eq!(names(browser.site, "docs-stable"), ODD);
+
+    browser.click("button", "Delete file");
+    browser.shows("delete", "p", &format!("Delete the file d/{ODD} from static/docs?"));
+    browser.click("button", "Delete for good");
+    browser.find("a", NEIGHBOUR);
+    assert_eq!(names(browser.site, "docs"), NEIGHBOUR);
+}
+
+fn snapshots(browser: &Browser<'_>) {
+    open(browser, "repositories/artifacts/static/docs-stable", "static/docs-stable");
+    browser.click("button", "Take a snapshot");
+    browser.script("document.querySelector('dialog input').select()");
+    browser.press("static/frozen\n");
+    browser.click("a", "static/frozen");
+    assert_eq!(names(browser.site, "frozen"), ODD);
+    browser.click("button", "Delete snapshot");
+    browser.press("static/froze\n");
+    browser.find("div", "Nothing was deleted");
+    browser.press("n\n");
+    browser.find("h1", "Repositories");
+    assert!(!browser.site.run(HOST, "gossamer repo list").contains("frozen"));
+}
+
+fn images(browser: &Browser<'_>) {
+    let tags =
+        || browser.site.json(HOST, &format!("{CURL} 127.0.0.1:5000/v2/team/app/tags/list"))["tags"].take();
+    open(browser, "artifact?stored=team/app&tag=old", "team/app:old");
+    browser.click("button", "Delete tag");
+    browser.click("button", "Delete for good");
+    browser.find("h1[not(contains(., ':'))]", "team/app");
+    assert_eq!(tags(), json!(["1", "latest"]));
+    assert_eq!(
+        browser.script("return document.querySelectorAll('.actions button').length"),
+        0,
+        "without `administer`"
+    );
+    open(browser, "artifact?stored=team/app&tag=1", "team/app:1");
+    browser.click("button", "Delete artifact");
+    browser.find("dialog//li", "latest");
+    browser.click("button", "Delete for good");
+    browser.find("h1[not(contains(., ':'))]", "");
+    assert_eq!(tags(), json!([]));
+}
+
+fn upstreams(browser: &Browser<'_>) {
+    for (repository, state) in [
+        ("hub/team/app", "Cache. The upstream last answered"),
+        ("artifacts/mirror/tree", "Mirror. The last sync failed"),
+        ("artifacts/npm/main", "The last request failed"),
+    ] {
+        open(browser, &format!("repositories/{repository}"), repository.trim_start_matches("artifacts/"));
+        browser.find("p", state);
+        assert_eq!(
+            browser.script("return document.querySelector('.actions') === null"),
+            true,
+            "{repository}"
+        );
+    }
+    let visitor =
+        "curl -so /dev/null -w '%{http_code}' 127.0.0.1:5000/api/v1/last-sync?repository=hub/team/app";
+    assert_eq!(browser.site.run(HOST, visitor), "401");
+}
+
+/// The plugin redirects a directory without its slash.
+fn the_session_stays_with_the_plugin(browser: &Browser<'_>) {
+    let outcomes = browser.script(r#"return import("/console/calls.js").then(({ callPlugin, filled }) => {
+        const names = ["..", "../x", "%2e%2E/x", "..\\x", "..;/x", "..%2fx"].map((name) => filled("/{name}", { name }));
+        const paths = [...names, "/.%2e/x", "/.\t./x", "-other/x", "/docs/file"];
+        return Promise.all(paths.map((path) => callPlugin({ plugin: "static" }, "GET", path).then(() => path, (error) => error.message)));
+    })"#);
+    let (redirected, refused) = outcomes.as_array().unwrap().split_last().unwrap();
+    assert!(
+        refused.iter().all(|one| one.as_str().unwrap().starts_with("The console does not send")),
+        "{outcomes}"
+    );
+    assert!(redirected.as_str().unwrap().contains("with a redirect"), "{redirected}");
+}
+
+#[test]
+fn users_delete_promote_and_take_snapshots_and_see_the_last_syncs() {
+    let Some(site) = site(&[HOST], &["chromium", "chromedriver", "oras", "unshare"]) else { return };
+    let _mesh = populate(&site);
+    let browser = Browser::start(&site);
+    browser.post("/url", &json!({ "url": "http://127.0.0.1:5000/console/#/login" }));
+    browser.find("h1", "Log in");
+    browser.press("ann\ta-long-password\n");
+    browser.find("h1", "Repositories");
+    files(&browser);
+    snapshots(&browser);
+    images(&browser);
+    upstreams(&browser);
+    the_session_stays_with_the_plugin(&browser);
+}
