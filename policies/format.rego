@@ -10,6 +10,25 @@ gossamer_routes := array.concat([{"path": "/api/{rest*}", "action": "output"}], 
 
 gossamer_refusals := {"body": data.error, "challenge": data.challenge}
 
+gossamer_presentation := {
+	"label": data.label,
+	"shows": "packages",
+	"parts": "files|upstream",
+	"hidden_names": concat("|", array.concat([`.*/\.deleted`], data.hidden_names)),
+	"actions": {
+		"delete_repository": concat("", ["/api/v1/repository?repository=artifacts/", data.name, "/{repository}"]),
+		"delete_version": concat("", [
+			"/api/v1/repository/packages?repository=artifacts/", data.name,
+			"/{repository}&package={package}&version={version}",
+		]),
+		"fetched": "/upstream",
+		"promote": "version",
+		"snapshot": true,
+	},
+	"sync": true,
+	"commands": data.commands,
+}
+
 output := data.management.decision if {
 	startswith(input.path, concat("", ["/artifacts/", data.name, "/api/v1/"]))
 } else := {

@@ -20,6 +20,26 @@ gossamer_routes := [{
 	"else": "forward",
 }]
 
+gossamer_presentation := {
+	"label": "Mirror",
+	"shows": "files",
+	"parts": `files`,
+	"actions": {
+		"delete_repository": "/api/v1/repository?repository=artifacts/mirror/{repository}&delete_files=true",
+		"delete_file": "/api/v1/repository/file?repository=artifacts/mirror/{repository}&file={name}",
+		"snapshot": true,
+	},
+	"sync": true,
+	"commands": [
+		{"title": "Log in", "step": "login", "text": `{netrc}`},
+		{"title": "Download all files", "text": `wget -r -l inf -np -nH {core}/artifacts/mirror/web/v1/{repository}/`},
+		{
+			"title": "Download",
+			"text": `curl -fL{if login} --netrc{end} -o ./{file} {core}/artifacts/mirror/web/v1/{repository}/{path}`,
+		},
+	],
+}
+
 default output := {
 	"action": "not_found",
 	"reason": "no such path: files are at /artifacts/mirror/web/v1/REPOSITORY/PATH, and repositories have lower-case names",

@@ -28,6 +28,38 @@ by_path := {
 	"media_type": "application/vnd.ciq.ostree.v1.file",
 }
 
+gossamer_presentation := {
+	"label": "OSTree",
+	"shows": "files",
+	"parts": `file`,
+	"hidden_names": `incoming/.*`,
+	"actions": {
+		"delete_repository": "/api/v1/repository?repository=artifacts/ostree/{repository}",
+		"promote": "repository",
+		"snapshot": true,
+	},
+	"sync": true,
+	"commands": [
+		{
+			"title": "Create a local repository with this remote",
+			"step": "setup",
+			"text": concat("\n", [
+				`ostree init --repo={id} --mode=archive &&{if login} chmod 600 {id}/config &&{end}`,
+				`printf '%s\n' '[remote "origin"]' gpg-verify=false \`,
+				`  "url={scheme}://{if login}token:{token}@{end}{address}/repo" >>{id}/config`,
+			]),
+			"note": "If the commits are signed, set gpg-verify=true and import their key.",
+		},
+		{"title": "List the refs", "text": `ostree remote refs --repo={id} origin`},
+		{"title": "Pull a ref", "text": `ostree pull --repo={id} origin {ask REF}`},
+		{
+			"title": "Push a local repository",
+			"step": "publish",
+			"text": `gossamer push ostree --address {core} --repo {repository} {ask DIRECTORY}`,
+		},
+	],
+}
+
 default output := {
 	"action": "not_found",
 	"reason": "no such path: the URL of a remote is /artifacts/ostree/REPOSITORY/repo, and repositories have lower-case names",

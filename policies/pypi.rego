@@ -41,6 +41,35 @@ download(last, media_type) := {
 	"else": "output",
 }
 
+gossamer_presentation := {
+	"label": "Python packages",
+	"shows": "packages",
+	"parts": `[^.]+(?:\.upstream)?`,
+	"hidden_names": `.*\.metadata`,
+	"packages": `(?P<package>[^./]+)(?:\.upstream)?/.+?-(?P<version>v?[0-9][^-]*?)(?:(?:-[^-]+){3,4}\.whl|\.tar\.[a-z0-9]+|\.zip)`,
+	"actions": {
+		"delete_repository": "/api/v1/repository?repository=artifacts/pypi/{repository}",
+		"delete_version": "/api/v1/repository/packages?repository=artifacts/pypi/{repository}&package={package}&version={version}",
+		"delete_file": "/{repository}/simple/{part}/{name}",
+		"fetched": ".upstream",
+		"promote": "file",
+		"snapshot": true,
+	},
+	"sync": true,
+	"commands": [
+		{"title": "Log in", "step": "login", "text": `{netrc}`},
+		{
+			"title": "Install",
+			"text": `pip install --index-url {url}/simple/{if http} --trusted-host {host}{end} {package}{if version}=={version}{end}`,
+		},
+		{
+			"title": "Upload what is in dist",
+			"step": "publish",
+			"text": `{if login}TWINE_PASSWORD="{token}" {end}twine upload -u {if login}__token__{end}{if anonymous}'' -p ''{end} --repository-url {url}/ dist/*`,
+		},
+	],
+}
+
 default output := {
 	"action": "not_found",
 	"reason": "no such path: indexes are at /artifacts/pypi/REPOSITORY/simple/, and repositories have lower-case names",

@@ -24,6 +24,28 @@ gossamer_routes := [
 
 files := {"path": "/{repository+}/file/{name+}", "naming": "md5", "media_type": data.mediatype.file}
 
+gossamer_presentation := {
+	"label": "Files",
+	"shows": "files",
+	"parts": `files`,
+	"actions": {
+		"delete_repository": "/api/v1/repository?repository=artifacts/static/{repository}&delete_files=true",
+		"delete_file": "/{repository}/file/{name}",
+		"promote": "file",
+		"snapshot": true,
+	},
+	"commands": [
+		{"title": "Log in", "step": "login", "text": `{netrc}`},
+		{"title": "Download all files", "text": `wget -r -l inf -np -nH {url}/file/`},
+		{"title": "Download", "text": `curl -fL{if login} --netrc{end} -o ./{file} {url}/file/{path}`},
+		{
+			"title": "Upload a file",
+			"step": "publish",
+			"text": `curl --fail-with-body{if login} --netrc{end} -gT {ask FILE} {url}/file/`,
+		},
+	],
+}
+
 default output := {
 	"repository": "",
 	"redirect_url": "",

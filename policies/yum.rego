@@ -33,6 +33,41 @@ download(path) := object.union(packages, {
 	"else": "output",
 })
 
+gossamer_presentation := {
+	"label": "RPM packages",
+	"shows": "packages",
+	"parts": `packages|files`,
+	"packages": `packages/(?:.*/)?(?P<package>[^/]+)-(?P<version>[^/-]+-[^/-]+)\.[^./-]+\.rpm`,
+	"actions": {
+		"delete_repository": "/api/v1/repository?repository=artifacts/yum/{repository}&delete_packages=true",
+		"delete_file": "/{repository}/repo/{name}",
+		"fetched": "/files",
+		"promote": "file",
+		"snapshot": true,
+	},
+	"sync": true,
+	"commands": [
+		{
+			"title": "Add the repository",
+			"step": "setup",
+			"text": concat("\n", [
+				`({if login}umask 077; {end}printf '%s\n' '[{id}]' name={id} gpgcheck=0 \`,
+				`  baseurl={url}/repo{if login} username=token "password={token}"{end} \`,
+				`  >/etc/yum.repos.d/{id}.repo)`,
+			]),
+			"note": "As root. If the packages are signed, set gpgcheck=1 and their gpgkey.",
+		},
+		{"title": "Log in", "step": "login", "text": `{netrc}`},
+		{"title": "Install", "text": `dnf install --refresh {package}{if version}-{version}{end}`},
+		{"title": "Download", "text": `curl -fL{if login} --netrc{end} -o ./{file} {url}/repo/{path}`},
+		{
+			"title": "Upload a package",
+			"step": "publish",
+			"text": `curl --fail-with-body{if login} --netrc{end} -gT {ask FILE} {url}/repo/`,
+		},
+	],
+}
+
 default output := {
 	"repository": "",
 	"redirect_url": "",

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::{fmt, io};
 
 use axum::Router;
-use gossamer_sdk::{Context, Effect, Event, Finding, Plugin, PluginError, Retry};
+use gossamer_sdk::{Context, Effect, Event, Finding, Plugin, PluginError, Policy, Retry};
 use tracing::warn;
 
 use crate::host::Host;
@@ -26,6 +26,10 @@ impl Plugin for Jobs {
     const VERSION: &'static str = env!("CARGO_PKG_VERSION");
     const MEDIA_TYPES: &'static [&'static str] = &[PROJECT_TYPE];
     const REPOSITORIES: &'static [&'static str] = &["artifacts/jobs/*/project"];
+
+    fn policy() -> Policy {
+        Policy { module: include_str!("../../../policies/jobs.rego").to_owned(), data: "{}".to_owned() }
+    }
 
     async fn start(context: Context) -> Result<Self, PluginError> {
         let jobs = Self { host: Arc::new(Host::open(context).await?), projects: Arc::default() };

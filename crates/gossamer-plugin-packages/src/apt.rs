@@ -1,5 +1,6 @@
 //! Debian packages, for apt.
 
+mod commands;
 mod deb;
 mod layout;
 mod paragraph;
@@ -13,16 +14,13 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use gossamer_format::{
-    Command, Description, Document, Download, Error, Facts, Fetch, File, Format, Index, Listing, Request,
-    Result, Route, Source, Target, Tree, Upload, Upstream, escape,
+    Description, Document, Download, Error, Facts, Fetch, File, Format, Index, Listing, Request, Result,
+    Route, Source, Target, Tree, Upload, Upstream, escape,
 };
 use serde_json::json;
 use time::OffsetDateTime;
 
 use layout::Place;
-
-const ADD_SOURCE: &str = "curl -fsS {url}/key.asc -o /etc/apt/keyrings/gossamer.asc
-echo 'deb [signed-by=/etc/apt/keyrings/gossamer.asc] {url} stable main' >>/etc/apt/sources.list.d/gossamer.list";
 
 /// Debian packages in signed suites, and a proxy that passes on an upstream's suites unchanged.
 #[derive(Clone, Copy, Debug, Default)]
@@ -31,11 +29,7 @@ pub struct Apt;
 impl Format for Apt {
     fn describe(&self) -> Description {
         let mut description = Description::new("apt", env!("CARGO_PKG_VERSION"), "Debian packages");
-        description.commands = vec![
-            Command::new("Add the source", ADD_SOURCE),
-            Command::new("Install", "apt-get update && apt-get install {package}={version}"),
-            Command::new("Publish", "curl --fail-with-body -T FILE.deb '{url}/upload?suite=stable'"),
-        ];
+        description.commands = commands::all();
         let pool = Route::file("/pool/{directory+}/{file}.deb", "pool/{directory}/{file}.deb");
         description.routes = vec![pool.with("content_type", "application/vnd.debian.binary-package")];
         description.options.insert("architectures".into(), "amd64,arm64".into());

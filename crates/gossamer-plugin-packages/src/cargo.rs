@@ -1,5 +1,6 @@
 //! Rust's crates: the sparse index and the web API.
 
+mod commands;
 mod index;
 mod names;
 mod publish;
@@ -10,8 +11,8 @@ mod upstream;
 use std::fs;
 
 use gossamer_format::{
-    Changes, Command, Description, Document, Download, Error, File, Format, Index, Lookup, Request, Result,
-    Route, Search, Source, Target, Upload, Upstream,
+    Changes, Description, Document, Download, Error, File, Format, Index, Lookup, Request, Result, Route,
+    Search, Source, Target, Upload, Upstream,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -19,10 +20,6 @@ use time::OffsetDateTime;
 
 use index::Yank;
 use names::Name;
-
-const CONFIGURATION: &str = "[registries.gossamer]
-index = \"sparse+{url}/index/\"
-credential-provider = \"cargo:token\"";
 
 /// The format of the plugin `cargo`.
 #[derive(Clone, Copy, Debug, Default)]
@@ -39,12 +36,7 @@ enum View {
 impl Format for Cargo {
     fn describe(&self) -> Description {
         let mut format = Description::new("cargo", env!("CARGO_PKG_VERSION"), "Rust crates");
-        format.commands = vec![
-            Command::new("In .cargo/config.toml", CONFIGURATION),
-            Command::new("Log in", "cargo login --registry gossamer"),
-            Command::new("Install", "cargo add --registry gossamer {package}@{version}"),
-            Command::new("Publish", "cargo publish --registry gossamer"),
-        ];
+        format.commands = commands::all();
         format.routes = vec![
             Route::file("/api/v1/crates/{crate}/{version}/download", "{crate}/{crate}-{version}.crate"),
             Route::forward(&["PUT"], "/api/v1/crates/new", "create"),

@@ -1,5 +1,6 @@
 //! Go modules: the GOPROXY protocol, and uploads of module archives.
 
+mod commands;
 mod content;
 mod names;
 mod proxy;
@@ -10,8 +11,8 @@ mod tests;
 use std::{collections::BTreeMap, fs};
 
 use gossamer_format::{
-    Command, Content, Description, Document, Download, Error, Facts, File, Format, Index, Listing, Lookup,
-    Request, Result, Route, Source, Target, Upload, Upstream,
+    Content, Description, Document, Download, Error, Facts, File, Format, Index, Listing, Lookup, Request,
+    Result, Route, Source, Target, Upload, Upstream,
 };
 use time::OffsetDateTime;
 
@@ -38,10 +39,9 @@ impl Go {
 impl Format for Go {
     fn describe(&self) -> Description {
         let mut description = Description::new("go", env!("CARGO_PKG_VERSION"), "Go modules");
-        description.commands = vec![
-            Command::new("Use this repository", "go env -w GOPROXY={url}"),
-            Command::new("Add a private module", "GONOSUMDB={package} go get {package}@{version}"),
-        ];
+        description.commands = commands::all();
+        description.hidden_names =
+            vec!["[^/]*/sumdb/[^@]*(?:/lookup/.*|/tile/[^@]*|/latest|/supported)".into()];
         for extension in ["zip", "mod"] {
             let [path, name] = ["/{module+}", "{module}"].map(|m| names::file(m, "{version}", extension));
             description.routes.push(Route::file(&path, &name).with("content_type", content_type(extension)));

@@ -1,5 +1,6 @@
 //! Maven repositories, for Maven and Gradle. Metadata and checksums are derived from the files, never stored.
 
+mod commands;
 mod content;
 mod layout;
 mod metadata;
@@ -10,8 +11,8 @@ mod version;
 use std::fs;
 
 use gossamer_format::{
-    Changes, Command, Description, Document, Download, Error, Facts, Fetch, File, Format, Index, Listing,
-    Lookup, Request, Result, Route, Source, Target, Upload, Upstream, escape, xml,
+    Changes, Description, Document, Download, Error, Facts, Fetch, File, Format, Index, Listing, Lookup,
+    Request, Result, Route, Source, Target, Upload, Upstream, escape, xml,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -26,9 +27,8 @@ pub struct Maven;
 impl Format for Maven {
     fn describe(&self) -> Description {
         let mut description = Description::new("maven", env!("CARGO_PKG_VERSION"), "Maven artifacts");
-        let get = "mvn dependency:get -DremoteRepositories=gossamer::::{url} -Dartifact={package}:{version}";
-        let deploy = "mvn deploy -DaltDeploymentRepository=gossamer::default::{url}";
-        description.commands = vec![Command::new("Install", get), Command::new("Publish", deploy)];
+        description.commands = commands::all();
+        description.hidden_names = vec![r".*/\.last-[^/]*".into()];
         description.routes = vec![Route::file("/{name+}", "{name}")];
         description.checksums = ["md5", "sha1", "sha512"].map(String::from).into();
         description.forgotten_groups = vec!["*SNAPSHOT".into()];

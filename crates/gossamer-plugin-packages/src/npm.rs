@@ -1,6 +1,7 @@
 //! npm repositories. A version is a tarball with its version object as facts, and a dist-tag is a pointer.
 
 mod audit;
+mod commands;
 mod edit;
 mod manifest;
 mod names;
@@ -27,10 +28,8 @@ pub struct Npm;
 impl Format for Npm {
     fn describe(&self) -> Description {
         let mut description = Description::new("npm", env!("CARGO_PKG_VERSION"), "npm packages");
-        description.commands = vec![
-            Command::new("Install", "npm install --registry {url}/ {package}@{version}"),
-            Command::new("Publish", "npm publish --registry {url}/"),
-        ];
+        description.commands = commands::all();
+        description.hidden_names = vec![".*/-/tags/[^/]*".into(), "(?:[^/]*/)?-/npm/v1/.*".into()];
         description.routes = vec![
             Route::file("/{package+}/-/{file}.tgz", "{package}/-/{file}.tgz"),
             Route::new("/-/user/org.couchdb.user:{user}", "login"),

@@ -63,6 +63,8 @@ pub(crate) struct Program {
     pub(crate) routes: Option<(String, u32)>,
     /// And for the form of refusals.
     pub(crate) refusals: Option<(String, u32)>,
+    /// And for the presentation.
+    pub(crate) presentation: Option<(String, u32)>,
     /// The indexes of the rules that read the input themselves.
     pub(crate) readers: BTreeSet<usize>,
     pub(crate) tests: Vec<Test>,
@@ -136,7 +138,11 @@ fn passes(text: &str, data: &Value, purpose: Purpose) -> Result<Program, Refused
     if depth > DEPTH_MAX {
         return Err(Refused::TooDeep { depth, max: DEPTH_MAX });
     }
-    for (rule, entry) in [(routes::RULE, &program.routes), (routes::REFUSALS_RULE, &program.refusals)] {
+    for (rule, entry) in [
+        (routes::RULE, &program.routes),
+        (routes::REFUSALS_RULE, &program.refusals),
+        (crate::presentation::RULE, &program.presentation),
+    ] {
         let Some((_, line)) = entry else { continue };
         check_constant(rule, &units.reached(&rule_beside(&output, rule)), &uses, &program.readers, *line)?;
     }

@@ -24,6 +24,7 @@ mod output;
 mod overlaps;
 mod policies;
 mod policy;
+mod presentation;
 mod recorded;
 mod recorder;
 pub mod rollout;
@@ -56,6 +57,8 @@ pub use observed::Observed;
 pub use overlaps::{Overlap, Owners, Party, Side, Witness};
 pub use policies::{Config, Policies, Tuning};
 pub use policy::Policy;
+#[doc(hidden)]
+pub use presentation::{Presentation, Shows};
 pub use source::{InvalidSource, PolicySource};
 pub use table::{
     Claim, Conflict, Mount, PassedOver, Request, Route, RouteTable, Selected, Selection, WhyNot,

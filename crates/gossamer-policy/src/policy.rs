@@ -10,7 +10,7 @@ use crate::facts::Facts;
 use crate::routes::{Forwarding, Refusals, Routes, TokenCall};
 use crate::strikes::{Account, Quarantines, Strikes};
 use crate::trusted::TrustedPolicy;
-use crate::{How, Input, PolicySource, clock};
+use crate::{How, Input, PolicySource, Presentation, clock};
 
 /// An admitted or trusted policy. Shared; created by [`crate::Policies`].
 pub struct Policy {
@@ -48,6 +48,10 @@ impl Permits {
 
 impl Policy {
     pub(crate) fn new(source: PolicySource, facts: Facts, place: Place) -> Arc<Self> {
+        if let Some(read) = facts.routes.presentation().filter(|read| !read.ignored.is_empty()) {
+            let Presentation { label, ignored, .. } = &**read;
+            tracing::warn!(%label, ?ignored, "gossamer_presentation has keys that this release does not know");
+        }
         Arc::new(Self {
             source: Arc::new(source),
             facts,
@@ -91,6 +95,12 @@ impl Policy {
     #[doc(hidden)]
     pub fn refusals(&self) -> Option<&Refusals> {
         self.routes().refusals()
+    }
+
+    /// How the console shows the plugin's repositories, if the policy says so.
+    #[doc(hidden)]
+    pub fn presentation(&self) -> Option<Arc<Presentation>> {
+        self.routes().presentation().cloned()
     }
 
     /// The routes as the policy has written them.

@@ -4,12 +4,15 @@ mod read;
 mod refusals;
 mod template;
 
+use std::sync::Arc;
+
 use gossamer_oci::files::{Name, Naming};
 use gossamer_oci::{MediaType, PluginName, RepositoryName, Tag};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::engine::Host;
+use crate::presentation::{self, Presentation};
 use crate::{
     Answer, ArtifactReference, Decision, EvalError, Explanation, Input, Lookup, RuleOutcome, Selector,
 };
@@ -31,6 +34,7 @@ pub const TITLE: &str = "org.opencontainers.image.title";
 pub(crate) struct Routes {
     routes: Vec<Route>,
     refusals: Option<Refusals>,
+    presentation: Option<Arc<Presentation>>,
     line: u32,
 }
 
@@ -40,6 +44,7 @@ pub(crate) struct Written {
     pub(crate) routes: Vec<Value>,
     pub(crate) line: u32,
     pub(crate) refusals: Option<Value>,
+    pub(crate) presentation: Option<Value>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -202,6 +207,17 @@ impl Routes {
         Ok(Self { refusals: refusals.map_err(|why| format!("{REFUSALS_RULE}: {why}"))?, ..self })
     }
 
+    pub(crate) fn presentation(&self) -> Option<&Arc<Presentation>> {
+        self.presentation.as_ref()
+    }
+
+    /// Adds the value of [`presentation::RULE`].
+    pub(crate) fn with_presentation(self, written: Option<Value>) -> Result<Self, String> {
+        let read = written.map(Presentation::read).transpose();
+        let read = read.map_err(|why| format!("{}: {why}", presentation::RULE))?;
+        Ok(Self { presentation: read.map(Arc::new), ..self })
+    }
+
     /// Puts the route before what `output` did, if that was evaluated.
     pub(crate) fn explain(&self, matched: &Matched<'_>, output: Option<Explanation>) -> Explanation {
         let nothing = || Explanation { rules: vec![], bodies: vec![], lines: vec![], prints: vec![] };
@@ -229,7 +245,8 @@ impl Routes {
 impl From<Routes> for Written {
     fn from(routes: Routes) -> Self {
         let refusals = routes.refusals().map(|refusals| serde_json::json!(refusals));
-        Self { routes: routes.written(), line: routes.line, refusals }
+        let presentation = routes.presentation().map(|presentation| presentation.written.clone());
+        Self { routes: routes.written(), line: routes.line, refusals, presentation }
     }
 }
 

@@ -3,10 +3,12 @@
 mod apt;
 mod cargo;
 mod go;
+mod guides;
 mod helm;
 mod host;
 mod maven;
 mod npm;
+mod pasted;
 mod pypi;
 mod refusals;
 

@@ -19,6 +19,8 @@ pub struct Description {
     /// For people, such as `Helm charts`.
     pub label: String,
     pub commands: Vec<Command>,
+    /// Regular expressions for the whole names of files that the console does not list, such as pointers.
+    pub hidden_names: Vec<String>,
     /// What none of them matches needs `pull` for GET and HEAD, `push` for PUT and POST, and `delete` for DELETE.
     pub routes: Vec<Route>,
     /// Which of `md5`, `sha1` and `sha512` each file gets besides `sha256`.
@@ -43,12 +45,16 @@ pub struct Description {
     pub authors_choose_times: bool,
 }
 
-/// What users type, with `{url}` for the repository's without a last slash, `{package}` and `{version}`.
+/// What users type, with placeholders such as `{url}` and `{package}`: see `docs/presentation.md`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Command {
     title: String,
     text: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    step: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    note: Option<String>,
 }
 
 /// One of a policy's routes, with a path below the repository.
@@ -78,7 +84,9 @@ impl Description {
         ];
         let routes: Vec<_> = self.routes.iter().chain(&rest).map(Route::in_policy).collect();
         let Self { name, label, commands, error, challenge, .. } = self;
+        let label = if label.is_empty() { name } else { label };
         let data = json!({
+            "hidden_names": self.hidden_names,
             "name": name, "label": label, "commands": commands, "routes": routes, "error": error, "challenge": challenge,
         });
         let module = concat!(
@@ -112,8 +120,30 @@ impl Description {
 }
 
 impl Command {
+    /// Installs or downloads.
     pub fn new(title: &str, text: &str) -> Self {
-        Self { title: title.into(), text: text.into() }
+        Self { title: title.into(), text: text.into(), step: None, note: None }
+    }
+
+    /// Makes the repository known to the client.
+    pub fn setup(title: &str, text: &str) -> Self {
+        Self { step: Some("setup".into()), ..Self::new(title, text) }
+    }
+
+    /// Gives the client an access token. It is shown only where one is needed.
+    pub fn login(title: &str, text: &str) -> Self {
+        Self { step: Some("login".into()), ..Self::new(title, text) }
+    }
+
+    /// Is shown to those who may publish.
+    pub fn publish(title: &str, text: &str) -> Self {
+        Self { step: Some("publish".into()), ..Self::new(title, text) }
+    }
+
+    /// Adds a sentence beside the title.
+    #[must_use]
+    pub fn note(self, note: &str) -> Self {
+        Self { note: Some(note.into()), ..self }
     }
 }
 

@@ -1,4 +1,4 @@
-//! Evaluates the rules that have a policy's routes and the form of its refusals, without a request and without a registry.
+//! Evaluates the rules that have a policy's routes, refusals and presentation, without a request and without a registry.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use regorus::Value;
 use super::{Host, Loaded, Machine};
 use crate::language::files;
 use crate::routes::{REFUSALS_RULE, RULE, Routes, Written};
-use crate::{Answer, BlobReference, BlobText, EvalError, Lookup, Refused};
+use crate::{Answer, BlobReference, BlobText, EvalError, Lookup, Refused, presentation};
 
 struct NoRequest;
 
@@ -49,8 +49,12 @@ pub(super) fn evaluate(loaded: &Arc<Loaded>, text: &str) -> Result<Routes, Refus
         let (Ok(_), serde_json::Value::Array(routes)) = (value.as_array(), json(&value)) else {
             return Err(refuse(format!("{RULE} must be an array, since the order of routes matters"), *line));
         };
-        let written = Written { routes, line: *line, refusals: None };
+        let written = Written { routes, line: *line, refusals: None, presentation: None };
         all = Routes::try_from(written).map_err(|what| refuse(what, *line))?;
+    }
+    if let Some((entry, line)) = &loaded.program.presentation {
+        let value = value_of(presentation::RULE, entry, *line)?;
+        all = all.with_presentation(Some(json(&value))).map_err(|what| refuse(what, *line))?;
     }
     let Some((entry, line)) = &loaded.program.refusals else { return Ok(all) };
     all.with_refusals(Some(json(&value_of(REFUSALS_RULE, entry, *line)?))).map_err(|what| refuse(what, *line))

@@ -25,13 +25,13 @@ struct Keys(Map<String, Value>);
 impl TryFrom<Written> for Routes {
     type Error = String;
 
-    fn try_from(Written { routes, line, refusals }: Written) -> Result<Self, String> {
+    fn try_from(Written { routes, line, refusals, presentation }: Written) -> Result<Self, String> {
         if routes.len() > ROUTES_MAX {
             return Err(format!("{RULE} can have at most {ROUTES_MAX} routes"));
         }
         let read = |(position, written)| route(written).map_err(|why| format!("{RULE}[{position}]: {why}"));
         let routes = routes.into_iter().enumerate().map(read).collect::<Result<_, _>>()?;
-        Self { routes, refusals: None, line }.with_refusals(refusals)
+        Self { routes, line, ..Self::default() }.with_refusals(refusals)?.with_presentation(presentation)
     }
 }
 

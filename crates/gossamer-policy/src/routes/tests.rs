@@ -6,7 +6,8 @@ use serde_json::json;
 use super::*;
 
 fn routes(routes: &Value) -> Result<Routes, String> {
-    Written { routes: routes.as_array().unwrap().clone(), line: 1, refusals: None }.try_into()
+    Written { routes: routes.as_array().unwrap().clone(), line: 1, refusals: None, presentation: None }
+        .try_into()
 }
 
 fn values(template: &str, path: &str) -> Option<String> {

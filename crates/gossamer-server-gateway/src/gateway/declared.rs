@@ -1,9 +1,10 @@
-//! Looks up what a policy has declared for a path, without evaluating it: logins, and the form of refusals.
+//! Looks up what a policy has declared without evaluating it: logins, the form of refusals, and its presentation.
 
 use std::sync::Arc;
 
+use gossamer_oci::PluginName;
 use gossamer_policy::routes::{Refusals, TokenCall};
-use gossamer_policy::{Input, Policy, Selected};
+use gossamer_policy::{Input, Policy, Presentation, Selected};
 use http::Request;
 use percent_encoding::percent_decode_str;
 
@@ -11,6 +12,13 @@ use super::record_builder::RecordBuilder;
 use super::{Gateway, input};
 
 impl Gateway {
+    /// How the console shows the plugin's repositories, by its active version.
+    #[doc(hidden)]
+    pub fn presentation(&self, plugin: &str) -> Option<Arc<Presentation>> {
+        let plugin: PluginName = plugin.parse().ok()?;
+        self.directory.snapshot().plugins().get(&plugin)?.active.as_ref()?.policy.presentation()
+    }
+
     /// What the request asks for, if it matches a route `login` or `logout`.
     #[doc(hidden)]
     pub fn token_call<B>(&self, request: &Request<B>) -> Option<TokenCall> {

@@ -33,9 +33,13 @@ struct Chart {
 impl Format for Charts {
     fn describe(&self) -> Description {
         let mut format = Description::new("charts", env!("CARGO_PKG_VERSION"), "Helm charts");
+        let add = "{if login}echo {token} | {end}helm repo add --force-update {id} {url}{if login} --username token --password-stdin{end}";
+        let upload = "{if login}echo Authorization: {token} | {end}curl{if login} -H @-{end} --fail-with-body -T {ask FILE} {url}/";
+        let pull = "helm repo update {id} && helm pull {id}/{package}{if version} --version {version}{end}";
         format.commands = vec![
-            Command::new("Publish", "curl --fail-with-body -T {package}-{version}.tgz {url}/"),
-            Command::new("Download", "helm pull --repo {url} {package} --version {version}"),
+            Command::setup("Add the repository", add),
+            Command::publish("Upload a chart", upload),
+            Command::new("Download", pull),
         ];
         format.routes =
             vec![Route::file("/{name}.tgz", "{name}.tgz").with("content_type", "application/gzip")];

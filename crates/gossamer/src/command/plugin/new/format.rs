@@ -14,8 +14,9 @@ pub(super) fn description() -> Value {
     json!({
         "label": "Helm charts",
         "commands": [
-            { "title": "Publish", "text": "curl --fail-with-body -T {package}-{version}.tgz {url}/" },
-            { "title": "Download", "text": "helm pull --repo {url} {package} --version {version}" },
+            { "title": "Add the repository", "step": "setup", "text": "{if login}echo {token} | {end}helm repo add --force-update {id} {url}{if login} --username token --password-stdin{end}" },
+            { "title": "Upload a chart", "step": "publish", "text": "{if login}echo Authorization: {token} | {end}curl{if login} -H @-{end} --fail-with-body -T {ask FILE} {url}/" },
+            { "title": "Download", "text": "helm repo update {id} && helm pull {id}/{package}{if version} --version {version}{end}" },
         ],
         "routes": [{ "path": "/{name}.tgz", "action": "file", "name": "{name}.tgz", "content_type": "application/gzip" }],
         "unpack": [{ "paths": ["**.tgz", "api/charts"], "archive": "tgz", "members": ["*/Chart.yaml"] }],

@@ -1,0 +1,31 @@
+//! The commands that the console offers.
+
+use gossamer_format::Command;
+
+const ADD_OWN: &str = r#"mkdir -p /etc/apt/keyrings && key=/etc/apt/keyrings/{id}.asc &&
+case $({if login}echo "Authorization: Bearer {token}" | {end}curl{if login} -H @-{end} -sS -w '%{http_code}' -o $key {url}/key.asc) in
+  200) trust=signed-by=$key ;;
+  404) trust=trusted=yes; rm $key; echo 'The repository is not signed.' ;;
+  *) cat $key; false ;;
+esac &&
+echo "deb [$trust] {url}" {ask SUITE stable} {ask COMPONENT main} >/etc/apt/sources.list.d/{id}.list &&
+printf 'Package: *\nPin: release o=Gossamer,l={repository}\nPin-Priority: 900\n' >/etc/apt/preferences.d/{id}"#;
+
+const ADD_UPSTREAM: &str =
+    "echo deb {url} {ask SUITE} {ask COMPONENT main} >/etc/apt/sources.list.d/{id}-upstream.list";
+
+const LOG_IN: &str = r#"{if login}(umask 077; echo "machine {url}/ login token password {token}" >/etc/apt/auth.conf.d/{id}.conf){end}"#;
+
+const INSTALL: &str = "apt-get update && apt-get install {package}{if version}={version}{end}";
+
+const UPLOAD: &str = r#"{if login}echo "Authorization: Bearer {token}" | {end}curl{if login} -H @-{end} --fail-with-body -gT {ask FILE} '{url}/upload?suite='{ask SUITE stable}"#;
+
+pub(super) fn all() -> Vec<Command> {
+    vec![
+        Command::setup("Add a suite that is published here", ADD_OWN).note("As root."),
+        Command::setup("Or a suite of the upstream", ADD_UPSTREAM).note("apt must know the upstream's key."),
+        Command::setup("Log in", LOG_IN),
+        Command::new("Install", INSTALL),
+        Command::publish("Upload a package", UPLOAD),
+    ]
+}

@@ -1,0 +1,33 @@
+//! The commands that the console offers.
+
+use gossamer_format::Command;
+
+/// As global settings, these leave the user's in effect. They replace Maven's own, so they repeat its ban on plain HTTP.
+const SETTINGS: &str = "mkdir -p ~/.m2 && cat >~/.m2/{id}.xml <<'END'
+<settings>
+{if user}  <servers><server>
+    <id>{id}</id><username>token</username><password>${env.GOSSAMER_TOKEN}</password>
+  </server></servers>
+{end}  <mirrors>
+    <mirror><id>{id}</id><mirrorOf>{id}</mirrorOf><url>{url}</url></mirror>
+    <mirror><id>no-http</id><mirrorOf>external:http:*</mirrorOf><url>{url}</url><blocked>true</blocked></mirror>
+  </mirrors>
+  <profiles><profile>
+    <id>{id}</id>
+    <repositories><repository><id>{id}</id><url>{url}</url></repository></repositories>
+  </profile></profiles>
+  <activeProfiles><activeProfile>{id}</activeProfile></activeProfiles>
+</settings>
+END";
+
+const GET: &str = "mvn -gs ~/.m2/{id}.xml dependency:get -Dartifact={package}:{version}";
+
+const DEPLOY: &str = "mvn -gs ~/.m2/{id}.xml deploy -DaltDeploymentRepository={id}::default::{url}";
+
+pub(super) fn all() -> Vec<Command> {
+    vec![
+        Command::setup("Write the settings", SETTINGS),
+        Command::new("Download", GET).note("If it is no jar, append its packaging, such as :pom."),
+        Command::publish("Deploy this project", DEPLOY),
+    ]
+}

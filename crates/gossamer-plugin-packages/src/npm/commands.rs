@@ -1,0 +1,19 @@
+//! The commands that the console offers.
+
+use gossamer_format::Command;
+
+const LOG_IN: &str = r#"touch ~/.npmrc && chmod 600 ~/.npmrc &&
+printf '\n%s\n' "//{address}/:_authToken={token}" >>~/.npmrc"#;
+
+const INSTALL: &str = "npm install --registry {url}/ {package}{if version}@{version}{end}";
+
+/// The client does not publish without credentials. An open core accepts any.
+const PUBLISH: &str = "{if anonymous}npm login --registry {url}/ && {end}npm publish --registry {url}/";
+
+pub(super) fn all() -> Vec<Command> {
+    vec![
+        Command::login("Log in", LOG_IN),
+        Command::new("Install", INSTALL),
+        Command::publish("Publish this directory", PUBLISH),
+    ]
+}

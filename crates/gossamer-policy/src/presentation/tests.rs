@@ -1,0 +1,102 @@
+//! Tests of what a presentation shows, and of what is refused in it.
+
+use proptest::prelude::*;
+use serde_json::json;
+
+use super::*;
+
+fn with(key: &str, value: Value) -> Result<Presentation, String> {
+    Presentation::read(json!({"label": "Notes", key: value}))
+}
+
+#[test]
+fn a_mistake_is_refused_with_its_key() {
+    let command = |text| json!([{"title": "Get", "text": text}]);
+    for (key, value, cause) in [
+        ("label", json!(""), "label: it must be one line"),
+        ("shows", json!("all"), "shows: unknown variant"),
+        ("parts", json!("a)|(b"), "parts: it is no regular expression: unopened group"),
+        ("hidden_parts", json!("a".repeat(513)), "hidden_parts: a pattern can have at most"),
+        ("hidden_names", json!("(.{100}){100}"), "hidden_names: the pattern is too complex"),
+        ("packages", json!("(?P<package>.*)"), "packages: it needs the groups"),
+        ("commands", json!([{"title": "Get"}]), "commands[0]: text: it is missing"),
+        ("commands", command("{end}{if http}"), "commands[0]: text: each {if"),
+        ("commands", command("a\rb"), "commands[0]: text: it can have no control"),
+        ("commands", json!(vec![0; 33]), "commands: there can be at most"),
+        ("later", json!("a".repeat(BYTES_MAX)), "it can have at most"),
+    ] {
+        let refused = with(key, value).unwrap_err();
+        assert!(refused.starts_with(cause), "{refused}");
+    }
+}
+
+#[test]
+fn keys_of_a_later_release_are_reported_and_not_refused() {
+    let commands = json!([{"title": "A", "text": "a"}, {"title": "B", "text": "b", "shell": "fish"}]);
+    let read = Presentation::read(json!({"label": "Notes", "icon": 1, "commands": commands})).unwrap();
+    assert_eq!(read.ignored, ["icon", "commands[1].shell"]);
+    assert_eq!(json!(read.commands), json!([{"title": "A", "step": "use", "text": "a"}]));
+}
+
+fn declared(module: &str, data: &str) -> Result<Presentation, String> {
+    let source = crate::PolicySource::parse(gossamer_oci::Digest::sha256(b""), module, data).unwrap();
+    let prepared = crate::engine::Prepared::new(&source, std::time::Duration::from_secs(60));
+    Ok(Presentation::clone(
+        prepared.map_err(|refused| refused.to_string())?.facts().routes.presentation().unwrap(),
+    ))
+}
+
+#[test]
+fn a_mistake_refuses_the_policy_with_its_line() {
+    for (value, cause) in [("{}", ": label"), (r#"{"label": input.path}"#, " cannot depend on the input")] {
+        let refused =
+            declared(&format!("package router\n{RULE} := {value}\noutput := {{\"found\": true}}"), "")
+                .unwrap_err();
+        assert!(refused.contains(&format!("line 2: {RULE}{cause}")), "{refused}");
+    }
+}
+
+macro_rules! bundled {
+    ($name:literal) => {
+        include_str!(concat!("../../../../policies/", $name))
+    };
+}
+
+#[test]
+fn bundled_policies_show_only_content_and_find_its_packages() {
+    let yum = declared(bundled!("yum.rego"), bundled!("yum.json")).unwrap();
+    let pypi = declared(bundled!("pypi.rego"), bundled!("pypi.json")).unwrap();
+    let mirror = declared(concat!(bundled!("mirror.rego"), bundled!("management.rego")), "").unwrap();
+    let jobs = declared(bundled!("jobs.rego"), "").unwrap();
+    for (plugin, part) in
+        [(&yum, "repodata"), (&pypi, "simple.index"), (&mirror, "files.staged"), (&jobs, "project")]
+    {
+        assert!(!plugin.shows_part(part) && plugin.ignored.is_empty(), "{part}");
+    }
+    for (plugin, part, name, package, version) in [
+        (&yum, "packages", "java-17-jdk-17.0~b1-2.el9.x86_64.rpm", "java-17-jdk", "17.0~b1-2.el9"),
+        (&pypi, "a-b", "a_b-1.0+cpu-py3-none-any.whl", "a-b", "1.0+cpu"),
+        (&pypi, "a", "a-1.0-2-cp312-abi3-linux_x86_64.whl", "a", "1.0"),
+        (&pypi, "a-2fa.upstream", "A-2fa-1.0rc1.tar.gz", "a-2fa", "1.0rc1"),
+    ] {
+        assert!(plugin.shows_part(part) && plugin.shows_name(name), "{name}");
+        assert_eq!(plugin.package_of(part, name), Some((package.to_owned(), version.to_owned())));
+    }
+}
+
+proptest! {
+    #[test]
+    fn patterns_match_whole_names(name in "[abü]{0,3}") {
+        let matches = name == "a" || name == "ab";
+        prop_assert_eq!(with("parts", json!("a|ab")).unwrap().shows_part(&name), matches);
+        prop_assert_eq!(with("hidden_parts", json!("a|ab")).unwrap().shows_part(&name), !matches);
+        prop_assert_eq!(with("hidden_names", json!("a|ab")).unwrap().shows_name(&name), !matches);
+    }
+
+    #[test]
+    fn a_group_that_is_empty_or_splits_a_character_gives_no_package(name in "[aü]{0,3}") {
+        let read = with("packages", json!("files/(?P<package>.)(?P<version>.*)")).unwrap();
+        let version = name.strip_prefix('a').filter(|rest| !rest.is_empty());
+        prop_assert_eq!(read.package_of("files", &name), version.map(|version| ("a".to_owned(), version.to_owned())));
+    }
+}

@@ -1,0 +1,36 @@
+// Shows the commands of a repository's clients: the main one on top, the others folded away.
+
+import { core } from "./api.js";
+import { command, h, link } from "./dom.js";
+import { isMirror, syncStatus } from "./sync.js";
+import { ENTER_TOKEN, offered } from "./templates.js";
+
+/** @import { Content, Json } from "./dom.js" */
+/** @import { Command } from "./templates.js" */
+
+/** @param {Command} one */
+function step(one) {
+  const note = one === ENTER_TOKEN ? [link("tokens", "Create one"), " if you have none. Run the other commands in the same shell."] : one.note;
+  return [h("p", {}, h("b", {}, one.title), " ", h("span", { class: "faint" }, note)), one.text && command(one.text)];
+}
+
+/** @param {string} title @param {Command[]} steps */
+const folded = (title, steps) => steps.length > 0 && h("details", {}, h("summary", {}, title), steps.map(step));
+
+/** @param {Json} session @param {Json} repository
+ * @param {Json} subject `{}`, `{package, version?, files?}`, `{name}` of a file, or `{tag?, digest, artifact_type, stored?}`
+ * @returns {Content} */
+export function commands(session, repository, subject) {
+  const { setup, use, publish } = offered(core, session, repository, subject);
+  if (use.length + publish.length === 0) return null;
+  const first = setup.some((one) => one.step === "setup") ? "Set up first" : "Log in first";
+  const publishing = folded("Publish", publish);
+  if (publishing && use.length > 0) {
+    // Mirrors and caches of images take no uploads. If that cannot be told, the commands stay.
+    syncStatus(repository).then((status) => (repository.plugin ? isMirror(status) : status) && publishing.remove(), () => {});
+  }
+  const content = use.length > 0
+    ? [step(use[0]), folded(first, setup), folded("Other commands", use.slice(1)), publishing]
+    : [...setup, ...publish].map(step);
+  return h("section", { class: "commands", "aria-label": "Commands" }, content);
+}

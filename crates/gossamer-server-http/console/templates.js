@@ -1,0 +1,199 @@
+// Chooses the commands for a page, and fills in their templates. Pure, so that tests run it without a browser.
+
+/** @import { Json } from "./dom.js" */
+/** @typedef {{ title: string, step: string, text: string, note?: string }} Command */
+/** @typedef {{ own: Map<string, string>, foreign: Map<string, string | undefined>, conditions: Map<string, boolean> }} Values
+ * `own` are inserted as they are. `foreign` are users' texts. */
+
+const TOKEN = "${GOSSAMER_TOKEN:?}";
+const PLACEHOLDER = /(?<!\$)(\{(?:[a-z]+|ask [A-Z]+(?: [\w.-]+)?)\})/;
+const PLAIN_WORD = /^[\w@%+:./-][\w@%+=:./-]*$/;
+const CLOSED_QUOTES = /^(?:[^'"`\\#]|\\.|'[^']*'|"(?:[^"\\]|\\.)*")*$/s;
+
+/** @type {Command} */
+export const ENTER_TOKEN = {
+  title: "Enter an access token",
+  step: "login",
+  text: "printf 'Access token: ' && read -rs GOSSAMER_TOKEN && export GOSSAMER_TOKEN && echo",
+};
+
+/** Login, pull and push of each client of the registry itself. */
+const CLIENTS = {
+  podman: [
+    "podman login{if http} --tls-verify=false{end} --username {user} {host}",
+    "podman pull{if http} --tls-verify=false{end} {host}/{reference}",
+    "podman push{if http} --tls-verify=false{end} {ask IMAGE} {host}/{repository}:{ask TAG latest}",
+  ],
+  helm: [
+    "helm registry login{if http} --plain-http{end} --username {user} {host}",
+    "helm pull{if http} --plain-http{end} oci://{host}/{reference}",
+    "helm push{if http} --plain-http{end} {ask FILE} oci://{namespace}",
+  ],
+  oras: [
+    "oras login{if http} --plain-http{end} --username {user} {host}",
+    "oras pull{if http} --plain-http{end} {host}/{reference}",
+    "oras push{if http} --plain-http{end} {host}/{repository}:{ask TAG latest} {ask FILE}",
+  ],
+};
+
+/** @param {Json} subject */
+function clientOf({ artifact_type: type }) {
+  if (!type || /image\.(config|index)|container\.image|manifest\.list/.test(type)) return "podman";
+  return type.startsWith("application/vnd.cncf.helm.config.") ? "helm" : "oras";
+}
+
+/** @param {Json} repository @param {Json} subject @returns {Command[]} */
+function registryCommands(repository, subject) {
+  const client = clientOf(subject);
+  const [login, pull, push] = CLIENTS[client];
+  const docker = " Docker logs in and pulls in the same way{if http}, without --tls-verify, if {host} is among its insecure-registries{end}.";
+  return [
+    { title: "Log in", step: "login", text: login, note: `An access token works as the password.${client === "podman" ? docker : ""}` },
+    ...(subject.tag || subject.digest ? [{ title: "Pull", step: "use", text: pull }] : []),
+    ...(repository.plugin ? [] : [{ title: "Push", step: "publish", text: push }]),
+  ];
+}
+
+/** Replaces an earlier login, since clients differ in which of two they take. go looks for the host with its port.
+ * @param {URL} core */
+function netrc({ host, hostname }) {
+  const logins = [...new Set([hostname, host])].map((machine) => `machine ${machine} login token password`);
+  return [
+    "touch ~/.netrc && chmod 600 ~/.netrc && (",
+    `  others=$(grep -avF ${logins.map((login) => `-e '${login}'`).join(" ")} ~/.netrc)`,
+    `  ours=$(printf '%s\\n' ${logins.map((login) => `"${login} ${TOKEN}"`).join(" ")}) &&`,
+    `  printf '%s\\n' "$ours" "$others" >~/.netrc`,
+    ")",
+  ].join("\n");
+}
+
+/** @param {string} segment */
+const encoded = (segment) => encodeURIComponent(segment).replace(/[!'()*~]/g, (mark) => `%${mark.charCodeAt(0).toString(16).toUpperCase()}`);
+
+/** @param {URL} core @param {Json} session @param {Json} repository @param {Json} subject @param {boolean} login @returns {Values} */
+function valuesOf(core, session, repository, subject, login) {
+  const url = core.href + repository.repository;
+  const name = repository.presentation ? repository.repository.split("/").slice(2).join("/") : repository.repository;
+  // helm takes a tag for a semantic version.
+  const isByTag = subject.tag && (clientOf(subject) !== "helm" || /^\d+\.\d+\.\d+(-[a-z\d.-]+)?$/i.test(subject.tag));
+  const own = {
+    url,
+    address: url.replace(/^\w+:\/\//, ""),
+    core: core.href.slice(0, -1),
+    scheme: core.protocol.slice(0, -1),
+    host: core.host,
+    repository: name,
+    namespace: [core.host, ...name.split("/").slice(0, -1)].join("/"),
+    id: `${name}-${core.host}`.replace(/[^a-z\d]+/g, "-").replace(/^\d/, "r$&"),
+    token: TOKEN,
+    netrc: netrc(core),
+  };
+  const foreign = {
+    user: session.principal.match(/^user\/(.+)/)?.[1] ?? "token",
+    reference: (subject.stored ?? repository.repository) + (isByTag ? `:${subject.tag}` : `@${subject.digest}`),
+    package: subject.package,
+    version: subject.version,
+    name: subject.name,
+    file: subject.name?.split("/").pop(),
+    directory: (subject.name ?? subject.files?.[0]?.name)?.split("/").at(-2),
+    path: subject.name?.split("/").map(encoded).join("/"),
+  };
+  const http = core.protocol === "http:";
+  const user = session.principal !== "anonymous";
+  const conditions = { login, anonymous: !login, user, http, https: !http, version: Boolean(subject.version), directory: Boolean(foreign.directory) };
+  return { own: new Map(Object.entries(own)), foreign: new Map(Object.entries(foreign)), conditions: new Map(Object.entries(conditions)) };
+}
+
+/** What is left of a template by its conditions. One of a later release is false.
+ * @param {string} template @param {Values} values */
+function chosen(template, { conditions }) {
+  /** @type {boolean[]} */
+  const open = [];
+  let text = "";
+  for (const piece of template.split(/(\{if [^{}]*\}|\{else\}|\{end\})/)) {
+    if (piece.startsWith("{if ")) open.push(piece.slice(4, -1).split(" or ").some((name) => conditions.get(name)));
+    else if (piece === "{else}") open.push(!open.pop());
+    else if (piece === "{end}") open.pop();
+    else if (open.every(Boolean)) text += piece;
+  }
+  return text;
+}
+
+/** A user's text as part of one word for the shell, or null if it cannot safely follow `before`.
+ * @param {string} text @param {string} before */
+function word(text, before) {
+  const isOption = text.startsWith("-") && /(^|\s)['"]?$/.test(before) && !before.endsWith(" -- ");
+  if (isOption || /[\p{C}\p{Zl}\p{Zp}]/u.test(text)) return null;
+  if (PLAIN_WORD.test(text)) return text;
+  // Quotes protect nothing within other quotes, or in a here-document.
+  return CLOSED_QUOTES.test(before) && !/<<|\$$/.test(before) ? `'${text.replaceAll("'", "'\\''")}'` : null;
+}
+
+/** @param {string} template @param {Values} values @returns {string | null} */
+function filled(template, values) {
+  const questions = new Map();
+  /** @param {string} variable @param {string} [otherwise] */
+  const ask = (variable, otherwise) => {
+    const prompt = variable[0] + variable.slice(1).toLowerCase() + (otherwise ? ` [${otherwise}]` : "");
+    questions.set(variable, `printf '${prompt}: ' && read -r ${variable} &&`);
+    return otherwise ? `"\${${variable}:-${otherwise}}"` : `"$${variable}"`;
+  };
+  let text = "";
+  for (const [position, piece] of chosen(template, values).split(PLACEHOLDER).entries()) {
+    const [key, variable, otherwise] = position % 2 ? piece.slice(1, -1).split(" ") : [""];
+    const foreign = values.foreign.get(key);
+    /** @type {string | null} */
+    let value = values.own.get(key) ?? piece;
+    if (variable) value = ask(variable, otherwise);
+    else if (values.foreign.has(key)) value = foreign ? word(foreign, text) : ask(key.toUpperCase());
+    if (value === null) return null;
+    text += value;
+  }
+  if (questions.size === 0) return text;
+  // As one command, or `read` would take the next pasted line for its answer.
+  return [...questions.values()].join(" ") + (text.includes("\n") ? ` {\n${text}\n}` : `\n${text}`);
+}
+
+/** @param {Command} command */
+function scopeOf({ text }) {
+  if (/\{(name|file|path)\}/.test(text)) return "file";
+  return /\{(package|version)\}/.test(text) ? "package" : "repository";
+}
+
+/** Those that fit the subject best. A package is asked for if there is nothing else.
+ * @param {Command[]} commands @param {Json} subject */
+function fitting(commands, subject) {
+  const scopes = [subject.name && "file", subject.package && "package", "repository", "package"];
+  return scopes.map((scope) => commands.filter((one) => scopeOf(one) === scope)).find((found) => found.length > 0) ?? [];
+}
+
+/** The commands of a page, each list in the order in which to run it.
+ * @param {URL} core @param {Json} session @param {Json} repository @param {Json} subject
+ * @returns {{ setup: Command[], use: Command[], publish: Command[] }} */
+export function offered(core, session, repository, subject) {
+  if (!/^[\w%:./~[\]-]+$/.test(core.href + repository.repository)) return { setup: [], use: [], publish: [] };
+  /** @type {Command[]} */
+  const declared = repository.presentation?.commands ?? registryCommands(repository, subject);
+  /** @param {string} step */
+  const of = (step) => declared.filter((one) => one.step === step);
+  /** @param {Command[]} commands @param {boolean} login */
+  const render = (commands, login) => {
+    const values = valuesOf(core, session, repository, subject, login);
+    const all = commands.map((one) => {
+      const text = filled(one.text, values);
+      const note = text === null ? "No command is offered, since this name is not safe to paste." : filled(one.note ?? "", values);
+      return { ...one, text: text ?? "", note: note ?? "" };
+    });
+    return all.filter(({ text, note }) => text || note);
+  };
+  const isUser = session.principal !== "anonymous";
+  const isPrivate = isUser && !repository.is_public;
+  const mayPublish = repository.rights?.includes("create") && !repository.is_snapshot;
+  const use = render(fitting(of("use"), subject), isPrivate);
+  const publish = mayPublish ? render(of("publish"), isUser) : [];
+  const token = repository.presentation ? [ENTER_TOKEN] : [];
+  const login = render(of("login"), true);
+  if (use.length + publish.length === 0) return { setup: [], use, publish };
+  if (isPrivate) return { setup: [...token, ...render(of("setup"), true), ...login], use, publish };
+  return { setup: render(of("setup"), false), use, publish: isUser && publish.length > 0 ? [...token, ...login, ...publish] : publish };
+}

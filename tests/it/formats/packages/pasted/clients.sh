@@ -1,0 +1,246 @@
+# shellcheck shell=bash disable=SC1091
+# Publishes and fetches with each client, only by the commands that the console offers at a URL.
+# Usage: clients.sh URL CLIENT...
+set -e
+. ./env
+core=$1 scripts=$(dirname "$0")
+secret=$(gossamer access-token create pasted --repositories '**' --rights pull,push,delete)
+export CURL_CA_BUNDLE=$HOME/ca.crt
+
+api() { curl -sS --fail-with-body -u "token:$secret" "$core/api/v1/$1"; }
+session=$(api session)
+
+# Opens the page of a repository. It needs a tag to have one, so it gets an empty index.
+open() {
+  repository=$1
+  local type=application/vnd.oci.image.index.v1+json stored=$1
+  [[ $1 != artifacts/* ]] || stored=$1/seed
+  curl -sS --fail-with-body -u "token:$secret" -X PUT -H "Content-Type: $type" "$core/v2/$stored/manifests/seed" \
+    -d "{\"schemaVersion\": 2, \"mediaType\": \"$type\", \"manifests\": []}"
+  page=$(api "content/repository?repository=$1")
+}
+
+# The names that the page lists, with a further query.
+listed() { api "content/entries?repository=$repository&$1" | jq -r '[.entries[].name] | sort | join(" ")'; }
+
+# The only version of the only package, as a subject.
+version() {
+  api "content/entries?repository=$repository&view=packages" | jq -c '.entries[] | {package: .name, version}'
+}
+
+# paste GROUP SUBJECT [ANSWER...] runs a group of commands in this shell.
+paste() {
+  node --no-warnings "$scripts/render.mjs" "$core" "$1" "$session" "$page" "$2" >~/commands
+  test -s ~/commands
+  printf '%s\n' "${@:3}" >~/answers
+  while IFS= read -rd '' -u 3 title && IFS= read -rd '' -u 3 text; do
+    printf '$ %s\n' "$text"
+    echo "$title" >>~/titles
+    case $text in
+      *' login '*--username*) echo a-long-password | script -qec "$text" /dev/null ;; # it asks on a terminal
+      *) eval "${text//\/etc\/yum.repos.d/$HOME/repos}" ;;
+    esac || exit 1
+  done 3<~/commands <~/answers
+}
+
+with_static() {
+  name="-it's \$a [b] #1 ü?.txt"
+  echo hello >"./$name"
+  open artifacts/static/team/docs
+  paste setup {} an-expired-token
+  paste setup {} "$secret"
+  paste publish {} "./$name"
+  rm "./$name"
+  paste use "$(jq -n --arg name "./$(listed view=files)" '{name: $name[2:]}')"
+  paste use {}
+  grep hello "./$name"
+  grep -r hello artifacts/static
+}
+
+with_mirror() {
+  mkdir ~/www/docs
+  echo hello >~/www/docs/README
+  GOSSAMER_TOKEN=$secret gossamer mirror set team https://mirror.example.org/
+  GOSSAMER_TOKEN=$secret gossamer mirror sync team
+  open artifacts/mirror/team
+  paste setup {} "$secret"
+  paste use '{"name": "docs/README"}'
+  paste use {}
+  cmp README artifacts/mirror/web/v1/team/docs/README
+}
+
+with_yum() {
+  mkdir ~/repos
+  sed -i "s|reposdir=/dev/null|reposdir=$HOME/repos --setopt=sslcacert=$HOME/ca.crt -y|" ~/bin/dnf
+  open artifacts/yum/team/9
+  paste setup {} "$secret"
+  paste publish {} ~/hello-*.rpm
+  test "$(version)" = '{"package":"hello-world","version":"1.0-1"}'
+  paste use "$(version)"
+  paste use "{\"name\": \"$(listed view=files)\"}"
+  cmp hello-*.rpm ~/hello-*.rpm
+  test -s ~/root/opt/hello-world
+}
+
+with_pypi() {
+  mv ~/dist .
+  open artifacts/pypi/team
+  paste setup {} "$secret"
+  paste publish {}
+  paste use "$(version)"
+  test -s ~/installed/demo.py
+  test "$(listed view=files)" = "$(ls dist)"
+}
+
+with_ostree() {
+  mkdir tree
+  echo hello >tree/greeting
+  ostree init --repo=build --mode=archive
+  ostree commit --repo=build --branch=demo/stable tree
+  open artifacts/ostree/team
+  paste setup {} an-expired-token
+  paste setup {} "$secret"
+  ostree config --repo team-* --group 'remote "origin"' set tls-ca-path ~/ca.crt
+  paste publish {} build
+  paste use {} demo/stable
+  ostree cat --repo team-* demo/stable /greeting
+}
+
+with_npm() {
+  export NODE_EXTRA_CA_CERTS=~/ca.crt npm_config_update_notifier=false
+  echo '{"name": "@acme/ui", "version": "1.0.0"}' >package.json
+  open artifacts/npm/team
+  paste setup {} "$secret"
+  paste publish {}
+  echo {} >package.json
+  paste use "$(version)"
+  test -s node_modules/@acme/ui/package.json
+  test "$(listed 'view=packages&package=@acme/ui&version=1.0.0')" = @acme/ui/-/ui-1.0.0.tgz
+}
+
+with_maven() {
+  export JAVA_TOOL_OPTIONS="-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:-UsePerfData -Duser.home=$HOME
+    -Djavax.net.ssl.trustStore=$HOME/trust -Djavax.net.ssl.trustStorePassword=public"
+  export MAVEN_ARGS="--batch-mode -Dmaven.repo.local.tail=$MAVEN_TOOLS/repository"
+  keytool -importcert -noprompt -file ~/ca.crt -keystore ~/trust -storepass public
+  sed '/<dependency>/d; /<execution>/d; s/com.acme/org.example/' "$MAVEN_TOOLS/pom.xml" >pom.xml
+  open artifacts/maven/team
+  paste setup {} "$secret"
+  # The user's own settings stay in effect. These keep Maven from its default repository.
+  echo "<settings><mirrors><mirror><id>none</id><mirrorOf>central</mirrorOf><url>file://$PWD/none</url></mirror></mirrors></settings>" >~/.m2/settings.xml
+  paste publish {}
+  rm -r pom.xml ~/.m2/repository/org/example
+  paste use "$(version)"
+  cmp target/*.jar ~/.m2/repository/org/example/app/*/app-1.0-2*.jar
+}
+
+with_apt() {
+  mount --bind ~/etc /etc/apt
+  mkdir -p ~/www/debian/pool
+  (cd ~/www/debian/pool && deb other 2.0)
+  gpg --batch --passphrase '' --quick-generate-key upstream@example.org ed25519 sign never
+  gpg --armor --export upstream@example.org >~/etc/trusted.gpg.d/upstream.asc
+  (cd && archive)
+  GOSSAMER_TOKEN=$secret gossamer repo set apt/team --upstream https://mirror.example.org/debian/
+  open artifacts/apt/team
+  paste setup {} "$secret" '' '' trixie ''
+  grep "${GOSSAMER_APT_SIGNING_KEY:+signed-by}" /etc/apt/sources.list.d/*
+  paste publish {} "$(deb demo 1:1.0~rc1)" ''
+  paste use "$(version)"
+  paste use {} other
+  cat ~/root/demo ~/root/other
+}
+
+with_cargo() {
+  export CARGO_HTTP_CAINFO=~/ca.crt
+  cargo new --vcs none --lib Acme_Text
+  cargo new --vcs none app
+  open artifacts/cargo/team
+  paste setup {} "$secret"
+  paste setup {} "$secret"
+  cd Acme_Text
+  paste publish {}
+  cd ../app
+  paste use "$(version)"
+  cargo remove Acme_Text
+  files=$(api "content/entries?repository=$repository&view=packages&package=acme-text&version=0.1.0")
+  paste use "$(jq '{package: "acme-text", version: "0.1.0", files: .entries}' <<<"$files")"
+  grep 'Acme_Text.*"=0.1.0"' Cargo.toml
+  cargo fetch
+}
+
+with_go() {
+  export GOTOOLCHAIN=local GOFLAGS=-modcacherw
+  go telemetry off
+  go env -w GOPROXY=off
+  printf 'module example.org/Acme/greet\n\ngo 1.21\n' >go.mod
+  echo package greet >greet.go
+  open artifacts/go/team
+  paste setup {} "$secret"
+  paste publish {} v1.0.0
+  if [[ $core = http:* ]]; then
+    test -z "$(node --no-warnings "$scripts/render.mjs" "$core" use "$session" "$page" "$(version)")"
+    page={} # the others are not offered
+    return
+  fi
+  go mod edit -module example.org/app
+  paste use "$(version)"
+  grep 'greet v1.0.0' go.mod
+}
+
+with_charts() {
+  open artifacts/charts/team
+  paste setup {} "$secret"
+  paste publish {} ~/charts/samples/hello-0.9.0.tgz
+  paste use "$(version)"
+  cmp hello-0.9.0.tgz ~/charts/samples/hello-0.9.0.tgz
+}
+
+# registry REPOSITORY TYPE ANSWER... pushes, and pulls by tag and by digest.
+registry() {
+  export REGISTRY_AUTH_FILE=$PWD/auth.json DOCKER_CONFIG=$PWD
+  open "$1"
+  paste setup "{\"artifact_type\": \"$2\"}"
+  paste publish "{\"artifact_type\": \"$2\"}" "${@:3}"
+  subject=$(api "content/entries?repository=$1&view=tags" | jq '.entries[] | select(.tag != "seed") | {tag, digest, artifact_type}')
+  mkdir pulled
+  cd pulled
+  paste use "$subject"
+  paste use "$(jq 'del(.tag)' <<<"$subject")"
+}
+
+with_podman() {
+  registry team/app '' "$(cd && podman pull -q oci:image:latest)" ''
+  podman image exists "${core#*//}/team/app:latest"
+}
+
+with_oras() {
+  echo hello >notes.txt
+  registry team/notes text/plain 1 notes.txt
+  grep hello notes.txt
+}
+
+with_helm() {
+  registry team/hello application/vnd.cncf.helm.config.v1+json ~/charts/samples/hello-0.9.0.tgz
+  cmp hello-0.9.0.tgz ~/charts/samples/hello-0.9.0.tgz
+}
+
+echo "ca_certificate = $HOME/ca.crt" >.wgetrc
+for client in "${@:2}"; do
+  rm -f .netrc titles
+  mkdir "with-$client"
+  set +e
+  (
+    set -e
+    cd "with-$client"
+    "with_$client"
+    jq -e --rawfile pasted ~/titles '[.presentation.commands[]?.title] - ($pasted | split("\n")) | debug == []' <<<"$page"
+  ) >"with-$client.log" 2>&1
+  status=$?
+  echo "$client has ended with $status after $SECONDS s"
+  if ((status)); then
+    tail -n 25 "with-$client.log" >&2
+    has_failed=1
+  fi
+done
+test -z "$has_failed" && echo 'All commands work.'

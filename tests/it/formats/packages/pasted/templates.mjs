@@ -1,0 +1,34 @@
+// Checks which commands the console offers, and what a shell makes of users' texts in them.
+
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { offered } from "../../../../../crates/gossamer-server-http/console/templates.js";
+
+const page = (commands, subject, more = {}, principal = "user/ada") =>
+  offered(new URL("https://registry.example.org"), { principal }, { repository: "artifacts/a/b", rights: ["create"], presentation: { commands }, ...more }, subject);
+const filled = (text, subject) => page([{ title: "Use", step: "use", text }], subject).use[0].text;
+const bash = (input) => execFileSync("bash", { input, encoding: "utf8" });
+
+const pieces = [..."a -'\"\\$`!*?~=#;&|(){},[]%ü", "$HOME", "$&", "{url}", "{end}", "{if http}"];
+let seed = 1;
+const next = () => pieces[(seed = (seed * 48271) % 2147483647) % pieces.length];
+const names = Array.from({ length: 1000 }, (_, count) => Array.from({ length: 1 + (count % 6) }, next).join(""));
+const lines = names.map((name) => filled("printf '<%s>' -- {package}@{version} {name}", { name: `a${name}`, package: name, version: name }));
+assert.equal(bash(lines.join("\n")), names.map((name) => `<--><${name}@${name}><a${name}>`).join(""));
+for (const name of names) assert.equal(decodeURIComponent(filled("/{path}", { name })), `/${name}`);
+
+for (const [text, name] of [["get {name}", "-x"], ["get '{name}'", "-x"], ["get {name}", "a\nb"], ["get {name}", "a\u202eb"], ['get "{name}"', "$a"], ["cat <<END\n{name}\nEND", "$a"]]) {
+  assert.equal(filled(text, { name }), "", text);
+}
+assert.equal(filled("get ./{file} ${url} {print}{if later} --new{end}", { name: "a/-x" }), "get ./-x ${url} {print}");
+assert.equal(bash(`${filled("echo {package}\necho {ask TAG latest}", {})}\na  b\n\n`), "Package: Tag [latest]: a  b\nlatest\n");
+
+const steps = ["login", "setup", "use", "publish"].map((step) => ({ title: step, step, text: `${step}{if login}!{end}` }));
+const shown = (...more) => Object.values(page(steps, {}, ...more)).map((group) => group.map(({ text }) => text.replace(/.*TOKEN.*/, "token")).join(" "));
+assert.deepEqual(shown(), ["token setup! login!", "use!", "publish!"]);
+assert.deepEqual(shown({ is_public: true }), ["setup", "use", "token login! publish!"]);
+assert.deepEqual(shown({ is_public: true }, "anonymous"), ["setup", "use", "publish"]);
+assert.deepEqual(shown({ is_public: true, rights: ["pull"] }), ["setup", "use", ""]);
+assert.deepEqual(shown({ is_snapshot: true }), ["token setup! login!", "use!", ""]);
+assert.deepEqual(shown({ repository: "a b" }), ["", "", ""]);
+console.log("ok");
