@@ -16,6 +16,7 @@ mod package;
 mod policy;
 mod pypi;
 mod repo;
+mod search;
 mod setup;
 mod user;
 mod yum;
@@ -45,6 +46,7 @@ pub(crate) use package::Package;
 pub(crate) use policy::{Policy, PolicyCanary, PolicyDiff, PolicyTest, PolicyVersion};
 pub(crate) use pypi::{Pypi, PypiUpstream, PypiYank};
 pub(crate) use repo::{Repo, RepoSet};
+pub(crate) use search::Search;
 pub(crate) use setup::{Config, Init, Login};
 pub(crate) use user::{Password, Scheme, User, UserAdd, UserCommand, UserGroups, UserPassword};
 pub(crate) use yum::{Compression, MirrorOptions, SignedMetadata, Yum, YumMirror, YumSettings};
@@ -129,6 +131,8 @@ pub(crate) enum Command {
     Logout,
     /// Show who the core takes you for.
     Whoami,
+    /// Find the repositories, packages, files, tags and digests that you may pull.
+    Search(Search),
     /// Create, list and revoke the tokens that people and robots use in place of a password.
     #[command(subcommand)]
     AccessToken(AccessToken),

@@ -35,6 +35,7 @@ mod pypi;
 mod reference;
 mod repo;
 mod run;
+mod search;
 mod sidecar;
 mod stages;
 mod token;
@@ -85,6 +86,7 @@ pub(crate) fn run(given: Typed) -> anyhow::Result<ExitCode> {
         Command::Login(options) => block_on(login::log_in(options, &address, output)),
         Command::Logout => block_on(login::log_out(&address, output)),
         Command::Whoami => block_on(login::who_am_i(&Api::new(&address)?, output)),
+        Command::Search(options) => block_on(search::run(options, &Api::new(&address)?, output)),
         Command::AccessToken(command) => block_on(access_token::run(command, &Api::new(&address)?, output)),
         Command::Token(command) => block_on(token::run(command, &Api::new(&address)?, output)),
         Command::Ca(command) => block_on(ca::run(command, &Api::new(&address)?, output)),

@@ -1,0 +1,106 @@
+//! What people can find in the catalog's entries.
+
+use gossamer_registry::search::{Entry, FileEntry};
+
+use super::words::line;
+use crate::http::admin::content::{Place, is_attachment};
+
+/// In the order of matches that are equally good.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Kind {
+    Repository,
+    Package,
+    Version,
+    Tag,
+    File,
+    Manifest,
+}
+
+pub(super) struct Item<'a> {
+    pub(super) kind: Kind,
+    pub(super) name: String,
+    pub(super) version: Option<String>,
+    pub(super) entry: &'a Entry,
+}
+
+/// The entries of one tag are next to each other.
+pub(super) fn of<'a>(place: &Place, entries: &'a [Entry]) -> Vec<Item<'a>> {
+    let mut items = Vec::new();
+    for of_tag in entries.chunk_by(|one, other| one.tag == other.tag && one.manifest == other.manifest) {
+        let Some(first) = of_tag.first() else { continue };
+        let mut add = |kind, name, version, entry| items.push(Item { kind, name, version, entry });
+        let is_hash = of_tag.iter().any(|entry| entry.file.as_ref().is_some_and(|file| file.names_tag));
+        // A plugin's tags and untagged manifests are how it stores things.
+        let is_oci = place.plugin.is_none();
+        match &first.tag {
+            Some(_) if is_hash => {}
+            Some(tag) if is_attachment(tag) => continue,
+            Some(tag) if place.presentation.is_none() => add(Kind::Tag, tag.clone(), None, first),
+            None if is_oci => add(Kind::Manifest, first.manifest.clone(), None, first),
+            Some(_) | None => {}
+        }
+        for entry in of_tag {
+            let Some(file) = entry.file.as_ref().filter(|file| place.shows_name(&file.name)) else {
+                continue;
+            };
+            add(Kind::File, file.name.clone(), None, entry);
+            let Some((package, version)) = package_of(place, file).filter(|_| !is_oci) else { continue };
+            if version.is_some() {
+                add(Kind::Version, package.clone(), version, entry);
+            }
+            add(Kind::Package, package, None, entry);
+        }
+    }
+    items
+}
+
+fn package_of(place: &Place, file: &FileEntry) -> Option<(String, Option<String>)> {
+    match place.presentation.as_ref().filter(|presentation| presentation.derives_packages()) {
+        Some(presentation) => presentation
+            .package_of(place.part(), &file.name)
+            .map(|(package, version)| (package, Some(version))),
+        None => Some((file.package.clone()?, file.version.clone())),
+    }
+}
+
+// === impl Kind ===
+
+impl Kind {
+    const ALL: [Self; 6] =
+        [Self::Repository, Self::Package, Self::Version, Self::Tag, Self::File, Self::Manifest];
+
+    pub(super) fn parse(text: &str) -> Result<Self, String> {
+        let known = Self::ALL.into_iter().find(|kind| kind.as_str() == text);
+        known.ok_or_else(|| format!("kind: it must be one of {}", Self::ALL.map(Self::as_str).join(", ")))
+    }
+
+    pub(super) fn as_str(self) -> &'static str {
+        match self {
+            Self::Repository => "repository",
+            Self::Package => "package",
+            Self::Version => "version",
+            Self::Tag => "tag",
+            Self::File => "file",
+            Self::Manifest => "manifest",
+        }
+    }
+
+    /// Whether many files make one item.
+    pub(super) fn is_group(self) -> bool {
+        matches!(self, Self::Package | Self::Version)
+    }
+}
+
+// === impl Item ===
+
+impl Item<'_> {
+    pub(super) fn line(&self) -> String {
+        let versioned = self.version.as_ref().map(|version| format!("{}/{version}", self.name));
+        let name = versioned.as_ref().unwrap_or(&self.name);
+        // Equal lines count as one package, so those that differ only in case keep their spelling in front.
+        if self.kind.is_group() && name.contains(char::is_uppercase) {
+            return name.replace(char::is_control, "/") + &line(name);
+        }
+        line(name)
+    }
+}
