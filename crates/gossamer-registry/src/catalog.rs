@@ -9,13 +9,16 @@ use gossamer_oci::{Algorithm, Descriptor, Digest, MediaType, Reference, Reposito
 use time::OffsetDateTime;
 use tokio::sync::watch;
 
+use crate::audit::Requester;
 use crate::model::{Author, Move, StoredManifest, TaggedManifest, Upload, UploadId};
 pub(crate) use crate::model::{ManifestRow, StoredBlob};
 use crate::quota::Usage;
 use crate::retention::Removal;
 use crate::{Condition, Error, Listing, Page};
 
+pub(crate) mod activity;
 mod binding;
+mod browse;
 mod collection;
 mod column;
 pub(crate) mod credentials;
@@ -26,12 +29,14 @@ mod files;
 mod postgres;
 mod relocation_state;
 pub(crate) mod rows;
+mod search;
 pub(crate) mod snapshot;
 pub(crate) mod sql;
 pub(crate) mod sql_catalog;
 mod sqlite;
 pub(crate) mod unnamed;
 
+use activity::{Activity, Counted, Pusher};
 pub(crate) use binding::Binding;
 pub(crate) use collection::{
     Amounts, CollectionCatalog, CollectionChange, Expire, Expiry, Fingerprint, OrphanRow, Slice, Undo,
@@ -48,7 +53,7 @@ pub(crate) use sql_catalog::open_to_move;
 ///
 /// All writes are [`Change`]s: each is atomic, and durable once it is answered. Reads see only committed data, and
 /// block the thread for as long as the database takes.
-pub(crate) trait Catalog: EventCatalog + CollectionCatalog + FileCatalog {
+pub(crate) trait Catalog: EventCatalog + CollectionCatalog + FileCatalog + browse::BrowseCatalog + search::SearchCatalog {
     /// Makes the change. Dropping the future does not undo it.
     fn apply(&self, change: Change) -> BoxFuture<'static, Result<Applied, Error>>;
 
@@ -154,6 +159,14 @@ pub(crate) trait Catalog: EventCatalog + CollectionCatalog + FileCatalog {
 
     fn credentials(&self, query: &CredentialQuery) -> Result<Vec<CredentialRow>, Error>;
 
+    /// That of a manifest and of its layer `content`; `None` if the manifest is unknown.
+    fn activity(
+        &self,
+        repository: &RepositoryName,
+        manifest: &Digest,
+        content: Option<Digest>,
+    ) -> Result<Option<Activity>, Error>;
+
     /// The log that its events are in.
     fn log(&self) -> LogId;
 
@@ -256,6 +269,7 @@ pub(crate) enum Change {
     },
     Events(EventChange),
     Credential(CredentialChange),
+    AddDownloads(Vec<Counted>),
 }
 
 /// A parsed manifest to store, with its tags.
@@ -277,6 +291,8 @@ pub(crate) struct NewManifest {
 #[derive(Clone, Debug)]
 pub(crate) struct Stamp {
     pub(crate) author: Author,
+    /// `None` if the change only restores what somebody else has pushed.
+    pub(crate) pusher: Option<Arc<Pusher>>,
     pub(crate) at: OffsetDateTime,
 }
 
@@ -384,6 +400,7 @@ impl Change {
             | Self::RemoveDeleted
             | Self::ListFiles { .. }
             | Self::Credential(_)
+            | Self::AddDownloads(_)
             | Self::Events(_) => None,
         }
     }
@@ -392,12 +409,12 @@ impl Change {
     pub(crate) fn may_use_reserve(&self) -> bool {
         let puts_files =
             matches!(self, Self::CommitFiles(new) if new.writes.iter().any(|write| write.put.is_some()));
-        !puts_files && !matches!(self, Self::PutManifest(_) | Self::ListFiles { .. })
+        !puts_files && !matches!(self, Self::PutManifest(_) | Self::ListFiles { .. } | Self::AddDownloads(_))
     }
 
     /// Whether the change must survive a power cut once it is answered, and not only the end of the process. An empty
     /// upload is not worth a sync, because its client starts another. Neither is a turn, which expires soon, nor a slice
-    /// of deferred work, which is done again.
+    /// of deferred work, which is done again, nor a count of downloads.
     pub(crate) fn survives_power_cut(&self) -> bool {
         !matches!(
             self,
@@ -407,6 +424,7 @@ impl Change {
                 | Self::Scrubbed { .. }
                 | Self::RemoveDeleted
                 | Self::ListFiles { .. }
+                | Self::AddDownloads(_)
                 | Self::Events(
                     EventChange::TakeTurns { .. }
                         | EventChange::KeepReceipt { .. }
@@ -420,6 +438,7 @@ impl Change {
 
 impl Stamp {
     pub(crate) fn now(author: Author) -> Self {
-        Self { author, at: OffsetDateTime::now_utc() }
+        let pusher = Pusher::of(&author.origin, Requester::current().as_deref());
+        Self { author, pusher: Some(Arc::new(pusher)), at: OffsetDateTime::now_utc() }
     }
 }

@@ -1,10 +1,14 @@
 #![doc = include_str!("../README.md")]
 
 #[doc(hidden)]
+pub mod activity;
+#[doc(hidden)]
 pub mod audit;
 pub mod backup;
 mod blobs;
 mod blocking;
+#[doc(hidden)]
+pub mod browse;
 mod catalog;
 mod collection;
 mod condition;
@@ -30,6 +34,8 @@ mod relocation;
 mod reserve;
 mod retention;
 mod scrub;
+#[doc(hidden)]
+pub mod search;
 mod store;
 #[cfg(test)]
 mod testing;

@@ -3,11 +3,13 @@
 use std::collections::HashSet;
 use std::fs::{self, File};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use gossamer_events::{LogId, Sequence};
 use time::OffsetDateTime;
 use tokio::sync::{Notify, watch};
-use tracing::info;
+use tokio::time::timeout;
+use tracing::{info, warn};
 
 use crate::blobs::files::{Files, sync_folder};
 use crate::blobs::objects::Objects;
@@ -22,13 +24,18 @@ use crate::retention::CollectionPolicy;
 use crate::store::{Store, lock};
 use crate::{Config, Error, blocking};
 
+mod downloads;
 pub(crate) mod guards;
 pub(crate) mod hashers;
 pub(crate) mod sessions;
 
+use downloads::DownloadCounter;
 use guards::{BlobRequests, Guards};
 use hashers::Hashers;
 use sessions::Sessions;
+
+/// How long closing goes on to write the counts of downloads.
+const LAST_FLUSH_MAX: Duration = Duration::from_secs(10);
 
 /// The artifacts of one directory. Cheap to clone; all clones refer to the same registry.
 #[derive(Clone)]
@@ -60,6 +67,7 @@ pub(crate) struct Inner {
     pub(crate) hashers: Hashers,
     /// Tells that there is work for [`Registry::finish_deferred`].
     pub(crate) deferred: Notify,
+    pub(crate) downloads: DownloadCounter,
     store: Store,
     /// What the marker of the store must name.
     catalog_id: String,
@@ -133,9 +141,25 @@ impl Registry {
             .map_err(|error| if error.outage().is_some() { error } else { Outage::store(error).into() })
     }
 
+    /// Adds the downloads that were counted to the catalog. After an error, they are kept for the next time.
+    #[doc(hidden)]
+    pub async fn flush_downloads(&self) -> Result<(), Error> {
+        if self.inner.downloads.is_empty() {
+            return Ok(());
+        }
+        self.admit(0)?;
+        self.inner.downloads.flush(&*self.inner.catalog).await
+    }
+
     /// Completes accepted changes, refuses further ones ([`Error::Closed`]), and closes the catalog. Call it after the
     /// last request.
     pub async fn close(&self) {
+        if !self.inner.downloads.is_empty()
+            && let Err(error) =
+                timeout(LAST_FLUSH_MAX, self.flush_downloads()).await.unwrap_or(Err(Error::Busy))
+        {
+            warn!(%error, "The latest downloads are not counted");
+        }
         self.inner.catalog.close().await;
     }
 }
@@ -185,6 +209,7 @@ impl Inner {
             blob_requests: BlobRequests::default(),
             hashers: Hashers::default(),
             deferred: Notify::new(),
+            downloads: DownloadCounter::default(),
             store,
             catalog_id,
             _lock: lock,

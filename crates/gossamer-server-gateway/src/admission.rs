@@ -6,6 +6,7 @@ mod blobs;
 mod cosign;
 mod keys;
 mod package;
+mod signers;
 mod source;
 mod verifier;
 
@@ -35,6 +36,8 @@ use allowance::Allowances;
 pub use blobs::BlobQuestion;
 use blobs::Expected;
 use keys::Keys;
+#[doc(hidden)]
+pub use signers::Signers;
 pub use source::Source;
 use verifier::Verifier;
 

@@ -27,7 +27,7 @@ use axum::body::Body;
 use axum::response::IntoResponse as _;
 use futures::future::BoxFuture;
 use gossamer_oci::PluginName;
-use gossamer_policy::{Decision, Lookups, Policies, Selected};
+use gossamer_policy::{Decision, Lookups, Policies, Selected, Trail};
 use gossamer_registry::Registry;
 use gossamer_server_access::access::{Access, Principal};
 use gossamer_server_base::warn;
@@ -87,6 +87,7 @@ struct Considered {
     /// If a route has the core store the body.
     upload: Option<Box<Storing>>,
     modified: Option<Modified>,
+    trail: Arc<Trail>,
 }
 
 // === impl Gateway ===
@@ -156,7 +157,7 @@ impl Gateway {
         request: Request<Body>,
     ) -> BoxFuture<'a, Result<Response<Body>, Problem>> {
         Box::pin(async move {
-            let (head, Considered { plugin, decision, instances, body, upload, modified }) =
+            let (head, Considered { plugin, decision, instances, body, upload, modified, trail }) =
                 self.consider(record, request).await?;
             match decision {
                 Decision::Blob { repository, digest, media_type, cache_control } => {
@@ -165,7 +166,11 @@ impl Gateway {
                     let is_inline = self.blobs == BlobAnswers::Inline
                         || self.is_mounted((&head.uri, &head.headers), "/v2/");
                     let answers = if is_inline { BlobAnswers::Inline } else { self.blobs };
-                    blob::answer(&self.registry, answers, record, &head, blob).await
+                    let response = blob::answer(&self.registry, answers, record, &head, blob).await?;
+                    if !record.is_dry_run() {
+                        blob::count(&self.registry, &head, &trail, response.status());
+                    }
+                    Ok(response)
                 }
                 Decision::Redirect { location } => redirect(&location),
                 Decision::Forward { key: _ } if record.is_dry_run() => match upload {
@@ -262,7 +267,7 @@ impl Gateway {
             .map(|upload| Box::new(Storing { upload, route: route.clone(), input: Arc::clone(&trail.input) }))
             .filter(|storing| storing.suits(&snapshot, &instances));
         let modified = Modified::of(&self.registry, &head, &trail).await;
-        Ok((head, Considered { plugin: route.plugin, decision, instances, body, upload, modified }))
+        Ok((head, Considered { plugin: route.plugin, decision, instances, body, upload, modified, trail }))
     }
 }
 

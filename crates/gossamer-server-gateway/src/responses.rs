@@ -1,6 +1,8 @@
 //! What the gateway and the routers both answer with: problems and stored content.
 
 pub mod content;
+#[doc(hidden)]
+pub mod downloads;
 pub mod problem;
 pub mod ranges;
 pub mod sandbox;

@@ -1,5 +1,5 @@
-//! Periodic maintenance: ends uploads that were idle for too long, finishes deferred work, collects garbage, and
-//! hashes blobs again.
+//! Periodic maintenance: ends uploads that were idle for too long, finishes deferred work, stores the counts of
+//! downloads, collects garbage, and hashes blobs again.
 
 use std::time::Duration;
 
@@ -41,6 +41,23 @@ pub(crate) async fn finish_deferred(registry: Registry, closing: CancellationTok
                 warn!(error = %Chain(&error), "Cannot list files or remove a deleted repository, will try again");
             }
             let _is_due = timeout(DEFERRED_PAUSE, registry.until_deferred()).await;
+        }
+    };
+    closing.run_until_cancelled(work).await;
+}
+
+/// All downloads of an artifact within this time cost one write. A crash loses their count.
+const DOWNLOADS_PAUSE: Duration = Duration::from_secs(30);
+
+/// Stores the counts of downloads until `closing` is cancelled. Closing the registry stores the rest.
+pub(crate) async fn flush_downloads(registry: Registry, closing: CancellationToken) {
+    let work = async {
+        loop {
+            let _is_due = timeout(DOWNLOADS_PAUSE, registry.until_many_downloads()).await;
+            while let Err(error) = registry.flush_downloads().await {
+                warn!(error = %Chain(&error), "Cannot store the counts of downloads, will try again");
+                sleep(DOWNLOADS_PAUSE).await;
+            }
         }
     };
     closing.run_until_cancelled(work).await;

@@ -36,6 +36,20 @@ fn world(policy: &str, settings: &str) -> Option<World> {
     Some(world.with_core(&format!("admission.policy = '{POLICIES}/{policy}.rego'\n{keys}\n{settings}"), &[]))
 }
 
+/// The console tells a reader what a pull would, and hands out as much. An empty signer is one that is not verified.
+fn assert_shown(world: &World, tag: usize, verdict: &str, signers: &[&str]) {
+    let look = |user: &str, filter: &str| {
+        world.sh(&format!("curl -fsS -u {user}:a-long-password \"$HERE/api/v1/content/artifact?stored=prod/app&tag={tag}\" | jq -cj '{filter}'"))
+    };
+    let keys = r#"[.attachments[] | select(.kind == "signature") | .verified_by | join(",")] | sort"#;
+    let is_admitted = verdict == "admitted";
+    let shown = look("bob", &format!("[.admission.verdict, .content != null, ({keys})]"));
+    assert_eq!(shown, json!([verdict, is_admitted, signers]).to_string());
+    let layer =
+        format!("/api/v1/content/blob?stored=prod/app&digest={}", look("sam", ".content.layers[0].digest"));
+    assert_eq!(world.status("-u bob:a-long-password", &layer), if is_admitted { "200" } else { "403" });
+}
+
 #[test]
 fn only_a_signature_with_the_named_key_admits_an_image() {
     let Some(world) = world("admission", "") else { return };
@@ -47,16 +61,19 @@ fn only_a_signature_with_the_named_key_admits_an_image() {
             echo {{}} >empty; signed attest release {format} --type vuln --predicate empty {image}"
         ));
         world.refuses(&format!("pull prod/app:{tag}"), UNSIGNED);
+        assert_shown(&world, tag, "refused", &["", "scanner"]);
         world.sh(&format!(
             "signed sign release {format} {image}; pull prod/app:{tag}
             cosign verify {format} --key release.pub --insecure-ignore-tlog --registry-username bob --registry-password a-long-password {image}"
         ));
+        assert_shown(&world, tag, "admitted", &["", "release", "scanner"]);
     }
 
     // The signature of one image under the tag for another.
     world.sh("build $HERE/prod/app:2; as='--plain-http -u sam -p a-long-password'
         sig() { echo $(oras resolve $as $HERE/prod/app:$1 | tr : -).sig; }; oras tag $as $HERE/prod/app:$(sig 1) $(sig 2)");
     world.refuses("pull prod/app:2", UNSIGNED);
+    assert_shown(&world, 2, "refused", &["", "", ""]);
 
     world.sh("cosign generate-key-pair --output-key-prefix next; cp next.pub release.pub");
     world.processes[0].signal(Signal::HUP);

@@ -13,6 +13,7 @@ use time::OffsetDateTime;
 use tokio::sync::{mpsc, oneshot, watch};
 use tracing::info;
 
+use super::activity::{self, Activity};
 use super::credentials::{self, CredentialQuery, CredentialRow};
 use super::fault::Fault;
 use super::postgres::{self, Postgres, Role};
@@ -29,12 +30,14 @@ use crate::quota::{Quota, Usage};
 use crate::{Error, Listing};
 
 mod apply;
+mod browse;
 mod collection;
 mod continuity;
 mod events;
 mod files;
 mod read;
 mod readers;
+mod search;
 mod writer;
 
 use continuity::Continuity;
@@ -260,6 +263,15 @@ impl Catalog for SqlCatalog {
 
     fn credentials(&self, query: &CredentialQuery) -> Result<Vec<CredentialRow>, Error> {
         self.readers.with(|connection| credentials::read(connection, query))
+    }
+
+    fn activity(
+        &self,
+        repository: &RepositoryName,
+        manifest: &Digest,
+        content: Option<Digest>,
+    ) -> Result<Option<Activity>, Error> {
+        self.readers.with(|connection| activity::read(connection, repository, manifest, content))
     }
 
     fn probe(&self) -> Result<(), Error> {

@@ -323,5 +323,5 @@ impl Run<'_> {
 
 fn stamp(at: OffsetDateTime) -> Stamp {
     let origin = Origin::External { principal: COLLECTOR.into() };
-    Stamp { author: Author { origin, traceparent: None, fence: None }, at }
+    Stamp { author: Author { origin, traceparent: None, fence: None }, pusher: None, at }
 }

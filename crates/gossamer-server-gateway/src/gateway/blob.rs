@@ -3,6 +3,8 @@
 use axum::body::Body;
 use gossamer_node::Chain;
 use gossamer_oci::{Digest, MediaType, RepositoryName, media_type};
+use gossamer_policy::{Answer, Decision, Lookup, Trail};
+use gossamer_registry::activity::Served;
 use gossamer_registry::{Blob, Error, Registry};
 use gossamer_server_base::headers::value;
 use http::header;
@@ -15,6 +17,7 @@ use super::record_builder::RecordBuilder;
 use super::redirect;
 use super::small_files::{self, Found, Key};
 use crate::responses::content;
+use crate::responses::downloads::Answered;
 use crate::responses::problem::Problem;
 
 /// The blob that the policy chose.
@@ -59,6 +62,22 @@ pub(super) async fn answer(
             Ok(response)
         }
     }
+}
+
+/// Counts a download for the file in which the policy has found the blob.
+pub(super) fn count(registry: &Registry, head: &Parts, trail: &Trail, status: StatusCode) {
+    let Decision::Blob { repository, digest, .. } = &trail.decision else { return };
+    let Some(user) = head.extensions.get() else { return };
+    let tag = trail.lookups.iter().find_map(|pair| match pair {
+        (Lookup::BlobDigest { reference, .. }, Answer::BlobDigest(Some(found)))
+            if found.digest == *digest && reference.repository == *repository =>
+        {
+            reference.reference.tag()
+        }
+        _ => None,
+    });
+    let served = tag.map_or(Served::Content(*digest), |tag| Served::File(*digest, tag));
+    Answered { head, user, status }.count(registry, repository, served);
 }
 
 async fn inline(head: &Parts, blob: &Blob, key: Key<'_>) -> Result<Response<Body>, Error> {

@@ -13,8 +13,10 @@ use gossamer_oci::{
     Digest, ErrorBody, ErrorCode, Manifest, MediaType, PluginName, Reference, RepositoryName,
 };
 use gossamer_policy::{Decision, Selected};
+use gossamer_registry::activity::Served;
 use gossamer_registry::{Error, StoredManifest};
 use gossamer_server_access::access::{Action, Principal};
+use gossamer_server_base::headers::DOCKER_CONTENT_DIGEST;
 use gossamer_server_routing::decisions::Record;
 use gossamer_server_routing::directory::Instance;
 use http::header::CONTENT_TYPE;
@@ -28,6 +30,7 @@ use super::forward::Destination;
 use super::record_builder::RecordBuilder;
 use super::{Gateway, access, decide, input, replicas, rewrite};
 use crate::admission::{Admission, Question};
+use crate::responses::downloads::Answered;
 
 /// How long a plugin may take to answer for a tag that the registry already has: long enough to check an upstream for a
 /// newer manifest, and short enough that clients do not give up.
@@ -106,8 +109,21 @@ impl Gateway {
             let labels = [("plugin", plugin.to_string()), ("outcome", outcome.to_owned())];
             metrics::counter!("gossamer_gateway_offers_total", &labels).increment(1);
             let response = admitted(head, &mut record, taken?).await?;
+            self.count_taken(head, &response);
             Some(self.finish(record, response))
         })
+    }
+
+    /// A plugin's answer is a download of the manifest that it names. After a redirect, the client asks again.
+    fn count_taken(&self, head: &Parts, response: &Response<Body>) {
+        let status = response.status();
+        let named = response.headers().get(DOCKER_CONTENT_DIGEST).filter(|_| status.is_success());
+        if let Some(digest) = named.and_then(|digest| digest.to_str().ok()?.parse().ok())
+            && let Some((repository, _)) = manifest_read(head)
+            && let Some(user) = head.extensions.get()
+        {
+            Answered { head, user, status }.count(&self.registry, &repository, Served::Manifest(digest));
+        }
     }
 
     /// Evaluates the policy of the only claimant.

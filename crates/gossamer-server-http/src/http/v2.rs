@@ -26,6 +26,7 @@ mod body;
 mod cached;
 mod chunk;
 mod conditions;
+mod downloads;
 mod dry_run;
 mod error;
 pub(super) mod files;

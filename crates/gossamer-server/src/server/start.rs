@@ -90,6 +90,7 @@ async fn serve(
     background.run(keep::administrators(Arc::clone(&local.access), local.issuer.clone(), cores));
     start_maintenance(&local, &background);
     background.tasks().spawn(directory::Scanner::of(&state.gateway).run(background.closing()));
+    background.tasks().spawn(http::admin::search::keep_current(state.admin.clone(), background.closing()));
     let caches = Caches::start(
         std::mem::take(&mut local.upstreams),
         &local.registry,
@@ -172,6 +173,7 @@ fn start_maintenance(local: &LocalState, background: &Background) {
     tasks.spawn(http::metrics::count(background.closing()));
     tasks.spawn(maintenance::end_idle_uploads(registry.clone(), background.closing()));
     tasks.spawn(maintenance::finish_deferred(registry.clone(), background.closing()));
+    tasks.spawn(maintenance::flush_downloads(registry.clone(), background.closing()));
     maintenance::warn_of_rules(registry);
     if settings.collect_seconds > 0 {
         let pause = Duration::from_secs(settings.collect_seconds);

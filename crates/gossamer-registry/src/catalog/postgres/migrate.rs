@@ -6,7 +6,7 @@ use crate::catalog::binding;
 use crate::catalog::fault::Fault;
 
 /// The migration from each version to the next. Append only; never edit a released one.
-const STEPS: [&str; 10] = [
+const STEPS: [&str; 11] = [
     include_str!("schema.sql"),
     include_str!("../residence.sql"),
     include_str!("usage.sql"),
@@ -17,6 +17,7 @@ const STEPS: [&str; 10] = [
     include_str!("files.sql"),
     include_str!("credentials.sql"),
     include_str!("backlogs.sql"),
+    include_str!("activity.sql"),
 ];
 
 /// The version that this program requires.

@@ -9,7 +9,7 @@ use crate::audit;
 use crate::catalog::column::microseconds;
 use crate::catalog::fault::Fault;
 use crate::catalog::sql::{self, Connection, Optional, params};
-use crate::catalog::{Applied, Change, credentials};
+use crate::catalog::{Applied, Change, activity, credentials};
 use crate::index::{Key, Value};
 
 mod backlogs;
@@ -97,6 +97,10 @@ pub(super) fn apply(
         Change::CommitFiles(new) => files::commit(connection, effects, new),
         Change::ListFiles { repository } => Ok(file_list::catch_up(connection, repository)?),
         Change::Credential(change) => Ok(credentials::apply(connection, change)?),
+        Change::AddDownloads(batch) => {
+            activity::add_downloads(connection, batch)?;
+            Ok(Applied::default())
+        }
         Change::Events(change) => events::apply(connection, change),
     }
 }

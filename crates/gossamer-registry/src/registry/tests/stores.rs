@@ -14,8 +14,10 @@ use crate::{Config, Error};
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Modules whose tests must pass with all stores.
-const SUITE: [&str; 13] = [
+const SUITE: [&str; 15] = [
+    "activity::tests::",
     "blobs::tests::",
+    "browse::tests::",
     "catalog::sql_catalog::apply::tests::",
     "collection::tests::",
     "condition::tests::",

@@ -6,9 +6,9 @@ use gossamer_server_access::access::Action;
 use http::header::LOCATION;
 use http::{HeaderValue, Method, StatusCode};
 
-use super::Call;
 use super::error::Failure;
 use super::guards::{deletes, pulls};
+use super::{Call, downloads};
 use crate::http::content;
 
 /// A repository does not know the type of a blob; only manifests contain it.
@@ -31,9 +31,12 @@ pub(super) async fn answer(
             } else if let Some(url) = blob.signed_url().await?
                 && let Ok(url) = HeaderValue::try_from(url)
             {
+                downloads::count_blob(call, repository, *digest, StatusCode::TEMPORARY_REDIRECT);
                 return Ok((StatusCode::TEMPORARY_REDIRECT, [(LOCATION, url)]).into_response());
             }
-            Ok(content::blob(call.method(), call.headers(), &blob, CONTENT_TYPE).await?)
+            let response = content::blob(call.method(), call.headers(), &blob, CONTENT_TYPE).await?;
+            downloads::count_blob(call, repository, *digest, response.status());
+            Ok(response)
         }
         Method::DELETE => {
             deletes::blob(call, repository, digest).await?;

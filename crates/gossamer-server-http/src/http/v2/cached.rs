@@ -13,7 +13,7 @@ use super::error::Failure;
 use super::guards::pulls;
 use super::headers::{DOCKER_CONTENT_DIGEST, value};
 use super::route::Route;
-use super::{Call, blobs, listings, referrers};
+use super::{Call, blobs, downloads, listings, referrers};
 use crate::http::content;
 use crate::http::ranges::{Wanted, wanted};
 
@@ -46,7 +46,7 @@ pub(super) async fn answer(
                 .map_err(|miss| failure(miss, ErrorCode::ManifestUnknown))?;
             let manifest = call.registry().manifest(repository, &digest.into()).await?;
             pulls::manifest(call, repository, reference, &manifest).await?;
-            Ok(Some(content::manifest(call.method(), call.headers(), &manifest)))
+            Ok(Some(downloads::serve_manifest(call, repository, &manifest)))
         }
         Route::Blob(repository, digest) => blob(call, &proxied, repository, digest).await.map(Some),
         Route::Tags(repository) => tags(call, &proxied, repository).await.map(Some),

@@ -13,9 +13,9 @@ use super::error::Failure;
 use super::guards::pushes::{kept, not_stored, require_content, require_push};
 use super::guards::{deletes, pulls};
 use super::headers::{DOCKER_CONTENT_DIGEST, OCI_SUBJECT, OCI_TAG, value};
-use super::{Call, conditions};
+use super::{Call, conditions, downloads};
 use crate::deployers::{Deployer, Deployment};
-use crate::http::{author, content};
+use crate::http::author;
 
 /// The maximum number of tags in one push by digest. The specification requires at least 10. Each is a row of the
 /// transaction.
@@ -32,7 +32,7 @@ pub(super) async fn answer(
             call.require(Action::Pull, &repository).await?;
             let manifest = call.registry().manifest(&repository, &reference).await?;
             pulls::manifest(call, &repository, &reference, &manifest).await?;
-            Ok(content::manifest(call.method(), call.headers(), &manifest))
+            Ok(downloads::serve_manifest(call, &repository, &manifest))
         }
         Method::PUT => put(call, checked(call, repository, reference, body).await?).await,
         Method::DELETE => {

@@ -15,7 +15,7 @@ use super::usage::Growth;
 use crate::Error;
 use crate::catalog::column::{microseconds, signed};
 use crate::catalog::sql::{self, Batch, Connection, params};
-use crate::catalog::{Applied, Stamp, StoredBlob};
+use crate::catalog::{Applied, Stamp, StoredBlob, activity};
 use crate::index::{Key, Value};
 use crate::model::StoredManifest;
 
@@ -158,6 +158,9 @@ impl<'a> Edit<'a> {
                 sql,
                 params![id, digest, media_type, routed_by, at, signed(self.log.upcoming().get())],
             );
+            if let Some(pusher) = &self.stamp.pusher {
+                activity::record_push(&mut self.writes, id, &digest, pusher, at);
+            }
             self.growth.manifests += 1;
             self.growth.bytes += signed(size);
         }
@@ -193,7 +196,10 @@ impl<'a> Edit<'a> {
                 self.writes.execute(sql, params![id, tag.as_str(), at]);
                 return false;
             }
-            Some(_) => {
+            Some(before) => {
+                if self.repository.plugin().is_some() {
+                    activity::inherit(&mut self.writes, id, before, stored.digest);
+                }
                 self.listed.remove(&mut self.writes, tag);
                 "UPDATE tags SET digest = ?3, moved = ?4, sequence = ?5 WHERE repository = ?1 AND name = ?2"
             }

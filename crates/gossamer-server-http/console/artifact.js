@@ -1,0 +1,211 @@
+// The page of one artifact: an image, an index, another OCI artifact, or a plugin's file.
+
+import { actions } from "./actions.js";
+import { get, send } from "./api.js";
+import { commands } from "./commands.js";
+import { card, code, empty, failure, h, link, path, short, shownName, size, table, when } from "./dom.js";
+import { definitions, facts, folded } from "./facts.js";
+
+/** @import { Content, Json, View } from "./dom.js" */
+
+const OPEN_TAGS_MAX = 20;
+const SAVE_MS = 60_000;
+
+/** A browser holds a download in memory. Larger ones are for clients. */
+const DOWNLOAD_BYTES_MAX = 256 * 2 ** 20;
+
+/** @type {Record<string, string>} */
+const KINDS = { sbom: "SBOM", attestation: "Attestation", report: "Report" };
+
+/** @param {URLSearchParams} query */
+const load = (query) => get(`content/artifact?${new URLSearchParams([...query].filter(([key]) => ["stored", "tag", "digest", "name"].includes(key)))}`);
+
+/** @param {Json} found @param {Json} reference @param {Content} text */
+const sibling = ({ stored }, reference, text) => link(`artifact?${new URLSearchParams({ stored, ...reference })}`, text);
+
+/** @param {Json} found @param {string} digest */
+const byDigest = (found, digest) => sibling(found, { digest }, short(digest));
+
+/** @param {string} title @param {Content} content */
+const section = (title, content) => content && [h("h2", {}, title), content];
+
+/** @param {Content} content */
+const boxed = (content) => content && card("", content);
+
+/** @param {...Content} content */
+const faint = (...content) => h("span", { class: "faint" }, content);
+
+/** @param {string} tone @param {string} text */
+const mark = (tone, text) => h("span", { class: `badge ${tone}` }, text);
+
+/** @param {Content[]} items */
+const listed = (items) => items.length > 0 && items.map((item, position) => [position > 0 && ", ", item]);
+
+/** @param {Json} push */
+function pushed({ time, is_recorded, principal, plugin }) {
+  if (principal) return [when(time), " by ", h("bdi", {}, principal), plugin && faint(` through the plugin ${plugin}`)];
+  return [when(time), " ", faint(is_recorded ? "(log in to see by whom)" : "(by whom was not recorded)")];
+}
+
+/** @param {Json} push */
+const attached = ({ time, principal }) => [when(time), principal && h("div", { class: "faint lines" }, principal)];
+
+/** @param {Json} found */
+function refusal({ admission: { verdict, reason }, is_cached }) {
+  if (!reason) return null;
+  const title = verdict === "refused" ? "You cannot pull this" : "Pulls fail at present";
+  const more = is_cached && " This is judged by what the cache has stored. A pull first fetches the upstream's signatures.";
+  return card("bad", h("strong", {}, title), ": ", reason, h("div", { class: "faint" }, "So its content is not shown.", more));
+}
+
+/** @param {Json} found */
+function admitted({ admission: { verdict }, content }) {
+  if (verdict === "no_policy") return "You may pull it. This core has no admission policy.";
+  if (verdict !== "admitted") return null;
+  const isPartly = content.manifests.some((/** @type {Json} */ one) => one.admission?.reason);
+  return isPartly ? [mark("warn", "in part"), " The policy admits the index, but not all that it lists."] : [mark("good", "admitted"), " The policy lets you pull it."];
+}
+
+/** @param {Json} found @param {string | null} tag */
+function summary(found, tag) {
+  const { file, content, push } = found;
+  /** @type {string[]} */
+  const others = file ? [] : found.tags.filter((/** @type {string} */ other) => other !== tag);
+  const tags = () => listed(others.map((other) => sibling(found, { tag: other }, other)));
+  const bytes = file ? file.bytes : content?.bytes || null;
+  return definitions([
+    ["Digest", code(file?.digest ?? found.digest)],
+    ["Type", !file && !content?.platform && code(found.artifact_type ?? found.media_type)],
+    ["Platform", content?.platform],
+    ["Size", bytes !== null && size(bytes)],
+    [tag ? "Other tags" : "Tags", others.length > OPEN_TAGS_MAX ? folded(`${others.length} tags`, tags) : tags()],
+    ["In the index", listed(found.indexes.map((/** @type {string} */ digest) => byDigest(found, digest)))],
+    ["Attached to", content?.subject && byDigest(found, content.subject)],
+    [found.is_cached ? "Fetched" : "Pushed", found.is_cached ? when(push.time) : pushed(push)],
+    [file ? "Last stored" : "Tag last pushed", !found.is_cached && found.tagged !== push.time && when(found.tagged)],
+    ["Downloads", found.downloads > 0 ? [found.downloads.toLocaleString(), ", the last on ", when(found.last_download)] : "None counted"],
+    ["Admission", admitted(found)],
+  ]);
+}
+
+/** A link would not carry the login. @param {Json} found @param {Json} layer @param {string} kind */
+function download({ stored }, { digest, title, media_type, bytes }, kind) {
+  if (bytes > DOWNLOAD_BYTES_MAX) return faint("Too large for a browser");
+  const ending = media_type.match(/[+/](json|xml)$/)?.[1];
+  const name = title?.split("/").pop() || `${kind}-${digest.split(":")[1].slice(0, 12)}${ending ? `.${ending}` : ""}`;
+  const button = h("button", { type: "button", "aria-label": `Download ${name}` }, "Download");
+  button.addEventListener("click", async () => {
+    button.nextElementSibling?.remove();
+    button.disabled = true;
+    try {
+      const answer = await send(`api/v1/content/blob?${new URLSearchParams({ stored, digest })}`);
+      const href = URL.createObjectURL(await answer.blob());
+      h("a", { href, download: name }).click();
+      setTimeout(() => URL.revokeObjectURL(href), SAVE_MS);
+    } catch (error) {
+      button.after(failure(error));
+    }
+    button.disabled = false;
+  });
+  return button;
+}
+
+/** @param {Json} found @param {Json} attachment */
+function about(found, { subject }) {
+  if (subject === found.digest) return null;
+  const platform = found.content?.manifests.find((/** @type {Json} */ one) => one.digest === subject)?.platform;
+  return h("div", { class: "faint whole" }, "of ", sibling(found, { digest: subject }, found.indexes.includes(subject) ? "the index" : (platform ?? short(subject))));
+}
+
+/** @param {Json} attachment */
+const signers = ({ verified_by }) => (verified_by.length > 0 ? [mark("good", "verified"), " key ", listed(verified_by.map(code))] : mark("warn", "not verified"));
+
+/** @param {Json} found @param {Json[]} all */
+function signatures(found, all) {
+  if (all.length === 0) return !found.file && empty(found.is_cached ? "The cache has stored no signature of it." : "It has no signature.");
+  all.sort((one, other) => other.verified_by.length - one.verified_by.length);
+  const rows = all.map((one) => [signers(one), [byDigest(found, one.manifest), about(found, one)], attached(one.push)]);
+  const cause = found.has_keys ? "none of this core's keys confirms it" : "this core has no keys";
+  const note = h("p", { class: "faint" }, `Not verified: ${cause} (`, code("admission.keys"), "). Anybody who may push can attach such a signature.");
+  return [table(["Signed by", "Signature", "Attached"], rows), all.some((one) => one.verified_by.length === 0) && note];
+}
+
+/** @param {Json} found @param {Json[]} all */
+function reports(found, all) {
+  all.sort((one, other) => Date.parse(other.push.time) - Date.parse(one.push.time));
+  const rows = all.map((one) => {
+    const notes = Object.entries(one.annotations).filter(([key]) => !/^(dev\.sigstore\.bundle\.|org\.opencontainers\.image\.created$)/.test(key));
+    return [
+      [h("span", { class: "whole" }, sibling(found, { digest: one.manifest }, KINDS[one.kind] ?? one.kind)), about(found, one)],
+      one.admission.reason ?? [one.layer?.title && h("div", { class: "lines" }, one.layer.title), code(one.content_type), facts(Object.fromEntries(notes))],
+      signers(one),
+      attached(one.push),
+      one.layer && h("span", { class: "whole" }, size(one.layer.bytes)),
+      one.layer && download(found, one.layer, one.kind),
+    ];
+  });
+  return table(["Kind", "Content", "Signed by", "Attached", "Size", "File"], rows);
+}
+
+/** @param {Json} found @param {Json[]} all */
+function platforms(found, all) {
+  const rows = all.map(({ digest, platform, bytes, admission }) => [
+    admission ? sibling(found, { digest }, platform ?? "No platform") : (platform ?? "No platform"),
+    short(digest),
+    admission?.reason ? [mark("bad", admission.verdict), " ", admission.reason] : admission ? size(bytes) : faint("Not stored here"),
+  ]);
+  return table(["Platform", "Digest", "Size"], rows);
+}
+
+/** @param {Json[]} all */
+function layers(all) {
+  const content = (/** @type {Json} */ one) => (one.title ? h("span", { class: "lines" }, path(one.title)) : h("pre", {}, one.created_by ?? one.media_type));
+  return table(["Layer", "Size", "Content"], all.map((one) => [short(one.digest), h("span", { class: "whole" }, size(one.bytes)), content(one)]));
+}
+
+/** @param {Json} found @param {URLSearchParams} query @param {Content} [usage] */
+function describe(found, query, usage) {
+  const { content } = found;
+  /** @type {Json[]} */
+  const attachments = found.attachments;
+  return [
+    refusal(found),
+    found.omissions.map((/** @type {string} */ sentence) => card("warn", sentence)),
+    boxed(summary(found, query.get("tag"))),
+    usage,
+    content && section("Platforms", platforms(found, content.manifests)),
+    section("Signatures", signatures(found, attachments.filter((one) => one.kind === "signature"))),
+    section("Reports and SBOMs", reports(found, attachments.filter((one) => one.kind !== "signature"))),
+    content && [
+      section(content.platform ? "Configuration" : "Facts", boxed(facts(content.facts))),
+      section("Labels", boxed(facts(content.labels))),
+      section("Annotations", boxed(facts(content.annotations))),
+      section("Layers", (!found.file || content.layers.length > 1) && layers(content.layers)),
+    ],
+  ];
+}
+
+/** The page without its heading, commands and actions. @param {View} _view @param {URLSearchParams} query @returns {Promise<Content>} */
+export const details = async (_view, query) => describe(await load(query), query);
+
+/** @param {View} view @returns {Promise<Content>} */
+export async function artifact({ query, session }) {
+  const found = await load(query);
+  const { file, stored, digest } = found;
+  const repository = await get(`content/repository?${new URLSearchParams({ repository: found.repository })}`);
+  const name = shownName(found.repository);
+  const tag = query.get("tag");
+  const release = file?.package && { package: file.package, ...(file.version && { version: file.version }) };
+  const subject = file && repository.plugin ? { name: file.name, stored, ...release } : { ...(tag && { tag }), digest, artifact_type: found.artifact_type };
+  const home = `repositories/${found.repository}`;
+  // A plugin has commands for its files, and none for what is attached to them.
+  const isUsable = Boolean(file || !repository.plugin);
+  // Deleting a platform would break its index.
+  const isPlatform = !tag && found.indexes.length > 0;
+  return [
+    h("h1", {}, path(file?.name ?? (tag ? `${name}:${tag}` : `${name}@${digest.slice(0, 19)}…`))),
+    h("p", { class: "lines" }, mark("", repository.label), " in ", link(home, path(name)), release && [" · ", link(`${home}?${new URLSearchParams(release)}`, Object.values(release).join(" "))]),
+    isUsable && !isPlatform && actions(repository, subject),
+    describe(found, query, isUsable && (found.content || found.is_cached) && commands(session, repository, subject)),
+  ];
+}

@@ -1,0 +1,171 @@
+//! Reads one repository for one user: within their rights, under admission, and with bounds.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use gossamer_oci::{Digest, Reference, RepositoryName, Tag};
+use gossamer_registry::activity::Activity;
+use gossamer_registry::{Error, Registry, StoredManifest};
+use gossamer_server_access::access::{Action, Missing, Principal};
+use gossamer_server_api::{Fields, api};
+use gossamer_server_gateway::admission::{Admission, BlobQuestion, Question};
+use http::request::Parts;
+use http::{Method, StatusCode};
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
+
+use crate::http::admin::Admin;
+use crate::http::admin::content::Place;
+use crate::http::problem::Problem;
+
+pub(super) struct Reader<'a> {
+    pub(super) registry: &'a Registry,
+    pub(super) place: Place,
+    pub(super) head: &'a Parts,
+    /// What the answer leaves out.
+    pub(super) omissions: BTreeSet<String>,
+    principal: &'a Principal,
+    /// A user's name is half of their login, and often their mail address. So visitors see none.
+    sees_users: bool,
+}
+
+/// What admission says to a pull.
+pub(super) enum Verdict {
+    NoPolicy,
+    Admitted,
+    Refused(String),
+    Failed(String),
+}
+
+// === impl Reader ===
+
+impl<'a> Reader<'a> {
+    /// The right comes first, so that the answer does not tell what exists.
+    pub(super) async fn open(
+        admin: &'a Admin,
+        principal: &'a Principal,
+        head: &'a Parts,
+        stored: RepositoryName,
+    ) -> Result<Self, Problem> {
+        let place = Place::of(admin, stored);
+        if !place.is_visible(admin, principal).await {
+            return Err(Problem::lacking(
+                principal,
+                Missing::new(principal, Action::Pull, Some(&place.stored)),
+            ));
+        }
+        if !place.is_content() {
+            return Err(Problem::new(
+                StatusCode::NOT_FOUND,
+                "this part has a plugin's own records, and no artifacts",
+            ));
+        }
+        let sees_users = !principal.is_anonymous()
+            || admin.gateway.access.may_everywhere(principal, Action::Administer).await;
+        Ok(Self {
+            registry: &admin.gateway.registry,
+            place,
+            head,
+            omissions: BTreeSet::new(),
+            principal,
+            sees_users,
+        })
+    }
+
+    pub(super) fn name(&self) -> &RepositoryName {
+        &self.place.stored
+    }
+
+    pub(super) fn admission(&self) -> Option<&'a Admission> {
+        Admission::for_pulls(self.head, self.principal)
+    }
+
+    pub(super) async fn find(&self, reference: Reference) -> Result<Option<Arc<StoredManifest>>, Error> {
+        match self.registry.manifest(self.name(), &reference).await {
+            Err(Error::ManifestUnknown(_)) => Ok(None),
+            found => found.map(Some),
+        }
+    }
+
+    /// Asks what a pull asks. A refusal is not recorded, since nobody has tried to pull.
+    pub(super) async fn judge(&self, manifest: &StoredManifest, tag: Option<&Tag>) -> Verdict {
+        let Some(admission) = self.admission() else { return Verdict::NoPolicy };
+        let head =
+            self.as_pull("manifests", &tag.map_or_else(|| manifest.digest.to_string(), Tag::to_string));
+        let tags = tag.map(std::slice::from_ref).unwrap_or_default();
+        let question = Question {
+            principal: self.principal,
+            action: Action::Pull,
+            repository: self.name(),
+            tags,
+            manifest,
+        };
+        match admission.check(&head, question).await {
+            Ok(()) => Verdict::Admitted,
+            Err(refusal) if refusal.is_denial() => Verdict::Refused(refusal.problem.detail().to_owned()),
+            Err(refusal) => Verdict::Failed(refusal.problem.detail().to_owned()),
+        }
+    }
+
+    /// Fails unless the user may have the content of the blob.
+    pub(super) async fn require_blob(&self, digest: &Digest) -> Result<(), Problem> {
+        let Some(admission) = self.admission() else { return Ok(()) };
+        let head = self.as_pull("blobs", &digest.to_string());
+        let question =
+            BlobQuestion { principal: self.principal, repository: self.name(), digest, may_push: false };
+        admission.check_blob(&head, question).await.map_err(|refusal| refusal.problem)
+    }
+
+    /// The policy also sees the method and the path.
+    fn as_pull(&self, kind: &str, reference: &str) -> Parts {
+        let mut head = self.head.clone();
+        head.method = Method::GET;
+        head.uri = format!("/v2/{}/{kind}/{reference}", self.name()).parse().unwrap_or_default();
+        head
+    }
+
+    pub(super) fn push(&self, activity: &Activity) -> api::ArtifactPush {
+        let pusher = activity.pusher.as_ref().filter(|_| self.sees_users);
+        Fields::<api::ArtifactPush> {
+            time: timestamp(activity.pushed),
+            is_recorded: activity.pusher.is_some(),
+            principal: pusher.map(|pusher| pusher.principal.clone()),
+            plugin: pusher.and_then(|pusher| pusher.plugin.clone()),
+        }
+        .build()
+    }
+
+    /// At most `limit` items. Notes it if there are more.
+    pub(super) fn first<'i, T>(&mut self, items: &'i [T], limit: usize, what: &str) -> &'i [T] {
+        if items.len() > limit {
+            self.omit(format!("Only the first {limit} {what} are shown."));
+        }
+        items.get(..limit).unwrap_or(items)
+    }
+
+    pub(super) fn omit(&mut self, sentence: impl Into<String>) {
+        self.omissions.insert(sentence.into());
+    }
+}
+
+// === impl Verdict ===
+
+impl Verdict {
+    pub(super) fn allows(&self) -> bool {
+        matches!(self, Self::NoPolicy | Self::Admitted)
+    }
+
+    pub(super) fn describe(&self) -> api::ArtifactAdmission {
+        let (verdict, reason) = match self {
+            Self::NoPolicy => ("no_policy", None),
+            Self::Admitted => ("admitted", None),
+            Self::Refused(reason) => ("refused", Some(reason.clone())),
+            Self::Failed(reason) => ("failed", Some(reason.clone())),
+        };
+        Fields::<api::ArtifactAdmission> { verdict: verdict.to_owned(), reason }.build()
+    }
+}
+
+pub(super) fn timestamp(time: OffsetDateTime) -> Option<String> {
+    time.format(&Rfc3339).ok()
+}
