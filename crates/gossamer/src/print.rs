@@ -1,10 +1,14 @@
 //! Printing results: aligned tables for people, JSON for programs.
 
+mod visible;
+
 use std::fmt::Arguments;
 use std::io::{ErrorKind, Write as _};
 use std::process::exit;
 
 use serde::Serialize;
+
+pub(crate) use visible::visible;
 
 /// Like std's `println`, but exits quietly if standard output is closed, as in `gossamer events list | head`.
 macro_rules! println {
@@ -38,8 +42,9 @@ pub(crate) fn json_line(value: &impl Serialize) -> anyhow::Result<()> {
 
 /// Prints `rows` under `head`, with aligned columns.
 pub(crate) fn table<const N: usize>(head: [&str; N], rows: &[[String; N]]) {
+    let rows: Vec<_> = rows.iter().map(|row| row.each_ref().map(|cell| visible(cell).into_owned())).collect();
     let mut widths = head.map(str::len);
-    for row in rows {
+    for row in &rows {
         for (width, cell) in widths.iter_mut().zip(row) {
             *width = (*width).max(cell.chars().count());
         }

@@ -2,25 +2,25 @@
 
 mod go;
 mod ostree;
+mod progress;
 mod walk;
 
-use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use gossamer_oci::escape;
 use reqwest::header::CONTENT_LENGTH;
-use reqwest::{Body, Method, Response, StatusCode};
+use reqwest::{Method, Response, StatusCode};
 use serde_json::{Value, json};
 use tokio::fs::File;
-use tokio_util::io::ReaderStream;
 
 use super::answer::text;
 use super::managed::Managed;
 use crate::api::Api;
 use crate::cli::{Output, Push, PushFiles};
 use crate::print;
+use progress::Progress;
 
 /// The files of a directory that are uploaded at a time.
 const JOBS: usize = 8;
@@ -40,24 +40,30 @@ pub(super) async fn run(command: Push, api: &Api, output: Output) -> anyhow::Res
         }
         Push::Ostree { repo, directory } => return ostree::push(api, &repo, &directory, output).await,
     };
-    for group in groups {
-        let mut uploads = stream::iter(group)
-            .map(|upload| async { put(api, &upload).await.map(|answer| (upload, answer)) })
-            .buffered(JOBS);
-        while let Some(((file, path), answer)) = uploads.try_next().await? {
-            let mut stored: Value = if plugin_chooses_paths {
-                answer.json().await.context("the plugin's answer is not JSON")?
-            } else {
-                json!({ "path": path })
-            };
-            let fields = stored.as_object_mut().context("the plugin's answer is not an object")?;
-            fields.insert("file".to_owned(), json!(file.to_string_lossy()));
-            match output {
-                Output::Text => println!("{}", text(&stored, "path")),
-                Output::Json => pushed.push(stored),
+    let progress = Progress::of(groups.iter().flatten());
+    let upload_all = async {
+        for group in groups {
+            let mut uploads = stream::iter(group)
+                .map(|upload| async { put(api, &upload, &progress).await.map(|answer| (upload, answer)) })
+                .buffered(JOBS);
+            while let Some(((file, path), answer)) = uploads.try_next().await? {
+                let mut stored: Value = if plugin_chooses_paths {
+                    answer.json().await.context("the plugin's answer is not JSON")?
+                } else {
+                    json!({ "path": path })
+                };
+                let fields = stored.as_object_mut().context("the plugin's answer is not an object")?;
+                fields.insert("file".to_owned(), json!(file.to_string_lossy()));
+                match output {
+                    Output::Text => progress.above(|| println!("{}", text(&stored, "path"))),
+                    Output::Json => pushed.push(stored),
+                }
             }
         }
-    }
+        anyhow::Ok(())
+    };
+    progress.during(upload_all).await?;
+    drop(progress);
     match output {
         Output::Text => Ok(()),
         Output::Json => print::json(&pushed),
@@ -122,20 +128,15 @@ fn apt_files(
     files.iter().map(uploads).collect()
 }
 
-async fn put(api: &Api, (file, path): &Upload) -> anyhow::Result<Response> {
+async fn put(api: &Api, (file, path): &Upload, progress: &Progress) -> anyhow::Result<Response> {
     let content = File::open(file).await.with_context(|| format!("cannot open {}", file.display()))?;
     let size = content.metadata().await.with_context(|| format!("cannot read {}", file.display()))?.len();
-    if std::io::stderr().is_terminal() {
-        eprintln!("Uploading {} ({size} bytes)", file.display());
-    }
-    let request = api
-        .request(Method::PUT, path)
-        .header(CONTENT_LENGTH, size)
-        .body(Body::wrap_stream(ReaderStream::with_capacity(content, 256 * 1024)));
+    let request = api.request(Method::PUT, path).header(CONTENT_LENGTH, size).body(progress.body(content));
     let answer = api.send(request).await.with_context(|| format!("cannot upload {}", file.display()))?;
     if answer.status() == StatusCode::ACCEPTED {
-        eprintln!("{} is stored, but clients do not see it yet.", file.display());
+        progress.above(|| eprintln!("{} is stored, but clients do not see it yet.", file.display()));
     }
+    progress.stored();
     Ok(answer)
 }
 

@@ -8,13 +8,13 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, bail, ensure};
 use gossamer_oci::escape;
 use gossamer_plugin_packages::Go;
+use reqwest::Method;
 use reqwest::header::CONTENT_LENGTH;
-use reqwest::{Body, Method};
 use serde_json::json;
-use tokio_util::io::ReaderStream;
 use zip::write::SimpleFileOptions;
 use zip::{CompressionMethod, System, ZipWriter};
 
+use super::progress::Progress;
 use crate::api::Api;
 use crate::cli::Output;
 use crate::command::managed::Managed;
@@ -33,11 +33,15 @@ pub(super) async fn push(
     let (source, version) = (directory.to_owned(), version.to_owned());
     let (name, zip) = tokio::task::spawn_blocking(move || pack(&source, &version)).await??;
     let path = format!("/{}/{}", Managed::new(api, "go", repository), escape::path(&name));
-    let request = api
-        .request(Method::PUT, &path)
-        .header(CONTENT_LENGTH, zip.metadata()?.len())
-        .body(Body::wrap_stream(ReaderStream::with_capacity(tokio::fs::File::from_std(zip), 256 * 1024)));
-    let answer = api.send(request).await.with_context(|| format!("cannot upload {}", directory.display()))?;
+    let size = zip.metadata()?.len();
+    let progress = Progress::new(1, size);
+    let request =
+        api.request(Method::PUT, &path).header(CONTENT_LENGTH, size).body(progress.body(zip.into()));
+    let answer = progress
+        .during(api.send(request))
+        .await
+        .with_context(|| format!("cannot upload {}", directory.display()))?;
+    drop(progress);
     let go_sum = answer.text().await.context("cannot read the core's answer")?;
     match output {
         Output::Text => print!("{go_sum}"),

@@ -11,6 +11,7 @@ use reqwest::header::ETAG;
 use serde_json::{Value, json};
 use tokio_util::io::ReaderStream;
 
+use super::progress::Progress;
 use super::{JOBS, below, put, walk};
 use crate::api::Api;
 use crate::cli::Output;
@@ -60,26 +61,18 @@ pub(super) async fn push(
     let place = format!("/{repository}/repo");
     // Listed first, so that the objects of a build that ends meanwhile are not missed.
     let mut changes = files(directory, &CHANGING)?;
-    let mut uploaded = 0;
-    let mut additions = stream::iter(files(directory, &["objects", "deltas"])?)
-        .map(|file| async { add(api, &place, &file).await.map(|outcome| (file, outcome)) })
-        .buffered(JOBS);
-    let mut replacements = Vec::new();
-    while let Some((file, outcome)) = additions.try_next().await? {
-        match outcome {
-            Addition::Uploaded => uploaded += 1,
-            Addition::Present => {}
-            Addition::Deferred => replacements.push(file),
-        }
-    }
+    let objects = files(directory, &["objects", "deltas"])?;
+    let progress = Progress::of(changes.iter().chain(&objects));
+    let (mut uploaded, replacements) = progress.during(add_all(api, &place, objects, &progress)).await?;
     changes.splice(..0, replacements);
     uploaded += changes.iter().filter(|(_, name)| !name.starts_with("summar")).count();
     let probe = api.request(Method::GET, "/artifacts/ostree/api/v1/repository/push");
     let mut answer = if api.find(probe.query(&[("repository", &repository.name)])).await?.is_some() {
-        publish(api, &repository, config, changes).await?
+        progress.during(publish(api, &repository, config, changes, &progress)).await?
     } else {
-        publish_singly(api, &repository, config, changes).await?
+        progress.during(publish_singly(api, &repository, config, changes, &progress)).await?
     };
+    drop(progress);
     show_warning(&answer);
     if let Some(answer) = answer.as_object_mut() {
         answer.extend([("path".to_owned(), json!(place)), ("uploaded".to_owned(), json!(uploaded))]);
@@ -108,15 +101,37 @@ fn files(directory: &Path, paths: &[&str]) -> anyhow::Result<Vec<File>> {
     Ok(found)
 }
 
+/// Returns how many were uploaded, and those that are deferred.
+async fn add_all(
+    api: &Api,
+    place: &str,
+    objects: Vec<File>,
+    progress: &Progress,
+) -> anyhow::Result<(usize, Vec<File>)> {
+    let mut uploaded = 0;
+    let mut deferred = Vec::new();
+    let mut additions = stream::iter(objects)
+        .map(|file| async { add(api, place, &file, progress).await.map(|outcome| (file, outcome)) })
+        .buffered(JOBS);
+    while let Some((file, outcome)) = additions.try_next().await? {
+        match outcome {
+            Addition::Uploaded => uploaded += 1,
+            Addition::Present => progress.skipped(&file.0),
+            Addition::Deferred => deferred.push(file),
+        }
+    }
+    Ok((uploaded, deferred))
+}
+
 /// Uploads an object or a part of a delta, if the repository has none of that name.
-async fn add(api: &Api, place: &str, (file, name): &File) -> anyhow::Result<Addition> {
+async fn add(api: &Api, place: &str, (file, name): &File, progress: &Progress) -> anyhow::Result<Addition> {
     // The plugin checks a delta's parts when it gets the superblock.
     if name.ends_with("/superblock") {
         return Ok(Addition::Deferred);
     }
     let path = below(place, name);
     let Some(answer) = api.find(api.request(Method::HEAD, &path)).await? else {
-        return put(api, &(file.clone(), path)).await.map(|_| Addition::Uploaded);
+        return put(api, &(file.clone(), path), progress).await.map(|_| Addition::Uploaded);
     };
     // The name of an object is its checksum. Signatures are added to a commit later.
     if name.starts_with("objects/") && !name.ends_with(".commitmeta") {
@@ -142,12 +157,14 @@ async fn publish(
     repository: &Managed<'_>,
     config: String,
     changes: Vec<File>,
+    progress: &Progress,
 ) -> anyhow::Result<Value> {
     let id = format!("{:016x}", RandomState::new().hash_one(()));
     let place = &format!("/{repository}/repo/incoming/{id}");
     let fields = json!({ "properties": { "id": id, "files": changes.len() + 1 } });
     api.send(api.request(Method::PUT, &below(place, "config")).body(config)).await?;
-    let upload = |(file, name): File| async move { put(api, &(file, below(place, &name))).await.map(drop) };
+    let upload =
+        |(file, name): File| async move { put(api, &(file, below(place, &name)), progress).await.map(drop) };
     stream::iter(changes).map(upload).buffer_unordered(JOBS).try_collect::<()>().await?;
     repository.call(Method::POST, "/push", fields).await
 }
@@ -158,6 +175,7 @@ async fn publish_singly(
     repository: &Managed<'_>,
     config: String,
     mut changes: Vec<File>,
+    progress: &Progress,
 ) -> anyhow::Result<Value> {
     let place = format!("/{repository}/repo");
     let has = async |name| {
@@ -175,7 +193,7 @@ async fn publish_singly(
     changes.retain(|(_, name)| !name.starts_with("summary.idx") && !name.starts_with("summaries/"));
     api.send(api.request(Method::PUT, &below(&place, "config")).body(config)).await?;
     for (file, name) in changes {
-        put(api, &(file, below(&place, &name))).await?;
+        put(api, &(file, below(&place, &name)), progress).await?;
     }
     repository.call(Method::POST, "/summary", json!({})).await
 }
