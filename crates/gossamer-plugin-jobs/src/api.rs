@@ -31,12 +31,17 @@ const LIMIT_MAX: usize = 1000;
 /// How long a request waits for this instance to become the owner and to load the project.
 const LOADED_WITHIN: Duration = Duration::from_secs(5);
 
+/// The offset in the log at which an answer begins.
+const LOG_OFFSET: &str = "log-offset";
+
 type Shared = State<Arc<Jobs>>;
 
 #[derive(Deserialize)]
 struct Offset {
     #[serde(default)]
     from: u64,
+    /// Only so many bytes at the end are wanted.
+    last: Option<usize>,
 }
 
 pub(crate) fn router(jobs: Arc<Jobs>) -> Router {
@@ -155,13 +160,13 @@ fn explained(view: &View, run: &Run) -> Run {
 async fn output(
     State(jobs): Shared,
     Path((name, id)): Path<(String, String)>,
-    Query(Offset { from }): Query<Offset>,
+    Query(Offset { from, last }): Query<Offset>,
 ) -> Result<Response, ApiError> {
     let project = loaded(&jobs, &name).await?;
     let from = usize::try_from(from).unwrap_or(usize::MAX);
     let live = project.view.borrow().live.get(&id).cloned();
     let run = project.view.borrow().run(&id)?.clone();
-    let output = match (live.filter(|_| !run.state.has_ended()), run.log) {
+    let output: Bytes = match (live.filter(|_| !run.state.has_ended()), run.log) {
         (Some(live), _) => live.log.so_far(from).into(),
         (None, Some(blob)) => {
             // A log is no artifact for admission to judge, but reading it takes the user's `pull`.
@@ -178,7 +183,10 @@ async fn output(
         }
         (None, None) => Bytes::new(),
     };
-    Ok(([(header::CONTENT_TYPE, "text/plain; charset=utf-8")], output).into_response())
+    let skipped = last.map_or(0, |last| output.len().saturating_sub(last));
+    let offset = [(LOG_OFFSET, from.saturating_add(skipped).to_string())];
+    Ok(([(header::CONTENT_TYPE, "text/plain; charset=utf-8")], offset, output.slice(skipped..))
+        .into_response())
 }
 
 async fn cancel(

@@ -1,12 +1,18 @@
-// Calls the core. A login is a token in the tab's storage and never a cookie, so no other site can use it.
+// Calls the core. A login is a token in the origin's storage, which all tabs share, and never a cookie, so no other site can use it.
 
 /** @import { Json } from "./dom.js" */
 
-const TOKEN = "gossamer-token";
 const SIGN_IN = "gossamer-sign-in";
 
 /** The core's address, which may have a path behind a proxy. */
 export const core = new URL("..", location.href);
+
+/** Cores behind one proxy may share an origin. */
+const TOKEN = `gossamer-token:${core.pathname}`;
+
+/** The latest answers by path, the one that was used last at the end. @type {Map<string, { etag: string, text: string }>} */
+const answers = new Map();
+const ANSWERS_MAX = 32;
 
 export class Refusal extends Error {
   /** @param {number} status @param {string} message */
@@ -16,29 +22,56 @@ export class Refusal extends Error {
   }
 }
 
-/** @param {string} path @param {{ method?: string, body?: Json, authorization?: string }} [options] */
-export async function send(path, { method = "GET", body, authorization } = {}) {
-  const token = sessionStorage.getItem(TOKEN);
+/** Calls back when another tab has logged in or out. @param {() => void} changed */
+export const onLoginElsewhere = (changed) => addEventListener("storage", ({ key }) => (key === TOKEN || key === null) && changed());
+
+/** Leaves a newer login alone, which another tab may have made meanwhile. @param {string | null} token */
+function forget(token) {
+  if (localStorage.getItem(TOKEN) === token) localStorage.removeItem(TOKEN);
+  answers.clear();
+}
+
+/** With `etag`, the answer may be 304.
+ * @param {string} path @param {{ method?: string, body?: Json, authorization?: string, redirect?: RequestRedirect, etag?: string }} [options] */
+export async function send(path, { method = "GET", body, authorization, redirect, etag } = {}) {
+  const token = localStorage.getItem(TOKEN);
   const headers = new Headers({ "gossamer-console": "1" });
   if (authorization ?? token) headers.set("authorization", authorization ?? `Bearer ${token}`);
   if (body) headers.set("content-type", "application/json");
-  const answer = await fetch(new URL(path, core), { method, headers, body: body && JSON.stringify(body) }).catch(() => {
+  if (etag) headers.set("if-none-match", etag);
+  // What a user has read must not stay on the browser's disk.
+  const answer = await fetch(new URL(path, core), { method, headers, redirect, cache: "no-store", body: body && JSON.stringify(body) }).catch(() => {
     throw new Refusal(0, "The core cannot be reached.");
   });
-  if (answer.ok) return answer;
+  if (answer.ok || (etag && answer.status === 304)) return answer;
   if (answer.status === 401 && token && !authorization) {
-    sessionStorage.removeItem(TOKEN);
-    dispatchEvent(new Event("hashchange"));
+    if (path.startsWith("api/")) {
+      forget(token);
+      dispatchEvent(new Event("hashchange"));
+    } else {
+      // That may be a plugin's word, which must not log all tabs out.
+      await send("api/v1/session");
+    }
   }
   const problem = await answer.json().catch(() => ({}));
-  throw new Refusal(answer.status, problem.detail ?? problem.error?.message ?? `The core has answered ${answer.status}.`);
+  const status = answer.type === "opaqueredirect" ? "with a redirect" : answer.status;
+  throw new Refusal(answer.status, problem.detail ?? problem.error?.message ?? problem.errors?.[0]?.message ?? `The core has answered ${status}.`);
 }
 
 /** @param {string} path Below /api/v1, unless it begins with `artifacts/`. */
 const place = (path) => (path.startsWith("artifacts/") ? path : `api/v1/${path}`);
 
-/** @param {string} path @returns {Promise<Json>} */
-export const get = async (path) => (await send(place(path))).json();
+/** Always asks the core, which sends no body if its answer is the same as before. @param {string} path @returns {Promise<Json>} */
+export async function get(path) {
+  const known = answers.get(path);
+  const answer = await send(place(path), { etag: known?.etag });
+  const text = known && answer.status === 304 ? known.text : await answer.text();
+  const etag = answer.headers.get("etag");
+  answers.delete(path);
+  if (etag) answers.set(path, { etag, text });
+  if (answers.size > ANSWERS_MAX) answers.delete([...answers.keys()][0]);
+  return JSON.parse(text);
+}
 
 /** @param {string} path @param {Json} [body] @returns {Promise<Json>} */
 export const post = async (path, body = {}) => (await send(place(path), { method: "POST", body })).json();
@@ -48,16 +81,16 @@ export async function logIn(user, password) {
   const pair = String.fromCharCode(...new TextEncoder().encode(`${user}:${password}`));
   const authorization = user ? `Basic ${btoa(pair)}` : `Bearer ${password.trim()}`;
   const session = await (await send("api/v1/session", { method: "POST", authorization })).json();
-  sessionStorage.setItem(TOKEN, session.token);
+  localStorage.setItem(TOKEN, session.token);
 }
 
-/** Leaves the page for that of the provider. @param {string} issuer */
-export async function beginSignIn(issuer) {
+/** Leaves the page for that of the provider. @param {string} issuer @param {string} page To return to. */
+export async function beginSignIn(issuer, page) {
   const { url, state, verifier } = await post("sso/begin", { issuer });
   // The tab's storage belongs to one address, and the provider sends the browser back to the public one.
   const home = new URL("/console/", new URL(url).searchParams.get("redirect_uri") ?? core);
   if (home.origin !== location.origin) throw new Refusal(0, `Single sign-on works only at ${home}. If that is wrong, set the core's public_url.`);
-  sessionStorage.setItem(SIGN_IN, JSON.stringify({ issuer, state, verifier, page: location.hash === "#/login" ? "" : location.hash }));
+  sessionStorage.setItem(SIGN_IN, JSON.stringify({ issuer, state, verifier, page }));
   location.assign(url);
 }
 
@@ -68,18 +101,19 @@ export async function finishSignIn(answer) {
   if (!state || answer.get("state") !== state) throw new Refusal(0, "This sign-in did not begin in this tab. Try again.");
   if (!answer.has("code")) throw new Refusal(0, `The provider has refused: ${answer.get("error_description") ?? answer.get("error")}`);
   const session = await post("sso/finish", { issuer, verifier, code: answer.get("code"), iss: answer.get("iss") });
-  sessionStorage.setItem(TOKEN, session.token);
+  localStorage.setItem(TOKEN, session.token);
   return page || "#/";
 }
 
-/** The tab forgets the session even if the core cannot end it. */
+/** The browser forgets the session even if the core cannot end it. */
 export async function logOut() {
+  const token = localStorage.getItem(TOKEN);
   try {
-    if (sessionStorage.getItem(TOKEN)) await send("api/v1/session", { method: "DELETE" });
+    if (token) await send("api/v1/session", { method: "DELETE" });
   } catch (error) {
     if (!(error instanceof Refusal && error.status === 401)) throw error;
   } finally {
-    sessionStorage.removeItem(TOKEN);
+    forget(token);
   }
 }
 

@@ -1,10 +1,15 @@
 // Recent decisions, the way of one from request to answer, and requests that are only tried.
 
 import { get } from "./api.js";
-import { badge, card, code, empty, failure, field, form, h, link, live, path, short, table, when } from "./dom.js";
+import { badge, card, code, empty, failure, field, form, h, link, live, omitted, path, short, table, when } from "./dom.js";
 import { routeTable } from "./routes.js";
 
 /** @import { Content, Json, View } from "./dom.js" */
+
+const LIVE_MAX = 50;
+
+/** The most that a core lists. */
+const LISTED_MAX = 1000;
 
 /** @param {View} view */
 export async function decisions(view) {
@@ -12,7 +17,18 @@ export async function decisions(view) {
   /** @param {Json} one */
   const row = (one) => [when(one.time), link(`decisions/${one.id}`, [`${one.method} `, path(one.target)]), one.principal, one.plugin, one.action?.replace("_", " "), badge(one.status)];
   const none = empty("This core has routed no request yet. ", link("try", "Try one"), ".");
-  const render = async () => table(["Time", "Request", "User", "Plugin", "Decision", "Status"], (await get("decisions?limit=50")).decisions.map(row), none);
+  /** @param {Json[]} shown */
+  const list = (shown) => table(["Time", "Request", "User", "Plugin", "Decision", "Status"], shown.map(row), none);
+  if (view.query.has("more")) {
+    const all = (await get(`decisions?limit=${LISTED_MAX}`)).decisions;
+    const older = omitted(`These are the newest ${all.length} that this core remembers. The setting `, code("decisions.log.file"), " keeps older ones.");
+    return [h("h1", {}, "Decisions"), h("p", {}, link("decisions", "Follow new decisions")), list(all), older];
+  }
+  const render = async () => {
+    const newest = (await get(`decisions?limit=${LIVE_MAX + 1}`)).decisions;
+    const older = newest.length > LIVE_MAX && omitted(`These are the newest ${LIVE_MAX} of this core. `, link("decisions?more", "Show more"));
+    return [list(newest.slice(0, LIVE_MAX)), older];
+  };
   return [h("h1", {}, "Decisions"), await live(view, render)];
 }
 
@@ -21,7 +37,7 @@ export async function trial({ query }) {
   /** @param {string} label @param {string} name @param {Json} [more] */
   const input = (label, name, more = {}) => field(label, { name, value: query.get(name), ...more }, name === "url");
   /** @param {string} label @param {string} name */
-  const lines = (label, name) => h("label", { class: "wide" }, label, h("textarea", { name, rows: 1 }, query.get(name)));
+  const lines = (label, name) => h("label", { class: "wide" }, label, h("textarea", { name, rows: 1 }, new Text(query.get(name) ?? "")));
   /** @param {URLSearchParams} values */
   const send = (values) => {
     if (String(values) === String(query)) dispatchEvent(new Event("hashchange"));

@@ -7,18 +7,37 @@
 const REFRESH_MS = 2000;
 const TIME = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "medium" });
 
+/** Sequences in which invisible characters are part of the spelling: flags, other emoji, keycaps, and the joiners of Arabic,
+ * Syriac and the scripts of India. The command line has the same rules. */
+const SPELLINGS = [
+  /\u{1F3F4}\u{E0067}\u{E0062}[\u{E0061}-\u{E007A}]{3}\u{E007F}/u,
+  /\p{Extended_Pictographic}(?:\uFE0E|\uFE0F|\p{Emoji_Modifier})?(?:\u200D\p{Extended_Pictographic}(?:\uFE0F|\p{Emoji_Modifier})?)*/u,
+  /[0-9#*]\uFE0F\u20E3/u,
+  /[\u0620-\u0DFF]\p{Join_Control}/u,
+];
+const INVISIBLE = /(?!\t|\r?\n)([\p{Cc}\p{Default_Ignorable_Code_Point}\u2028\u2029\u2800\uFFF9-\uFFFB])/u;
+const HIDDEN = new RegExp([...SPELLINGS, INVISIBLE].map((pattern) => pattern.source).join("|"), "gu");
+const RIGHT_TO_LEFT = /[\u0590-\u08FF\uFB1D-\uFDFF\uFE70-\uFEFC\u{10800}-\u{10FFF}\u{1E800}-\u{1EFFF}]/u;
+
+/** The attributes that people read. */
+const LABELS = new Set(["title", "alt", "placeholder", "aria-label", "data-title"]);
+
+/** With `<U+202E>` for each character that is invisible or reverses text, so that no name passes for another. @param {string} text */
+export const visible = (text) =>
+  text.replace(HIDDEN, (whole, hidden) => (hidden ? `<U+${hidden.codePointAt(0).toString(16).toUpperCase().padStart(4, "0")}>` : whole));
+
 /** @param {Content} content @returns {(Node | string)[]} */
 export function nodes(content) {
   if (content === null || content === undefined || content === false) return [];
   if (content instanceof Node) return [content];
-  return typeof content === "object" ? [...content].flatMap(nodes) : [String(content)];
+  return typeof content === "object" ? [...content].flatMap(nodes) : [visible(String(content))];
 }
 
 /** @template {Element} E @param {E} element @param {Json} attributes @param {Content} content @returns {E} */
 function fill(element, attributes, content) {
   for (const [name, value] of Object.entries(attributes)) {
     if (typeof value === "function") element.addEventListener(name, value);
-    else if (value !== null && value !== undefined && value !== false) element.setAttribute(name, value);
+    else if (value !== null && value !== undefined && value !== false) element.setAttribute(name, LABELS.has(name) ? visible(String(value)) : value);
   }
   element.append(...nodes(content));
   return element;
@@ -34,14 +53,17 @@ export const svg = (tag, attributes, ...content) =>
 /** @param {Content} text */
 export const code = (text) => h("code", {}, text);
 
-/** A path whose lines break after slashes. @param {string} text */
-export const path = (text) => text.split(/(?<=\/)/).map((part) => [part, h("wbr")]);
+/** A path whose lines break after slashes, and whose parts keep their order in any script. @param {string} text */
+export const path = (text) => text.split(/(?<=\/)/).map((part) => [RIGHT_TO_LEFT.test(part) ? h("bdi", { dir: "ltr" }, part) : part, h("wbr")]);
 
 /** @param {string} place @param {Content} text */
 export const link = (place, text) => h("a", { href: `#/${place}` }, text);
 
 /** @param {...Content} advice What to do so that there is something. */
 export const empty = (...advice) => h("p", { class: "empty" }, advice);
+
+/** Says what is not shown, and how to get it. @param {...Content} content */
+export const omitted = (...content) => h("p", { class: "faint" }, content);
 
 /** @param {string} tone @param {...Content} content */
 export const card = (tone, ...content) => h("div", { class: `card ${tone}` }, content);
@@ -57,13 +79,14 @@ export const short = (id) => (id ? h("code", { title: id }, id.replace(/^sha\d+:
 export function when(time) {
   if (!time) return null;
   const moment = new Date(typeof time === "number" ? time * 1000 : time);
-  return h("time", { datetime: moment.toISOString() }, TIME.format(moment));
+  // Some locales have marks of direction in their dates.
+  return h("time", { datetime: moment.toISOString() }, new Text(TIME.format(moment)));
 }
 
 /** @param {string | number} state A word, or a status of HTTP. */
 export function badge(state) {
   const text = String(state);
-  const tones = { good: /^([23]\d\d|alive|admitted|success|delivering|promoted)$/, bad: /^(5\d\d|.*failed|refused|stuck|rolled_back)$/ };
+  const tones = { good: /^([23]\d\d|alive|admitted|success|succeeded|delivering|promoted)$/, bad: /^(5\d\d|.*failed|refused|stuck|rolled_back)$/ };
   const tone = Object.entries(tones).find(([, pattern]) => pattern.test(text))?.[0] ?? "warn";
   return h("span", { class: `badge ${tone}` }, text.replaceAll("_", " "));
 }
@@ -96,7 +119,7 @@ export const command = (text) => card("command", h("pre", {}, text), copy(text))
  * @param {string} label @param {string} question @param {() => Promise<unknown>} change */
 export function action(label, question, change) {
   const click = async () => {
-    if (!confirm(question)) return;
+    if (!confirm(visible(question))) return;
     try {
       await change();
       dispatchEvent(new Event("hashchange"));
@@ -122,6 +145,13 @@ export function form(attributes, send, ...content) {
   return element;
 }
 
+/** Replaces only the children that differ, so that a click on another is not lost. @param {Element} box @param {Content} content */
+export function update(box, content) {
+  const fresh = [...h("div", {}, content).childNodes];
+  if (fresh.length !== box.childNodes.length) return box.replaceChildren(...fresh);
+  [...box.childNodes].forEach((old, index) => old.isEqualNode(fresh[index]) || old.replaceWith(fresh[index]));
+}
+
 /** Content that renews itself, but not while the user has the focus or a selection in it.
  * @param {View} view @param {() => Promise<Content>} render */
 export async function live({ signal }, render) {
@@ -129,12 +159,21 @@ export async function live({ signal }, render) {
   const isInUse = () => box.contains(document.activeElement) || getSelection()?.type === "Range";
   const renew = async () => {
     if (signal.aborted) return;
-    if (!document.hidden) {
-      const fresh = h("div", {}, await render().catch(failure));
-      if (!isInUse() && !fresh.isEqualNode(box)) box.replaceChildren(...fresh.childNodes);
+    if (!document.hidden && !isInUse()) {
+      const fresh = await render().catch(failure);
+      if (!isInUse()) update(box, fresh);
     }
     setTimeout(renew, REFRESH_MS);
   };
   setTimeout(renew, REFRESH_MS);
   return box;
 }
+
+/** @param {number} bytes */
+export function size(bytes) {
+  const power = Math.min(4, Math.floor(Math.log2(bytes || 1) / 10));
+  return `${(bytes / 1024 ** power).toFixed(power ? 1 : 0)}\u00a0${["B", "KiB", "MiB", "GiB", "TiB"][power]}`;
+}
+
+/** As on the command line: `npm/main` for `artifacts/npm/main`. @param {string} repository */
+export const shownName = (repository) => repository.replace(/^artifacts\//, "");

@@ -1,13 +1,28 @@
 // How far the subscribers are behind, and what they have given up.
 
 import { get, post } from "./api.js";
-import { action, badge, card, code, empty, h, link, live, svg, table, when } from "./dom.js";
+import { action, badge, card, code, empty, h, link, live, omitted, short, svg, table, when } from "./dom.js";
 
-/** @import { Json, View } from "./dom.js" */
+/** @import { Content, Json, View } from "./dom.js" */
 
 /** Five minutes. Cores keep no history of it; Prometheus does. */
 const SAMPLES_MAX = 150;
 const [WIDTH, HEIGHT] = [300, 44];
+
+/** Below the bounds of the core's own lists, so that a list that the core has cut is never taken for whole. */
+const CARDS_MAX = 10;
+
+/** The events that a subscriber has not received, and those that its instances have not handled. @param {Json} subscriber @returns {number} */
+export const backlog = ({ inboxes, lag }) => inboxes.reduce((/** @type {number} */ sum, /** @type {Json} */ inbox) => sum + inbox.pending, lag ?? 0);
+
+/** @param {Json} subscriber */
+export const isStuck = ({ held, inboxes }) => held.length > 0 || inboxes.some((/** @type {Json} */ inbox) => inbox.stuck.length > 0);
+
+/** @param {Json[]} problems @param {(problem: Json) => Content} describe */
+const cards = (problems, describe) => [
+  problems.slice(0, CARDS_MAX).map((problem) => card("bad", describe(problem))),
+  problems.length > CARDS_MAX && omitted(`There are at least ${problems.length - CARDS_MAX} more of these: see `, code("gossamer events lanes"), "."),
+];
 
 /** @param {number[]} samples */
 function plot(samples) {
@@ -24,35 +39,40 @@ export async function events(view) {
   const lags = new Map();
   /** @param {Json} one */
   const subscriber = (one) => {
-    const lag = one.inboxes.reduce((/** @type {number} */ sum, /** @type {Json} */ inbox) => sum + inbox.pending, one.lag ?? 0);
+    const lag = backlog(one);
     const samples = [...(lags.get(one.subscriber) ?? []), lag].slice(-SAMPLES_MAX);
     lags.set(one.subscriber, samples);
-    const isStuck = one.held.length > 0 || one.inboxes.some((/** @type {Json} */ inbox) => inbox.stuck.length > 0);
     const oldest = one.oldest_seconds === null ? null : `${Math.round(one.oldest_seconds)} s`;
-    return [one.subscriber, badge(isStuck ? "stuck" : one.attached ? "delivering" : "offline"), lag, plot(samples), oldest, one.dead];
+    return [one.subscriber, badge(isStuck(one) ? "stuck" : one.attached ? "delivering" : "offline"), lag, plot(samples), oldest, one.dead];
   };
   /** @param {Json} one */
   const obstacles = ({ subscriber, held, inboxes }) => [
-    held.map((/** @type {Json} */ { repository, sequence, reason }) =>
-      card("bad", `${subscriber} holds ${repository} at event ${sequence}: ${reason} `,
-        action("Give it up", `Make event ${sequence} a dead letter?`, () => post("events/lanes/give-up", { subscriber, repository })))),
-    inboxes.flatMap((/** @type {Json} */ inbox) => inbox.stuck).map((/** @type {Json} */ one) => card("bad", `${subscriber} is stuck at event ${one.sequence} of ${one.repository}: ${one.reason}`)),
+    cards(held, ({ repository, sequence, reason }) => [
+      `${subscriber} holds ${repository} at event ${sequence}: ${reason} `,
+      action("Give it up", `Make event ${sequence} a dead letter?`, () => post("events/lanes/give-up", { subscriber, repository })),
+    ]),
+    cards(inboxes.flatMap((/** @type {Json} */ inbox) => inbox.stuck), (one) => `${subscriber} is stuck at event ${one.sequence} of ${one.repository}: ${one.reason}`),
   ];
   /** @param {Json} letter */
   const letter = ({ subscriber, sequence, repository, since, reason }) => [
     subscriber, sequence, link(`repositories/${repository}`, repository), when(since), reason,
     action("Redrive", `Deliver event ${sequence} to ${subscriber} again?`, () => post("events/dead/redrive", { subscriber, sequence })),
   ];
+  const after = view.query.get("after");
+  const page = after ? `?${new URLSearchParams({ after })}` : "";
   const render = async () => {
-    const [{ log, subscribers }, { letters, next }] = await Promise.all([get("events/lanes"), get("events/dead")]);
+    const [{ log, subscribers, gaps, damaged, unhandled }, { letters, next }] = await Promise.all([get("events/lanes"), get(`events/dead${page}`)]);
     return [
       h("p", { class: "faint" }, `The log ends at event ${log.head}.`),
-      table(["Subscriber", "State", "Lag", "Lag while this page is open", "Oldest", "Dead"], subscribers.map(subscriber), empty("No plugin or sink takes events.")),
+      table(["Subscriber", "State", "Lag", "Lag over up to 5 minutes", "Oldest", "Dead"], subscribers.map(subscriber), empty("No plugin or sink takes events.")),
       subscribers.map(obstacles),
+      cards(gaps, (gap) => [`${gap.subscriber} has missed ${gap.events} events between ${gap.first} and ${gap.last}, which were dropped on `, when(gap.at), "."]),
+      cards(damaged, (one) => `Event ${one.sequence} is damaged: ${one.reason}`),
+      cards(unhandled, (one) => ["The instance ", short(one.node), ` of ${one.subscriber} is gone, and may not have handled its events: `, code(one.replay)]),
       h("h2", {}, "Dead letters"),
-      table(["For", "Event", "Repository", "Since", "Reason", "Again"], letters.map(letter), empty("No event was given up.")),
+      table(["For", "Event", "Repository", "Since", "Reason", "Again"], letters.map(letter), empty(after ? "There are no more." : "No event was given up.")),
       letters.length > 1 && action("Redrive all", "Deliver all dead letters again?", () => post("events/dead/redrive", { all: true })),
-      next && h("p", {}, "There are more: ", code("gossamer events dead list")),
+      h("p", { class: "row" }, after && link("events", "First page"), next && link(`events?${new URLSearchParams({ after: next })}`, "More dead letters")),
     ];
   };
   return [h("h1", {}, "Events"), await live(view, render)];

@@ -6,7 +6,7 @@ import { card, code, empty, h, short, table, when } from "./dom.js";
 /** @import { Json } from "./dom.js" */
 
 export async function certificates() {
-  const [authority, { tokens }] = await Promise.all([get("ca"), get("tokens")]);
+  const [authority, { tokens, unheard }] = await Promise.all([get("ca"), get("tokens")]);
   const days = Math.floor((authority.not_after - Date.now() / 1000) / 86400);
   /** @param {Json} token */
   const token = (token) => [code(token.id), token.role, `${token.used} of ${token.uses}`, when(token.expires)];
@@ -20,6 +20,7 @@ export async function certificates() {
     authority.retires && card("warn", "The old root is trusted until ", when(authority.retires), "."),
     h("h2", {}, "Tokens that still let a node join"),
     table(["ID", "Role", "Used", "Expires"], tokens.map(token), empty("There is none. ", code("gossamer token create"), " makes one.")),
+    unheard.map((/** @type {string} */ core) => card("warn", "The core ", short(core), " did not answer, so its tokens are missing.")),
     h("h2", {}, "Evicted nodes"),
     table(["Node", "Until"], authority.evicted.map((/** @type {Json} */ one) => [short(one.node), when(one.until)]), empty("No node is evicted.")),
   ];

@@ -1,17 +1,18 @@
 // Deployed projects, their runs, and the output of one.
 
-import { get, post, repositories, send } from "./api.js";
+import { get, post, repositories } from "./api.js";
 import { action, badge, card, code, empty, h, link, live, table, when } from "./dom.js";
+import { Output } from "./output.js";
 
 /** @import { Json, View } from "./dom.js" */
-
-/** Of a run's output, in characters. */
-const SHOWN_MAX = 200_000;
 
 /** @param {View} view */
 export async function jobs(view) {
   const [name, id] = view.rest.split("/").map(encodeURIComponent);
-  if (id) return [h("h1", {}, id), await live(view, () => run(name, id))];
+  if (id) {
+    const output = new Output(`artifacts/jobs/${name}/runs/${id}`);
+    return [h("h1", {}, id), await live(view, () => run(name, id, output, view.session))];
+  }
   if (name) return [h("h1", {}, `Jobs of ${name}`), await live(view, () => project(name, view.query))];
   const page = await repositories("artifacts/jobs/ /project", Number(view.query.get("offset") ?? 0));
   const names = page.repositories.flatMap((/** @type {string} */ one) => one.match(/^artifacts\/jobs\/([^/]+)\/project$/)?.[1] ?? []);
@@ -27,35 +28,58 @@ export async function jobs(view) {
 async function project(name, query) {
   const [status, { runs, next }] = await Promise.all([get(`artifacts/jobs/${name}`), get(`artifacts/jobs/${name}/runs?${query}`)]);
   /** @param {Json} job */
-  const job = (job) => [link(`jobs/${name}?job=${job.name}`, job.name), code(job.interval), when(job.next), job.on.length > 0 && code(job.on.join(" ")), job.upstream.join(", ")];
+  const job = (job) => [
+    link(`jobs/${name}?job=${job.name}`, job.name),
+    [job.interval && code(job.interval), job.on.length > 0 && h("div", {}, "pushes to ", code(job.on.join(" "))), job.upstream.length > 0 && h("div", { class: "name" }, `after ${job.upstream.join(", ")}`)],
+    job.paused ? badge("paused") : when(job.next),
+    job.last_run && [link(`jobs/${name}/${job.last_run.id}`, when(job.last_run.scheduled_at)), " ", badge(job.last_run.state)],
+    [job.failed > 0 && [badge(`${job.failed} failed`), " "], job.overdue > 0 && badge(`${job.overdue} overdue`)],
+  ];
+  /** @param {string} state */
+  const filter = (state) => link(`jobs/${name}?${new URLSearchParams([...query].filter(([key]) => key === "job").concat([["state", state]]))}`, state.replace("_", " "));
+  const isFiltered = query.size > 0;
   /** @param {Json} one */
   const row = (one) => [
     link(`jobs/${name}/${one.id}`, one.id), badge(one.state), when(one.started_at),
     one.started_at && one.ended_at && `${((Date.parse(one.ended_at) - Date.parse(one.started_at)) / 1000).toFixed(1)}\u00a0s`,
-    one.reason ?? one.push?.repository,
+    [one.reason, pushed(one)].map((note) => note && h("div", { class: "name" }, note)),
   ];
   return [
     status.problem && card("bad", status.problem),
     status.missed_pushes_at && card("warn", "Pushes before ", when(status.missed_pushes_at), " may have started no run."),
     status.last?.problems.map((/** @type {Json} */ one) => card("warn", `The last push was refused: ${one.file ? `${one.file}:${one.line}: ` : ""}${one.reason}`)),
-    table(["Job", "Interval", "Next", "Started by pushes to", "After"], status.jobs.map(job), empty("This project has no jobs.")),
-    h("h2", {}, "Runs"),
-    table(["Run", "State", "Started", "Took", "Note"], runs.map(row), empty("Nothing has been due yet.")),
+    table(["Job", "Starts", "Next", "Last run", "Problems"], status.jobs.map(job), empty("This project has no jobs.")),
+    status.jobs.map((/** @type {Json} */ one) => one.undelivered?.map((/** @type {string} */ line) => card("warn", `${one.name}: ${line}`))),
+    status.deployer && h("p", { class: "faint" }, `Pushes start jobs where ${status.deployer} may pull.`),
+    h("h2", {}, query.has("after") ? "Older runs" : "Runs", query.has("job") && ` of ${query.get("job")}`, query.has("state") && `: ${query.get("state")?.replace("_", " ")}`),
+    h("p", { class: "row faint" }, "Only:", ["waiting", "running", "failed", "upstream_failed"].map(filter), isFiltered && link(`jobs/${name}`, "Show all")),
+    table(["Run", "State", "Started", "Took", "Note"], runs.map(row), empty(isFiltered ? "There is no such run." : "Nothing has been due yet.")),
     next && link(`jobs/${name}?${new URLSearchParams({ ...Object.fromEntries(query), after: next })}`, "Older runs"),
   ];
 }
 
-/** @param {string} name @param {string} id */
-async function run(name, id) {
+/** @param {Json} run */
+const pushed = ({ push }) => push && `for ${push.repository}${push.tag ? `:${push.tag}` : `@${push.digest}`}`;
+
+/** @param {Json} step */
+function finished({ kind, name, outcome, runs, exit, error }) {
+  const ended = exit && (exit.timed_out ? "timed out" : exit.oom_killed ? "out of memory" : Object.entries(exit.ended).flat().join(" "));
+  return [`${kind} ${name}`, badge(outcome), runs, h("span", { class: "name" }, error ?? ended)];
+}
+
+/** @param {string} name @param {string} id @param {Output} output @param {Json} session */
+async function run(name, id, output, session) {
   const path = `artifacts/jobs/${name}/runs/${id}`;
   const one = await get(path);
-  const output = await (await send(`${path}/log`)).text();
+  await output.renew(one);
+  const isVisitor = session.principal === "anonymous" && !session.may_administer;
   const step = one.ended_at
     ? action("Replay", `Run ${one.id} again?`, () => post(`artifacts/jobs/${name}/replay`, { name: one.id }))
     : action("Cancel", `End ${one.id}?`, () => post(`${path}/cancel`));
   return [
-    h("p", {}, badge(one.state), " in ", link(`jobs/${name}`, name), one.reason && `: ${one.reason}`, " ", step),
-    output.length > SHOWN_MAX && h("p", { class: "faint" }, "This is the end. ", code(`gossamer job logs ${one.id}`), " prints all."),
-    output ? card("", h("pre", {}, output.slice(-SHOWN_MAX))) : empty("It has printed nothing."),
+    h("p", {}, badge(one.state), " in ", link(`jobs/${name}`, name), one.reason && `: ${one.reason}`, " ", !isVisitor && step),
+    one.push && h("p", { class: "faint" }, code(pushed(one))),
+    table(["Step", "Outcome", "Tries", "End"], (one.steps ?? []).map(finished)),
+    output.show(`gossamer job logs ${one.id} --project ${name}`),
   ];
 }

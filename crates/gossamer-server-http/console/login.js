@@ -5,15 +5,23 @@ import { failure, field, form, h } from "./dom.js";
 
 /** @import { View } from "./dom.js" */
 
+/** The page that the user wanted. */
+function destination() {
+  const [page, query] = location.hash.split("?");
+  return page === "#/login" ? `#/${new URLSearchParams(query).get("then") ?? ""}` : location.hash;
+}
+
+/** Shows that page for whoever is logged in now. */
+export const proceed = () => (destination() === location.hash ? dispatchEvent(new Event("hashchange")) : location.replace(destination()));
+
 /** @param {string[]} issuers @param {unknown} [earlier] Why the last attempt has failed. */
 export function login(issuers, earlier) {
   const said = h("div", {}, earlier ? failure(earlier) : null);
   const say = (/** @type {unknown} */ error) => said.replaceChildren(failure(error));
-  const go = () => (location.hash === "#/login" ? location.replace("#/") : dispatchEvent(new Event("hashchange")));
   /** @param {URLSearchParams} values */
-  const send = (values) => logIn(values.get("user") ?? "", values.get("password") ?? "").then(go, say);
+  const send = (values) => logIn(values.get("user") ?? "", values.get("password") ?? "").then(proceed, say);
   /** @param {string} issuer */
-  const signIn = (issuer) => h("button", { type: "button", click: () => beginSignIn(issuer).catch(say) }, `Sign in with ${issuer}`);
+  const signIn = (issuer) => h("button", { type: "button", click: () => beginSignIn(issuer, destination()).catch(say) }, `Sign in with ${issuer}`);
   return [
     h("h1", {}, "Log in"),
     form({ class: "login" }, send,

@@ -1,16 +1,17 @@
 // Shows the page that the fragment of the URL names: #/PAGE/REST?QUERY.
 
-import { Refusal, get, logOut } from "./api.js";
+import { Refusal, get, logOut, onLoginElsewhere } from "./api.js";
+import { artifact } from "./artifact.js";
 import { decisions, trial } from "./decisions.js";
-import { empty, failure, h, link, nodes } from "./dom.js";
+import { empty, failure, h, link, nodes, update } from "./dom.js";
 import { events } from "./events.js";
 import { certificates, doctor } from "./health.js";
 import { jobs } from "./jobs.js";
-import { login, signedIn } from "./login.js";
+import { login, proceed, signedIn } from "./login.js";
 import { mesh, routes } from "./mesh.js";
 import { repositories } from "./repositories.js";
 import { rollouts } from "./rollouts.js";
-import { tokens } from "./tokens.js";
+import { mayListTokens, tokens } from "./tokens.js";
 
 /** @import { Content, Json, View } from "./dom.js" */
 
@@ -32,20 +33,25 @@ const PAGES = [
 const [header, main] = /** @type {HTMLElement[]} */ (["header", "main"].map((tag) => document.querySelector(tag)));
 let shown = new AbortController();
 
+/** Whether a page that is not only for operators can show this user anything. @param {Json} session @param {string} name */
+const isUsable = (session, name) => ({ repositories: session.may_browse, jobs: session.may_list, tokens: mayListTokens(session) })[name] ?? true;
+
 /** @param {Json} session @param {string} current */
 function navigation(session, current) {
   const pages = PAGES.filter(([, , , isForOperators]) => session.may_administer || session.may_observe || !isForOperators);
+  const usable = pages.filter(([name]) => isUsable(session, name));
+  const entrance = current ? `login?${new URLSearchParams({ then: location.hash.slice(2) })}` : "login";
   const leave = () => logOut().then(show, async (error) => {
     await show();
-    main.prepend(failure(`This tab has forgotten the session, but the core has not ended it: ${error.message}`));
+    main.prepend(failure(`This browser has forgotten the session, but the core has not ended it: ${error.message}`));
   });
   const isOpen = session.principal === "anonymous" && session.may_administer;
   const user = session.principal === "anonymous"
-    ? h("p", { class: "faint" }, isOpen ? "Open to all on this machine" : link("login", "Log in"))
+    ? h("p", { class: "faint" }, isOpen ? "Open to all on this machine" : link(entrance, "Log in"))
     : h("p", { class: "faint" }, session.principal, " ", h("button", { type: "button", click: leave }, "Log out"));
   return [
     h("strong", {}, h("img", { src: "icon.svg", alt: "", width: 26, height: 26 }), "Gossamer"),
-    h("nav", { "aria-label": "Pages" }, pages.map(([name, title]) => h("a", { href: `#/${name}`, "aria-current": name === current && "page" }, title))),
+    h("nav", { "aria-label": "Pages" }, usable.map(([name, title]) => h("a", { href: `#/${name}`, "aria-current": name === current && "page" }, title))),
     user,
   ];
 }
@@ -54,7 +60,7 @@ async function show() {
   shown.abort();
   const { signal } = (shown = new AbortController());
   const [, name, rest, query] = location.hash.match(/^#?\/?([^/?]*)\/?([^?]*)\??(.*)$/) ?? [];
-  const [current, title, render, isForOperators] = PAGES.find(([known]) => known === (name || "repositories")) ?? [];
+  const [current, title, render, isForOperators] = PAGES.find(([known]) => known === (["", "artifact"].includes(name) ? "repositories" : name)) ?? [];
   main.setAttribute("aria-busy", "true");
   /** @type {Content} */
   let content;
@@ -65,9 +71,10 @@ async function show() {
     issuers = session.sso ?? [];
     // Those who only observe are offered no change that would be refused.
     main.classList.toggle("observed", Boolean(isForOperators) && !session.may_administer);
-    header.replaceChildren(...navigation(session, current ?? ""));
+    update(header, navigation(session, current ?? ""));
     const view = { rest: decodeURIComponent(rest), query: new URLSearchParams(query), signal, session };
     if (name === "login") content = login(issuers);
+    else if (name === "artifact") content = await artifact(view);
     else if (name === "sso") content = await signedIn(view);
     else content = await (render?.(view) ?? [h("h1", {}, "Not found"), empty("The console has no such page.")]);
   } catch (error) {
@@ -82,4 +89,7 @@ async function show() {
 }
 
 addEventListener("hashchange", show);
+onLoginElsewhere(proceed);
+// A page that the browser has kept for its back button has missed any logout.
+addEventListener("pageshow", ({ persisted }) => persisted && show());
 show();

@@ -1,7 +1,7 @@
 // The versions of each plugin, and the way from one to the next.
 
 import { get, post } from "./api.js";
-import { action, badge, card, code, empty, h, link, live, short, table } from "./dom.js";
+import { action, badge, card, code, empty, h, link, live, omitted, short, table } from "./dom.js";
 import { routeTable } from "./routes.js";
 
 /** @import { Json, View } from "./dom.js" */
@@ -50,9 +50,10 @@ async function rollout(plugin) {
         ],
   ];
   /** @param {Json} shadow */
-  const shadow = ({ shadow, different, requests, differences }) => [
+  const shadow = ({ shadow, different, requests, differences, others }) => [
     h("h2", {}, `Shadow ${shadow}: ${different} of ${requests} requests differ`),
     table(["Times", "Now", "Shadow", "For example"], differences.map((/** @type {Json} */ one) => [one.count, one.from, one.to, code(`${one.witness.method} ${one.witness.path}`)])),
+    others > 0 && omitted(`${others} more differ in other ways, of which the core keeps no example.`),
   ];
   return [
     Object.keys(plan).length > 0 && card("", planned(plan), h("div", { class: "row" }, steps(policy))),

@@ -13,11 +13,14 @@ async function all(query) {
   return next ? [...tokens, ...(await all({ ...query, after: next }))] : tokens;
 }
 
+/** An access token can neither list its owner's others nor create one. @param {Json} session */
+export const mayListTokens = (session) => session.may_observe || (session.principal !== "anonymous" && !session.access_token);
+
 /** @param {Json} session */
 async function list(session) {
   /** @param {Json} token */
   const row = ({ id, name, owner, rights, repositories, expires, last_used, ended }) => [
-    name, path(owner), rights.join(", "), path(repositories.join(", ")),
+    h("span", { class: "name" }, name), path(owner), rights.join(", "), path(repositories.join(", ")),
     ended ? [badge("ended"), ` ${ended}`] : when(expires), when(last_used) ?? "never",
     (session.may_administer || owner === session.principal) &&
       action("Revoke", `Revoke the token ${name} of ${owner}?`, () => send(`api/v1/access-tokens/${id}`, { method: "DELETE" })),
@@ -28,6 +31,8 @@ async function list(session) {
 
 /** @param {View} view */
 export async function tokens({ session }) {
+  const isVisitor = session.principal === "anonymous";
+  const mayCreate = !session.access_token && (!isVisitor || session.may_administer);
   const said = h("div", { "aria-live": "polite" });
   const listed = h("div", {}, await list(session));
   /** @param {URLSearchParams} values */
@@ -37,18 +42,18 @@ export async function tokens({ session }) {
       name: values.get("name"), robot: values.get("robot"), repositories: words("repositories"), rights: words("rights"),
       ttl_seconds: values.has("days") ? Number(values.get("days")) * DAY_SECONDS : null,
     });
-    said.replaceChildren(card("good", "Copy the token now: it cannot be shown again."), command(token));
+    said.replaceChildren(card("good", `Copy the token ${values.get("name")} now: it cannot be shown again.`), command(token));
     listed.replaceChildren(...nodes(await list(session).catch(failure)));
   };
   return [
     h("h1", {}, "Access tokens"),
     h("p", { class: "faint" }, "A token works as the password of any user name, and allows no more than its owner may do."),
-    form({}, (values) => create(values).catch((error) => said.replaceChildren(failure(error))),
+    mayCreate && form({}, (values) => create(values).catch((error) => said.replaceChildren(failure(error))),
       field("Name", { name: "name", required: "", autofocus: "" }),
       field("Repositories", { name: "repositories", placeholder: "team/**, artifacts/yum/el9/**" }, true),
       field("Rights", { name: "rights", required: "", placeholder: "pull, push, delete" }),
       field("Days", { name: "days", type: "number", min: 1, placeholder: 90 }),
-      session.may_administer && field("Robot (empty for yourself)", { name: "robot" }),
+      session.may_administer && field(isVisitor ? "Robot" : "Robot (empty for yourself)", { name: "robot", required: isVisitor }),
       h("button", { type: "submit" }, "Create")),
     said, listed,
   ];

@@ -16,6 +16,7 @@ pub mod health;
 mod logs;
 pub mod metrics;
 mod package_login;
+mod revalidate;
 mod seen;
 pub mod token;
 mod unhandled;

@@ -132,7 +132,7 @@ fn the_console_signs_in_as_a_public_client_and_manages_tokens() {
     site.fails(HOST, &push("team/app"));
     browser.click("a", "Mesh");
     browser.find("td", "core");
-    site.write("session", browser.script("return sessionStorage['gossamer-token']").as_str().unwrap());
+    site.write("session", browser.script("return localStorage['gossamer-token:/']").as_str().unwrap());
     browser.click("button", "Log out");
     browser.shows("sso", "h1", "Log in");
     assert!(site.fails(HOST, "GOSSAMER_TOKEN_FILE=session gossamer whoami").contains("logout"));

@@ -10,6 +10,8 @@ answers! {
         may_administer: bool,
         may_observe: bool,
         may_list: bool,
+        /// Whether the lists of repositories are open to it: with `list`, and to visitors if anything is public.
+        may_browse: bool,
         /// When the credential of the request expires.
         expires: Option<u64>,
         /// The one with which the request came.

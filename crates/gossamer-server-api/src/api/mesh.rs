@@ -41,6 +41,27 @@ answers! {
         outcome: String,
     }
 
+    /// The requests that each core has answered since it started. Two answers give a rate.
+    struct Traffic {
+        cores: Vec<CoreTraffic>,
+        /// The cores whose requests are missing.
+        unheard: Vec<String>,
+    }
+
+    struct CoreTraffic {
+        node: String,
+        /// Below `/v2`.
+        registry: RequestCount,
+        /// What was routed by each plugin's policy, also if the core served the file itself.
+        plugins: BTreeMap<String, RequestCount>,
+    }
+
+    struct RequestCount {
+        requests: u64,
+        /// Those that the registry answered with 5xx, or for which a policy failed or no instance answered.
+        failures: u64,
+    }
+
     struct Plugins {
         plugins: Vec<Plugin>,
         conflicts: Vec<Conflict>,

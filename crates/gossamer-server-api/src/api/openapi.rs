@@ -1,6 +1,7 @@
 //! The admin API in OpenAPI 3.1, generated from its types.
 
 use schemars::generate::{SchemaGenerator, SchemaSettings};
+use schemars::transform::{ReplaceBoolSchemas, Transform as _};
 use schemars::{JsonSchema, Schema};
 use serde_json::{Map, Value, json};
 
@@ -36,8 +37,25 @@ const OPERATIONS: &[Operation] = &[
     plain::<AccessToken>("delete access-tokens/{id} 200", "Revokes an access token. Open to its owner"),
     with::<RepositoriesQuery, Repositories>("get browse 200", "Searches repositories. Needs `list`"),
     with::<ArtifactsQuery, Artifacts>("get browse/{name} 200", "The tags of a repository. Needs `pull`"),
+    with::<ContentRepositoriesQuery, ContentRepositories>(
+        "get content/repositories 200",
+        "Repositories as their users name them. Open to all who may pull",
+    ),
+    with::<ContentRepositoryQuery, ContentRepository>(
+        "get content/repository 200",
+        "A repository's format, and the caller's rights. Needs `pull`",
+    ),
+    with::<ContentEntriesQuery, ContentEntries>(
+        "get content/entries 200",
+        "The tags, packages, versions or files of a repository. Needs `pull`",
+    ),
+    with::<LastSyncQuery, LastSync>("get last-sync 200", "How a cache's upstream has answered. Needs `pull`"),
+    with::<ArtifactQuery, ArtifactDetails>("get content/artifact 200", "One artifact. Needs `pull`"),
+    with::<ArtifactBlobQuery, Value>("get content/blob 200", "A layer, such as an SBOM. Needs `pull`"),
+    with::<SearchQuery, SearchResults>("get search 200", "Finds names and digests that the caller may pull"),
     plain::<DeletedRepository>("delete repositories/{name} 202", "Deletes a repository with all that it has"),
     plain::<Members>("get members 200", "The members of the cluster"),
+    plain::<Traffic>("get traffic 200", "How many requests each core has answered, by plugin"),
     plain::<Evicted>("post members/{node}/evict 200", "Removes a node from the mesh"),
     plain::<Plugins>("get plugins 200", "What plugins have announced, and what became of it"),
     plain::<RemovedPlugin>(
@@ -87,7 +105,8 @@ const OPERATIONS: &[Operation] = &[
 /// The document that cores serve at `/api/v1/openapi.json`.
 pub fn openapi() -> Value {
     let settings = SchemaSettings::draft2020_12()
-        .with(|settings| settings.definitions_path = "/components/schemas".into());
+        .with(|settings| settings.definitions_path = "/components/schemas".into())
+        .with_transform(without_booleans);
     let mut answers = settings.clone().for_serialize().into_generator();
     let mut requests = settings.with(|settings| settings.inline_subschemas = true).into_generator();
     let mut paths = Map::new();
@@ -116,6 +135,34 @@ pub fn openapi() -> Value {
     })
 }
 
+/// Writes the schema `true` as `{}`, which means the same and which generators of clients can read.
+fn without_booleans(schema: &mut Schema) {
+    let mut replace = ReplaceBoolSchemas::default();
+    replace.skip_additional_properties = true;
+    replace.transform(schema);
+}
+
+fn schema_of(describe: Describe, generator: &mut SchemaGenerator) -> Schema {
+    let mut schema = describe(generator);
+    without_booleans(&mut schema);
+    schema
+}
+
+fn success(path: &str, status: &str, schema: &Schema) -> Value {
+    if status == "303" {
+        return json!({ "description": "A redirect", "headers": { "Location": { "schema": { "type": "string" } } } });
+    }
+    let content = if path == "events/tail" {
+        // The same lines as text, for clients that know no NDJSON.
+        json!({ "application/x-ndjson": { "schema": schema }, "text/plain": { "schema": { "type": "string" } } })
+    } else if path == "content/blob" {
+        json!({ "application/octet-stream": { "schema": { "type": "string", "format": "binary" } } })
+    } else {
+        json!({ "application/json": { "schema": schema } })
+    };
+    json!({ "description": "Success", "content": content })
+}
+
 impl Operation {
     fn describe(
         &self,
@@ -124,7 +171,7 @@ impl Operation {
         answers: &mut SchemaGenerator,
     ) -> Value {
         let Self(_, summary, input, output) = self;
-        let (query, body) = input.map(|input| input(requests)).map_or((None, None), |input| {
+        let (query, body) = input.map(|input| schema_of(input, requests)).map_or((None, None), |input| {
             if method == "get" { (Some(input), None) } else { (None, Some(input)) }
         });
         let names = path.split('/').filter_map(|part| part.strip_prefix('{')?.strip_suffix('}'));
@@ -137,13 +184,12 @@ impl Operation {
             parameters
                 .push(json!({ "name": name, "in": "query", "required": is_required, "schema": schema }));
         }
-        let media_type = if path.ends_with("tail") { "application/x-ndjson" } else { "application/json" };
         let words =
             [method].into_iter().chain(path.split(['/', '-', '.', '{', '}'])).filter(|word| !word.is_empty());
         let mut described = json!({
             "operationId": words.collect::<Vec<_>>().join("_"), "summary": summary, "parameters": parameters,
             "responses": {
-                status: { "description": "Success", "content": { media_type: { "schema": output(answers) } } },
+                status: success(path, status, &schema_of(*output, answers)),
                 "default": { "description": "Failure", "content": { "application/problem+json": { "schema": answers.subschema_for::<Problem>() } } },
             },
         });

@@ -60,6 +60,8 @@ pub(super) async fn authenticated<F: Future<Output = Response>>(
 ) -> Response {
     let mut entry = Entry::begin(&request);
     let is_console = request.headers().contains_key(CONSOLE);
+    let revalidation = (is_console && request.method() == Method::GET)
+        .then(|| request.headers().get(header::IF_NONE_MATCH).cloned());
     let mut forged = None;
     if forgery::is_from_browser(request.headers()) {
         let is_open = gateway.access.may_everywhere(&Principal::Anonymous, Action::Administer).await;
@@ -77,6 +79,9 @@ pub(super) async fn authenticated<F: Future<Output = Response>>(
             identified(gateway, request, noting).await
         }
     };
+    if let Some(if_none_match) = revalidation {
+        response = Box::pin(super::revalidate::json(response, if_none_match)).await;
+    }
     // The console has a form for logging in, and a challenge would make the browser show its own.
     if is_console {
         response.headers_mut().remove(header::WWW_AUTHENTICATE);

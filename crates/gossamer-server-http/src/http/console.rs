@@ -1,9 +1,10 @@
 //! `/console/`: the files of the web console, which are part of the program. It gets all data from the API.
 
 use axum::response::{IntoResponse, Response};
+use gossamer_oci::Digest;
 use http::header::{
-    ACCEPT, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, LOCATION, REFERRER_POLICY, VARY,
-    X_CONTENT_TYPE_OPTIONS,
+    ACCEPT, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, IF_NONE_MATCH, LOCATION, REFERRER_POLICY,
+    VARY, X_CONTENT_TYPE_OPTIONS,
 };
 use http::{HeaderMap, StatusCode};
 
@@ -21,8 +22,24 @@ const FILES: &[(&str, &str)] = &files![
     "main.js",
     "dom.js",
     "api.js",
+    "facts.js",
+    "artifact.js",
     "repositories.js",
+    "search.js",
+    "repository.js",
+    "entries.js",
+    "listing.js",
+    "actions.js",
+    "sync.js",
+    "calls.js",
+    "copying.js",
+    "deleting.js",
+    "dialog.js",
+    "commands.js",
+    "templates.js",
     "mesh.js",
+    "picture.js",
+    "output.js",
     "decisions.js",
     "rollouts.js",
     "routes.js",
@@ -54,12 +71,13 @@ pub(super) fn answer(path: &str, headers: &HeaderMap) -> Option<Response> {
         Some("svg") => "image/svg+xml",
         _ => "text/html; charset=utf-8",
     };
-    let headers = [
+    let head = [
         (CONTENT_TYPE, media_type),
         (CONTENT_SECURITY_POLICY, POLICY),
         (X_CONTENT_TYPE_OPTIONS, "nosniff"),
         (REFERRER_POLICY, "same-origin"),
         (CACHE_CONTROL, "no-cache"),
     ];
-    Some((headers, *content).into_response())
+    let digest = Digest::sha256(content.as_bytes());
+    Some(super::revalidate::tagged((head, *content).into_response(), digest, headers.get(IF_NONE_MATCH)))
 }

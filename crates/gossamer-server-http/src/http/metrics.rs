@@ -47,6 +47,11 @@ pub async fn count(closing: CancellationToken) {
     }
 }
 
+/// The metrics of this process alone, if it records them.
+pub(super) fn rendered() -> Option<String> {
+    Some(RECORDER.get()?.as_ref()?.render())
+}
+
 /// Renders the metrics recorded so far, and the agents' reports on their drivers.
 pub async fn show(State(agents): State<Agents>) -> Response {
     match RECORDER.get().and_then(Option::as_ref) {

@@ -3,14 +3,16 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use axum::Json;
 use axum::extract::State;
+use axum::{Extension, Json};
 use gossamer_cluster::{Member, View};
+use gossamer_oci::Digest;
 use gossamer_server_api::{Fields, api, text};
 
 use super::Admin;
+use crate::http::revalidate::Validator;
 
-pub(super) async fn list(State(admin): State<Arc<Admin>>) -> Json<api::Members> {
+pub(super) async fn list(State(admin): State<Arc<Admin>>) -> (Extension<Validator>, Json<api::Members>) {
     let view = admin.cluster.view();
     let now = tokio::time::Instant::now().into_std();
     let suspicions = view.suspicions().map(|suspicion| {
@@ -22,13 +24,19 @@ pub(super) async fn list(State(admin): State<Arc<Admin>>) -> Json<api::Members> 
         }
         .build()
     });
-    Json(
-        Fields::<api::Members> {
-            members: view.members().map(|member| show(&view, member, now)).collect(),
-            suspicions: suspicions.collect(),
-        }
-        .build(),
-    )
+    let members = Fields::<api::Members> {
+        members: view.members().map(|member| show(&view, member, now)).collect(),
+        suspicions: suspicions.collect(),
+    }
+    .build();
+    (Extension(validator(members.clone())), Json(members))
+}
+
+/// The console shows no age of a member, and that of a suspicion in minutes.
+fn validator(mut all: api::Members) -> Validator {
+    all.members.iter_mut().for_each(|member| member.seen_seconds = 0);
+    all.suspicions.iter_mut().for_each(|suspicion| suspicion.seconds_ago /= 60);
+    Validator(Digest::sha256(format!("{all:?}").as_bytes()))
 }
 
 fn show(view: &View, member: &Member, now: Instant) -> api::Member {

@@ -95,6 +95,8 @@ pub(super) async fn tail(
         repository.narrow(&mut filter);
     }
     let leaving = Arc::clone(&admin.events.leaving);
+    let wants_text = request.headers.get(header::ACCEPT).is_some_and(|accept| accept == "text/plain");
+    let media_type = if wants_text { "text/plain; charset=utf-8" } else { "application/x-ndjson" };
     let tail = Tail {
         admin,
         filter,
@@ -112,7 +114,7 @@ pub(super) async fn tail(
         Some((Ok::<_, Infallible>(lines), tail))
     });
     let headers = [
-        (header::CONTENT_TYPE.as_str(), "application/x-ndjson".to_owned()),
+        (header::CONTENT_TYPE.as_str(), media_type.to_owned()),
         (header::CACHE_CONTROL.as_str(), "no-store".to_owned()),
         (X_ACCEL_BUFFERING, "no".to_owned()),
         (BEGINS, after.get().to_string()),
