@@ -19,7 +19,7 @@ gossamer_presentation := {
 		"delete_repository": concat("", ["/api/v1/repository?repository=artifacts/", data.name, "/{repository}"]),
 		"delete_version": concat("", [
 			"/api/v1/repository/packages?repository=artifacts/", data.name,
-			"/{repository}&package={package}&version={version}",
+			"/{repository}&package={package}&version={version}&exact=true",
 		]),
 		"fetched": "/upstream",
 		"promote": "version",

@@ -49,7 +49,6 @@ gossamer_presentation := {
 	"packages": `(?P<package>[^./]+)(?:\.upstream)?/.+?-(?P<version>v?[0-9][^-]*?)(?:(?:-[^-]+){3,4}\.whl|\.tar\.[a-z0-9]+|\.zip)`,
 	"actions": {
 		"delete_repository": "/api/v1/repository?repository=artifacts/pypi/{repository}",
-		"delete_version": "/api/v1/repository/packages?repository=artifacts/pypi/{repository}&package={package}&version={version}",
 		"delete_file": "/{repository}/simple/{part}/{name}",
 		"fetched": ".upstream",
 		"promote": "file",

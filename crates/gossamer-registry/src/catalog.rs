@@ -53,7 +53,9 @@ pub(crate) use sql_catalog::open_to_move;
 ///
 /// All writes are [`Change`]s: each is atomic, and durable once it is answered. Reads see only committed data, and
 /// block the thread for as long as the database takes.
-pub(crate) trait Catalog: EventCatalog + CollectionCatalog + FileCatalog + browse::BrowseCatalog + search::SearchCatalog {
+pub(crate) trait Catalog:
+    EventCatalog + CollectionCatalog + FileCatalog + browse::BrowseCatalog + search::SearchCatalog
+{
     /// Makes the change. Dropping the future does not undo it.
     fn apply(&self, change: Change) -> BoxFuture<'static, Result<Applied, Error>>;
 

@@ -15,7 +15,7 @@ pub use crate::model::{FileError, Move, Precondition, Put, Transaction, Write, W
 use crate::{Error, Registry, StoredManifest};
 
 /// How long a call itself fills an incomplete list before it gives up.
-const CATCH_UP_MAX: Duration = Duration::from_secs(2);
+pub(crate) const CATCH_UP_MAX: Duration = Duration::from_secs(2);
 
 // === impl Registry ===
 
@@ -128,7 +128,11 @@ impl Registry {
 
 impl Registry {
     /// Writes missing rows until there are none. At the deadline, leaves them to [`Registry::finish_deferred`].
-    async fn catch_up_until(&self, repository: &RepositoryName, deadline: Instant) -> Result<(), FileError> {
+    pub(crate) async fn catch_up_until(
+        &self,
+        repository: &RepositoryName,
+        deadline: Instant,
+    ) -> Result<(), FileError> {
         while Instant::now() < deadline {
             if self.list_slice(repository).await? == 0 {
                 return Ok(());

@@ -1,8 +1,10 @@
 //! The values that the registry's calls, its catalog and its stores share.
 
 mod blob;
+pub(crate) mod browse;
 mod commit;
 mod manifest;
+pub(crate) mod search;
 
 pub(crate) use blob::StoredBlob;
 pub use blob::{Upload, UploadId};

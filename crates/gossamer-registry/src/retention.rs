@@ -6,5 +6,6 @@ mod pattern;
 mod plan;
 pub(crate) mod slices;
 
+pub(crate) use attachments::named_after;
 pub(crate) use inventory::Inventory;
 pub use plan::{CollectionPolicy, Item, Removal, Rule};

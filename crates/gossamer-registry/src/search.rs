@@ -5,7 +5,6 @@ use std::ops::Range;
 use gossamer_oci::RepositoryName;
 use tokio::sync::Mutex;
 
-use crate::catalog::Catalog;
 pub use crate::model::search::{Changes, Entry, FileEntry, Position, SLICE_TAGS, Scope, Summary, USES_MAX};
 use crate::{Error, Registry};
 
@@ -19,7 +18,7 @@ impl Registry {
         if wants_all {
             self.inner.deferred.notify_one();
         }
-        self.search(move |catalog| catalog.changes(since.as_ref(), wants_all)).await
+        self.in_turn(&TURN, move |catalog| catalog.changes(since.as_ref(), wants_all)).await
     }
 
     /// The first [`SLICE_TAGS`] tags with a sequence in the range, oldest first.
@@ -29,12 +28,12 @@ impl Registry {
         range: Range<u64>,
     ) -> Result<Vec<Entry>, Error> {
         let repository = repository.clone();
-        self.search(move |catalog| catalog.entries_by_sequence(&repository, range)).await
+        self.in_turn(&TURN, move |catalog| catalog.entries_by_sequence(&repository, range)).await
     }
 
     /// The manifests and blobs whose digests begin so, with their repositories. The prefix has to be long enough to be rare.
     pub async fn digests_by_prefix(&self, prefix: String) -> Result<Vec<(RepositoryName, String)>, Error> {
-        self.search(move |catalog| catalog.digests_by_prefix(&prefix)).await
+        self.in_turn(&TURN, move |catalog| catalog.digests_by_prefix(&prefix)).await
     }
 
     /// At most [`USES_MAX`] entries of the manifests that have this digest or name it.
@@ -43,20 +42,7 @@ impl Registry {
         repository: RepositoryName,
         digest: String,
     ) -> Result<Vec<Entry>, Error> {
-        self.search(move |catalog| catalog.entries_by_digest(&repository, &digest)).await
-    }
-
-    async fn search<T: Send + 'static>(
-        &self,
-        read: impl FnOnce(&dyn Catalog) -> Result<T, Error> + Send + 'static,
-    ) -> Result<T, Error> {
-        let turn = TURN.lock().await;
-        // The read goes on when its client has gone, so it keeps the turn itself.
-        self.query(move |catalog| {
-            let _turn = turn;
-            read(catalog)
-        })
-        .await
+        self.in_turn(&TURN, move |catalog| catalog.entries_by_digest(&repository, &digest)).await
     }
 }
 

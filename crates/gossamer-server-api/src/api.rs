@@ -29,19 +29,27 @@ macro_rules! requests {
 }
 
 mod access;
+mod artifact;
 mod authority;
+mod content;
 mod decisions;
 mod events;
+mod last_sync;
 mod mesh;
 mod openapi;
 mod policies;
 mod registry;
+mod search;
 
 pub use access::*;
+pub use artifact::*;
 pub use authority::*;
+pub use content::*;
 pub use decisions::*;
 pub use events::*;
+pub use last_sync::*;
 pub use mesh::*;
 pub use openapi::openapi;
 pub use policies::*;
 pub use registry::*;
+pub use search::*;

@@ -32,13 +32,15 @@ function forget(token) {
 }
 
 /** With `etag`, the answer may be 304.
- * @param {string} path @param {{ method?: string, body?: Json, authorization?: string, redirect?: RequestRedirect, etag?: string }} [options] */
-export async function send(path, { method = "GET", body, authorization, redirect, etag } = {}) {
+ * @param {string} path @param {{ method?: string, body?: Json, authorization?: string, etag?: string }} [options] */
+export async function send(path, { method = "GET", body, authorization, etag } = {}) {
   const token = localStorage.getItem(TOKEN);
   const headers = new Headers({ "gossamer-console": "1" });
   if (authorization ?? token) headers.set("authorization", authorization ?? `Bearer ${token}`);
   if (body) headers.set("content-type", "application/json");
   if (etag) headers.set("if-none-match", etag);
+  // A browser would repeat the method and the session at any path of the core to which a plugin redirects it.
+  const redirect = path.startsWith("api/") ? "follow" : "manual";
   // What a user has read must not stay on the browser's disk.
   const answer = await fetch(new URL(path, core), { method, headers, redirect, cache: "no-store", body: body && JSON.stringify(body) }).catch(() => {
     throw new Refusal(0, "The core cannot be reached.");

@@ -196,16 +196,18 @@ export async function artifact({ query, session }) {
   const name = shownName(found.repository);
   const tag = query.get("tag");
   const release = file?.package && { package: file.package, ...(file.version && { version: file.version }) };
-  const subject = file && repository.plugin ? { name: file.name, stored, ...release } : { ...(tag && { tag }), digest, artifact_type: found.artifact_type };
+  // The plugin would take the name of any other for another file, so the registry's own client gets that one.
+  const isNamed = file?.is_named && repository.presentation;
+  const subject = isNamed ? { name: file.name, stored, ...release } : { ...(tag && { tag }), stored, digest, artifact_type: found.artifact_type };
   const home = `repositories/${found.repository}`;
   // A plugin has commands for its files, and none for what is attached to them.
-  const isUsable = Boolean(file || !repository.plugin);
+  const isUsable = Boolean(file || !repository.presentation);
   // Deleting a platform would break its index.
   const isPlatform = !tag && found.indexes.length > 0;
   return [
     h("h1", {}, path(file?.name ?? (tag ? `${name}:${tag}` : `${name}@${digest.slice(0, 19)}…`))),
     h("p", { class: "lines" }, mark("", repository.label), " in ", link(home, path(name)), release && [" · ", link(`${home}?${new URLSearchParams(release)}`, Object.values(release).join(" "))]),
     isUsable && !isPlatform && actions(repository, subject),
-    describe(found, query, isUsable && (found.content || found.is_cached) && commands(session, repository, subject)),
+    describe(found, query, isUsable && (found.content || found.is_cached) && commands(session, isNamed ? repository : { ...repository, presentation: null }, subject)),
   ];
 }

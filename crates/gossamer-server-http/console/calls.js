@@ -26,8 +26,7 @@ function staysBelow(path) {
 /** @param {Json} repository @param {string} method @param {string} path Below /artifacts/PLUGIN. @param {Json} [body] */
 export async function callPlugin({ plugin }, method, path, body) {
   if (!staysBelow(path)) throw new Error(`The console does not send ${path}, which could lead out of /artifacts/${plugin}/.`);
-  // A browser would repeat the method and the session at any path of the core to which the plugin redirects it.
-  return send(`artifacts/${plugin}${path}`, { method, body, redirect: "manual" });
+  return send(`artifacts/${plugin}${path}`, { method, body });
 }
 
 /** One of the calls that formats have in common.

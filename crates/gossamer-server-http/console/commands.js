@@ -23,14 +23,15 @@ const folded = (title, steps) => steps.length > 0 && h("details", {}, h("summary
 export function commands(session, repository, subject) {
   const { setup, use, publish } = offered(core, session, repository, subject);
   if (use.length + publish.length === 0) return null;
-  const first = setup.some((one) => one.step === "setup") ? "Set up first" : "Log in first";
+  // Without its set-up, a client may install a public package of the same name.
+  const needsSetup = setup.some((one) => one.step === "setup");
   const publishing = folded("Publish", publish);
   if (publishing && use.length > 0) {
     // Mirrors and caches of images take no uploads. If that cannot be told, the commands stay.
     syncStatus(repository).then((status) => (repository.plugin ? isMirror(status) : status) && publishing.remove(), () => {});
   }
   const content = use.length > 0
-    ? [step(use[0]), folded(first, setup), folded("Other commands", use.slice(1)), publishing]
+    ? [needsSetup ? [folded("First set up your client, once", setup), step(use[0])] : [step(use[0]), folded("Log in first", setup)], folded("Other commands", use.slice(1)), publishing]
     : [...setup, ...publish].map(step);
   return h("section", { class: "commands", "aria-label": "Commands" }, content);
 }

@@ -54,17 +54,26 @@ function registryCommands(repository, subject) {
   ];
 }
 
-/** Replaces an earlier login, since clients differ in which of two they take. go looks for the host with its port.
+/** Replaces an earlier token, since clients differ in which of two they take. go looks for the host with its port.
  * @param {URL} core */
 function netrc({ host, hostname }) {
   const logins = [...new Set([hostname, host])].map((machine) => `machine ${machine} login token password`);
   return [
     "touch ~/.netrc && chmod 600 ~/.netrc && (",
     `  others=$(grep -avF ${logins.map((login) => `-e '${login}'`).join(" ")} ~/.netrc)`,
+    `  if tr -s ' \\t\\r\\n' ' ' <<<"$others" | grep -qF 'machine ${hostname} '; then`,
+    `    echo '~/.netrc has another login for ${hostname}, and can hold only one.' >&2; exit 1`,
+    "  fi",
     `  ours=$(printf '%s\\n' ${logins.map((login) => `"${login} ${TOKEN}"`).join(" ")}) &&`,
     `  printf '%s\\n' "$ours" "$others" >~/.netrc`,
     ")",
   ].join("\n");
+}
+
+/** Names that differ only in their separators get different ids. @param {string} name @param {URL} core */
+function idOf(name, { host }) {
+  const escaped = name.replace(/[^a-z\d-]/g, (mark) => `_${mark.charCodeAt(0).toString(16)}`).replace(/^\d/, "r_r$&");
+  return `${escaped}-${host.replace(/[^a-z\d]+/g, "-")}`;
 }
 
 /** @param {string} segment */
@@ -84,7 +93,7 @@ function valuesOf(core, session, repository, subject, login) {
     host: core.host,
     repository: name,
     namespace: [core.host, ...name.split("/").slice(0, -1)].join("/"),
-    id: `${name}-${core.host}`.replace(/[^a-z\d]+/g, "-").replace(/^\d/, "r$&"),
+    id: idOf(name, core),
     token: TOKEN,
     netrc: netrc(core),
   };

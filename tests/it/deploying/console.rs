@@ -1,5 +1,11 @@
 //! The web console in Chromium, and the API that it reads, on a private core.
 
+mod actions;
+mod artifact;
+mod lists;
+mod search;
+mod shell;
+
 use gossamer_tests::process::Process;
 use gossamer_tests::site::Site;
 use serde_json::{Value, json};
@@ -81,21 +87,21 @@ fn as_a_user(browser: &Browser<'_>) {
     browser.press("bob\ta-long-passwor\n");
     browser.find("div", "these credentials are not valid");
     browser.press("d\n");
-    let page = browser.shows("user", "a", "artifacts/static/docs/files");
+    let page = browser.shows("user", "a", "static/docs");
     assert!(!page.contains("team/app") && !page.contains("Doctor"), "{page}");
     assert_eq!(
-        browser.script("return document.cookie + JSON.stringify(sessionStorage).includes('password')"),
+        browser.script(
+            "return document.cookie + JSON.stringify([sessionStorage, localStorage]).includes('password')"
+        ),
         "false"
     );
-    browser.press("\t\n");
-    browser.shows("files", "div", HOSTILE);
-    let command = browser.script("return [...document.querySelectorAll('td button')].map(one => one.title).find(text => text.includes('hello'))");
-    assert_eq!(
-        browser
-            .site
-            .run(HOST, &format!("{} -u bob:a-long-password; cat hello.txt", command.as_str().unwrap())),
-        "hello"
-    );
+    browser.press("\t\t\n");
+    browser.shows("files", "a", HOSTILE);
+    browser.click("a", "hello.txt");
+    browser.find("dt", "Admission");
+    let command = browser.script("return document.querySelector('.command pre').innerText");
+    browser.site.write(".netrc", "machine registry.example.org login bob password a-long-password");
+    assert_eq!(browser.site.run(HOST, &format!("{}; cat hello.txt", command.as_str().unwrap())), "hello");
     browser.script("location.hash = '#/mesh'");
     browser.find("div", "user/bob lacks the right `administer`");
     browser.click("button", "Log out");
@@ -109,11 +115,11 @@ fn as_an_operator(browser: &Browser<'_>) {
     browser.click("a", "Repositories");
     browser.shows("repositories", "a", "team/app");
     browser.press("nothing such");
-    browser.shows("nothing", "p", "No repository that you may pull");
+    browser.shows("nothing", "p", "Nothing that you may pull");
     browser.script("location.hash = '#/repositories/team/app'");
     assert!(
         browser
-            .shows("referrers", "code", "application/spdx+json")
+            .shows("referrers", "span", "SBOM")
             .contains("oras pull --plain-http registry.example.org/team/app:1")
     );
     for (page, tag, text) in [
@@ -178,7 +184,9 @@ fn the_console_shows_users_their_repositories_and_lets_operators_run_the_mesh() 
     let browser = Browser::start(&site);
     as_a_user(&browser);
     as_an_operator(&browser);
+    artifact::check(&browser);
     changing_things(&browser);
+    shell::check(&browser);
     let faults = browser.post("/se/log", &json!({ "type": "browser" }));
     assert!(
         faults
@@ -225,7 +233,7 @@ fn a_page_of_another_site_changes_nothing_in_dev() {
 
 #[test]
 fn the_openapi_document_is_valid_and_the_answers_keep_to_it() {
-    let Some(site) = site(&[HOST], &["openapi-spec-validator", "python3", "oras"]) else { return };
+    let Some(site) = site(&[HOST], &["openapi-spec-validator", "python3", "oras", "script"]) else { return };
     let _mesh = populate(&site);
     site.run(
         HOST,
@@ -235,6 +243,7 @@ fn the_openapi_document_is_valid_and_the_answers_keep_to_it() {
     let decision =
         site.json(HOST, &format!("{CURL} 127.0.0.1:5000/api/v1/decisions"))["decisions"][0]["id"].clone();
     let (mut answers, mut schemas) = (Vec::new(), Vec::new());
+    let mut urls = Vec::new();
     for (path, methods) in document["paths"].as_object().unwrap() {
         let url = path
             .replace("{name}", "team/app")
@@ -242,11 +251,17 @@ fn the_openapi_document_is_valid_and_the_answers_keep_to_it() {
             .replace("{sequence}", "1")
             .replace("{id}", decision.as_str().unwrap());
         let url = url
+            .replace("content/repository", "content/repository?repository=artifacts/static/docs")
+            .replace("content/entries", "'content/entries?repository=team/app&view=tags'")
+            .replace("v1/search", "v1/search?words=hello")
+            .replace("content/artifact", "'content/artifact?stored=team/app&tag=1'")
+            .replace("last-sync", "last-sync?repository=team/app")
             .replace("diff", "diff?to=2.0.0")
             .replace("explain", "'explain?url=/artifacts/static/docs/file/x&why_not=yum'");
         if let Some(schema) = methods["get"]["responses"]["200"]["content"].get("application/json") {
             answers.push(site.json(HOST, &format!("{CURL} 127.0.0.1:5000{url}")));
             schemas.push(schema["schema"].clone());
+            urls.push(url);
         }
     }
     site.write("answers.json", json!(answers).to_string());
@@ -255,6 +270,8 @@ fn the_openapi_document_is_valid_and_the_answers_keep_to_it() {
         json!({ "prefixItems": schemas, "components": document["components"] }).to_string(),
     );
     site.run(HOST, "$(dirname $(command -v openapi-spec-validator))/jsonschema -i answers.json schema.json");
+    shell::call_with_a_generated_client(&site, &urls);
+    shell::only_a_terminal_gets_a_bar(&site);
 
     let routes = site.run(
         HOST,

@@ -58,6 +58,8 @@ struct Deletion {
     version: Option<String>,
     #[serde(default)]
     forget: bool,
+    #[serde(default)]
+    exact: bool,
 }
 
 #[derive(Deserialize)]
@@ -134,7 +136,7 @@ async fn delete_package(
 ) -> Result<Answer, Failure> {
     let (repository, package) = (host.repository(&call.repository)?, package(&host, &call.package)?);
     Ok(Answer(
-        json!({ "deleted": host.delete(&repository, &package, call.version.as_deref(), call.forget).await? }),
+        json!({ "deleted": host.delete(&repository, &package, (call.version.as_deref(), call.exact), call.forget).await? }),
     ))
 }
 

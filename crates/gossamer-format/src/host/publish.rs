@@ -94,18 +94,22 @@ impl Shared {
         Err(busy(package))
     }
 
-    /// Deletes a package or one version, and returns the number of files.
+    /// Deletes a package or one version, and returns the number of files. Unless it is exact, a version can name a group.
     pub(super) async fn delete(
         &self,
         repository: &Repository,
         package: &str,
-        version: Option<&str>,
+        (version, is_exact): (Option<&str>, bool),
         forgets: bool,
     ) -> Result<usize> {
         let _lock = self.permits.acquire(format!("package {repository} {package}"), 1).await;
         for attempt in 0..ATTEMPTS_MAX {
             let rows = self.rows(repository.content(), package, "").await?;
-            let named = rows.all.iter().filter(|row| version.is_none_or(|version| row.file.is_of(version)));
+            let named = rows.all.iter().filter(|row| {
+                version.is_none_or(|version| {
+                    row.file.is_of(version) && (!is_exact || row.file.version == version)
+                })
+            });
             let plan =
                 changes::of_deletion(named.filter(|row| forgets || !row.is_deleted).collect(), forgets)?;
             let count = plan.steps.len();

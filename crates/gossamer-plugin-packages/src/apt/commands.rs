@@ -3,10 +3,9 @@
 use gossamer_format::Command;
 
 const ADD_OWN: &str = r#"mkdir -p /etc/apt/keyrings && key=/etc/apt/keyrings/{id}.asc &&
-case $({if login}echo "Authorization: Bearer {token}" | {end}curl{if login} -H @-{end} -sS -w '%{http_code}' -o $key {url}/key.asc) in
-  200) trust=signed-by=$key ;;
-  404) trust=trusted=yes; rm $key; echo 'The repository is not signed.' ;;
-  *) cat $key; false ;;
+case $({if login}echo "Authorization: Bearer {token}" | {end}curl{if login} -H @-{end} -sS -w '%{http_code}' -o $key.new {url}/key.asc) in
+  200) trust=signed-by=$key; mv $key.new $key ;;
+  *) cat $key.new; grep -q 'repository has no key' $key.new && test ! -e $key && rm $key.new && trust=trusted=yes ;;
 esac &&
 echo "deb [$trust] {url}" {ask SUITE stable} {ask COMPONENT main} >/etc/apt/sources.list.d/{id}.list &&
 printf 'Package: *\nPin: release o=Gossamer,l={repository}\nPin-Priority: 900\n' >/etc/apt/preferences.d/{id}"#;
@@ -22,7 +21,8 @@ const UPLOAD: &str = r#"{if login}echo "Authorization: Bearer {token}" | {end}cu
 
 pub(super) fn all() -> Vec<Command> {
     vec![
-        Command::setup("Add a suite that is published here", ADD_OWN).note("As root."),
+        Command::setup("Add a suite that is published here", ADD_OWN)
+            .note("As root. If the repository has never had a key, apt trusts it without a signature."),
         Command::setup("Or a suite of the upstream", ADD_UPSTREAM).note("apt must know the upstream's key."),
         Command::setup("Log in", LOG_IN),
         Command::new("Install", INSTALL),

@@ -134,7 +134,7 @@ pub(super) fn file(row: &Row<'_>) -> sql::Result<File> {
 }
 
 /// Parses a column of UTF-8 bytes.
-fn text<T>(row: &Row<'_>, column: &str) -> sql::Result<Option<T>>
+pub(super) fn text<T>(row: &Row<'_>, column: &str) -> sql::Result<Option<T>>
 where
     T: FromStr<Err: StdError + Send + Sync + 'static>,
 {

@@ -38,7 +38,7 @@ pub(super) fn of(inventory: &Inventory) -> Attachments<'_> {
 }
 
 /// The `sha256-<hex>` of an index of referrers, or of cosign's `sha256-<hex>.sig`, which may have a prefix.
-pub(super) fn named_after(tag: &Tag) -> Option<&str> {
+pub(crate) fn named_after(tag: &Tag) -> Option<&str> {
     ["sha256-", "sha512-"].into_iter().find_map(|algorithm| {
         let (prefix, rest) = tag.as_str().split_at(tag.as_str().rfind(algorithm)?);
         let (named, suffix) = rest.split_at_checked(algorithm.len() + DIGITS)?;

@@ -45,6 +45,8 @@ answers! {
         bytes: u64,
         package: Option<String>,
         version: Option<String>,
+        /// Whether its tag follows from its name. If not, that name may lead to another file.
+        is_named: bool,
     }
 
     /// The first push to this repository. If that was not recorded, the last one.

@@ -1,8 +1,10 @@
 //! `/api/v1`: the state of this core, for operators and the command line.
 
 pub(super) mod access_tokens;
+mod artifact;
 mod browse;
 mod ca;
+mod content;
 mod doctor;
 mod dry_run;
 pub mod events;
@@ -10,6 +12,7 @@ mod explain;
 pub mod gc;
 mod inboxes;
 mod input;
+mod last_sync;
 mod members;
 pub mod other_cores;
 mod plugins;
@@ -18,9 +21,11 @@ mod processes;
 mod record;
 mod repositories;
 mod routes;
+pub mod search;
 mod session;
 mod sso;
 mod tokens;
+mod traffic;
 mod why_not;
 
 use std::sync::Arc;
@@ -53,6 +58,7 @@ pub struct Admin {
     /// What this core has observed of the other cores.
     pub examiner_slot: ExaminerSlot,
     pub events: events::Events,
+    pub search: search::Search,
     /// `registry.deletes` of the configuration.
     pub deletes: bool,
 }
@@ -61,6 +67,7 @@ pub struct Admin {
 pub fn router(admin: Arc<Admin>) -> Router {
     Router::new()
         .route("/api/v1/members", get(boxed(&admin, members::list)))
+        .route("/api/v1/traffic", get(boxed(&admin, traffic::show)))
         .route("/api/v1/plugins", get(boxed(&admin, plugins::list)))
         .route("/api/v1/processes", get(boxed(&admin, processes::list)))
         .route("/api/v1/routes", get(boxed(&admin, routes::list)))
@@ -90,6 +97,13 @@ pub fn router(admin: Arc<Admin>) -> Router {
         .route("/api/v1/access-tokens/{id}", delete(boxed(&admin, access_tokens::revoke)))
         .route("/api/v1/browse", get(boxed(&admin, browse::repositories)))
         .route("/api/v1/browse/{*name}", get(boxed(&admin, browse::artifacts)))
+        .route("/api/v1/content/repositories", get(boxed(&admin, content::repositories::list)))
+        .route("/api/v1/content/repository", get(boxed(&admin, content::repositories::show)))
+        .route("/api/v1/content/artifact", get(boxed(&admin, artifact::show)))
+        .route("/api/v1/content/blob", get(boxed(&admin, artifact::blob)))
+        .route("/api/v1/content/entries", get(boxed(&admin, content::entries::list)))
+        .route("/api/v1/last-sync", get(boxed(&admin, last_sync::show)))
+        .route("/api/v1/search", get(boxed(&admin, search::answer)))
         .route("/api/{*rest}", any(boxed(&admin, unknown)))
         .with_state(())
 }

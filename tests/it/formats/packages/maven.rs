@@ -165,6 +165,10 @@ fn files_are_checked_and_metadata_is_derived() {
     world.refuses("deploy g a 1.5", "not among the 1 highest");
     assert_eq!(listed(&world, "g/a/3-SNAPSHOT", "value"), "3-20260101.120000-1 3-20260101.120000-3");
     world.refuses("get g/a/3-SNAPSHOT/a-3-20260101.120000-2-mac.jar", "404");
+    world.refuses(
+        "get '../api/v1/repository/packages?repository=artifacts/maven/team&package=g:a&version=3-SNAPSHOT&exact=true' -X DELETE",
+        "g:a 3-SNAPSHOT does not exist",
+    );
     world.sh("gossamer package delete maven/team g:a@3-SNAPSHOT");
     assert_eq!(listed(&world, "g/a", "latest"), "3-rc1");
     world.sh("gossamer repo promote maven/team maven/live; gossamer package delete maven/live g:a@2

@@ -49,6 +49,7 @@ pub(super) async fn show(
         (Some(_), Some(_)) | (None, None) => return Err(bad("name either `tag` or `digest`")),
     };
     let reader = Reader::open(&admin, &principal, &head, field("stored", &stored)?).await?;
+    let _turn = super::content::turn(&principal).await?;
     describe(reader, reference, name.as_deref()).await.map(Json).map_err(|error| unread(&error))
 }
 
@@ -148,8 +149,9 @@ fn describe_file(place: &Place, file: &File) -> api::ArtifactFile {
         name: file.name.as_str().to_owned(),
         digest: file.digest.to_string(),
         bytes: file.size,
-        package: text(file.package.as_ref()).or(package),
-        version: text(file.version.as_ref()).or(version),
+        package: package.or_else(|| text(file.package.as_ref())),
+        version: version.or_else(|| text(file.version.as_ref())),
+        is_named: file.naming.is_some() || file.tag.as_str() == file.name.as_str(),
     }
     .build()
 }

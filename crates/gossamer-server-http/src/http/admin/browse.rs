@@ -141,7 +141,7 @@ async fn describe(
     .build())
 }
 
-fn failed(error: &Error) -> Problem {
+pub(super) fn failed(error: &Error) -> Problem {
     if matches!(error, Error::NameUnknown(_)) {
         return Problem::new(StatusCode::NOT_FOUND, "there is no such repository");
     }

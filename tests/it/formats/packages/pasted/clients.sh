@@ -145,6 +145,7 @@ with_apt() {
   open artifacts/apt/team
   paste setup {} "$secret" '' '' trixie ''
   grep "${GOSSAMER_APT_SIGNING_KEY:+signed-by}" /etc/apt/sources.list.d/*
+  if (paste setup {} expired-token '' '' trixie ''); then exit 1; fi # and the key stays
   paste publish {} "$(deb demo 1:1.0~rc1)" ''
   paste use "$(version)"
   paste use {} other

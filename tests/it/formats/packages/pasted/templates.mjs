@@ -23,6 +23,13 @@ for (const [text, name] of [["get {name}", "-x"], ["get '{name}'", "-x"], ["get 
 assert.equal(filled("get ./{file} ${url} {print}{if later} --new{end}", { name: "a/-x" }), "get ./-x ${url} {print}");
 assert.equal(bash(`${filled("echo {package}\necho {ask TAG latest}", {})}\na  b\n\n`), "Package: Tag [latest]: a  b\nlatest\n");
 
+const similar = ["el-9", "el.9", "el_9", "el/9", "el--9", "9", "r9"];
+const ids = similar.map((name) => page([{ title: "Use", step: "use", text: "{id}" }], {}, { repository: `artifacts/a/${name}` }).use[0].text);
+assert.equal(new Set(ids).size, similar.length);
+const netrc = (before) => bash(`HOME=$(mktemp -d) GOSSAMER_TOKEN=new; echo '${before}' >~/.netrc\n${filled("{netrc}", {})} 2>/dev/null\ncat ~/.netrc; rm ~/.netrc; rmdir ~`).trim();
+assert.equal(netrc("machine registry.example.org login token password old"), "machine registry.example.org login token password new");
+assert.equal(netrc("machine registry.example.org\nlogin ada"), "machine registry.example.org\nlogin ada");
+
 const steps = ["login", "setup", "use", "publish"].map((step) => ({ title: step, step, text: `${step}{if login}!{end}` }));
 const shown = (...more) => Object.values(page(steps, {}, ...more)).map((group) => group.map(({ text }) => text.replace(/.*TOKEN.*/, "token")).join(" "));
 assert.deepEqual(shown(), ["token setup! login!", "use!", "publish!"]);

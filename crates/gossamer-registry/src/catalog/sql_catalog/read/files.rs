@@ -11,10 +11,12 @@ use crate::catalog::file_rows::{self, COLUMNS};
 use crate::catalog::sql::{self, Connection, Optional, ValueRef, params};
 
 /// The sequence of the newest tag of the repository `r`, or -1.
-const NEWEST: &str = "coalesce((SELECT max(t.sequence) FROM tags t WHERE t.repository = r.id), -1)";
+pub(in crate::catalog::sql_catalog) const NEWEST: &str =
+    "coalesce((SELECT max(t.sequence) FROM tags t WHERE t.repository = r.id), -1)";
 
 /// The sequence from which the tags of the repository `r` may lack their rows.
-const UNLISTED: &str = "coalesce((SELECT l.unlisted FROM file_lists l WHERE l.repository = r.id), 0)";
+pub(in crate::catalog::sql_catalog) const UNLISTED: &str =
+    "coalesce((SELECT l.unlisted FROM file_lists l WHERE l.repository = r.id), 0)";
 
 /// What is known of a repository's list without reading it.
 pub(in crate::catalog::sql_catalog) struct Head {
@@ -162,7 +164,7 @@ pub(in crate::catalog::sql_catalog) fn unlisted(
 // === impl Head ===
 
 impl Head {
-    fn is_complete(&self) -> bool {
+    pub(in crate::catalog::sql_catalog) fn is_complete(&self) -> bool {
         !u64::try_from(self.newest).is_ok_and(|newest| newest >= self.unlisted)
     }
 }

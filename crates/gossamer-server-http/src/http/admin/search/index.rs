@@ -20,6 +20,9 @@ use crate::http::admin::Admin;
 use crate::http::admin::content::Place;
 
 const BYTES_MAX: usize = 512 << 20;
+/// Beyond this, only small parts grow, so that one repository cannot take the room of all.
+const SHARED_BYTES_MAX: usize = 448 << 20;
+const SMALL_PART_BYTES: usize = 1 << 20;
 const SMALL_BLOCK_BYTES: usize = 32 << 10;
 
 /// Short names come first, as the closer matches.
@@ -132,14 +135,15 @@ impl Index {
         stored: &RepositoryName,
     ) -> Result<bool, Error> {
         let Some(part) = self.parts.get_mut(&key(stored)) else { return Ok(false) };
-        let Some(range) = part.unread().filter(|_| self.bytes < BYTES_MAX) else { return Ok(false) };
+        let Some(range) = part.unread().filter(|_| part.has_room(self.bytes)) else { return Ok(false) };
         let entries = registry.entries_by_sequence(stored, range.clone()).await?;
         self.bytes += part.append(range, &entries);
-        if self.bytes >= BYTES_MAX {
+        if !part.has_room(self.bytes) {
             gossamer_server_base::warn!(
-                bytes = self.bytes,
-                "The search has no room for more names, so its results are incomplete"
-            );
+                           bytes = self.bytes,
+            repository = %stored,
+                           "The search has no room for more names, so its results are incomplete"
+                       );
         }
         Ok(true)
     }
@@ -163,6 +167,11 @@ impl Part {
             self.blocks.clear();
         }
         Self { summary, ..self }
+    }
+
+    fn has_room(&self, taken: usize) -> bool {
+        let is_small = || self.blocks.iter().map(Block::bytes).sum::<usize>() < SMALL_PART_BYTES;
+        taken < SHARED_BYTES_MAX || (taken < BYTES_MAX && is_small())
     }
 
     fn tags(&self) -> u64 {

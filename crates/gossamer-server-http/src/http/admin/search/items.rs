@@ -1,9 +1,10 @@
 //! What people can find in the catalog's entries.
 
+use gossamer_registry::browse::is_attachment;
 use gossamer_registry::search::{Entry, FileEntry};
 
 use super::words::line;
-use crate::http::admin::content::{Place, is_attachment};
+use crate::http::admin::content::Place;
 
 /// In the order of matches that are equally good.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,7 +35,7 @@ pub(super) fn of<'a>(place: &Place, entries: &'a [Entry]) -> Vec<Item<'a>> {
         let is_oci = place.plugin.is_none();
         match &first.tag {
             Some(_) if is_hash => {}
-            Some(tag) if is_attachment(tag) => continue,
+            Some(tag) if tag.parse().is_ok_and(|tag| is_attachment(&tag, &first.manifest)) => continue,
             Some(tag) if place.presentation.is_none() => add(Kind::Tag, tag.clone(), None, first),
             None if is_oci => add(Kind::Manifest, first.manifest.clone(), None, first),
             Some(_) | None => {}

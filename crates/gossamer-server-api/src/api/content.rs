@@ -1,0 +1,113 @@
+//! Repositories as their users name them, and what they have.
+
+use serde_json::Value;
+
+answers! {
+    struct ContentRepositories {
+        repositories: Vec<RepositorySummary>,
+        /// The `offset` of the next page.
+        next: Option<usize>,
+        /// The core has reached a limit before it had read all.
+        is_partial: bool,
+    }
+
+    struct RepositorySummary {
+        /// Such as `team/app`, or `artifacts/npm/main` for all parts of a plugin's repository.
+        repository: String,
+        plugin: Option<String>,
+        label: String,
+        bytes: u64,
+        pushed: Option<String>,
+    }
+
+    struct ContentRepository {
+        repository: String,
+        plugin: Option<String>,
+        label: String,
+        /// The rule `gossamer_presentation` of the plugin's policy.
+        presentation: Option<Value>,
+        /// Whether `anonymous` may pull all that the caller sees of it.
+        is_public: bool,
+        is_snapshot: bool,
+        /// The caller's, out of `pull`, `create`, `update`, `delete` and `administer`.
+        rights: Vec<String>,
+        /// False if the caller has `create` in no repository of this plugin, as a promotion or a snapshot needs.
+        may_copy: bool,
+    }
+
+    struct ContentEntries {
+        entries: Vec<ContentEntry>,
+        /// Those that match the filter. Pages reach the first 10 000.
+        total: usize,
+        /// The `offset` of the next page.
+        next: Option<usize>,
+        /// What only another view has: the tags of attachments, or files without a version.
+        others: usize,
+        /// The core has reached a limit before it had read all.
+        is_partial: bool,
+    }
+
+    struct ContentEntry {
+        /// `tag`, `package`, `version`, `directory` or `file`.
+        kind: String,
+        name: String,
+        /// For an index, of all that it lists.
+        bytes: u64,
+        pushed: Option<String>,
+        /// The versions of a package, or the files of a version or a directory.
+        count: Option<usize>,
+        /// Count, size and time are those of a part.
+        is_partial: bool,
+        /// Of a package, the one that was pushed last.
+        version: Option<String>,
+        /// With `tag`, where a tag or a file is in the registry.
+        stored: Option<String>,
+        tag: Option<String>,
+        /// This and the following are those of a tag.
+        digest: Option<String>,
+        artifact_type: Option<String>,
+        platforms: Vec<String>,
+        /// The artifact types of signatures, SBOMs and reports. They are not verified.
+        attachments: Vec<String>,
+    }
+}
+
+requests! {
+    struct ContentRepositoriesQuery {
+        /// Words that the name or the label contains.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        filter: Option<String>,
+        /// `newest`, the default, `oldest`, `name` or `largest`.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        sort: Option<String>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        offset: Option<usize>,
+    }
+
+    struct ContentRepositoryQuery {
+        repository: String,
+    }
+
+    struct ContentEntriesQuery {
+        repository: String,
+        /// `tags`, `attachments`, `packages` or `files`.
+        view: String,
+        /// With `packages`: lists the versions of this one.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        package: Option<String>,
+        /// With `package`: lists the files of this version.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        version: Option<String>,
+        /// With `files`.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        directory: Option<String>,
+        /// Words that the name contains.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        filter: Option<String>,
+        /// `newest`, the default, `oldest`, `name`, `version` for the highest first, or, except for tags, `largest`.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        sort: Option<String>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        offset: Option<usize>,
+    }
+}

@@ -1,0 +1,105 @@
+// A repository of any format, one of its directories, a package, or a version.
+
+import { actions } from "./actions.js";
+import { get } from "./api.js";
+import { details } from "./artifact.js";
+import { commands } from "./commands.js";
+import { empty, failure, h, link, path, shownName } from "./dom.js";
+import { artifactQuery, entries } from "./entries.js";
+import { counted, listing, pager, placeOf } from "./listing.js";
+import { syncState } from "./sync.js";
+
+/** @import { Content, Json, View } from "./dom.js" */
+
+/** @param {View} view */
+export async function repository(view) {
+  const about = await get(`content/repository?${new URLSearchParams({ repository: view.rest })}`);
+  const usual = about.plugin ? (about.presentation?.shows === "packages" ? "packages" : "files") : "tags";
+  /** @type {Record<string, string>} */
+  const query = { view: view.query.has("package") ? "packages" : usual, ...Object.fromEntries(view.query) };
+  // Links of 0.1.0 have it.
+  delete query.after;
+  /** @param {Record<string, string>} chosen */
+  const read = (chosen) => get(`content/entries?${new URLSearchParams({ ...chosen, repository: about.repository })}`);
+  /** @param {Record<string, string>} chosen @param {Json} page */
+  const shown = (chosen, page) => [
+    entries(about.repository, chosen, page.entries) ?? empty(chosen.filter ? "No name matches the filter." : "There is nothing here."),
+    pager(about.repository, chosen, page),
+    otherViews(about, chosen, page),
+  ];
+  /** @param {Record<string, string>} changed */
+  const render = async (changed) => {
+    const chosen = { view: query.view, ...changed };
+    return shown(chosen, await read(chosen));
+  };
+  const page = await read(query);
+  const isTop = !query.package && !query.directory;
+  const traits = [about.label, about.is_public ? "public" : "private", about.is_snapshot && "snapshot"];
+  const top = [
+    h("h1", {}, heading(about.repository, query)),
+    h("div", { class: "about" }, traits.map((text) => text && h("span", { class: "badge" }, text)), isTop && actions(about, {})),
+  ];
+  if (query.version) return [top, await version(view, about, page, shown(query, page))];
+  // The plugin may be slow to answer, and the list does not need it.
+  const sync = h("div");
+  if (isTop) syncState(about).then((state) => sync.append(h("div", {}, state)));
+  const isOfTags = ["tags", "attachments"].includes(query.view);
+  /** @type {("version" | "largest")[]} */
+  const further = isOfTags ? ["version"] : query.package ? ["version", "largest"] : ["largest"];
+  return [
+    top, sync,
+    !query.directory && commands(view.session, about, await newest(about, query, page, read)),
+    listing(view, { label: "Filter by name", key: "filter", orders: ["newest", "oldest", "name", ...further], first: shown(query, page) }, render),
+  ];
+}
+
+/** What the command on top is for, whichever page of the list is open.
+ * @param {Json} about @param {Record<string, string>} query @param {Json} page
+ * @param {(query: Record<string, string>) => Promise<Json>} read @returns {Promise<Json>} */
+async function newest(about, { filter, sort, offset, ...query }, page, read) {
+  if (!query.package && (about.plugin || query.view !== "tags")) return {};
+  const [first] = (filter || sort || offset ? await read(query) : page).entries;
+  if (!first) return {};
+  return query.package ? { package: query.package, version: first.name } : { tag: first.tag, digest: first.digest, artifact_type: first.artifact_type };
+}
+
+/** @param {View} view @param {Json} about @param {Json} page @param {Content} files */
+async function version(view, about, page, files) {
+  /** @type {Json[]} */
+  const all = page.entries;
+  if (all.length === 0) return files;
+  const subject = { package: view.query.get("package") ?? "", version: view.query.get("version") ?? "" };
+  const isWhole = all.length === page.total && !page.is_partial && !view.query.has("filter");
+  const largest = all.reduce((found, file) => (file.bytes > found.bytes ? file : found));
+  return [
+    commands(view.session, about, { ...subject, files: all }),
+    actions(about, isWhole ? { ...subject, files: all.map(({ name, stored }) => ({ name, stored })) } : subject),
+    files,
+    all.length > 1 && h("h2", {}, `About ${largest.name.split("/").pop()}`),
+    await details(view, artifactQuery(largest)).catch(failure),
+  ];
+}
+
+/** Each level but the last is a link. @param {string} name @param {Record<string, string>} query */
+function heading(name, query) {
+  const directories = query.directory?.split("/").filter(Boolean) ?? [];
+  /** @type {[string, Record<string, string>][]} */
+  const levels = [[shownName(name), {}]];
+  directories.forEach((one, depth) => levels.push([one, { view: "files", directory: directories.slice(0, depth + 1).join("/") }]));
+  if (query.package) levels.push([query.package, { package: query.package }]);
+  if (query.version) levels.push([query.version, {}]);
+  if (query.view === "attachments") levels.push(["attachments", {}]);
+  return levels.map(([text, place], depth) => {
+    const shown = h("bdi", {}, path(text));
+    return depth + 1 < levels.length ? [link(placeOf(name, place), shown), h("span", { class: "faint" }, " › ")] : shown;
+  });
+}
+
+/** Links to what this view leaves out. @param {Json} about @param {Record<string, string>} query @param {Json} page */
+function otherViews(about, query, { others }) {
+  const to = (/** @type {string} */ view, /** @type {string} */ text) => link(placeOf(about.repository, { view }), text);
+  const note = (/** @type {Content[]} */ ...content) => h("p", { class: "faint" }, content);
+  if (query.view === "tags" && others > 0) return note("Signatures and other attachments are shown with their image. They have ", to("attachments", counted(others, "tag")), ".");
+  if (query.view === "packages" && others > 0) return note(`Not listed: ${counted(others, "file")} without a version. `, to("files", "Show all files"));
+  return query.view === "files" && !about.presentation && note("No plugin describes this repository. Its ", to("tags", "tags"), " may have more than files.");
+}

@@ -1,0 +1,213 @@
+//! Groups files into directories, packages and versions, and cuts a page from them in bounded memory. Pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use gossamer_registry::browse::{FileRow, TagRow};
+use gossamer_server_api::{Fields, api};
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
+
+use super::order::{Filter, PAGE, Sort};
+
+/// Pages reach so many entries.
+pub(super) const REACHED_MAX: usize = 10_000;
+/// The memory for groups, and what a group or one of its versions takes besides its name.
+const GROUPED_BYTES_MAX: usize = 64 << 20;
+const GROUP_BYTES: usize = 700;
+const VERSION_BYTES: usize = 48;
+
+/// Which files a list has, and how it groups them.
+#[derive(Clone, Debug)]
+pub(super) enum Grouping {
+    /// Empty, or with a slash at its end.
+    Directory(String),
+    Packages,
+    Versions {
+        package: String,
+    },
+    Version {
+        package: String,
+        version: String,
+    },
+}
+
+#[derive(Default)]
+struct Entry {
+    shown: api::ContentEntry,
+    pushed: Option<OffsetDateTime>,
+    versions: BTreeSet<String>,
+}
+
+pub(super) struct List {
+    filter: Filter,
+    sort: Sort,
+    offset: usize,
+    /// The tags and files that can still be on the page.
+    single: Vec<Entry>,
+    single_count: usize,
+    /// Empty files that may turn out to stand for a directory, as a mirror's do. Each name begins with the one before.
+    empty: Vec<(String, FileRow)>,
+    groups: BTreeMap<String, Entry>,
+    grouped_bytes: usize,
+    pub(super) others: usize,
+    pub(super) is_partial: bool,
+}
+
+/// The directory directly below `directory` that has this file, with its whole path and a slash.
+pub(super) fn subdirectory<'a>(directory: &str, name: &'a str) -> Option<&'a str> {
+    name.get(..=directory.len() + name.strip_prefix(directory)?.find('/')?)
+}
+
+pub(super) fn written(time: Option<OffsetDateTime>) -> Option<String> {
+    time?.format(&Rfc3339).ok()
+}
+
+impl Entry {
+    fn new(kind: &str, name: &str) -> Self {
+        let mut entry = Self::default();
+        entry.shown.kind = kind.to_owned();
+        entry.shown.name = name.to_owned();
+        entry
+    }
+}
+
+impl List {
+    pub(super) fn new(filter: Filter, sort: Sort, offset: usize) -> Self {
+        Self {
+            filter,
+            sort,
+            offset,
+            single: Vec::new(),
+            single_count: 0,
+            empty: Vec::new(),
+            groups: BTreeMap::new(),
+            grouped_bytes: 0,
+            others: 0,
+            is_partial: false,
+        }
+    }
+
+    pub(super) fn add_tag(&mut self, stored: &str, row: &TagRow) {
+        if self.filter.admits(row.tag.as_str()) {
+            let mut entry = Entry { pushed: Some(row.pushed), ..Entry::new("tag", row.tag.as_str()) };
+            entry.shown.digest = Some(row.digest.to_string());
+            self.keep(entry, stored, row.tag.as_str());
+        }
+    }
+
+    /// The files of each part come in the order of their names.
+    pub(super) fn add_file(&mut self, grouping: &Grouping, stored: &str, row: &FileRow) {
+        match (grouping, row.package.as_ref().zip(row.version.as_ref())) {
+            (Grouping::Directory(directory), _) => {
+                let below = subdirectory(directory, &row.name);
+                let Some(name) = below.unwrap_or(&row.name).strip_prefix(directory) else { return };
+                self.settle_empty(&row.name);
+                match below {
+                    _ if !self.filter.admits(name) => {}
+                    Some(below) => self.group("directory", below, row, None),
+                    None if row.bytes == 0 => self.empty.push((stored.to_owned(), row.clone())),
+                    None => self.keep_file(stored, row),
+                }
+            }
+            (Grouping::Packages, None) => self.others += 1,
+            (Grouping::Packages, Some((package, version))) if self.filter.admits(package) => {
+                self.group("package", package, row, Some(version));
+            }
+            (Grouping::Versions { package }, Some((own, version)))
+                if own == package && self.filter.admits(version) =>
+            {
+                self.group("version", version, row, None);
+            }
+            (Grouping::Version { package, version }, Some(own))
+                if own == (package, version) && self.filter.admits(&row.name) =>
+            {
+                self.keep_file(stored, row);
+            }
+            (Grouping::Packages | Grouping::Versions { .. } | Grouping::Version { .. }, _) => {}
+        }
+    }
+
+    /// Not all files of this directory are added.
+    pub(super) fn mark_partial(&mut self, directory: &str) {
+        if let Some(group) = self.groups.get_mut(directory) {
+            group.shown.is_partial = true;
+        }
+    }
+
+    pub(super) fn page(mut self) -> api::ContentEntries {
+        self.settle_empty("");
+        let total = self.single_count + self.groups.len();
+        self.single.extend(std::mem::take(&mut self.groups).into_values());
+        self.prune();
+        let entries = self.single.into_iter().skip(self.offset).map(|Entry { mut shown, pushed, .. }| {
+            shown.pushed = written(pushed);
+            shown
+        });
+        Fields::<api::ContentEntries> {
+            entries: entries.collect(),
+            total,
+            next: Some(self.offset + PAGE).filter(|next| *next < total.min(REACHED_MAX)),
+            others: self.others,
+            is_partial: self.is_partial,
+        }
+        .build()
+    }
+
+    fn settle_empty(&mut self, next: &str) {
+        while let Some((stored, row)) = self.empty.pop() {
+            match next.strip_prefix(&row.name).filter(|rest| !rest.is_empty()) {
+                Some(rest) if rest.starts_with('/') => {}
+                Some(_) => return self.empty.push((stored, row)),
+                None => self.keep_file(&stored, &row),
+            }
+        }
+    }
+
+    fn keep_file(&mut self, stored: &str, row: &FileRow) {
+        let mut entry = Entry { pushed: Some(row.pushed), ..Entry::new("file", &row.name) };
+        entry.shown.bytes = row.bytes;
+        self.keep(entry, stored, &row.tag);
+    }
+
+    fn keep(&mut self, mut entry: Entry, stored: &str, tag: &str) {
+        entry.shown.stored = Some(stored.to_owned());
+        entry.shown.tag = Some(tag.to_owned());
+        self.single.push(entry);
+        self.single_count += 1;
+        if self.single.len() >= 3 * (self.offset + PAGE) {
+            self.prune();
+        }
+    }
+
+    /// With a version, the group counts versions instead of files.
+    fn group(&mut self, kind: &str, name: &str, row: &FileRow, version: Option<&String>) {
+        if self.grouped_bytes > GROUPED_BYTES_MAX {
+            self.is_partial = true;
+            return;
+        }
+        let group = self.groups.entry(name.to_owned()).or_insert_with(|| {
+            self.grouped_bytes += GROUP_BYTES + 2 * name.len();
+            Entry::new(kind, name)
+        });
+        if version.is_none_or(|version| group.versions.insert(version.clone())) {
+            self.grouped_bytes += version.map_or(0, |version| VERSION_BYTES + version.len());
+            *group.shown.count.get_or_insert(0) += 1;
+        }
+        group.shown.bytes = group.shown.bytes.saturating_add(row.bytes);
+        // A promotion brings many versions at the same time.
+        let rank = |version: &String| Sort::Version.key(version, None, 0);
+        let is_higher = || version.map(rank) < group.shown.version.as_ref().map(rank);
+        if Some(row.pushed) > group.pushed || (Some(row.pushed) == group.pushed && is_higher()) {
+            group.pushed = Some(row.pushed);
+            group.shown.version = version.cloned();
+        }
+    }
+
+    /// Sorts, with directories before files, and drops what comes after the page.
+    fn prune(&mut self) {
+        self.single.sort_by_cached_key(|Entry { shown, pushed, .. }| {
+            (shown.count.is_none(), self.sort.key(&shown.name, *pushed, shown.bytes))
+        });
+        self.single.truncate(self.offset + PAGE);
+    }
+}

@@ -1,0 +1,81 @@
+//! How lists are filtered and sorted. Pure.
+
+use std::cmp::Reverse;
+
+use serde::Deserialize;
+use time::OffsetDateTime;
+
+/// The entries of a page.
+pub(super) const PAGE: usize = 50;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Sort {
+    #[default]
+    Newest,
+    Oldest,
+    Name,
+    /// The highest first.
+    Version,
+    Largest,
+}
+
+/// Words that a name must all contain, in any case.
+pub(super) struct Filter(Vec<String>);
+
+impl Sort {
+    /// Of what was pushed at the same time, the higher number counts as newer.
+    pub(super) fn key(self, name: &str, pushed: Option<OffsetDateTime>, bytes: u64) -> impl Ord + use<> {
+        let time = pushed.map_or(0, OffsetDateTime::unix_timestamp_nanos);
+        let name = natural(name, self == Self::Version);
+        match self {
+            Self::Newest => (-time, Vec::new(), Reverse(name)),
+            Self::Version => (0, Vec::new(), Reverse(name)),
+            Self::Oldest => (time, name, Reverse(Vec::new())),
+            Self::Name => (0, name, Reverse(Vec::new())),
+            Self::Largest => (-i128::from(bytes), name, Reverse(Vec::new())),
+        }
+    }
+}
+
+impl Filter {
+    pub(super) fn new(words: Option<&str>) -> Self {
+        let mut words: Vec<_> = words.unwrap_or_default().split_whitespace().map(str::to_lowercase).collect();
+        words.sort();
+        words.dedup();
+        Self(words)
+    }
+
+    pub(super) fn admits(&self, name: &str) -> bool {
+        if self.0.is_empty() {
+            return true;
+        }
+        let name = name.to_lowercase();
+        self.0.iter().all(|word| name.contains(word))
+    }
+}
+
+/// Bytes that sort numbers by their value. In a version, `1.0-rc1`, `1.0rc1` and `1.0~1` come before `1.0`.
+fn natural(name: &str, is_version: bool) -> Vec<u8> {
+    const PRERELEASE: u8 = 0;
+    const END: u8 = 1;
+    let name = name.to_lowercase();
+    let mut key = Vec::new();
+    for run in name.as_bytes().chunk_by(|left, right| left.is_ascii_digit() == right.is_ascii_digit()) {
+        match run {
+            [b'0'..=b'9', ..] => {
+                let digits = run.iter().skip_while(|digit| **digit == b'0');
+                key.extend([b'0', u8::try_from(digits.clone().count()).unwrap_or(u8::MAX)]);
+                key.extend(digits);
+            }
+            b"v" if is_version && key.is_empty() => {}
+            [b'-', b'a'..=b'z', ..] | [b'~' | b'a'..=b'z', ..] if is_version => {
+                key.push(PRERELEASE);
+                key.extend(run);
+            }
+            _ => key.extend(run),
+        }
+    }
+    key.push(END);
+    key
+}

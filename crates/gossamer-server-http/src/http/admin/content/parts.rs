@@ -1,0 +1,120 @@
+//! Finds the parts of repositories, within the bounds of one request.
+
+use std::time::Duration;
+
+use gossamer_events::owner_key;
+use gossamer_oci::RepositoryName;
+use gossamer_registry::browse::{RepositoryRow, SLICE};
+use gossamer_server_access::access::{Action, Missing, Principal};
+use http::StatusCode;
+use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::time::{Instant, timeout};
+
+use super::place::Place;
+use crate::http::admin::Admin;
+use crate::http::admin::browse::failed;
+use crate::http::admin::input::field;
+use crate::http::problem::Problem;
+
+/// The pages that are made at once. Visitors cannot take the turns of users.
+static OF_USERS: Semaphore = Semaphore::const_new(4);
+static OF_VISITORS: Semaphore = Semaphore::const_new(2);
+
+/// For a turn, and then for reading.
+const TIME_MAX: Duration = Duration::from_secs(10);
+const NAMES_MAX: usize = 200_000;
+
+pub(super) struct Reader<'a> {
+    pub(super) admin: &'a Admin,
+    pub(super) principal: &'a Principal,
+    /// Whether a bound has ended the reading.
+    pub(super) is_partial: bool,
+    deadline: Instant,
+    _turn: SemaphorePermit<'static>,
+}
+
+pub(crate) async fn turn(principal: &Principal) -> Result<SemaphorePermit<'static>, Problem> {
+    let turns = if principal.is_anonymous() { &OF_VISITORS } else { &OF_USERS };
+    let turn = timeout(TIME_MAX, turns.acquire()).await.ok().and_then(Result::ok);
+    turn.ok_or_else(|| {
+        Problem::new(StatusCode::SERVICE_UNAVAILABLE, "the core is busy with other pages; try again")
+    })
+}
+
+impl<'a> Reader<'a> {
+    pub(super) async fn begin(admin: &'a Admin, principal: &'a Principal) -> Result<Self, Problem> {
+        let _turn = turn(principal).await?;
+        Ok(Self { admin, principal, is_partial: false, deadline: Instant::now() + TIME_MAX, _turn })
+    }
+
+    /// To be asked only while there is more to read.
+    pub(super) fn may_go_on(&mut self) -> bool {
+        let has_time = Instant::now() < self.deadline;
+        self.is_partial |= !has_time;
+        has_time
+    }
+
+    /// The names that begin so, except those that the principal certainly may not pull.
+    pub(super) async fn candidates(&mut self, prefix: &str) -> Result<Vec<RepositoryRow>, Problem> {
+        let gateway = &self.admin.gateway;
+        let allowed = gateway.access.pull_prefixes(self.principal);
+        let mut found = Vec::new();
+        let mut after = String::new();
+        loop {
+            let rows = gateway
+                .registry
+                .repository_rows(prefix.to_owned(), after)
+                .await
+                .map_err(|error| failed(&error))?;
+            let last = rows.get(SLICE - 1).map(|row| row.name.to_string());
+            found.extend(
+                rows.into_iter()
+                    .filter(|row| allowed.iter().any(|start| row.name.as_str().starts_with(start))),
+            );
+            let Some(last) = last else { return Ok(found) };
+            if found.len() >= NAMES_MAX || !self.may_go_on() {
+                self.is_partial = true;
+                return Ok(found);
+            }
+            after = last;
+        }
+    }
+
+    /// The first of a repository's parts that the principal may pull, and all of them. The name of a part stands for its
+    /// repository.
+    pub(super) async fn parts(&mut self, name: &str) -> Result<(Place, Vec<Place>), Problem> {
+        let name: RepositoryName = field("repository", &name)?;
+        let rows = self.candidates(name.as_str()).await?;
+        let is_part = rows.iter().any(|row| row.name == name) && owner_key(&name) != name.as_str();
+        let may_pull = self.admin.gateway.access.may(self.principal, Action::Pull, &name).await;
+        let mut parts = self.visible(rows, name.as_str()).await;
+        if parts.is_empty() && is_part && may_pull {
+            let rows = self.candidates(owner_key(&name)).await?;
+            parts = self.visible(rows, owner_key(&name)).await;
+        }
+        match parts.first() {
+            Some(first) => Ok((first.clone(), parts)),
+            None if self.is_partial => {
+                Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, "the catalog is too slow; try again"))
+            }
+            None if may_pull => Err(Problem::new(
+                StatusCode::NOT_FOUND,
+                format!("there is no repository {name} with content that you may pull"),
+            )),
+            None => {
+                Err(Problem::lacking(self.principal, Missing::new(self.principal, Action::Pull, Some(&name))))
+            }
+        }
+    }
+
+    async fn visible(&mut self, rows: Vec<RepositoryRow>, repository: &str) -> Vec<Place> {
+        let mut parts = Vec::new();
+        for row in rows.into_iter().filter(|row| owner_key(&row.name) == repository) {
+            let place = Place::of(self.admin, row.name);
+            if self.may_go_on() && place.is_visible(self.admin, self.principal).await {
+                parts.push(place);
+            }
+        }
+        parts
+    }
+}

@@ -1,0 +1,74 @@
+//! Which repository a name in the registry belongs to, and who may see it.
+
+use std::sync::Arc;
+
+use gossamer_events::owner_key;
+use gossamer_oci::RepositoryName;
+use gossamer_policy::{Presentation, Shows};
+use gossamer_server_access::access::{Access, Action, Missing, Principal};
+
+use crate::http::admin::Admin;
+use crate::http::problem::Problem;
+
+/// Begins the parts that the SDK keeps for any plugin, such as the marks of a snapshot.
+const OWN_PARTS: &str = "gossamer.";
+
+#[derive(Clone)]
+pub(crate) struct Place {
+    pub(crate) stored: RepositoryName,
+    pub(crate) repository: String,
+    pub(crate) plugin: Option<String>,
+    pub(crate) presentation: Option<Arc<Presentation>>,
+}
+
+impl Place {
+    pub(crate) fn of(admin: &Admin, stored: RepositoryName) -> Self {
+        let plugin = stored.plugin().map(|plugin| plugin.to_string());
+        let presentation = plugin.as_deref().and_then(|plugin| admin.gateway.presentation(plugin));
+        Self { repository: owner_key(&stored).to_owned(), stored, plugin, presentation }
+    }
+
+    /// Empty if the repository has no parts.
+    pub(crate) fn part(&self) -> &str {
+        self.stored.as_str().get(self.repository.len() + 1..).unwrap_or_default()
+    }
+
+    /// Whether its whole repository has only records, such as those of jobs or a cache's notes.
+    pub(crate) fn is_internal(&self) -> bool {
+        self.presentation.as_ref().is_some_and(|presentation| matches!(presentation.shows, Shows::Nothing))
+            || self.repository.ends_with("/gossamer.cache")
+    }
+
+    /// False for indexes, settings and the like.
+    pub(crate) fn is_content(&self) -> bool {
+        !self.is_internal()
+            && !self.part().starts_with(OWN_PARTS)
+            && self.presentation.as_ref().is_none_or(|presentation| presentation.shows_part(self.part()))
+    }
+
+    pub(crate) fn shows_name(&self, name: &str) -> bool {
+        self.presentation.as_ref().is_none_or(|presentation| presentation.shows_name(name))
+    }
+
+    pub(crate) fn label(&self) -> String {
+        let declared = self.presentation.as_ref().map(|presentation| presentation.label.as_str());
+        declared.filter(|label| !label.is_empty()).or(self.plugin.as_deref()).unwrap_or("OCI").to_owned()
+    }
+
+    pub(crate) async fn is_visible(&self, admin: &Admin, principal: &Principal) -> bool {
+        admin.gateway.access.may(principal, Action::Pull, &self.stored).await
+    }
+}
+
+/// Visitors need no `list` under the shipped policy, whose rules cannot give it to them for only some repositories.
+pub(crate) async fn is_browsable(access: &Access, principal: &Principal) -> bool {
+    let is_visitor = principal.is_anonymous() && access.is_partly_public() && !access.has_own_policy();
+    is_visitor || access.may_everywhere(principal, Action::List).await
+}
+
+pub(crate) async fn may_browse(admin: &Admin, principal: &Principal) -> Result<(), Problem> {
+    if is_browsable(&admin.gateway.access, principal).await {
+        return Ok(());
+    }
+    Err(Problem::lacking(principal, Missing::new(principal, Action::List, None)))
+}

@@ -1,0 +1,145 @@
+//! The list of repositories, and what is known of one.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::{Extension, Json};
+use gossamer_events::{owner_key, snapshot_marks};
+use gossamer_registry::Page;
+use gossamer_registry::browse::RepositoryRow;
+use gossamer_server_access::access::{Action, Principal};
+use gossamer_server_api::{Fields, api};
+use time::OffsetDateTime;
+
+use super::list::written;
+use super::order::{Filter, PAGE, Sort};
+use super::parts::Reader;
+use super::place::{Place, may_browse};
+use crate::http::admin::Admin;
+use crate::http::admin::browse::failed;
+use crate::http::admin::input::{QueryOf, field, query};
+use crate::http::problem::Problem;
+
+const RIGHTS: [(&str, Action); 4] = [
+    ("create", Action::Create),
+    ("update", Action::Update),
+    ("delete", Action::Delete),
+    ("administer", Action::Administer),
+];
+
+pub(crate) async fn list(
+    State(admin): State<Arc<Admin>>,
+    Extension(principal): Extension<Principal>,
+    wanted: QueryOf<api::ContentRepositoriesQuery>,
+) -> Result<Json<api::ContentRepositories>, Problem> {
+    let Fields::<api::ContentRepositoriesQuery> { filter, sort, offset } = query(wanted)?.into();
+    let sort = field::<Option<Sort>>("sort", &sort)?.unwrap_or_default();
+    let filter = Filter::new(filter.as_deref());
+    let offset = offset.unwrap_or(0);
+    may_browse(&admin, &principal).await?;
+    let mut reader = Reader::begin(&admin, &principal).await?;
+    let mut grouped: BTreeMap<String, Vec<RepositoryRow>> = BTreeMap::new();
+    for row in reader.candidates("").await? {
+        grouped.entry(owner_key(&row.name).to_owned()).or_default().push(row);
+    }
+    let mut grouped: Vec<_> = grouped.into_iter().collect();
+    grouped.sort_by_cached_key(|(name, parts)| {
+        let (pushed, bytes) = totals(parts);
+        sort.key(shown_name(name), pushed, bytes)
+    });
+    // Rights cost most, so they are checked only up to the end of the page.
+    let end = offset.saturating_add(PAGE);
+    let mut found = Vec::new();
+    for (_, parts) in grouped {
+        if found.len() > end || !reader.may_go_on() {
+            break;
+        }
+        found.extend(summary(&reader, &filter, parts).await);
+    }
+    let next = (found.len() > end).then_some(end);
+    let repositories = found.into_iter().skip(offset).take(PAGE).collect();
+    Ok(Json(Fields::<api::ContentRepositories> { repositories, next, is_partial: reader.is_partial }.build()))
+}
+
+pub(crate) async fn show(
+    State(admin): State<Arc<Admin>>,
+    Extension(principal): Extension<Principal>,
+    wanted: QueryOf<api::ContentRepositoryQuery>,
+) -> Result<Json<api::ContentRepository>, Problem> {
+    let mut reader = Reader::begin(&admin, &principal).await?;
+    let (place, parts) = reader.parts(&query(wanted)?.repository).await?;
+    let name = field("repository", &place.repository)?;
+    let access = &admin.gateway.access;
+    let mut is_public = access.may(&Principal::Anonymous, Action::Pull, &name).await;
+    for part in parts.iter().filter(|part| part.is_content()) {
+        is_public = is_public && part.is_visible(&admin, &Principal::Anonymous).await;
+    }
+    let mut rights = vec!["pull".to_owned()];
+    for (right, action) in RIGHTS {
+        if (admin.deletes || action != Action::Delete) && access.may(&principal, action, &name).await {
+            rights.push(right.to_owned());
+        }
+    }
+    let may_copy = place.plugin.as_ref().is_some_and(|plugin| {
+        rights.iter().any(|right| right == "create")
+            || access.might_create_below(&principal, &format!("artifacts/{plugin}/"))
+    });
+    let is_snapshot = match snapshot_marks(&place.stored) {
+        Some(marks) => {
+            let tags =
+                admin.gateway.registry.tag_digests(&marks, &Page { after: None, limit: Some(1) }).await;
+            !tags.map_err(|error| failed(&error))?.is_empty()
+        }
+        None => false,
+    };
+    let answer = Fields::<api::ContentRepository> {
+        label: place.label(),
+        presentation: place.presentation.as_deref().and_then(|declared| serde_json::to_value(declared).ok()),
+        repository: place.repository,
+        plugin: place.plugin,
+        is_public,
+        is_snapshot,
+        rights,
+        may_copy,
+    };
+    Ok(Json(answer.build()))
+}
+
+async fn summary(
+    reader: &Reader<'_>,
+    filter: &Filter,
+    parts: Vec<RepositoryRow>,
+) -> Option<api::RepositorySummary> {
+    let place = Place::of(reader.admin, parts.first()?.name.clone());
+    let label = place.label();
+    if place.is_internal() || !filter.admits(&format!("{} {label}", shown_name(&place.repository))) {
+        return None;
+    }
+    let mut visible = Vec::new();
+    for part in parts {
+        if Place::of(reader.admin, part.name.clone()).is_visible(reader.admin, reader.principal).await {
+            visible.push(part);
+        }
+    }
+    let (pushed, bytes) = totals(&visible);
+    // A plugin deletes a repository by its tags, and the empty parts stay until a collection.
+    if visible.is_empty() || (pushed.is_none() && place.presentation.is_some()) {
+        return None;
+    }
+    let Place { repository, plugin, .. } = place;
+    Some(
+        Fields::<api::RepositorySummary> { repository, plugin, label, bytes, pushed: written(pushed) }
+            .build(),
+    )
+}
+
+fn totals(parts: &[RepositoryRow]) -> (Option<OffsetDateTime>, u64) {
+    parts
+        .iter()
+        .fold((None, 0), |(pushed, bytes), part| (pushed.max(part.pushed), part.bytes.saturating_add(bytes)))
+}
+
+fn shown_name(repository: &str) -> &str {
+    repository.strip_prefix("artifacts/").unwrap_or(repository)
+}

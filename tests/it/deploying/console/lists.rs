@@ -1,0 +1,126 @@
+//! The lists of repositories, tags, packages and files, as a visitor and a user see them.
+
+use gossamer_tests::site::Site;
+use serde_json::{Value, json};
+
+use super::super::browser::Browser;
+use super::super::{CURL, LOOPBACK, core, site};
+use super::HOST;
+
+const RULES: &str = "access.rules = [{ principals = ['anonymous'], actions = ['pull'],
+    repositories = ['public/**', 'artifacts/static/docs/*', 'artifacts/go/**'] }]";
+
+/// More tags than one read of the catalog has, the last on a signed index of two platforms.
+const IMAGES: &str = r#"
+o() { oras "$@" --plain-http -u admin --password-stdin <admin.token; }
+app=127.0.0.1:5000/public/app
+for cpu in amd64 arm64; do
+    echo $cpu >layer; echo "{\"os\":\"linux\",\"architecture\":\"$cpu\"}" >config
+    o push $app:$cpu --config config:application/vnd.oci.image.config.v1+json layer
+    o manifest fetch --descriptor $app:$cpu | jq --slurpfile config config '.platform = $config[0]' >>children
+done
+o manifest fetch $app:amd64 -o manifest
+curl -fsS -Z --parallel-max 16 -u admin:$(cat admin.token) -X PUT --data-binary @manifest \
+    -H 'Content-Type: application/vnd.oci.image.manifest.v1+json' '127.0.0.1:5000/v2/public/app/manifests/build-[1-1010]'
+jq -s '{schemaVersion: 2, mediaType: "application/vnd.oci.image.index.v1+json", manifests: .}' children >index
+o manifest push $app:build-1011 index
+o push $app:sha256-$(sha256sum index | cut -c-64).sig layer
+o push 127.0.0.1:5000/secret/app:1 layer"#;
+
+const FILES: &str = "
+mkdir -p site/manual/en module; echo a >site/index.html; echo b >site/manual/en/a.txt; echo c >site/manual/b.txt
+gossamer push static --repo docs site; gossamer push static --repo docs/secret layer
+echo 'module example.org/lib' >module/go.mod
+for version in v1.10.0 v1.9.0 v1.8.0; do gossamer push go --repo main --version $version module; done
+gossamer package delete go/main example.org/lib@v1.8.0";
+
+fn visit(site: &Site, call: &str) -> Value {
+    site.json(HOST, &format!("curl -sS '127.0.0.1:5000/api/v1/content/{call}'"))
+}
+
+fn column(rows: &Value, key: &str) -> Value {
+    rows.as_array().unwrap().iter().map(|row| row[key].clone()).collect()
+}
+
+fn through_the_api(site: &Site) {
+    let repositories =
+        |query| column(&visit(site, &format!("repositories?{query}"))["repositories"], "repository");
+    assert_eq!(repositories(""), json!(["artifacts/go/main", "artifacts/static/docs", "public/app"]));
+    assert_eq!(repositories("filter=secret"), json!([]));
+    let all = site
+        .json(HOST, &format!("{CURL} '127.0.0.1:5000/api/v1/content/repositories?filter=SECRET&sort=name'"));
+    assert_eq!(
+        column(&all["repositories"], "repository"),
+        json!(["secret/app", "artifacts/static/docs/secret"])
+    );
+
+    let entries = |query: &str| visit(site, &format!("entries?repository={query}"));
+    for (query, expected) in [
+        ("public/app&view=tags&filter=build-101&sort=name", json!(["build-101", "build-1010", "build-1011"])),
+        ("artifacts/static/docs&view=files", json!(["manual/", "index.html"])),
+        ("artifacts/static/docs/files&view=files&directory=manual", json!(["manual/en/", "manual/b.txt"])),
+        ("artifacts/go/main&view=packages", json!(["example.org/lib"])),
+        ("artifacts/go/main&view=packages&package=example.org/lib", json!(["v1.9.0", "v1.10.0"])),
+        (
+            "artifacts/go/main&view=packages&package=example.org/lib&sort=version",
+            json!(["v1.10.0", "v1.9.0"]),
+        ),
+    ] {
+        assert_eq!(column(&entries(query)["entries"], "name"), expected, "{query}");
+    }
+    for (query, status) in [
+        ("secret/app&view=tags", 401),
+        ("secret/none&view=tags", 401),
+        ("artifacts/static/docs/secret/files&view=files", 401),
+        ("artifacts/static/docs/secret&view=files", 404),
+        ("public/none&view=tags", 404),
+        ("public/app&view=tags&sort=largest", 400),
+        ("public/app&view=tags&package=a", 400),
+        ("public/app&view=tags&offset=18446744073709551615", 400),
+    ] {
+        assert_eq!(entries(query)["status"], status, "{query}");
+    }
+}
+
+fn in_the_browser(browser: &Browser<'_>) {
+    browser.post("/url", &json!({ "url": "http://127.0.0.1:5000/" }));
+    assert!(!browser.shows("visitor", "a", "static/docs").contains("secret"));
+    browser.click("a", "public/app");
+    let page = browser.shows("tags", "span", "1 to 50 of");
+    assert!(
+        page.contains("public/app:build-1011") && page.contains("of 1,013") && !page.contains(".sig"),
+        "{page}"
+    );
+    let first = browser.script("return document.querySelector('tbody tr').innerText").to_string();
+    assert!(["build-1011", "amd64, arm64", "signature"].iter().all(|text| first.contains(text)), "{first}");
+    browser.click("a", "Next page");
+    assert!(browser.shows("more-tags", "span", "51 to 100").contains("public/app:build-1011"));
+    browser.click("label", "Filter by name");
+    browser.press("ARM\n");
+    browser.find("a", "arm64");
+    // The plugin would serve and delete the other index.html.
+    browser.site.run(HOST, "cd site; oras push --plain-http -u admin --password-stdin <../admin.token 127.0.0.1:5000/artifacts/static/docs/files:stray index.html");
+    browser.script("location.hash = '#/artifact?stored=artifacts/static/docs/files&tag=stray'");
+    browser.find("pre", "oras pull --plain-http 127.0.0.1:5000/artifacts/static/docs/files:stray");
+    browser.click("a", "Repositories");
+    browser.click("a", "go/main");
+    browser.click("a", "v1.9.0");
+    assert!(browser.shows("version", "a", "v1.9.0.zip").contains("example.org/lib@v1.9.0"));
+}
+
+#[test]
+fn visitors_see_public_repositories_by_their_names_and_the_newest_first() {
+    let Some(site) = site(&[HOST], &["chromium", "chromedriver", "oras", "unshare"]) else { return };
+    let _core = core(&site, HOST, &format!("{LOOPBACK}{}", RULES.replace('\n', "")));
+    let _plugins = ["static", "go"].map(|plugin| {
+        site.run(HOST, &format!("gossamer token create --plugin {plugin} >{plugin}.token"));
+        let command = format!("exec gossamer plugin run {plugin} --data {plugin} --join-file {plugin}.token");
+        let process = site.start(HOST, &format!("{plugin}.log"), &command);
+        site.until_instances(HOST, plugin, 1);
+        process
+    });
+    site.run(HOST, IMAGES);
+    site.run(HOST, FILES);
+    through_the_api(&site);
+    in_the_browser(&Browser::start(&site));
+}
