@@ -14,7 +14,7 @@ use crate::{Config, Error};
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Modules whose tests must pass with all stores.
-const SUITE: [&str; 15] = [
+const SUITE: [&str; 16] = [
     "activity::tests::",
     "blobs::tests::",
     "browse::tests::",
@@ -30,6 +30,7 @@ const SUITE: [&str; 15] = [
     "registry::tests::stores::shared::",
     "scrub::tests::",
     "uploads::tests::",
+    "search::tests::",
 ];
 
 /// Tests that look at the files of SQLite or of blobs.
