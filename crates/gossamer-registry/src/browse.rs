@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use crate::catalog::Catalog;
 use crate::files::{CATCH_UP_MAX, FileError};
-pub use crate::model::browse::{FileRow, FileScan, RepositoryRow, SLICE, TagRow};
+pub use crate::model::browse::{DigestRow, FileRow, FileScan, RepositoryRow, SLICE, TagRow};
 use crate::{Error, Registry, retention};
 
 /// Browsing takes one of the catalog's connections, and leaves the others to pulls.
@@ -28,6 +28,14 @@ impl Registry {
 
     pub async fn tag_rows(&self, repository: RepositoryName, after: String) -> Result<Vec<TagRow>, Error> {
         self.in_turn(&TURN, move |catalog| catalog.tag_rows(&repository, &after)).await
+    }
+
+    pub async fn digest_rows(
+        &self,
+        repository: RepositoryName,
+        after: String,
+    ) -> Result<Vec<DigestRow>, Error> {
+        self.in_turn(&TURN, move |catalog| catalog.digest_rows(&repository, &after)).await
     }
 
     pub async fn file_rows(
@@ -90,6 +98,10 @@ mod tests {
         assert_eq!(repositories("", "a").await, ["a/files true", "b true"]);
         let tags = registry.tag_rows(name("b"), "1".into()).await.unwrap();
         assert_eq!(tags.iter().map(|row| row.tag.as_str()).collect::<Vec<_>>(), ["2"]);
+        let replaced = fixture.image("b", "3", b"other").await.digest;
+        fixture.image("b", "3", b"layer").await;
+        let digests = registry.digest_rows(name("b"), String::new()).await.unwrap();
+        assert!(digests.len() == 2 && digests.iter().all(|row| row.is_reachable == (row.digest != replaced)));
 
         let rows = async |scan: &FileScan| registry.file_rows(&name("a/files"), scan).await.unwrap();
         let files =

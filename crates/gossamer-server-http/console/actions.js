@@ -21,7 +21,7 @@ async function buttons(repository, subject) {
   const isWhole = !subject.name && !subject.package && !subject.digest && !subject.tag;
   if (!repository.plugin) {
     if (isWhole) return repository.rights.includes("administer") && repositoryDeletion(repository);
-    return subject.digest && [subject.tag && tagDeletion(repository, subject.tag), manifestDeletion(repository, subject)];
+    return subject.digest && [subject.tag && tagDeletion(repository, subject), manifestDeletion(repository, subject)];
   }
   const declared = repository.presentation?.actions;
   if (!declared) return null;

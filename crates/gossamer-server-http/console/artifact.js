@@ -58,6 +58,12 @@ function refusal({ admission: { verdict, reason }, is_cached }) {
   return card("bad", h("strong", {}, title), ": ", reason, h("div", { class: "faint" }, "So its content is not shown.", more));
 }
 
+/** Why a command that a list offers would fail. The list does not depend on it. @param {URLSearchParams} query */
+export const refusalOf = (query) => load(query).then(
+  ({ admission: { reason }, is_cached }) => reason && !is_cached && card("warn", "This pull fails at present: ", reason),
+  () => null,
+);
+
 /** @param {Json} found */
 function admitted({ admission: { verdict }, content }) {
   if (verdict === "no_policy") return "You may pull it. This core has no admission policy.";
@@ -205,7 +211,7 @@ export async function artifact({ query, session }) {
   // Deleting a platform would break its index.
   const isPlatform = !tag && found.indexes.length > 0;
   return [
-    h("h1", {}, path(file?.name ?? (tag ? `${name}:${tag}` : `${name}@${digest.slice(0, 19)}…`))),
+    h("h1", {}, path((release ? file.name.split("/").pop() : file?.name) ?? (tag ? `${name}:${tag}` : `${name}@${digest.slice(0, 19)}…`))),
     h("p", { class: "lines" }, mark("", repository.label), " in ", link(home, path(name)), release && [" · ", link(`${home}?${new URLSearchParams(release)}`, Object.values(release).join(" "))]),
     isUsable && !isPlatform && actions(repository, subject),
     describe(found, query, isUsable && (found.content || found.is_cached) && commands(session, isNamed ? repository : { ...repository, presentation: null }, subject)),

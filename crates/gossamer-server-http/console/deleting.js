@@ -97,10 +97,14 @@ export function versionDeletion(repository, version, files) {
 const deleteManifest = (repository, reference) =>
   send(`v2/${repository.repository}/manifests/${reference}`, { method: "DELETE" }).then(() => pageAbove(repository, {}));
 
-/** @param {Json} repository @param {string} tag */
-export const tagDeletion = (repository, tag) => dialogButton("Delete tag", async () => asking(
+/** @param {Json} repository @param {Json} subject */
+export const tagDeletion = (repository, { tag, digest }) => dialogButton("Delete tag", async () => asking(
   h("p", {}, "Delete the tag ", code(`${repository.repository}:${tag}`), "? What it names stays, under its digest and its other tags."),
-  () => deleteManifest(repository, tag),
+  async () => {
+    const found = await get(`content/artifact?${new URLSearchParams({ stored: repository.repository, tag })}`);
+    if (found.digest !== digest) throw new Error("Nothing was deleted: the tag has been pushed again. Reload the page.");
+    return deleteManifest(repository, tag);
+  },
 ), true);
 
 /** @param {Json} repository @param {Json} subject */

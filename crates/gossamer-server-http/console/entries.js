@@ -30,9 +30,13 @@ export function entries(repository, query, all) {
       Tag: (one) => link(`artifact?${artifactQuery(one)}`, one.name), Digest: (one) => short(one.digest),
       Platforms: platforms, Attached: attachments,
     },
+    manifest: {
+      Digest: ({ stored, digest }) => link(`artifact?${new URLSearchParams({ stored, digest })}`, short(digest)),
+      Platforms: platforms, Attached: attachments,
+    },
     package: {
       Package: (one) => open(one, { package: one.name }),
-      "Last version": (one) => link(placeOf(repository, { package: one.name, version: one.version }), one.version),
+      "Highest version": (one) => link(placeOf(repository, { package: one.name, version: one.version }), one.version),
       Versions: (one) => one.count,
     },
     version: { Version: (one) => open(one, { package: query.package, version: one.name }), Files: (one) => one.count },

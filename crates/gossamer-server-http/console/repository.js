@@ -2,7 +2,7 @@
 
 import { actions } from "./actions.js";
 import { get } from "./api.js";
-import { details } from "./artifact.js";
+import { details, refusalOf } from "./artifact.js";
 import { commands } from "./commands.js";
 import { empty, failure, h, link, path, shownName } from "./dom.js";
 import { artifactQuery, entries } from "./entries.js";
@@ -32,7 +32,12 @@ export async function repository(view) {
     const chosen = { view: query.view, ...changed };
     return shown(chosen, await read(chosen));
   };
-  const page = await read(query);
+  let page = await read(query);
+  if (!about.plugin && view.query.size === 0 && page.total + page.others === 0) {
+    query.view = "untagged";
+    view.query.set("view", query.view);
+    page = await read(query);
+  }
   const isTop = !query.package && !query.directory;
   const traits = [about.label, about.is_public ? "public" : "private", about.is_snapshot && "snapshot"];
   const top = [
@@ -43,12 +48,14 @@ export async function repository(view) {
   // The plugin may be slow to answer, and the list does not need it.
   const sync = h("div");
   if (isTop) syncState(about).then((state) => sync.append(h("div", {}, state)));
-  const isOfTags = ["tags", "attachments"].includes(query.view);
+  const isOfTags = ["tags", "attachments", "untagged"].includes(query.view);
   /** @type {("version" | "largest")[]} */
   const further = isOfTags ? ["version"] : query.package ? ["version", "largest"] : ["largest"];
+  const subject = await newest(about, query, page, read);
   return [
     top, sync,
-    !query.directory && commands(view.session, about, await newest(about, query, page, read)),
+    !query.directory && commands(view.session, about, subject),
+    subject.tag && (await refusalOf(new URLSearchParams({ stored: about.repository, tag: subject.tag }))),
     listing(view, { label: "Filter by name", key: "filter", orders: ["newest", "oldest", "name", ...further], first: shown(query, page) }, render),
   ];
 }
@@ -57,8 +64,10 @@ export async function repository(view) {
  * @param {Json} about @param {Record<string, string>} query @param {Json} page
  * @param {(query: Record<string, string>) => Promise<Json>} read @returns {Promise<Json>} */
 async function newest(about, { filter, sort, offset, ...query }, page, read) {
-  if (!query.package && (about.plugin || query.view !== "tags")) return {};
-  const [first] = (filter || sort || offset ? await read(query) : page).entries;
+  if (!query.package && (about.plugin || query.view === "attachments")) return {};
+  // The version that was pushed last may be a backport.
+  const wanted = query.package ? "version" : "newest";
+  const [first] = (filter || offset || (sort ?? "newest") !== wanted ? await read({ ...query, sort: wanted }) : page).entries;
   if (!first) return {};
   return query.package ? { package: query.package, version: first.name } : { tag: first.tag, digest: first.digest, artifact_type: first.artifact_type };
 }
@@ -88,7 +97,7 @@ function heading(name, query) {
   directories.forEach((one, depth) => levels.push([one, { view: "files", directory: directories.slice(0, depth + 1).join("/") }]));
   if (query.package) levels.push([query.package, { package: query.package }]);
   if (query.version) levels.push([query.version, {}]);
-  if (query.view === "attachments") levels.push(["attachments", {}]);
+  if (["attachments", "untagged"].includes(query.view)) levels.push([query.view, {}]);
   return levels.map(([text, place], depth) => {
     const shown = h("bdi", {}, path(text));
     return depth + 1 < levels.length ? [link(placeOf(name, place), shown), h("span", { class: "faint" }, " › ")] : shown;
@@ -99,7 +108,9 @@ function heading(name, query) {
 function otherViews(about, query, { others }) {
   const to = (/** @type {string} */ view, /** @type {string} */ text) => link(placeOf(about.repository, { view }), text);
   const note = (/** @type {Content[]} */ ...content) => h("p", { class: "faint" }, content);
-  if (query.view === "tags" && others > 0) return note("Signatures and other attachments are shown with their image. They have ", to("attachments", counted(others, "tag")), ".");
+  if (query.view === "tags") {
+    return note("See also ", to("untagged", "images without a tag"), others > 0 && [", and ", to("attachments", counted(others, "tag")), " of signatures and other attachments"], ".");
+  }
   if (query.view === "packages" && others > 0) return note(`Not listed: ${counted(others, "file")} without a version. `, to("files", "Show all files"));
   return query.view === "files" && !about.presentation && note("No plugin describes this repository. Its ", to("tags", "tags"), " may have more than files.");
 }

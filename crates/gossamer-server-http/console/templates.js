@@ -29,10 +29,11 @@ const CLIENTS = {
     "helm pull{if http} --plain-http{end} oci://{host}/{reference}",
     "helm push{if http} --plain-http{end} {ask FILE} oci://{namespace}",
   ],
+  // Unless it is told, it takes localhost for plain HTTP.
   oras: [
-    "oras login{if http} --plain-http{end} --username {user} {host}",
-    "oras pull{if http} --plain-http{end} {host}/{reference}",
-    "oras push{if http} --plain-http{end} {host}/{repository}:{ask TAG latest} {ask FILE}",
+    "oras login --plain-http{if https}=false{end} --username {user} {host}",
+    "oras pull --plain-http{if https}=false{end} {host}/{reference}",
+    "oras push --plain-http{if https}=false{end} {host}/{repository}:{ask TAG latest} {ask FILE}",
   ],
 };
 

@@ -82,9 +82,17 @@ impl<'a> Browser<'a> {
         found.as_object().unwrap().values().next().unwrap().as_str().unwrap().to_owned()
     }
 
+    /// A page that renews itself can replace the element between the two calls that a click takes. Then nothing was clicked.
     #[track_caller]
     pub(super) fn click(&self, tag: &str, text: &str) {
-        self.post(&format!("/element/{}/click", self.find(tag, text)), &json!({}));
+        for _ in 0..10 {
+            let element = format!("127.0.0.1:4444/session{}/element/{}", self.session, self.find(tag, text));
+            let answer = self.site.json(HOST, &format!("curl -sS --json {{}} {element}/click"));
+            if answer["value"]["error"] != "stale element reference" {
+                return assert_eq!(answer["value"], Value::Null, "{tag} {text}");
+            }
+        }
+        panic!("the page keeps replacing {tag} {text}");
     }
 
     #[track_caller]

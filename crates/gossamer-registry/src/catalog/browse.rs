@@ -3,13 +3,15 @@
 use gossamer_oci::RepositoryName;
 
 use crate::Error;
-use crate::model::browse::{FileRow, FileScan, RepositoryRow, TagRow};
+use crate::model::browse::{DigestRow, FileRow, FileScan, RepositoryRow, TagRow};
 
 /// Each read gives one slice, in the order of names.
 pub(crate) trait BrowseCatalog {
     fn repository_rows(&self, prefix: &str, after: &str) -> Result<Vec<RepositoryRow>, Error>;
 
     fn tag_rows(&self, repository: &RepositoryName, after: &str) -> Result<Vec<TagRow>, Error>;
+
+    fn digest_rows(&self, repository: &RepositoryName, after: &str) -> Result<Vec<DigestRow>, Error>;
 
     /// `None` while some tags lack their rows.
     fn file_rows(&self, repository: &RepositoryName, scan: &FileScan) -> Result<Option<Vec<FileRow>>, Error>;

@@ -22,6 +22,14 @@ pub struct TagRow {
 }
 
 #[derive(Clone, Debug)]
+pub struct DigestRow {
+    pub digest: Digest,
+    pub pushed: OffsetDateTime,
+    /// Whether it has a tag or a subject, or is in an index.
+    pub is_reachable: bool,
+}
+
+#[derive(Clone, Debug)]
 pub struct FileRow {
     pub name: String,
     pub tag: String,

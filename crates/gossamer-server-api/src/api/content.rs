@@ -48,7 +48,7 @@ answers! {
     }
 
     struct ContentEntry {
-        /// `tag`, `package`, `version`, `directory` or `file`.
+        /// `tag`, `manifest`, `package`, `version`, `directory` or `file`.
         kind: String,
         name: String,
         /// For an index, of all that it lists.
@@ -58,12 +58,12 @@ answers! {
         count: Option<usize>,
         /// Count, size and time are those of a part.
         is_partial: bool,
-        /// Of a package, the one that was pushed last.
+        /// Of a package, the highest.
         version: Option<String>,
         /// With `tag`, where a tag or a file is in the registry.
         stored: Option<String>,
         tag: Option<String>,
-        /// This and the following are those of a tag.
+        /// This and the following are those of a tag or a manifest.
         digest: Option<String>,
         artifact_type: Option<String>,
         platforms: Vec<String>,
@@ -90,7 +90,7 @@ requests! {
 
     struct ContentEntriesQuery {
         repository: String,
-        /// `tags`, `attachments`, `packages` or `files`.
+        /// `tags`, `attachments`, `untagged`, `packages` or `files`.
         view: String,
         /// With `packages`: lists the versions of this one.
         #[serde(skip_serializing_if = "Option::is_none")]
@@ -104,7 +104,7 @@ requests! {
         /// Words that the name contains.
         #[serde(skip_serializing_if = "Option::is_none")]
         filter: Option<String>,
-        /// `newest`, the default, `oldest`, `name`, `version` for the highest first, or, except for tags, `largest`.
+        /// `newest`, the default, `oldest`, `name`, `version` for the highest first, or, except for images, `largest`.
         #[serde(skip_serializing_if = "Option::is_none")]
         sort: Option<String>,
         #[serde(skip_serializing_if = "Option::is_none")]

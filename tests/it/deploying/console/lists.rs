@@ -25,6 +25,7 @@ curl -fsS -Z --parallel-max 16 -u admin:$(cat admin.token) -X PUT --data-binary 
 jq -s '{schemaVersion: 2, mediaType: "application/vnd.oci.image.index.v1+json", manifests: .}' children >index
 o manifest push $app:build-1011 index
 o push $app:sha256-$(sha256sum index | cut -c-64).sig layer
+jq . manifest >untagged; o manifest push $app untagged
 o push 127.0.0.1:5000/secret/app:1 layer"#;
 
 const FILES: &str = "
@@ -98,14 +99,18 @@ fn in_the_browser(browser: &Browser<'_>) {
     browser.click("label", "Filter by name");
     browser.press("ARM\n");
     browser.find("a", "arm64");
+    browser.click("a", "images without a tag");
+    let digest = browser.site.run(HOST, "sha256sum untagged | cut -c-64");
+    assert!(browser.shows("untagged", "a", &digest[..12]).contains(&format!("public/app@sha256:{digest}")));
+    assert_eq!(browser.script("return document.querySelectorAll('tbody tr').length"), 1);
     // The plugin would serve and delete the other index.html.
     browser.site.run(HOST, "cd site; oras push --plain-http -u admin --password-stdin <../admin.token 127.0.0.1:5000/artifacts/static/docs/files:stray index.html");
     browser.script("location.hash = '#/artifact?stored=artifacts/static/docs/files&tag=stray'");
     browser.find("pre", "oras pull --plain-http 127.0.0.1:5000/artifacts/static/docs/files:stray");
     browser.click("a", "Repositories");
     browser.click("a", "go/main");
-    browser.click("a", "v1.9.0");
-    assert!(browser.shows("version", "a", "v1.9.0.zip").contains("example.org/lib@v1.9.0"));
+    browser.click("a", "v1.10.0");
+    assert!(browser.shows("version", "a", "v1.10.0.zip").contains("example.org/lib@v1.10.0"));
 }
 
 #[test]

@@ -8,7 +8,7 @@ use crate::catalog::browse::BrowseCatalog;
 use crate::catalog::column::{parsed, time, unsigned};
 use crate::catalog::file_rows::text;
 use crate::catalog::sql::{self, Connection, Row, ValueRef};
-use crate::model::browse::{FileRow, FileScan, RepositoryRow, SLICE, TagRow};
+use crate::model::browse::{DigestRow, FileRow, FileScan, RepositoryRow, SLICE, TagRow};
 
 impl BrowseCatalog for SqlCatalog {
     fn repository_rows(&self, prefix: &str, after: &str) -> Result<Vec<RepositoryRow>, Error> {
@@ -40,6 +40,24 @@ impl BrowseCatalog for SqlCatalog {
                     digest: parsed(row, "digest")?,
                     pushed: time(row, "moved")?,
                 })
+            })
+        })
+    }
+
+    fn digest_rows(&self, repository: &RepositoryName, after: &str) -> Result<Vec<DigestRow>, Error> {
+        let sql = format!(
+            "SELECT m.digest, m.pushed, coalesce(
+                (SELECT t.repository FROM tags t WHERE t.repository = m.repository AND t.digest = m.digest LIMIT 1),
+                (SELECT p.repository FROM manifest_references p WHERE p.repository = m.repository AND p.target = m.digest LIMIT 1),
+                (SELECT s.repository FROM referrers s WHERE s.repository = m.repository AND s.digest = m.digest LIMIT 1)
+            ) AS reached
+            FROM manifests m WHERE m.repository = (SELECT id FROM repositories WHERE name = ?1) AND m.digest > ?2
+            ORDER BY m.digest LIMIT {SLICE}"
+        );
+        self.readers.with(|connection| {
+            rows(connection, &sql, &[repository.as_str(), after].map(ValueRef::Text), |row| {
+                let is_reachable = row.get::<Option<i64>>("reached")?.is_some();
+                Ok(DigestRow { digest: parsed(row, "digest")?, pushed: time(row, "pushed")?, is_reachable })
             })
         })
     }

@@ -25,6 +25,7 @@ const COUNTED_MAX: usize = 50_000;
 
 enum View {
     Tags { of_attachments: bool },
+    Untagged,
     Files(Grouping),
 }
 
@@ -45,8 +46,8 @@ pub(crate) async fn list(
     } = query(wanted)?.into();
     let view = View::parse(&view, package, version, directory)?;
     let sort = field::<Option<Sort>>("sort", &sort)?.unwrap_or_default();
-    if sort == Sort::Largest && matches!(view, View::Tags { .. }) {
-        return Err(bad("sort: tags cannot be sorted by size"));
+    if sort == Sort::Largest && !matches!(view, View::Files(_)) {
+        return Err(bad("sort: images cannot be sorted by size"));
     }
     let offset = offset.unwrap_or(0);
     if offset >= REACHED_MAX {
@@ -62,6 +63,7 @@ pub(crate) async fn list(
     for part in parts.iter().filter(|part| part.is_content()) {
         match &view {
             View::Tags { of_attachments } => read_tags(&mut reader, part, *of_attachments, &mut list).await?,
+            View::Untagged => read_untagged(&mut reader, part, &mut list).await?,
             View::Files(grouping) => read_files(&mut reader, part, grouping, &mut list).await?,
         }
     }
@@ -89,6 +91,7 @@ impl View {
             ("tags" | "attachments", None, None, None) => {
                 Self::Tags { of_attachments: view == "attachments" }
             }
+            ("untagged", None, None, None) => Self::Untagged,
             ("packages", None, None, None) => Self::Files(Grouping::Packages),
             ("packages", Some(package), None, None) => Self::Files(Grouping::Versions { package }),
             ("packages", Some(package), Some(version), None) => {
@@ -101,7 +104,7 @@ impl View {
             }
             _ => {
                 return Err(bad(
-                    "view: it is `tags`, `attachments`, `files` with an optional `directory`, or `packages` with an \
+                    "view: it is `tags`, `attachments`, `untagged`, `files` with an optional `directory`, or `packages` with an \
                      optional `package` and its `version`",
                 ));
             }
@@ -128,6 +131,21 @@ async fn read_tags(
         }
         let Some(last) = rows.get(SLICE - 1) else { break };
         after = last.tag.to_string();
+    }
+    Ok(())
+}
+
+async fn read_untagged(reader: &mut Reader<'_>, part: &Place, list: &mut List) -> Result<(), Problem> {
+    let registry = &reader.admin.gateway.registry;
+    let mut after = String::new();
+    // A plugin's manifests without a tag are files that were deleted.
+    while part.presentation.is_none() && reader.may_go_on() {
+        let rows = registry.digest_rows(part.stored.clone(), after).await.map_err(|error| failed(&error))?;
+        for row in rows.iter().filter(|row| !row.is_reachable) {
+            list.add_untagged(part.stored.as_str(), row);
+        }
+        let Some(last) = rows.get(SLICE - 1) else { break };
+        after = last.digest.to_string();
     }
     Ok(())
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gossamer_registry::browse::{FileRow, TagRow};
+use gossamer_registry::browse::{DigestRow, FileRow, TagRow};
 use gossamer_server_api::{Fields, api};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
@@ -91,7 +91,16 @@ impl List {
         if self.filter.admits(row.tag.as_str()) {
             let mut entry = Entry { pushed: Some(row.pushed), ..Entry::new("tag", row.tag.as_str()) };
             entry.shown.digest = Some(row.digest.to_string());
-            self.keep(entry, stored, row.tag.as_str());
+            self.keep(entry, stored, Some(row.tag.as_str()));
+        }
+    }
+
+    pub(super) fn add_untagged(&mut self, stored: &str, row: &DigestRow) {
+        let digest = row.digest.to_string();
+        if self.filter.admits(&digest) {
+            let mut entry = Entry { pushed: Some(row.pushed), ..Entry::new("manifest", &digest) };
+            entry.shown.digest = Some(digest);
+            self.keep(entry, stored, None);
         }
     }
 
@@ -166,12 +175,12 @@ impl List {
     fn keep_file(&mut self, stored: &str, row: &FileRow) {
         let mut entry = Entry { pushed: Some(row.pushed), ..Entry::new("file", &row.name) };
         entry.shown.bytes = row.bytes;
-        self.keep(entry, stored, &row.tag);
+        self.keep(entry, stored, Some(&row.tag));
     }
 
-    fn keep(&mut self, mut entry: Entry, stored: &str, tag: &str) {
+    fn keep(&mut self, mut entry: Entry, stored: &str, tag: Option<&str>) {
         entry.shown.stored = Some(stored.to_owned());
-        entry.shown.tag = Some(tag.to_owned());
+        entry.shown.tag = tag.map(str::to_owned);
         self.single.push(entry);
         self.single_count += 1;
         if self.single.len() >= 3 * (self.offset + PAGE) {
@@ -194,11 +203,9 @@ impl List {
             *group.shown.count.get_or_insert(0) += 1;
         }
         group.shown.bytes = group.shown.bytes.saturating_add(row.bytes);
-        // A promotion brings many versions at the same time.
+        group.pushed = group.pushed.max(Some(row.pushed));
         let rank = |version: &String| Sort::Version.key(version, None, 0);
-        let is_higher = || version.map(rank) < group.shown.version.as_ref().map(rank);
-        if Some(row.pushed) > group.pushed || (Some(row.pushed) == group.pushed && is_higher()) {
-            group.pushed = Some(row.pushed);
+        if group.shown.version.as_ref().is_none_or(|highest| version.map(rank) < Some(rank(highest))) {
             group.shown.version = version.cloned();
         }
     }

@@ -40,7 +40,7 @@ impl Sort {
 
 impl Filter {
     pub(super) fn new(words: Option<&str>) -> Self {
-        let mut words: Vec<_> = words.unwrap_or_default().split_whitespace().map(str::to_lowercase).collect();
+        let mut words: Vec<_> = words.unwrap_or_default().split_whitespace().map(folded).collect();
         words.sort();
         words.dedup();
         Self(words)
@@ -50,9 +50,14 @@ impl Filter {
         if self.0.is_empty() {
             return true;
         }
-        let name = name.to_lowercase();
+        let name = folded(name);
         self.0.iter().all(|word| name.contains(word))
     }
+}
+
+/// Formats store `typing_extensions` and `ruamel.yaml` with hyphens.
+fn folded(name: &str) -> String {
+    name.to_lowercase().replace(['_', '.'], "-")
 }
 
 /// Bytes that sort numbers by their value. In a version, `1.0-rc1`, `1.0rc1` and `1.0~1` come before `1.0`.

@@ -62,6 +62,7 @@ fn a_filter_in_a_directory_sees_only_the_names_that_are_listed() {
     let rows = ["döc/DÖC.txt", "döc/a/döc", "döc/döcs/b", "döc/c"].map(|name| file(name, None, 1));
     let found = page(&rows, &Grouping::Directory("döc/".into()), "döc", Sort::Name, 0);
     assert_eq!(names(&found), ["döc/döcs/", "döc/DÖC.txt"]);
+    assert!(Filter::new(Some("My_Lib.core")).admits("my-lib-core"));
 }
 
 #[test]

@@ -98,10 +98,11 @@ impl Item<'_> {
     pub(super) fn line(&self) -> String {
         let versioned = self.version.as_ref().map(|version| format!("{}/{version}", self.name));
         let name = versioned.as_ref().unwrap_or(&self.name);
-        // Equal lines count as one package, so those that differ only in case keep their spelling in front.
-        if self.kind.is_group() && name.contains(char::is_uppercase) {
-            return name.replace(char::is_control, "/") + &line(name);
+        // Equal lines count as one package, so those that are spelled otherwise keep their spelling in front.
+        let line = line(name);
+        if self.kind.is_group() && !line.contains(name.as_str()) {
+            return name.replace(char::is_control, "/") + &line;
         }
-        line(name)
+        line
     }
 }

@@ -40,8 +40,8 @@ fn what_people_paste_becomes_words_and_digests() {
         ("artifacts/pypi/main  Ärger==2", "pypi/main ärger 2", ""),
         ("own.test/team/app@SHA256:ABCDEF", "team/app", "sha256:abcdef"),
         ("127.0.0.1:5000/team/app", "team/app", ""),
-        ("other.test/module@v1", "other.test/module v1", ""),
-        ("https://own.test/artifacts/static/docs/file/a%20b.txt?c", "a b.txt", ""),
+        ("other.test/module@v1", "other-test/module v1", ""),
+        ("https://own.test/artifacts/static/docs/file/a%20b.txt?c", "a b-txt", ""),
         ("abc123", "abc123", "sha256:abc123 sha512:abc123"),
     ] {
         let query = Query::parse(typed, Some("own.test")).unwrap();
@@ -63,6 +63,8 @@ fn closer_matches_rank_better() {
     let names = ["React", "@types/react", "react/README", "react-dom", "preact"];
     assert_eq!(names.map(|name| rank(name, "react")), Rank::ALL.map(Some));
     assert_eq!(rank("react", "react dom"), None);
+    assert_eq!(rank("my-lib-core", "My_Lib.core"), Some(Rank::Whole));
+    assert!(rank("a.pdf", "a. .pdf").is_some() && rank("1.0-1", "1.0.1").is_none());
 }
 
 #[test]

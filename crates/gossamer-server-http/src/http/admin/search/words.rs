@@ -45,9 +45,14 @@ fn is_separator(letter: char) -> bool {
 }
 
 /// Appends letter by letter, since the lower case of a whole text depends on where a sigma is.
+///
+/// Formats store `typing_extensions` and `ruamel.yaml` with hyphens. The dots of numbers stay.
 fn fold(text: &str, folded: &mut String) {
-    for letter in text.chars() {
+    let mut letters = text.chars().peekable();
+    while let Some(letter) = letters.next() {
         match letter {
+            '_' => folded.push('-'),
+            '.' if letters.peek().is_some_and(char::is_ascii_alphabetic) => folded.push('-'),
             'a'..='z' | '-'..='9' => folded.push(letter),
             _ if is_separator(letter) => folded.push('/'),
             _ => folded.extend(letter.to_lowercase()),
@@ -144,7 +149,9 @@ impl Query {
                 digest = Some(DigestPrefix { algorithm: Some(algorithm), digits: digits.to_owned() });
                 pasted = before.to_owned();
             }
-            for word in shown(&pasted).split(is_separator).map(|word| word.trim_matches('/')) {
+            for word in
+                shown(&pasted).split(is_separator).map(|word| word.trim_matches('/').trim_end_matches('.'))
+            {
                 let mut folded = String::new();
                 fold(word, &mut folded);
                 words.extend((!folded.is_empty()).then_some(folded));
