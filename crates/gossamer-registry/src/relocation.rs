@@ -191,6 +191,21 @@ fn relocate(
     relocation.open()
 }
 
+/// Each round copies what was pushed during the one before. If pushes are faster, more rounds only lengthen the pause.
+fn copy_in_rounds(mut round: impl FnMut() -> Outcome<usize>) -> Outcome<()> {
+    let mut counts = Vec::new();
+    while counts.len() < ROUNDS_MAX {
+        counts.push(round()?);
+        // One larger round may be a burst, or follow a few large blobs.
+        let grows =
+            matches!(counts.as_slice(), [.., first, second, third] if first < second && second < third);
+        if grows || counts.last().is_some_and(|copied| *copied <= LEFT_MAX) {
+            break;
+        }
+    }
+    Ok(())
+}
+
 // === impl Relocation ===
 
 impl Relocation {
@@ -240,11 +255,7 @@ impl Relocation {
         self.bind().map_err(|error| at("the target", error))?;
         self.begin().map_err(target)?;
         step("move.begun")?;
-        for _ in 0..ROUNDS_MAX {
-            if self.copy_blobs()? <= LEFT_MAX {
-                break;
-            }
-        }
+        copy_in_rounds(|| self.copy_blobs())?;
         self.switch()?;
         step("move.left")
     }

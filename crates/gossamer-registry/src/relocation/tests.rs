@@ -53,6 +53,15 @@ async fn fill(fixture: &Fixture) {
     fixture.registry.delete_tag(&name("team/r0"), &"v3".parse().unwrap(), author()).await.unwrap();
 }
 
+#[test]
+fn rounds_end_when_little_is_left_or_pushes_outrun_them() {
+    for counts in [&[9000, 900, 0][..], &[900, 2000, 900, 0], &[900, 2000, 4000]] {
+        let mut left = counts.iter();
+        super::copy_in_rounds(|| Ok(*left.next().unwrap())).unwrap();
+        assert_eq!(left.len(), 0, "{counts:?}");
+    }
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn everything_arrives_and_the_old_place_refuses_writes() {
     let old = Fixture::new().await;
@@ -100,6 +109,8 @@ async fn it_moves_to_postgresql_and_s3_and_back_under_pushes() {
         // Until the old place refuses.
         let push = async |pusher: usize| {
             for number in 0.. {
+                // Ever slower, so that the copy catches up however fast the disk is.
+                tokio::time::sleep(std::time::Duration::from_millis(number / 2)).await;
                 let (repository, tag) = (format!("pushed/{pusher}"), format!("{shared}-{number}"));
                 match old.try_image(&repository, &tag, format!("{pusher} {tag}").as_bytes()).await {
                     Ok(stored) => acknowledged.lock().unwrap().push((repository, tag, stored.digest)),
