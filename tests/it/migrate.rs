@@ -28,6 +28,8 @@ async fn push_until_refused(base: &str, pusher: usize) -> Vec<String> {
         client.post(url).body(content.to_vec()).send().await.unwrap().status() == StatusCode::CREATED
     };
     loop {
+        // Ever slower, so that the copy catches up however fast the disk is.
+        tokio::time::sleep(std::time::Duration::from_millis(acknowledged.len() as u64)).await;
         let tag = format!("p{pusher}-{}", acknowledged.len());
         let artifact = Artifact::file("f", tag.clone());
         if !blob(b"").await || !blob(&artifact.content).await {
