@@ -21,6 +21,7 @@ mod processes;
 mod record;
 mod repositories;
 mod routes;
+#[doc(hidden)]
 pub mod search;
 mod session;
 mod sso;
@@ -58,7 +59,6 @@ pub struct Admin {
     /// What this core has observed of the other cores.
     pub examiner_slot: ExaminerSlot,
     pub events: events::Events,
-    pub search: search::Search,
     /// `registry.deletes` of the configuration.
     pub deletes: bool,
 }

@@ -16,7 +16,7 @@ use crate::directory::{self, Directory, Rules, Seal};
 use crate::gateway::Gateway;
 use crate::health::{Disk, Health, Routes, ServedCertificate, Storage};
 use crate::http::AppState;
-use crate::http::admin::{Admin, events::Events, search::Search};
+use crate::http::admin::{Admin, events::Events};
 use crate::http::v2::V2;
 use crate::lookups::RegistryLookups;
 use crate::proxy::Pool;
@@ -85,7 +85,6 @@ impl Services {
             issuer: local.issuer.clone(),
             examiner_slot: local.examiner_slot.clone(),
             events: Events::new(self.delivery.fanout.clone(), local.sinks.clone(), Arc::clone(&self.leaving)),
-            search: Search::default(),
             deletes: local.settings.registry.deletes,
         };
         AppState { v2, gateway, admin: Arc::new(admin), health: self.health(local, has_seeds, certificate) }

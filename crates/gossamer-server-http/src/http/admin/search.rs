@@ -46,7 +46,7 @@ const PAUSE: Duration = Duration::from_secs(5);
 
 /// One search runs at a time.
 #[derive(Default)]
-pub struct Search {
+pub(super) struct Search {
     index: Mutex<Index>,
     /// Visitors queue here first, so that a user waits for at most one of them.
     visitors: Mutex<()>,
@@ -69,8 +69,9 @@ pub(super) async fn answer(
         return Err(bad(format!("limit: it must be from 1 to {LIMIT_MAX}")));
     }
     let turn = async {
-        let visitor = if principal.is_anonymous() { Some(admin.search.visitors.lock().await) } else { None };
-        (visitor, admin.search.index.lock().await)
+        let visitor =
+            if principal.is_anonymous() { Some(admin.events.search.visitors.lock().await) } else { None };
+        (visitor, admin.events.search.index.lock().await)
     };
     let Ok((_visitor, mut index)) = timeout(WAIT_MAX, turn).await else {
         return Err(Problem::new(
@@ -97,7 +98,7 @@ pub async fn keep_current(admin: Arc<Admin>, closing: CancellationToken) {
 }
 
 async fn read_new(admin: &Admin) -> Result<(), Error> {
-    let index = &admin.search.index;
+    let index = &admin.events.search.index;
     index.lock().await.refresh(admin).await?;
     let behind = index.lock().await.behind();
     for stored in behind {
