@@ -11,6 +11,6 @@ mod tags;
 mod tests;
 
 pub(super) use parts::turn;
-pub(super) use place::{Place, is_browsable, may_browse};
+pub(super) use place::{Place, is_browsable, may_browse, shown_name};
 
 pub(super) use super::browse::failed;

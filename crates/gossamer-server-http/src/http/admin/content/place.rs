@@ -72,3 +72,8 @@ pub(crate) async fn may_browse(admin: &Admin, principal: &Principal) -> Result<(
     }
     Err(Problem::lacking(principal, Missing::new(principal, Action::List, None)))
 }
+
+/// The beginning that the repositories of all plugins have is no part of what people call them.
+pub(crate) fn shown_name(repository: &str) -> &str {
+    repository.strip_prefix("artifacts/").filter(|rest| !rest.is_empty()).unwrap_or(repository)
+}

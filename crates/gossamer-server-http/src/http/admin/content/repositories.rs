@@ -15,7 +15,7 @@ use time::OffsetDateTime;
 use super::list::written;
 use super::order::{Filter, PAGE, Sort};
 use super::parts::Reader;
-use super::place::{Place, may_browse};
+use super::place::{Place, may_browse, shown_name};
 use crate::http::admin::Admin;
 use crate::http::admin::browse::failed;
 use crate::http::admin::input::{QueryOf, field, query};
@@ -138,8 +138,4 @@ fn totals(parts: &[RepositoryRow]) -> (Option<OffsetDateTime>, u64) {
     parts
         .iter()
         .fold((None, 0), |(pushed, bytes), part| (pushed.max(part.pushed), part.bytes.saturating_add(bytes)))
-}
-
-fn shown_name(repository: &str) -> &str {
-    repository.strip_prefix("artifacts/").unwrap_or(repository)
 }

@@ -15,9 +15,9 @@ use gossamer_registry::{Error, Registry};
 
 use super::items::{self, Kind};
 use super::lines::Lines;
-use super::words::{line, shown};
+use super::words::line;
 use crate::http::admin::Admin;
-use crate::http::admin::content::Place;
+use crate::http::admin::content::{Place, shown_name};
 
 const BYTES_MAX: usize = 512 << 20;
 /// Beyond this, only small parts grow, so that one repository cannot take the room of all.
@@ -154,7 +154,7 @@ impl Index {
 impl Part {
     pub(super) fn new(place: Place, summary: Summary) -> Self {
         Self {
-            line: line(shown(&place.repository)),
+            line: line(shown_name(&place.repository)),
             is_content: place.is_content(),
             blocks: Vec::new(),
             place,

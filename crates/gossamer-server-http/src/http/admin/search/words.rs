@@ -3,6 +3,7 @@
 use percent_encoding::percent_decode_str;
 
 use super::lines::Needle;
+use crate::http::admin::content::shown_name;
 
 const BYTES_MAX: usize = 2_048;
 const WORDS_MAX: usize = 16;
@@ -67,11 +68,6 @@ pub(super) fn line(name: &str) -> String {
     fold(name.trim_start_matches('@'), &mut line);
     line.push_str("/\n");
     line
-}
-
-/// The beginning that the repositories of all plugins have is no part of what people call them.
-pub(super) fn shown(repository: &str) -> &str {
-    repository.strip_prefix("artifacts/").filter(|rest| !rest.is_empty()).unwrap_or(repository)
 }
 
 /// Of a plugin's URL only the end is kept, since its routes have words that no name has.
@@ -149,8 +145,9 @@ impl Query {
                 digest = Some(DigestPrefix { algorithm: Some(algorithm), digits: digits.to_owned() });
                 pasted = before.to_owned();
             }
-            for word in
-                shown(&pasted).split(is_separator).map(|word| word.trim_matches('/').trim_end_matches('.'))
+            for word in shown_name(&pasted)
+                .split(is_separator)
+                .map(|word| word.trim_matches('/').trim_end_matches('.'))
             {
                 let mut folded = String::new();
                 fold(word, &mut folded);
