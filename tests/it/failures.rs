@@ -36,6 +36,10 @@ async fn a_plugin_whose_certificate_expires_while_its_issuer_is_down_reports_it_
     mesh.until("it is routed to", async || mesh.instances("static").await == [node.clone()]).await;
     mesh.put("/artifacts/static/docs/file/before", "before").await;
     let health = health(mesh.process("static-1"));
+    mesh.until("the plugin has learnt that the core routes to it", async || {
+        told(&health, "/readyz?verbose").await.1.contains("[+] cores")
+    })
+    .await;
     let (status, said) = told(&health, "/readyz?verbose").await;
     assert_eq!(status, StatusCode::OK, "{said}");
 

@@ -206,6 +206,11 @@ async fn readiness_reports_certificate_renewal_authority_and_root() {
     let plugin = members.iter().find(|member| member["role"] == "plugin/static").unwrap();
     let service = plugin["service"].as_str().unwrap().parse().unwrap();
     let core = Identity::load(&mesh.path("core/identity")).unwrap().unwrap();
-    let text = request(&core, service, "GET", "/readyz?verbose").await.unwrap();
+    let readiness = async || request(&core, service, "GET", "/readyz?verbose").await.unwrap();
+    mesh.until("the plugin has learnt that the core routes to it", async || {
+        readiness().await.contains("[+] cores")
+    })
+    .await;
+    let text = readiness().await;
     assert!(text.contains(" 200 ") && text.contains("[+] renewal: in time"), "{text}");
 }
