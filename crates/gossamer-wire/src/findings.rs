@@ -17,7 +17,7 @@ const BYTES_MAX: usize = 640 * 1024;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Findings {
-    /// The most important first: only 16 are sent.
+    /// The most important first: of more than 16, only the causes of those after the 15th are sent.
     pub findings: Vec<Finding>,
 }
 
@@ -37,8 +37,16 @@ impl Findings {
     }
 
     pub fn encode(&self) -> Bytes {
-        let findings = self.findings.iter().take(FINDINGS_MAX).cloned();
-        let findings = findings.map(|Finding { cause, evidence, advice }| proto::MemberFinding {
+        let mut findings = self.findings.clone();
+        if findings.len() > FINDINGS_MAX {
+            let causes = findings.drain(FINDINGS_MAX - 1..).map(|finding| finding.cause).collect();
+            findings.push(Finding::new(
+                "more-findings",
+                causes,
+                "Mend this node's other findings, and ask again.",
+            ));
+        }
+        let findings = findings.into_iter().map(|Finding { cause, evidence, advice }| proto::MemberFinding {
             cause,
             evidence,
             advice,
@@ -106,7 +114,11 @@ mod tests {
         let long = "é".repeat(2_000);
         let finding = Finding::new(&long, vec![long.clone(); 40], &long);
         let decoded = Findings::decode(&Findings::new(vec![finding.clone(); 20]).encode()).unwrap();
-        assert_eq!(decoded.findings, vec![finding.clone(); FINDINGS_MAX]);
+        let (rest, whole) = decoded.findings.split_last().unwrap();
+        assert_eq!(whole, vec![finding.clone(); FINDINGS_MAX - 1]);
+        assert_eq!(rest.evidence(), [finding.cause(); 5]);
+        let most = Findings::new(vec![finding.clone(); FINDINGS_MAX]);
+        assert_eq!(Findings::decode(&most.encode()).unwrap(), most);
         assert_eq!(finding.evidence().last().unwrap(), "and 9 more");
     }
 

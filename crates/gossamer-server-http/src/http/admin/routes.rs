@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use axum::Json;
 use axum::extract::State;
-use futures::future::join_all;
+use futures::{StreamExt as _, stream};
 use gossamer_cluster::Member;
 use gossamer_oci::Digest;
 use gossamer_server_api::{Fields, api, text, texts};
@@ -14,22 +14,22 @@ use gossamer_wire::{PluginRoute, Role};
 
 use super::Admin;
 
-/// Cores included in one response. A mesh has only a few.
-const ASKED_MAX: usize = 32;
+/// Only cores whose tables differ are asked.
+const ASKED_AT_ONCE: usize = 32;
 
 pub(super) async fn list(State(admin): State<Arc<Admin>>) -> Json<api::Routes> {
     let snapshot = admin.gateway.directory.snapshot();
     let routes = snapshot.routes();
     let view = admin.cluster.view();
-    let shown: Vec<_> = view.having(&Role::Core).take(ASKED_MAX).collect();
-    let cores = shown.into_iter().map(|member| core(&admin, &snapshot, &routes.plugins, member));
+    let cores: Vec<_> =
+        view.having(&Role::Core).map(|member| core(&admin, &snapshot, &routes.plugins, member)).collect();
     Json(
         Fields::<api::Routes> {
             digest: routes.digest.to_string(),
             routes: routes.plugins.iter().map(|route| show(&snapshot, route)).collect(),
             mounts: snapshot.mounts().iter().map(Into::into).collect(),
             conflicts: snapshot.conflicts().iter().map(Into::into).collect(),
-            cores: join_all(cores).await,
+            cores: stream::iter(cores).buffered(ASKED_AT_ONCE).collect().await,
         }
         .build(),
     )
