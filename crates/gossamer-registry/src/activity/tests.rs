@@ -82,3 +82,23 @@ async fn downloads_add_up_over_cores_and_failures_and_go_with_their_manifest() {
     registry.flush_downloads().await.unwrap();
     assert_eq!(rows("SELECT (SELECT count(*) FROM downloads) + (SELECT count(*) FROM pushes)"), 0);
 }
+
+#[tokio::test]
+async fn a_manifest_that_keeps_another_tag_keeps_its_downloads() {
+    let fixture = Fixture::new().await;
+    let push = async |tag, note: &str| {
+        let mut manifest = image(b"same");
+        manifest["annotations"] = json!({ "note": note });
+        let put = put(PART, tag, media_type::IMAGE_MANIFEST, &manifest);
+        fixture.registry.put_sparse_manifest(put).await.unwrap().digest
+    };
+    let first = push("1", "first").await;
+    push("latest", "first").await;
+    fixture.registry.count_download(&name(PART), Served::Manifest(first));
+    fixture.registry.flush_downloads().await.unwrap();
+    push("latest", "second").await;
+    assert_eq!(
+        fixture.registry.activity(&name(PART), first, None).await.unwrap().downloads.unwrap().total,
+        1
+    );
+}

@@ -20,7 +20,7 @@ macro_rules! add {
     };
 }
 
-/// Adds the condition that the manifests `?2` and `?3` of the repository `?1` name the same blobs.
+/// Adds the condition that the manifests `?2` and `?3` of the repository `?1` name the same blobs, and that `?2` has one tag.
 macro_rules! if_same_content {
     ($statement:literal) => {
         concat!(
@@ -28,7 +28,8 @@ macro_rules! if_same_content {
             " AND NOT EXISTS (SELECT 1 FROM (
                 SELECT target FROM manifest_references WHERE repository = ?1 AND manifest = ?2
                 UNION ALL SELECT target FROM manifest_references WHERE repository = ?1 AND manifest = ?3
-            ) named GROUP BY target HAVING count(*) = 1)"
+            ) named GROUP BY target HAVING count(*) = 1)
+            AND (SELECT count(*) FROM (SELECT 1 FROM tags WHERE repository = ?1 AND digest = ?2 LIMIT 2) own) = 1"
         )
     };
 }
@@ -138,7 +139,7 @@ pub(super) fn record_push(writes: &mut Batch<'_>, repository: i64, manifest: &st
 }
 
 /// A file gets another manifest when only its facts change, as by a yank. So if the manifest `after` has the same
-/// content, it takes over the pusher and the downloads of the one `before`.
+/// content, it takes over the pusher and the downloads of the one `before`, whose last tag is about to move.
 pub(super) fn inherit(writes: &mut Batch<'_>, repository: i64, before: Digest, after: Digest) {
     let [before, after] = [before, after].map(|digest| digest.to_string());
     for sql in [
