@@ -62,6 +62,8 @@ impl Wanted {
     }
 }
 
+const NOT_STORED: &str = "what was fetched cannot be stored; `gossamer doctor` has the cause";
+
 impl Upstreams {
     /// The download of a file, which the first request for it starts.
     pub(super) fn pull(
@@ -78,14 +80,18 @@ impl Upstreams {
     }
 
     async fn run(self: Arc<Self>, place: Place, setting: Setting, wanted: Wanted, reporter: Reporter<Stage>) {
-        let mut refused = None;
+        let (mut refused, mut has_arrived) = (None, false);
         let pulling = async {
             let content = self.download(&place, &wanted, &reporter, &mut refused).await?;
+            has_arrived = true;
             self.keep((&place, &setting), &wanted, content).await
         };
         let pulled = pulling.await.map_err(|error| Chain(error.as_ref()).to_string());
         let failure = pulled.as_ref().err().map(|error| format!("{}: {error}", wanted.name));
-        self.record("files", &place, &setting, failure);
+        // All who may pull read the last contact, and the causes of the store are for operators.
+        let for_users = failure.as_deref().map(|cause| if has_arrived { NOT_STORED } else { cause });
+        self.contacts.record(&super::contact_key(&place.repository, &setting), for_users);
+        self.health.record(&format!("files of {}", place.repository), failure);
         match pulled {
             Ok((digest, size)) => {
                 info!(%place, file = wanted.name, size, "Downloaded a file from its upstream");
