@@ -77,6 +77,9 @@ fn bundled_policies_show_only_content_and_find_its_packages() {
         (&yum, "packages", "java-17-jdk-17.0~b1-2.el9.x86_64.rpm", "java-17-jdk", "17.0~b1-2.el9"),
         (&pypi, "a-b", "a_b-1.0+cpu-py3-none-any.whl", "a-b", "1.0+cpu"),
         (&pypi, "a", "a-1.0-2-cp312-abi3-linux_x86_64.whl", "a", "1.0"),
+        (&pypi, "a", "a-1.0-beta1.tar.gz", "a", "1.0-beta1"),
+        (&pypi, "a-2-b", "a-2-b-1.0.tgz", "a-2-b", "1.0"),
+        (&pypi, "a", "a-1.0.tar", "a", "1.0"),
         (&pypi, "a-2fa.upstream", "A-2fa-1.0rc1.tar.gz", "a-2fa", "1.0rc1"),
     ] {
         assert!(plugin.shows_part(part) && plugin.shows_name(name), "{name}");
