@@ -5,6 +5,7 @@ import { promotion, snapshot } from "./copying.js";
 import { fileDeletion, manifestDeletion, repositoryDeletion, tagDeletion, versionDeletion } from "./deleting.js";
 import { code, failure, h, nodes } from "./dom.js";
 import { isMirror, syncStatus } from "./sync.js";
+import { isFetched } from "./templates.js";
 
 /** @import { Content, Json } from "./dom.js" */
 
@@ -32,9 +33,6 @@ async function buttons(repository, subject) {
     repository.rights.includes("delete") && (repository.is_snapshot ? declared.snapshot : declared.delete_repository) && repositoryDeletion(repository),
   ];
 }
-
-/** @param {Json} file @param {Json} declared */
-const isFetched = ({ stored }, { fetched }) => Boolean(fetched && stored?.endsWith(fetched));
 
 /** A mirror has what its upstream has. @param {Json} repository */
 const mayDeleteIn = async (repository) =>

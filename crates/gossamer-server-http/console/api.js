@@ -22,6 +22,9 @@ export class Refusal extends Error {
   }
 }
 
+/** What a browser, a proxy or the core says while something restarts or is busy. @param {unknown} error */
+export const isOutage = (error) => error instanceof Refusal && [0, 502, 503, 504].includes(error.status);
+
 /** Calls back when another tab has logged in or out. @param {() => void} changed */
 export const onLoginElsewhere = (changed) => addEventListener("storage", ({ key }) => (key === TOKEN || key === null) && changed());
 

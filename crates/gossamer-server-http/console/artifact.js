@@ -50,12 +50,18 @@ function pushed({ time, is_recorded, principal, plugin }) {
 /** @param {Json} push */
 const attached = ({ time, principal }) => [when(time), principal && h("div", { class: "faint lines" }, principal)];
 
-/** @param {Json} found */
-function refusal({ admission: { verdict, reason }, is_cached }) {
+/** The policy's text is for operators. @param {Json} found @param {URLSearchParams} query @param {Json} session */
+function rules({ stored, digest }, query, { may_administer, may_observe }) {
+  const url = `/v2/${stored}/manifests/${query.get("tag") ?? digest}`;
+  return (may_administer || may_observe) && [" ", link(`try?${new URLSearchParams({ url })}`, "Show the deciding rules")];
+}
+
+/** @param {Json} found @param {Content} why */
+function refusal({ admission: { verdict, reason }, is_cached }, why) {
   if (!reason) return null;
   const title = verdict === "refused" ? "You cannot pull this" : "Pulls fail at present";
   const more = is_cached && " This is judged by what the cache has stored. A pull first fetches the upstream's signatures.";
-  return card("bad", h("strong", {}, title), ": ", reason, h("div", { class: "faint" }, "So its content is not shown.", more));
+  return card("bad", h("strong", {}, title), ": ", reason, h("div", { class: "faint" }, "So its content is not shown.", more, why));
 }
 
 /** Why a command that a list offers would fail. The list does not depend on it. @param {URLSearchParams} query */
@@ -175,7 +181,6 @@ function describe(found, query, usage) {
   /** @type {Json[]} */
   const attachments = found.attachments;
   return [
-    refusal(found),
     found.omissions.map((/** @type {string} */ sentence) => card("warn", sentence)),
     boxed(summary(found, query.get("tag"))),
     usage,
@@ -191,8 +196,12 @@ function describe(found, query, usage) {
   ];
 }
 
-/** The page without its heading, commands and actions. @param {View} _view @param {URLSearchParams} query @returns {Promise<Content>} */
-export const details = async (_view, query) => describe(await load(query), query);
+/** For the page of a version: why its file cannot be pulled, and the rest without heading, commands and actions.
+ * @param {View} view @param {URLSearchParams} query @returns {Promise<Content[]>} */
+export async function details({ session }, query) {
+  const found = await load(query);
+  return [refusal(found, rules(found, query, session)), describe(found, query)];
+}
 
 /** @param {View} view @returns {Promise<Content>} */
 export async function artifact({ query, session }) {
@@ -214,6 +223,7 @@ export async function artifact({ query, session }) {
     h("h1", {}, path((release ? file.name.split("/").pop() : file?.name) ?? (tag ? `${name}:${tag}` : `${name}@${digest.slice(0, 19)}…`))),
     h("p", { class: "lines" }, mark("", repository.label), " in ", link(home, path(name)), release && [" · ", link(`${home}?${new URLSearchParams(release)}`, Object.values(release).join(" "))]),
     isUsable && !isPlatform && actions(repository, subject),
+    refusal(found, rules(found, query, session)),
     describe(found, query, isUsable && (found.content || found.is_cached) && commands(session, isNamed ? repository : { ...repository, presentation: null }, subject)),
   ];
 }

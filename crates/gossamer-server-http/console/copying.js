@@ -3,6 +3,7 @@
 import { manage, ownName } from "./calls.js";
 import { advised, dialogButton, fileCount } from "./dialog.js";
 import { card, code, field, h, link, shownName } from "./dom.js";
+import { isMirror, syncStatus } from "./sync.js";
 
 /** @import { Content, Json } from "./dom.js" */
 /** @import { Step } from "./dialog.js" */
@@ -27,6 +28,12 @@ async function copyFrom(repository, call, fields) {
   return answer;
 }
 
+/** @param {Json} repository */
+async function withoutFetched(repository) {
+  const status = await syncStatus(repository).catch(() => ({}));
+  return status && !isMirror(status) && card("warn", "Only what was published here is copied, and nothing that was fetched from an upstream.");
+}
+
 /** @param {string} verb @param {Json} answer @param {Content} to */
 const result = (verb, { copied, present, warning }, to) => [
   h("p", {}, `${verb} ${fileCount(copied)} to `, to, present ? `, which had ${present} already.` : "."),
@@ -47,7 +54,9 @@ export function promotion(repository, what, names) {
       });
       return { content: result("Promoted", done, link(`repositories/${to}`, shownName(to))) };
     };
-    return { content: [subject, result("This would copy", planned, code(shownName(to)))], button: "Promote now", next: promote };
+    const pointers = repository.presentation.actions.promote !== "file" && h("p", { class: "faint" }, "Refs or tags that the target has under the same names may move.");
+    const notes = [pointers, names.length === 0 && (await withoutFetched(repository))];
+    return { content: [subject, result("This would copy", planned, code(shownName(to))), notes], button: "Promote now", next: promote };
   };
   return dialogButton("Promote", async () => ({ content: [subject, nameField("To the repository", `${repository.plugin}/`)], button: "Preview", next: preview }));
 }
@@ -57,14 +66,16 @@ export function snapshot(repository) {
   /** @param {URLSearchParams} values */
   const take = async (values) => {
     const to = target(repository, values);
-    await copyFrom(repository, "snapshot", { repository: to }).catch((error) => {
+    const { copied, present } = await copyFrom(repository, "snapshot", { repository: to }).catch((error) => {
       throw advised(error, "If the snapshot was begun, take it again under the same name to finish it.");
     });
-    return { content: h("p", {}, link(`repositories/${to}`, shownName(to)), " is a snapshot of ", code(shownName(repository.repository)), ".") };
+    const done = h("p", {}, link(`repositories/${to}`, shownName(to)), " is a snapshot of ", code(shownName(repository.repository)), ".");
+    return { content: [done, !copied && !present && card("warn", "No file was copied.")] };
   };
   return dialogButton("Take a snapshot", async () => ({
     content: [
       h("p", {}, "A snapshot is a copy of ", code(shownName(repository.repository)), " that nobody can change."),
+      await withoutFetched(repository),
       nameField("Its name", `${repository.plugin}/${ownName(repository)}-${new Date().toISOString().slice(0, 10)}`),
     ],
     button: "Take it",

@@ -90,6 +90,7 @@ export function versionDeletion(repository, version, files) {
   return dialogButton("Delete version", async () => asking([
     h("p", {}, "Delete ", code(`${version.package} ${version.version}`), " from ", code(shownName(repository.repository)), `, with ${fileCount(files.length)}?`),
     list(files.map(({ name }) => name)),
+    h("p", { class: "faint" }, "Most formats refuse other content under a deleted version."),
   ], remove), true);
 }
 
@@ -99,7 +100,7 @@ const deleteManifest = (repository, reference) =>
 
 /** @param {Json} repository @param {Json} subject */
 export const tagDeletion = (repository, { tag, digest }) => dialogButton("Delete tag", async () => asking(
-  h("p", {}, "Delete the tag ", code(`${repository.repository}:${tag}`), "? What it names stays, under its digest and its other tags."),
+  h("p", {}, "Delete the tag ", code(`${repository.repository}:${tag}`), "? Other tags of its image stay. Without any, retention may delete the image."),
   async () => {
     const found = await get(`content/artifact?${new URLSearchParams({ stored: repository.repository, tag })}`);
     if (found.digest !== digest) throw new Error("Nothing was deleted: the tag has been pushed again. Reload the page.");

@@ -11,7 +11,8 @@ export async function jobs(view) {
   const [name, id] = view.rest.split("/").map(encodeURIComponent);
   if (id) {
     const output = new Output(`artifacts/jobs/${name}/runs/${id}`);
-    return [h("h1", {}, id), await live(view, () => run(name, id, output, view.session))];
+    const { rights } = await get(`content/repository?repository=artifacts/jobs/${name}`);
+    return [h("h1", {}, id), await live(view, () => run(name, id, output, rights.includes("deploy")))];
   }
   if (name) return [h("h1", {}, `Jobs of ${name}`), await live(view, () => project(name, view.query))];
   const page = await repositories("artifacts/jobs/ /project", Number(view.query.get("offset") ?? 0));
@@ -67,17 +68,16 @@ function finished({ kind, name, outcome, runs, exit, error }) {
   return [`${kind} ${name}`, badge(outcome), runs, h("span", { class: "name" }, error ?? ended)];
 }
 
-/** @param {string} name @param {string} id @param {Output} output @param {Json} session */
-async function run(name, id, output, session) {
+/** @param {string} name @param {string} id @param {Output} output @param {boolean} mayDeploy */
+async function run(name, id, output, mayDeploy) {
   const path = `artifacts/jobs/${name}/runs/${id}`;
   const one = await get(path);
   await output.renew(one);
-  const isVisitor = session.principal === "anonymous" && !session.may_administer;
   const step = one.ended_at
     ? action("Replay", `Run ${one.id} again?`, () => post(`artifacts/jobs/${name}/replay`, { name: one.id }))
     : action("Cancel", `End ${one.id}?`, () => post(`${path}/cancel`));
   return [
-    h("p", {}, badge(one.state), " in ", link(`jobs/${name}`, name), one.reason && `: ${one.reason}`, " ", !isVisitor && step),
+    h("p", {}, badge(one.state), " in ", link(`jobs/${name}`, name), one.reason && `: ${one.reason}`, " ", mayDeploy && step),
     one.push && h("p", { class: "faint" }, code(pushed(one))),
     table(["Step", "Outcome", "Tries", "End"], (one.steps ?? []).map(finished)),
     output.show(`gossamer job logs ${one.id} --project ${name}`),

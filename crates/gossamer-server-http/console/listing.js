@@ -54,7 +54,7 @@ export function pager(repository, query, { total, next, is_partial: isPartial })
   const end = Math.min(offset + PAGE, total);
   const to = (/** @type {number} */ start, /** @type {string} */ text) => link(placeOf(repository, { ...query, offset: String(start) }), text);
   return [
-    isPartial && card("warn", "This list is incomplete, since the core has reached its limit of time or memory. Use the ", link("repositories", "search"), "."),
+    isPartial && card("warn", "This list is incomplete: the core has reached its limit of time or memory, or its access policy has failed. Use the ", link("repositories", "search"), "."),
     h("p", { class: "row faint" },
       total > PAGE && offset < total && h("span", {}, `${(offset + 1).toLocaleString()} to ${end.toLocaleString()} of ${total.toLocaleString()}`),
       offset > 0 && to(Math.max(0, offset - PAGE), "Previous page"),

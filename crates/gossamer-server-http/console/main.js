@@ -1,6 +1,6 @@
 // Shows the page that the fragment of the URL names: #/PAGE/REST?QUERY.
 
-import { Refusal, get, logOut, onLoginElsewhere } from "./api.js";
+import { Refusal, get, isOutage, logOut, onLoginElsewhere } from "./api.js";
 import { artifact } from "./artifact.js";
 import { decisions, trial } from "./decisions.js";
 import { empty, failure, h, link, nodes, update } from "./dom.js";
@@ -30,8 +30,12 @@ const PAGES = [
   ["doctor", "Doctor", doctor, true],
 ];
 
+const RETRY_MS = 2000;
+const RETRY_MS_MAX = 120_000;
+
 const [header, main] = /** @type {HTMLElement[]} */ (["header", "main"].map((tag) => document.querySelector(tag)));
 let shown = new AbortController();
+let pause = RETRY_MS;
 
 /** Whether a page that is not only for operators can show this user anything. @param {Json} session @param {string} name */
 const isUsable = (session, name) => ({ repositories: session.may_browse, jobs: session.may_list, tokens: mayListTokens(session) })[name] ?? true;
@@ -56,6 +60,11 @@ function navigation(session, current) {
   ];
 }
 
+/** @param {AbortSignal} signal */
+function retry(signal) {
+  setTimeout(() => signal.aborted || (document.hidden ? retry(signal) : show()), pause);
+}
+
 async function show() {
   shown.abort();
   const { signal } = (shown = new AbortController());
@@ -77,8 +86,13 @@ async function show() {
     else if (name === "artifact") content = await artifact(view);
     else if (name === "sso") content = await signedIn(view);
     else content = await (render?.(view) ?? [h("h1", {}, "Not found"), empty("The console has no such page.")]);
+    pause = RETRY_MS;
   } catch (error) {
-    content = error instanceof Refusal && error.status === 401 ? login(issuers) : [h("h1", {}, title), failure(error)];
+    // A provider's code can be used only once.
+    const retries = isOutage(error) && name !== "sso";
+    if (retries) retry(signal);
+    pause = retries ? Math.min(2 * pause, RETRY_MS_MAX) : RETRY_MS;
+    content = error instanceof Refusal && error.status === 401 ? login(issuers) : [h("h1", {}, title), failure(error), retries && empty("This page tries again by itself.")];
   }
   if (signal.aborted) return;
   main.replaceChildren(...nodes(content));

@@ -1,19 +1,29 @@
 // A repository of any format, one of its directories, a package, or a version.
 
 import { actions } from "./actions.js";
-import { get } from "./api.js";
+import { Refusal, get } from "./api.js";
 import { details, refusalOf } from "./artifact.js";
 import { commands } from "./commands.js";
-import { empty, failure, h, link, path, shownName } from "./dom.js";
+import { card, empty, failure, h, link, nodes, path, shownName } from "./dom.js";
 import { artifactQuery, entries } from "./entries.js";
 import { counted, listing, pager, placeOf } from "./listing.js";
-import { syncState } from "./sync.js";
+import { syncState, syncStatus } from "./sync.js";
 
 /** @import { Content, Json, View } from "./dom.js" */
 
 /** @param {View} view */
-export async function repository(view) {
-  const about = await get(`content/repository?${new URLSearchParams({ repository: view.rest })}`);
+export const repository = (view) =>
+  get(`content/repository?${new URLSearchParams({ repository: view.rest })}`).then((about) => present(view, about), (error) => absent(view.rest, error));
+
+/** A cache whose first pull has failed has no repository, but knows why. @param {string} name @param {unknown} error */
+async function absent(name, error) {
+  const about = { repository: name };
+  if (!(error instanceof Refusal && error.status === 404 && (await syncStatus(about)))) throw error;
+  return [h("h1", {}, path(name)), await syncState(about), empty("The cache has stored nothing of this repository.")];
+}
+
+/** @param {View} view @param {Json} about */
+async function present(view, about) {
   const usual = about.plugin ? (about.presentation?.shows === "packages" ? "packages" : "files") : "tags";
   /** @type {Record<string, string>} */
   const query = { view: view.query.has("package") ? "packages" : usual, ...Object.fromEntries(view.query) };
@@ -23,7 +33,7 @@ export async function repository(view) {
   const read = (chosen) => get(`content/entries?${new URLSearchParams({ ...chosen, repository: about.repository })}`);
   /** @param {Record<string, string>} chosen @param {Json} page */
   const shown = (chosen, page) => [
-    entries(about.repository, chosen, page.entries) ?? empty(chosen.filter ? "No name matches the filter." : "There is nothing here."),
+    entries(about.repository, chosen, page.entries) ?? (!page.is_partial && empty(chosen.filter ? "No name matches the filter." : "There is nothing here.")),
     pager(about.repository, chosen, page),
     otherViews(about, chosen, page),
   ];
@@ -43,21 +53,26 @@ export async function repository(view) {
   const top = [
     h("h1", {}, heading(about.repository, query)),
     h("div", { class: "about" }, traits.map((text) => text && h("span", { class: "badge" }, text)), isTop && actions(about, {})),
+    about.is_unfinished && card("warn", "This snapshot is not finished, and may lack files. If it was interrupted, take it again under the same name."),
   ];
   if (query.version) return [top, await version(view, about, page, shown(query, page))];
-  // The plugin may be slow to answer, and the list does not need it.
-  const sync = h("div");
-  if (isTop) syncState(about).then((state) => sync.append(h("div", {}, state)));
   const isOfTags = ["tags", "attachments", "untagged"].includes(query.view);
   /** @type {("version" | "largest")[]} */
   const further = isOfTags ? ["version"] : query.package ? ["version", "largest"] : ["largest"];
   const subject = await newest(about, query, page, read);
   return [
-    top, sync,
+    top, isTop && later(syncState(about)),
     !query.directory && commands(view.session, about, subject),
-    subject.tag && (await refusalOf(new URLSearchParams({ stored: about.repository, tag: subject.tag }))),
+    subject.tag && later(refusalOf(new URLSearchParams({ stored: about.repository, tag: subject.tag }))),
     listing(view, { label: "Filter by name", key: "filter", orders: ["newest", "oldest", "name", ...further], first: shown(query, page) }, render),
   ];
+}
+
+/** A plugin or admission may be slow to answer, and the list needs neither. @param {Promise<Content>} coming */
+function later(coming) {
+  const box = h("div");
+  coming.then((content) => box.append(...nodes(content)));
+  return box;
 }
 
 /** What the command on top is for, whichever page of the list is open.
@@ -69,7 +84,8 @@ async function newest(about, { filter, sort, offset, ...query }, page, read) {
   const wanted = query.package ? "version" : "newest";
   const [first] = (filter || offset || (sort ?? "newest") !== wanted ? await read({ ...query, sort: wanted }) : page).entries;
   if (!first) return {};
-  return query.package ? { package: query.package, version: first.name } : { tag: first.tag, digest: first.digest, artifact_type: first.artifact_type };
+  if (!query.package) return { tag: first.tag, digest: first.digest, artifact_type: first.artifact_type };
+  return { package: query.package, version: first.name, files: (await read({ ...query, version: first.name })).entries };
 }
 
 /** @param {View} view @param {Json} about @param {Json} page @param {Content} files */
@@ -80,12 +96,15 @@ async function version(view, about, page, files) {
   const subject = { package: view.query.get("package") ?? "", version: view.query.get("version") ?? "" };
   const isWhole = all.length === page.total && !page.is_partial && !view.query.has("filter");
   const largest = all.reduce((found, file) => (file.bytes > found.bytes ? file : found));
+  const [refusal, rest] = await details(view, artifactQuery(largest)).catch((error) => [null, failure(error)]);
   return [
-    commands(view.session, about, { ...subject, files: all }),
+    refusal,
+    // Admission judges each file by itself, so the others may still install.
+    (!refusal || all.length > 1) && commands(view.session, about, { ...subject, files: all }),
     actions(about, isWhole ? { ...subject, files: all.map(({ name, stored }) => ({ name, stored })) } : subject),
     files,
     all.length > 1 && h("h2", {}, `About ${largest.name.split("/").pop()}`),
-    await details(view, artifactQuery(largest)).catch(failure),
+    rest,
   ];
 }
 

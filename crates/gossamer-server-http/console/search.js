@@ -21,7 +21,7 @@ const KINDS = {
 /** @param {Json} query */
 const search = (query) => get(`search?${new URLSearchParams(query)}`);
 
-const incomplete = () => card("warn", "The core has not read all names, so matches may be missing. Search again shortly.");
+const incomplete = () => card("warn", "The core could not search all names, so matches may be missing. Search again shortly.");
 
 /** @param {string} words @returns {Promise<Content>} */
 export async function results(words) {

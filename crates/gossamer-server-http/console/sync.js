@@ -1,6 +1,6 @@
 // Shows the last sync of a mirror, or how the upstream of a cache has last answered.
 
-import { get } from "./api.js";
+import { get, isOutage } from "./api.js";
 import { manage } from "./calls.js";
 import { fileCount, list } from "./dialog.js";
 import { card, h, when } from "./dom.js";
@@ -68,7 +68,7 @@ function cache({ success_time: succeeded, error_time: failed, sync_error: error 
   );
 }
 
-/** Never throws. It renews itself only while a sync runs. @param {Json} repository @returns {Promise<Content>} */
+/** Never throws. It renews itself only while a sync runs, or its plugin is away. @param {Json} repository @returns {Promise<Content>} */
 export async function syncState(repository) {
   const box = h("div");
   const follow = () => {
@@ -82,6 +82,7 @@ export async function syncState(repository) {
       if (status?.syncing) setTimeout(follow, PROGRESS_MS);
     } catch (error) {
       box.replaceChildren(card("sync warn", `Cannot ask for the state of an upstream: ${error instanceof Error ? error.message : error}`));
+      if (isOutage(error)) setTimeout(follow, PROGRESS_MS);
     }
   };
   await renew();

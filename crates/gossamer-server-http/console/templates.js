@@ -1,5 +1,7 @@
 // Chooses the commands for a page, and fills in their templates. Pure, so that tests run it without a browser.
 
+import { visible } from "./dom.js";
+
 /** @import { Json } from "./dom.js" */
 /** @typedef {{ title: string, step: string, text: string, note?: string }} Command */
 /** @typedef {{ own: Map<string, string>, foreign: Map<string, string | undefined>, conditions: Map<string, boolean> }} Values
@@ -77,6 +79,9 @@ function idOf(name, { host }) {
   return `${escaped}-${host.replace(/[^a-z\d]+/g, "-")}`;
 }
 
+/** @param {Json} file @param {Json} actions */
+export const isFetched = ({ stored }, { fetched }) => Boolean(fetched && stored?.endsWith(fetched));
+
 /** @param {string} segment */
 const encoded = (segment) => encodeURIComponent(segment).replace(/[!'()*~]/g, (mark) => `%${mark.charCodeAt(0).toString(16).toUpperCase()}`);
 
@@ -110,7 +115,9 @@ function valuesOf(core, session, repository, subject, login) {
   };
   const http = core.protocol === "http:";
   const user = session.principal !== "anonymous";
-  const conditions = { login, anonymous: !login, user, http, https: !http, version: Boolean(subject.version), directory: Boolean(foreign.directory) };
+  const file = subject.files?.[0] ?? subject;
+  const isOwn = Boolean(file.stored) && !isFetched(file, repository.presentation?.actions ?? {});
+  const conditions = { login, anonymous: !login, user, http, https: !http, version: Boolean(subject.version), directory: Boolean(foreign.directory), own: isOwn };
   return { own: new Map(Object.entries(own)), foreign: new Map(Object.entries(foreign)), conditions: new Map(Object.entries(conditions)) };
 }
 
@@ -133,7 +140,7 @@ function chosen(template, { conditions }) {
  * @param {string} text @param {string} before */
 function word(text, before) {
   const isOption = text.startsWith("-") && /(^|\s)['"]?$/.test(before) && !before.endsWith(" -- ");
-  if (isOption || /[\p{C}\p{Zl}\p{Zp}]/u.test(text)) return null;
+  if (isOption || visible(text) !== text || /[\t\n]/.test(text)) return null;
   if (PLAIN_WORD.test(text)) return text;
   // Quotes protect nothing within other quotes, or in a here-document.
   return CLOSED_QUOTES.test(before) && !/<<|\$$/.test(before) ? `'${text.replaceAll("'", "'\\''")}'` : null;

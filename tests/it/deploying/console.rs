@@ -169,7 +169,10 @@ fn changing_things(browser: &Browser<'_>) {
     browser.click("a", "demo");
     browser.shows("jobs", "span", "success");
     browser.click("a", "greet.20");
-    browser.shows("run", "pre", HOSTILE);
+    assert!(!browser.shows("run", "pre", HOSTILE).contains("Replay"), "ops may not deploy");
+    let rights =
+        "127.0.0.1:5000/api/v1/content/repository?repository=artifacts/jobs/demo | jq -r '.rights[-1]'";
+    assert_eq!(browser.site.run(HOST, &format!("{CURL} {rights}")).trim(), "deploy");
     browser.site.run(HOST, "jq -Re 'fromjson? | select(.target == \"audit\" and .principal == \"user/ops\") | .change' host.log | grep promote");
 }
 

@@ -50,6 +50,22 @@ fn assert_shown(world: &World, tag: usize, verdict: &str, signers: &[&str]) {
     assert_eq!(world.status("-u bob:a-long-password", &layer), if is_admitted { "200" } else { "403" });
 }
 
+/// It lists the signature of image 1 as an attestation of that image, and of image 0.
+fn an_index_does_not_look_signed_by_what_it_lists(world: &World) {
+    let shown = world.sh(r#"as='--plain-http -u sam -p a-long-password'
+        entry() { oras manifest fetch --descriptor $as $HERE/prod/app:$1; }
+        { entry 0; entry 1; entry $(oras resolve $as $HERE/prod/app:1 | tr : -).sig; } | jq -s '{
+            schemaVersion: 2, mediaType: "application/vnd.oci.image.index.v1+json", annotations: {"org.opencontainers.image.source": "x"},
+            manifests: [.[0], .[2] + {annotations: {"vnd.docker.reference.type": "attestation-manifest", "vnd.docker.reference.digest": .[0, 1].digest}}]
+        }' >index.json
+        oras manifest push $as $HERE/prod/app:index index.json >&2
+        for tag in index 0; do
+            curl -fsS -u sam:a-long-password "$HERE/api/v1/content/artifact?stored=prod/app&tag=$tag" |
+                jq -cj --slurpfile index index.json '[.attachments[] | select(.manifest == $index[0].manifests[1].digest)] | [length, .[].verified_by[]]'
+        done"#);
+    assert_eq!(shown, "[6][3]");
+}
+
 #[test]
 fn only_a_signature_with_the_named_key_admits_an_image() {
     let Some(world) = world("admission", "") else { return };
@@ -74,6 +90,7 @@ fn only_a_signature_with_the_named_key_admits_an_image() {
         sig() { echo $(oras resolve $as $HERE/prod/app:$1 | tr : -).sig; }; oras tag $as $HERE/prod/app:$(sig 1) $(sig 2)");
     world.refuses("pull prod/app:2", UNSIGNED);
     assert_shown(&world, 2, "refused", &["", "", ""]);
+    an_index_does_not_look_signed_by_what_it_lists(&world);
 
     world.sh("cosign generate-key-pair --output-key-prefix next; cp next.pub release.pub");
     world.processes[0].signal(Signal::HUP);

@@ -6,7 +6,11 @@ const SET_PROXY: &str = "{if https or anonymous}go env -w GOPROXY={url}{end}";
 
 const LOG_IN: &str = "{if https}{netrc}{end}";
 
-const GET: &str = "{if https or anonymous}GONOSUMDB={package},$(go env GONOSUMDB) go get {package}{if version}@{version}{end}{end}";
+/// Only go checks a fetched module against the checksum database, so that must stay on for it.
+const GET: &str = "{if version}{if https or anonymous}{if own}GONOSUMDB={package},$(go env GONOSUMDB) {end}go get {package}@{version}{end}{end}";
+
+const OTHERWISE: &str = "{if https or anonymous}{if version}{else}Open a module for its command.{end}\
+                         {else}go logs in only over HTTPS, which this address lacks.{end}";
 
 const PUBLISH: &str = "gossamer push go --address {core} --repo {repository} --version {ask VERSION} .";
 
@@ -14,8 +18,7 @@ pub(super) fn all() -> Vec<Command> {
     vec![
         Command::setup("Get all modules from here", SET_PROXY),
         Command::login("Log in", LOG_IN),
-        Command::new("Add to a module", GET)
-            .note("{if http}{if login}go logs in only over HTTPS, which this address lacks.{end}{end}"),
+        Command::new("Add to a module", GET).note(OTHERWISE),
         Command::publish("Publish this directory", PUBLISH),
     ]
 }

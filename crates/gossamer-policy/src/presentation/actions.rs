@@ -27,6 +27,11 @@ enum Promoted {
 }
 
 impl Actions {
+    /// Whether the part with this name in the registry has an upstream's files.
+    pub fn is_fetched(&self, stored: &str) -> bool {
+        self.fetched.as_ref().is_some_and(|end| stored.ends_with(end))
+    }
+
     /// Also returns the unknown keys.
     pub(super) fn read(written: Option<Value>) -> Result<(Self, Vec<String>), String> {
         let Some(written) = written else { return Ok(Default::default()) };

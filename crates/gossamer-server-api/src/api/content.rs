@@ -29,7 +29,9 @@ answers! {
         /// Whether `anonymous` may pull all that the caller sees of it.
         is_public: bool,
         is_snapshot: bool,
-        /// The caller's, out of `pull`, `create`, `update`, `delete` and `administer`.
+        /// Whether it is a snapshot that is still being taken, or was interrupted.
+        is_unfinished: bool,
+        /// The caller's, out of `pull`, `create`, `update`, `delete`, `administer`, and below a plugin `deploy`.
         rights: Vec<String>,
         /// False if the caller has `create` in no repository of this plugin, as a promotion or a snapshot needs.
         may_copy: bool,

@@ -38,7 +38,7 @@ pub(super) async fn run(options: Search, api: &Api, output: Output) -> anyhow::R
     }
     if is_incomplete {
         let failure =
-            Failure::new(Class::Failed, "the core has not read all names, so matches may be missing");
+            Failure::new(Class::Failed, "the core could not search all names, so matches may be missing");
         return Err(failure.advise("Try again shortly. If this lasts, see the core's log.").into());
     }
     Ok(())

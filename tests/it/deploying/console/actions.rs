@@ -17,7 +17,10 @@ access.rules = [
 ]
 [[caches]]
 prefix = 'hub'
-url = 'http://127.0.0.1:5000'";
+url = 'http://127.0.0.1:5000'
+[[caches]]
+prefix = 'down'
+url = 'http://127.0.0.1:1'";
 
 /// As a pattern it matches only its neighbour, and as a URL it ends early.
 const ODD: &str = "a[1]?#%2e";
@@ -42,6 +45,7 @@ fn populate(site: &Site) -> Vec<Process> {
     site.run(HOST, &format!("gossamer push static --repo docs files
         echo a >a; oras push --plain-http -u admin --password-stdin 127.0.0.1:5000/team/app:1,old,latest a <admin.token
         {CURL} 127.0.0.1:5000/v2/hub/team/app/manifests/1
+        {CURL} 127.0.0.1:5000/v2/down/app/manifests/1 || true
         gossamer mirror set tree http://127.0.0.1:5000/none/; gossamer mirror sync tree || true
         gossamer repo set npm/main --upstream http://127.0.0.1:5000/api/v1/
         {CURL} 127.0.0.1:5000/artifacts/npm/main/members || true"));
@@ -87,6 +91,7 @@ fn snapshots(browser: &Browser<'_>) {
     browser.press("static/frozen\n");
     browser.click("a", "static/frozen");
     assert_eq!(names(browser.site, "frozen"), ODD);
+    assert!(!browser.shows("snapshot", "button", "Delete snapshot").contains("not finished"));
     browser.click("button", "Delete snapshot");
     browser.press("static/froze\n");
     browser.find("div", "Nothing was deleted");
@@ -119,6 +124,7 @@ fn images(browser: &Browser<'_>) {
 fn upstreams(browser: &Browser<'_>) {
     for (repository, state) in [
         ("hub/team/app", "Cache. The upstream last answered"),
+        ("down/app", "The last request failed"),
         ("artifacts/mirror/tree", "Mirror. The last sync failed"),
         ("artifacts/npm/main", "The last request failed"),
     ] {

@@ -78,3 +78,30 @@ fn names_and_digests_are_found_at_once_and_only_within_the_rights() {
     push("team/app/manifests/1.2.5");
     assert_eq!(found(&site, "app 1.2"), ["tag team/app 1.2.5"]);
 }
+
+#[test]
+fn a_failing_access_policy_gives_no_complete_answer() {
+    let Some(site) = site(&[HOST], &[]) else { return };
+    // Two values for one rule are an error.
+    site.write(
+        "authz.rego",
+        r#"package authz
+import rego.v1
+output := {"action": "forward"}
+output := {"action": "deny"} if [input.access.principal.kind, input.access.repository] == ["anonymous", "team/b"]"#,
+    );
+    let _core = core(&site, HOST, &format!("{LOOPBACK}access.policy = 'authz.rego'"));
+    site.write("index.json", r#"{"schemaVersion":2,"manifests":[]}"#);
+    let media_type = "Content-Type: application/vnd.oci.image.index.v1+json";
+    site.run(
+        HOST,
+        &format!("{CURL} -H '{media_type}' -T index.json '127.0.0.1:5000/v2/team/{{a,b}}/manifests/1'"),
+    );
+    for (call, shown) in [
+        ("search?words=team", ".matches[].repository, .is_incomplete"),
+        ("content/repositories", ".repositories[].repository, .is_partial"),
+    ] {
+        let answer = site.json(HOST, &format!("curl -fsS 127.0.0.1:5000/api/v1/{call} | jq '[{shown}]'"));
+        assert_eq!(answer, json!(["team/a", true]), "{call}");
+    }
+}

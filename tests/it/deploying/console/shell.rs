@@ -11,6 +11,7 @@ const HOST: &str = "host";
 pub(super) fn check(browser: &Browser<'_>) {
     nothing_is_downloaded_again(browser);
     names_cannot_be_disguised(browser);
+    a_page_returns_after_an_outage(browser);
     browser.click("a", "Mesh");
     let page = browser.shows("picture", "figure//span", "registry ");
     assert!(page.contains("notes × 2"), "{page}");
@@ -38,6 +39,14 @@ fn nothing_is_downloaded_again(browser: &Browser<'_>) {
         return [whole.length - end.headers.get('log-offset'), whole.slice(-5) == await end.text()]",
     );
     assert_eq!(end, json!([5, true]));
+}
+
+fn a_page_returns_after_an_outage(browser: &Browser<'_>) {
+    browser.script("window.plain = fetch; fetch = async () => new Response('', { status: 502 })");
+    browser.click("a", "Certificates");
+    browser.find("p", "This page tries again by itself");
+    browser.script("fetch = plain");
+    browser.find("h2", "Trusted roots");
 }
 
 fn names_cannot_be_disguised(browser: &Browser<'_>) {

@@ -10,6 +10,7 @@ mod reader;
 mod tests;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::extract::State;
 use axum::response::Response;
@@ -25,14 +26,17 @@ use http::header::{CACHE_CONTROL, CONTENT_DISPOSITION};
 use http::request::Parts;
 use http::{HeaderValue, StatusCode};
 use time::OffsetDateTime;
+use tokio::time::timeout;
 
 use super::Admin;
-use super::content::{Place, failed};
+use super::content::{Place, failed, timestamp};
 use super::input::{QueryOf, bad, field, query};
 use crate::http::problem::Problem;
 use crate::http::{content, sandbox};
-use reader::{Reader, timestamp};
+pub(super) use contents::index_entries;
+use reader::Reader;
 
+const TIME_MAX: Duration = Duration::from_secs(30);
 const TAGS_MAX: usize = 1_000;
 const INDEXES_MAX: usize = 16;
 
@@ -50,7 +54,10 @@ pub(super) async fn show(
     };
     let reader = Reader::open(&admin, &principal, &head, field("stored", &stored)?).await?;
     let _turn = super::content::turn(&principal).await?;
-    describe(reader, reference, name.as_deref()).await.map(Json).map_err(|error| unread(&error))
+    let slow =
+        |_| Problem::new(StatusCode::SERVICE_UNAVAILABLE, "admission or the store is too slow; try again");
+    let described = timeout(TIME_MAX, describe(reader, reference, name.as_deref())).await.map_err(slow)?;
+    described.map(Json).map_err(|error| unread(&error))
 }
 
 /// Unlike `/v2`, it never redirects to a bucket, from which the console may load nothing.
@@ -133,8 +140,14 @@ fn file(
     name: Option<&str>,
 ) -> Result<Option<File>, Error> {
     let found = tag.filter(|_| name.is_some() || place.plugin.is_some()).and_then(|tag| {
-        Source { tag, digest: stored.digest, manifest: &stored.manifest, time: OffsetDateTime::UNIX_EPOCH }
-            .find(name)
+        let source = Source {
+            tag,
+            digest: stored.digest,
+            manifest: &stored.manifest,
+            time: OffsetDateTime::UNIX_EPOCH,
+        };
+        let has_name = |file: &File| name == Some(place.file_name(file.name.as_str()));
+        source.find(name).or_else(|| source.find(None).filter(has_name))
     });
     let exists = found.as_ref().map_or(name.is_none(), |file| place.shows_name(file.name.as_str()));
     if exists { Ok(found) } else { Err(Error::ManifestUnknown(stored.digest.into())) }

@@ -10,6 +10,7 @@ mod tags;
 #[cfg(test)]
 mod tests;
 
+pub(super) use list::timestamp;
 pub(super) use parts::turn;
 pub(super) use place::{Place, is_browsable, may_browse, shown_name};
 

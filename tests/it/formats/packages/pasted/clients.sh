@@ -185,7 +185,9 @@ with_go() {
     return
   fi
   go mod edit -module example.org/app
-  paste use "$(version)"
+  in_part() { version | jq --arg stored "$repository/$1" '.files = [{$stored}]'; }
+  node --no-warnings "$scripts/render.mjs" "$core" use "$session" "$page" "$(in_part upstream)" | grep -qz '^go get'
+  paste use "$(in_part files)"
   grep 'greet v1.0.0' go.mod
 }
 

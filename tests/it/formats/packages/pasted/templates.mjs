@@ -17,9 +17,10 @@ const lines = names.map((name) => filled("printf '<%s>' -- {package}@{version} {
 assert.equal(bash(lines.join("\n")), names.map((name) => `<--><${name}@${name}><a${name}>`).join(""));
 for (const name of names) assert.equal(decodeURIComponent(filled("/{path}", { name })), `/${name}`);
 
-for (const [text, name] of [["get {name}", "-x"], ["get '{name}'", "-x"], ["get {name}", "a\nb"], ["get {name}", "a\u202eb"], ['get "{name}"', "$a"], ["cat <<END\n{name}\nEND", "$a"]]) {
+for (const [text, name] of [["get {name}", "-x"], ["get '{name}'", "-x"], ["get {name}", "a\nb"], ["get {name}", "a\u202eb"], ["get {name}", "a\u3164b"], ['get "{name}"', "$a"], ["cat <<END\n{name}\nEND", "$a"]]) {
   assert.equal(filled(text, { name }), "", text);
 }
+assert.equal(filled("get {name}", { name: "\u06cc\u200c\u062e" }), "get '\u06cc\u200c\u062e'");
 assert.equal(filled("get ./{file} ${url} {print}{if later} --new{end}", { name: "a/-x" }), "get ./-x ${url} {print}");
 assert.equal(bash(`${filled("echo {package}\necho {ask TAG latest}", {})}\na  b\n\n`), "Package: Tag [latest]: a  b\nlatest\n");
 

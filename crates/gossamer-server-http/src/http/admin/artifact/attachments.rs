@@ -19,6 +19,8 @@ const VERIFIED_BYTES_MAX: u64 = 128 << 20;
 const MORE: &str =
     "It has more signatures, reports or SBOMs than are shown. `oras discover` and `cosign tree` list all.";
 
+const UNREADABLE: &str = "A signature cannot be read from the store, and is shown as not verified.";
+
 /// Where cosign's tags, its bundles and BuildKit name the type of a predicate.
 const PREDICATE_KEYS: [&str; 3] =
     ["predicateType", "dev.sigstore.bundle.predicateType", "in-toto.io/predicate-type"];
@@ -36,6 +38,8 @@ const SBOM_WORDS: [&str; 4] = ["cyclonedx", "sbom", "spdx", "syft"];
 struct Candidate {
     subject: Digest,
     reference: Reference,
+    /// An index can list the signature of any other image, which must not make the index look signed.
+    is_entry: bool,
 }
 
 /// The attachments so far, and what they have cost.
@@ -58,10 +62,14 @@ pub(super) async fn describe(
         all.extend(candidates(reader, index).await?);
     }
     if is_admitted {
-        let candidate = |entry: &Descriptor| {
-            Some(Candidate { subject: attested(entry)?, reference: entry.digest.into() })
-        };
-        all.extend(stored.manifest.children().iter().filter_map(candidate).take(ATTACHMENTS_MAX + 1));
+        all.extend(entries(&stored.manifest, None));
+    }
+    for &index in indexes {
+        let Some(index) = reader.find(index.into()).await? else { continue };
+        let own = entries(&index.manifest, Some(stored.digest));
+        if !own.is_empty() && reader.judge(&index, None).await.allows() {
+            all.extend(own);
+        }
     }
     let mut found = Found::default();
     let mut seen = BTreeSet::new();
@@ -75,6 +83,15 @@ pub(super) async fn describe(
         }
     }
     Ok(found.attachments)
+}
+
+/// BuildKit's attestations in an index, of one of its platforms or of all.
+fn entries(index: &Manifest, platform: Option<Digest>) -> Vec<Candidate> {
+    let candidate = |entry: &Descriptor| {
+        let subject = attested(entry).filter(|subject| platform.is_none_or(|own| own == *subject))?;
+        Some(Candidate { subject, reference: entry.digest.into(), is_entry: true })
+    };
+    index.children().iter().filter_map(candidate).take(ATTACHMENTS_MAX + 1).collect()
 }
 
 /// Signatures come first, so that many reports do not displace them.
@@ -93,14 +110,14 @@ async fn candidates(reader: &mut Reader<'_>, subject: Digest) -> Result<Vec<Cand
     };
     let referrers = listing.items.iter().map(|referrer| Reference::Digest(referrer.digest));
     let references = tagged("sig").into_iter().chain(referrers).chain(tagged("sbom")).chain(tagged("att"));
-    Ok(references.map(|reference| Candidate { subject, reference }).collect())
+    Ok(references.map(|reference| Candidate { subject, reference, is_entry: false }).collect())
 }
 
 impl Found {
     /// Adds one attachment for each layer. Returns whether there was room for all.
     async fn add(
         &mut self,
-        reader: &Reader<'_>,
+        reader: &mut Reader<'_>,
         candidate: &Candidate,
         attached: &StoredManifest,
     ) -> Result<bool, Error> {
@@ -119,10 +136,14 @@ impl Found {
             let own = manifest.layers().get(position);
             let mut signers = Signers::default();
             if let Some((admission, own)) = reader.admission().zip(own)
+                && !candidate.is_entry
                 && admission.verifies(own)
             {
                 self.verified_bytes += own.size;
-                signers = admission.signers(reader.name(), candidate.subject, own).await?;
+                match admission.signers(reader.name(), candidate.subject, own).await {
+                    Ok(verified) => signers = verified,
+                    Err(_) => reader.omit(UNREADABLE),
+                }
             }
             let (kind, content_type) = classify(manifest, own, &signers);
             let has_annotations = verdict.allows() && position == 0;

@@ -116,7 +116,7 @@ async fn platforms(
     reader: &mut Reader<'_>,
     index: &StoredManifest,
 ) -> Result<Vec<api::ArtifactPlatform>, Error> {
-    let entries = entries(index);
+    let entries = index_entries(index);
     let mut platforms = Vec::new();
     for (digest, platform) in reader.first(&entries, PLATFORMS_MAX, "manifests of the index") {
         let mut described = Fields::<api::ArtifactPlatform> {
@@ -136,7 +136,7 @@ async fn platforms(
 }
 
 /// Each with its platform. An annotation cannot hide an entry that a runtime would choose.
-pub(super) fn entries(index: &StoredManifest) -> Vec<(Digest, Option<String>)> {
+pub(crate) fn index_entries(index: &StoredManifest) -> Vec<(Digest, Option<String>)> {
     if index.manifest.children().is_empty() {
         return Vec::new();
     }

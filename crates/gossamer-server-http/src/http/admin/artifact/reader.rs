@@ -11,11 +11,9 @@ use gossamer_server_api::{Fields, api};
 use gossamer_server_gateway::admission::{Admission, BlobQuestion, Question};
 use http::request::Parts;
 use http::{Method, StatusCode};
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
 
 use crate::http::admin::Admin;
-use crate::http::admin::content::Place;
+use crate::http::admin::content::{Place, timestamp};
 use crate::http::problem::Problem;
 
 pub(super) struct Reader<'a> {
@@ -48,7 +46,7 @@ impl<'a> Reader<'a> {
         stored: RepositoryName,
     ) -> Result<Self, Problem> {
         let place = Place::of(admin, stored);
-        if !place.is_visible(admin, principal).await {
+        if place.is_visible(admin, principal).await != Some(true) {
             return Err(Problem::lacking(
                 principal,
                 Missing::new(principal, Action::Pull, Some(&place.stored)),
@@ -164,8 +162,4 @@ impl Verdict {
         };
         Fields::<api::ArtifactAdmission> { verdict: verdict.to_owned(), reason }.build()
     }
-}
-
-pub(super) fn timestamp(time: OffsetDateTime) -> Option<String> {
-    time.format(&Rfc3339).ok()
 }

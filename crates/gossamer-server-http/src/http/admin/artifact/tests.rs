@@ -80,7 +80,10 @@ fn only_an_entry_that_no_runtime_chooses_is_left_out_as_an_attestation() {
         entry
     });
     let index = json!({ "schemaVersion": 2, "mediaType": "application/vnd.oci.image.index.v1+json", "manifests": entries });
-    assert_eq!(contents::entries(&stored(&index)), [(Digest::sha256(b""), Some("linux/amd64".to_owned()))]);
+    assert_eq!(
+        contents::index_entries(&stored(&index)),
+        [(Digest::sha256(b""), Some("linux/amd64".to_owned()))]
+    );
 }
 
 #[test]

@@ -58,8 +58,8 @@ pub(super) fn subdirectory<'a>(directory: &str, name: &'a str) -> Option<&'a str
     name.get(..=directory.len() + name.strip_prefix(directory)?.find('/')?)
 }
 
-pub(super) fn written(time: Option<OffsetDateTime>) -> Option<String> {
-    time?.format(&Rfc3339).ok()
+pub(crate) fn timestamp(time: OffsetDateTime) -> Option<String> {
+    time.format(&Rfc3339).ok()
 }
 
 impl Entry {
@@ -149,7 +149,7 @@ impl List {
         self.single.extend(std::mem::take(&mut self.groups).into_values());
         self.prune();
         let entries = self.single.into_iter().skip(self.offset).map(|Entry { mut shown, pushed, .. }| {
-            shown.pushed = written(pushed);
+            shown.pushed = pushed.and_then(timestamp);
             shown
         });
         Fields::<api::ContentEntries> {

@@ -60,11 +60,12 @@ fn folded(name: &str) -> String {
     name.to_lowercase().replace(['_', '.'], "-")
 }
 
-/// Bytes that sort numbers by their value. In a version, `1.0-rc1`, `1.0rc1` and `1.0~1` come before `1.0`.
+/// Bytes that sort numbers by their value. In a version, `1.0-rc1`, `1.0rc1`, `1.0.dev1` and `1.0~1` come before `1.0`.
 fn natural(name: &str, is_version: bool) -> Vec<u8> {
     const PRERELEASE: u8 = 0;
     const END: u8 = 1;
     let name = name.to_lowercase();
+    let (epoch, name) = if is_version { version(&name) } else { (0, name) };
     let mut key = Vec::new();
     for run in name.as_bytes().chunk_by(|left, right| left.is_ascii_digit() == right.is_ascii_digit()) {
         match run {
@@ -74,13 +75,30 @@ fn natural(name: &str, is_version: bool) -> Vec<u8> {
                 key.extend(digits);
             }
             b"v" if is_version && key.is_empty() => {}
-            [b'-', b'a'..=b'z', ..] | [b'~' | b'a'..=b'z', ..] if is_version => {
+            _ if is_version && is_prerelease(run, key.is_empty()) => {
                 key.push(PRERELEASE);
                 key.extend(run);
             }
             _ => key.extend(run),
         }
     }
-    key.push(END);
-    key
+    [&[epoch], &*key, &[END]].concat()
+}
+
+/// The epoch and the rest, in which Maven's snapshots and Go's pseudo-versions are spelled as pre-releases.
+fn version(text: &str) -> (u8, String) {
+    let with_epoch = text.split_once([':', '!']).and_then(|(epoch, rest)| Some((epoch.parse().ok()?, rest)));
+    let (epoch, text) = with_epoch.unwrap_or((0, text));
+    let after_hyphen = text.split_once('-').map_or("", |(_, rest)| rest);
+    let digits: Vec<_> = after_hyphen.split(|letter: char| !letter.is_ascii_digit()).map(str::len).collect();
+    let is_dated = matches!(*digits, [8, 6, ..] | [1, 14, ..]);
+    (epoch, if is_dated { text.replacen('-', "-a.", 1) } else { text.to_owned() })
+}
+
+/// Whether the text between two numbers lowers a version. Most words raise it, as in `1ubuntu2` and `1.post1`.
+fn is_prerelease(between: &[u8], is_first: bool) -> bool {
+    const WORDS: [&[u8]; 9] = [b"a", b"alpha", b"b", b"beta", b"cr", b"dev", b"m", b"pre", b"rc"];
+    is_first
+        || matches!(between, [b'~', ..] | [b'-', b'a'..=b'z', ..])
+        || WORDS.contains(&between.strip_prefix(b".").unwrap_or(between))
 }

@@ -27,7 +27,7 @@ const NAMES_MAX: usize = 200_000;
 pub(super) struct Reader<'a> {
     pub(super) admin: &'a Admin,
     pub(super) principal: &'a Principal,
-    /// Whether a bound has ended the reading.
+    /// Whether a bound has ended the reading, or the access policy has failed.
     pub(super) is_partial: bool,
     deadline: Instant,
     _turn: SemaphorePermit<'static>,
@@ -54,11 +54,21 @@ impl<'a> Reader<'a> {
         has_time
     }
 
+    /// False, and the list is partial, if that cannot be decided in time.
+    pub(super) async fn sees(&mut self, place: &Place) -> bool {
+        let answer = if self.may_go_on() { place.is_visible(self.admin, self.principal).await } else { None };
+        self.is_partial |= answer.is_none();
+        answer == Some(true)
+    }
+
     /// The names that begin so, except those that the principal certainly may not pull.
     pub(super) async fn candidates(&mut self, prefix: &str) -> Result<Vec<RepositoryRow>, Problem> {
         let gateway = &self.admin.gateway;
         let allowed = gateway.access.pull_prefixes(self.principal);
         let mut found = Vec::new();
+        if !allowed.iter().any(|start| start.starts_with(prefix) || prefix.starts_with(start)) {
+            return Ok(found);
+        }
         let mut after = String::new();
         loop {
             let rows = gateway
@@ -94,9 +104,10 @@ impl<'a> Reader<'a> {
         }
         match parts.first() {
             Some(first) => Ok((first.clone(), parts)),
-            None if self.is_partial => {
-                Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, "the catalog is too slow; try again"))
-            }
+            None if self.is_partial => Err(Problem::new(
+                StatusCode::SERVICE_UNAVAILABLE,
+                "the catalog is too slow, or the access policy has failed; try again",
+            )),
             None if may_pull => Err(Problem::new(
                 StatusCode::NOT_FOUND,
                 format!("there is no repository {name} with content that you may pull"),
@@ -111,7 +122,7 @@ impl<'a> Reader<'a> {
         let mut parts = Vec::new();
         for row in rows.into_iter().filter(|row| owner_key(&row.name) == repository) {
             let place = Place::of(self.admin, row.name);
-            if self.may_go_on() && place.is_visible(self.admin, self.principal).await {
+            if self.sees(&place).await {
                 parts.push(place);
             }
         }

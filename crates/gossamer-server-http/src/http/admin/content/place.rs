@@ -13,6 +13,9 @@ use crate::http::problem::Problem;
 /// Begins the parts that the SDK keeps for any plugin, such as the marks of a snapshot.
 const OWN_PARTS: &str = "gossamer.";
 
+/// Of the hash by which formats name an upstream.
+const UPSTREAM_DIGITS: usize = 16;
+
 #[derive(Clone)]
 pub(crate) struct Place {
     pub(crate) stored: RepositoryName,
@@ -50,13 +53,23 @@ impl Place {
         self.presentation.as_ref().is_none_or(|presentation| presentation.shows_name(name))
     }
 
+    /// Without the directory that keeps the files of one upstream apart from those of the next.
+    pub(crate) fn file_name<'a>(&self, name: &'a str) -> &'a str {
+        let is_fetched =
+            self.presentation.as_ref().is_some_and(|it| it.actions.is_fetched(self.stored.as_str()));
+        let is_hash =
+            |text: &str| text.len() == UPSTREAM_DIGITS && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+        name.split_once('/').filter(|(first, _)| is_fetched && is_hash(first)).map_or(name, |(_, rest)| rest)
+    }
+
     pub(crate) fn label(&self) -> String {
         let declared = self.presentation.as_ref().map(|presentation| presentation.label.as_str());
         declared.filter(|label| !label.is_empty()).or(self.plugin.as_deref()).unwrap_or("OCI").to_owned()
     }
 
-    pub(crate) async fn is_visible(&self, admin: &Admin, principal: &Principal) -> bool {
-        admin.gateway.access.may(principal, Action::Pull, &self.stored).await
+    /// None if the access policy has failed.
+    pub(crate) async fn is_visible(&self, admin: &Admin, principal: &Principal) -> Option<bool> {
+        admin.gateway.access.try_may(principal, Action::Pull, &self.stored).await
     }
 }
 

@@ -12,7 +12,7 @@ use gossamer_server_access::access::{Action, Principal};
 use gossamer_server_api::{Fields, api};
 use time::OffsetDateTime;
 
-use super::list::written;
+use super::list::timestamp;
 use super::order::{Filter, PAGE, Sort};
 use super::parts::Reader;
 use super::place::{Place, may_browse, shown_name};
@@ -55,7 +55,7 @@ pub(crate) async fn list(
         if found.len() > end || !reader.may_go_on() {
             break;
         }
-        found.extend(summary(&reader, &filter, parts).await);
+        found.extend(summary(&mut reader, &filter, parts).await);
     }
     let next = (found.len() > end).then_some(end);
     let repositories = found.into_iter().skip(offset).take(PAGE).collect();
@@ -73,7 +73,9 @@ pub(crate) async fn show(
     let access = &admin.gateway.access;
     let mut is_public = access.may(&Principal::Anonymous, Action::Pull, &name).await;
     for part in parts.iter().filter(|part| part.is_content()) {
-        is_public = is_public && part.is_visible(&admin, &Principal::Anonymous).await;
+        is_public = is_public
+            && reader.may_go_on()
+            && part.is_visible(&admin, &Principal::Anonymous).await == Some(true);
     }
     let mut rights = vec!["pull".to_owned()];
     for (right, action) in RIGHTS {
@@ -81,18 +83,23 @@ pub(crate) async fn show(
             rights.push(right.to_owned());
         }
     }
+    if place.plugin.is_some() && access.may_deploy(&principal, &name).await {
+        rights.push("deploy".to_owned());
+    }
     let may_copy = place.plugin.as_ref().is_some_and(|plugin| {
         rights.iter().any(|right| right == "create")
             || access.might_create_below(&principal, &format!("artifacts/{plugin}/"))
     });
-    let is_snapshot = match snapshot_marks(&place.stored) {
-        Some(marks) => {
-            let tags =
-                admin.gateway.registry.tag_digests(&marks, &Page { after: None, limit: Some(1) }).await;
-            !tags.map_err(|error| failed(&error))?.is_empty()
-        }
-        None => false,
-    };
+    let mut marks = Vec::new();
+    if let Some(part) = snapshot_marks(&place.stored) {
+        marks = admin
+            .gateway
+            .registry
+            .tag_digests(&part, &Page::default())
+            .await
+            .map_err(|error| failed(&error))?;
+    }
+    let is_snapshot = !marks.is_empty();
     let answer = Fields::<api::ContentRepository> {
         label: place.label(),
         presentation: place.presentation.as_deref().and_then(|declared| serde_json::to_value(declared).ok()),
@@ -100,6 +107,7 @@ pub(crate) async fn show(
         plugin: place.plugin,
         is_public,
         is_snapshot,
+        is_unfinished: is_snapshot && marks.iter().all(|(tag, _)| tag.as_str() != "frozen"),
         rights,
         may_copy,
     };
@@ -107,7 +115,7 @@ pub(crate) async fn show(
 }
 
 async fn summary(
-    reader: &Reader<'_>,
+    reader: &mut Reader<'_>,
     filter: &Filter,
     parts: Vec<RepositoryRow>,
 ) -> Option<api::RepositorySummary> {
@@ -118,7 +126,7 @@ async fn summary(
     }
     let mut visible = Vec::new();
     for part in parts {
-        if Place::of(reader.admin, part.name.clone()).is_visible(reader.admin, reader.principal).await {
+        if reader.sees(&Place::of(reader.admin, part.name.clone())).await {
             visible.push(part);
         }
     }
@@ -129,8 +137,14 @@ async fn summary(
     }
     let Place { repository, plugin, .. } = place;
     Some(
-        Fields::<api::RepositorySummary> { repository, plugin, label, bytes, pushed: written(pushed) }
-            .build(),
+        Fields::<api::RepositorySummary> {
+            repository,
+            plugin,
+            label,
+            bytes,
+            pushed: pushed.and_then(timestamp),
+        }
+        .build(),
     )
 }
 

@@ -6,30 +6,14 @@ use std::sync::Arc;
 use gossamer_oci::{Digest, Reference, RepositoryName};
 use gossamer_registry::{Error, Page, Registry, StoredManifest};
 use gossamer_server_api::{api, text};
-use serde::Deserialize;
+
+use crate::http::admin::artifact::index_entries;
 
 /// Of what an index lists, so much is read.
 const CHILDREN_MAX: usize = 64;
 const CHILDREN_BYTES_MAX: usize = 1 << 20;
 const REFERRERS_MAX: usize = 100;
 const PLATFORM_BYTES_MAX: usize = 64;
-
-#[derive(Default, Deserialize)]
-struct Index {
-    manifests: Vec<Child>,
-}
-
-#[derive(Deserialize)]
-struct Child {
-    platform: Option<Platform>,
-}
-
-#[derive(Deserialize)]
-struct Platform {
-    os: Option<String>,
-    architecture: Option<String>,
-    variant: Option<String>,
-}
 
 /// Leaves other entries as they are.
 pub(super) async fn describe(registry: &Registry, entry: &mut api::ContentEntry) -> Result<(), Error> {
@@ -63,18 +47,13 @@ pub(super) async fn describe(registry: &Registry, entry: &mut api::ContentEntry)
     }
     entry.bytes = sizes.into_values().fold(0, u64::saturating_add);
     entry.artifact_type = text(top.manifest.event_media_type());
-    entry.platforms = platforms(&top.content);
+    entry.platforms = platforms(&top);
     entry.attachments = attachments(registry, &stored, digest).await?.into_iter().collect();
     Ok(())
 }
 
-fn platforms(index: &[u8]) -> Vec<String> {
-    let Index { manifests } = serde_json::from_slice(index).unwrap_or_default();
-    let names = manifests.into_iter().take(CHILDREN_MAX).filter_map(|child| {
-        let Platform { os, architecture, variant } = child.platform?;
-        Some([os?, architecture?].into_iter().chain(variant).collect::<Vec<_>>().join("/"))
-    });
-    // BuildKit lists its attestations with an unknown platform.
+fn platforms(index: &StoredManifest) -> Vec<String> {
+    let names = index_entries(index).into_iter().take(CHILDREN_MAX).filter_map(|(_, platform)| platform);
     let names: BTreeSet<_> =
         names.filter(|name| name != "unknown/unknown" && name.len() <= PLATFORM_BYTES_MAX).collect();
     names.into_iter().collect()

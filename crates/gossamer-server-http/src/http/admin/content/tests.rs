@@ -93,3 +93,16 @@ proptest! {
         prop_assert!(listed.eq(expected.iter().map(|row| &row.name)));
     }
 }
+
+#[test]
+fn a_prerelease_is_below_its_release_in_the_spelling_of_each_format() {
+    for rising in [
+        ["1.9", "2.0.dev1", "2.0a1", "2.0", "2.0.post1"],
+        ["2.4-0", "2.4-0.1", "2.4-1", "2.4-1ubuntu0.1", "1:1.0"],
+        ["app-0.9", "app-1.0", "1.0-20260131.235959-7", "1.0-20260201.000000-8", "1.0"],
+        ["5.0.0.Beta2", "5.0.0.M1", "5.0.0.RC1", "5.0.0", "5.0.0.SP1"],
+        ["v1.2.3", "v1.2.4-0.20240101000000-abc", "v1.2.4-alpha", "v1.2.4-rc.1", "v1.2.4"],
+    ] {
+        assert!(rising.iter().rev().is_sorted_by_key(|name| Sort::Version.key(name, None, 0)), "{rising:?}");
+    }
+}

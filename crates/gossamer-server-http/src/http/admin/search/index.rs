@@ -97,7 +97,7 @@ impl Index {
     fn follow_presentations(&mut self, admin: &Admin) {
         for (plugin, known) in &mut self.presentations {
             let Some(active) = admin.gateway.presentation(plugin) else { continue };
-            if known.as_ref().is_some_and(|known| Arc::ptr_eq(known, &active)) {
+            if known.as_ref() == Some(&active) {
                 continue;
             }
             *known = Some(active);

@@ -44,7 +44,7 @@ pub(super) fn of<'a>(place: &Place, entries: &'a [Entry]) -> Vec<Item<'a>> {
             let Some(file) = entry.file.as_ref().filter(|file| place.shows_name(&file.name)) else {
                 continue;
             };
-            add(Kind::File, file.name.clone(), None, entry);
+            add(Kind::File, place.file_name(&file.name).to_owned(), None, entry);
             let Some((package, version)) = package_of(place, file).filter(|_| !is_oci) else { continue };
             if version.is_some() {
                 add(Kind::Version, package.clone(), version, entry);

@@ -24,6 +24,9 @@ use crate::http::admin::content::Place;
 const CATCH_UP_MAX: Duration = Duration::from_millis(500);
 const CATCH_UP_BLOCKS_MIN: usize = 64;
 
+/// After this, a search looks into no further repository.
+const TIME_MAX: Duration = Duration::from_secs(10);
+
 /// The blocks with deleted names that one search reads again.
 const REREADS_MAX: usize = 256;
 
@@ -40,6 +43,7 @@ struct Run<'a> {
     /// What has been looked up: kind, repository, line, and unless it is a group's, the sequence.
     seen: BTreeSet<(Kind, String, Vec<u8>, Option<u64>)>,
     rereads: usize,
+    deadline: Instant,
     found: Found,
 }
 
@@ -66,6 +70,7 @@ pub(super) async fn search(
         rights: HashMap::new(),
         seen: BTreeSet::new(),
         rereads: 0,
+        deadline: Instant::now() + TIME_MAX,
         found,
     };
     index.refresh(admin).await?;
@@ -98,7 +103,10 @@ impl Run<'_> {
         if let Some(known) = self.rights.get(&place.stored) {
             return *known;
         }
-        let is_visible = place.is_visible(self.admin, self.principal).await;
+        let has_time = Instant::now() < self.deadline;
+        let answer = if has_time { place.is_visible(self.admin, self.principal).await } else { None };
+        self.found.is_incomplete |= answer.is_none();
+        let is_visible = answer == Some(true);
         self.rights.insert(place.stored.clone(), is_visible);
         is_visible
     }
@@ -229,8 +237,14 @@ impl Run<'_> {
         let mut unread = BTreeSet::new();
         let mut lookups = 0..HOLDERS_PER_MATCH * self.found.limit;
         for (Part { place, line, .. }, digest) in holders {
-            let kind = self.found.only.unwrap_or(if place.plugin.is_some() { Kind::File } else { Kind::Tag });
-            let is_settled = !self.found.wants(kind) || (lookups.is_empty() && unread.contains(&kind));
+            let (usual, other) = if place.plugin.is_some() {
+                (Kind::File, Kind::Version)
+            } else {
+                (Kind::Tag, Kind::Manifest)
+            };
+            let kind = self.found.only.unwrap_or(usual);
+            let is_wanted = self.found.wants(kind) || self.found.wants(other);
+            let is_settled = !is_wanted || (lookups.is_empty() && unread.contains(&kind));
             if is_settled || !self.is_visible(place).await {
                 continue;
             }

@@ -138,3 +138,18 @@ proptest! {
         prop_assert!(part.changed(unlisted).is_behind());
     }
 }
+
+#[test]
+fn only_fetched_files_are_found_without_the_directory_of_their_upstream() {
+    let declared = json!({ "label": "npm", "actions": { "fetched": "/upstream" } });
+    let presentation = Some(Arc::new(Presentation::read(declared).unwrap()));
+    let hashed = format!("{}/a/b.tgz", "0f".repeat(8));
+    for (part, name, shown) in
+        [("upstream", &*hashed, "a/b.tgz"), ("upstream", "0f/b", "0f/b"), ("files", &hashed, &hashed)]
+    {
+        let stored = format!("artifacts/npm/main/{part}").parse().unwrap();
+        let place = Place { stored, presentation: presentation.clone(), ..images() };
+        let file = Some(FileEntry { name: name.to_owned(), ..FileEntry::default() });
+        assert_eq!(items::of(&place, &[Entry { file, ..tag(1, "t") }])[0].name, shown);
+    }
+}
