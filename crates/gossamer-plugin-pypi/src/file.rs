@@ -20,6 +20,9 @@ pub(crate) const TITLE: &str = "org.opencontainers.image.title";
 const CREATED: &str = "org.opencontainers.image.created";
 const VERSION: &str = "org.opencontainers.image.version";
 
+/// The annotation of the first layer in which cores look for facts.
+pub(crate) const FACTS: &str = "dev.gossamer.file.facts";
+
 /// Our own annotations.
 const REQUIRES_PYTHON: &str = "vnd.gossamer.pypi.requires-python";
 /// Present if the file is yanked (PEP 592); the value is the reason, which may be empty.
@@ -35,6 +38,8 @@ pub(crate) struct File {
     pub(crate) requires_python: Option<String>,
     pub(crate) uploaded: OffsetDateTime,
     pub(crate) yanked: Option<String>,
+    /// JSON for the console. Earlier releases stored none.
+    pub(crate) facts: Option<String>,
 }
 
 /// Content in the registry.
@@ -61,8 +66,10 @@ pub(crate) enum NoFile {
 impl File {
     /// The manifest that represents the file in the registry.
     pub(crate) fn image(&self) -> Result<Image, gossamer_sdk::InvalidMediaType> {
-        let Self { name, content, metadata, requires_python, uploaded, yanked } = self;
-        let mut layers = vec![content.descriptor(FILE_TYPE, name.as_str().to_owned())?];
+        let Self { name, content, metadata, requires_python, uploaded, yanked, facts } = self;
+        let mut content = content.descriptor(FILE_TYPE, name.as_str().to_owned())?;
+        content.annotations.extend(facts.clone().map(|facts| (FACTS.to_owned(), facts)));
+        let mut layers = vec![content];
         if let Some(metadata) = metadata {
             layers.push(metadata.descriptor(METADATA_TYPE, format!("{name}.metadata"))?);
         }
@@ -86,6 +93,7 @@ impl File {
             requires_python: annotation(REQUIRES_PYTHON),
             uploaded: uploaded.unwrap_or(OffsetDateTime::UNIX_EPOCH),
             yanked: annotation(YANKED),
+            facts: content.annotations.get(FACTS).cloned(),
         })
     }
 }

@@ -1,6 +1,7 @@
 //! Checks that a file is the distribution that its name says, and safe to unpack. Its name and size were checked
 //! before.
 
+mod facts;
 mod metadata;
 mod source;
 mod wheel;
@@ -23,13 +24,14 @@ const UNPACKED_BYTES: u64 = 64 * 1024 * 1024;
 /// The maximum ratio of unpacked to packed size. Legitimate files grow tenfold at most; PyPI has the same limits.
 const UNPACKED_RATIO_MAX: u64 = 50;
 
-/// What the index needs to know about the content.
+/// What the index and the console need to know about the content.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Inspected {
     pub(crate) requires_python: Option<String>,
     /// The METADATA of a wheel, which installers read instead of the wheel. That of a source distribution may change
     /// when it is built.
     pub(crate) metadata: Option<Bytes>,
+    pub(crate) facts: String,
 }
 
 /// What is wrong with a file.
@@ -77,8 +79,9 @@ fn look(file: &mut File, size: u64, name: &FileName) -> Result<Inspected, Flaw> 
     if project != name.project || version != name.version {
         return Err(Flaw::Metadata(format!("is that of {project} {version}")));
     }
+    let facts = facts::of(&text, requires_python.as_deref());
     let metadata = (name.kind == Kind::Wheel).then(|| text.into());
-    Ok(Inspected { requires_python, metadata })
+    Ok(Inspected { requires_python, metadata, facts })
 }
 
 /// The maximum unpacked size for a file of this size, in bytes.

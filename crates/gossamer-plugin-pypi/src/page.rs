@@ -230,7 +230,7 @@ impl Entry {
 
 impl From<&File> for Entry {
     fn from(file: &File) -> Self {
-        let File { name, content, metadata, requires_python, uploaded, yanked } = file;
+        let File { name, content, metadata, requires_python, uploaded, yanked, facts: _ } = file;
         Self {
             filename: name.to_string(),
             url: relative(name.as_str()),

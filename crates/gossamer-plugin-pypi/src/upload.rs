@@ -67,7 +67,7 @@ impl Pypi {
     /// Stores the content in the registry, where it is not visible yet.
     async fn store(&self, place: &Place, upload: Upload) -> Result<File, ApiError> {
         let Upload { name, content, file, inspected } = upload;
-        let Inspected { requires_python, metadata } = inspected;
+        let Inspected { requires_python, metadata, facts } = inspected;
         let registry = &self.context.registry;
         let stream = spool::stream(&file).map_err(ApiError::internal)?;
         registry.push_blob(place.registry(), stream).await?;
@@ -80,7 +80,7 @@ impl Pypi {
         };
         let yanked = self.yanked(place, &name.version).await?;
         let uploaded = OffsetDateTime::now_utc();
-        Ok(File { name, content, metadata, requires_python, uploaded, yanked })
+        Ok(File { name, content, metadata, requires_python, uploaded, yanked, facts: Some(facts) })
     }
 
     /// Publishes a file whose content the registry has.

@@ -11,14 +11,18 @@ use axum::response::Response;
 use axum::routing::put;
 use futures::StreamExt as _;
 use gossamer_sdk::beskar::ApiError;
+use gossamer_sdk::files::calls::{Commit, Expected, PutFile};
 use gossamer_sdk::layout::InvalidRepository;
-use gossamer_sdk::{Conditions, Manifest, Precondition, StoredBody, Tag};
+use gossamer_sdk::{
+    ClientError, Conditions, Digest, Manifest, Precondition, RepositoryName, StoredBody, Tag, Tagged,
+};
 use serde_json::json;
 use time::OffsetDateTime;
 
 use crate::answer::{RepositoryPackage, stored};
 use crate::event::Pushed;
 use crate::extra::ExtraUpload;
+use crate::facts::{self, FACTS};
 use crate::intake;
 use crate::media_types::RPM_TYPE;
 use crate::package::{About, Package, image};
@@ -68,18 +72,17 @@ async fn put_package(
     let (repository, file) = package_path(&path)?;
     let tag = file.tag().ok_or_else(|| ApiError::InvalidArgument("no tag for this name".to_owned()))?;
     let keys = plugin.may_change(&repository).await?;
-    let (registry, packages) = (&plugin.context.registry, repository.content());
+    let packages = repository.content();
     let present = plugin.present(&repository, &tag, &headers).await?;
-    let ((id, size), about) = match StoredBody::of(&headers, packages)? {
+    let ((id, size), about, facts) = match StoredBody::of(&headers, packages)? {
         Some(StoredBody { digest, size, .. }) => {
-            let about = intake::about(&plugin.context, (packages, (digest, size)), keys).await?;
-            ((digest, size), about)
+            let (about, facts) = intake::about(&plugin.context, (packages, (digest, size)), keys).await?;
+            ((digest, size), about, facts)
         }
         None => plugin.receive(packages, body, keys).await?,
     };
-    let image = image(file.as_str(), (id, size)).map_err(ApiError::internal)?;
-    let tagged =
-        registry.commit_image(packages, &tag, &image, present).await?.ok_or(ApiError::PreconditionFailed)?;
+    let tagged = plugin.set_tag((packages, &tag), (&file, (id, size)), facts, present).await?;
+    let tagged = tagged.ok_or(ApiError::PreconditionFailed)?;
     let is_listed = plugin.until_listed(&repository, Part::Packages, &tag, tagged).await?;
     let pushed = Pushed { tag, manifest: tagged.manifest, id, size, file, time: OffsetDateTime::now_utc() };
     Ok(stored(
@@ -113,20 +116,66 @@ impl Yum {
     /// Stores a body that the core has not, and describes the package before it becomes visible.
     async fn receive(
         &self,
-        packages: &gossamer_sdk::RepositoryName,
+        packages: &RepositoryName,
         body: Body,
         keys: Option<Arc<Keyring>>,
-    ) -> Result<(Blob, About), ApiError> {
+    ) -> Result<(Blob, About, String), ApiError> {
         let inspector = UploadInspector::default();
         let (id, size) = match self.context.registry.push_blob(packages, inspector.inspect(body)).await {
             Ok(pushed) => pushed,
             Err(error) => return Err(inspector.refusal().unwrap_or_else(|| error.into())),
         };
-        let mut about = inspector.about(size).await?;
+        let (mut about, facts) = inspector.about(size).await?;
         if let Some(keys) = keys {
             about = intake::verify(&self.context, (packages, (id, size)), keys).await?;
         }
-        Ok(((id, size), about))
+        Ok(((id, size), about, facts))
+    }
+
+    /// Points the tag at a stored package. None if the precondition no longer holds.
+    async fn set_tag(
+        &self,
+        (packages, tag): (&RepositoryName, &Tag),
+        (file, (id, size)): (&FileName, Blob),
+        facts: String,
+        present: Precondition,
+    ) -> Result<Option<Tagged>, ApiError> {
+        let registry = &self.context.registry;
+        let found = registry.manifest(packages, &tag.clone().into()).await?;
+        // The same file keeps its facts, or its lack of them: another manifest would need the right `update`.
+        let facts = match found.as_ref().and_then(|(_, manifest)| manifest.layers().first()) {
+            Some(layer) if layer.digest == id => layer.annotations.get(FACTS).cloned(),
+            _ => Some(facts),
+        };
+        let mut image = image(file.as_str(), (id, size)).map_err(ApiError::internal)?;
+        for layer in &mut image.layers {
+            layer.annotations.extend(facts.clone().map(|facts| (FACTS.to_owned(), facts)));
+        }
+        // `commit_image` pushes an image that has facts, and only what a commit replaces is collected. For new files it
+        // is still better, since it names the event to wait for.
+        if found.is_some()
+            && let (Ok(name), Some(Ok(facts))) = (file.as_str().parse(), facts.as_deref().map(str::parse))
+        {
+            let mut put = PutFile::new(name, id, size);
+            put.media_type = Some(RPM_TYPE.parse().map_err(ApiError::internal)?);
+            put.tag = Some(tag.clone());
+            put.facts = Some(facts);
+            put.expected = match present {
+                Precondition::Anything => None,
+                Precondition::Nothing => Some(Expected::Absent),
+                Precondition::Only(manifest) => Some(Expected::Manifest(manifest)),
+            };
+            let commit = Commit::new(image.config_media_type.clone()).with(put);
+            match registry.commit_files(packages, &commit).await {
+                Ok(_) => {
+                    return Ok(Some(Tagged { manifest: Digest::sha256(&image.manifest()), event: None }));
+                }
+                Err(error) if error.unmet().is_some() => return Ok(None),
+                Err(ClientError::Refused { status: StatusCode::NOT_IMPLEMENTED, .. }) => {} // older cores
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Ok(registry.commit_image(packages, tag, &image, present).await?)
     }
 
     /// What the tag must point at, by the conditions in the headers.
@@ -187,10 +236,11 @@ impl UploadInspector {
         refused.map(|error| ApiError::InvalidArgument(error.to_string()))
     }
 
-    async fn about(&self, size: u64) -> Result<About, ApiError> {
+    async fn about(&self, size: u64) -> Result<(About, String), ApiError> {
         let state = std::mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner));
         let read = tokio::task::spawn_blocking(move || {
-            state.inspection.read().and_then(|file| file.check_length(size).map(|()| About::of(&file)))
+            let file = state.inspection.read()?;
+            file.check_length(size).map(|()| (About::of(&file), facts::of(&file)))
         })
         .await;
         let read = read.map_err(ApiError::internal)?;

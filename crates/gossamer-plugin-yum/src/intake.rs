@@ -7,6 +7,7 @@ use gossamer_sdk::{ClientError, Context, RepositoryName};
 
 use crate::elements::Packed;
 use crate::event::Pushed;
+use crate::facts;
 use crate::metadata::{Elements, Stored};
 use crate::package::{About, Package};
 use crate::repomd::Blob;
@@ -96,16 +97,16 @@ pub(crate) async fn verify(
     blob: (&RepositoryName, Blob),
     keys: Arc<Keyring>,
 ) -> Result<About, IntakeError> {
-    about(context, blob, Some(keys)).await
+    inspect(context, blob, Some(keys), |_, about| Ok(about)).await
 }
 
-/// Reads the headers of a stored blob. If there are keys, it must be signed with one of them.
+/// Reads the headers of a stored blob, and its facts. If there are keys, it must be signed with one of them.
 pub(crate) async fn about(
     context: &Context,
     blob: (&RepositoryName, Blob),
     keys: Option<Arc<Keyring>>,
-) -> Result<About, IntakeError> {
-    inspect(context, blob, keys, |_, about| Ok(about)).await
+) -> Result<(About, String), IntakeError> {
+    inspect(context, blob, keys, |file, about| Ok((about, facts::of(&file)))).await
 }
 
 async fn inspect<T: Send + 'static>(

@@ -8,6 +8,7 @@ mod content;
 mod elements;
 mod event;
 mod extra;
+mod facts;
 mod hosted;
 mod intake;
 mod media_types;

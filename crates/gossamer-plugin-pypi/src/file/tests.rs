@@ -16,6 +16,7 @@ pub(crate) fn file(name: &str) -> File {
         requires_python: Some(">=3.8, <4".to_owned()),
         uploaded: OffsetDateTime::UNIX_EPOCH,
         yanked: None,
+        facts: Some(r#"{"license":"MIT"}"#.to_owned()),
     }
 }
 
@@ -27,7 +28,7 @@ fn manifest(content: &[u8]) -> Manifest {
 #[test]
 fn a_file_is_what_its_manifest_says() {
     let whole = File { yanked: Some(String::new()), ..file("demo-1.0-py3-none-any.whl") };
-    let bare = File { metadata: None, requires_python: None, ..file("demo-1.0.tar.gz") };
+    let bare = File { metadata: None, requires_python: None, facts: None, ..file("demo-1.0.tar.gz") };
     for file in [whole, bare] {
         assert_eq!(File::read(&manifest(&file.image().unwrap().manifest())).unwrap(), file);
     }

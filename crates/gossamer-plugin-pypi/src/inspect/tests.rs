@@ -9,7 +9,7 @@ use tar::{Builder, EntryType, Header};
 use zip::ZipWriter;
 use zip::write::SimpleFileOptions;
 
-use super::{Flaw, Inspected, is_inside, look};
+use super::{Flaw, Inspected, facts, is_inside, look};
 
 const METADATA: &str = "Metadata-Version: 2.1\nName: Demo\nVersion: 1.0\nRequires-Python: >=3.8\nSummary: a\n  b\n\nName: other\n";
 
@@ -59,7 +59,24 @@ fn a_source_distribution_tells_which_python_it_wants() {
     let long = format!("demo-1.0/{}", "x".repeat(150));
     let content = source(&[("demo-1.0/PKG-INFO", METADATA), (&long, "")]);
     let inspected = inspect(SOURCE, &content).unwrap();
-    assert_eq!(inspected, Inspected { requires_python: Some(">=3.8".to_owned()), metadata: None });
+    assert_eq!((inspected.requires_python.as_deref(), inspected.metadata), (Some(">=3.8"), None));
+    assert!(inspected.facts.contains(r#""description":"a\nb""#), "{}", inspected.facts);
+}
+
+#[test]
+fn facts_have_the_most_exact_licence_and_say_what_they_leave_out() {
+    for headers in [
+        "License: other\nLicense-Expression: MIT",
+        "Summary: a\r\n License: other\r\nlicense: MIT\r\n",
+        "License: UNKNOWN\nClassifier: License :: OSI Approved :: MIT\n\nLicense: other",
+    ] {
+        assert!(facts::of(headers.as_bytes(), None).contains(r#""license":"MIT""#), "{headers}");
+    }
+    let long = "\u{1}".repeat(3000);
+    let huge = format!("Summary: {long}\nLicense: {long}\n{}", "Requires-Dist: a\n".repeat(20_000));
+    let facts = facts::of(huge.as_bytes(), Some(&long));
+    assert!(facts.contains("… and 2000 more characters") && facts.contains("… and 9760 more"));
+    facts.parse::<gossamer_sdk::files::calls::Facts>().unwrap();
 }
 
 #[test]

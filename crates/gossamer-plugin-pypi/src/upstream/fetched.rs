@@ -12,14 +12,13 @@ use time::OffsetDateTime;
 
 use super::{CONFIG_TYPE, Setting, Upstreams, ensure_old_enough, tag, version, wanted};
 use crate::error::ApiError;
-use crate::file::FILE_TYPE;
+use crate::file::{FACTS, FILE_TYPE};
 use crate::names::Place;
 use crate::page::ProjectPage;
 
 /// Annotations of the layer, which admission policies see.
 const PACKAGE: &str = "dev.gossamer.file.package";
 const VERSION: &str = "dev.gossamer.file.version";
-const FACTS: &str = "dev.gossamer.file.facts";
 
 #[derive(Serialize, Deserialize)]
 struct Facts {

@@ -256,6 +256,29 @@ async fn unreadable_properties_accept_no_package_until_they_are_replaced() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_package_without_facts_stays_as_it_is_until_other_content_replaces_it() {
+    let plugin = Plugin::start().await;
+    plugin.process.own(STABLE, 1).await;
+    let (registry, stable) = (plugin.registry.client(), STABLE.parse::<Repository>().unwrap());
+    let (file, content) = ("a-1-1.x86_64.rpm", rpm("a", "1"));
+    let tag = file.parse::<FileName>().unwrap().tag().unwrap();
+    let blob = registry.push_blob(stable.content(), Body::from(content.clone())).await.unwrap();
+    let image = crate::package::image(file, blob).unwrap();
+    let old = registry.put_image(stable.content(), &tag, &image, Precondition::Nothing).await.unwrap();
+    plugin.put("a").await;
+    assert_eq!(plugin.promote().await, (StatusCode::OK, json!({ "copied": 0, "present": 1 })));
+    let put = async |content: Vec<u8>| {
+        let (status, answer) = plugin.ask(Method::PUT, &format!("/{STABLE}/repo/{file}"), content).await;
+        assert_eq!(status, StatusCode::CREATED, "{answer}");
+        registry.manifest(stable.content(), &tag.clone().into()).await.unwrap().unwrap()
+    };
+    assert_eq!(put(content).await.0, old.manifest);
+    let (new, manifest) = put(rpm("a", "2")).await;
+    assert!(manifest.layers()[0].annotations[crate::facts::FACTS].contains("libc >= 2:2.36-1"));
+    assert_eq!(put(rpm("a", "2")).await.0, new);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_promoted_package_is_not_read_again() {
     let is_read = |call: &str| call.starts_with("GET /v2/artifacts/yum/stable/packages/blobs/");
     let plugin = Plugin::start_behind(Registry::default(), is_read).await;

@@ -1,0 +1,59 @@
+//! What the console shows of a distribution. Pure.
+
+use serde_json::{Value, json};
+
+/// Cores ignore facts of more than 64 KiB. These limits stay below that even if JSON takes six bytes for each character.
+const TEXT_CHARACTERS_MAX: usize = 1000;
+const LIST_BYTES_MAX: usize = 40 * 1024;
+
+/// The facts in a distribution's metadata, as JSON.
+pub(super) fn of(metadata: &[u8], requires_python: Option<&str>) -> String {
+    let metadata = String::from_utf8_lossy(metadata);
+    let all = |name| values(metadata.trim_start_matches('\u{feff}'), name);
+    let classified = || {
+        let name = |one: String| Some(one.strip_prefix("License ::")?.rsplit("::").next()?.trim().to_owned());
+        all("Classifier").filter_map(name).reduce(|names, name| names + ", " + name.as_str())
+    };
+    let license = all("License-Expression").chain(all("License")).next().or_else(classified);
+    json!({
+        "description": all("Summary").next().as_deref().map(text),
+        "license": license.as_deref().map(text),
+        "requires_dist": list(all("Requires-Dist")),
+        "requires_python": requires_python.map(text),
+    })
+    .to_string()
+}
+
+/// The values of a header, each with the lines that continue it.
+fn values(metadata: &str, name: &str) -> impl Iterator<Item = String> {
+    let mut lines = metadata.lines().take_while(|line| !line.is_empty()).peekable();
+    let values = std::iter::from_fn(move || {
+        let mut fields = lines.by_ref().filter_map(|line| line.split_once(':'));
+        let (_, first) = fields.find(|(field, _)| field.trim_end().eq_ignore_ascii_case(name))?;
+        let mut value = first.to_owned();
+        while let Some(line) = lines.next_if(|line| line.starts_with([' ', '\t'])) {
+            value.extend(["\n", line.trim()]);
+        }
+        Some(value.trim().to_owned())
+    });
+    // Old versions of setuptools write UNKNOWN for what is missing.
+    values.filter(|value| !["", "UNKNOWN"].contains(&value.as_str()))
+}
+
+fn text(whole: &str) -> String {
+    let kept: String = whole.chars().take(TEXT_CHARACTERS_MAX).collect();
+    match whole.chars().skip(TEXT_CHARACTERS_MAX).count() {
+        0 => kept,
+        more => format!("{kept}… and {more} more characters"),
+    }
+}
+
+fn list(entries: impl Iterator<Item = String>) -> Vec<Value> {
+    let (mut kept, mut bytes, mut more) = (Vec::new(), 0, 0_usize);
+    for entry in entries.map(Value::from) {
+        bytes += entry.to_string().len() + ",".len();
+        if bytes <= LIST_BYTES_MAX { kept.push(entry) } else { more += 1 }
+    }
+    kept.extend((more > 0).then(|| format!("… and {more} more").into()));
+    kept
+}
