@@ -32,7 +32,11 @@ gossamer_presentation := {
 	"sync": true,
 	"commands": [
 		{"title": "Log in", "step": "login", "text": `{netrc}`},
-		{"title": "Download all files", "text": `wget -r -l inf -np -nH {core}/artifacts/mirror/web/v1/{repository}/`},
+		{
+			"title": "Download all files",
+			# wget would save each directory's page as index.html, which a real file may be called.
+			"text": `wget -r -l inf -np -nH --default-page=.gossamer-page -R '.gossamer-page*' {core}/artifacts/mirror/web/v1/{repository}/`,
+		},
 		{
 			"title": "Download",
 			"text": `curl -fL{if login} --netrc{end} -o ./{file} {core}/artifacts/mirror/web/v1/{repository}/{path}`,

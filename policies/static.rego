@@ -36,7 +36,11 @@ gossamer_presentation := {
 	},
 	"commands": [
 		{"title": "Log in", "step": "login", "text": `{netrc}`},
-		{"title": "Download all files", "text": `wget -r -l inf -np -nH {url}/file/`},
+		{
+			"title": "Download all files",
+			# wget would save each directory's page as index.html, which a real file may be called.
+			"text": `wget -r -l inf -np -nH --default-page=.gossamer-page -R '.gossamer-page*' {url}/file/`,
+		},
 		{"title": "Download", "text": `curl -fL{if login} --netrc{end} -o ./{file} {url}/file/{path}`},
 		{
 			"title": "Upload a file",

@@ -50,12 +50,11 @@ gossamer_presentation := {
 		{
 			"title": "Add the repository",
 			"step": "setup",
-			"text": concat("\n", [
-				`({if login}umask 077; {end}printf '%s\n' '[{id}]' name={id} gpgcheck=0 \`,
-				`  baseurl={url}/repo{if login} username=token "password={token}"{end} \`,
-				`  >/etc/yum.repos.d/{id}.repo)`,
+			"text": add_repository,
+			"note": concat(" ", [
+				"As root. dnf checks the metadata if it is signed, and packages with the keys in the repository's settings, or in a file that you name.",
+				"Without such keys, as in a snapshot, the signatures of packages are not checked. The command says what stays unchecked.",
 			]),
-			"note": "As root. If the packages are signed, set gpgcheck=1 and their gpgkey.",
 		},
 		{"title": "Log in", "step": "login", "text": `{netrc}`},
 		{"title": "Install", "text": `dnf install --refresh {package}{if version}-{version}{end}`},
@@ -67,6 +66,38 @@ gossamer_presentation := {
 		},
 	],
 }
+
+# Only our own 404 says that something is absent. Any other failure ends the command, so that it turns no check off.
+add_repository := `(
+  fail() { echo "$*" >&2; exit 1; }
+  work=$(mktemp -d) || exit; trap 'rm -r "$work"' EXIT
+  has() {
+    code=$({if login}echo "Authorization: Bearer {token}" | {end}curl{if login} -H @-{end} -sSL -w '%{http_code}' -o "$work/got" "$1") || exit
+    test $code = 200 && return
+    test $code = 404 && grep -q 'no such file' "$work/got" || fail "Cannot get $1: status $code"
+    return 1
+  }
+  url={url}/repo to=/etc/yum.repos.d/{id} key={ask KEYFILE auto} packages=1 metadata=0
+  has $url/repodata/repomd.xml || fail 'There is no metadata yet: upload or sync first.'
+  if test "$key" = auto; then
+    has '{core}/artifacts/yum/api/v1/repository?repository=artifacts/yum/{repository}' &&
+      key=$(grep -o '"gpg_key": *"[^"]*"' "$work/got") || fail 'Cannot read the settings.'
+    echo "$key" | cut -d '"' -f 4 | base64 -d >"$work/keys" || exit
+    test -s "$work/keys" || { packages=0; echo 'No key for packages: their signatures will NOT be checked.'; }
+  else
+    cat -- "$key" >"$work/keys" || exit
+  fi
+  if has $url/repodata/repomd.xml.asc; then
+    metadata=1
+    has $url/repodata/repomd.xml.key && { echo; cat "$work/got"; } >>"$work/keys"
+    test -s "$work/keys" || fail 'The metadata is signed, but its key is not here: name a key file.'
+  else
+    echo 'The metadata is not signed, and will NOT be checked.'
+  fi
+  cp "$work/keys" $to.asc &&{if login} umask 077 &&{end}
+  printf '%s\n' '[{id}]' name={id} baseurl=$url \
+    gpgcheck=$packages repo_gpgcheck=$metadata gpgkey=file://$to.asc{if login} username=token "password={token}"{end} >$to.repo
+)`
 
 default output := {
 	"repository": "",

@@ -35,6 +35,15 @@ fn paste_at(url: &str, chosen: &[&str]) -> Option<()> {
     } else {
         "echo unset GOSSAMER_APT_SIGNING_KEY >>env"
     });
+    if chosen.contains(&"yum") {
+        tool::find("rpmsign")?;
+        world.sh("for name in packager index; do
+                gpg --batch --passphrase '' --quick-generate-key $name@example.org rsa2048 sign never
+                gpg --armor --export $name@example.org >$name.asc
+            done
+            (umask 077; mkdir -p keys/team; gpg --armor --export-secret-keys index@example.org >keys/team/9.asc)
+            gpgconf --kill gpg-agent; echo export GOSSAMER_YUM_SIGNING_KEY=$HOME/keys >>env");
+    }
     let world = world.with_core(&format!("public_url = '{url}'"), &plugins);
     let tls = "socat openssl-listen:8443,reuseaddr,fork,backlog=64,cert=server.crt,key=server.key,verify=0 tcp:127.0.0.1:5000";
     let _proxy = world.listen("proxy", 8443, tls);

@@ -5,6 +5,7 @@ set -e
 . ./env
 core=$1 scripts=$(dirname "$0")
 secret=$(gossamer access-token create pasted --repositories '**' --rights pull,push,delete)
+reader=$(gossamer access-token create reader --repositories 'artifacts/yum/team/**' --rights pull)
 export CURL_CA_BUNDLE=$HOME/ca.crt
 
 api() { curl -sS --fail-with-body -u "token:$secret" "$core/api/v1/$1"; }
@@ -43,6 +44,20 @@ paste() {
   done 3<~/commands <~/answers
 }
 
+# refuses CAUSE GROUP SUBJECT [ANSWER...]
+refuses() {
+  if (paste "${@:2}") 2>~/refusal; then exit 1; fi
+  cat ~/refusal
+  grep -q "$1" ~/refusal
+}
+
+# The facts on the page of the only file in a repository of the registry.
+facts() {
+  local tag
+  tag=$(api "content/entries?repository=$repository&view=files" | jq -r '.entries[0].tag')
+  api "content/artifact?stored=$1&tag=$tag" | jq '.content.facts | debug'
+}
+
 with_static() {
   name="-it's \$a [b] #1 ü?.txt"
   echo hello >"./$name"
@@ -52,7 +67,11 @@ with_static() {
   paste publish {} "./$name"
   rm "./$name"
   paste use "$(jq -n --arg name "./$(listed view=files)" '{name: $name[2:]}')"
+  echo mine >index.html
+  paste publish {} index.html
   paste use {}
+  cmp index.html artifacts/static/team/docs/file/index.html
+  test "$(find artifacts -type f | wc -l)" = 2
   grep hello "./$name"
   grep -r hello artifacts/static
 }
@@ -67,19 +86,42 @@ with_mirror() {
   paste use '{"name": "docs/README"}'
   paste use {}
   cmp README artifacts/mirror/web/v1/team/docs/README
+  test "$(find artifacts -type f)" = artifacts/mirror/web/v1/team/docs/README
 }
 
 with_yum() {
   mkdir ~/repos
   sed -i "s|reposdir=/dev/null|reposdir=$HOME/repos --setopt=sslcacert=$HOME/ca.crt -y|" ~/bin/dnf
+  open artifacts/yum/unsigned
+  refuses 'no metadata' setup {} "$secret" ''
+  gossamer push yum --repo unsigned ~/hello-*.rpm
+  paste setup {} "$secret" '' >said
+  test "$(grep -c 'NOT be checked.$' said)" = 2
+  ROOT=unsigned paste use "$(version)"
+  rm ~/repos/*
+
+  rpmsign -D "__gpg $(command -v gpg)" -D '_gpg_name packager@example.org' --addsign ~/hello-*.rpm
+  gpgconf --kill gpg-agent
+  gossamer push yum --repo team/9 ~/hello-*.rpm
+  gossamer yum settings team/9 --key ~/packager.asc
   open artifacts/yum/team/9
-  paste setup {} "$secret"
+  paste setup {} "$reader" ''
+  paste setup {} "$secret" ''
+  refuses 'status 401' setup {} an-expired-token ''
+  test "$(cat ~/repos/*.repo | grep -c gpgcheck=1)" = 2
   paste publish {} ~/hello-*.rpm
   test "$(version)" = '{"package":"hello-world","version":"1.0-1"}'
   paste use "$(version)"
   paste use "{\"name\": \"$(listed view=files)\"}"
   cmp hello-*.rpm ~/hello-*.rpm
   test -s ~/root/opt/hello-world
+
+  rm ~/repos/*
+  gossamer repo snapshot yum/team/9 yum/frozen
+  facts artifacts/yum/frozen/packages | jq -ne 'input | .description and .license and .architecture and any(.provides[]; startswith("hello-world = "))'
+  page=$(api content/repository?repository=artifacts/yum/frozen)
+  paste setup {} "$secret" ~/index.asc
+  ROOT=frozen refuses 'GPG check FAILED' use "$(version)"
 }
 
 with_pypi() {
@@ -90,6 +132,9 @@ with_pypi() {
   paste use "$(version)"
   test -s ~/installed/demo.py
   test "$(listed view=files)" = "$(ls dist)"
+  gossamer pypi yank team demo 1.0
+  gossamer repo promote pypi/team pypi/stable
+  facts artifacts/pypi/stable/demo | jq -ne 'input | .requires_dist == []'
 }
 
 with_ostree() {
@@ -98,12 +143,24 @@ with_ostree() {
   ostree init --repo=build --mode=archive
   ostree commit --repo=build --branch=demo/stable tree
   open artifacts/ostree/team
-  paste setup {} an-expired-token
-  paste setup {} "$secret"
+  refuses 'status 401' setup {} an-expired-token none ''
+  refuses 'or answer none' setup {} "$secret" '' ''
+  paste setup {} "$secret" none ''
   ostree config --repo team-* --group 'remote "origin"' set tls-ca-path ~/ca.crt
   paste publish {} build
   paste use {} demo/stable
   ostree cat --repo team-* demo/stable /greeting
+
+  ostree commit --repo=build --branch=demo/signed --gpg-sign=packager@example.org tree
+  ostree summary --repo=build -u --gpg-sign=index@example.org
+  gpgconf --kill gpg-agent
+  paste publish {} build
+  refuses 'summary is signed' setup {} "$secret" none ''
+  paste setup {} "$secret" ~/packager.asc ''
+  refuses 'public key not found' use {} demo/signed
+  paste setup {} "$secret" ~/packager.asc ~/index.asc
+  paste use {} demo/signed
+  refuses 'no signatures found' use {} demo/stable
 }
 
 with_npm() {
