@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use gossamer_sdk::files::facts::FACTS;
 use gossamer_sdk::{Descriptor, Digest, Image, Manifest, MediaType};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
@@ -19,9 +20,6 @@ const METADATA_TYPE: &str = "application/vnd.gossamer.pypi.metadata.v1";
 pub(crate) const TITLE: &str = "org.opencontainers.image.title";
 const CREATED: &str = "org.opencontainers.image.created";
 const VERSION: &str = "org.opencontainers.image.version";
-
-/// The annotation of the first layer in which cores look for facts.
-pub(crate) const FACTS: &str = "dev.gossamer.file.facts";
 
 /// Our own annotations.
 const REQUIRES_PYTHON: &str = "vnd.gossamer.pypi.requires-python";

@@ -11,18 +11,16 @@ use axum::response::Response;
 use axum::routing::put;
 use futures::StreamExt as _;
 use gossamer_sdk::beskar::ApiError;
-use gossamer_sdk::files::calls::{Commit, Expected, PutFile};
+use gossamer_sdk::files::facts::FACTS;
 use gossamer_sdk::layout::InvalidRepository;
-use gossamer_sdk::{
-    ClientError, Conditions, Digest, Manifest, Precondition, RepositoryName, StoredBody, Tag, Tagged,
-};
+use gossamer_sdk::{Conditions, Manifest, Precondition, RepositoryName, StoredBody, Tag, Tagged};
 use serde_json::json;
 use time::OffsetDateTime;
 
 use crate::answer::{RepositoryPackage, stored};
 use crate::event::Pushed;
 use crate::extra::ExtraUpload;
-use crate::facts::{self, FACTS};
+use crate::facts;
 use crate::intake;
 use crate::media_types::RPM_TYPE;
 use crate::package::{About, Package, image};
@@ -150,30 +148,6 @@ impl Yum {
         let mut image = image(file.as_str(), (id, size)).map_err(ApiError::internal)?;
         for layer in &mut image.layers {
             layer.annotations.extend(facts.clone().map(|facts| (FACTS.to_owned(), facts)));
-        }
-        // `commit_image` pushes an image that has facts, and only what a commit replaces is collected. For new files it
-        // is still better, since it names the event to wait for.
-        if found.is_some()
-            && let (Ok(name), Some(Ok(facts))) = (file.as_str().parse(), facts.as_deref().map(str::parse))
-        {
-            let mut put = PutFile::new(name, id, size);
-            put.media_type = Some(RPM_TYPE.parse().map_err(ApiError::internal)?);
-            put.tag = Some(tag.clone());
-            put.facts = Some(facts);
-            put.expected = match present {
-                Precondition::Anything => None,
-                Precondition::Nothing => Some(Expected::Absent),
-                Precondition::Only(manifest) => Some(Expected::Manifest(manifest)),
-            };
-            let commit = Commit::new(image.config_media_type.clone()).with(put);
-            match registry.commit_files(packages, &commit).await {
-                Ok(_) => {
-                    return Ok(Some(Tagged { manifest: Digest::sha256(&image.manifest()), event: None }));
-                }
-                Err(error) if error.unmet().is_some() => return Ok(None),
-                Err(ClientError::Refused { status: StatusCode::NOT_IMPLEMENTED, .. }) => {} // older cores
-                Err(error) => return Err(error.into()),
-            }
         }
         Ok(registry.commit_image(packages, tag, &image, present).await?)
     }

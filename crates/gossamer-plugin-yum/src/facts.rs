@@ -2,16 +2,13 @@
 
 use std::collections::HashSet;
 
+use gossamer_sdk::files::facts::{list, text};
 use rpm::{Dependency, IndexTag};
 use serde_json::{Value, json};
 
 use crate::rpm_file::RpmFile;
 
-/// The annotation of the first layer in which cores look for facts.
-pub(crate) const FACTS: &str = "dev.gossamer.file.facts";
-
-/// Cores ignore facts of more than 64 KiB. These limits stay below that even if JSON takes six bytes for each character.
-const TEXT_CHARACTERS_MAX: usize = 1000;
+/// Two lists and three texts stay below the cores' limit.
 const LIST_BYTES_MAX: usize = 20 * 1024;
 
 /// The facts in a package's headers, as JSON.
@@ -32,25 +29,7 @@ fn dependencies(all: Vec<Dependency>) -> Vec<Value> {
         format!("{name} {} {version}", flags.comparator_str()).trim_end().to_owned()
     });
     let mut seen = HashSet::new();
-    list(written.filter(|one| !one.starts_with("rpmlib(") && seen.insert(one.clone())))
-}
-
-fn text(whole: &str) -> String {
-    let kept: String = whole.chars().take(TEXT_CHARACTERS_MAX).collect();
-    match whole.chars().skip(TEXT_CHARACTERS_MAX).count() {
-        0 => kept,
-        more => format!("{kept}… and {more} more characters"),
-    }
-}
-
-fn list(entries: impl Iterator<Item = String>) -> Vec<Value> {
-    let (mut kept, mut bytes, mut more) = (Vec::new(), 0, 0_usize);
-    for entry in entries.map(Value::from) {
-        bytes += entry.to_string().len() + ",".len();
-        if bytes <= LIST_BYTES_MAX { kept.push(entry) } else { more += 1 }
-    }
-    kept.extend((more > 0).then(|| format!("… and {more} more").into()));
-    kept
+    list(written.filter(|one| !one.starts_with("rpmlib(") && seen.insert(one.clone())), LIST_BYTES_MAX)
 }
 
 #[cfg(test)]

@@ -5,6 +5,8 @@ mod catalog;
 mod content;
 mod directory;
 pub(crate) mod event;
+#[doc(hidden)]
+pub mod facts;
 mod known;
 mod listing;
 pub(crate) mod table;

@@ -1,9 +1,9 @@
 //! What the console shows of a distribution. Pure.
 
-use serde_json::{Value, json};
+use gossamer_sdk::files::facts::{list, text};
+use serde_json::json;
 
-/// Cores ignore facts of more than 64 KiB. These limits stay below that even if JSON takes six bytes for each character.
-const TEXT_CHARACTERS_MAX: usize = 1000;
+/// One list and three texts stay below the cores' limit.
 const LIST_BYTES_MAX: usize = 40 * 1024;
 
 /// The facts in a distribution's metadata, as JSON.
@@ -18,7 +18,7 @@ pub(super) fn of(metadata: &[u8], requires_python: Option<&str>) -> String {
     json!({
         "description": all("Summary").next().as_deref().map(text),
         "license": license.as_deref().map(text),
-        "requires_dist": list(all("Requires-Dist")),
+        "requires_dist": list(all("Requires-Dist"), LIST_BYTES_MAX),
         "requires_python": requires_python.map(text),
     })
     .to_string()
@@ -38,22 +38,4 @@ fn values(metadata: &str, name: &str) -> impl Iterator<Item = String> {
     });
     // Old versions of setuptools write UNKNOWN for what is missing.
     values.filter(|value| !["", "UNKNOWN"].contains(&value.as_str()))
-}
-
-fn text(whole: &str) -> String {
-    let kept: String = whole.chars().take(TEXT_CHARACTERS_MAX).collect();
-    match whole.chars().skip(TEXT_CHARACTERS_MAX).count() {
-        0 => kept,
-        more => format!("{kept}… and {more} more characters"),
-    }
-}
-
-fn list(entries: impl Iterator<Item = String>) -> Vec<Value> {
-    let (mut kept, mut bytes, mut more) = (Vec::new(), 0, 0_usize);
-    for entry in entries.map(Value::from) {
-        bytes += entry.to_string().len() + ",".len();
-        if bytes <= LIST_BYTES_MAX { kept.push(entry) } else { more += 1 }
-    }
-    kept.extend((more > 0).then(|| format!("… and {more} more").into()));
-    kept
 }

@@ -6,13 +6,14 @@ use axum::body::Body;
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Request, StatusCode, header};
 use axum::response::Response;
+use gossamer_sdk::files::facts::FACTS;
 use gossamer_sdk::{Descriptor, Digest, Image, PluginError, Reference, RegistryClient, Tag};
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 
 use super::{CONFIG_TYPE, Setting, Upstreams, ensure_old_enough, tag, version, wanted};
 use crate::error::ApiError;
-use crate::file::{FACTS, FILE_TYPE};
+use crate::file::FILE_TYPE;
 use crate::names::Place;
 use crate::page::ProjectPage;
 

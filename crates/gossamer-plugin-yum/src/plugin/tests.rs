@@ -274,7 +274,7 @@ async fn a_package_without_facts_stays_as_it_is_until_other_content_replaces_it(
     };
     assert_eq!(put(content).await.0, old.manifest);
     let (new, manifest) = put(rpm("a", "2")).await;
-    assert!(manifest.layers()[0].annotations[crate::facts::FACTS].contains("libc >= 2:2.36-1"));
+    assert!(manifest.layers()[0].annotations[gossamer_sdk::files::facts::FACTS].contains("libc >= 2:2.36-1"));
     assert_eq!(put(rpm("a", "2")).await.0, new);
 }
 

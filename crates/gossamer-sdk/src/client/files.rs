@@ -11,6 +11,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::{ClientError, Image, Precondition, RegistryClient, Tagged, event, expect, read, with_fence};
+use crate::files::facts::FACTS;
 use crate::layout::TITLE;
 
 /// The longest page: its facts, and for each file its name and the like, which JSON may double, and fixed parts.
@@ -141,6 +142,7 @@ fn commit_of(tag: &Tag, image: &Image, present: Precondition) -> Option<(Commit,
     let mut put = PutFile::new(layer.annotations.get(TITLE)?.parse().ok()?, layer.digest, layer.size);
     put.media_type = Some(layer.media_type.clone());
     put.tag = Some(tag.clone());
+    put.facts = layer.annotations.get(FACTS).and_then(|facts| facts.parse().ok());
     put.expected = present.expected();
     let commit = Commit::new(image.config_media_type.clone());
     let manifest = image.manifest();
