@@ -27,6 +27,10 @@ const CONNECT_MAX: Duration = Duration::from_secs(5);
 /// How long a request waits for the first core to appear in the view, after a start or a network split.
 const CORE_WAIT_MAX: Duration = Duration::from_secs(5);
 
+/// How long gossip gets to bring the address of a core that forwards requests, and how seldom it is waited for again.
+const GOSSIP_WAIT_MAX: Duration = Duration::from_secs(1);
+const GOSSIP_WAIT_PAUSE: Duration = Duration::from_secs(600);
+
 /// HTTP/2 requires an authority. The certificate, not this name, proves which core answers.
 const AUTHORITY: Authority = Authority::from_static("core.gossamer");
 
@@ -36,6 +40,8 @@ pub(super) struct Mesh {
     identity: Identity,
     tasks: TaskTracker,
     connections: Mutex<HashMap<NodeId, Connection>>,
+    /// Since when each core has forwarded requests without being in the view.
+    unknown: Mutex<HashMap<NodeId, Instant>>,
 }
 
 struct Connection {
@@ -50,11 +56,36 @@ struct Connection {
 
 impl Mesh {
     pub(super) fn new(cluster: Cluster, identity: &Identity, tasks: TaskTracker) -> Self {
-        Self { cluster, identity: identity.clone(), tasks, connections: Mutex::default() }
+        Self {
+            cluster,
+            identity: identity.clone(),
+            tasks,
+            connections: Mutex::default(),
+            unknown: Mutex::default(),
+        }
+    }
+
+    /// A new core can route here before its address has arrived, and another one may have another store.
+    async fn until_known(&self, core: NodeId) {
+        let is_known = |view: &View| view.get(core).and_then(|core| core.record.as_ref()?.service).is_some();
+        if is_known(&self.cluster.view()) {
+            return;
+        }
+        let since = {
+            let mut unknown = self.unknown.lock().unwrap_or_else(PoisonError::into_inner);
+            unknown.retain(|_, since| since.elapsed() < GOSSIP_WAIT_PAUSE);
+            *unknown.entry(core).or_insert_with(Instant::now)
+        };
+        let mut views = self.cluster.watch();
+        drop(tokio::time::timeout_at(since + GOSSIP_WAIT_MAX, views.wait_for(|view| is_known(view))).await);
     }
 
     /// Cores that serve: first the one whose request is being answered, then those with an open connection.
     async fn serving(&self) -> Vec<NodeId> {
+        let forwarding_core = forwarding_core();
+        if let Some(core) = forwarding_core {
+            self.until_known(core).await;
+        }
         let mut views = self.cluster.watch();
         let seen = views.wait_for(|view| !serving(view).is_empty());
         let mut cores = match tokio::time::timeout(CORE_WAIT_MAX, seen).await {
@@ -62,7 +93,6 @@ impl Mesh {
             Ok(Err(_)) | Err(_) => Vec::new(),
         };
         let connections = self.connections.lock().unwrap_or_else(PoisonError::into_inner);
-        let forwarding_core = forwarding_core();
         cores.sort_by_key(|(node, _)| (Some(*node) != forwarding_core, !connections.contains_key(node)));
         cores.into_iter().map(|(node, _)| node).collect()
     }
