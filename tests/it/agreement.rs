@@ -180,6 +180,7 @@ fn head_bytes(file: &[u8]) -> usize {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_core_loads_from_its_disk_only_what_it_has_verified_itself() {
     let mut mesh = core().await.plugin("static").await;
+    mesh.until_announcement_is_stored().await;
     mesh.put("/artifacts/static/docs/file/kept", "kept").await;
     mesh.process("static-1").kill();
     let directory = mesh.path("core/announcements");

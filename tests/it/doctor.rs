@@ -35,6 +35,12 @@ async fn until_named(mesh: &TestMesh, cause: &str, node: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_healthy_mesh_has_no_findings_and_exit_code_zero() {
     let mesh = core().await.plugin("static").await.plugin("static").await;
+    mesh.until("the plugins have heard of each other", async || {
+        let answer = mesh.api("/api/v1/doctor").await;
+        let reports = answer["observations"]["reports"].as_array().unwrap();
+        reports.len() == 3 && reports.iter().all(|report| report["contacts"].as_array().unwrap().len() >= 2)
+    })
+    .await;
     let output = tool::output(mesh.command().args(["doctor", "--output", "json"]));
     let answer: Value = serde_json::from_slice(&output.stdout).unwrap();
     // On a busy machine, processes really get no processor at times.

@@ -114,6 +114,7 @@ async fn acknowledged_pushes_survive_a_killed_core() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_core_that_restarts_without_its_plugins_still_serves_blobs() {
     let mut mesh = core().await.plugin("static").await;
+    mesh.until_announcement_is_stored().await;
     mesh.put("/artifacts/static/docs/file/kept", "kept").await;
     mesh.process("static-1").kill();
     mesh.core().kill();

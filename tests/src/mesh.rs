@@ -286,6 +286,15 @@ impl TestMesh {
         .await;
     }
 
+    /// The core routes to a plugin first, and then writes down its announcement.
+    pub async fn until_announcement_is_stored(&self) {
+        self.until("the announcement is on disk", async || {
+            let mut files = std::fs::read_dir(self.path("core/announcements")).unwrap().peekable();
+            files.peek().is_some() && files.all(|file| file.unwrap().path().extension().is_none())
+        })
+        .await;
+    }
+
     /// The node id of the plugin process `instance`, from its certificate.
     pub async fn node_of(&self, instance: &str) -> String {
         let directory = self.path(instance).join("identity");
