@@ -11,8 +11,8 @@ mod tests;
 use std::{collections::BTreeMap, fs};
 
 use gossamer_format::{
-    Content, Description, Document, Download, Error, Facts, File, Format, Index, Listing, Lookup, Request,
-    Result, Route, Source, Target, Upload, Upstream,
+    Content, Description, Document, Download, Error, File, Format, Index, Listing, Lookup, Request, Result,
+    Route, Source, Target, Upload, Upstream,
 };
 use time::OffsetDateTime;
 
@@ -81,12 +81,12 @@ impl Format for Go {
         let go_mod = content::own_go_mod(&module, &version, go_mod)?;
         let mod_hash = content::go_mod_hash(&go_mod);
         let go_sum = format!("{module} {version} {zip_hash}\n{module} {version}/go.mod {mod_hash}\n");
-        let retracted = Facts::new(&content::directives(&String::from_utf8_lossy(&go_mod), "retract"))?;
+        let facts = content::facts(&String::from_utf8_lossy(&go_mod))?;
         let files = [("zip", Content::Body), ("mod", Content::Bytes(go_mod.into()))];
         let files = files.map(|(extension, content)| {
             let mut file = File::new(names::file(&module, &version, extension), &module, &version);
             (file.content, file.group) = (content, retention_group(&version).into());
-            file.facts = retracted.clone();
+            file.facts = facts.clone();
             file
         });
         Ok(Upload::new(files.into()).reply(201, Document::text(go_sum)))
@@ -116,7 +116,8 @@ impl Format for Go {
     /// Those that the latest version retracts.
     fn unusable(&self, files: &[File]) -> Result<Vec<String>> {
         let latest = files.iter().max_by_key(|&it| (!it.version.contains('+'), Stability::of(&it.version)));
-        let ranges: Vec<Vec<String>> = latest.and_then(|file| file.facts.parse().ok()).unwrap_or_default();
+        let content::Retracted { retract: ranges } =
+            latest.and_then(|file| file.facts.parse().ok()).unwrap_or_default();
         let key = |text: Option<&String>| semver::Version::parse(text?.trim_matches('"').get(1..)?).ok();
         let is_in = |it| ranges.iter().any(|ends| (key(ends.first())..=key(ends.last())).contains(&it));
         Ok(files.iter().map(|file| file.version.clone()).filter(|it| is_in(key(Some(it)))).collect())

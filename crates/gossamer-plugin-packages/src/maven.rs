@@ -89,7 +89,7 @@ impl Format for Maven {
     fn unusable(&self, files: &[File]) -> Result<Vec<String>> {
         let is_whole = |files: &[File]| {
             let mut needs =
-                files.iter().filter_map(|pom| pom.facts.parse::<Value>().ok()?.get("needs").cloned());
+                files.iter().filter_map(|pom| pom.facts.parse::<Value>().ok()?.get("main_file").cloned());
             needs.any(|name| files.iter().any(|file| name == file.name))
         };
         let partial =

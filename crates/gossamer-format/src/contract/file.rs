@@ -103,6 +103,12 @@ impl Facts {
         Ok(Self(Some(to_raw_value(value)?.into())))
     }
 
+    /// For a list that only people read. Every index of the package loads it, so a long one ends with how many are left out.
+    #[doc(hidden)]
+    pub fn shortened(all: impl Iterator<Item = String>) -> Vec<serde_json::Value> {
+        gossamer_sdk::files::facts::list(all, 4 * 1024)
+    }
+
     /// The JSON text.
     pub fn as_str(&self) -> &str {
         self.0.as_deref().map_or("null", RawValue::get)

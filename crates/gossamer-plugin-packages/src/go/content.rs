@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::{fs, io::Read as _, sync::LazyLock};
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use gossamer_format::{Error, Result, archive};
+use gossamer_format::{Error, Facts, Result, archive};
 use regex::Regex;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
@@ -105,6 +105,17 @@ pub(super) fn own_go_mod(module: &str, version: &str, go_mod: Option<Vec<u8>>) -
 pub(super) fn directive<'a>(go_mod: &'a str, name: &str) -> Option<&'a str> {
     let word = directives(go_mod, name).into_iter().find(|words| words.len() == 1)?.pop()?;
     word.strip_prefix('"').map_or(Some(word), |rest| rest.strip_suffix('"'))
+}
+
+/// What the format itself reads of [`facts`].
+#[derive(Default, Deserialize)]
+pub(super) struct Retracted {
+    pub(super) retract: Vec<Vec<String>>,
+}
+
+pub(super) fn facts(go_mod: &str) -> Result<Facts> {
+    let require = Facts::shortened(directives(go_mod, "require").iter().map(|words| words.join(" ")));
+    Facts::new(&serde_json::json!({ "require": require, "retract": directives(go_mod, "retract") }))
 }
 
 /// The arguments of each directive with this name.

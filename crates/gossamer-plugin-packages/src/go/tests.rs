@@ -76,10 +76,12 @@ fn only_releases_count_against_releases() {
 
 #[test]
 fn retracted_versions_push_out_no_others() {
-    let go_mod = "module a\nretract v1.0.1 // bad\nretract (\n\t[v1.2.0,\"v1.10.0\"]\n\n)\n";
+    let go_mod =
+        "module a\nrequire b.org/c v1.2.3\nretract v1.0.1 // bad\nretract (\n\t[v1.2.0,\"v1.10.0\"]\n\n)\n";
     let mut files = ["v1.0.0", "v1.0.1", "v1.1.0", "v1.9.0", "v1.10.0", "v1.11.0-rc", "v2.0.0+incompatible"]
         .map(|it| File::new("", "a", it));
-    files[4].facts = Facts::new(&content::directives(go_mod, "retract")).unwrap();
+    files[4].facts = content::facts(go_mod).unwrap();
+    assert!(files[4].facts.as_str().contains(r#""require":["b.org/c v1.2.3"]"#));
     assert_eq!(Go.unusable(&files).unwrap(), ["v1.0.1", "v1.9.0", "v1.10.0"]);
 }
 

@@ -22,8 +22,9 @@ pub(super) fn inspect(artifact: &Artifact, body: &mut fs::File) -> Result<Upload
                 known @ ("jar" | "war" | "ear" | "aar") => known,
                 _ => "pom",
             };
-            file.facts =
-                Facts::new(&json!({ "needs": directory.file_name(&file.version, &format!(".{main}")) }))?;
+            let main = directory.file_name(&file.version, &format!(".{main}"));
+            let dependencies = Facts::shortened(pom.children("dependencies").iter().map(coordinates));
+            file.facts = Facts::new(&json!({ "main_file": main, "dependencies": dependencies }))?;
             file.description = Vec::from_iter(pom.text("description").split_whitespace().take(100)).join(" ");
         }
         "module" if classifier.is_empty() => {
@@ -56,6 +57,12 @@ pub(super) fn inspect(artifact: &Artifact, body: &mut fs::File) -> Result<Upload
     upload.prefix = if plugin.is_some() { String::new() } else { prefix };
     upload.files.extend([Some(file), plugin, pointer].into_iter().flatten());
     Ok(upload)
+}
+
+/// As the POM writes them, without what a parent or a property adds.
+fn coordinates(dependency: &xml::Element) -> String {
+    let parts = ["groupId", "artifactId", "version", "scope"].map(|name| dependency.text(name));
+    parts.join(":").trim_end_matches(':').to_owned()
 }
 
 /// A file of the jar's version, so that both are promoted and deleted together. A shaded jar may have another's descriptor.

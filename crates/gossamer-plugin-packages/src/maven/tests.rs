@@ -159,3 +159,17 @@ proptest! {
         prop_assert_eq!(parsed.text("b"), text);
     }
 }
+
+#[test]
+fn a_pom_has_its_dependencies_as_facts() {
+    let pom = "<project><groupId>g</groupId><artifactId>a</artifactId><version>1</version><dependencies>
+        <dependency><groupId>h</groupId><artifactId>b</artifactId><version>2</version><scope>test</scope></dependency>
+        <dependency><groupId>h</groupId><artifactId>managed</artifactId></dependency></dependencies></project>";
+    let mut body = tempfile::tempfile().unwrap();
+    std::os::unix::fs::FileExt::write_all_at(&body, pom.as_bytes(), 0).unwrap();
+    let upload = content::inspect(&Artifact::parse("g/a/1/a-1.pom").unwrap(), &mut body).unwrap();
+    assert_eq!(
+        upload.files[0].facts.parse::<Value>().unwrap()["dependencies"],
+        json!(["h:b:2:test", "h:managed"])
+    );
+}
