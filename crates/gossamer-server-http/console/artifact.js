@@ -3,12 +3,13 @@
 import { actions } from "./actions.js";
 import { get, send } from "./api.js";
 import { commands } from "./commands.js";
-import { card, code, empty, failure, h, link, path, short, shownName, size, table, when } from "./dom.js";
+import { card, code, empty, failure, h, later, link, path, short, shownName, size, table, when } from "./dom.js";
 import { definitions, facts, folded } from "./facts.js";
 
 /** @import { Content, Json, View } from "./dom.js" */
 
 const OPEN_TAGS_MAX = 20;
+const SIBLINGS_MAX = 12;
 const SAVE_MS = 60_000;
 
 /** A browser holds a download in memory. Larger ones are for clients. */
@@ -196,11 +197,29 @@ function describe(found, query, usage) {
   ];
 }
 
+/** @param {Json} found */
+const yank = ({ content }) => content?.facts.yanked === true && card("warn", "This version is yanked, so clients do not add it.");
+
+/** In doubt, yes. @param {URLSearchParams} query */
+export const isInstallable = (query) => load(query).then((found) => !found.admission.reason && !yank(found), () => true);
+
+/** Whether it has more than those that every file of a format has. @param {Json} found */
+const hasFacts = ({ content }) => Object.keys(content?.facts ?? {}).some((name) => !["checksums", "group", "published"].includes(name));
+
+/** Those of the first file that has some, as a POM has them for its jar. @param {URLSearchParams[]} queries */
+async function factsAmong(queries) {
+  for (const query of queries.slice(0, SIBLINGS_MAX)) {
+    const found = await load(query);
+    if (hasFacts(found)) return section(`Facts of ${found.file.name.split("/").pop()}`, boxed(facts(found.content.facts)));
+  }
+  return null;
+}
+
 /** For the page of a version: why its file cannot be pulled, and the rest without heading, commands and actions.
- * @param {View} view @param {URLSearchParams} query @returns {Promise<Content[]>} */
-export async function details({ session }, query) {
+ * @param {View} view @param {URLSearchParams[]} queries The main file first. @returns {Promise<Content[]>} */
+export async function details({ session }, [query, ...others]) {
   const found = await load(query);
-  return [refusal(found, rules(found, query, session)), describe(found, query)];
+  return [refusal(found, rules(found, query, session)) ?? yank(found), [describe(found, query), !hasFacts(found) && later(factsAmong(others))]];
 }
 
 /** @param {View} view @returns {Promise<Content>} */
@@ -223,7 +242,7 @@ export async function artifact({ query, session }) {
     h("h1", {}, path((release ? file.name.split("/").pop() : file?.name) ?? (tag ? `${name}:${tag}` : `${name}@${digest.slice(0, 19)}…`))),
     h("p", { class: "lines" }, mark("", repository.label), " in ", link(home, path(name)), release && [" · ", link(`${home}?${new URLSearchParams(release)}`, Object.values(release).join(" "))]),
     isUsable && !isPlatform && actions(repository, subject),
-    refusal(found, rules(found, query, session)),
-    describe(found, query, isUsable && (found.content || found.is_cached) && commands(session, isNamed ? repository : { ...repository, presentation: null }, subject)),
+    refusal(found, rules(found, query, session)) ?? yank(found),
+    describe(found, query, isUsable && !yank(found) && (found.content || found.is_cached) && commands(session, isNamed ? repository : { ...repository, presentation: null }, subject)),
   ];
 }

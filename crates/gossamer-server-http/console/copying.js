@@ -54,7 +54,7 @@ export function promotion(repository, what, names) {
       });
       return { content: result("Promoted", done, link(`repositories/${to}`, shownName(to))) };
     };
-    const pointers = repository.presentation.actions.promote !== "file" && h("p", { class: "faint" }, "Refs or tags that the target has under the same names may move.");
+    const pointers = repository.presentation.actions.promote !== "file" && h("p", { class: "faint" }, "If the format has refs or tags, those of the target may move.");
     const notes = [pointers, names.length === 0 && (await withoutFetched(repository))];
     return { content: [subject, result("This would copy", planned, code(shownName(to))), notes], button: "Promote now", next: promote };
   };

@@ -4,6 +4,7 @@ import { get, send } from "./api.js";
 import { callPlugin, filled, manage, ownName } from "./calls.js";
 import { advised, dialogButton, fileCount, isMissing, list } from "./dialog.js";
 import { card, code, field, h, shownName } from "./dom.js";
+import { counted } from "./listing.js";
 
 /** @import { Content, Json } from "./dom.js" */
 /** @import { Step } from "./dialog.js" */
@@ -112,10 +113,11 @@ export const tagDeletion = (repository, { tag, digest }) => dialogButton("Delete
 export function manifestDeletion(repository, { digest, artifact_type: type }) {
   const kind = !type || /image|manifest\.list/.test(type) ? "image" : "artifact";
   return dialogButton(`Delete ${kind}`, async () => {
-    const { tags, indexes, omissions } = await get(`content/artifact?${new URLSearchParams({ stored: repository.repository, digest })}`);
+    const { tags, indexes, omissions, content } = await get(`content/artifact?${new URLSearchParams({ stored: repository.repository, digest })}`);
     return asking([
-      h("p", {}, `Delete the ${kind} `, code(`${repository.repository}@${digest}`), tags.length > 0 ? " with all its tags?" : "? It has no tag."),
+      h("p", {}, `Delete the ${kind} `, code(`${repository.repository}@${digest}`), tags.length > 0 ? ` with ${counted(tags.length, "tag")}?` : "? It has no tag."),
       tags.length > 0 && list(tags),
+      content?.manifests.length > 0 && h("p", {}, "Its platforms stay, as images without a tag."),
       indexes.length > 0 && card("warn", "These indexes list it, and will be incomplete:", list(indexes)),
       omissions.map((/** @type {string} */ sentence) => h("p", { class: "faint" }, sentence)),
     ], () => deleteManifest(repository, digest));

@@ -152,6 +152,13 @@ export function update(box, content) {
   [...box.childNodes].forEach((old, index) => old.isEqualNode(fresh[index]) || old.replaceWith(fresh[index]));
 }
 
+/** For what may be slow, such as a plugin or admission, and is not needed for the rest. @param {Promise<Content>} coming */
+export function later(coming) {
+  const box = h("div");
+  coming.catch(failure).then((content) => box.append(...nodes(content)));
+  return box;
+}
+
 /** Content that renews itself, but not while the user has the focus or a selection in it.
  * @param {View} view @param {() => Promise<Content>} render */
 export async function live({ signal }, render) {

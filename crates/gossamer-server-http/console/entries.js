@@ -41,7 +41,7 @@ export function entries(repository, query, all) {
     },
     version: { Version: (one) => open(one, { package: query.package, version: one.name }), Files: (one) => one.count },
     directory: { Name: file, Files: (one) => one.count && atLeast(one, one.count.toLocaleString()) },
-    file: { File: file },
+    file: { File: file, Directory: (one) => query.version && one.name.includes("/") && h("span", { class: "name faint" }, path(one.name.replace(/[^/]*$/, ""))) },
   };
   /** @type {Record<string, (one: Json) => Content>} */
   const columns = {

@@ -36,7 +36,7 @@ export async function doctor() {
   get("doctor").then(
     ({ findings, warnings = [], heard, unheard }) => said.replaceChildren(
       h("p", { class: "faint" }, `Asked ${heard} nodes.`, unheard.length > 0 && ` No answer from ${unheard.join(", ")}.`),
-      ...(findings.length > 0 ? findings.map(finding("bad")) : [card("good", "No problems found.")]),
+      ...(findings.length > 0 ? findings.map(finding("bad")) : [card("good", warnings.length > 0 ? "Nothing was found besides these warnings." : "No problems found.")]),
       ...warnings.map(finding("warn"))),
     (error) => said.replaceChildren(card("bad", error.message)),
   );

@@ -2,14 +2,17 @@
 
 import { actions } from "./actions.js";
 import { Refusal, get } from "./api.js";
-import { details, refusalOf } from "./artifact.js";
+import { details, isInstallable, refusalOf } from "./artifact.js";
 import { commands } from "./commands.js";
-import { card, empty, failure, h, link, nodes, path, shownName } from "./dom.js";
+import { card, empty, failure, h, later, link, path, shownName } from "./dom.js";
 import { artifactQuery, entries } from "./entries.js";
 import { counted, listing, pager, placeOf } from "./listing.js";
 import { syncState, syncStatus } from "./sync.js";
 
 /** @import { Content, Json, View } from "./dom.js" */
+/** @typedef {(query: Record<string, string>) => Promise<Json>} Read */
+
+const TRIED_VERSIONS_MAX = 10;
 
 /** @param {View} view */
 export const repository = (view) =>
@@ -62,30 +65,35 @@ async function present(view, about) {
   const subject = await newest(about, query, page, read);
   return [
     top, isTop && later(syncState(about)),
-    !query.directory && commands(view.session, about, subject),
-    subject.tag && later(refusalOf(new URLSearchParams({ stored: about.repository, tag: subject.tag }))),
+    query.package ? later(ofPackage(view, about, query.package, read)) : !query.directory && commands(view.session, about, subject),
+    subject.digest && later(refusalOf(new URLSearchParams({ stored: about.repository, ...(subject.tag ? { tag: subject.tag } : { digest: subject.digest }) }))),
     listing(view, { label: "Filter by name", key: "filter", orders: ["newest", "oldest", "name", ...further], first: shown(query, page) }, render),
   ];
 }
 
-/** A plugin or admission may be slow to answer, and the list needs neither. @param {Promise<Content>} coming */
-function later(coming) {
-  const box = h("div");
-  coming.then((content) => box.append(...nodes(content)));
-  return box;
+/** The image that the command on top is for, whichever page of the list is open.
+ * @param {Json} about @param {Record<string, string>} query @param {Json} page @param {Read} read @returns {Promise<Json>} */
+async function newest(about, { filter, sort, offset, ...query }, page, read) {
+  if (about.plugin || query.view === "attachments") return {};
+  const [first] = (filter || offset || (sort ?? "newest") !== "newest" ? await read(query) : page).entries;
+  return first ? { tag: first.tag, digest: first.digest, artifact_type: first.artifact_type } : {};
 }
 
-/** What the command on top is for, whichever page of the list is open.
- * @param {Json} about @param {Record<string, string>} query @param {Json} page
- * @param {(query: Record<string, string>) => Promise<Json>} read @returns {Promise<Json>} */
-async function newest(about, { filter, sort, offset, ...query }, page, read) {
-  if (!query.package && (about.plugin || query.view === "attachments")) return {};
-  // The version that was pushed last may be a backport.
-  const wanted = query.package ? "version" : "newest";
-  const [first] = (filter || offset || (sort ?? "newest") !== wanted ? await read({ ...query, sort: wanted }) : page).entries;
-  if (!first) return {};
-  if (!query.package) return { tag: first.tag, digest: first.digest, artifact_type: first.artifact_type };
-  return { package: query.package, version: first.name, files: (await read({ ...query, version: first.name })).entries };
+/** The commands for the highest version that can be installed: the one that was pushed last may be a backport.
+ * @param {View} view @param {Json} about @param {string} name @param {Read} read @returns {Promise<Content>} */
+async function ofPackage({ session }, about, name, read) {
+  const query = { view: "packages", package: name };
+  const passed = [];
+  let usage;
+  for (const { name: version } of (await read({ ...query, sort: "version" })).entries.slice(0, TRIED_VERSIONS_MAX)) {
+    const files = (await read({ ...query, version, sort: "largest" })).entries;
+    if (files.length > 0 && (await isInstallable(artifactQuery(files[0])))) {
+      usage = commands(session, about, { package: name, version, files });
+      break;
+    }
+    passed.push(version);
+  }
+  return [passed.length > 0 && card("warn", `Yanked, or refused to you: ${passed.join(", ")}.`), usage];
 }
 
 /** @param {View} view @param {Json} about @param {Json} page @param {Content} files */
@@ -95,15 +103,15 @@ async function version(view, about, page, files) {
   if (all.length === 0) return files;
   const subject = { package: view.query.get("package") ?? "", version: view.query.get("version") ?? "" };
   const isWhole = all.length === page.total && !page.is_partial && !view.query.has("filter");
-  const largest = all.reduce((found, file) => (file.bytes > found.bytes ? file : found));
-  const [refusal, rest] = await details(view, artifactQuery(largest)).catch((error) => [null, failure(error)]);
+  const bySize = all.toSorted((one, other) => other.bytes - one.bytes);
+  const [refusal, rest] = await details(view, bySize.map(artifactQuery)).catch((error) => [null, failure(error)]);
   return [
     refusal,
     // Admission judges each file by itself, so the others may still install.
     (!refusal || all.length > 1) && commands(view.session, about, { ...subject, files: all }),
     actions(about, isWhole ? { ...subject, files: all.map(({ name, stored }) => ({ name, stored })) } : subject),
     files,
-    all.length > 1 && h("h2", {}, `About ${largest.name.split("/").pop()}`),
+    all.length > 1 && h("h2", {}, `About ${bySize[0].name.split("/").pop()}`),
     rest,
   ];
 }

@@ -117,8 +117,9 @@ function valuesOf(core, session, repository, subject, login) {
   const user = session.principal !== "anonymous";
   const file = subject.files?.[0] ?? subject;
   const isOwn = Boolean(file.stored) && !isFetched(file, repository.presentation?.actions ?? {});
+  const endings = (subject.files ?? []).map((/** @type {Json} */ one) => [`.${one.name?.split(".").pop()}`, true]);
   const conditions = { login, anonymous: !login, user, http, https: !http, version: Boolean(subject.version), directory: Boolean(foreign.directory), own: isOwn };
-  return { own: new Map(Object.entries(own)), foreign: new Map(Object.entries(foreign)), conditions: new Map(Object.entries(conditions)) };
+  return { own: new Map(Object.entries(own)), foreign: new Map(Object.entries(foreign)), conditions: new Map([...Object.entries(conditions), ...endings]) };
 }
 
 /** What is left of a template by its conditions. One of a later release is false.

@@ -29,8 +29,17 @@ async function list(session) {
   return table(["Name", "Owner", "Rights", "Repositories", "Expires", "Last used", "End"], rows, empty("There is no token yet."));
 }
 
+/** Pages say `maven/team`, which in a token means an image. @param {string} pattern */
+async function refuseShortName(pattern) {
+  const name = pattern.replace(/\/\*+$/, "");
+  const exists = (/** @type {string} */ repository) => get(`content/repository?${new URLSearchParams({ repository })}`).then(() => true, () => false);
+  if (/^(?!artifacts\/)[^*]+\/[^*]+$/.test(name) && (await exists(`artifacts/${name}`)) && !(await exists(name))) {
+    throw new Error(`In a token, ${pattern} means images. For the plugin's repository, write artifacts/${name}/**.`);
+  }
+}
+
 /** @param {View} view */
-export async function tokens({ session }) {
+export async function tokens({ session, query }) {
   const isVisitor = session.principal === "anonymous";
   const mayCreate = !session.access_token && (!isVisitor || session.may_administer);
   const said = h("div", { "aria-live": "polite" });
@@ -38,6 +47,7 @@ export async function tokens({ session }) {
   /** @param {URLSearchParams} values */
   const create = async (values) => {
     const words = (/** @type {string} */ name) => values.get(name)?.split(/[\s,]+/).filter(Boolean) ?? [];
+    for (const pattern of words("repositories")) await refuseShortName(pattern);
     const { token } = await post("access-tokens", {
       name: values.get("name"), robot: values.get("robot"), repositories: words("repositories"), rights: words("rights"),
       ttl_seconds: values.has("days") ? Number(values.get("days")) * DAY_SECONDS : null,
@@ -50,8 +60,8 @@ export async function tokens({ session }) {
     h("p", { class: "faint" }, "A token works as the password of any user name, and allows no more than its owner may do."),
     mayCreate && form({}, (values) => create(values).catch((error) => said.replaceChildren(failure(error))),
       field("Name", { name: "name", required: "", autofocus: "" }),
-      field("Repositories", { name: "repositories", placeholder: "team/**, artifacts/yum/el9/**" }, true),
-      field("Rights", { name: "rights", required: "", placeholder: "pull, push, delete" }),
+      field("Repositories", { name: "repositories", value: query.get("repositories"), placeholder: "team/**, artifacts/yum/el9/**" }, true),
+      field("Rights", { name: "rights", value: query.get("rights"), required: "", placeholder: "pull, push, delete" }),
       field("Days", { name: "days", type: "number", min: 1, placeholder: 90 }),
       session.may_administer && field(isVisitor ? "Robot" : "Robot (empty for yourself)", { name: "robot", required: isVisitor }),
       h("button", { type: "submit" }, "Create")),

@@ -116,6 +116,7 @@ fn images(browser: &Browser<'_>) {
     open(browser, "artifact?stored=team/app&tag=1", "team/app:1");
     browser.click("button", "Delete artifact");
     browser.find("dialog//li", "latest");
+    browser.find("dialog//p[contains(., 'with 2 tags?')]", "Delete");
     browser.click("button", "Delete for good");
     browser.find("h1[not(contains(., ':'))]", "");
     assert_eq!(tags(), json!([]));
@@ -168,6 +169,9 @@ fn users_delete_promote_and_take_snapshots_and_see_the_last_syncs() {
     files(&browser);
     snapshots(&browser);
     images(&browser);
+    open(&browser, "tokens?repositories=static/docs&rights=pull", "Access tokens");
+    browser.press("laptop\n");
+    browser.find("div", "write artifacts/static/docs/**");
     upstreams(&browser);
     the_session_stays_with_the_plugin(&browser);
 }

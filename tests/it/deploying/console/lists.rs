@@ -8,7 +8,7 @@ use super::super::{CURL, LOOPBACK, core, site};
 use super::HOST;
 
 const RULES: &str = "access.rules = [{ principals = ['anonymous'], actions = ['pull'],
-    repositories = ['public/**', 'artifacts/static/docs/*', 'artifacts/go/**'] }]";
+    repositories = ['public/**', 'artifacts/static/docs/*', 'artifacts/go/**', 'artifacts/cargo/**'] }]";
 
 /// More tags than one read of the catalog has, the last on a signed index of two platforms.
 const IMAGES: &str = r#"
@@ -113,11 +113,24 @@ fn in_the_browser(browser: &Browser<'_>) {
     assert!(browser.shows("version", "a", "v1.10.0.zip").contains("example.org/lib@v1.10.0"));
 }
 
+fn a_yanked_version_is_not_offered(browser: &Browser<'_>) {
+    let cargo = std::path::Path::new(env!("CARGO")).parent().unwrap().display();
+    browser.site.run(HOST, &format!(r#"export PATH={cargo}:$PATH CARGO_HOME=$PWD/home CARGO_REGISTRY_DEFAULT=main
+        export CARGO_REGISTRIES_MAIN_INDEX=sparse+http://127.0.0.1:5000/artifacts/cargo/main/index/
+        export CARGO_REGISTRIES_MAIN_TOKEN=$(cat admin.token) CARGO_REGISTRIES_MAIN_CREDENTIAL_PROVIDER=cargo:token
+        cargo new --vcs none --lib text; cd text; cargo publish --no-verify --registry main
+        sed -i s/0.1.0/0.2.0/ Cargo.toml; cargo publish --no-verify --registry main; cargo yank --registry main text@0.2.0"#));
+    browser.script("location.hash = '#/repositories/artifacts/cargo/main?package=text'");
+    assert!(browser.shows("package", "div", "Yanked, or refused to you: 0.2.0").contains("text@=0.1.0"));
+    browser.click("a", "0.2.0");
+    assert!(!browser.shows("yanked", "div", "This version is yanked").contains("cargo add"));
+}
+
 #[test]
 fn visitors_see_public_repositories_by_their_names_and_the_newest_first() {
     let Some(site) = site(&[HOST], &["chromium", "chromedriver", "oras", "unshare"]) else { return };
     let _core = core(&site, HOST, &format!("{LOOPBACK}{}", RULES.replace('\n', "")));
-    let _plugins = ["static", "go"].map(|plugin| {
+    let _plugins = ["static", "go", "cargo"].map(|plugin| {
         site.run(HOST, &format!("gossamer token create --plugin {plugin} >{plugin}.token"));
         let command = format!("exec gossamer plugin run {plugin} --data {plugin} --join-file {plugin}.token");
         let process = site.start(HOST, &format!("{plugin}.log"), &command);
@@ -127,5 +140,7 @@ fn visitors_see_public_repositories_by_their_names_and_the_newest_first() {
     site.run(HOST, IMAGES);
     site.run(HOST, FILES);
     through_the_api(&site);
-    in_the_browser(&Browser::start(&site));
+    let browser = Browser::start(&site);
+    in_the_browser(&browser);
+    a_yanked_version_is_not_offered(&browser);
 }

@@ -77,6 +77,8 @@ fn names_and_digests_are_found_at_once_and_only_within_the_rights() {
     assert_eq!(found(&site, "team"), ["repository team/public"]);
     push("team/app/manifests/1.2.5");
     assert_eq!(found(&site, "app 1.2"), ["tag team/app 1.2.5"]);
+    push("team/app/manifests/2.0.0_b5");
+    assert_eq!(found(&site, "app:2.0.0+b5"), ["tag team/app 2.0.0_b5"]);
 }
 
 #[test]

@@ -159,7 +159,7 @@ fn describe_file(place: &Place, file: &File) -> api::ArtifactFile {
         .and_then(|presentation| presentation.package_of(place.part(), file.name.as_str()))
         .unzip();
     Fields::<api::ArtifactFile> {
-        name: file.name.as_str().to_owned(),
+        name: place.file_name(file.name.as_str()).to_owned(),
         digest: file.digest.to_string(),
         bytes: file.size,
         package: package.or_else(|| text(file.package.as_ref())),

@@ -189,6 +189,9 @@ with_maven() {
   rm -r pom.xml ~/.m2/repository/org/example
   paste use "$(version)"
   cmp target/*.jar ~/.m2/repository/org/example/app/*/app-1.0-2*.jar
+  files=$(api "content/entries?repository=$repository&view=packages&package=org.example:app&version=$(version | jq -r .version)")
+  paste use "$(jq '.entries[] | select(.name | endswith(".jar"))' <<<"$files")"
+  cmp target/*.jar app-1.0-2*.jar
 }
 
 with_apt() {
@@ -203,10 +206,13 @@ with_apt() {
   paste setup {} "$secret" '' '' trixie ''
   grep "${GOSSAMER_APT_SIGNING_KEY:+signed-by}" /etc/apt/sources.list.d/*
   if (paste setup {} expired-token '' '' trixie ''); then exit 1; fi # and the key stays
-  paste publish {} "$(deb demo 1:1.0~rc1)" ''
-  paste use "$(version)"
+  paste publish {} "$(deb demo 1:1.0~rc1)" '' ''
+  paste publish {} "$(deb extra 1.0)" noble contrib
+  paste setup {} "$secret" noble contrib trixie '' # and stable stays
+  paste use {} extra
+  paste use "$(version | grep demo)"
   paste use {} other
-  cat ~/root/demo ~/root/other
+  cat ~/root/demo ~/root/extra ~/root/other
 }
 
 with_cargo() {

@@ -21,6 +21,7 @@ for (const [text, name] of [["get {name}", "-x"], ["get '{name}'", "-x"], ["get 
   assert.equal(filled(text, { name }), "", text);
 }
 assert.equal(filled("get {name}", { name: "\u06cc\u200c\u062e" }), "get '\u06cc\u200c\u062e'");
+assert.equal(filled("{if .jar}jar{end}{if .pom}pom{end}", { files: [{ name: "a.jar.pom" }] }), "pom");
 assert.equal(filled("get ./{file} ${url} {print}{if later} --new{end}", { name: "a/-x" }), "get ./-x ${url} {print}");
 assert.equal(bash(`${filled("echo {package}\necho {ask TAG latest}", {})}\na  b\n\n`), "Package: Tag [latest]: a  b\nlatest\n");
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::{Extension, Json};
-use gossamer_registry::browse::{FileScan, SLICE, is_attachment};
+use gossamer_registry::browse::{FileRow, FileScan, SLICE, is_attachment};
 use gossamer_registry::files::FileError;
 use gossamer_server_access::access::Principal;
 use gossamer_server_api::{Fields, api};
@@ -172,7 +172,12 @@ async fn read_files(
             if let Some(presentation) = deriving.filter(|_| directory.is_none()) {
                 (row.package, row.version) = presentation.package_of(part.part(), &row.name).unzip();
             }
-            list.add_file(grouping, part.stored.as_str(), row);
+            if matches!(grouping, Grouping::Version { .. }) {
+                let name = part.file_name(&row.name).to_owned();
+                list.add_file(grouping, part.stored.as_str(), &FileRow { name, ..row.clone() });
+            } else {
+                list.add_file(grouping, part.stored.as_str(), row);
+            }
         }
         let Some(last) = rows.get(SLICE - 1) else { break };
         scan.continue_after(last);

@@ -57,7 +57,7 @@ impl Filter {
 
 /// Formats store `typing_extensions` and `ruamel.yaml` with hyphens.
 fn folded(name: &str) -> String {
-    name.to_lowercase().replace(['_', '.'], "-")
+    name.to_lowercase().replace(['_', '.', '+'], "-")
 }
 
 /// Bytes that sort numbers by their value. In a version, `1.0-rc1`, `1.0rc1`, `1.0.dev1` and `1.0~1` come before `1.0`.

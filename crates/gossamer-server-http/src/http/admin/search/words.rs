@@ -47,12 +47,12 @@ fn is_separator(letter: char) -> bool {
 
 /// Appends letter by letter, since the lower case of a whole text depends on where a sigma is.
 ///
-/// Formats store `typing_extensions` and `ruamel.yaml` with hyphens. The dots of numbers stay.
+/// Formats store `typing_extensions` and `ruamel.yaml` with hyphens, and helm `1+b` as `1_b`. The dots of numbers stay.
 fn fold(text: &str, folded: &mut String) {
     let mut letters = text.chars().peekable();
     while let Some(letter) = letters.next() {
         match letter {
-            '_' => folded.push('-'),
+            '_' | '+' => folded.push('-'),
             '.' if letters.peek().is_some_and(char::is_ascii_alphabetic) => folded.push('-'),
             'a'..='z' | '-'..='9' => folded.push(letter),
             _ if is_separator(letter) => folded.push('/'),
