@@ -46,7 +46,7 @@ gossamer_presentation := {
 	"shows": "packages",
 	"parts": `[^.]+(?:\.upstream)?`,
 	"hidden_names": `.*\.metadata`,
-	"packages": `(?P<package>[^./]+)(?:\.upstream)?/.+?-(?P<version>[vV]?[0-9][^-]*?(?:-[A-Za-z][^-]*?)*?)(?:(?:-[^-]+){3,4}\.whl|\.tar(?:\.[a-z0-9]+)?|\.tgz|\.zip)`,
+	"packages": `(?P<package>[^./]+)(?:\.upstream)?/.+?-(?P<version>[vV]?[0-9][^-]*?(?:-(?i:[abcdpr])[^-]*?)*?)(?:(?:-[^-]+){3,4}\.whl|\.tar(?:\.[a-z0-9]+)?|\.tgz|\.zip)`,
 	"actions": {
 		"delete_repository": "/api/v1/repository?repository=artifacts/pypi/{repository}",
 		"delete_file": "/{repository}/simple/{part}/{name}",

@@ -53,7 +53,7 @@ gossamer_presentation := {
 			"text": add_repository,
 			"note": concat(" ", [
 				"As root. dnf checks the metadata if it is signed, and packages with the keys in the repository's settings, or in a file that you name.",
-				"Without such keys, as in a snapshot, the signatures of packages are not checked. The command says what stays unchecked.",
+				"Without such keys, as in a snapshot, or if you answer none, the signatures of packages are not checked. The command says what stays unchecked.",
 			]),
 		},
 		{"title": "Log in", "step": "login", "text": `{netrc}`},
@@ -81,9 +81,11 @@ add_repository := `(
   has $url/repodata/repomd.xml || fail 'There is no metadata yet: upload or sync first.'
   if test "$key" = auto; then
     has '{core}/artifacts/yum/api/v1/repository?repository=artifacts/yum/{repository}' &&
-      key=$(grep -o '"gpg_key": *"[^"]*"' "$work/got") || fail 'Cannot read the settings.'
+      key=$(grep -o '"gpg_key": *"[^"]*"' "$work/got") || fail 'Cannot read the settings: name a key file, or answer none.'
     echo "$key" | cut -d '"' -f 4 | base64 -d >"$work/keys" || exit
     test -s "$work/keys" || { packages=0; echo 'No key for packages: their signatures will NOT be checked.'; }
+  elif test "$key" = none; then
+    packages=0; : >"$work/keys"; echo 'The signatures of packages will NOT be checked.'
   else
     cat -- "$key" >"$work/keys" || exit
   fi

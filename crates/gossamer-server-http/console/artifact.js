@@ -200,8 +200,14 @@ function describe(found, query, usage) {
 /** @param {Json} found */
 const yank = ({ content }) => content?.facts.yanked === true && card("warn", "This version is yanked, so clients do not add it.");
 
-/** In doubt, yes. @param {URLSearchParams} query */
-export const isInstallable = (query) => load(query).then((found) => !found.admission.reason && !yank(found), () => true);
+/** In doubt, yes. Admission judges each file of a version by itself. @param {URLSearchParams[]} queries */
+export async function isInstallable(queries) {
+  for (const query of queries.slice(0, SIBLINGS_MAX)) {
+    const found = await load(query).catch(() => null);
+    if (found?.admission.verdict !== "refused") return !(found && yank(found));
+  }
+  return false;
+}
 
 /** Whether it has more than those that every file of a format has. @param {Json} found */
 const hasFacts = ({ content }) => Object.keys(content?.facts ?? {}).some((name) => !["checksums", "group", "published"].includes(name));

@@ -11,7 +11,7 @@ export async function jobs(view) {
   const [name, id] = view.rest.split("/").map(encodeURIComponent);
   if (id) {
     const output = new Output(`artifacts/jobs/${name}/runs/${id}`);
-    const { rights } = await get(`content/repository?repository=artifacts/jobs/${name}`);
+    const { rights } = await get(`content/repository?repository=artifacts/jobs/${name}`).catch(() => ({ rights: [] }));
     return [h("h1", {}, id), await live(view, () => run(name, id, output, rights.includes("deploy")))];
   }
   if (name) return [h("h1", {}, `Jobs of ${name}`), await live(view, () => project(name, view.query))];

@@ -87,7 +87,7 @@ async function ofPackage({ session }, about, name, read) {
   let usage;
   for (const { name: version } of (await read({ ...query, sort: "version" })).entries.slice(0, TRIED_VERSIONS_MAX)) {
     const files = (await read({ ...query, version, sort: "largest" })).entries;
-    if (files.length > 0 && (await isInstallable(artifactQuery(files[0])))) {
+    if (await isInstallable(files.map(artifactQuery))) {
       usage = commands(session, about, { package: name, version, files });
       break;
     }
@@ -107,8 +107,7 @@ async function version(view, about, page, files) {
   const [refusal, rest] = await details(view, bySize.map(artifactQuery)).catch((error) => [null, failure(error)]);
   return [
     refusal,
-    // Admission judges each file by itself, so the others may still install.
-    (!refusal || all.length > 1) && commands(view.session, about, { ...subject, files: all }),
+    (!refusal || (await isInstallable(bySize.map(artifactQuery)))) && commands(view.session, about, { ...subject, files: all }),
     actions(about, isWhole ? { ...subject, files: all.map(({ name, stored }) => ({ name, stored })) } : subject),
     files,
     all.length > 1 && h("h2", {}, `About ${bySize[0].name.split("/").pop()}`),

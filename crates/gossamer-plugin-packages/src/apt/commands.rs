@@ -9,6 +9,7 @@ case $({if login}echo "Authorization: Bearer {token}" | {end}curl{if login} -H @
 esac &&
 echo "deb [$trust] {url}" {ask SUITE stable} {ask COMPONENT main} \
   >/etc/apt/sources.list.d/{id}.$(printf %s {ask SUITE stable}.{ask COMPONENT main} | tr -c a-z0-9.- _).list &&
+sed -i "s|trusted=yes|$trust|" /etc/apt/sources.list.d/{id}.*.list &&
 printf 'Package: *\nPin: release o=Gossamer,l={repository}\nPin-Priority: 900\n' >/etc/apt/preferences.d/{id}"#;
 
 const ADD_UPSTREAM: &str = r"echo deb {url} {ask SUITE} {ask COMPONENT main} \

@@ -21,7 +21,10 @@ const SETTINGS: &str = "mkdir -p ~/.m2 && cat >~/.m2/{id}.xml <<'END'
 END";
 
 const GET: &str = "mvn -gs ~/.m2/{id}.xml dependency:get -Dartifact={package}:{version}\
-                   {if directory}{if .war}:war{else}{if .aar}:aar{else}{if .jar}{else}:pom{end}{end}{end}{end}";
+                   {if .war}:war{else}{if .aar}:aar{else}{if .ear}:ear{else}{if directory}{if .jar}{else}:pom{end}{end}{end}{end}{end}";
+
+const GET_NOTE: &str = "{if login}It reads the token from GOSSAMER_TOKEN. {end}\
+                        The packaging follows the version, and is jar by default. With :pom it gets only the POM.";
 
 const GET_FILE: &str = r#"{if login}echo "Authorization: Bearer {token}" | {end}curl{if login} -H @-{end} -fL -o ./{file} {url}/{path}"#;
 
@@ -30,7 +33,7 @@ const DEPLOY: &str = "mvn -gs ~/.m2/{id}.xml deploy -DaltDeploymentRepository={i
 pub(super) fn all() -> Vec<Command> {
     vec![
         Command::setup("Write the settings", SETTINGS),
-        Command::new("Download", GET).note("{if login}It reads the token from GOSSAMER_TOKEN. {end}{if directory}{else}If it is no jar, append its packaging, such as :pom.{end}"),
+        Command::new("Download", GET).note(GET_NOTE),
         Command::new("Download this file", GET_FILE),
         Command::publish("Deploy this project", DEPLOY),
     ]

@@ -15,6 +15,7 @@ use axum::body::Body;
 use futures::FutureExt as _;
 use futures::stream::{self, TryStreamExt as _};
 use gossamer_egress::{DOWNLOADS_MAX, Fetch};
+use gossamer_sdk::files::facts::FACTS;
 use gossamer_sdk::layout::{TITLE, name_tag};
 use gossamer_sdk::sync::{Inventory, Progress, Publication, Staging, Unreadable};
 use gossamer_sdk::{
@@ -243,9 +244,10 @@ impl SyncRun<'_> {
         let is_current = |manifest: &Manifest| {
             let (Some(checksum), [layer]) = (wanted.checksum, manifest.layers()) else { return false };
             let ours = image((checksum.digest().unwrap_or(layer.digest), layer.size));
-            ours.is_ok_and(|ours| {
-                ours.layers == manifest.layers() && ours.annotations == *manifest.annotations()
-            })
+            // Only what was uploaded has them.
+            let mut layer = layer.clone();
+            layer.annotations.remove(FACTS);
+            ours.is_ok_and(|ours| ours.layers == [layer] && ours.annotations == *manifest.annotations())
         };
         if !staging.wants(&tag, is_current).await? {
             return Ok(true);

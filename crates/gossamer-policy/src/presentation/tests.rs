@@ -79,6 +79,7 @@ fn bundled_policies_show_only_content_and_find_its_packages() {
         (&pypi, "a", "a-1.0-2-cp312-abi3-linux_x86_64.whl", "a", "1.0"),
         (&pypi, "a", "a-1.0-beta1.tar.gz", "a", "1.0-beta1"),
         (&pypi, "a-2-b", "a-2-b-1.0.tgz", "a-2-b", "1.0"),
+        (&pypi, "a-2fa", "a-2fa-v1.0.zip", "a-2fa", "v1.0"),
         (&pypi, "a", "a-1.0.tar", "a", "1.0"),
         (&pypi, "a-2fa.upstream", "A-2fa-1.0rc1.tar.gz", "a-2fa", "1.0rc1"),
     ] {

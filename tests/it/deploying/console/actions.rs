@@ -171,7 +171,7 @@ fn users_delete_promote_and_take_snapshots_and_see_the_last_syncs() {
     images(&browser);
     open(&browser, "tokens?repositories=static/docs&rights=pull", "Access tokens");
     browser.press("laptop\n");
-    browser.find("div", "write artifacts/static/docs/**");
+    browser.find("div", "In a token, static/docs means images");
     upstreams(&browser);
     the_session_stays_with_the_plugin(&browser);
 }

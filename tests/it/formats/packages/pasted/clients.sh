@@ -95,8 +95,10 @@ with_yum() {
   open artifacts/yum/unsigned
   refuses 'no metadata' setup {} "$secret" ''
   gossamer push yum --repo unsigned ~/hello-*.rpm
-  paste setup {} "$secret" '' >said
-  test "$(grep -c 'NOT be checked.$' said)" = 2
+  for answer in '' none; do
+    paste setup {} "$secret" "$answer" >said
+    test "$(grep -c 'NOT be checked.$' said)" = 2
+  done
   ROOT=unsigned paste use "$(version)"
   rm ~/repos/*
 
@@ -207,8 +209,9 @@ with_apt() {
   grep "${GOSSAMER_APT_SIGNING_KEY:+signed-by}" /etc/apt/sources.list.d/*
   if (paste setup {} expired-token '' '' trixie ''); then exit 1; fi # and the key stays
   paste publish {} "$(deb demo 1:1.0~rc1)" '' ''
-  paste publish {} "$(deb extra 1.0)" noble contrib
-  paste setup {} "$secret" noble contrib trixie '' # and stable stays
+  paste publish {} "$(deb extra 1.0)" stable contrib
+  sed -i 's/signed-by=[^]]*/trusted=yes/' /etc/apt/sources.list.d/* # as if main had been added before the key
+  paste setup {} "$secret" stable contrib trixie ''
   paste use {} extra
   paste use "$(version | grep demo)"
   paste use {} other
