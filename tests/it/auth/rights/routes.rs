@@ -182,7 +182,10 @@ async fn every_route_of_pypi_needs_the_rights_that_v2_needs() {
     let team = mesh.repository("pypi", &[upstream(&serve_index(&demo).await)]).await;
     let fetched = mesh.request("pull", &file("GET", ""), &team).send().await.unwrap();
     assert_eq!(fetched.bytes().await.unwrap(), demo.content);
-    mesh.stage.eventually("the download is kept", async || mesh.tags(&team).await.len() == 2).await;
+    let kept = format!("/v2/{team}/demo.upstream/tags/list");
+    let has_both = async || mesh.json(&kept).await["tags"].as_array().unwrap().len() == 2;
+    mesh.stage.eventually("the page and the download are kept", has_both).await;
+    assert_eq!(mesh.tags(&team).await.len(), 3, "with the setting");
 }
 
 /// The URL of an index with one file of the project `demo`.
