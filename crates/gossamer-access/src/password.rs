@@ -3,9 +3,9 @@
 use std::fmt;
 use std::str::FromStr;
 
-use argon2::password_hash::phc::PasswordHash;
-use argon2::password_hash::{PasswordHasher as _, PasswordVerifier as _};
-use argon2::{Argon2, Params};
+use argon2::password_hash::PasswordHasher as _;
+use argon2::password_hash::phc::{Output, PasswordHash};
+use argon2::{Algorithm, Argon2, Block, Params, Version};
 
 /// Longer passwords are refused without hashing: nobody types them, and hashing them is expensive.
 pub const PASSWORD_BYTES_MAX: usize = 1024;
@@ -24,6 +24,10 @@ const BCRYPT_COST: u32 = 11;
 const ARGON2_MEMORY_MAX: u32 = 256 * 1024;
 const ARGON2_PASSES_MAX: u32 = 16;
 const ARGON2_LANES_MAX: u32 = 16;
+
+/// Reserved for each check, of which only the used part is touched. glibc always returns a buffer above 32 MiB to the
+/// system. Smaller aligned ones it keeps and often cannot reuse, so that a few dozen logins would leave 200 MiB behind.
+const ARGON2_RESERVED_BLOCKS: usize = 33 * 1024;
 
 /// How a password is hashed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -97,8 +101,7 @@ impl HashedPassword {
         }
         match self.scheme {
             Scheme::Bcrypt => bcrypt::non_truncating_verify(password, &self.text).unwrap_or(false),
-            Scheme::Argon2id => PasswordHash::new(&self.text)
-                .is_ok_and(|hash| Argon2::default().verify_password(password.as_bytes(), &hash).is_ok()),
+            Scheme::Argon2id => verify_argon2(password, &self.text).unwrap_or(false),
         }
     }
 
@@ -132,6 +135,22 @@ impl fmt::Debug for HashedPassword {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "HashedPassword({:?})", self.scheme)
     }
+}
+
+/// Like the library's `verify_password`, but with memory of our own.
+fn verify_argon2(password: &str, text: &str) -> Option<bool> {
+    let hash = PasswordHash::new(text).ok()?;
+    let (params, salt, expected) = (Params::try_from(&hash).ok()?, hash.salt?, hash.hash?);
+    let version = hash.version.map_or(Ok(Version::default()), Version::try_from).ok()?;
+    let mut memory = Vec::new();
+    memory.try_reserve_exact(params.block_count().max(ARGON2_RESERVED_BLOCKS)).ok()?;
+    memory.resize(params.block_count(), Block::new());
+    let mut computed = vec![0; expected.len()];
+    Argon2::new(Algorithm::Argon2id, version, params)
+        .hash_password_into_with_memory(password.as_bytes(), &salt, &mut computed, memory)
+        .ok()?;
+    // Outputs are compared in constant time.
+    Some(Output::new(&computed).ok()? == expected)
 }
 
 fn check_bcrypt(text: &str) -> Result<(), InvalidHash> {

@@ -18,6 +18,19 @@ fn a_password_is_known_by_its_hash_in_either_scheme() {
 }
 
 #[test]
+fn hashes_of_the_reference_implementation_are_checked_with_their_own_parameters() {
+    for text in [
+        "$argon2id$v=19$m=67,t=1,p=4$c29tZXNhbHQ$7sYM3qRFi/aFWALgvYIagw",
+        "$argon2id$v=16$m=64,t=2,p=1$c29tZXNhbHQ$\
+         MNbEW/At1WJRbBaCY36id3qJMmnnpBcTH7dK2nXrFTzvCyab1GIdYKsP7qHO+E6+vmlnFplqj1qB/ohRCsKxgQ",
+        "$argon2id$v=19$m=40000,t=1,p=2$c29tZXNhbHQ$5NUXzRcwq7n8DRZ6V7RAyoXIkk0yMzNstr3C4HDI3oc",
+    ] {
+        let hash: HashedPassword = text.parse().unwrap();
+        assert!(hash.is_of("secret") && !hash.is_of("secreu"), "{text}");
+    }
+}
+
+#[test]
 fn two_hashes_of_one_password_differ() {
     let hash = || HashedPassword::of("secret", Scheme::Argon2id).unwrap();
     assert_ne!(hash().as_str(), hash().as_str());
