@@ -39,6 +39,10 @@ use proxies::Proxies;
 /// The pause after a failed accept, which is nearly always caused by a lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
+/// Connections that wait to be accepted; the kernel lowers it to `net.core.somaxconn`. Beyond tokio's 128, those of a
+/// burst would be dropped, and clients try again only after a second.
+const QUEUED_MAX: i32 = 65_535;
+
 /// TCP keepalive: the delay before the first probe, and the time between further ones. The kernel gives up after nine.
 const KEEPALIVE_AFTER: Duration = Duration::from_secs(60);
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
@@ -137,6 +141,7 @@ impl Listener {
     /// Binds the address. From now on, the kernel queues connections.
     pub async fn bind(address: SocketAddr, config: Config) -> io::Result<Self> {
         let tcp = TcpListener::bind(address).await?;
+        rustix::net::listen(&tcp, QUEUED_MAX)?;
         keep_alive(&tcp)?;
         let address = tcp.local_addr()?;
         Ok(Self { tcp, address, config, proxies: Arc::default() })

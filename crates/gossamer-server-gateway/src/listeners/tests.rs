@@ -80,3 +80,14 @@ async fn an_answer_may_take_longer_than_the_idle_timeout() {
     read.expect("the idle connection is closed afterwards").unwrap();
     assert!(answer.starts_with("HTTP/1.1 200") && answer.ends_with("done"), "{answer:?}");
 }
+
+#[tokio::test]
+async fn a_burst_of_connections_waits_to_be_accepted() {
+    let allowed = std::fs::read_to_string("/proc/sys/net/core/somaxconn").unwrap();
+    let listener = Listener::bind("127.0.0.1:0".parse().unwrap(), Config::default()).await.unwrap();
+    // A closed connection stays in the queue.
+    for number in 0..allowed.trim().parse::<u32>().unwrap().min(500) {
+        let connected = timeout(PATIENCE, TcpStream::connect(listener.address())).await;
+        assert!(matches!(connected, Ok(Ok(_))), "connection {number}: {connected:?}");
+    }
+}
