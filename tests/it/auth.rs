@@ -1,5 +1,6 @@
 //! Access control with the real binary: passwords, the core's own tokens, and the decisions of the policy.
 
+mod flood;
 mod issuer;
 mod public;
 mod rights;
@@ -383,39 +384,6 @@ async fn refusals_by_the_policy_name_the_rule() {
         assert_eq!(said["replay"]["equal"], true, "{said:#}");
         assert_eq!(said["replay"]["policy_is_active"], true, "{said:#}");
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_flood_of_logins_does_not_starve_other_users() {
-    let stage = Stage::new();
-    stage.add_user("alice", "correct horse", &["dev"]);
-    let core = stage.start(RULES);
-    let alice = stage::basic(("alice", "correct horse"));
-    assert_eq!(core.get_as("/v2/", &alice).await.status(), StatusCode::OK);
-    let flood = async {
-        let guesses = (0..300).map(|guess| {
-            let authorization = stage::basic(("alice", &format!("guess {guess}")));
-            let core = &core;
-            async move { core.get_as("/v2/", &authorization).await.status() }
-        });
-        futures::future::join_all(guesses).await
-    };
-    let others = async {
-        let mut slowest = std::time::Duration::ZERO;
-        for _ in 0..20 {
-            let begin = std::time::Instant::now();
-            assert_eq!(core.get_as("/v2/", &alice).await.status(), StatusCode::OK);
-            assert_eq!(core.get("/livez").await.status(), StatusCode::OK);
-            slowest = slowest.max(begin.elapsed());
-        }
-        slowest
-    };
-    let (answers, slowest) = futures::future::join(flood, others).await;
-    let of = |status| answers.iter().filter(|answer| **answer == status).count();
-    let (wrong, busy) = (of(StatusCode::UNAUTHORIZED), of(StatusCode::TOO_MANY_REQUESTS));
-    assert_eq!(wrong + busy, 300, "{answers:?}");
-    assert!(busy > 0, "no login was rejected as busy");
-    assert!(slowest < std::time::Duration::from_secs(5), "a known user waited for {slowest:?}");
 }
 
 #[test]

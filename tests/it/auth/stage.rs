@@ -10,6 +10,7 @@ use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use gossamer_tests::oci::digest;
 use gossamer_tests::ports;
 use gossamer_tests::process::Process;
+use gossamer_tests::usage::Usage;
 use reqwest::{Client, Method, RequestBuilder, Response, StatusCode};
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -192,6 +193,10 @@ impl Stage {
 impl Core {
     pub(super) fn address(&self) -> &str {
         &self.address
+    }
+
+    pub(super) fn usage(&self) -> Usage {
+        Usage::of(self.process.id())
     }
 
     pub(super) fn url(&self, path: &str) -> String {
