@@ -80,6 +80,10 @@ impl Upstreams {
     }
 
     async fn run(self: Arc<Self>, place: Place, setting: Setting, wanted: Wanted, reporter: Reporter<Stage>) {
+        // Another request's download may have ended since the core has looked.
+        if let Some((digest, size)) = self.kept(&place, &setting, &wanted).await {
+            return reporter.finish(Stage::Stored(digest, size), Duration::ZERO);
+        }
         let (mut refused, mut has_arrived) = (None, false);
         let pulling = async {
             let content = self.download(&place, &wanted, &reporter, &mut refused).await?;
@@ -105,6 +109,13 @@ impl Upstreams {
                     .finish(Stage::Failed(refused), if is_missing { MISSING_FOR } else { Duration::ZERO });
             }
         }
+    }
+
+    /// The digest and size of a file that is certainly stored.
+    async fn kept(&self, place: &Place, setting: &Setting, wanted: &Wanted) -> Option<(Digest, u64)> {
+        let digest =
+            self.fetched(place, setting, &wanted.name).await.ok()?.filter(|digest| wanted.may_be(*digest))?;
+        Some((digest, self.registry.blob_size(place.upstream(), &digest).await.ok()??))
     }
 
     async fn download(
