@@ -212,12 +212,8 @@ async fn an_instance_that_hangs_delays_only_its_own_requests_and_is_used_again_a
 async fn requests_beyond_a_plugins_limits_are_answered_503_with_the_time_to_retry() {
     let limits = "proxy.plugins.guest = { requests_max = 2, queue_max = 1, queue_wait_ms = 400 }\n";
     let mesh = guests(1, limits).await;
-    let hanging: Vec<_> =
-        (0..2).map(|_| tokio::spawn(mesh.request(Method::GET, "/artifacts/guest/hang").send())).collect();
-    mesh.until("no room is left", async || {
-        mesh.get("/artifacts/guest/x").await.status() == StatusCode::SERVICE_UNAVAILABLE
-    })
-    .await;
+    let held = [mesh.get("/artifacts/guest/trickle").await, mesh.get("/artifacts/guest/trickle").await];
+    assert!(held.iter().all(|answer| answer.status() == StatusCode::OK));
 
     let refused = mesh.get("/artifacts/guest/x").await;
     assert_eq!(refused.status(), StatusCode::SERVICE_UNAVAILABLE);
@@ -227,9 +223,7 @@ async fn requests_beyond_a_plugins_limits_are_answered_503_with_the_time_to_retr
         metrics.contains("gossamer_proxy_limited_total{plugin=\"guest\",limit=\"queue_wait\"}"),
         "{metrics}"
     );
-    for hung in hanging {
-        hung.abort();
-    }
+    drop(held);
     mesh.eventually("/artifacts/guest/x", StatusCode::OK).await;
 }
 

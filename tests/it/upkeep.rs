@@ -13,9 +13,12 @@ fn blob(content: &[u8]) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unused_content_is_deleted_on_schedule() {
-    let settings = "registry = { collect_seconds = 1, collection = { grace_seconds = 0 } }\n";
-    let mesh = TestMesh::start_with(PROGRAMS, settings).await;
+    let mut mesh = TestMesh::start_with(PROGRAMS, "").await;
+    // Without a grace period, a collection in the middle of this push would take its blobs.
     mesh.push("team/a", "v1", &Artifact::file("f", "needed")).await;
+    mesh.core().stop();
+    mesh.set_settings("registry = { collect_seconds = 1, collection = { grace_seconds = 0 } }\n");
+    mesh.start_core();
     oci::put_blob(mesh.client(), &mesh.base(), "team/a", b"nobody's").await;
     mesh.eventually(&blob(b"nobody's"), StatusCode::NOT_FOUND).await;
     assert_eq!(mesh.get(&blob(b"needed")).await.text().await.unwrap(), "needed");
@@ -44,7 +47,7 @@ async fn damage_is_found_on_schedule_and_a_push_repairs_it() {
 /// collector would have removed it.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_blob_that_a_client_has_checked_is_kept_for_its_manifest() {
-    let settings = "registry = { collection = { grace_seconds = 2 } }\n";
+    let settings = "registry = { collection = { grace_seconds = 5 } }\n";
     let mesh = TestMesh::start_with(PROGRAMS, settings).await;
     let artifact = Artifact::file("f", "asked for");
     for content in [b"", &artifact.content[..], b"forgotten"] {

@@ -109,9 +109,9 @@ fn an_idle_upload_expires_and_makes_room() {
         std::thread::sleep(Duration::from_millis(50));
     }
     start(&core, &[]);
-    assert_eq!(
-        std::fs::read_dir(core.data().join("registry/uploads")).unwrap().count(),
-        0,
-        "its bytes are gone"
-    );
+    // The file is removed after the upload has ended.
+    while std::fs::read_dir(core.data().join("registry/uploads")).unwrap().count() > 0 {
+        assert!(Instant::now() < deadline, "its bytes stay");
+        std::thread::sleep(Duration::from_millis(50));
+    }
 }

@@ -78,6 +78,7 @@ fn a_young_file_is_withheld_from_pip_even_if_it_was_fetched_before() {
     assert_eq!(world.sh("gossamer package purge pypi/team --output json | jq .deleted"), "3");
     world.sh("echo '<p>' >>www/acme-core/index.html");
     assert!(page(&world, "acme-core").contains("9.0") && status(&world, OLD) == "200");
+    world.eventually("test $(grep -c '.whl ' mirror.log) -ge 3"); // nginx logs after it has answered
     assert_eq!(world.read("mirror.log").matches(".whl ").count(), 3);
 
     // The page keeps the hash of the stored bytes, and its change does not stop a restore.
@@ -131,5 +132,6 @@ fn a_reserved_name_never_reaches_the_upstream_and_can_be_published_searched_and_
 
     assert!(page(&world, "acme-core").contains("9.0"));
     world.sh("gossamer package purge pypi/team acme-core");
-    assert!(status(&world, public) == "200" && world.read("mirror.log").contains(public));
+    assert_eq!(status(&world, public), "200");
+    world.eventually(&format!("grep -F {public} mirror.log"));
 }
