@@ -2,6 +2,7 @@
 
 mod loops;
 mod queue;
+mod replays;
 mod series;
 mod slots;
 #[cfg(test)]

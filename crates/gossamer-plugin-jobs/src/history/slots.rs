@@ -1,12 +1,10 @@
 //! Which slots get runs, so that each window has one although schedules are edited and clocks jump.
 
-use std::collections::BTreeMap;
-
 use gossamer_jobs::job::Spec;
 use time::{Duration, OffsetDateTime};
 
-use super::windows::{overlap, without};
-use super::{History, Jobs, REPLAYED_MAX, Series, replay_command, written};
+use super::windows::without;
+use super::{History, Jobs, Series, replay_command, written};
 use crate::record::{Before, Run, Scheduling, State, Window};
 
 /// Slots of one job that are recorded ahead of their runs while it catches up.
@@ -58,78 +56,26 @@ impl History {
         Some(run)
     }
 
-    /// The slots of a job from one time to another, as they are to be run again. None if there are too many.
-    pub(crate) fn replay(
-        &self,
-        spec: &Spec,
-        (from, to): (OffsetDateTime, OffsetDateTime),
-        now: OffsetDateTime,
-    ) -> Option<Vec<Run>> {
-        let series = self.series(spec.job.name.as_str());
-        let first = from.checked_sub(Duration::NANOSECOND).and_then(|before| slot_after(spec, before));
-        let slots = std::iter::successors(first, |slot| slot_after(spec, *slot));
-        // Later ones get their runs anyway, and a record among them would hide those before it.
-        let pending = self.next_slot(spec, now);
-        let slots =
-            slots.take_while(|slot| *slot <= to.min(now) && pending.is_none_or(|pending| *slot < pending));
-        let slots: Vec<_> = slots.take(REPLAYED_MAX + 1).collect();
-        if slots.len() > REPLAYED_MAX {
-            return None;
-        }
-        let again = |known: &Run| {
-            known.state.has_ended().then(|| {
-                let mut run = known.replayed(now);
-                set_window(&mut run, spec);
-                run
-            })
-        };
-        let of_schedule = slots.into_iter().filter_map(|slot| match run_for(spec, series, slot) {
-            Some(known) => again(known),
-            None => Some(of_slot(spec, series, slot, now)),
-        });
-        // What has failed under an earlier schedule still holds back other jobs.
-        let recorded = series.slots(from..).take_while(|run| run.scheduled_at <= to);
-        let others = recorded.filter(|run| run.state != State::Success || run.scheduled_at > now);
-        let all = of_schedule.chain(others.filter_map(again));
-        Some(all.map(|run| (run.key(), run)).collect::<BTreeMap<_, _>>().into_values().collect())
-    }
-
-    /// The slots without a run that now have parts of the window of `run`, after an edit has made windows shorter.
-    /// None if there are too many.
-    pub(crate) fn rest_of_window(&self, spec: &Spec, run: &Run, now: OffsetDateTime) -> Option<Vec<Run>> {
-        let Some((old, new)) = run.window.zip(Window::of(spec, run.scheduled_at)) else {
-            return Some(Vec::new());
-        };
-        let rest = without(old, vec![new]);
-        // Runs that a replay or a backfill has added do not name their interval.
-        let is_unedited = run.scheduling.interval.is_some() && !is_of_other_interval(spec, run);
-        if rest.is_empty() || !run.is_slot() || is_unedited {
-            return Some(Vec::new());
-        }
-        let has_part = |window: Window| rest.iter().any(|part| overlap(*part, window));
-        let mut runs = self.replay(spec, (old.start, run.scheduled_at), now)?;
-        runs.retain(|run| run.replays == 0 && run.window.is_some_and(has_part));
-        Some(runs)
-    }
-
-    /// The runs that a job lacks before `until`, which was its start before an edit. None if there are too many.
-    pub(crate) fn backfill(
-        &self,
-        spec: &Spec,
-        until: OffsetDateTime,
-        now: OffsetDateTime,
-    ) -> Option<Vec<Run>> {
-        let mut runs =
-            self.replay(spec, (spec.job.schedule.start().into(), until - Duration::SECOND), now)?;
-        runs.retain(|run| run.replays == 0);
-        Some(runs)
-    }
-
     /// Tells of the time that an edit of a job leaves between two windows, or puts into both.
     pub(crate) fn left_out(&self, old: &Spec, new: &Spec) -> Option<String> {
         let series = self.series(new.job.name.as_str());
         let last = series.slots(..).rfind(|run| !is_outdated(new, run))?;
-        let covered = last.window.or_else(|| Window::of(old, last.scheduled_at))?.end;
+        let window = last.window.or_else(|| Window::of(old, last.scheduled_at))?;
+        // A run that has not begun gets its window from the new schedule.
+        let lost = Window::of(new, last.scheduled_at)
+            .filter(|_| last.state == State::Waiting && last.attempts == 0)
+            .and_then(|shorter| {
+                without(window, vec![shorter]).into_iter().find(|part| part.end <= shorter.start)
+            });
+        if let Some(lost) = lost.filter(|_| Window::of(old, last.scheduled_at) == Some(window)) {
+            return Some(format!(
+                "after this edit, the waiting run {} no longer has the time from {} to {}; `gossamer job replay` runs earlier slots",
+                last.id,
+                written(lost.start),
+                written(lost.end)
+            ));
+        }
+        let covered = window.end;
         let next_start = |spec| Some(Window::of(spec, successor(spec, Some(last))?)?.start);
         let start = next_start(new)?;
         if start < covered && next_start(old)? >= covered {
@@ -239,7 +185,7 @@ fn has_same_window(spec: &Spec, run: &Run, slot: OffsetDateTime) -> bool {
 }
 
 /// The run of a slot, or that which has had its window at another time.
-fn run_for<'a>(spec: &Spec, series: &'a Series, slot: OffsetDateTime) -> Option<&'a Run> {
+pub(super) fn run_for<'a>(spec: &Spec, series: &'a Series, slot: OffsetDateTime) -> Option<&'a Run> {
     let neighbours = [series.slots(..slot).next_back(), series.slots_after(slot).next()];
     series
         .slot(slot)
@@ -260,7 +206,7 @@ pub(super) fn is_of_other_interval(spec: &Spec, run: &Run) -> bool {
         .is_some_and(|interval| *interval != spec.job.schedule.interval.to_string())
 }
 
-fn of_slot(spec: &Spec, series: &Series, slot: OffsetDateTime, now: OffsetDateTime) -> Run {
+pub(super) fn of_slot(spec: &Spec, series: &Series, slot: OffsetDateTime, now: OffsetDateTime) -> Run {
     let last = series.slots(..slot).next_back();
     let before =
         match latest(spec, slot - Duration::SECOND).filter(|previous| is_within_dates(spec, *previous)) {

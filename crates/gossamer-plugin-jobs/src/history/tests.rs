@@ -1,6 +1,7 @@
 //! Schedules, played through without a clock.
 
 mod loops;
+mod replays;
 mod simulation;
 mod situations;
 

@@ -81,15 +81,26 @@ impl History {
     /// The runs that did not start because of one of the `changed` jobs: queued again, or with what else they lack.
     pub(crate) fn unblocked(&self, jobs: &Jobs, changed: &BTreeSet<String>, now: OffsetDateTime) -> Vec<Run> {
         let downstream = jobs.iter().filter(|(_, job)| !job.upstream.is_disjoint(changed));
-        downstream
-            .flat_map(|(name, _)| self.of_job(name))
-            .filter(|run| run.state == State::UpstreamFailed)
-            .filter_map(|run| match self.obstacle(run, jobs, now) {
-                Some(Decision::End(_, reason)) if run.reason.as_ref() == Some(&reason) => None,
-                Some(Decision::End(_, reason)) => Some(Run { reason: Some(reason), ..run.clone() }),
-                Some(Decision::Start | Decision::Wait(_)) | None => Some(run.replayed(now)),
-            })
-            .collect()
+        let mut runs = Vec::new();
+        for (name, job) in downstream {
+            for run in self.of_job(name).filter(|run| run.state == State::UpstreamFailed) {
+                let again = match self.obstacle(run, jobs, now) {
+                    Some(Decision::End(_, reason)) => Err(reason),
+                    Some(Decision::Start | Decision::Wait(_)) | None => {
+                        self.replay_run(&job.spec, run, now).map_err(|error| error.to_string())
+                    }
+                };
+                match again {
+                    Ok(again) => runs.extend(again),
+                    Err(reason) if run.reason.as_ref() == Some(&reason) => {}
+                    Err(reason) => runs.push(Run { reason: Some(reason), ..run.clone() }),
+                }
+            }
+        }
+        // Windows that overlap share the slots of their rests.
+        let mut seen = BTreeSet::new();
+        runs.retain(|run| seen.insert(run.id.clone()));
+        runs
     }
 }
 
@@ -263,10 +274,13 @@ impl Dependency<'_> {
                 .zip(self.window())
                 .is_some_and(|(window, own)| is_mostly_within(own, own.end, None, window))
         };
+        let may_have_expired = |first: &Run| {
+            first.scheduling.before == Before::Run
+                && self.series.len() >= KEPT_MIN
+                && self.upstream.is_none_or(|spec| spec.job.schedule.start() <= self.run.scheduled_at)
+        };
         match self.series.slots(..).next() {
-            Some(first) if first.scheduling.before == Before::Run && self.series.len() >= KEPT_MIN => {
-                return None;
-            }
+            Some(first) if may_have_expired(first) => return None,
             Some(first) if writes_window(first) || self.makes_up_for_gap(None, first) => {
                 return self.unsuccessful(first);
             }

@@ -133,24 +133,20 @@ impl View {
 
     fn replayed_run(&self, id: &str, now: OffsetDateTime) -> Result<Vec<Run>, ApiError> {
         let run = self.run(id)?;
-        let outdated = || {
-            ApiError::InvalidArgument(format!(
-                "{id} is a slot of an earlier schedule; replay its job with --from"
-            ))
-        };
         if run.scheduling.is_withdrawn {
-            return Err(outdated());
+            return Err(ApiError::InvalidArgument(format!(
+                "{id} is a slot of an earlier schedule; replay its job with --from"
+            )));
         }
         if !run.state.has_ended() {
             return Err(ApiError::Aborted(format!("{id} is {}", run.state)));
         }
-        let mut runs = Vec::new();
-        if let Some(job) = self.deployment.as_ref().and_then(|deployment| deployment.jobs.get(&run.job)) {
-            runs.extend(self.history.rest_of_window(&job.spec, run, now).ok_or_else(outdated)?);
-        }
-        // Last, so that a command that fails halfway can be repeated.
-        runs.push(run.replayed(now));
-        Ok(runs)
+        let Some(job) = self.deployment.as_ref().and_then(|deployment| deployment.jobs.get(&run.job)) else {
+            return Ok(vec![run.replayed(now)]);
+        };
+        self.history
+            .replay_run(&job.spec, run, now)
+            .map_err(|error| ApiError::InvalidArgument(error.to_string()))
     }
 
     fn replayed(
@@ -168,11 +164,8 @@ impl View {
         };
         let (job, to) =
             (job.ok_or_else(|| ApiError::NotFound(format!("the job {name}")))?, to.unwrap_or(now));
-        let Some(mut runs) = self.history.replay(&job.spec, (*from, to), now) else {
-            return invalid(format!(
-                "{name} has more than {REPLAYED_MAX} slots in that time; replay a shorter one"
-            ));
-        };
+        let mut runs =
+            self.history.replay(&job.spec, (*from, to), now).or_else(|error| invalid(error.to_string()))?;
         let pushes =
             self.history.all().filter(|run| run.job == *name && run.push.is_some() && run.state.has_ended());
         runs.extend(

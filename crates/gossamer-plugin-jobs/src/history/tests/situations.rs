@@ -21,19 +21,19 @@ pub(super) fn windowed(
 
 pub(super) const CATCH_UP: &str = "behavior: {catch_up: true}";
 
-fn hour(hours: i64) -> OffsetDateTime {
+pub(super) fn hour(hours: i64) -> OffsetDateTime {
     START + Duration::hours(hours)
 }
 
 /// The hours since the start of the slots that run by then.
-fn ran(history: &mut History, jobs: &Jobs, hours: i64) -> Vec<i64> {
+pub(super) fn ran(history: &mut History, jobs: &Jobs, hours: i64) -> Vec<i64> {
     settle(history, jobs, hour(hours), |_| false)
         .iter()
         .map(|run| (run.scheduled_at - START).whole_hours())
         .collect()
 }
 
-fn states(history: &History, job: &str) -> String {
+pub(super) fn states(history: &History, job: &str) -> String {
     history.of_job(job).map(|run| run.state.to_string().remove(0)).collect()
 }
 
@@ -195,7 +195,7 @@ fn a_failed_day_holds_back_each_week_that_has_it() {
     assert_eq!(states(&history, "day"), "sussssssss");
 }
 
-fn shifted((name, mut job): (String, Job), offset: &str) -> (String, Job) {
+pub(super) fn shifted((name, mut job): (String, Job), offset: &str) -> (String, Job) {
     job.spec.job.window.offset = offset.parse().unwrap();
     (name, job)
 }
@@ -247,7 +247,7 @@ fn time_that_an_edit_of_the_upstream_leaves_out_holds_back_its_readers() {
         ran(&mut history, &jobs, 50);
         assert_eq!(states(&history, "sum"), if fails { "suu" } else { "ssu" });
         if fails {
-            // This runs one hour, which does not make up for the day.
+            // This makes up for the failed day, and not for the hours that the edit has left out.
             replay_as_told(
                 &mut history,
                 &jobs,
@@ -255,13 +255,72 @@ fn time_that_an_edit_of_the_upstream_leaves_out_holds_back_its_readers() {
                 hour(50),
             );
             ran(&mut history, &jobs, 50);
-            assert_eq!(states(&history, "sum"), "suu");
+            assert_eq!(states(&history, "sum"), "ssu");
         }
         let reason = history.of_job("sum").find_map(|run| run.reason.clone()).unwrap();
         replay_as_told(&mut history, &jobs, &reason, hour(50));
         ran(&mut history, &jobs, 50);
         assert_eq!(states(&history, "sum"), "sss", "{reason}");
     }
+}
+
+#[test]
+fn a_long_history_hides_no_time_that_an_edit_leaves_out() {
+    for days in [2, 14] {
+        let with = |load| Jobs::from([load, windowed("sum", "0 13 * * *", "24h", CATCH_UP, &["load"])]);
+        let mut history = History::default();
+        ran(
+            &mut history,
+            &with(shifted(windowed("load", "@hourly", "1h", CATCH_UP, &[]), "-12h")),
+            days * 24 + 6,
+        );
+        ran(&mut history, &with(windowed("load", "0 */6 * * *", "6h", CATCH_UP, &[])), days * 24 + 61);
+        assert!(states(&history, "sum").ends_with("suus"), "{days}: {}", states(&history, "sum"));
+        let jobs = with(windowed("load", "0 */6 * * *", "6h", CATCH_UP, &[]));
+        ran(&mut history, &jobs, (days + 80) * 24);
+        assert_eq!(history.unblocked(&jobs, &["load".to_owned()].into(), hour((days + 80) * 24)), []);
+    }
+}
+
+#[test]
+fn time_that_an_edit_leaves_out_holds_back_its_readers_before_the_next_load_is_due() {
+    let late =
+        |name, interval, upstream| shifted(windowed(name, interval, "24h", CATCH_UP, upstream), "-24h");
+    let mut jobs = Jobs::from([late("load", "0 5 * * *", &[]), late("sum", "0 3 * * *", &["load"])]);
+    let mut history = History::default();
+    ran(&mut history, &jobs, 52);
+    jobs.extend([windowed("load", "0 5 * * *", "24h", CATCH_UP, &[])]);
+    ran(&mut history, &jobs, 52);
+    assert_eq!(states(&history, "sum"), "ssu");
+    let reason = history.of_job("sum").find_map(|run| run.reason.clone()).unwrap();
+    replay_as_told(&mut history, &jobs, &reason, hour(52));
+    ran(&mut history, &jobs, 52);
+    assert_eq!(states(&history, "sum"), "sss", "{reason}");
+}
+
+#[test]
+fn nothing_succeeds_before_the_start_of_an_upstream_with_many_released_records() {
+    let mut jobs = Jobs::from([windowed("load", "@hourly", "1h", CATCH_UP, &[])]);
+    let mut history = History::default();
+    ran(&mut history, &jobs, 14 * 24);
+    for run in history.all().cloned().collect::<Vec<_>>() {
+        history.insert(Run { window: None, scheduling: crate::record::Scheduling::default(), ..run });
+    }
+    jobs.extend([windowed("sum", "0 2 * * *", "24h", CATCH_UP, &["load"])]);
+    jobs.get_mut("sum").unwrap().spec.job.schedule.start_date = hour(-48).date();
+    ran(&mut history, &jobs, 14 * 24);
+    assert_eq!(states(&history, "sum"), format!("uu{}", "s".repeat(14)));
+}
+
+#[test]
+fn an_edit_tells_of_the_time_that_a_waiting_run_loses() {
+    let daily = Jobs::from([windowed("load", "0 2 * * *", "24h", "", &[])]);
+    let hourly = Jobs::from([windowed("load", "@hourly", "1h", "", &[])]);
+    let mut history = History::default();
+    record_due(&mut history, &daily, hour(50));
+    assert_eq!(history.left_out(&daily["load"].spec, &daily["load"].spec), None);
+    let warning = history.left_out(&daily["load"].spec, &hourly["load"].spec).unwrap();
+    assert!(warning.contains("from 2021-05-26T00:00:00Z to 2021-05-27T00:00:00Z"), "{warning}");
 }
 
 #[test]
@@ -360,20 +419,6 @@ fn one_replay_brings_all_the_skipped_slots_that_a_run_needs() {
     replay_as_told(&mut history, &jobs, &reason, hour(52));
     ran(&mut history, &jobs, 52);
     assert_eq!(states(&history, "sum"), "s", "{reason}");
-}
-
-#[test]
-fn the_replay_of_a_run_covers_its_window_after_an_edit_has_split_it() {
-    let daily = Jobs::from([windowed("load", "@daily", "24h", "", &[])]);
-    let split = Jobs::from([windowed("load", "0 */6 * * *", "6h", "", &[])]);
-    let mut history = History::default();
-    let failed = settle(&mut history, &daily, hour(48), |_| true).remove(0);
-    let rest = |jobs: &Jobs| history.rest_of_window(&jobs["load"].spec, &failed, hour(49)).unwrap();
-    assert_eq!(rest(&daily), []);
-    assert_eq!(ids(&rest(&split)), ["06", "12", "18"].map(|hour| format!("load.20210526T{hour}0000Z")));
-    let mut backfilled = failed.clone();
-    backfilled.scheduling.interval = None;
-    assert_eq!(history.rest_of_window(&split["load"].spec, &backfilled, hour(49)), Some(rest(&split)));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use time::{Duration, OffsetDateTime};
 
-use super::super::slots::{is_of_other_interval, successor};
+use super::super::slots::{is_of_other_interval, of_slot, successor};
 use super::super::windows::{is_mostly_within, overlap, without};
 use super::super::{Decision, replay_command, written};
 use super::{Dependency, worst};
@@ -68,10 +68,13 @@ impl Dependency<'_> {
     /// Time between two windows of an upstream whose windows adjoin otherwise, as an edit can leave it.
     fn hole(&self, hole: Window, writers: &[(&Run, Window)]) -> Option<Decision> {
         let (previous, _) = writers.iter().rfind(|(_, window)| window.end <= hole.start)?;
-        let next = self.slots_after(previous.scheduled_at).next()?;
+        let coming = self.coming_after(previous);
+        let next = self.slots_after(previous.scheduled_at).next().or(coming.as_ref())?;
         let window = next.window.filter(|window| window.start > hole.start)?;
-        let have_expired = self.series.len() >= super::KEPT_MIN
+        // An edit to a longer interval leaves out slots, too. A record expires only after many later ones.
+        let have_expired = self.series.range(previous.key()..).nth(super::KEPT_MIN).is_some()
             && next.scheduling.before == Before::Run
+            && next.scheduling.interval == previous.scheduling.interval
             && previous.next_slot.is_some_and(|slot| slot < next.scheduled_at);
         if !next.scheduling.adjoins || have_expired {
             return None;
@@ -86,6 +89,13 @@ impl Dependency<'_> {
             written(hole.end.min(window.start))
         );
         Some(Decision::End(State::UpstreamFailed, reason))
+    }
+
+    /// The run that the upstream will record next, if `run` is its last. Unknown for another project.
+    fn coming_after(&self, run: &Run) -> Option<Run> {
+        let is_last = self.has_more_slots && self.series.slots_after(run.scheduled_at).next().is_none();
+        let spec = self.upstream.filter(|_| is_last)?;
+        Some(of_slot(spec, self.series, successor(spec, Some(run))?, self.now))
     }
 
     /// Waits for a slot that is yet to come, as that of a load at 05:00 is for a report at 03:00.
