@@ -33,6 +33,9 @@ pub struct Contact {
 }
 
 impl Contacts {
+    /// Stands for the errors of the store: all who may pull read the last contact, and those are for operators.
+    pub const NOT_STORED: &str = "what was fetched cannot be stored; `gossamer doctor` has the cause";
+
     pub fn record(&self, key: &str, failure: Option<&str>) {
         let reason = failure.map(for_users);
         let mut table = self.table();

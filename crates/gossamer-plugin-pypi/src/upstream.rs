@@ -140,11 +140,10 @@ impl Upstreams {
         is_judged: bool,
     ) -> Result<Response, ApiError> {
         let setting = self.setting_for(place).await?;
-        let registry = if is_judged { &self.for_user } else { &self.registry };
-        // Without such rules, cores serve these themselves.
+        // Without such rules, cores serve these themselves. They count what is read for a user.
         if setting.rules.restrict()
             && let Some(digest) = self.fetched(place, &setting, name).await?
-            && let Some(answer) = fetched::serve(registry, place, digest, request).await?
+            && let Some(answer) = fetched::serve(&self.for_user, place, digest, request).await?
         {
             return Ok(answer);
         }
@@ -152,7 +151,11 @@ impl Upstreams {
         let wanted = wanted(&page, name).ok_or_else(|| ApiError::NotFound(name.to_owned()))?;
         ensure_old_enough(place, &setting, name, wanted.published)?;
         let pull = self.pull(place, &setting, wanted)?;
-        if is_judged { pull.stored(registry, place).await } else { pull.streamed(registry, place).await }
+        if is_judged {
+            pull.stored(&self.for_user, place).await
+        } else {
+            pull.streamed(&self.registry, place).await
+        }
     }
 }
 

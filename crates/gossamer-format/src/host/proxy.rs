@@ -187,8 +187,10 @@ impl Remote {
         }
         let reason = failure.map(|error| format!("{what}: {error}"));
         // That something was stored is no answer of the upstream.
-        if reason.is_some() || kind != "storage" {
+        if kind != "storage" {
             host.proxy.contacts.record(&self.contact_key(), reason.as_deref());
+        } else if reason.is_some() {
+            host.proxy.contacts.record(&self.contact_key(), Some(Contacts::NOT_STORED));
         }
         host.proxy.health.record(&format!("{kind} of {repository}"), reason);
     }

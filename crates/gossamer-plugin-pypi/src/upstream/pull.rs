@@ -62,8 +62,6 @@ impl Wanted {
     }
 }
 
-const NOT_STORED: &str = "what was fetched cannot be stored; `gossamer doctor` has the cause";
-
 impl Upstreams {
     /// The download of a file, which the first request for it starts.
     pub(super) fn pull(
@@ -90,10 +88,13 @@ impl Upstreams {
             has_arrived = true;
             self.keep((&place, &setting), &wanted, content).await
         };
-        let pulled = pulling.await.map_err(|error| Chain(error.as_ref()).to_string());
+        let pulled = pulling.await;
+        let is_local = has_arrived || pulled.as_ref().is_err_and(|error| error.is::<std::io::Error>());
+        let pulled = pulled.map_err(|error| Chain(error.as_ref()).to_string());
         let failure = pulled.as_ref().err().map(|error| format!("{}: {error}", wanted.name));
-        // All who may pull read the last contact, and the causes of the store are for operators.
-        let for_users = failure.as_deref().map(|cause| if has_arrived { NOT_STORED } else { cause });
+        let for_users = failure
+            .as_deref()
+            .map(|cause| if is_local { gossamer_egress::Contacts::NOT_STORED } else { cause });
         self.contacts.record(&super::contact_key(&place.repository, &setting), for_users);
         self.health.record(&format!("files of {}", place.repository), failure);
         match pulled {

@@ -77,7 +77,7 @@ impl Proxied {
     /// For those who may pull the repository. The details of storage are for operators.
     pub(super) fn record_contact(&self, failure: Option<&Miss>) {
         let reason = failure.map(|miss| match miss {
-            Miss::Registry(_) => "what was fetched cannot be stored; `gossamer doctor` has the cause",
+            Miss::Registry(_) => gossamer_egress::Contacts::NOT_STORED,
             Miss::Unknown(why) | Miss::Refused(why) | Miss::Limited(why, _) | Miss::Unavailable(why) => {
                 why.as_str()
             }

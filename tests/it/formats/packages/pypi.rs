@@ -54,7 +54,14 @@ fn a_young_file_is_withheld_from_pip_even_if_it_was_fetched_before() {
     let facts = world.sh(&format!("{} | grep file.version...1.0", layers("other.upstream")));
     assert!(facts.contains(r#"{\"published\":\"2020-01-01T00:00:00Z\"}"#), "{facts}");
 
+    let downloads = format!(
+        "curl -fsS -u ada:$TOKEN {URL}/v2/artifacts/pypi/team/other.upstream/tags/list | jq -r .tags[] | while read -r tag; do
+            curl -sS -u ada:$TOKEN \"{URL}/api/v1/content/artifact?stored=artifacts/pypi/team/other.upstream&tag=$tag\"
+        done | jq -s 'map(select(.file.name | tostring | endswith(\"1.0-py3-none-any.whl\")).downloads) | add'"
+    );
+    let before: u32 = world.sh(&downloads).parse().unwrap();
     world.sh("gossamer repo set pypi/team --minimum-age 3d; pip install other");
+    world.eventually(&format!("test $({downloads}) -gt {before}"));
     assert_eq!(world.read("installed/other.py"), "what = 'other 1.0'\n");
     assert_eq!(world.read("mirror.log").matches(".whl ").count(), 2, "fetched files stay found");
     world.refuses(&format!("pip install $PIP_INDEX_URL/{NEW}"), "other 2.0 is younger than");
