@@ -96,7 +96,7 @@ add_repository := `(
   else
     echo 'The metadata is not signed, and will NOT be checked.'
   fi
-  cp "$work/keys" $to.asc &&{if login} umask 077 &&{end}
+  cp "$work/keys" $to.asc &&{if login} umask 077 && rm -f $to.repo &&{end}
   printf '%s\n' '[{id}]' name={id} baseurl=$url \
     gpgcheck=$packages repo_gpgcheck=$metadata gpgkey=file://$to.asc{if login} username=token "password={token}"{end} >$to.repo
 )`

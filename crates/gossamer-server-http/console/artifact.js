@@ -67,7 +67,8 @@ function refusal({ admission: { verdict, reason }, is_cached }, why) {
 
 /** Why a command that a list offers would fail. The list does not depend on it. @param {URLSearchParams} query */
 export const refusalOf = (query) => load(query).then(
-  ({ admission: { reason }, is_cached }) => reason && !is_cached && card("warn", "This pull fails at present: ", reason),
+  ({ admission: { reason }, is_cached, file }) => reason && !is_cached &&
+    card("warn", file ? ["You cannot pull ", path(file.name.split("/").pop()), ": "] : "This pull fails at present: ", reason),
   () => null,
 );
 
@@ -198,13 +199,16 @@ function describe(found, query, usage) {
 }
 
 /** @param {Json} found */
-const yank = ({ content }) => content?.facts.yanked === true && card("warn", "This version is yanked, so clients do not add it.");
+function yank({ content, file }) {
+  const isYanked = content?.facts.yanked === true || Object.keys(content?.annotations ?? {}).some((key) => key.endsWith(".yanked"));
+  return file && isYanked && card("warn", "This is yanked, so clients do not choose it.");
+}
 
 /** In doubt, yes. Admission judges each file of a version by itself. @param {URLSearchParams[]} queries */
 export async function isInstallable(queries) {
-  for (const query of queries.slice(0, SIBLINGS_MAX)) {
+  for (const query of queries) {
     const found = await load(query).catch(() => null);
-    if (found?.admission.verdict !== "refused") return !(found && yank(found));
+    if (!found || (found.admission.verdict !== "refused" && !yank(found))) return true;
   }
   return false;
 }

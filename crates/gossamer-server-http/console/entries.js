@@ -39,7 +39,7 @@ export function entries(repository, query, all) {
       "Highest version": (one) => link(placeOf(repository, { package: one.name, version: one.version }), one.version),
       Versions: (one) => one.count,
     },
-    version: { Version: (one) => open(one, { package: query.package, version: one.name }), Files: (one) => one.count },
+    version: { Version: (one) => open(one, { package: query.package, version: one.name }), From: (one) => one.is_fetched && "upstream", Files: (one) => one.count },
     directory: { Name: file, Files: (one) => one.count && atLeast(one, one.count.toLocaleString()) },
     file: { File: file, Directory: (one) => query.version && one.name.includes("/") && h("span", { class: "name faint" }, path(one.name.replace(/[^/]*$/, ""))) },
   };

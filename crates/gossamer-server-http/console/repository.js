@@ -85,15 +85,23 @@ async function ofPackage({ session }, about, name, read) {
   const query = { view: "packages", package: name };
   const passed = [];
   let usage;
-  for (const { name: version } of (await read({ ...query, sort: "version" })).entries.slice(0, TRIED_VERSIONS_MAX)) {
+  /** @type {Json[]} */
+  const all = (await read({ ...query, sort: "version" })).entries;
+  const own = all.filter((one) => !one.is_fetched);
+  for (const { name: version } of (own.length > 0 ? own : all).slice(0, TRIED_VERSIONS_MAX)) {
     const files = (await read({ ...query, version, sort: "largest" })).entries;
     if (await isInstallable(files.map(artifactQuery))) {
-      usage = commands(session, about, { package: name, version, files });
+      // A client may need just the file that is refused, as it needs a jar beside its POM.
+      usage = [commands(session, about, { package: name, version, files }), await refusalOf(artifactQuery(files[0]))];
       break;
     }
     passed.push(version);
   }
-  return [passed.length > 0 && card("warn", `Yanked, or refused to you: ${passed.join(", ")}.`), usage];
+  return [
+    passed.length > 0 && card("warn", `Yanked, or refused to you: ${passed.join(", ")}.`),
+    own.length > 0 && own.length < all.length && card("warn", "This name is published here, so clients get the upstream's versions only if the repository merges it."),
+    usage,
+  ];
 }
 
 /** @param {View} view @param {Json} about @param {Json} page @param {Content} files */

@@ -34,7 +34,7 @@ const CLIENTS = {
   // Unless it is told, it takes localhost for plain HTTP.
   oras: [
     "oras login --plain-http{if https}=false{end} --username {user} {host}",
-    "oras pull --plain-http{if https}=false{end} {host}/{reference}",
+    "oras pull --keep-old-files --plain-http{if https}=false{end} {host}/{reference}",
     "oras push --plain-http{if https}=false{end} {host}/{repository}:{ask TAG latest} {ask FILE}",
   ],
 };
@@ -117,7 +117,8 @@ function valuesOf(core, session, repository, subject, login) {
   const user = session.principal !== "anonymous";
   const file = subject.files?.[0] ?? subject;
   const isOwn = Boolean(file.stored) && !isFetched(file, repository.presentation?.actions ?? {});
-  const endings = (subject.files ?? []).map((/** @type {Json} */ one) => [`.${one.name?.split(".").pop()}`, true]);
+  const after = (/** @type {Json} */ one) => `-${one.name?.split("/").pop()}`.split(`-${subject.version}`).pop();
+  const endings = (subject.files ?? []).map(after).filter((/** @type {string} */ rest) => rest.startsWith(".")).map((/** @type {string} */ rest) => [rest, true]);
   const conditions = { login, anonymous: !login, user, http, https: !http, version: Boolean(subject.version), directory: Boolean(foreign.directory), own: isOwn };
   return { own: new Map(Object.entries(own)), foreign: new Map(Object.entries(foreign)), conditions: new Map([...Object.entries(conditions), ...endings]) };
 }
@@ -150,9 +151,11 @@ function word(text, before) {
 /** @param {string} template @param {Values} values @returns {string | null} */
 function filled(template, values) {
   const questions = new Map();
-  /** @param {string} variable @param {string} [otherwise] */
-  const ask = (variable, otherwise) => {
-    const prompt = variable[0] + variable.slice(1).toLowerCase() + (otherwise ? ` [${otherwise}]` : "");
+  /** @param {string} name @param {string} [otherwise] */
+  const ask = (name, otherwise) => {
+    const prompt = name[0] + name.slice(1).toLowerCase() + (otherwise ? ` [${otherwise}]` : "");
+    // The reader's shell has variables such as PATH and VERSION.
+    const variable = `my_${name.toLowerCase()}`;
     questions.set(variable, `printf '${prompt}: ' && read -r ${variable} &&`);
     return otherwise ? `"\${${variable}:-${otherwise}}"` : `"$${variable}"`;
   };

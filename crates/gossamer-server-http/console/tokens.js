@@ -29,12 +29,14 @@ async function list(session) {
   return table(["Name", "Owner", "Rights", "Repositories", "Expires", "Last used", "End"], rows, empty("There is no token yet."));
 }
 
-/** Pages say `maven/team`, which in a token means an image. @param {string} pattern */
-async function refuseShortName(pattern) {
+/** Pages say `maven/team`, which in a token means an image. @param {string} pattern @param {Set<string>} warned */
+async function warnOfShortName(pattern, warned) {
+  if (warned.has(pattern)) return;
   const name = pattern.replace(/\/\*+$/, "");
   const exists = (/** @type {string} */ repository) => get(`content/repository?${new URLSearchParams({ repository })}`).then(() => true, () => false);
   if (/^(?!artifacts\/)[^*]+\/[^*]+$/.test(name) && (await exists(`artifacts/${name}`)) && !(await exists(name))) {
-    throw new Error(`In a token, ${pattern} means images. For the plugin's repository, write artifacts/${name}/**.`);
+    warned.add(pattern);
+    throw new Error(`In a token, ${pattern} means images. For the plugin's repository, write artifacts/${name}/**. For images, press Create again.`);
   }
 }
 
@@ -44,10 +46,11 @@ export async function tokens({ session, query }) {
   const mayCreate = !session.access_token && (!isVisitor || session.may_administer);
   const said = h("div", { "aria-live": "polite" });
   const listed = h("div", {}, await list(session));
+  const warned = new Set();
   /** @param {URLSearchParams} values */
   const create = async (values) => {
     const words = (/** @type {string} */ name) => values.get(name)?.split(/[\s,]+/).filter(Boolean) ?? [];
-    for (const pattern of words("repositories")) await refuseShortName(pattern);
+    for (const pattern of words("repositories")) await warnOfShortName(pattern, warned);
     const { token } = await post("access-tokens", {
       name: values.get("name"), robot: values.get("robot"), repositories: words("repositories"), rights: words("rights"),
       ttl_seconds: values.has("days") ? Number(values.get("days")) * DAY_SECONDS : null,

@@ -120,7 +120,7 @@ fn as_an_operator(browser: &Browser<'_>) {
     assert!(
         browser
             .shows("referrers", "span", "SBOM")
-            .contains("oras pull --plain-http registry.example.org/team/app:1")
+            .contains("oras pull --keep-old-files --plain-http registry.example.org/team/app:1")
     );
     for (page, tag, text) in [
         ("Routes", "code", "application/vnd.ciq.static"),

@@ -12,7 +12,9 @@ echo "deb [$trust] {url}" {ask SUITE stable} {ask COMPONENT main} \
 sed -i "s|trusted=yes|$trust|" /etc/apt/sources.list.d/{id}.*.list &&
 printf 'Package: *\nPin: release o=Gossamer,l={repository}\nPin-Priority: 900\n' >/etc/apt/preferences.d/{id}"#;
 
-const ADD_UPSTREAM: &str = r"echo deb {url} {ask SUITE} {ask COMPONENT main} \
+// One line without a suite would keep apt from reading any source.
+const ADD_UPSTREAM: &str = r"{ test -n {ask SUITE} || { echo 'Name a suite of the upstream, such as trixie.' >&2; false; }; } &&
+echo deb {url} {ask SUITE} {ask COMPONENT main} \
   >/etc/apt/sources.list.d/{id}-upstream.$(printf %s {ask SUITE}.{ask COMPONENT main} | tr -c a-z0-9.- _).list";
 
 const LOG_IN: &str = r#"{if login}(umask 077; echo "machine {url}/ login token password {token}" >/etc/apt/auth.conf.d/{id}.conf){end}"#;
@@ -25,7 +27,7 @@ pub(super) fn all() -> Vec<Command> {
     vec![
         Command::setup("Add a suite that is published here", ADD_OWN)
             .note("As root. A version's page lists its files as pool/SUITE/-/COMPONENT/…. If the repository has never had a key, apt trusts it without a signature."),
-        Command::setup("Or a suite of the upstream", ADD_UPSTREAM).note("apt must know the upstream's key."),
+        Command::setup("Or a suite of the upstream", ADD_UPSTREAM).note("apt must know the upstream's key. To remove a suite of either kind, delete its file in /etc/apt/sources.list.d."),
         Command::setup("Log in", LOG_IN),
         Command::new("Install", INSTALL),
         Command::publish("Upload a package", UPLOAD),

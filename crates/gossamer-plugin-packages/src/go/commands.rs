@@ -9,16 +9,20 @@ const LOG_IN: &str = "{if https}{netrc}{end}";
 /// Only go checks a fetched module against the checksum database, so that must stay on for it.
 const GET: &str = "{if version}{if https or anonymous}{if own}GONOSUMDB={package},$(go env GONOSUMDB) {end}go get {package}@{version}{end}{end}";
 
-const OTHERWISE: &str = "{if https or anonymous}{if version}{else}Open a module for its command.{end}\
+const PROXY_NOTE: &str = "{if https or anonymous}This holds for all your projects, so public modules need an upstream here. \
+                          To undo it: go env -u GOPROXY{end}";
+
+const GET_NOTE: &str = "{if https or anonymous}{if version}{if own}If it needs further modules that were published here, \
+                         name their prefix first: go env -w GONOSUMDB=PREFIX{end}{else}Open a module for its command.{end}\
                          {else}go logs in only over HTTPS, which this address lacks.{end}";
 
 const PUBLISH: &str = "gossamer push go --address {core} --repo {repository} --version {ask VERSION} .";
 
 pub(super) fn all() -> Vec<Command> {
     vec![
-        Command::setup("Get all modules from here", SET_PROXY),
+        Command::setup("Get all modules from here", SET_PROXY).note(PROXY_NOTE),
         Command::login("Log in", LOG_IN),
-        Command::new("Add to a module", GET).note(OTHERWISE),
+        Command::new("Add to a module", GET).note(GET_NOTE),
         Command::publish("Publish this directory", PUBLISH),
     ]
 }

@@ -21,7 +21,9 @@ const SETTINGS: &str = "mkdir -p ~/.m2 && cat >~/.m2/{id}.xml <<'END'
 END";
 
 const GET: &str = "mvn -gs ~/.m2/{id}.xml dependency:get -Dartifact={package}:{version}\
-                   {if .war}:war{else}{if .aar}:aar{else}{if .ear}:ear{else}{if directory}{if .jar}{else}:pom{end}{end}{end}{end}{end}";
+                   {if .war}:war{else}{if .aar}:aar{else}{if .ear}:ear{else}{if .rar}:rar{else}\
+                   {if .hpi}:hpi{else}{if .nar}:nar{else}{if .jar}{else}{if .zip}:zip{else}\
+                   {if .tar.gz}:tar.gz{else}{if .pom}:pom{end}{end}{end}{end}{end}{end}{end}{end}{end}{end}";
 
 const GET_NOTE: &str = "{if login}It reads the token from GOSSAMER_TOKEN. {end}\
                         The packaging follows the version, and is jar by default. With :pom it gets only the POM.";

@@ -8,7 +8,7 @@ printf '\n%s\n' "//{address}/:_authToken={token}" >>~/.npmrc"#;
 const INSTALL: &str = "npm install --registry {url}/ {package}{if version}@{version}{end}";
 
 /// The client does not publish without credentials. An open core accepts any.
-const PUBLISH: &str = "{if anonymous}npm login --registry {url}/ && {end}npm publish --registry {url}/";
+const PUBLISH: &str = "npm publish --registry {url}/{if anonymous} --//{address}/:_auth=Og=={end}";
 
 pub(super) fn all() -> Vec<Command> {
     vec![

@@ -60,8 +60,10 @@ answers! {
         count: Option<usize>,
         /// Count, size and time are those of a part.
         is_partial: bool,
-        /// Of a package, the highest.
+        /// Of a package, the highest that was published here, or else the highest.
         version: Option<String>,
+        /// All files of this package or version are an upstream's.
+        is_fetched: bool,
         /// With `tag`, where a tag or a file is in the registry.
         stored: Option<String>,
         tag: Option<String>,

@@ -1,6 +1,7 @@
 //! Deleting, promoting and snapshots in the console, and what it shows of upstreams.
 
 use gossamer_tests::process::Process;
+use gossamer_tests::python::Distribution;
 use gossamer_tests::site::Site;
 use serde_json::json;
 
@@ -11,7 +12,7 @@ use crate::deploying::{CURL, LOOPBACK, core, site};
 /// The core is the upstream of its own cache.
 const SETTINGS: &str = "access.accounts = 'accounts'
 access.rules = [
-    { principals = ['user/ann'], repositories = ['team/*', 'artifacts/static/**'], actions = ['*'] },
+    { principals = ['user/ann'], repositories = ['team/*', 'artifacts/static/**', 'artifacts/go/**', 'artifacts/pypi/**'], actions = ['*'] },
     { principals = ['user/ann'], repositories = ['**'], actions = ['pull'] },
     { principals = ['anonymous'], repositories = ['team/*'], actions = ['pull'] },
 ]
@@ -29,7 +30,7 @@ const NEIGHBOUR: &str = "a1x#%2e";
 fn populate(site: &Site) -> Vec<Process> {
     site.run(HOST, "echo a-long-password | gossamer user add ann --accounts accounts");
     let mut all = vec![core(site, HOST, &format!("{LOOPBACK}{SETTINGS}"))];
-    let plugins = ["static", "mirror", "npm"];
+    let plugins = ["static", "mirror", "npm", "go", "pypi"];
     for plugin in plugins {
         site.run(HOST, &format!("gossamer token create --plugin {plugin} >{plugin}.token"));
         let command = format!(
@@ -98,6 +99,43 @@ fn snapshots(browser: &Browser<'_>) {
     browser.press("n\n");
     browser.find("h1", "Repositories");
     assert!(!browser.site.run(HOST, "gossamer repo list").contains("frozen"));
+}
+
+/// go deletes a version in one call, and pypi file by file.
+fn versions(browser: &Browser<'_>) {
+    browser.site.run(HOST, "mkdir module; echo 'module example.org/lib' >module/go.mod");
+    for version in ["1.0.1", "1.0.10"] {
+        Distribution::wheel("demo", version, &[]).write_to(&browser.site.path("dist"));
+        browser.site.run(HOST, &format!("gossamer push go --repo main --version v{version} module
+            {CURL} -F :action=file_upload -F name=demo -F version={version} -F content=@$(ls dist/demo-{version}-*) 127.0.0.1:5000/artifacts/pypi/main/"));
+    }
+    for (repository, package, version) in
+        [("go/main", "example.org/lib", "v1.0.1"), ("pypi/main", "demo", "1.0.1")]
+    {
+        open(
+            browser,
+            &format!("repositories/artifacts/{repository}?package={package}&version={version}"),
+            repository,
+        );
+        browser.click("button", "Delete version");
+        browser.click("button", "Delete for good");
+        browser.find("td/a", &format!("{version}0"));
+        let left = browser.site.json(HOST, &format!("gossamer package search {repository} --output json"));
+        assert_eq!(left["packages"][0]["versions"], json!([format!("{version}0")]));
+    }
+}
+
+fn repositories(browser: &Browser<'_>) {
+    browser.site.run(HOST, "gossamer push static --repo docs/nested files");
+    for name in ["static/docs", "go/main", "pypi/main"] {
+        open(browser, &format!("repositories/artifacts/{name}"), name);
+        browser.click("button", "Delete repository");
+        browser.find("dialog//p", "Delete the repository");
+        browser.press(&format!("{name}\n"));
+        browser.find("h1", "Repositories");
+    }
+    let left = browser.site.json(HOST, &format!("{CURL} '127.0.0.1:5000/api/v1/content/repositories?sort=name' | jq '[.repositories[].repository | select(test(\"static|go/|pypi\"))]'"));
+    assert_eq!(left, json!(["artifacts/static/docs-stable", "artifacts/static/docs/nested"]));
 }
 
 fn images(browser: &Browser<'_>) {
@@ -169,9 +207,13 @@ fn users_delete_promote_and_take_snapshots_and_see_the_last_syncs() {
     files(&browser);
     snapshots(&browser);
     images(&browser);
+    versions(&browser);
     open(&browser, "tokens?repositories=static/docs&rights=pull", "Access tokens");
     browser.press("laptop\n");
     browser.find("div", "In a token, static/docs means images");
+    browser.click("button", "Create");
+    browser.find("div", "Copy the token laptop");
     upstreams(&browser);
     the_session_stays_with_the_plugin(&browser);
+    repositories(&browser);
 }

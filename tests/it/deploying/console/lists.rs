@@ -1,5 +1,6 @@
 //! The lists of repositories, tags, packages and files, as a visitor and a user see them.
 
+use gossamer_tests::python::Distribution;
 use gossamer_tests::site::Site;
 use serde_json::{Value, json};
 
@@ -8,7 +9,14 @@ use super::super::{CURL, LOOPBACK, core, site};
 use super::HOST;
 
 const RULES: &str = "access.rules = [{ principals = ['anonymous'], actions = ['pull'],
-    repositories = ['public/**', 'artifacts/static/docs/*', 'artifacts/go/**', 'artifacts/cargo/**'] }]";
+    repositories = ['public/**', 'artifacts/static/docs/*', 'artifacts/go/**', 'artifacts/cargo/**', 'artifacts/pypi/**'] }]";
+
+const ADMISSION: &str = r#"package admission
+default output := {"action": "forward"}
+output := {"action": "deny", "reason": "it is too large"} if {
+    input.access.action == "pull"
+    input.access.artifact.size > 100000
+}"#;
 
 /// More tags than one read of the catalog has, the last on a signed index of two platforms.
 const IMAGES: &str = r#"
@@ -83,6 +91,13 @@ fn through_the_api(site: &Site) {
     }
 }
 
+fn a_referrer_without_its_subject_is_listed(site: &Site) {
+    let subject = "{mediaType, size: 1, digest: (\"sha256:\" + \"0\" * 64)}";
+    site.run(HOST, &format!("jq '.subject = {subject}' manifest >orphan
+        oras manifest push --plain-http -u admin --password-stdin <admin.token 127.0.0.1:5000/public/app orphan"));
+    assert_eq!(visit(site, "entries?repository=public/app&view=untagged")["total"], 2);
+}
+
 fn in_the_browser(browser: &Browser<'_>) {
     browser.post("/url", &json!({ "url": "http://127.0.0.1:5000/" }));
     assert!(!browser.shows("visitor", "a", "static/docs").contains("secret"));
@@ -94,6 +109,13 @@ fn in_the_browser(browser: &Browser<'_>) {
     );
     let first = browser.script("return document.querySelector('tbody tr').innerText").to_string();
     assert!(["build-1011", "amd64, arm64", "signature"].iter().all(|text| first.contains(text)), "{first}");
+    browser.click("a", "build-1011");
+    let page = browser.shows("index", "span", "not verified");
+    assert!(
+        ["linux/amd64", "linux/arm64", "The policy lets you pull it"].iter().all(|text| page.contains(text)),
+        "{page}"
+    );
+    browser.script("history.back()");
     browser.click("a", "Next page");
     assert!(browser.shows("more-tags", "span", "51 to 100").contains("public/app:build-1011"));
     browser.click("label", "Filter by name");
@@ -106,7 +128,10 @@ fn in_the_browser(browser: &Browser<'_>) {
     // The plugin would serve and delete the other index.html.
     browser.site.run(HOST, "cd site; oras push --plain-http -u admin --password-stdin <../admin.token 127.0.0.1:5000/artifacts/static/docs/files:stray index.html");
     browser.script("location.hash = '#/artifact?stored=artifacts/static/docs/files&tag=stray'");
-    browser.find("pre", "oras pull --plain-http 127.0.0.1:5000/artifacts/static/docs/files:stray");
+    browser.find(
+        "pre",
+        "oras pull --keep-old-files --plain-http 127.0.0.1:5000/artifacts/static/docs/files:stray",
+    );
     browser.click("a", "Repositories");
     browser.click("a", "go/main");
     browser.click("a", "v1.10.0");
@@ -123,14 +148,59 @@ fn a_yanked_version_is_not_offered(browser: &Browser<'_>) {
     browser.script("location.hash = '#/repositories/artifacts/cargo/main?package=text'");
     assert!(browser.shows("package", "div", "Yanked, or refused to you: 0.2.0").contains("text@=0.1.0"));
     browser.click("a", "0.2.0");
-    assert!(!browser.shows("yanked", "div", "This version is yanked").contains("cargo add"));
+    assert!(!browser.shows("yanked", "div", "This is yanked").contains("cargo add"));
+
+    for version in ["1.0", "2.0"] {
+        Distribution::wheel("demo", version, &[]).write_to(&browser.site.path("dist"));
+        browser.site.run(
+            HOST,
+            &format!(
+                "{CURL} -F :action=file_upload -F name=demo -F version={version} \
+            -F content=@$(ls dist/demo-{version}-*) 127.0.0.1:5000/artifacts/pypi/main/"
+            ),
+        );
+    }
+    browser.site.run(HOST, "gossamer pypi yank main demo 2.0");
+    browser.script("location.hash = '#/repositories/artifacts/pypi/main?package=demo'");
+    assert!(browser.shows("wheels", "div", "Yanked, or refused to you: 2.0").contains("demo==1.0"));
+}
+
+fn an_own_version_is_offered_before_a_fetched_one(browser: &Browser<'_>) {
+    browser.site.run(
+        HOST,
+        "echo a >demo-99.0.tar.gz; oras push --plain-http -u admin --password-stdin <admin.token \
+        127.0.0.1:5000/artifacts/pypi/main/demo.upstream:fetched demo-99.0.tar.gz",
+    );
+    assert_eq!(
+        visit(browser.site, "entries?repository=artifacts/pypi/main&view=packages")["entries"][0]["version"],
+        "2.0"
+    );
+    browser.script("location.hash = '#/repositories/artifacts/pypi/main?package=demo&sort=version'");
+    let page = browser.shows("hidden", "div", "This name is published here");
+    assert!(page.contains("demo==1.0") && page.contains("99.0\tupstream"), "{page}");
+}
+
+fn a_refused_file_is_named_beside_the_command(browser: &Browser<'_>) {
+    browser.site.run(
+        HOST,
+        "head -c 200000 /dev/urandom >module/large; gossamer push go --repo main --version v1.11.0 module",
+    );
+    browser.script("location.hash = '#/repositories/artifacts/go/main?package=example.org/lib'");
+    assert!(browser.shows("refused-file", "div", "You cannot pull v1.11.0.zip").contains("it is too large"));
+    browser.click("a", "v1.11.0");
+    assert!(browser.shows("refused", "strong", "You cannot pull this").contains("its content is not shown"));
 }
 
 #[test]
 fn visitors_see_public_repositories_by_their_names_and_the_newest_first() {
     let Some(site) = site(&[HOST], &["chromium", "chromedriver", "oras", "unshare"]) else { return };
-    let _core = core(&site, HOST, &format!("{LOOPBACK}{}", RULES.replace('\n', "")));
-    let _plugins = ["static", "go", "cargo"].map(|plugin| {
+    site.write("admission.rego", ADMISSION);
+    let _core = core(
+        &site,
+        HOST,
+        &format!("{LOOPBACK}admission.policy = 'admission.rego'\n{}", RULES.replace('\n', "")),
+    );
+    let _plugins = ["static", "go", "cargo", "pypi"].map(|plugin| {
         site.run(HOST, &format!("gossamer token create --plugin {plugin} >{plugin}.token"));
         let command = format!("exec gossamer plugin run {plugin} --data {plugin} --join-file {plugin}.token");
         let process = site.start(HOST, &format!("{plugin}.log"), &command);
@@ -143,4 +213,7 @@ fn visitors_see_public_repositories_by_their_names_and_the_newest_first() {
     let browser = Browser::start(&site);
     in_the_browser(&browser);
     a_yanked_version_is_not_offered(&browser);
+    an_own_version_is_offered_before_a_fetched_one(&browser);
+    a_refused_file_is_named_beside_the_command(&browser);
+    a_referrer_without_its_subject_is_listed(&site);
 }

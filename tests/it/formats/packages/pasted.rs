@@ -4,6 +4,7 @@ use std::path::Path;
 use std::process::Command;
 
 use gossamer_tests::tool;
+use rustix::process::Signal;
 
 use super::World;
 use crate::registry::image_layout;
@@ -14,7 +15,8 @@ const SCRIPTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/it/formats/packages/
 const WITH_TLS: &[&str] = &["static", "mirror", "yum", "ostree", "npm", "apt", "cargo", "go", "charts"];
 const WITHOUT_TLS: &[&str] = &["pypi", "maven", "podman", "oras", "helm"];
 
-/// Pastes all commands of a private core that clients reach at `url`.
+/// Pastes all commands of a private core that clients reach at `url`. With `GOSSAMER_ANONYMOUS`, anybody may pull and
+/// push, and the commands are those for a visitor.
 fn paste_at(url: &str, chosen: &[&str]) -> Option<()> {
     let all = [WITH_TLS, WITHOUT_TLS].concat();
     let chosen = if std::env::var_os("GOSSAMER_BOTH_SCHEMES").is_some() { all.as_slice() } else { chosen };
@@ -45,6 +47,11 @@ fn paste_at(url: &str, chosen: &[&str]) -> Option<()> {
             gpgconf --kill gpg-agent; echo export GOSSAMER_YUM_SIGNING_KEY=$HOME/keys >>env");
     }
     let world = world.with_core(&format!("public_url = '{url}'"), &plugins);
+    if std::env::var_os("GOSSAMER_ANONYMOUS").is_some() {
+        world.sh("sed -i 's|user/sam|anonymous|' core.toml; echo export ANONYMOUS=1 >>env");
+        world.processes[world.processes.len() - plugins.len() - 1].signal(Signal::HUP);
+        world.eventually("curl -f -X POST 127.0.0.1:5000/v2/team/app/blobs/uploads/");
+    }
     let tls = "socat openssl-listen:8443,reuseaddr,fork,backlog=64,cert=server.crt,key=server.key,verify=0 tcp:127.0.0.1:5000";
     let _proxy = world.listen("proxy", 8443, tls);
     world.sh("gossamer plugin new charts --format --language python");

@@ -49,7 +49,8 @@ impl BrowseCatalog for SqlCatalog {
             "SELECT m.digest, m.pushed, coalesce(
                 (SELECT t.repository FROM tags t WHERE t.repository = m.repository AND t.digest = m.digest LIMIT 1),
                 (SELECT p.repository FROM manifest_references p WHERE p.repository = m.repository AND p.target = m.digest LIMIT 1),
-                (SELECT s.repository FROM referrers s WHERE s.repository = m.repository AND s.digest = m.digest LIMIT 1)
+                (SELECT s.repository FROM referrers s JOIN manifests x ON x.repository = s.repository AND x.digest = s.subject
+                    WHERE s.repository = m.repository AND s.digest = m.digest LIMIT 1)
             ) AS reached
             FROM manifests m WHERE m.repository = (SELECT id FROM repositories WHERE name = ?1) AND m.digest > ?2
             ORDER BY m.digest LIMIT {SLICE}"

@@ -10,6 +10,8 @@ export CURL_CA_BUNDLE=$HOME/ca.crt
 
 api() { curl -sS --fail-with-body -u "token:$secret" "$core/api/v1/$1"; }
 session=$(api session)
+is_visitor() { test -n "${ANONYMOUS:-}"; }
+if is_visitor; then session=$(curl -sS --fail-with-body "$core/api/v1/session"); fi
 
 # Opens the page of a repository. It needs a tag to have one, so it gets an empty index.
 open() {
@@ -32,8 +34,12 @@ version() {
 # paste GROUP SUBJECT [ANSWER...] runs a group of commands in this shell.
 paste() {
   node --no-warnings "$scripts/render.mjs" "$core" "$1" "$session" "$page" "$2" >~/commands
-  test -s ~/commands
-  printf '%s\n' "${@:3}" >~/answers
+  if is_visitor && [ "$1" = setup ]; then
+    printf '%s\n' "${@:4}" >~/answers # the first is the token
+  else
+    test -s ~/commands
+    printf '%s\n' "${@:3}" >~/answers
+  fi
   while IFS= read -rd '' -u 3 title && IFS= read -rd '' -u 3 text; do
     printf '$ %s\n' "$text"
     echo "$title" >>~/titles
@@ -108,8 +114,10 @@ with_yum() {
   gossamer yum settings team/9 --key ~/packager.asc
   open artifacts/yum/team/9
   paste setup {} "$reader" ''
+  chmod 644 ~/repos/*.repo # as if the repository had been public
   paste setup {} "$secret" ''
-  refuses 'status 401' setup {} an-expired-token ''
+  is_visitor || test "$(stat -c %a ~/repos/*.repo)" = 600
+  is_visitor || refuses 'status 401' setup {} an-expired-token ''
   test "$(cat ~/repos/*.repo | grep -c gpgcheck=1)" = 2
   paste publish {} ~/hello-*.rpm
   test "$(version)" = '{"package":"hello-world","version":"1.0-1"}'
@@ -145,7 +153,7 @@ with_ostree() {
   ostree init --repo=build --mode=archive
   ostree commit --repo=build --branch=demo/stable tree
   open artifacts/ostree/team
-  refuses 'status 401' setup {} an-expired-token none ''
+  is_visitor || refuses 'status 401' setup {} an-expired-token none ''
   refuses 'or answer none' setup {} "$secret" '' ''
   paste setup {} "$secret" none ''
   ostree config --repo team-* --group 'remote "origin"' set tls-ca-path ~/ca.crt
@@ -194,6 +202,20 @@ with_maven() {
   files=$(api "content/entries?repository=$repository&view=packages&package=org.example:app&version=$(version | jq -r .version)")
   paste use "$(jq '.entries[] | select(.name | endswith(".jar"))' <<<"$files")"
   cmp target/*.jar app-1.0-2*.jar
+
+  # The main file is the last, whatever else a version has.
+  for endings in '-tests.jar .pom' '.pom -sources.jar .zip'; do
+    name=of-${endings##*.}
+    echo "<project><modelVersion>4.0.0</modelVersion><groupId>org.example</groupId><artifactId>$name</artifactId>
+      <version>1</version><packaging>pom</packaging></project>" >"$name-1.pom"
+    for ending in $endings; do
+      test "$ending" = .pom || cp target/*.jar "$name-1$ending"
+      curl -sS --fail-with-body -u "token:$secret" -T "$name-1$ending" "$core/$repository/org/example/$name/1/"
+    done
+    files=$(api "content/entries?repository=$repository&view=packages&package=org.example:$name&version=1")
+    paste use "$(jq --arg package "org.example:$name" '{$package, version: "1", files: .entries}' <<<"$files")"
+    cmp "$name-1$ending" ~/.m2/repository/org/example/"$name/1/$name-1$ending"
+  done
 }
 
 with_apt() {
@@ -207,7 +229,8 @@ with_apt() {
   open artifacts/apt/team
   paste setup {} "$secret" '' '' trixie ''
   grep "${GOSSAMER_APT_SIGNING_KEY:+signed-by}" /etc/apt/sources.list.d/*
-  if (paste setup {} expired-token '' '' trixie ''); then exit 1; fi # and the key stays
+  refuses 'Name a suite' setup {} "$secret" '' '' '' ''
+  if ! is_visitor && (paste setup {} expired-token '' '' trixie ''); then exit 1; fi # and the key stays
   paste publish {} "$(deb demo 1:1.0~rc1)" '' ''
   paste publish {} "$(deb extra 1.0)" stable contrib
   sed -i 's/signed-by=[^]]*/trusted=yes/' /etc/apt/sources.list.d/* # as if main had been added before the key
@@ -245,7 +268,7 @@ with_go() {
   open artifacts/go/team
   paste setup {} "$secret"
   paste publish {} v1.0.0
-  if [[ $core = http:* ]]; then
+  if [[ $core = http:* ]] && ! is_visitor; then
     test -z "$(node --no-warnings "$scripts/render.mjs" "$core" use "$session" "$page" "$(version)")"
     page={} # the others are not offered
     return
@@ -268,6 +291,7 @@ with_charts() {
 # registry REPOSITORY TYPE ANSWER... pushes, and pulls by tag and by digest.
 registry() {
   export REGISTRY_AUTH_FILE=$PWD/auth.json DOCKER_CONFIG=$PWD
+  echo {} >auth.json
   open "$1"
   paste setup "{\"artifact_type\": \"$2\"}"
   paste publish "{\"artifact_type\": \"$2\"}" "${@:3}"
@@ -275,6 +299,7 @@ registry() {
   mkdir pulled
   cd pulled
   paste use "$subject"
+  rm -f notes.txt # oras replaces no file
   paste use "$(jq 'del(.tag)' <<<"$subject")"
 }
 
@@ -287,6 +312,9 @@ with_oras() {
   echo hello >notes.txt
   registry team/notes text/plain 1 notes.txt
   grep hello notes.txt
+  echo mine >notes.txt
+  refuses 'overwrite' use "$subject"
+  grep mine notes.txt
 }
 
 with_helm() {
@@ -303,6 +331,7 @@ for client in "${@:2}"; do
     set -e
     cd "with-$client"
     "with_$client"
+    if is_visitor; then echo 'Log in' >>~/titles; fi
     jq -e --rawfile pasted ~/titles '[.presentation.commands[]?.title] - ($pasted | split("\n")) | debug == []' <<<"$page"
   ) >"with-$client.log" 2>&1
   status=$?

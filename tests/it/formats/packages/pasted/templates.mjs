@@ -21,9 +21,12 @@ for (const [text, name] of [["get {name}", "-x"], ["get '{name}'", "-x"], ["get 
   assert.equal(filled(text, { name }), "", text);
 }
 assert.equal(filled("get {name}", { name: "\u06cc\u200c\u062e" }), "get '\u06cc\u200c\u062e'");
-assert.equal(filled("{if .jar}jar{end}{if .pom}pom{end}", { files: [{ name: "a.jar.pom" }] }), "pom");
+for (const [name, ending] of [["1/a.jar-1.pom", "pom"], ["1/a1-1.jar", "jar"], ["1/a-1-tests.jar", ""], ["1/a-1-jdk11.jar", ""], ["1/a-1.jar.asc", ""]]) {
+  assert.equal(filled(":{if .jar}jar{end}{if .pom}pom{end}", { version: "1", files: [{ name }] }), `:${ending}`);
+}
 assert.equal(filled("get ./{file} ${url} {print}{if later} --new{end}", { name: "a/-x" }), "get ./-x ${url} {print}");
 assert.equal(bash(`${filled("echo {package}\necho {ask TAG latest}", {})}\na  b\n\n`), "Package: Tag [latest]: a  b\nlatest\n");
+assert.equal(bash(`${filled("echo {ask PATH} | cat", {})}\na\n`), "Path: a\n");
 
 const similar = ["el-9", "el.9", "el_9", "el/9", "el--9", "9", "r9"];
 const ids = similar.map((name) => page([{ title: "Use", step: "use", text: "{id}" }], {}, { repository: `artifacts/a/${name}` }).use[0].text);

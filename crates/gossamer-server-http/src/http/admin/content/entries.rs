@@ -55,11 +55,13 @@ pub(crate) async fn list(
     }
     let mut list = List::new(Filter::new(filter.as_deref()), sort, offset);
     let mut reader = Reader::begin(&admin, &principal).await?;
-    let (_, mut parts) = reader.parts(&repository).await?;
-    if let View::Files(Grouping::Versions { package } | Grouping::Version { package, .. }) = &view {
-        // With a part for each package, time may run out before the last.
-        parts.sort_by_key(|part| !part.part().starts_with(package));
-    }
+    let package = match &view {
+        View::Files(Grouping::Versions { package } | Grouping::Version { package, .. }) => {
+            Some(package.as_str())
+        }
+        View::Files(_) | View::Tags { .. } | View::Untagged => None,
+    };
+    let (_, parts) = reader.parts(&repository, package).await?;
     for part in parts.iter().filter(|part| part.is_content()) {
         match &view {
             View::Tags { of_attachments } => read_tags(&mut reader, part, *of_attachments, &mut list).await?,
@@ -166,6 +168,7 @@ async fn read_files(
     let mut scan =
         FileScan::new(directory.unwrap_or_default(), package.filter(|_| deriving.is_none()).cloned());
     let mut count = 0;
+    list.adds_fetched = part.is_fetched();
     while reader.may_go_on() {
         let mut rows = registry.file_rows(&part.stored, &scan).await.map_err(|error| unreadable(&error))?;
         for row in rows.iter_mut().filter(|row| part.shows_name(&row.name)) {

@@ -49,6 +49,8 @@ pub(super) struct List {
     empty: Vec<(String, FileRow)>,
     groups: BTreeMap<String, Entry>,
     grouped_bytes: usize,
+    /// Whether the files that are being added are an upstream's.
+    pub(super) adds_fetched: bool,
     pub(super) others: usize,
     pub(super) is_partial: bool,
 }
@@ -82,6 +84,7 @@ impl List {
             empty: Vec::new(),
             groups: BTreeMap::new(),
             grouped_bytes: 0,
+            adds_fetched: false,
             others: 0,
             is_partial: false,
         }
@@ -196,7 +199,9 @@ impl List {
         }
         let group = self.groups.entry(name.to_owned()).or_insert_with(|| {
             self.grouped_bytes += GROUP_BYTES + 2 * name.len();
-            Entry::new(kind, name)
+            let mut group = Entry::new(kind, name);
+            group.shown.is_fetched = self.adds_fetched;
+            group
         });
         if version.is_none_or(|version| group.versions.insert(version.clone())) {
             self.grouped_bytes += version.map_or(0, |version| VERSION_BYTES + version.len());
@@ -204,10 +209,13 @@ impl List {
         }
         group.shown.bytes = group.shown.bytes.saturating_add(row.bytes);
         group.pushed = group.pushed.max(Some(row.pushed));
-        let rank = |version: &String| Sort::Version.key(version, None, 0);
-        if group.shown.version.as_ref().is_none_or(|highest| version.map(rank) < Some(rank(highest))) {
+        // A local name hides the upstream's versions, however high they are.
+        let rank = |version: &String, is_fetched| (is_fetched, Sort::Version.key(version, None, 0));
+        let highest = group.shown.version.as_ref().map(|highest| rank(highest, group.shown.is_fetched));
+        if highest.is_none() || version.map(|version| rank(version, self.adds_fetched)) < highest {
             group.shown.version = version.cloned();
         }
+        group.shown.is_fetched &= self.adds_fetched;
     }
 
     /// Sorts, with directories before files, and drops what comes after the page.

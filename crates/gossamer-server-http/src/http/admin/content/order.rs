@@ -97,9 +97,10 @@ fn version(text: &str) -> (u8, String) {
 
 /// Whether the text between two numbers lowers a version. Most words raise it, as in `1ubuntu2` and `1.post1`.
 fn is_prerelease(between: &[u8], is_first: bool) -> bool {
-    const WORDS: [&[u8]; 11] =
-        [b"a", b"alpha", b"b", b"beta", b"c", b"cr", b"dev", b"m", b"pre", b"preview", b"rc"];
+    const WORDS: [&[u8]; 7] = [b"alpha", b"beta", b"cr", b"dev", b"pre", b"preview", b"rc"];
     is_first
         || matches!(between, [b'~', ..] | [b'-', b'a'..=b'z', ..])
         || between.split(|byte| b".-".contains(byte)).any(|word| WORDS.contains(&word))
+        // Before a revision, as in `3.3a-1`, a letter is a later release.
+        || between.split(|byte| *byte == b'.').any(|word| matches!(word, b"a" | b"b" | b"c" | b"m"))
 }

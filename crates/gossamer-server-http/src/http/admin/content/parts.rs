@@ -91,16 +91,20 @@ impl<'a> Reader<'a> {
     }
 
     /// The first of a repository's parts that the principal may pull, and all of them. The name of a part stands for its
-    /// repository.
-    pub(super) async fn parts(&mut self, name: &str) -> Result<(Place, Vec<Place>), Problem> {
+    /// repository. With a package that has parts of its own, only those.
+    pub(super) async fn parts(
+        &mut self,
+        name: &str,
+        package: Option<&str>,
+    ) -> Result<(Place, Vec<Place>), Problem> {
         let name: RepositoryName = field("repository", &name)?;
         let rows = self.candidates(name.as_str()).await?;
         let is_part = rows.iter().any(|row| row.name == name) && owner_key(&name) != name.as_str();
         let may_pull = self.admin.gateway.access.may(self.principal, Action::Pull, &name).await;
-        let mut parts = self.visible(rows, name.as_str()).await;
+        let mut parts = self.visible(rows, name.as_str(), package).await;
         if parts.is_empty() && is_part && may_pull {
             let rows = self.candidates(owner_key(&name)).await?;
-            parts = self.visible(rows, owner_key(&name)).await;
+            parts = self.visible(rows, owner_key(&name), package).await;
         }
         match parts.first() {
             Some(first) => Ok((first.clone(), parts)),
@@ -118,12 +122,25 @@ impl<'a> Reader<'a> {
         }
     }
 
-    async fn visible(&mut self, rows: Vec<RepositoryRow>, repository: &str) -> Vec<Place> {
+    async fn visible(
+        &mut self,
+        rows: Vec<RepositoryRow>,
+        repository: &str,
+        package: Option<&str>,
+    ) -> Vec<Place> {
+        let rows = rows.into_iter().filter(|row| owner_key(&row.name) == repository);
+        let (named, others): (Vec<_>, Vec<_>) = rows
+            .map(|row| Place::of(self.admin, row.name))
+            .partition(|place| package.is_some_and(|package| place.is_named_after(package)));
         let mut parts = Vec::new();
-        for row in rows.into_iter().filter(|row| owner_key(&row.name) == repository) {
-            let place = Place::of(self.admin, row.name);
-            if self.sees(&place).await {
-                parts.push(place);
+        for places in [named, others] {
+            for place in places {
+                if self.sees(&place).await {
+                    parts.push(place);
+                }
+            }
+            if parts.iter().any(Place::is_content) {
+                break;
             }
         }
         parts

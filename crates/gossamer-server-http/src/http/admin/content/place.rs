@@ -53,13 +53,23 @@ impl Place {
         self.presentation.as_ref().is_none_or(|presentation| presentation.shows_name(name))
     }
 
+    pub(crate) fn is_fetched(&self) -> bool {
+        self.presentation.as_ref().is_some_and(|it| it.actions.is_fetched(self.stored.as_str()))
+    }
+
+    /// Whether its plugin keeps each package in parts of its own, and this is one of them.
+    pub(crate) fn is_named_after(&self, package: &str) -> bool {
+        self.presentation.as_ref().is_some_and(|presentation| presentation.derives_packages())
+            && self.part().strip_prefix(package).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
+    }
+
     /// Without the directory that keeps the files of one upstream apart from those of the next.
     pub(crate) fn file_name<'a>(&self, name: &'a str) -> &'a str {
-        let is_fetched =
-            self.presentation.as_ref().is_some_and(|it| it.actions.is_fetched(self.stored.as_str()));
         let is_hash =
             |text: &str| text.len() == UPSTREAM_DIGITS && text.bytes().all(|byte| byte.is_ascii_hexdigit());
-        name.split_once('/').filter(|(first, _)| is_fetched && is_hash(first)).map_or(name, |(_, rest)| rest)
+        name.split_once('/')
+            .filter(|(first, _)| self.is_fetched() && is_hash(first))
+            .map_or(name, |(_, rest)| rest)
     }
 
     pub(crate) fn label(&self) -> String {

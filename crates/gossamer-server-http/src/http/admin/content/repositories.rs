@@ -68,7 +68,7 @@ pub(crate) async fn show(
     wanted: QueryOf<api::ContentRepositoryQuery>,
 ) -> Result<Json<api::ContentRepository>, Problem> {
     let mut reader = Reader::begin(&admin, &principal).await?;
-    let (place, parts) = reader.parts(&query(wanted)?.repository).await?;
+    let (place, parts) = reader.parts(&query(wanted)?.repository, None).await?;
     let name = field("repository", &place.repository)?;
     let access = &admin.gateway.access;
     let mut is_public = access.may(&Principal::Anonymous, Action::Pull, &name).await;
