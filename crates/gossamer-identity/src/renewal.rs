@@ -32,6 +32,9 @@ const RETRY_LAST: f64 = 0.05;
 /// Issuers are never asked more often than this, however short the life.
 const RETRY_MIN: Duration = Duration::SECOND;
 
+/// Between attempts to replace a certificate that is not valid yet. The issuer's own may be in the same state.
+const RETRY_EARLY: Duration = Duration::seconds(15);
+
 /// Doublings after which the wait no longer grows.
 const DOUBLINGS_MAX: u32 = 8;
 
@@ -44,7 +47,8 @@ pub struct Renewal {
     /// In `0.0..1.0`, different for each node.
     spread: f64,
     failures: u32,
-    not_before: Option<OffsetDateTime>,
+    /// When the last attempt has failed.
+    failed: Option<OffsetDateTime>,
 }
 
 /// What to do next.
@@ -54,7 +58,7 @@ pub enum Step {
     Wait(std::time::Duration),
     /// Ask a core for the next certificate, over the mesh.
     Renew,
-    /// The certificate has expired: peers refuse it, but a core may still know its key.
+    /// The certificate has expired or is not valid yet: peers refuse it, but a core may still know its key.
     Reattest,
     /// Too late for that, too: the node needs a new token.
     Rejoin,
@@ -80,7 +84,7 @@ pub fn overdue(validity: Validity, now: OffsetDateTime) -> Option<Duration> {
 impl Renewal {
     /// For a certificate that was stored earlier. For `spread`, see [`spread`].
     pub fn stored(validity: Validity, spread: f64) -> Self {
-        Self { validity, received: None, spread: spread.clamp(0.0, 1.0), failures: 0, not_before: None }
+        Self { validity, received: None, spread: spread.clamp(0.0, 1.0), failures: 0, failed: None }
     }
 
     /// For a certificate that was received just `now`.
@@ -90,11 +94,19 @@ impl Renewal {
 
     /// What to do at the time `now`.
     pub fn next(&self, now: OffsetDateTime) -> Step {
-        let at = self.not_before.map_or(self.due(), |retry| retry.max(self.due()));
+        // Clocks were ahead when it was issued. If it lay ahead on receipt, only this node's is behind, and another
+        // certificate would be no better.
+        let is_early = now < self.validity.not_before
+            && self.received.is_none_or(|received| received >= self.validity.not_before);
+        let (due, pause) = if is_early { (now, RETRY_EARLY) } else { (self.due(), self.pause()) };
+        let retry = self.failed.filter(|failed| *failed <= now).map(|failed| failed.saturating_add(pause));
+        let at = retry.map_or(due, |retry| retry.max(due));
         if now < at {
             return Step::Wait((at - now).min(WAIT_MAX).unsigned_abs());
         }
-        if now <= self.validity.not_after {
+        if is_early {
+            Step::Reattest
+        } else if now <= self.validity.not_after {
             Step::Renew
         } else if now <= self.validity.not_after.saturating_add(GRACE) {
             Step::Reattest
@@ -105,10 +117,8 @@ impl Renewal {
 
     /// An attempt failed; wait before the next one.
     pub fn failed(&mut self, now: OffsetDateTime) {
-        let doublings = f64::from(2_u32.pow(self.failures.min(DOUBLINGS_MAX)));
-        let wait = self.part((RETRY_FIRST * doublings).min(RETRY_LAST)).max(RETRY_MIN);
         self.failures = self.failures.saturating_add(1);
-        self.not_before = Some(now.saturating_add(wait));
+        self.failed = Some(now);
     }
 
     /// A new certificate was received.
@@ -127,6 +137,12 @@ impl Renewal {
                 .max(received.saturating_add(self.part(RENEW_NEVER_BEFORE))),
             None => by_dates,
         }
+    }
+
+    /// The wait after the last failure.
+    fn pause(&self) -> Duration {
+        let doublings = f64::from(2_u32.pow(self.failures.saturating_sub(1).min(DOUBLINGS_MAX)));
+        self.part((RETRY_FIRST * doublings).min(RETRY_LAST)).max(RETRY_MIN)
     }
 
     fn part(&self, part: f64) -> Duration {

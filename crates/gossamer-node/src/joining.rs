@@ -13,7 +13,7 @@ use gossamer_cluster::{Patience, Refusal, StrangersError};
 use gossamer_identity::renewal::{Renewal, Step};
 use gossamer_identity::{
     Credentials, CredentialsError, Identity, InvalidCredentials, JoinToken, KeyError, LoadError, NodeKey,
-    NotAdmitted,
+    NotAdmitted, Validity,
 };
 use gossamer_wire::{InvalidMessage, JoinResponse, MeshName, method};
 use time::OffsetDateTime;
@@ -179,9 +179,14 @@ impl Joiner<'_> {
         }
     }
 
-    /// Exchanges an expired certificate for a new one.
+    /// Exchanges a certificate that has expired, or is not valid yet, for a new one.
     async fn replace_expired(&self, identity: &Identity) -> Result<(), JoinError> {
-        warn!(ended = %identity.validity().not_after, "The certificate has expired, rejoining with the stored key");
+        let Validity { not_before: begins, not_after: ended } = identity.validity();
+        if OffsetDateTime::now_utc() < begins {
+            warn!(%begins, "The certificate is not valid yet, so a clock is or was wrong; rejoining with the stored key");
+        } else {
+            warn!(%ended, "The certificate has expired, rejoining with the stored key");
+        }
         let issuers = Issuers::at([self.cores, &self.notes.cores()?].concat(), identity.pins()).returning();
         let request = identity.reattest_request()?.encode();
         let answer = issuers.ask(Patience::Endless, method::REATTEST, || Ok(request.clone())).await?;

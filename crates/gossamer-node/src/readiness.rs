@@ -38,11 +38,18 @@ pub fn answer(checks: &[Check], uri: &Uri) -> Response {
 pub fn certificates(identity: &Identity) -> [Check; 3] {
     let (now, own) = (OffsetDateTime::now_utc(), identity.validity());
     let root = identity.root_validity().map(|root| ends("root", root.not_after, now));
-    [
-        ends("certificate", own.not_after, now),
-        in_time(own, now),
-        root.unwrap_or(Check::failed("root", "cannot be read")),
-    ]
+    [certificate(own, now), in_time(own, now), root.unwrap_or(Check::failed("root", "cannot be read"))]
+}
+
+/// Whether the node's own certificate is valid.
+#[doc(hidden)]
+pub fn certificate(validity: Validity, now: OffsetDateTime) -> Check {
+    match (validity.not_before - now).whole_seconds() {
+        early @ 1.. => {
+            Check::failed("certificate", format!("not valid for another {early} s; a clock is or was wrong"))
+        }
+        _ => ends("certificate", validity.not_after, now),
+    }
 }
 
 /// Whether a certificate is still valid.

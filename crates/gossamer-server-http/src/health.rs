@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use gossamer_identity::{Identity, Validity, renewal};
 pub(crate) use gossamer_node::readiness::Check;
-use gossamer_node::readiness::{ends, in_time};
+use gossamer_node::readiness::in_time;
 use gossamer_registry::Registry;
 use gossamer_server_base::warn;
 use time::OffsetDateTime;
@@ -72,7 +72,7 @@ impl Health {
     pub async fn checks(&self) -> Vec<Check> {
         let own = self.identity.validity();
         let now = OffsetDateTime::now_utc();
-        let identity = [ends("certificate", own.not_after, now), in_time(own, now)];
+        let identity = [gossamer_node::readiness::certificate(own, now), in_time(own, now)];
         let lifetime = self.issuer.lifetimes().certificate;
         let authorities = self.issuer.authorities();
         let authorities = authorities.into_iter().map(|(name, held)| authority(name, held, lifetime, now));

@@ -99,3 +99,19 @@ fn after_a_missed_rotation_or_a_month_each_node_names_the_token_that_it_needs() 
         );
     }
 }
+
+#[test]
+fn certificates_that_were_issued_while_the_clock_was_ahead_are_replaced() {
+    let Some(site) = site(&[HOST], &["faketime"]) else { return };
+    let first = core(&site, HOST, LOOPBACK);
+    site.run(HOST, "gossamer token create --plugin static >static.token");
+    let plugin = site.start(HOST, "before.log", &after(0, PLUGIN));
+    site.until_instances(HOST, "static", 1);
+    drop((plugin, first));
+    for days in [2, 0] {
+        let _core = first_core_after(&site, days);
+        let _plugin = site.start(HOST, &format!("static-{days}.log"), &after(days, PLUGIN));
+        site.until_instances(HOST, "static", 1);
+    }
+    assert!(site.read("static-0.log").contains("not valid yet"));
+}

@@ -42,8 +42,9 @@ impl Authority {
         let leaf = Certificate::parse(chain.first().ok_or(InvalidCertificate::Empty)?)?;
         let trust = Trust::new(&self.roots)?;
         // Verified at the end of the certificate, not at its beginning, which its signer may have backdated to before
-        // its own authority expired.
-        trust.verify_chain(&chain, now.min(peer.not_after)).map_err(ReattestRefused::NotOurs)?;
+        // its own authority expired. It may also lie ahead, if a wrong clock has issued it.
+        let time = now.max(leaf.validity().not_before).min(peer.not_after);
+        trust.verify_chain(&chain, time).map_err(ReattestRefused::NotOurs)?;
         if peer.id.mesh != self.mesh {
             return Err(ReattestRefused::OtherMesh);
         }

@@ -138,6 +138,7 @@ fn an_ended_certificate_brings_its_node_back_inside_the_grace_window_only() {
 
     let peer = mesh.authority.reattest(&request, &chain, end + GRACE).unwrap();
     assert_eq!((peer.id.node, peer.grant), (key.node(), yum()));
+    assert!(mesh.authority.reattest(&request, &chain, NOON - HOUR * 13).is_ok(), "after a clock was ahead");
     let late = mesh.authority.reattest(&request, &chain, end + GRACE + HOUR);
     assert!(matches!(late, Err(ReattestRefused::TooLate)));
 

@@ -134,6 +134,22 @@ fn a_node_whose_clock_is_ahead_renews_early_but_never_in_a_storm() {
 }
 
 #[test]
+fn a_certificate_from_a_clock_that_was_ahead_is_replaced_once_the_clock_is_right() {
+    let ahead = NOON + Duration::hours(13);
+    let validity = Validity::starting(ahead, DAY);
+    for mut renewal in [Renewal::stored(validity, 0.0), Renewal::received(validity, 0.0, ahead)] {
+        renewal.failed(ahead);
+        assert_eq!(renewal.next(NOON), Step::Reattest);
+        renewal.failed(NOON);
+        assert_eq!(renewal.next(NOON), Step::Wait(RETRY_EARLY.unsigned_abs()));
+        assert_eq!(renewal.next(NOON + RETRY_EARLY), Step::Reattest);
+        // The issuer's clock is still ahead.
+        renewal.renewed(validity, NOON);
+        assert!(matches!(renewal.next(NOON + Duration::HOUR), Step::Wait(_)));
+    }
+}
+
+#[test]
 fn a_machine_that_slept_renews_when_it_wakes() {
     let renewal = Renewal::received(Validity::starting(NOON, DAY), 0.0, NOON);
     assert_eq!(renewal.next(NOON + Duration::hours(23)), Step::Renew);

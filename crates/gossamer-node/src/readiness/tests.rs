@@ -41,6 +41,8 @@ async fn one_that_was_not_renewed_in_time_is_not_ready_and_an_ended_one_even_les
     let ended = identity(Duration::from_secs(3600), Duration::from_secs(7200));
     let (_, text) = said(&ended, "/readyz").await;
     assert!(text.contains("[-] certificate: expired"), "{text}");
+    let early = certificate(ended.validity(), OffsetDateTime::now_utc() - Duration::from_secs(9000));
+    assert!(!early.ok && early.detail.starts_with("not valid for"), "{early:?}");
 }
 
 #[tokio::test]

@@ -2,6 +2,8 @@
 
 use time::Duration as Span;
 
+use gossamer_node::readiness::ends;
+
 use super::*;
 
 #[test]

@@ -101,9 +101,11 @@ impl Issuer {
         }
         let authority = self.state.authority.load();
         let validity = authority.validity().ok().filter(|_| !authority.is_root());
-        validity.is_some_and(|validity| {
-            !matches!(Renewal::stored(validity, 0.0).next(OffsetDateTime::now_utc()), Step::Wait(_))
-        })
+        // A core whose own clock is behind would ask again and again.
+        let step = |validity: Validity| {
+            Renewal::stored(validity, 0.0).next(OffsetDateTime::now_utc().max(validity.not_before))
+        };
+        validity.is_some_and(|validity| !matches!(step(validity), Step::Wait(_)))
     }
 
     /// Asks the core that holds the root for the next certificate and the current roots.
