@@ -30,6 +30,8 @@ const LIMIT_MAX: usize = 1000;
 
 /// How long a request waits for this instance to become the owner and to load the project.
 const LOADED_WITHIN: Duration = Duration::from_secs(5);
+/// A command whose records the registry refuses is answered then, before the core gives up on it.
+const RECORDED_WITHIN: Duration = Duration::from_secs(10);
 
 /// The offset in the log at which an answer begins.
 const LOG_OFFSET: &str = "log-offset";
@@ -231,11 +233,27 @@ async fn order(jobs: &Jobs, name: &str, order: Order) -> Result<Json<Runs>, ApiE
         Error::Registry(error) => error.into(),
         Error::Superseded | Error::Io(_) => ApiError::internal(error),
     })?;
+    if let Some(reason) = project.trouble.borrow().as_ref() {
+        return Err(ApiError::Busy(format!("nothing was changed, as {name} {reason}")));
+    }
     let (answer, answered) = oneshot::channel();
     let gone = || ApiError::Busy(format!("the owner of {name} is changing"));
     project.commands.try_send(Command { order, answer }).map_err(|error| match error {
         TrySendError::Full(_) => ApiError::Busy(format!("too many commands for {name} are waiting")),
         TrySendError::Closed(_) => gone(),
     })?;
-    Ok(Json(Runs { runs: answered.await.map_err(|_| gone())??, next: None }))
+    let is_stuck = async {
+        loop {
+            sleep(RECORDED_WITHIN).await;
+            if let Some(reason) = project.trouble.borrow().clone() {
+                return reason;
+            }
+        }
+    };
+    tokio::select! {
+        runs = answered => Ok(Json(Runs { runs: runs.map_err(|_| gone())??, next: None })),
+        reason = is_stuck => Err(ApiError::Aborted(format!(
+            "{name} {reason}. The command may take effect once it can; look at `gossamer job runs` before you repeat it"
+        ))),
+    }
 }

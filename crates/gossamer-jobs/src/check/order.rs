@@ -33,8 +33,12 @@ pub(super) fn fault(name: &str, exists: impl Fn(&str) -> bool) -> Option<String>
     };
     let is_project = project.starts_with(|letter: char| letter.is_ascii_alphanumeric())
         && project.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
-    (!is_project || job.parse::<JobName>().is_err())
-        .then(|| format!("{name:?} is neither NAME nor PROJECT/NAME"))
+    let neither = format!("{name:?} is neither NAME nor PROJECT/NAME");
+    match job.parse::<JobName>() {
+        _ if !is_project => Some(neither),
+        Err(error) => Some(format!("{neither}: {error}")),
+        Ok(_) => None,
+    }
 }
 
 /// Adds the tolerated dependencies of `job` that can be waited for, and returns warnings of the others.

@@ -61,7 +61,10 @@ impl History {
         now: OffsetDateTime,
     ) -> Result<Vec<Run>, TooMany> {
         let mut runs = self.rest_of_window(spec, run, now)?;
-        runs.push(run.replayed(now));
+        // Jobs downstream judge it by the window that it will have.
+        let mut again = run.replayed(now);
+        set_window(&mut again, spec);
+        runs.push(again);
         Ok(runs)
     }
 

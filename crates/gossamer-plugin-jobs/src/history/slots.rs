@@ -40,10 +40,7 @@ impl History {
         let is_too_early =
             |run: &&Run| run.is_queued_by_schedule() && !is_within_dates(spec, run.scheduled_at);
         if let Some(outdated) = last.or_else(|| series.waiting().take(AHEAD_MAX).find(is_too_early)) {
-            let reason = "the schedule was edited before it began".to_owned();
-            let mut withdrawn = outdated.clone().ended(State::Cancelled, Some(reason), now);
-            withdrawn.scheduling.is_withdrawn = true;
-            return Some(withdrawn);
+            return Some(withdrawn(outdated, "the schedule was edited before it began", now));
         }
         let ahead_max = if spec.job.behavior.catch_up { AHEAD_MAX } else { 1 };
         let mut ahead = series.slots(..=now).rev().take_while(|run| run.state == State::Waiting);
@@ -54,6 +51,14 @@ impl History {
         let mut run = of_slot(spec, series, slot, now);
         run.scheduling.interval = Some(spec.job.schedule.interval.to_string());
         Some(run)
+    }
+
+    /// The withdrawal of a queued slot whose job is no longer deployed. It is due again if the job comes back.
+    pub(crate) fn undeployed(&self, jobs: &Jobs, now: OffsetDateTime) -> Option<Run> {
+        let gone = self.jobs.iter().filter(|(name, _)| !jobs.contains_key(*name));
+        let run =
+            gone.filter_map(|(_, series)| series.slots(..).next_back()).find(|run| may_be_withdrawn(run))?;
+        Some(withdrawn(run, "its job is no longer deployed", now))
     }
 
     /// Tells of the time that an edit of a job leaves between two windows, or puts into both.
@@ -193,10 +198,19 @@ pub(super) fn run_for<'a>(spec: &Spec, series: &'a Series, slot: OffsetDateTime)
 }
 
 fn is_outdated(spec: &Spec, run: &Run) -> bool {
-    // Without the run that follows skipped slots, turning on `catch_up` would bring them back.
-    let is_replaced =
-        || is_of_other_interval(spec, run) && !matches!(run.scheduling.before, Before::Missed(_));
-    run.is_queued_by_schedule() && (is_replaced() || !is_within_dates(spec, run.scheduled_at))
+    (may_be_withdrawn(run) && is_of_other_interval(spec, run))
+        || (run.is_queued_by_schedule() && !is_within_dates(spec, run.scheduled_at))
+}
+
+/// Without the run that follows skipped slots, turning on `catch_up` would bring them back.
+fn may_be_withdrawn(run: &Run) -> bool {
+    run.is_queued_by_schedule() && !matches!(run.scheduling.before, Before::Missed(_))
+}
+
+fn withdrawn(run: &Run, reason: &str, now: OffsetDateTime) -> Run {
+    let mut withdrawn = run.clone().ended(State::Cancelled, Some(reason.to_owned()), now);
+    withdrawn.scheduling.is_withdrawn = true;
+    withdrawn
 }
 
 pub(super) fn is_of_other_interval(spec: &Spec, run: &Run) -> bool {

@@ -31,6 +31,10 @@ pub(crate) enum Order {
 
 impl Worker {
     pub(super) async fn obey(&mut self, Command { order, answer }: Command) -> Result<(), Error> {
+        // Its user has got an error meanwhile.
+        if answer.is_closed() {
+            return Ok(());
+        }
         if let Order::Cancel(id) = &order
             && self.cancel_begun(id).await?
         {

@@ -19,6 +19,12 @@ impl Worker {
         let Some(deployment) = self.deployment() else { return Ok(()) };
         let now = OffsetDateTime::now_utc();
         self.record_backfills(&deployment.jobs, now).await?;
+        loop {
+            let Some(run) = self.project.view.borrow().history.undeployed(&deployment.jobs, now) else {
+                break;
+            };
+            self.record(run, None).await?;
+        }
         for job in deployment.jobs.values() {
             loop {
                 let Some(run) = self.project.view.borrow().history.due(&job.spec, now) else { break };

@@ -255,3 +255,20 @@ fn a_secret_is_only_for_its_projects_and_no_log_shows_it() {
     mesh.site
         .until(HOST, "gossamer job runs --project demo | grep 'failed.*the project demo may not use it'");
 }
+
+#[test]
+fn a_command_whose_record_is_refused_names_the_cause_and_the_next_has_no_effect() {
+    let policy = r#"package admission
+        default output := {"action": "forward"}
+        output := {"action": "deny", "reason": "no runs today"} if contains(input.path, "/runs/manifests/first.")"#;
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("admission.rego");
+    std::fs::write(&file, policy).unwrap();
+    let Some(mesh) = Mesh::new(&[], &format!("admission.policy = '{}'", file.display())) else { return };
+    let job = json!({ "schedule": { "start_date": "2100-01-01", "interval": "@daily" } });
+    mesh.project(&[("first", job.clone(), "true"), ("second", job, "true")]);
+    let _jobs = mesh.plugin("jobs", "one", "");
+    mesh.sh("gossamer job deploy demo");
+    mesh.refuses("gossamer job trigger first", &["no runs today", "may take effect"]);
+    mesh.refuses("gossamer job trigger second", &["no runs today", "nothing was changed"]);
+}

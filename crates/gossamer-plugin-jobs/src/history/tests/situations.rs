@@ -313,6 +313,50 @@ fn nothing_succeeds_before_the_start_of_an_upstream_with_many_released_records()
 }
 
 #[test]
+fn the_queued_slots_of_a_job_that_was_removed_run_when_it_is_back() {
+    let jobs = Jobs::from([windowed("load", "@daily", "24h", CATCH_UP, &[])]);
+    let mut history = History::default();
+    ran(&mut history, &jobs, 0);
+    record_due(&mut history, &jobs, hour(72));
+    assert_eq!(history.undeployed(&jobs, hour(72)), None);
+    while let Some(run) = history.undeployed(&Jobs::new(), hour(72)) {
+        history.insert(run);
+    }
+    assert_eq!(history.waiting_count(), 0);
+    assert_eq!(ran(&mut history, &jobs, 72), [24, 48, 72]);
+}
+
+#[test]
+fn the_advice_for_time_that_is_left_out_goes_by_the_present_schedule() {
+    let with = |load| Jobs::from([load, windowed("sum", "0 4 * * *", "24h", CATCH_UP, &["load"])]);
+    let daily = windowed("load", "0 2 * * *", "24h", CATCH_UP, &[]);
+    let weekly = windowed("load", "0 2 * * 1", "168h", CATCH_UP, &[]);
+    for (load, advice) in
+        [(shifted(daily.clone(), "-24h"), "`gossamer"), (weekly, "its slot at 2021-05-31T02:00:00Z")]
+    {
+        let mut history = History::default();
+        ran(&mut history, &with(daily.clone()), 76);
+        // As if a replay had given it another window.
+        let moved = history.of_job("load").nth(2).unwrap().clone();
+        history
+            .insert(Run { window: Some(crate::record::Window { start: hour(0), end: hour(24) }), ..moved });
+        let (jobs, held) = (with(load), history.of_job("sum").nth(2).unwrap().replayed(hour(76)));
+        history.insert(held.clone());
+        ran(&mut history, &jobs, 76);
+        let reason = history.of_job("sum").find_map(|run| run.reason.clone()).unwrap();
+        assert!(reason.contains(&format!("; {advice}")), "{reason}");
+        if reason.contains('`') {
+            replay_as_told(&mut history, &jobs, &reason, hour(76));
+        } else {
+            ran(&mut history, &jobs, 148);
+            history.insert(held.clone());
+        }
+        ran(&mut history, &jobs, 148);
+        assert_eq!(history.find(&held.id).unwrap().state, State::Success, "{reason}");
+    }
+}
+
+#[test]
 fn an_edit_tells_of_the_time_that_a_waiting_run_loses() {
     let daily = Jobs::from([windowed("load", "0 2 * * *", "24h", "", &[])]);
     let hourly = Jobs::from([windowed("load", "@hourly", "1h", "", &[])]);

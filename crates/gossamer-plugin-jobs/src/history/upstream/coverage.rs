@@ -2,7 +2,7 @@
 
 use time::{Duration, OffsetDateTime};
 
-use super::super::slots::{is_of_other_interval, of_slot, successor};
+use super::super::slots::{is_of_other_interval, of_slot, slot_after, successor};
 use super::super::windows::{is_mostly_within, overlap, without};
 use super::super::{Decision, replay_command, written};
 use super::{Dependency, worst};
@@ -79,16 +79,43 @@ impl Dependency<'_> {
         if !next.scheduling.adjoins || have_expired {
             return None;
         }
+        let hole = Window { end: hole.end.min(window.start), ..hole };
+        // A slot that the run would not wait for may have that time by now, after a further edit.
+        let later = self
+            .slots_after(self.run.scheduled_at)
+            .filter(|run| !run.state.has_ended() || run.state == State::Success);
+        let (later, windows): (Vec<_>, Vec<_>) =
+            later.filter_map(|run| Some((run, run.window.filter(|window| overlap(hole, *window))?))).unzip();
+        if without(hole, windows).is_empty() {
+            return worst(later.into_iter().filter_map(|run| self.unsuccessful(run)));
+        }
         let lag = next.scheduled_at - window.end;
-        let from = hole.start.saturating_add(lag + Duration::SECOND);
-        let command = replay_command(self.name, from, window.start.saturating_add(lag));
-        let reason = format!(
-            "no window of {} has the time from {} to {}; {command} runs it",
-            self.name,
-            written(hole.start),
-            written(hole.end.min(window.start))
-        );
+        let (from, to) = self
+            .slots_of(hole)
+            .unwrap_or((hole.start.saturating_add(lag + Duration::SECOND), window.start.saturating_add(lag)));
+        let advice = if to <= self.now || self.upstream.is_none() {
+            format!("{} runs it", replay_command(self.name, from, to))
+        } else {
+            let earlier = (from <= self.now)
+                .then(|| format!(", and {} the earlier ones", replay_command(self.name, from, to)));
+            format!(
+                "its slot at {} will run it{}. Replay this run after that",
+                written(to),
+                earlier.unwrap_or_default()
+            )
+        };
+        let (start, end) = (written(hole.start), written(hole.end));
+        let reason = format!("no window of {} has the time from {start} to {end}; {advice}", self.name);
         Some(Decision::End(State::UpstreamFailed, reason))
+    }
+
+    /// The first and the last slot that have a part of this time by the upstream's present schedule.
+    fn slots_of(&self, time: Window) -> Option<(OffsetDateTime, OffsetDateTime)> {
+        let spec = self.upstream?;
+        let any = slot_after(spec, time.start)?;
+        let lag = any - Window::of(spec, any)?.end;
+        let first = slot_after(spec, time.start.saturating_add(lag))?;
+        Some((first, slot_after(spec, time.end.saturating_add(lag - Duration::SECOND))?))
     }
 
     /// The run that the upstream will record next, if `run` is its last. Unknown for another project.

@@ -309,7 +309,10 @@ fn list(runs: &[Run], output: Output) -> anyhow::Result<()> {
             run.reason.clone().unwrap_or_default(),
         ]
     };
-    print::table(["RUN", "STATE", "STARTED", "TOOK", "PUSH", ""], &runs.iter().map(row).collect::<Vec<_>>());
+    print::table(
+        ["RUN", "STATE", "STARTED", "TOOK", "PUSH", "REASON"],
+        &runs.iter().map(row).collect::<Vec<_>>(),
+    );
     Ok(())
 }
 
