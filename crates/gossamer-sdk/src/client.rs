@@ -267,6 +267,17 @@ impl RegistryClient {
         repository: &RepositoryName,
         reference: &Reference,
     ) -> Result<Option<(Digest, Manifest)>, ClientError> {
+        Ok(self
+            .manifest_as_pushed(repository, reference)
+            .await?
+            .map(|(digest, manifest, _)| (digest, manifest)))
+    }
+
+    async fn manifest_as_pushed(
+        &self,
+        repository: &RepositoryName,
+        reference: &Reference,
+    ) -> Result<Option<(Digest, Manifest, Bytes)>, ClientError> {
         let path = format!("/v2/{repository}/manifests/{reference}");
         let ask = || Request::get(&path).header(ACCEPT, MANIFEST_TYPES).body(Body::empty());
         let Some(answer) = found(self.ask(&ask).await?).await? else { return Ok(None) };
@@ -283,7 +294,7 @@ impl RegistryClient {
                 expected
             }
         };
-        Ok(Some((digest, Manifest::parse(&content, media_type.as_ref())?)))
+        Ok(Some((digest, Manifest::parse(&content, media_type.as_ref())?, content)))
     }
 
     /// Every tag of a repository, in the registry's order. Empty if the repository does not exist.

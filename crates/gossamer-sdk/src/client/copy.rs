@@ -1,12 +1,14 @@
 //! Copies artifacts between repositories. Their blobs are mounted, so no content moves.
 
+mod versions;
+
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use axum::body::Body;
 use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use gossamer_oci::files::check::{Check, Growth, Usage};
-use gossamer_oci::files::{Commit, CopyFile, PATH, Source, Unmet};
+use gossamer_oci::files::{Commit, CopyFile, File, PATH, Source, Unmet};
 use gossamer_oci::push::Step;
 use gossamer_oci::{Digest, RepositoryName, Tag};
 use http::StatusCode;
@@ -15,6 +17,7 @@ use time::OffsetDateTime;
 
 use super::image::EncodedManifest;
 use super::{ClientError, Precondition, RegistryClient, TagEntry, expect, request_for};
+pub(crate) use versions::Copier;
 
 /// Enough for the core to commit them in groups.
 const COPIES_AT_ONCE: usize = 64;
@@ -93,7 +96,7 @@ impl RegistryClient {
     }
 
     /// Gives `to` these tags of `from`, with their manifests byte for byte.
-    pub(crate) async fn copy(
+    async fn copy(
         &self,
         (from, to): (&RepositoryName, &RepositoryName),
         entries: Vec<Original>,
@@ -163,13 +166,15 @@ impl RegistryClient {
 
 /// None if the manifest has no file.
 pub(crate) fn copy_of(from: &RepositoryName, (entry, _, precondition): &Original) -> Option<CopyFile> {
-    let TagEntry { tag, digest, manifest } = entry;
-    let file = Source { tag, digest: *digest, manifest, time: OffsetDateTime::UNIX_EPOCH }.find(None)?;
-    let mut copy = CopyFile::new(file.name, from.clone());
-    copy.tag = Some(tag.clone());
-    copy.manifest = Some(*digest);
+    let mut copy = CopyFile::new(file_of(entry)?.name, from.clone());
+    copy.tag = Some(entry.tag.clone());
+    copy.manifest = Some(entry.digest);
     copy.expected = precondition.expected();
     Some(copy)
+}
+
+fn file_of(TagEntry { tag, digest, manifest }: &TagEntry) -> Option<File> {
+    Source { tag, digest: *digest, manifest, time: OffsetDateTime::UNIX_EPOCH }.find(None)
 }
 
 /// The cores are too old, the commit is too large or slow for them, or a tag of the source has moved since it was read.

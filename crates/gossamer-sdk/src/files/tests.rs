@@ -96,8 +96,16 @@ fn count(calls: &[String], part: &str) -> usize {
     calls.iter().filter(|call| call.contains(part)).count()
 }
 
+/// A name such as `v1.zip` is a file of the version `v1`.
 fn image(name: &str) -> Image {
-    Sample::image(name, (Digest::sha256(b""), 0)).unwrap().1
+    let mut image = Sample::image(name, (Digest::sha256(b""), 0)).unwrap().1;
+    if let Some((version, _)) = name.split_once('.').filter(|_| name.starts_with('v')) {
+        image.layers[0].annotations.extend(
+            [("package", "p"), ("version", version)]
+                .map(|(key, text)| (format!("dev.gossamer.file.{key}"), text.into())),
+        );
+    }
+    image
 }
 
 impl World {
@@ -296,6 +304,26 @@ async fn a_refused_copy_says_why_has_no_index_and_is_continued() {
         assert_eq!((names.len(), count(&names, "0")), (250, 250));
         assert_eq!(world.copy(call).await.1["copied"], rest);
         assert_eq!(world.tags("copy").await.len(), 250 + rest);
+    }
+}
+
+#[tokio::test]
+async fn an_interrupted_copy_leaves_only_whole_versions() {
+    let full: Core = |calls| {
+        (is_commit(calls.last()?) && count(calls, COMMIT) - count(calls, CHECK) == 2)
+            .then(|| refusal(StatusCode::FORBIDDEN, "DENIED", "the quota is used up"))
+    };
+    let names = || (0..100).flat_map(|number| ["info", "mod", "zip"].map(|end| format!("v{number}.{end}")));
+    for call in ["promote", "snapshot"] {
+        let world = World::with(full, names()).await;
+        assert_eq!(world.copy(call).await.0, 403);
+        let copied = world.list("copy/", 0).await;
+        assert_eq!([".info", ".mod", ".zip"].map(|end| count(&copied, end)), [83; 3]);
+        assert_eq!(world.copy(call).await.1["copied"], 51);
+
+        let world = World::with(OLD, names().take(6)).await;
+        assert_eq!(world.copy(call).await.0, 200);
+        assert_eq!(world.tags("copy").await.len(), 6);
     }
 }
 

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{AnyLifecycle, Fields, Role, SNAPSHOT_PART, Selection, Treatment, last, parts_of};
 use crate::beskar::ApiError;
-use crate::client::copy::Checked;
+use crate::client::copy::{Checked, Copier};
 use crate::layout::{AnyRepository, Layout, Repository, TITLE};
 use crate::{
     ClientError, Context, Digest, Document, Manifest, Precondition, RepositoryName, Tag, TagEntry,
@@ -189,15 +189,16 @@ impl AnyLifecycle {
         let Step { from, to, role: _, mut tags } = step;
         let mut pages = Pages::of(&self.context, from);
         let mut present = Tags::of(&self.context, to);
+        let mut copier = Copier::new(&self.context.registry, from, to);
         while let Some(mut page) = pages.next().await? {
             page.retain(|(entry, _)| tags.remove(&entry.tag));
             let due = self.due(page, &Treatments::new(), &mut present, fields.force).await?;
-            self.context.registry.copy((from, to), due).await?;
+            copier.add(due).await?;
         }
         if !tags.is_empty() {
             return Err(ApiError::Aborted(format!("files were deleted from {from} during the promotion")));
         }
-        Ok(())
+        Ok(copier.finish().await?)
     }
 
     /// Those of the entries that the target lacks.
@@ -349,6 +350,7 @@ impl AnyLifecycle {
         let mut pages = Pages::of(&self.context, from);
         let mut present = Tags::of(&self.context, to);
         let (mut copied, mut lacks_others) = (0, false);
+        let mut copier = Copier::new(&self.context.registry, from, to);
         while let Some(page) = pages.next().await? {
             let mut due = Vec::new();
             for (entry, content) in page {
@@ -363,8 +365,9 @@ impl AnyLifecycle {
                 }
             }
             copied += due.len() as u64;
-            self.context.registry.copy((from, to), due).await?;
+            copier.add(due).await?;
         }
+        copier.finish().await?;
         Ok((copied, lacks_others))
     }
 
