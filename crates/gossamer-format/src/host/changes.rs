@@ -90,6 +90,12 @@ pub(super) fn is_new(file: &File, rows: &[Row]) -> Result<bool> {
     }
 }
 
+/// Whether an upload's files are all there, with their content.
+pub(super) fn is_published(files: &[File], rows: &[Row]) -> bool {
+    files.iter().all(|file| file.kind == Kind::Pointer || matches!(is_new(file, rows), Ok(false)))
+        && files.iter().any(|file| file.kind == Kind::Once)
+}
+
 /// The files are measured.
 pub(super) fn of_upload(files: &[File], rows: &[Row]) -> Result<Plan> {
     let mut contents = Vec::new();

@@ -44,6 +44,7 @@ impl Shared {
 
         let inspection = self.permits.acquire("inspections".into(), INSPECTIONS_AT_ONCE).await;
         let algorithms = self.description.checksums.clone();
+        let is_retry = !request.header("gossamer-retry").is_empty();
         let inspect = move |format: &dyn Format| {
             let _inspection = inspection;
             let mut upload = format.inspect(&request, &mut body)?;
@@ -56,7 +57,7 @@ impl Shared {
             self.require_retained(repository, &upload).await?;
         }
         if upload.edit.is_some() || !upload.files.is_empty() {
-            self.publish(repository, &upload, &body).await?;
+            self.publish(repository, &upload, &body, is_retry).await?;
         }
         Ok(upload.reply.clone().unwrap_or(Document { status: Some(201), ..Document::default() }))
     }
@@ -66,12 +67,17 @@ impl Shared {
         repository: &Repository,
         upload: &Arc<Upload>,
         body: &Arc<fs::File>,
+        is_retry: bool,
     ) -> Result<()> {
         let (part, package) = (repository.content(), &upload.package);
         let mut stored = BTreeSet::new();
         let mut lock = None;
         for attempt in 0..ATTEMPTS_MAX {
             let rows = self.rows(part, package, &upload.prefix).await?;
+            // The instance that had the request first has committed it, and its client has heard nothing.
+            if is_retry && changes::is_published(&upload.files, &rows.all) {
+                return Ok(());
+            }
             let (revision, planned) = (rows.revision, Arc::clone(upload));
             let plan = self.call(move |format| plan(format, &planned, &rows)).await?;
             let due: Vec<_> = plan

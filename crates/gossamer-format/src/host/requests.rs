@@ -19,8 +19,10 @@ use super::store::Repository;
 use super::{Shared, content};
 use crate::{Document, Download, Error, Kind, Lookup, Request, Result, Source, Target, escape};
 
-/// How long a request waits for a file of the upstream. Cores, proxies and clients give up on silence after 30 s.
-const WAIT: Duration = Duration::from_secs(20);
+/// How long a request waits for a file or an index of the upstream. Cores, proxies and clients give up on silence after 30 s.
+pub(super) const WAIT: Duration = Duration::from_secs(20);
+/// For all but uploads. After 30 s a core would blame this instance, and repeat the request at the next.
+const ANSWER_MAX: Duration = Duration::from_secs(27);
 /// go follows nine redirects.
 const WAITS_MAX: u32 = 9;
 
@@ -40,13 +42,27 @@ impl Shared {
         let (repository, request) = self.parse(head)?;
         let routed = Arc::clone(&request);
         let target = self.call(move |format| format.route(&routed)).await?;
+        if matches!(target, Target::Write) && request.method != "GET" {
+            return self.write(&repository, request, body).boxed().await.map(answer::reply);
+        }
+        let late = |_| Error::new(503, "the upstream or the registry's store does not answer; try again");
+        tokio::time::timeout(ANSWER_MAX, self.read(repository, request, target, head, body))
+            .await
+            .map_err(late)?
+    }
+
+    async fn read(
+        self: &Arc<Self>,
+        repository: Repository,
+        request: Arc<Request>,
+        target: Target,
+        head: &Parts,
+        body: Body,
+    ) -> Result<Response> {
         let rendered = match (target, request.method == "GET") {
             (Target::Reply(document), _) => return Ok(answer::reply(document)),
             (Target::Relay, _) => {
                 return self.relay(&repository, request, body).boxed().await.map(answer::reply);
-            }
-            (Target::Write, false) => {
-                return self.write(&repository, request, body).boxed().await.map(answer::reply);
             }
             (Target::Write, true) | (_, false) => {
                 return Err(Error::new(405, format!("this path does not take {}", head.method)));

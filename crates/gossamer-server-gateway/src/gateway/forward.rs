@@ -11,7 +11,8 @@ use gossamer_server_base::headers::{
 use gossamer_server_routing::decisions::{Replica, Verdict};
 use gossamer_server_routing::directory::Instance;
 use gossamer_server_routing::proxy::headers::{
-    ClientSide, USER, add_forwarded, ensure_traceparent, lists, strip_client_only, strip_keeping_trailers,
+    ClientSide, RETRY, USER, add_forwarded, ensure_traceparent, lists, strip_client_only,
+    strip_keeping_trailers,
 };
 use gossamer_server_routing::proxy::{Failed, InstanceHealth, Pass, Pool, Reached, SendError};
 use http::uri::{Authority, Scheme};
@@ -157,7 +158,10 @@ async fn attempts(
     let mut sent = 0;
     let in_turn = candidates.iter().zip(replicas).filter(|(candidate, _)| candidate.is_asked());
     for (candidate, replica) in in_turn {
-        let Some(attempt) = next.take() else { break };
+        let Some(mut attempt) = next.take() else { break };
+        if sent > 0 {
+            attempt.headers_mut().insert(RETRY, HeaderValue::from_static("1"));
+        }
         match proxy.stream(&candidate.instance, *attempt, pass).await {
             Ok(response) => {
                 replica.verdict = Verdict::Chosen { because: chosen_because(last.is_some()).into() };

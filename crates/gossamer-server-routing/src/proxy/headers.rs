@@ -16,8 +16,9 @@ const HOP_BY_HOP: [HeaderName; 7] = [
 ];
 
 /// Credentials, which plugins must not see, and headers that only the core may set.
-const NOT_FOR_PLUGINS: [HeaderName; 14] = [
+const NOT_FOR_PLUGINS: [HeaderName; 15] = [
     USER,
+    RETRY,
     HeaderName::from_static("gossamer-registry"), // from a sidecar to its program
     header::AUTHORIZATION,
     header::COOKIE,
@@ -35,6 +36,9 @@ const NOT_FOR_PLUGINS: [HeaderName; 14] = [
 
 /// From the gateway to a plugin: the name of the caller.
 pub const USER: HeaderName = HeaderName::from_static("gossamer-user");
+
+/// From the gateway to a plugin: another instance may have processed this request.
+pub const RETRY: HeaderName = HeaderName::from_static("gossamer-retry");
 
 const FORWARDED: HeaderName = header::FORWARDED;
 const X_FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");

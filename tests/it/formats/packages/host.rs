@@ -226,6 +226,7 @@ fn an_unreliable_upstream_costs_time_and_nothing_else() {
     time_releases_a_version(&world);
     world.write("rules", "/npm/c 600s");
     assert_eq!(world.sh("versions team/c"), "1.0.0 2.0.0");
+    world.refuses("get team/cold", "the upstream is slow");
 
     world.sh("offer elsewhere 1.0.0:1; get team/elsewhere/-/elsewhere-1.0.0.tgz | tar -tz");
     assert_eq!(world.sh("cut -d' ' -f3 mirror.log"), "-", "another host gets no login");

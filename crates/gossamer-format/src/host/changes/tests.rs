@@ -45,6 +45,18 @@ fn a_deletion_is_one_commit_as_far_as_the_registry_takes_it() {
     assert_eq!(Vec::from_iter(commits.iter().map(Vec::len)), [1000, 2]);
 }
 
+#[test]
+fn only_the_same_content_counts_as_published_for_a_retry() {
+    let upload = |content| [row::of_content(File { kind: Kind::Once, ..File::new("a", "p", "1") }, content)];
+    let mut table = BTreeMap::new();
+    assert!(!is_published(&upload(b"one"), &[]));
+    apply(&mut table, of_upload(&upload(b"one"), &[]).unwrap());
+    let rows = Vec::from_iter(table.values().cloned());
+    assert!(is_published(&upload(b"one"), &rows) && !is_published(&upload(b"two"), &rows));
+    apply(&mut table, of_deletion(rows.iter().collect(), false).unwrap());
+    assert!(!is_published(&upload(b"one"), &Vec::from_iter(table.into_values())));
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::default() })]
 

@@ -53,7 +53,8 @@ impl Remote {
         if !is_public(package) || (self.0.host.description.nests_names && !self.is_public(package).await?) {
             return Ok(Offer { refusal: Some(names::hidden(package)), ..Offer::default() });
         }
-        let found = match self.index(name, package).await {
+        let found = tokio::time::timeout(crate::host::requests::WAIT, self.index(name, package)).await;
+        let found = match found.unwrap_or_else(|_| Err(super::slow())) {
             Err(error) if error.status() == 404 && !package.is_empty() => return Ok(Offer::default()),
             Err(error) if error.status() == 404 => {
                 return Err(Error::new(502, "the upstream has no index; check its URL"));

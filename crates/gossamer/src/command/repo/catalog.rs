@@ -63,9 +63,12 @@ pub(super) async fn list(api: &Api, words: &[String], output: Output) -> anyhow:
 pub(super) async fn delete(api: &Api, name: &str, is_confirmed: bool) -> anyhow::Result<()> {
     let mut found = search(api, name).await?;
     let Some(mut parts) = found.remove(name) else {
+        // `go/main` is also a part of `artifacts/cargo/main`.
+        let is_alike = |like: &&String| format!("/{like}").contains(&format!("/{name}"));
         let advice = found
-            .keys()
-            .next()
+            .get_key_value(&format!("artifacts/{name}"))
+            .map(|(like, _)| like)
+            .or_else(|| found.keys().find(is_alike))
             .map_or("See `gossamer repo list`.".to_owned(), |like| format!("Did you mean {like}?"));
         bail!(
             Failure::new(Class::NotFound, format!("there is no repository {name} that you may pull"))
