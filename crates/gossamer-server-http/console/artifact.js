@@ -65,10 +65,16 @@ function refusal({ admission: { verdict, reason }, is_cached }, why) {
   return card("bad", h("strong", {}, title), ": ", reason, h("div", { class: "faint" }, "So its content is not shown.", more, why));
 }
 
-/** Why a command that a list offers would fail. The list does not depend on it. @param {URLSearchParams} query */
+/** @param {Json} found */
+const deprecation = ({ content, file }) => file && typeof content?.facts.deprecated === "string" && card("warn", "This version is deprecated: ", content.facts.deprecated);
+
+/** Why a command that a list offers would fail, or should not be used. The list does not depend on it. @param {URLSearchParams} query */
 export const refusalOf = (query) => load(query).then(
-  ({ admission: { reason }, is_cached, file }) => reason && !is_cached &&
-    card("warn", file ? ["You cannot pull ", path(file.name.split("/").pop()), ": "] : "This pull fails at present: ", reason),
+  (found) => {
+    const { admission: { reason }, is_cached, file } = found;
+    if (!reason || is_cached) return deprecation(found);
+    return card("warn", file ? ["You cannot pull ", path(file.name.split("/").pop()), ": "] : "This pull fails at present: ", reason);
+  },
   () => null,
 );
 
@@ -229,7 +235,7 @@ async function factsAmong(queries) {
  * @param {View} view @param {URLSearchParams[]} queries The main file first. @returns {Promise<Content[]>} */
 export async function details({ session }, [query, ...others]) {
   const found = await load(query);
-  return [refusal(found, rules(found, query, session)) ?? yank(found), [describe(found, query), !hasFacts(found) && later(factsAmong(others))]];
+  return [refusal(found, rules(found, query, session)) ?? (yank(found) || deprecation(found)), [describe(found, query), !hasFacts(found) && later(factsAmong(others))]];
 }
 
 /** @param {View} view @returns {Promise<Content>} */

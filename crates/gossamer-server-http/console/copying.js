@@ -1,5 +1,6 @@
 // The dialogs for promotions and snapshots.
 
+import { Refusal } from "./api.js";
 import { manage, ownName } from "./calls.js";
 import { advised, dialogButton, fileCount } from "./dialog.js";
 import { card, code, field, h, link, shownName } from "./dom.js";
@@ -67,6 +68,7 @@ export function snapshot(repository) {
   const take = async (values) => {
     const to = target(repository, values);
     const { copied, present } = await copyFrom(repository, "snapshot", { repository: to }).catch((error) => {
+      if (error instanceof Refusal && [400, 409].includes(error.status)) throw error;
       throw advised(error, "If the snapshot was begun, take it again under the same name to finish it.");
     });
     const done = h("p", {}, link(`repositories/${to}`, shownName(to)), " is a snapshot of ", code(shownName(repository.repository)), ".");

@@ -47,7 +47,8 @@ export function entries(repository, query, all) {
   const columns = {
     ...byKind[all[0]?.kind],
     Size: (one) => atLeast(one, size(one.bytes)),
-    Pushed: (one) => [when(one.pushed), one.is_partial && one.kind === "directory" && " or later"],
+    // A yank or a deprecation stores a file again.
+    [["tag", "manifest"].includes(all[0]?.kind) ? "Pushed" : "Changed"]: (one) => [when(one.pushed), one.is_partial && one.kind === "directory" && " or later"],
   };
   const used = Object.entries(columns).filter(([, cell]) => all.some(cell));
   return table(used.map(([title]) => title), all.map((one) => used.map(([, cell]) => cell(one))));

@@ -17,7 +17,7 @@ export async function jobs(view) {
   if (name) return [h("h1", {}, `Jobs of ${name}`), await live(view, () => project(name, view.query))];
   const page = await repositories("artifacts/jobs/ /project", Number(view.query.get("offset") ?? 0));
   const names = page.repositories.flatMap((/** @type {string} */ one) => one.match(/^artifacts\/jobs\/([^/]+)\/project$/)?.[1] ?? []);
-  const none = empty("No project is deployed. With the jobs plugin running, ", code("gossamer job deploy"), " deploys one.");
+  const none = empty("No project that you may pull is deployed. With the jobs plugin running, ", code("gossamer job deploy"), " deploys one.");
   return [
     h("h1", {}, "Jobs"),
     table(["Project"], names.map((/** @type {string} */ one) => [link(`jobs/${one}`, one)]), none),

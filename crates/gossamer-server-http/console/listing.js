@@ -1,11 +1,13 @@
 // A list with a filter, an order and pages, which are kept in the URL.
 
+import { isOutage } from "./api.js";
 import { card, failure, field, form, h, link, nodes } from "./dom.js";
 
 /** @import { Content, Json, View } from "./dom.js" */
 
 const PAGE = 50;
 const TYPING_MS = 200;
+const RETRY_MS = 4000;
 const ORDERS = { newest: "Newest first", oldest: "Oldest first", name: "Name", version: "Highest version", largest: "Largest first" };
 
 /** @param {string} repository @param {Record<string, string>} [query] */
@@ -31,10 +33,17 @@ export function listing({ rest, query, signal }, { label, key, orders, first }, 
     const next = Object.fromEntries([...kept, ...chosen].filter(([, value]) => value));
     history.replaceState(null, "", `#/${placeOf(rest, next)}`);
     box.setAttribute("aria-busy", "true");
-    const content = await render(next).catch(failure);
+    const content = await render(next).catch((error) => {
+      if (isOutage(error) && request === requests) timer = window.setTimeout(retry, RETRY_MS);
+      return failure(error);
+    });
     if (request !== requests) return;
     box.replaceChildren(...nodes(content));
     box.removeAttribute("aria-busy");
+  };
+  const retry = () => {
+    if (document.hidden && !signal.aborted) timer = window.setTimeout(retry, RETRY_MS);
+    else renew();
   };
   const input = () => {
     clearTimeout(timer);

@@ -28,7 +28,7 @@ async function list(session, query) {
   ];
   return [
     query.filter && h("p", { class: "faint" }, `Only those that match “${query.filter}”. `, link("repositories", "Show all")),
-    table(["Repository", "Format", "Size", "Last push"], page.repositories.map(row), !page.is_partial && (query.filter || query.offset ? empty("No repository matches.") : none(session))),
+    table(["Repository", "Format", "Size", "Last change"], page.repositories.map(row), !page.is_partial && (query.filter || query.offset ? empty("No repository matches.") : none(session))),
     pager("", query, page),
   ];
 }

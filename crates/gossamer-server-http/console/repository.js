@@ -4,7 +4,7 @@ import { actions } from "./actions.js";
 import { Refusal, get } from "./api.js";
 import { details, isInstallable, refusalOf } from "./artifact.js";
 import { commands } from "./commands.js";
-import { card, empty, failure, h, later, link, path, shownName } from "./dom.js";
+import { card, empty, failure, h, later, link, nodes, path, shownName } from "./dom.js";
 import { artifactQuery, entries } from "./entries.js";
 import { counted, listing, pager, placeOf } from "./listing.js";
 import { syncState, syncStatus } from "./sync.js";
@@ -12,7 +12,7 @@ import { syncState, syncStatus } from "./sync.js";
 /** @import { Content, Json, View } from "./dom.js" */
 /** @typedef {(query: Record<string, string>) => Promise<Json>} Read */
 
-const TRIED_VERSIONS_MAX = 10;
+const TRIED_MAX = 10;
 
 /** @param {View} view */
 export const repository = (view) =>
@@ -62,21 +62,38 @@ async function present(view, about) {
   const isOfTags = ["tags", "attachments", "untagged"].includes(query.view);
   /** @type {("version" | "largest")[]} */
   const further = isOfTags ? ["version"] : query.package ? ["version", "largest"] : ["largest"];
-  const subject = await newest(about, query, page, read);
+  const images = await newest(about, query, page, read);
   return [
     top, isTop && later(syncState(about)),
-    query.package ? later(ofPackage(view, about, query.package, read)) : !query.directory && commands(view.session, about, subject),
-    subject.digest && later(refusalOf(new URLSearchParams({ stored: about.repository, ...(subject.tag ? { tag: subject.tag } : { digest: subject.digest }) }))),
+    query.package ? later(ofPackage(view, about, query.package, read)) : !query.directory && ofImages(view, about, images),
     listing(view, { label: "Filter by name", key: "filter", orders: ["newest", "oldest", "name", ...further], first: shown(query, page) }, render),
   ];
 }
 
-/** The image that the command on top is for, whichever page of the list is open.
- * @param {Json} about @param {Record<string, string>} query @param {Json} page @param {Read} read @returns {Promise<Json>} */
+/** The images that the command on top may be for, whichever page of the list is open.
+ * @param {Json} about @param {Record<string, string>} query @param {Json} page @param {Read} read @returns {Promise<Json[]>} */
 async function newest(about, { filter, sort, offset, ...query }, page, read) {
-  if (about.plugin || query.view === "attachments") return {};
-  const [first] = (filter || offset || (sort ?? "newest") !== "newest" ? await read(query) : page).entries;
-  return first ? { tag: first.tag, digest: first.digest, artifact_type: first.artifact_type } : {};
+  if (about.plugin || query.view === "attachments") return [];
+  /** @type {Json[]} */
+  const all = (filter || offset || (sort ?? "newest") !== "newest" ? await read(query) : page).entries;
+  return all.slice(0, TRIED_MAX).map(({ tag, digest, artifact_type }) => ({ tag, digest, artifact_type }));
+}
+
+/** The commands for the newest image, and if that turns out to be refused, for the newest that is not.
+ * @param {View} view @param {Json} about @param {Json[]} images @returns {Content} */
+function ofImages({ session }, about, images) {
+  const usage = h("div", {}, commands(session, about, images[0] ?? {}));
+  const refusal = (/** @type {Json} */ { tag, digest }) => refusalOf(new URLSearchParams({ stored: about.repository, ...(tag ? { tag } : { digest }) }));
+  const check = async () => {
+    const first = await refusal(images[0]);
+    for (const [position, image] of first ? images.entries() : []) {
+      if (position === 0 || (await refusal(image))) continue;
+      usage.replaceChildren(...nodes(commands(session, about, image)));
+      return card("warn", `Newer, but refused to you: ${images.slice(0, position).map(({ tag, digest }) => tag ?? digest.slice(0, 19)).join(", ")}.`);
+    }
+    return first;
+  };
+  return [usage, images.length > 0 && later(check())];
 }
 
 /** The commands for the highest version that can be installed: the one that was pushed last may be a backport.
@@ -88,7 +105,7 @@ async function ofPackage({ session }, about, name, read) {
   /** @type {Json[]} */
   const all = (await read({ ...query, sort: "version" })).entries;
   const own = all.filter((one) => !one.is_fetched);
-  for (const { name: version } of (own.length > 0 ? own : all).slice(0, TRIED_VERSIONS_MAX)) {
+  for (const { name: version } of (own.length > 0 ? own : all).slice(0, TRIED_MAX)) {
     const files = (await read({ ...query, version, sort: "largest" })).entries;
     if (await isInstallable(files.map(artifactQuery))) {
       // A client may need just the file that is refused, as it needs a jar beside its POM.

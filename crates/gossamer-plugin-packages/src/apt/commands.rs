@@ -26,10 +26,10 @@ const UPLOAD: &str = r#"{if login}echo "Authorization: Bearer {token}" | {end}cu
 pub(super) fn all() -> Vec<Command> {
     vec![
         Command::setup("Add a suite that is published here", ADD_OWN)
-            .note("As root. A version's page lists its files as pool/SUITE/-/COMPONENT/…. If the repository has never had a key, apt trusts it without a signature."),
+            .note("As root. If the repository has never had a key, apt trusts it without a signature."),
         Command::setup("Or a suite of the upstream", ADD_UPSTREAM).note("apt must know the upstream's key. To remove a suite of either kind, delete its file in /etc/apt/sources.list.d."),
         Command::setup("Log in", LOG_IN),
-        Command::new("Install", INSTALL),
+        Command::new("Install", INSTALL).note("{if own}Set up this version's suite and component first. Its page has them, in pool/SUITE/-/COMPONENT/….{end}"),
         Command::publish("Upload a package", UPLOAD),
     ]
 }

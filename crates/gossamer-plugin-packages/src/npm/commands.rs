@@ -7,13 +7,14 @@ printf '\n%s\n' "//{address}/:_authToken={token}" >>~/.npmrc"#;
 
 const INSTALL: &str = "npm install --registry {url}/ {package}{if version}@{version}{end}";
 
-/// The client does not publish without credentials. An open core accepts any.
-const PUBLISH: &str = "npm publish --registry {url}/{if anonymous} --//{address}/:_auth=Og=={end}";
+/// The client does not publish without credentials, and takes an empty certificate for some.
+const PUBLISH: &str = "npm publish --registry {url}/{if anonymous} --//{address}/:certfile=/dev/null --//{address}/:keyfile=/dev/null{end}";
 
 pub(super) fn all() -> Vec<Command> {
     vec![
         Command::login("Log in", LOG_IN),
-        Command::new("Install", INSTALL),
+        Command::new("Install", INSTALL)
+            .note("{if own}Its dependencies come from here too, so public ones need an upstream.{end}"),
         Command::publish("Publish this directory", PUBLISH),
     ]
 }

@@ -91,6 +91,16 @@ fn through_the_api(site: &Site) {
     }
 }
 
+fn a_refused_tag_is_not_offered(browser: &Browser<'_>) {
+    browser.site.run(HOST, "cd module; oras push --plain-http -u admin --password-stdin <../admin.token 127.0.0.1:5000/public/app:large large");
+    browser.script("location.hash = '#/repositories/public/app'");
+    assert!(
+        browser
+            .shows("refused-tag", "div", "Newer, but refused to you: large.")
+            .contains("public/app:build-1011")
+    );
+}
+
 fn a_referrer_without_its_subject_is_listed(site: &Site) {
     let subject = "{mediaType, size: 1, digest: (\"sha256:\" + \"0\" * 64)}";
     site.run(HOST, &format!("jq '.subject = {subject}' manifest >orphan
@@ -215,5 +225,6 @@ fn visitors_see_public_repositories_by_their_names_and_the_newest_first() {
     a_yanked_version_is_not_offered(&browser);
     an_own_version_is_offered_before_a_fetched_one(&browser);
     a_refused_file_is_named_beside_the_command(&browser);
+    a_refused_tag_is_not_offered(&browser);
     a_referrer_without_its_subject_is_listed(&site);
 }
