@@ -218,6 +218,8 @@ impl Worker {
         self.project.view.send_replace(View { saved, history, ..View::default() });
         self.reopen().await;
         self.look_at_push().await?;
+        // That of a write which the last worker has given up.
+        self.project.trouble.send_replace(None);
         self.project.view.send_modify(|view| view.is_loaded = true);
         Ok(())
     }

@@ -207,6 +207,9 @@ fn authority(
     now: OffsetDateTime,
 ) -> Check {
     let Some(validity) = validity else { return Check::failed(name, "cannot be read") };
+    if now < validity.not_before {
+        return Check { name, ..gossamer_node::readiness::certificate(validity, now) };
+    }
     let left = (validity.not_after - now).whole_seconds();
     if left <= 0 {
         return Check::failed(

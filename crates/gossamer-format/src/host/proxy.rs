@@ -37,6 +37,8 @@ const FLIGHTS_MAX: usize = 4096;
 const FETCHES_AT_ONCE: usize = 16;
 /// How long a client waits for the upstream if an older answer is stored.
 const REVALIDATION_MAX: Duration = Duration::from_secs(3);
+/// How long it waits for an index of which nothing is stored. The fetch goes on.
+const INDEX_WAIT: Duration = Duration::from_secs(25);
 /// How long it is remembered that the upstream lacks something, and that it has failed.
 const MISSING_FOR: Duration = Duration::from_secs(30);
 const FAILED_FOR: Duration = Duration::from_secs(5);

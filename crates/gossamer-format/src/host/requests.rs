@@ -9,7 +9,7 @@ use axum::http::Method;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse as _, Redirect, Response};
 use futures::FutureExt as _;
-use gossamer_sdk::RepositoryName;
+use gossamer_sdk::{RepositoryName, TaskScope};
 use percent_encoding::percent_decode_str;
 use tracing::warn;
 
@@ -19,16 +19,19 @@ use super::store::Repository;
 use super::{Shared, content};
 use crate::{Document, Download, Error, Kind, Lookup, Request, Result, Source, Target, escape};
 
-/// How long a request waits for a file or an index of the upstream. Cores, proxies and clients give up on silence after 30 s.
-pub(super) const WAIT: Duration = Duration::from_secs(20);
+/// How long a request waits for a file of the upstream. Cores, proxies and clients give up on silence after 30 s.
+const WAIT: Duration = Duration::from_secs(20);
 /// For all but uploads. After 30 s a core would blame this instance, and repeat the request at the next.
 const ANSWER_MAX: Duration = Duration::from_secs(27);
+/// How long an index is rendered on after that, for the next request.
+const RENDERING_MAX: Duration = Duration::from_secs(600);
 /// go follows nine redirects.
 const WAITS_MAX: u32 = 9;
 
 pub(super) async fn serve(State(shared): State<Arc<Shared>>, request: axum::extract::Request) -> Response {
     let (head, body) = request.into_parts();
-    shared.answer(&head, body).await.unwrap_or_else(|error| {
+    let head = Arc::new(head);
+    shared.answer(Arc::clone(&head), body).await.unwrap_or_else(|error| {
         if error.status() >= 500 {
             warn!(method = %head.method, path = head.uri.path(), status = error.status(), %error, "A request failed");
         }
@@ -38,17 +41,27 @@ pub(super) async fn serve(State(shared): State<Arc<Shared>>, request: axum::extr
 
 impl Shared {
     /// The parts are boxed, or every request would have room for the largest.
-    async fn answer(self: &Arc<Self>, head: &Parts, body: Body) -> Result<Response> {
-        let (repository, request) = self.parse(head)?;
+    async fn answer(self: &Arc<Self>, head: Arc<Parts>, body: Body) -> Result<Response> {
+        let (repository, request) = self.parse(&head)?;
         let routed = Arc::clone(&request);
         let target = self.call(move |format| format.route(&routed)).await?;
         if matches!(target, Target::Write) && request.method != "GET" {
             return self.write(&repository, request, body).boxed().await.map(answer::reply);
         }
-        let late = |_| Error::new(503, "the upstream or the registry's store does not answer; try again");
-        tokio::time::timeout(ANSWER_MAX, self.read(repository, request, target, head, body))
-            .await
-            .map_err(late)?
+        let (is_rendered, again) =
+            (matches!(target, Target::Index(_) | Target::Tree(_)), Arc::clone(&request));
+        let this = Arc::clone(self);
+        let mut reading = async move { this.read(repository, request, target, &head, body).await }.boxed();
+        if let Ok(answer) = tokio::time::timeout(ANSWER_MAX, &mut reading).await {
+            return answer;
+        }
+        // A redirect would drop the rest of a query.
+        let may_wait = is_rendered && again.query.keys().all(|key| key == "waited");
+        if is_rendered {
+            let reading = TaskScope::current().run(tokio::time::timeout(RENDERING_MAX, reading));
+            self.context.spawn(reading.map(drop));
+        }
+        if may_wait { wait_again(&again) } else { Err(late()) }
     }
 
     async fn read(
@@ -202,10 +215,14 @@ impl Shared {
 fn wait_again(request: &Request) -> Result<Response> {
     let waited: u32 = request.query.get("waited").and_then(|count| count.parse().ok()).unwrap_or(0);
     if waited >= WAITS_MAX {
-        return Err(Error::new(503, "the file is still being fetched from the upstream; try again"));
+        return Err(late());
     }
     // Without the host: a client that knows the core by another name would not send its credentials there.
     let base = request.url.splitn(4, '/').nth(3).unwrap_or_default();
     let location = format!("/{base}/{}?waited={}", escape::path(&request.path), waited + 1);
     Ok(Redirect::temporary(&location).into_response())
+}
+
+fn late() -> Error {
+    Error::new(503, "this is still being fetched from the upstream or the registry's store; try again")
 }

@@ -36,12 +36,8 @@ pub fn new_token(grant: &Grant) -> String {
 /// used long ago.
 pub fn after_expiry(error: JoinError, ended: OffsetDateTime, grant: &Grant) -> JoinError {
     let JoinError::Refused(Refusal { kind, reason }) = error else { return error };
-    let state = if ended < OffsetDateTime::now_utc() {
-        format!("expired on {}", ended.date())
-    } else {
-        "is not valid yet".to_owned()
-    };
-    let reason = format!("{reason}. This node's certificate {state}. {}", new_token(grant));
+    let reason =
+        format!("{reason}. This node's certificate expired on {}. {}", ended.date(), new_token(grant));
     JoinError::Refused(Refusal::new(kind, reason))
 }
 

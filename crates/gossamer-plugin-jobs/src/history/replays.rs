@@ -145,7 +145,7 @@ impl History {
             let is_needed = |slot: &Run| {
                 slot.window.is_some_and(|window| overlap(part, window))
                     && series
-                        .get(slot.key())
+                        .slot(slot.scheduled_at)
                         .is_none_or(|known| known.state == State::Success && known.window.is_some())
             };
             let slots = self.slots_again(spec, times_of(part), now).ok_or_else(too_many)?;

@@ -9,7 +9,7 @@ use time::{Duration, OffsetDateTime};
 
 use super::slots::{latest, successor, used_window};
 use super::windows::is_mostly_within;
-use super::{Decision, History, Jobs, KEPT_MIN, NO_RUNS, Series, replay_command, written};
+use super::{Decision, History, Jobs, KEPT_MIN, NO_RUNS, REPLAYED_MAX, Series, replay_command, written};
 use crate::record::{Before, Run, State, Window};
 
 /// How long another project is given to record the run for a push.
@@ -90,6 +90,13 @@ impl History {
                         self.replay_run(&job.spec, run, now).map_err(|error| error.to_string())
                     }
                 };
+                let again = again.and_then(|again| match again.len() {
+                    2.. if runs.len() + again.len() > REPLAYED_MAX => Err(format!(
+                        "an edit has split its window, and too many runs were queued with it; `gossamer job replay {}` runs it",
+                        run.id
+                    )),
+                    _ => Ok(again),
+                });
                 match again {
                     Ok(again) => runs.extend(again),
                     Err(reason) if run.reason.as_ref() == Some(&reason) => {}

@@ -29,6 +29,7 @@ fn an_authority_that_ends_before_what_it_would_issue_is_not_ready() {
     let now = OffsetDateTime::UNIX_EPOCH;
     let day = Duration::from_secs(24 * 60 * 60);
     let validity = Validity { not_before: now, not_after: now + Span::days(90) };
+    assert!(!authority("authority", Some(validity), std::time::Duration::ZERO, now - Span::DAY).ok);
     let at = |days: i64| authority("authority", Some(validity), day, now + Span::days(days));
     assert!(at(1).ok && !at(1).detail.contains("renewed"), "{:?}", at(1));
     assert!(at(80).ok && at(80).detail.contains("should have been renewed 12 days ago"), "{:?}", at(80));

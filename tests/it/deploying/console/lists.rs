@@ -129,7 +129,10 @@ fn in_the_browser(browser: &Browser<'_>) {
     browser.click("a", "Next page");
     assert!(browser.shows("more-tags", "span", "51 to 100").contains("public/app:build-1011"));
     browser.click("label", "Filter by name");
+    browser.script("window.working = fetch; window.fetch = () => Promise.reject(new TypeError())");
     browser.press("ARM\n");
+    browser.find("*[@role='alert']", "");
+    browser.script("window.fetch = window.working");
     browser.find("a", "arm64");
     browser.click("a", "images without a tag");
     let digest = browser.site.run(HOST, "sha256sum untagged | cut -c-64");

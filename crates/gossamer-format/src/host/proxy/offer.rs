@@ -53,7 +53,7 @@ impl Remote {
         if !is_public(package) || (self.0.host.description.nests_names && !self.is_public(package).await?) {
             return Ok(Offer { refusal: Some(names::hidden(package)), ..Offer::default() });
         }
-        let found = tokio::time::timeout(crate::host::requests::WAIT, self.index(name, package)).await;
+        let found = tokio::time::timeout(super::INDEX_WAIT, self.index(name, package)).await;
         let found = match found.unwrap_or_else(|_| Err(super::slow())) {
             Err(error) if error.status() == 404 && !package.is_empty() => return Ok(Offer::default()),
             Err(error) if error.status() == 404 => {

@@ -2,7 +2,7 @@
 
 use super::super::replays::TooMany;
 use super::super::windows::without;
-use super::situations::{CATCH_UP, hour, ran, shifted, states, windowed};
+use super::situations::{CATCH_UP, hour, ran, record_due, shifted, states, windowed};
 use super::*;
 use crate::record::Window;
 
@@ -105,4 +105,33 @@ fn a_window_that_is_split_among_too_many_slots_is_replayed_in_parts() {
     first.into_iter().for_each(|run| history.insert(run.ended(State::Success, None, now)));
     let rest = history.replay_run(spec, &failed, now).unwrap();
     assert_eq!((rest.len(), rest.last().map(|run| &run.id)), (900, Some(&failed.id)));
+}
+
+#[test]
+fn a_replay_brings_back_the_withdrawn_slots_of_its_window() {
+    let hourly = Jobs::from([windowed("load", "@hourly", "1h", CATCH_UP, &[])]);
+    let daily = Jobs::from([windowed("load", "@daily", "24h", CATCH_UP, &[])]);
+    let mut history = History::default();
+    ran(&mut history, &hourly, 2);
+    record_due(&mut history, &hourly, hour(10));
+    let failed = settle(&mut history, &daily, hour(24), |_| true).pop().unwrap();
+    let runs = history.replay_run(&hourly["load"].spec, history.find(&failed.id).unwrap(), hour(24)).unwrap();
+    queue(&mut history, runs);
+    assert_eq!(ran(&mut history, &hourly, 24), Vec::from_iter(3..=24));
+}
+
+#[test]
+fn an_upstream_releases_a_bounded_number_of_split_windows() {
+    let with = |sum| Jobs::from([windowed("load", "@daily", "24h", CATCH_UP, &[]), sum]);
+    let (mut history, now) = (History::default(), hour(50 * 24));
+    settle(&mut history, &with(windowed("sum", "@daily", "24h", CATCH_UP, &["load"])), now, |_| true);
+    let jobs = with(windowed("sum", "@hourly", "1h", CATCH_UP, &["load"]));
+    let loads = history.replay(&jobs["load"].spec, (START, now), now).unwrap();
+    queue(&mut history, loads);
+    let (queued, held): (Vec<_>, Vec<_>) = history
+        .unblocked(&jobs, &["load".to_owned()].into(), now)
+        .into_iter()
+        .partition(|run| run.state == State::Waiting);
+    assert_eq!((queued.len(), held.len()), (1 + 41 * 24, 9));
+    assert!(held.iter().all(|run| run.reason.as_ref().unwrap().contains(&format!("replay {}`", run.id))));
 }

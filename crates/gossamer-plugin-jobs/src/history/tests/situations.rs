@@ -37,7 +37,7 @@ pub(super) fn states(history: &History, job: &str) -> String {
     history.of_job(job).map(|run| run.state.to_string().remove(0)).collect()
 }
 
-fn record_due(history: &mut History, jobs: &Jobs, now: OffsetDateTime) {
+pub(super) fn record_due(history: &mut History, jobs: &Jobs, now: OffsetDateTime) {
     while let Some(run) = jobs.values().find_map(|job| history.due(&job.spec, now)) {
         history.insert(run);
     }
@@ -310,6 +310,18 @@ fn nothing_succeeds_before_the_start_of_an_upstream_with_many_released_records()
     jobs.get_mut("sum").unwrap().spec.job.schedule.start_date = hour(-48).date();
     ran(&mut history, &jobs, 14 * 24);
     assert_eq!(states(&history, "sum"), format!("uu{}", "s".repeat(14)));
+}
+
+#[test]
+fn time_before_the_later_start_of_an_upstream_is_not_demanded() {
+    let mut jobs = Jobs::from([
+        windowed("load", "@daily", "24h", CATCH_UP, &[]),
+        windowed("sum", "0 2 * * *", "24h", CATCH_UP, &["load"]),
+    ]);
+    let mut history = History::default();
+    ran(&mut history, &jobs, 26);
+    jobs.get_mut("load").unwrap().spec.job.schedule.start_date = hour(240).date();
+    assert_eq!(ran(&mut history, &jobs, 74), [50, 74]);
 }
 
 #[test]

@@ -72,9 +72,11 @@ impl Dependency<'_> {
         let next = self.slots_after(previous.scheduled_at).next().or(coming.as_ref())?;
         let window = next.window.filter(|window| window.start > hole.start)?;
         // An edit to a longer interval leaves out slots, too. A record expires only after many later ones.
+        let intervals = [*previous, next].map(|run| run.scheduling.interval.as_ref());
+        let is_edited = matches!(intervals, [Some(one), Some(other)] if one != other);
         let have_expired = self.series.range(previous.key()..).nth(super::KEPT_MIN).is_some()
             && next.scheduling.before == Before::Run
-            && next.scheduling.interval == previous.scheduling.interval
+            && !is_edited
             && previous.next_slot.is_some_and(|slot| slot < next.scheduled_at);
         if !next.scheduling.adjoins || have_expired {
             return None;
@@ -121,7 +123,7 @@ impl Dependency<'_> {
     /// The run that the upstream will record next, if `run` is its last. Unknown for another project.
     fn coming_after(&self, run: &Run) -> Option<Run> {
         let is_last = self.has_more_slots && self.series.slots_after(run.scheduled_at).next().is_none();
-        let spec = self.upstream.filter(|_| is_last)?;
+        let spec = self.upstream.filter(|spec| is_last && spec.job.schedule.start() <= run.scheduled_at)?;
         Some(of_slot(spec, self.series, successor(spec, Some(run))?, self.now))
     }
 
