@@ -51,7 +51,7 @@ impl Shared {
         let (is_rendered, again) =
             (matches!(target, Target::Index(_) | Target::Tree(_)), Arc::clone(&request));
         let this = Arc::clone(self);
-        let mut reading = async move { this.read(repository, request, target, &head, body).await }.boxed();
+        let mut reading = async move { this.read(repository, request, target, (&head, body)).await }.boxed();
         if let Ok(answer) = tokio::time::timeout(ANSWER_MAX, &mut reading).await {
             return answer;
         }
@@ -69,8 +69,7 @@ impl Shared {
         repository: Repository,
         request: Arc<Request>,
         target: Target,
-        head: &Parts,
-        body: Body,
+        (head, body): (&Parts, Body),
     ) -> Result<Response> {
         let rendered = match (target, request.method == "GET") {
             (Target::Reply(document), _) => return Ok(answer::reply(document)),
