@@ -201,92 +201,92 @@ const WALLS: &[(&str, &[&str])] = &[
 
 /// Files and folders with pure decisions: they use no task, no socket and no clock.
 const PURE: &[&str] = &[
-    "crates/gossamer-agent/src/supervision",
-    "crates/gossamer-agent/src/supervision.rs",
+    "crates/running/agent/src/supervision",
+    "crates/running/agent/src/supervision.rs",
     "crates/gossamer-cluster/src/diagnosis",
     "crates/gossamer-cluster/src/diagnosis.rs",
     "crates/gossamer-cluster/src/membership",
     "crates/gossamer-cluster/src/rendezvous.rs",
-    "crates/gossamer-compute/src/batch/definition.rs",
-    "crates/gossamer-compute/src/batch/failure.rs",
-    "crates/gossamer-compute/src/batch/size.rs",
-    "crates/gossamer-compute/src/batch/status.rs",
-    "crates/gossamer-compute/src/kubernetes/definition.rs",
-    "crates/gossamer-compute/src/kubernetes/status.rs",
-    "crates/gossamer-compute/src/manifest.rs",
-    "crates/gossamer-compute/src/nomad/auxiliary.rs",
-    "crates/gossamer-compute/src/nomad/definition.rs",
-    "crates/gossamer-compute/src/nomad/objects.rs",
-    "crates/gossamer-compute/src/nomad/status.rs",
-    "crates/gossamer-compute/src/pod_log.rs",
-    "crates/gossamer-compute/src/step.rs",
+    "crates/running/compute/src/batch/definition.rs",
+    "crates/running/compute/src/batch/failure.rs",
+    "crates/running/compute/src/batch/size.rs",
+    "crates/running/compute/src/batch/status.rs",
+    "crates/running/compute/src/kubernetes/definition.rs",
+    "crates/running/compute/src/kubernetes/status.rs",
+    "crates/running/compute/src/manifest.rs",
+    "crates/running/compute/src/nomad/auxiliary.rs",
+    "crates/running/compute/src/nomad/definition.rs",
+    "crates/running/compute/src/nomad/objects.rs",
+    "crates/running/compute/src/nomad/status.rs",
+    "crates/running/compute/src/pod_log.rs",
+    "crates/running/compute/src/step.rs",
     "crates/gossamer-events/src",
     "crates/gossamer-failure/src",
     "crates/gossamer-format/src/json.rs",
     "crates/gossamer-format/src/rules.rs",
-    "crates/gossamer-gotime/src",
+    "crates/support/gotime/src",
     "crates/gossamer-identity/src/known_nodes.rs",
     "crates/gossamer-identity/src/ledger.rs",
     "crates/gossamer-identity/src/renewal.rs",
-    "crates/gossamer-install/src/lock.rs",
-    "crates/gossamer-install/src/plan.rs",
-    "crates/gossamer-install/src/platform.rs",
-    "crates/gossamer-install/src/version.rs",
-    "crates/gossamer-jobs/src/assets.rs",
-    "crates/gossamer-jobs/src/context.rs",
-    "crates/gossamer-jobs/src/dependencies.rs",
-    "crates/gossamer-jobs/src/interval.rs",
-    "crates/gossamer-jobs/src/job",
-    "crates/gossamer-jobs/src/job.rs",
-    "crates/gossamer-jobs/src/mask",
-    "crates/gossamer-jobs/src/mask.rs",
-    "crates/gossamer-jobs/src/plan.rs",
-    "crates/gossamer-jobs/src/plugin/declared.rs",
-    "crates/gossamer-jobs/src/project.rs",
-    "crates/gossamer-jobs/src/survey.rs",
-    "crates/gossamer-jobs/src/template.rs",
-    "crates/gossamer-jobs/src/template",
-    "crates/gossamer-jobs/src/window",
-    "crates/gossamer-jobs/src/window.rs",
+    "crates/running/install/src/lock.rs",
+    "crates/running/install/src/plan.rs",
+    "crates/running/install/src/platform.rs",
+    "crates/running/install/src/version.rs",
+    "crates/running/jobs/src/assets.rs",
+    "crates/running/jobs/src/context.rs",
+    "crates/running/jobs/src/dependencies.rs",
+    "crates/running/jobs/src/interval.rs",
+    "crates/running/jobs/src/job",
+    "crates/running/jobs/src/job.rs",
+    "crates/running/jobs/src/mask",
+    "crates/running/jobs/src/mask.rs",
+    "crates/running/jobs/src/plan.rs",
+    "crates/running/jobs/src/plugin/declared.rs",
+    "crates/running/jobs/src/project.rs",
+    "crates/running/jobs/src/survey.rs",
+    "crates/running/jobs/src/template.rs",
+    "crates/running/jobs/src/template",
+    "crates/running/jobs/src/window",
+    "crates/running/jobs/src/window.rs",
     "crates/gossamer-node/src/log/queue.rs",
     "crates/gossamer-node/src/log/repeats.rs",
     "crates/gossamer-oci/src",
-    "crates/gossamer-plugin-jobs/src/history",
-    "crates/gossamer-plugin-jobs/src/history.rs",
-    "crates/gossamer-plugin-jobs/src/permits/shares.rs",
-    "crates/gossamer-plugin-jobs/src/health.rs",
-    "crates/gossamer-plugin-jobs/src/notify",
-    "crates/gossamer-plugin-jobs/src/notify.rs",
-    "crates/gossamer-plugin-jobs/src/record.rs",
-    "crates/gossamer-plugin-mirror/src/entry.rs",
-    "crates/gossamer-plugin-ostree/src/delta.rs",
-    "crates/gossamer-plugin-ostree/src/object.rs",
-    "crates/gossamer-plugin-ostree/src/plan.rs",
-    "crates/gossamer-plugin-ostree/src/refs.rs",
-    "crates/gossamer-plugin-ostree/src/summary.rs",
-    "crates/gossamer-plugin-ostree/src/variant.rs",
-    "crates/gossamer-plugin-pypi/src/upstream/foreign.rs",
-    "crates/gossamer-plugin-pypi/src/upstream/rules.rs",
-    "crates/gossamer-plugin-yum/src/mirror/location.rs",
-    "crates/gossamer-plugin-yum/src/mirror/tree.rs",
-    "crates/gossamer-plugin-yum/src/metadata",
-    "crates/gossamer-plugin-yum/src/metadata.rs",
-    "crates/gossamer-plugin-yum/src/mirror/index.rs",
-    "crates/gossamer-plugin-yum/src/mirror/sources.rs",
-    "crates/gossamer-plugin-yum/src/repomd.rs",
-    "crates/gossamer-plugin-yum/src/schedule.rs",
-    "crates/gossamer-policy/src/engine/builtins",
-    "crates/gossamer-policy/src/memo.rs",
-    "crates/gossamer-policy/src/rollout",
-    "crates/gossamer-policy/src/rollout.rs",
-    "crates/gossamer-policy/src/table.rs",
-    "crates/gossamer-registry/src/store/ownership.rs",
-    "crates/gossamer-server-gateway/src/admission/attachment.rs",
-    "crates/gossamer-server-gateway/src/admission/runtimes.rs",
-    "crates/gossamer-server/src/binding/rule.rs",
-    "crates/gossamer-server-issuer/src/issuer/workloads/rules.rs",
-    "crates/gossamer-server-routing/src/directory/record.rs",
-    "crates/gossamer-registry/src/catalog/postgres/conninfo.rs",
+    "crates/plugins/jobs/src/history",
+    "crates/plugins/jobs/src/history.rs",
+    "crates/plugins/jobs/src/permits/shares.rs",
+    "crates/plugins/jobs/src/health.rs",
+    "crates/plugins/jobs/src/notify",
+    "crates/plugins/jobs/src/notify.rs",
+    "crates/plugins/jobs/src/record.rs",
+    "crates/plugins/mirror/src/entry.rs",
+    "crates/plugins/ostree/src/delta.rs",
+    "crates/plugins/ostree/src/object.rs",
+    "crates/plugins/ostree/src/plan.rs",
+    "crates/plugins/ostree/src/refs.rs",
+    "crates/plugins/ostree/src/summary.rs",
+    "crates/plugins/ostree/src/variant.rs",
+    "crates/plugins/pypi/src/upstream/foreign.rs",
+    "crates/plugins/pypi/src/upstream/rules.rs",
+    "crates/plugins/yum/src/mirror/location.rs",
+    "crates/plugins/yum/src/mirror/tree.rs",
+    "crates/plugins/yum/src/metadata",
+    "crates/plugins/yum/src/metadata.rs",
+    "crates/plugins/yum/src/mirror/index.rs",
+    "crates/plugins/yum/src/mirror/sources.rs",
+    "crates/plugins/yum/src/repomd.rs",
+    "crates/plugins/yum/src/schedule.rs",
+    "crates/core/policy/src/engine/builtins",
+    "crates/core/policy/src/memo.rs",
+    "crates/core/policy/src/rollout",
+    "crates/core/policy/src/rollout.rs",
+    "crates/core/policy/src/table.rs",
+    "crates/core/registry/src/store/ownership.rs",
+    "crates/core/server-gateway/src/admission/attachment.rs",
+    "crates/core/server-gateway/src/admission/runtimes.rs",
+    "crates/core/server/src/binding/rule.rs",
+    "crates/core/server-issuer/src/issuer/workloads/rules.rs",
+    "crates/core/server-routing/src/directory/record.rs",
+    "crates/core/registry/src/catalog/postgres/conninfo.rs",
 ];
 
 /// Words that must not occur in a pure file.
@@ -295,12 +295,12 @@ const IMPURE: &[&str] = &["tokio", "Instant::now", "SystemTime::now", "now_utc",
 /// The files that may rename, and what: things that are not written in one piece.
 const RENAMERS: &[(&str, &str)] = &[
     ("gossamer-node/src/private_paths.rs", "moves aside a directory that another user has made"),
-    ("gossamer-agent/src/control.rs", "a socket"),
-    ("gossamer-agent/src/homes.rs", "directories"),
-    ("gossamer-install/src/go.rs", "a program that was built"),
-    ("gossamer-install/src/store.rs", "downloads, directories and links"),
-    ("gossamer-registry/src/blobs", "uploads and blobs"),
-    ("gossamer-server-routing/src/decisions/log/sink.rs", "a rotated log"),
+    ("running/agent/src/control.rs", "a socket"),
+    ("running/agent/src/homes.rs", "directories"),
+    ("running/install/src/go.rs", "a program that was built"),
+    ("running/install/src/store.rs", "downloads, directories and links"),
+    ("core/registry/src/blobs", "uploads and blobs"),
+    ("core/server-routing/src/decisions/log/sink.rs", "a rotated log"),
 ];
 
 #[test]
@@ -369,7 +369,7 @@ fn the_modules_of_the_server_import_each_other_in_one_direction() {
 
 /// The top-level modules of a package, each with those that it names.
 fn module_imports(package: &str) -> BTreeMap<String, BTreeSet<String>> {
-    let source = root().join("crates").join(package).join("src");
+    let source = root().join("crates/core").join(package.trim_start_matches("gossamer-")).join("src");
     let mut imports: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for file in
         rust_files(&source).iter().filter(|file| !file.ends_with("tests.rs") && !file.ends_with("lib.rs"))
@@ -451,14 +451,10 @@ fn every_file_opens_with_a_description() {
 
 #[test]
 fn links_between_pages_lead_somewhere() {
-    let pages = ["docs", "docs/guides", "."]
-        .into_iter()
-        .flat_map(|folder| fs::read_dir(root().join(folder)).unwrap())
-        .map(|entry| entry.unwrap().path());
-    let readmes = ["crates", "tests"]
-        .into_iter()
-        .flat_map(|folder| fs::read_dir(root().join(folder)).unwrap())
-        .map(|entry| entry.unwrap().path().join("README.md"));
+    let mut pages = Vec::from(["README.md", "CONTRIBUTING.md", "CHANGELOG.md"].map(|name| root().join(name)));
+    for folder in ["config", "crates", "docs", "policies", "tests"] {
+        pages.extend(files(&root().join(folder), "md"));
+    }
     let has_heading = |file: &Path, anchor: &str| {
         let text = fs::read_to_string(if file.is_dir() { file.join("README.md") } else { file.to_owned() })
             .unwrap()
@@ -476,9 +472,7 @@ fn links_between_pages_lead_somewhere() {
             .any(|known| known == anchor)
     };
     let mut broken = Vec::new();
-    for page in
-        pages.chain(readmes).filter(|page| page.is_file() && page.extension().is_some_and(|end| end == "md"))
-    {
+    for page in pages {
         let text = fs::read_to_string(&page).unwrap();
         // Code such as `handlers[name](request)` is no link.
         let prose: String = text.split("\n```").step_by(2).collect();
@@ -500,8 +494,7 @@ fn links_between_pages_lead_somewhere() {
 
 #[test]
 fn every_crate_readme_names_its_entry_point() {
-    for entry in fs::read_dir(root().join("crates")).unwrap() {
-        let path = entry.unwrap().path();
+    for path in crate_folders() {
         let text = fs::read_to_string(path.join("README.md")).unwrap_or_default();
         for word in ["Enter at", "Never here", "Changes with it"] {
             assert!(text.contains(word), "{}/README.md does not contain {word:?}", path.display());
@@ -547,8 +540,8 @@ fn root() -> PathBuf {
 
 /// Each package with its dependencies, without those of tests and build scripts.
 fn manifests() -> BTreeMap<String, BTreeSet<String>> {
-    let crates = fs::read_dir(root().join("crates")).unwrap().map(|entry| entry.unwrap().path());
-    crates
+    crate_folders()
+        .into_iter()
         .map(|path| {
             let text = fs::read_to_string(path.join("Cargo.toml")).unwrap();
             let manifest: toml::Table = text.parse().unwrap();
@@ -559,14 +552,21 @@ fn manifests() -> BTreeMap<String, BTreeSet<String>> {
         .collect()
 }
 
-fn rust_files(place: &Path) -> Vec<PathBuf> {
-    if place.is_file() {
-        return vec![place.to_owned()];
-    }
-    let Ok(entries) = fs::read_dir(place) else { return Vec::new() };
-    entries.flat_map(|entry| rust_files(&entry.unwrap().path())).filter(|path| is_rust(path)).collect()
+fn crate_folders() -> Vec<PathBuf> {
+    let manifests = files(&root().join("crates"), "toml").into_iter().filter(|file| file.ends_with("Cargo.toml"));
+    manifests.map(|manifest| manifest.parent().unwrap().to_owned()).collect()
 }
 
-fn is_rust(path: &Path) -> bool {
-    path.extension().is_some_and(|extension| extension == "rs")
+fn rust_files(place: &Path) -> Vec<PathBuf> {
+    files(place, "rs")
+}
+
+/// The files with this extension at or below `place`.
+fn files(place: &Path, extension: &str) -> Vec<PathBuf> {
+    if place.is_file() {
+        let is_wanted = place.extension().is_some_and(|own| own == extension);
+        return Vec::from_iter(is_wanted.then(|| place.to_owned()));
+    }
+    let Ok(entries) = fs::read_dir(place) else { return Vec::new() };
+    entries.flat_map(|entry| files(&entry.unwrap().path(), extension)).collect()
 }

@@ -279,7 +279,7 @@ fn the_openapi_document_is_valid_and_the_answers_keep_to_it() {
     let routes = site.run(
         HOST,
         &format!(
-            "grep -rhoE '\\.route\\(\"/api/v1/[^\"]+' {}/../crates/gossamer-server-http/src/http",
+            "grep -rhoE '\\.route\\(\"/api/v1/[^\"]+' {}/../crates/core/server-http/src/http",
             super::CONFIG
         ),
     );

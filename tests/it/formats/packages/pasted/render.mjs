@@ -1,6 +1,6 @@
 // Prints the title and the text of each command in one group of a page, each followed by a zero byte.
 
-import { offered } from "../../../../../crates/gossamer-server-http/console/templates.js";
+import { offered } from "../../../../../crates/core/server-http/console/templates.js";
 
 const [core, group, ...page] = process.argv.slice(2);
 for (const { title, text } of offered(new URL(core), ...page.map((json) => JSON.parse(json)))[group]) {

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { offered } from "../../../../../crates/gossamer-server-http/console/templates.js";
+import { offered } from "../../../../../crates/core/server-http/console/templates.js";
 
 const page = (commands, subject, more = {}, principal = "user/ada") =>
   offered(new URL("https://registry.example.org"), { principal }, { repository: "artifacts/a/b", rights: ["create"], presentation: { commands }, ...more }, subject);

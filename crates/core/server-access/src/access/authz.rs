@@ -1,0 +1,214 @@
+//! Evaluates `authz.rego`, one question at a time.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
+use gossamer_oci::{RepositoryName, Tag};
+use gossamer_policy::{
+    Decision, Input, InvalidSource, Policies, Policy, PolicySource, ReadError, Refused, Trail,
+};
+use gossamer_server_base::error;
+use serde_json::{Map, Value, json};
+use tokio::sync::Semaphore;
+
+use super::blobs::BlobsOnly;
+use super::index::RuleIndex;
+use super::settings::{Right, Settings};
+use super::{Action, Mode, Principal};
+
+const MODULE: &str = include_str!("../../../../../policies/authz.rego");
+
+/// Rules that one evaluation reads. The first few nearly always decide, however many more may apply.
+const CANDIDATES_MAX: usize = 4;
+
+/// Evaluations at once. Further questions wait here, because the queue of the policy's threads would refuse them.
+const EVALUATIONS_MAX: usize = 64;
+
+/// The input of `authz.rego`.
+#[derive(Clone, Debug)]
+pub(super) struct Question<'a> {
+    pub(super) principal: Principal,
+    pub(super) action: Action,
+    /// `None` stands for the mesh as a whole.
+    pub(super) repository: Option<&'a RepositoryName>,
+    pub(super) tag: Option<&'a Tag>,
+    /// In place of `action`.
+    pub(super) right: Option<Right>,
+    /// Whether `repository` means a part of a plugin's repository, and could also mean a nested one.
+    pub(super) is_part: bool,
+}
+
+/// Why `authz.rego` could not be loaded.
+#[derive(Debug, thiserror::Error)]
+pub enum AuthzError {
+    #[error("cannot load {path}")]
+    Read { path: PathBuf, source: io::Error },
+    #[error(transparent)]
+    Source(#[from] InvalidSource),
+    #[error(transparent)]
+    Refused(#[from] Refused),
+}
+
+/// The core's own access policy. It ships with the binary and is evaluated in process.
+pub(super) struct Authz {
+    policies: Policies,
+    policy: Arc<Policy>,
+    pub(super) lookups: Arc<BlobsOnly>,
+    /// Only for the built-in policy: an operator's may read the rules in any way.
+    index: Option<RuleIndex>,
+    evaluations: Semaphore,
+}
+
+/// Reads an operator's policy: a file, or a directory of files.
+pub fn read_policy(path: &Path) -> Result<String, AuthzError> {
+    gossamer_policy::read_policy(path).map_err(|error| {
+        if let ReadError::Unreadable { path, source } = error {
+            return AuthzError::Read { path, source };
+        }
+        AuthzError::Read { path: path.to_owned(), source: io::Error::other(error) }
+    })
+}
+
+// === impl Authz ===
+
+impl Authz {
+    pub(super) fn new(policies: Policies, settings: &Settings) -> Result<Self, AuthzError> {
+        let data = json!({
+            "open": settings.mode == Mode::Open,
+            "anonymous_pull": settings.anonymous_pull,
+            "rules": settings.rules,
+        });
+        let module = match &settings.policy {
+            Some(path) => read_policy(path)?,
+            None => MODULE.to_owned(),
+        };
+        let digest = gossamer_wire::Policy { module: module.clone(), data: data.to_string() }.digest();
+        let policy = policies.trust(&PolicySource::new(digest, &module, data)?)?;
+        Ok(Self {
+            policies,
+            policy,
+            lookups: Arc::default(),
+            index: settings.policy.is_none().then(|| RuleIndex::new(&settings.rules)),
+            evaluations: Semaphore::new(EVALUATIONS_MAX),
+        })
+    }
+
+    pub(super) fn policy(&self) -> &Arc<Policy> {
+        &self.policy
+    }
+
+    pub(super) fn index(&self) -> Option<&RuleIndex> {
+        self.index.as_ref()
+    }
+
+    /// The policy's decision with what it depended on, or `None` if the policy failed, which is logged here.
+    pub(super) async fn trail(&self, question: &Question<'_>) -> Option<Arc<Trail>> {
+        let Some(index) = &self.index else { return self.decide(question, None).await };
+        // In the built-in policy a rule can only add rights, so the rules can be read a few at a time.
+        let mut candidates = index.candidates(question);
+        loop {
+            let places: Vec<usize> = candidates.by_ref().take(CANDIDATES_MAX).collect();
+            let trail = self.decide(question, Some(&places)).await?;
+            if is_allowed(&trail) || places.len() < CANDIDATES_MAX {
+                return Some(trail);
+            }
+        }
+    }
+
+    /// Boxed, so that it is compiled once, here, and not in each crate that awaits it.
+    #[inline(never)]
+    fn decide<'a>(
+        &'a self,
+        question: &'a Question<'_>,
+        candidates: Option<&'a [usize]>,
+    ) -> BoxFuture<'a, Option<Arc<Trail>>> {
+        Box::pin(async move {
+            let _turn = self.evaluations.acquire().await.ok()?;
+            let input = question.input(candidates);
+            let decided =
+                self.policies.decide(&self.policy, input, Arc::<BlobsOnly>::clone(&self.lookups)).await;
+            let log = |error: &_| error!(%error, ?question, "authz.rego failed, so the request is refused");
+            decided.inspect_err(log).ok().map(|(_, trail)| trail)
+        })
+    }
+}
+
+pub(super) fn is_allowed(trail: &Trail) -> bool {
+    matches!(trail.decision, Decision::Forward { .. })
+}
+
+impl std::fmt::Debug for Authz {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Authz").field("policy", &self.policy).finish_non_exhaustive()
+    }
+}
+
+// === impl Question ===
+
+impl<'a> Question<'a> {
+    /// Asks about the principal itself. The caller has already checked the scope of its token.
+    pub(super) fn of(principal: &Principal, action: Action, repository: Option<&'a RepositoryName>) -> Self {
+        Self { principal: principal.owner(), action, repository, tag: None, right: None, is_part: false }
+    }
+
+    /// Whether a rule or an access token with this right allows what is asked.
+    pub(super) fn is_granted_by(&self, given: Right) -> bool {
+        self.right.map_or(given.grants(self.action), |right| given == right)
+    }
+
+    fn input(&self, candidates: Option<&[usize]>) -> Input {
+        let (method, path) = self.as_request();
+        let mut input = Input::new(method, path);
+        input.principal = self.principal.name();
+        input.access = Some(self.as_input(candidates));
+        input
+    }
+
+    fn as_input(&self, candidates: Option<&[usize]>) -> Value {
+        let principal = &self.principal;
+        let mut access = Map::new();
+        let named =
+            json!({ "name": principal.name(), "kind": principal.kind(), "groups": principal.groups() });
+        access.insert("principal".to_owned(), named);
+        access.insert("action".to_owned(), json!(self.right.map_or(self.action.word(), Right::word)));
+        if let Some(repository) = self.repository {
+            access.insert("repository".to_owned(), json!(repository.as_str()));
+        }
+        if let Some(namespace) = principal.own_namespace() {
+            access.insert("namespace".to_owned(), json!(namespace));
+        }
+        if let Some(tag) = self.tag {
+            access.insert("tag".to_owned(), json!(tag.as_str()));
+        }
+        if self.is_part {
+            access.insert("is_part".to_owned(), json!(true));
+        }
+        if let Some(candidates) = candidates {
+            access.insert("candidates".to_owned(), json!(candidates));
+        }
+        Value::Object(access)
+    }
+
+    /// The method and path that represent all requests of this kind.
+    fn as_request(&self) -> (&'static str, String) {
+        let method = match self.action {
+            Action::Pull | Action::List | Action::Administer => "GET",
+            Action::Push | Action::Create | Action::Update => "PUT",
+            Action::Delete => "DELETE",
+        };
+        let path = match (self.repository, self.action) {
+            (Some(repository), _) => {
+                let tag = self.tag.map_or("latest", Tag::as_str);
+                format!("/v2/{repository}/manifests/{tag}")
+            }
+            (None, Action::List) => "/v2/_catalog".to_owned(),
+            (None, Action::Administer) => "/api/v1/members".to_owned(),
+            (None, Action::Pull | Action::Push | Action::Create | Action::Update | Action::Delete) => {
+                "/v2/".to_owned()
+            }
+        };
+        (method, path)
+    }
+}

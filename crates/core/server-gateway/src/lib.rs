@@ -1,0 +1,16 @@
+#![doc = include_str!("../README.md")]
+
+pub mod admission;
+pub mod gateway;
+pub mod listeners;
+pub mod lookups;
+pub mod overlaps;
+pub mod responses;
+#[cfg(test)]
+#[path = "../../server-access/src/testing.rs"]
+mod testing;
+pub mod withholding;
+
+// Where the shared test helpers look for it.
+#[cfg(test)]
+use gossamer_server_access::access;

@@ -1,0 +1,83 @@
+//! What a file may say, and what it is told if that is wrong.
+
+mod reference;
+
+use std::path::Path;
+
+use super::*;
+use crate::access::settings::Right;
+
+const EXAMPLE: &str = include_str!("../../../../../config/core.toml");
+
+fn with(keys: &str) -> Result<Settings, String> {
+    parse(&format!("mesh = \"m\"\ndata = \"d\"\n{keys}")).map_err(|error| error.to_string())
+}
+
+#[test]
+fn the_example_shows_the_defaults() {
+    let defaults = Settings::new("example".parse().unwrap(), "/var/lib/gossamer".into());
+    assert_eq!(format!("{:?}", parse::<Settings>(EXAMPLE).unwrap()), format!("{defaults:?}"));
+}
+
+#[test]
+fn the_commented_keys_of_the_example_can_be_parsed() {
+    let is_toml = |text: &&str| text.parse::<toml::Table>().is_ok();
+    let lines = EXAMPLE.lines().map(|line| line.strip_prefix("# ").filter(is_toml).unwrap_or(line));
+    let lines: Vec<_> = lines.collect();
+    let settings: Settings = parse(&lines.join("\n")).unwrap();
+    assert_eq!([settings.caches.len(), settings.access.issuers.len(), settings.nats.len()], [1; 3]);
+    let left: Vec<_> = lines.iter().filter(|line| line.starts_with('#') && line.contains(" = ")).collect();
+    assert!(left.is_empty(), "these are not TOML: {left:?}");
+}
+
+#[test]
+fn an_error_names_the_key_and_its_line() {
+    let issuer = "[[access.issuers]]\nname = 'a'\nissuer = 'https://a.test'\naudience = ['a']";
+    for (keys, says) in [
+        ("[gateway]\nbodyLimit = 1".to_owned(), ["line 4", "unknown field `bodyLimit`"]),
+        ("[admission]\npolcy = 'a.rego'".to_owned(), ["line 4", "unknown field `polcy`"]),
+        ("[admission]\ndata = 'a.json'".to_owned(), ["line 3", "missing field `policy`"]),
+        ("program = {}".to_owned(), ["line 3", "unknown field `program`"]),
+        ("listen = 'core'".to_owned(), ["line 3", "is not an address"]),
+        ("[[access.rules]]\nprincipals = []\nactions = ['deplyo']".to_owned(), ["line 5", "`deploy`"]),
+        (format!("{issuer}\ntoken_fiel = 'a'"), ["line 7", "`token_file`"]),
+        (format!("{issuer}\ntoken_file = 1"), ["line 7", "expected path"]),
+        (format!("{issuer}\nleeway_seconds = 'a'"), ["line 7", "expected u64"]),
+        ("[[join.issuers]]\ntoken_file = 'a'".to_owned(), ["line 3", "missing field `name`"]),
+    ] {
+        let error = with(&keys).unwrap_err();
+        assert!(says.iter().all(|part| error.contains(part)), "{error}");
+    }
+}
+
+#[test]
+fn an_error_quotes_no_secret() {
+    let error = with("registry.postgres = { url = 'postgresql://ann:hunter2@db/a', typo = 1 }").unwrap_err();
+    assert!(error.contains("`typo`") && !error.contains("hunter2"), "{error}");
+}
+
+#[test]
+fn a_file_may_have_a_byte_order_mark_and_crlf() {
+    let text = "\u{feff}mesh = \"m\"\r\ndata = \"d\"\r\n[admission]\r\npolicy = \"a.rego\"";
+    assert_eq!(parse::<Settings>(text).unwrap().admission.unwrap().policy, Path::new("a.rego"));
+}
+
+#[test]
+fn deploy_implies_push_and_pull() {
+    let settings = with("access.rules = [{ principals = [], actions = ['deploy', 'delete'] }]").unwrap();
+    assert_eq!(settings.access.rules[0].actions, [Right::Push, Right::Delete, Right::Pull, Right::Deploy]);
+}
+
+#[test]
+fn a_path_that_leads_nowhere_leads_from_the_file() {
+    let directory = tempfile::tempdir().unwrap();
+    let [file, token] = ["core.toml", "keys.token"].map(|name| directory.path().join(name));
+    let issuer = "{ name = 'a', issuer = 'https://a.test', audience = ['a'], token_file = 'keys.token' }";
+    std::fs::write(&file, format!("mesh = 'm'\ndata = 'd'\njoin_file = 'absent'\njoin.issuers = [{issuer}]"))
+        .unwrap();
+    std::fs::write(&token, "").unwrap();
+    let settings = Settings::read(&file).unwrap();
+    assert_eq!(settings.join.workloads().token_files["a"], token);
+    assert_eq!(settings.join_file.as_deref(), Some(Path::new("absent")));
+    assert!(settings.private_paths().hidden.is_superset(&[file, token].into()));
+}

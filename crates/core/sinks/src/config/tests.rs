@@ -1,0 +1,58 @@
+//! Sinks that are valid on their own may conflict with each other.
+
+use super::*;
+
+fn parse(text: &str) -> Config {
+    #[derive(Deserialize)]
+    struct Both {
+        #[serde(default)]
+        webhooks: Vec<WebhookConfig>,
+        #[serde(default)]
+        nats: Vec<NatsConfig>,
+    }
+    let Both { webhooks, nats } = toml::from_str(text).unwrap();
+    Config { webhooks, nats }
+}
+
+fn check(text: &str) -> Result<(), InvalidSinks> {
+    parse(text).check()
+}
+
+const HOOK: &str = "[[webhooks]]\nname = \"ci\"\nurl = \"https://x/\"\nsecret_file = \"s\"\n";
+
+#[test]
+fn names_are_unique_over_all_kinds() {
+    assert_eq!(check(HOOK), Ok(()));
+    let same = "[[nats]]\nname = \"ci\"\nurl = \"nats://x\"\n";
+    assert_eq!(check(&format!("{HOOK}{same}")), Err(InvalidSinks::SameName("ci".parse().unwrap())));
+}
+
+#[test]
+fn a_certificate_needs_its_key() {
+    let half = "[[nats]]\nname = \"bus\"\nurl = \"tls://x\"\ncertificate_file = \"c\"\n";
+    assert_eq!(check(half), Err(InvalidSinks::HalfACertificate("bus".parse().unwrap())));
+}
+
+#[test]
+fn no_time_is_a_mistake() {
+    assert_eq!(check(&format!("{HOOK}timeout_ms = 0\n")), Err(InvalidSinks::NoTime("ci".parse().unwrap())));
+}
+
+/// The tables at the end of the shipped example, without the first `#` of each line.
+#[test]
+fn the_example_is_understood_and_names_every_key() {
+    let example = include_str!("../../../../../config/core.toml");
+    let tables = &example[example.find("# [[webhooks]]").unwrap()..];
+    let lines: Vec<_> = tables.lines().map(|line| line.strip_prefix("# ").unwrap_or(line)).collect();
+    let config = parse(&lines.join("\n"));
+    assert_eq!(config.check(), Ok(()));
+    assert_eq!((config.webhooks.len(), config.nats.len()), (1, 1));
+    for key in
+        format!("{config:#?}").lines().filter_map(|line| line.trim().split_once(": ")).map(|pair| pair.0)
+    {
+        assert!(
+            tables.contains(&format!("{key} =")) || key == "webhooks" || key == "nats",
+            "{key} is not shown"
+        );
+    }
+}

@@ -1,0 +1,89 @@
+//! The plugin: what it declares and how its parts fit together.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use axum::Router;
+use gossamer_sdk::lifecycle::Lifecycle;
+use gossamer_sdk::{
+    Action, Chain, Context, Effect, Event, Finding, Plugin, PluginError, Policy, Retry, manifest_of,
+};
+use tokio::sync::Semaphore;
+
+use crate::file::{CONFIG_TYPE, File};
+use crate::hosted::Projects;
+use crate::index::{Changed, Index};
+use crate::names::Place;
+use crate::upstream::Upstreams;
+use crate::{api, management};
+
+/// Concurrent uploads, each with its file on disk. Other clients wait.
+const UPLOADS_MAX: usize = 16;
+
+/// The pypi plugin.
+#[derive(Debug)]
+pub struct Pypi {
+    pub(crate) context: Context,
+    pub(crate) index: Arc<Index>,
+    lifecycle: Arc<Lifecycle<Projects>>,
+    pub(crate) uploads: Semaphore,
+    pub(crate) upstreams: Arc<Upstreams>,
+}
+
+impl Plugin for Pypi {
+    const NAME: &'static str = "pypi";
+    const VERSION: &'static str = env!("CARGO_PKG_VERSION");
+    const MEDIA_TYPES: &'static [&'static str] = &[CONFIG_TYPE];
+
+    fn policy() -> Policy {
+        Policy {
+            module: include_str!("../../../../policies/pypi.rego").to_owned(),
+            data: include_str!("../../../../policies/pypi.json").to_owned(),
+        }
+    }
+
+    async fn start(context: Context) -> Result<Self, PluginError> {
+        let index = Arc::new(Index::new(context.registry.clone()));
+        let lifecycle =
+            Lifecycle::start(&context, Projects { context: context.clone(), index: Arc::clone(&index) });
+        let upstreams = Arc::new(Upstreams::open(&context)?);
+        Ok(Self { context, index, lifecycle, uploads: Semaphore::new(UPLOADS_MAX), upstreams })
+    }
+
+    fn router(self: Arc<Self>) -> Router {
+        self.lifecycle.router().merge(management::router(Arc::clone(&self))).merge(api::router(self))
+    }
+
+    fn findings(&self) -> Vec<Finding> {
+        self.upstreams.findings()
+    }
+
+    async fn on_start(&self, key: &str) {
+        self.lifecycle.changed(key);
+    }
+
+    /// An event only tells where to look; the current state is read from the registry. So handling an event twice or
+    /// late does no harm, and its effects are in the registry, not here.
+    async fn on_event(&self, event: &Event) -> Result<Effect, Retry> {
+        if let (Some(place), Some(changed)) = (Place::of(&event.repository), changed(event)) {
+            self.index.refresh(&place, &changed).await.map_err(|error| Retry::later(Chain(&error)))?;
+        }
+        Ok(self.lifecycle.after(event, Effect::none()))
+    }
+}
+
+/// What an event may have changed on a project's page.
+fn changed(event: &Event) -> Option<Changed> {
+    let one = |tag| Changed::Files(BTreeSet::from([tag]));
+    match (event.action, &event.tag) {
+        (Action::ManifestPut | Action::TagPut | Action::TagDelete | Action::ManifestDelete, Some(tag)) => {
+            Some(one(tag.clone()))
+        }
+        (Action::ManifestDelete, None) => {
+            let file = File::read(&manifest_of(event).ok()?).ok()?;
+            file.name.tag().map(one)
+        }
+        (Action::RepositoryDelete, _) => Some(Changed::Everything),
+        (Action::ManifestPut | Action::TagPut | Action::TagDelete, None) => None, // not a file until it has a tag
+    }
+}

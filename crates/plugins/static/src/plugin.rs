@@ -1,0 +1,74 @@
+//! The plugin: what it declares and how its parts fit together.
+
+use std::sync::Arc;
+
+use axum::Router;
+use gossamer_sdk::files::{FileFormat, Files};
+use gossamer_sdk::layout::{self, Layout};
+use gossamer_sdk::lifecycle::Lifecycle;
+use gossamer_sdk::{Context, Effect, Event, Plugin, PluginError, Policy, Retry};
+
+use crate::api;
+use crate::versions::Versions;
+
+/// The names and types of Beskar's static plugin.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Format;
+
+pub(crate) type Repository = layout::Repository<Format>;
+
+/// The static plugin.
+#[derive(Debug)]
+pub struct Static {
+    files: Files<Format>,
+    lifecycle: Arc<Lifecycle<Versions>>,
+}
+
+impl Layout for Format {
+    const PLUGIN: &'static str = "static";
+    const CONTENT: &'static str = "files";
+    const RESERVED: &'static str = "\"api\" and /file/ are reserved";
+
+    fn is_reserved(path: &str) -> bool {
+        path.split('/').skip(1).any(|component| component == Self::SEPARATOR)
+    }
+}
+
+impl FileFormat for Format {
+    const CONFIG_TYPE: &'static str = "application/vnd.ciq.static.file.v1.config+json";
+    const FILE_TYPE: &'static str = "application/vnd.ciq.static.v1.file";
+    /// The name under which earlier releases look for a newer table.
+    const SCHEMA: &'static str = "static";
+    const NEEDS_TABLE: bool = false;
+}
+
+impl Plugin for Static {
+    const NAME: &'static str = Format::PLUGIN;
+    const VERSION: &'static str = env!("CARGO_PKG_VERSION");
+    const MEDIA_TYPES: &'static [&'static str] = &[Format::CONFIG_TYPE];
+    const GROUP_COMMIT: bool = true;
+
+    fn policy() -> Policy {
+        Policy {
+            module: include_str!("../../../../policies/static.rego").to_owned(),
+            data: include_str!("../../../../policies/static.json").to_owned(),
+        }
+    }
+
+    async fn start(context: Context) -> Result<Self, PluginError> {
+        let files = Files::start(&context).await?;
+        Ok(Self { lifecycle: Lifecycle::start(&context, Versions(files.clone())), files })
+    }
+
+    fn router(self: Arc<Self>) -> Router {
+        api::router(self.files.clone()).merge(self.lifecycle.router()).merge(self.files.router())
+    }
+
+    async fn on_start(&self, key: &str) {
+        self.lifecycle.changed(key);
+    }
+
+    async fn on_event(&self, event: &Event) -> Result<Effect, Retry> {
+        Ok(self.lifecycle.after(event, self.files.effect(event)))
+    }
+}
