@@ -1,7 +1,7 @@
 # A private core with the plugins static, yum and pypi. From the root of the repository:
 #   docker compose --file config/compose.yaml up --build --wait
 #   docker compose --file config/compose.yaml exec core cat data/admin.token
-# More instances: `up --scale static=5`. docs/deploying.md explains it.
+# More instances: `up --scale static=5`. docs/operating/deploying.md explains it.
 name: gossamer
 
 x-plugin: &plugin

@@ -508,9 +508,9 @@ fn every_metric_is_in_the_manual_and_neither_it_nor_an_alert_has_others() {
     let read = |path: &Path| fs::read_to_string(path).unwrap_or_default();
     let counted: BTreeSet<String> =
         rust_files(&crates).iter().flat_map(|file| metrics(&read(file), '"')).collect();
-    let mut documented = BTreeSet::from_iter(metrics(&read(&root().join("docs/metrics.md")), '`'));
+    let mut documented = BTreeSet::from_iter(metrics(&read(&root().join("docs/reference/metrics.md")), '`'));
     let missing: Vec<_> = counted.difference(&documented).collect();
-    assert!(missing.is_empty(), "docs/metrics.md lacks {missing:?}");
+    assert!(missing.is_empty(), "docs/reference/metrics.md lacks {missing:?}");
     let queries = ["alerts.yaml", "dashboard.json"]
         .map(|name| read(&root().join("config/monitoring").join(name)))
         .concat();

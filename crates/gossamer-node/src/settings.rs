@@ -1,7 +1,7 @@
 //! The settings of a plugin, a sidecar or an agent as a member of the mesh, and how they are read from the environment.
 //!
 //! To add one: add a field to [`Settings`], read it in [`Settings::of_platform`], and list its variable in
-//! `docs/deploying.md`.
+//! `docs/operating/deploying.md`.
 
 use std::env;
 use std::ffi::OsString;

@@ -92,5 +92,5 @@ pub use {axum, rusqlite};
 
 /// Compiles the examples of the manual.
 #[cfg(doctest)]
-#[doc = include_str!("../../../docs/sdk.md")]
+#[doc = include_str!("../../../docs/extending/plugins-in-rust.md")]
 struct Manual;

@@ -252,7 +252,7 @@ pub(crate) struct Dev {
 
 #[derive(Debug, Args)]
 pub(crate) struct Core {
-    /// Configuration file (TOML); `docs/settings.md` documents every key.
+    /// Configuration file (TOML); `docs/reference/settings.md` documents every key.
     #[arg(long, env = "GOSSAMER_CONFIG")]
     pub config: PathBuf,
     /// File with a join token, for the first start of an additional core; `GOSSAMER_JOIN` may hold the token itself.

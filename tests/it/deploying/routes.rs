@@ -75,7 +75,7 @@ impl Notes {
     /// The policy is the manual's, after routes whose uploads the program checks or keeps.
     fn start(settings: &str) -> Option<Self> {
         let site = site(&[HOST], &["python3"])?;
-        let example = include_str!("../../../docs/routes.md").split("```").nth(1).unwrap();
+        let example = include_str!("../../../docs/extending/routes.md").split("```").nth(1).unwrap();
         site.write(
             "notes.rego",
             example.strip_prefix("rego").unwrap().replace(":= [", &format!(":= [{MORE}")),

@@ -26,7 +26,7 @@ fn paste(world: &mut World, page: &str, plugin: &str) -> String {
 #[test]
 fn files_go_up_as_a_directory_and_come_down_with_wget_only_when_they_have_changed() {
     let Some(mut world) = World::new(&["wget"]) else { return };
-    assert_eq!(paste(&mut world, "static", "static").matches(": OK").count(), 3);
+    assert_eq!(paste(&mut world, "formats/files", "static").matches(": OK").count(), 3);
     assert_eq!(world.read("copy/guides/Grüße aus Köln.txt"), "servus\n");
 
     let wget = "wget -N -S -P again http://127.0.0.1:5000/artifacts/static/docs/file/index.txt 2>&1";
@@ -42,14 +42,14 @@ fn files_go_up_as_a_directory_and_come_down_with_wget_only_when_they_have_change
 #[test]
 fn the_page_on_jobs_works() {
     let Some(mut world) = World::new(&[]) else { return };
-    let said = paste(&mut world, "jobs", "jobs");
+    let said = paste(&mut world, "jobs/writing-jobs", "jobs");
     assert!(said.contains("Hello, 20") && said.contains("greet.20260101T020000Z"), "{said}");
 }
 
 #[test]
 fn the_page_on_promotion_works() {
     let Some(mut world) = World::new(&[]) else { return };
-    let said = paste(&mut world, "lifecycle", "static");
+    let said = paste(&mut world, "formats/promotion", "static");
     assert!(
         said.contains("Promoted 2 files")
             && said.contains("Would delete app-1.8.tar\n")
@@ -66,7 +66,7 @@ fn the_page_on_rpm_repositories_works() {
     world.rpm("www/epel/9", "goodbye", "1.0");
     world.write("comps.xml", "<comps><group><id>greeters</id><name>Greeters</name><packagelist><packagereq>hello</packagereq></packagelist></group></comps>");
     world.sh("createrepo_c --general-compress-type xz www/epel/9");
-    paste(&mut world, "yum", "yum");
+    paste(&mut world, "formats/rpm", "yum");
     assert_eq!(world.read("root/opt/hello") + &world.read("root/opt/goodbye"), "hello 1.0\ngoodbye 1.0\n");
     assert!(
         world
@@ -80,7 +80,7 @@ fn the_page_on_python_packages_works_and_twine_shows_why_it_is_refused() {
     let Some(mut world) = World::new(&[]).and_then(World::with_python).map(World::with_web) else { return };
     world.wheel("dist", "demo", "1.0");
     world.wheel("www/simple/other", "other", "2.0");
-    paste(&mut world, "pypi", "pypi");
+    paste(&mut world, "formats/pypi", "pypi");
     assert_eq!(
         world.read("installed/demo.py") + &world.read("installed/other.py"),
         "what = 'demo 1.0'\nwhat = 'other 2.0'\n"
@@ -94,7 +94,7 @@ fn the_page_on_python_packages_works_and_twine_shows_why_it_is_refused() {
 fn the_page_on_mirrors_works() {
     let Some(mut world) = World::new(&["rsync"]).map(World::with_rsync) else { return };
     world.sh("echo read me >www/README; touch www/disk.iso");
-    let said = paste(&mut world, "mirror", "mirror");
+    let said = paste(&mut world, "formats/mirrors", "mirror");
     assert!(said.contains("+ README\n") && !said.contains("iso") && said.ends_with("read me"), "{said}");
 }
 
@@ -102,7 +102,7 @@ fn the_page_on_mirrors_works() {
 fn the_page_on_ostree_works() {
     let Some(mut world) = World::new(&["ostree", "gpg"]).map(World::with_web) else { return };
     world.signed_ostree();
-    let said = paste(&mut world, "ostree", "ostree");
+    let said = paste(&mut world, "formats/ostree", "ostree");
     assert!(said.contains(&world.sh("ostree rev-parse --repo=www/ostree linux/stable")), "{said}");
     assert_eq!(world.sh("ostree cat --repo=client demo/stable /greeting"), "hello");
 }
@@ -113,6 +113,6 @@ fn the_page_on_importing_works() {
     let _registry = world.registry("");
     image_layout(&world.path("image"), 2);
     world.sh("skopeo copy oci:image:latest docker://registry.example.org/team/app:1");
-    let said = paste(&mut world, "import", "static");
+    let said = paste(&mut world, "operating/importing", "static");
     assert!(said.contains("team/app    1") && said.contains("Copied 1 tags"), "{said}");
 }

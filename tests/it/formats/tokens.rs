@@ -32,12 +32,12 @@ fn two_cores(s3: &S3) -> Option<World> {
     let shared = "ca = { certificate = 'ca.crt', key = 'ca.key' }\ncluster.seeds = ['127.0.0.1:5002']";
     let realm = format!("access.tokens.realm = '{URL}/token'");
     let settings =
-        [&crate::stores::shared(&database, s3), shared, &realm, &blocks("proxy", "toml")].join("\n");
+        [&crate::stores::shared(&database, s3), shared, &realm, &blocks("operating/reverse-proxy", "toml")].join("\n");
     let mut world = world.with_core(&settings, &["yum", "pypi"]);
     world.sh(r#"sed "/listen =/s/:500/:501/; s/:9090/:9091/; s|/core\"|/core2\"|; 1i listen = '127.0.0.1:5010'" core.toml >core2.toml"#);
     world.processes.push(world.listen("core2", 5010, "gossamer core --config core2.toml"));
     world.eventually(&format!("[ $({ADMIN} --address 127.0.0.1:5010 mesh plugins | grep -c admitted) = 2 ]"));
-    world.processes.push(world.nginx(HOST, &blocks("proxy", "nginx")));
+    world.processes.push(world.nginx(HOST, &blocks("operating/reverse-proxy", "nginx")));
     world.sh(&format!("gossamer login {URL} --user ada --password-file password"));
     Some(world)
 }
@@ -46,7 +46,7 @@ fn two_cores(s3: &S3) -> Option<World> {
 fn podman_twine_and_dnf_work_with_a_token_behind_nginx_until_it_is_revoked() {
     let s3 = S3::start();
     let Some(world) = two_cores(&s3) else { return };
-    let manual = blocks("tokens", "sh");
+    let manual = blocks("operating/access-tokens", "sh");
     let (own, robots) = manual.split_once("gossamer access-token create 2027").unwrap();
     world.sh(&format!(
         "{own}export GOSSAMER_TOKEN_FILE=admin.token\ngossamer access-token create 2027{robots}"

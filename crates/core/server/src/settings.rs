@@ -1,7 +1,7 @@
 //! The settings of a core: every key of its file, in the one type from which it starts.
 //!
 //! To add a setting, add a field here (for `[access]`, in `gossamer-server-access`), its default to `Settings::new`, and a
-//! row to `docs/settings.md`, which a test compares. If the setting names a file, also list it in `paths`. Some tables are
+//! row to `docs/reference/settings.md`, which a test compares. If the setting names a file, also list it in `paths`. Some tables are
 //! read straight into the released struct of the part that uses them, which may not gain a field: give such a table the
 //! type `gossamer_disk::Extended`, as `Issuer` has.
 

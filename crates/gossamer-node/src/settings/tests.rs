@@ -87,7 +87,7 @@ fn the_manual_lists_exactly_the_variables_that_are_read() {
     };
     assert!(Settings::read(Environment(&record)).is_ok());
 
-    let page = include_str!("../../../../docs/deploying.md");
+    let page = include_str!("../../../../docs/operating/deploying.md");
     let (_, section) = page.split_once("# Settings of plugins, sidecars and agents").unwrap();
     let rows = section.lines().take_while(|line| !line.starts_with('#'));
     let first_cells = rows.filter_map(|row| row.strip_prefix('|')?.split('|').next());

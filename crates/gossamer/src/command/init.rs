@@ -165,7 +165,7 @@ fn core(layout: &Layout, mesh: &str, port: u16, is_public: bool) -> String {
         String::new()
     };
     format!(
-        "# A core. docs/settings.md of Gossamer has every key; `gossamer config check` tests this file.\n\
+        "# A core. docs/reference/settings.md of Gossamer has every key; `gossamer config check` tests this file.\n\
          mesh = {mesh}\ndata = {data}\nlisten = {for_clients}\nmesh_listen = {for_plugins}\n\n\
          [cluster]\nlisten = {for_gossip}\n{tls}\n\
          [access]\n# Add users with `gossamer user --accounts FILE add NAME`.\naccounts = {accounts}\n\

@@ -13,7 +13,7 @@ const REPORTED_FOR: Duration = Duration::from_secs(600);
 const FAILURES_MAX: usize = 64;
 
 const ADVICE: &str = "Clients get what is stored, and errors for the rest. Unless the cause is storage or a quota, \
-    check the upstream, its credentials and the proxy; docs/outgoing.md has the settings.";
+    check the upstream, its credentials and the proxy; docs/operating/outgoing-requests.md has the settings.";
 
 /// For each kind of request, the last one if that has failed.
 #[derive(Debug)]

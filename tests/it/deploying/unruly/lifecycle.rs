@@ -48,7 +48,7 @@ impl Mesh {
 #[test]
 fn the_manual_takes_a_plugin_from_new_to_removed() {
     let Some(mut mesh) = Mesh::new(&["unshare", "oras"]) else { return };
-    let blocks = include_str!("../../../../docs/shipping-plugins.md")
+    let blocks = include_str!("../../../../docs/extending/shipping-plugins.md")
         .split("```")
         .filter_map(|part| part.strip_prefix("sh"));
     let [publish, add, upgrade, remove] = Vec::from_iter(blocks).try_into().unwrap();

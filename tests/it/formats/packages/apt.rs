@@ -8,7 +8,7 @@ const INDEX: &str = "dists/stable/main/binary-amd64";
 fn world() -> Option<(World, String)> {
     let programs =
         ["nginx", "apt-get", "apt-ftparchive", "dpkg-scanpackages", "reprepro", "gpg", "xz", "zstd", "ar"];
-    let (world, page) = (World::new(&programs)?, blocks("apt", "sh"));
+    let (world, page) = (World::new(&programs)?, blocks("formats/apt", "sh"));
     let (key, rest) = page.split_at(page.find("gossamer push").unwrap());
     world.write("env", world.read("env") + include_str!("apt/functions.sh"));
     world.sh(&format!(

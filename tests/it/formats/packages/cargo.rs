@@ -21,7 +21,7 @@ fn world() -> Option<World> {
     let config = json!({"dl": "https://mirror.example.org/files/{crate}-{version}.crate", "api": "https://mirror.example.org"});
     world.write("www/index/config.json", config.to_string());
     mirror(&world, "other", "1.0.0", Some(OLD));
-    assert!(world.sh(&blocks("cargo", "sh")).contains(r#"acme-text = "0.1.0""#));
+    assert!(world.sh(&blocks("formats/cargo", "sh")).contains(r#"acme-text = "0.1.0""#));
     Some(world)
 }
 

@@ -25,7 +25,7 @@ fn world() -> Option<World> {
             example.com/pinned@v1.0.0 example.com/bad@v1.0.0 example.com/forked@v1.9.0 example.org/acme/greet@v1.9.0 \
             example.com/young@v1.0.0 example.com/young@v1.1.0 example.com/young@v1.2.0)"
     ));
-    let said = world.sh(&blocks("go", "sh"));
+    let said = world.sh(&blocks("formats/go", "sh"));
     assert!(said.contains("example.org/acme/greet v1.0.0\n"), "{said}");
     assert!(world.read("app/go.sum").contains(said.lines().next().unwrap()));
     assert!(world.read("app/go.mod").contains("example.com/Public v1.10.0"));

@@ -161,7 +161,7 @@ fn a_refusal_leaves_nothing_and_rights_and_quotas_hold() {
 fn names_and_ages_hold_for_what_was_fetched_before_and_in_an_outage() {
     let Some(mut world) = world("").map(with_plugin) else { return };
     world.sh("offer left-pad 1.1.0:9 1.2.0:2 1.3.0:1; offer fork 1.0.0:9 2.0.0:9; offer never 1.0.0:9");
-    world.sh(&blocks("packages", "sh"));
+    world.sh(&blocks("formats/packages", "sh"));
     assert_eq!(world.sh("versions team/left-pad"), "1.1.0 1.3.0");
     world.refuses("get team/left-pad/-/left-pad-1.2.0.tgz", "minimum age");
     world.refuses("get team/@acme/ui", "local or reserved");

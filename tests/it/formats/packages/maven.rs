@@ -68,7 +68,7 @@ fn maven_and_gradle_deploy_and_resolve_each_others_snapshots() {
     world.write("build.gradle", BUILD_GRADLE);
     world.write("settings.gradle", "rootProject.name = 'library'");
     world.sh("pom com.acme app 1.0-SNAPSHOT | put com/acme/app/1.0-SNAPSHOT/app-1.0-20200101.120000-1.pom");
-    let said = world.sh(&format!("exec 2>&1\n{}", blocks("maven", "sh")));
+    let said = world.sh(&format!("exec 2>&1\n{}", blocks("formats/maven", "sh")));
     assert!(!said.contains("checksum"), "{said}");
     world.sh("cd resolved; cmp app-1.0-SNAPSHOT.jar ../target/app-1.0-SNAPSHOT.jar; test -s app-1.0-SNAPSHOT-tests.jar
         cmp library-2.0-SNAPSHOT.jar ../build/libs/library-2.0-SNAPSHOT.jar; cmp junit-4.13.2.jar ../www/maven2/junit/junit/4.13.2/*.jar");

@@ -41,7 +41,7 @@ pub(super) fn with_clients(world: World) -> Option<World> {
 
 /// The files that the page writes.
 fn configure(world: &World) {
-    let page = blocks("npm", "sh");
+    let page = blocks("formats/npm", "sh");
     let lines = page.lines().filter(|line| !line.starts_with("npm ") && !line.starts_with("gossamer "));
     world.sh(&Vec::from_iter(lines).join("\n"));
 }
@@ -74,7 +74,7 @@ fn the_page_works_and_bad_uploads_and_upstreams_change_nothing() {
     let Some(world) = world() else { return };
     mirror(&world, "ms");
     world.sh("package ui @acme/ui 1.0.0; head -c 200000 /dev/urandom | base64 >ui/README.md");
-    world.sh(&blocks("npm", "sh"));
+    world.sh(&blocks("formats/npm", "sh"));
     let said = world.sh("cd app; npm ci --cache empty >&2; node -r @acme/ui -r ms -e 0");
     assert_eq!(said, "@acme/ui 1.0.0\nms 1.0.0");
     for path in ["@acme/ui/1.0.0", "@acme%2fui/stable", "%40acme%2Fui/latest"] {

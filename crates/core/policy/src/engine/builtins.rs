@@ -2,7 +2,7 @@
 //!
 //! They replace the interpreter's own, which differ from OPA's in many details. All are pure: no network, no files, no
 //! randomness, and only the recorded time. A call ends in one of three ways besides its value (`Stop`), and never in
-//! another value than OPA's. `docs/builtins.md` is the reference.
+//! another value than OPA's. `docs/reference/builtins.md` is the reference.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;

@@ -62,7 +62,7 @@ fn is_offered(builtin: &Value) -> bool {
 #[test]
 fn nearly_all_pure_builtins_are_offered_and_the_reference_lists_them() {
     let Some(description) = description() else { return };
-    let reference = include_str!("../../../../../docs/builtins.md");
+    let reference = include_str!("../../../../../docs/reference/builtins.md");
     let (listed, left_out) = reference.split_once("\n## Not offered").unwrap();
     let (mut pure, mut offered) = (0, 0);
     for builtin in description["builtins"].as_array().unwrap().iter().filter(|builtin| !is_syntax(builtin)) {
@@ -72,13 +72,13 @@ fn nearly_all_pure_builtins_are_offered_and_the_reference_lists_them() {
         let section = if is_offered { listed } else { left_out };
         assert!(
             section.contains(&format!("`{name}`")),
-            "docs/builtins.md does not say rightly whether {name} is offered"
+            "docs/reference/builtins.md does not say rightly whether {name} is offered"
         );
         (pure, offered) = (pure + usize::from(is_pure), offered + usize::from(is_pure && is_offered));
     }
     report(&format!("builtins: {offered} of {pure} are offered"));
     assert!(offered * 100 >= pure * 95, "{offered} of {pure}");
-    assert!(reference.contains(&format!("{offered} of the {pure}")), "docs/builtins.md has another count");
+    assert!(reference.contains(&format!("{offered} of the {pure}")), "docs/reference/builtins.md has another count");
     assert!(reference.contains(&format!("OPA {}", description["version"].as_str().unwrap())));
 }
 

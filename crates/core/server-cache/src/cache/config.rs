@@ -10,7 +10,7 @@ use http::uri::Authority;
 use serde::Deserialize;
 use url::{Host, Url};
 
-/// One pull-through cache. `docs/settings.md` explains the keys.
+/// One pull-through cache. `docs/reference/settings.md` explains the keys.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]

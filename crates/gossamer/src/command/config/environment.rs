@@ -17,7 +17,7 @@ pub(super) async fn check(text: &str) -> Verdict {
         if variables::is_read(&name) {
             child.env(name, value);
         } else if name.to_ascii_uppercase().starts_with("GOSSAMER_") {
-            warnings.push(format!("{name} is no setting of Gossamer; docs/settings.md lists them"));
+            warnings.push(format!("{name} is no setting of Gossamer; docs/reference/settings.md lists them"));
         }
     }
     let answer = child.output().await.context("cannot start a process with these variables")?;

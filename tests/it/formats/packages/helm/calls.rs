@@ -10,11 +10,11 @@ const NOTES: &str = "https://registry.example.org/artifacts/notes/team";
 fn a_program_has_every_function_and_its_failures_store_nothing() {
     let Some(world) = World::new(&["nginx", "zip"]) else { return };
     let world = world.with_packages("", &[]);
-    let mut manifest: Value = serde_json::from_str(&blocks("writing-formats", "json")).unwrap();
+    let mut manifest: Value = serde_json::from_str(&blocks("extending/writing-formats", "json")).unwrap();
     // Only with this does the sidecar trust the upstream.
     manifest["environment"] = json!([{ "name": "SSL_CERT_FILE", "value": world.path("ca.crt") }]);
     world.write("notes/plugin.json", manifest.to_string());
-    world.write("notes/notes.py", blocks("writing-formats", "python"));
+    world.write("notes/notes.py", blocks("extending/writing-formats", "python"));
     world.write("agent.toml", "data = 'agent'\njoin_file = 'agent.token'\nsurvive_seconds = 1\n[[process]]\nname = 'notes'\nmanifest = 'notes/plugin.json'");
     world.sh("GOSSAMER_TOKEN_FILE=admin.token gossamer token create --agent notes --media-types 'application/vnd.gossamer.notes.*' >agent.token");
     let mut agent = world.start(HOST, "agent.log", ". ./env\nexec gossamer agent --config agent.toml");

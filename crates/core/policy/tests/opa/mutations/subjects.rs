@@ -89,8 +89,8 @@ pub(super) fn all() -> Vec<Subject> {
             include_str!("../../fixtures/yum.rego"),
             include_str!("../../fixtures/yum.json"),
         ),
-        router("policies.md", example(include_str!("../../../../../../docs/policies.md")), "{}"),
-        router("routing.md", example(include_str!("../../../../../../docs/routing.md")), "{}"),
+        router("policies.md", example(include_str!("../../../../../../docs/extending/policies.md")), "{}"),
+        router("routing.md", example(include_str!("../../../../../../docs/design/routing.md")), "{}"),
     ]
 }
 

@@ -1,4 +1,4 @@
-//! Compares the tables of `docs/settings.md` with [`Settings`]: keys, defaults and examples.
+//! Compares the tables of `docs/reference/settings.md` with [`Settings`]: keys, defaults and examples.
 //!
 //! A key is written as on that page, such as `access.rules[].actions`. The type is only asked by parsing files.
 
@@ -8,7 +8,7 @@ use toml::{Table, Value};
 
 use crate::settings::{Settings, parse};
 
-const PAGE: &str = include_str!("../../../../../../docs/settings.md");
+const PAGE: &str = include_str!("../../../../../../docs/reference/settings.md");
 
 /// The keys that do not show as fields in `Debug`, so that it cannot be seen whether they are unset.
 const OPAQUE: [&str; 3] = ["registry.postgres.", "registry.objects.", "join.rules[].agent"];
@@ -27,7 +27,7 @@ fn the_page_has_exactly_the_keys_of_the_type() {
     let listed: BTreeSet<_> = rows().into_iter().map(|row| row.key).collect();
     let known = BTreeSet::from_iter(keys_below("").unwrap());
     let missing: Vec<_> = known.difference(&listed).collect();
-    assert!(missing.is_empty(), "docs/settings.md lacks {missing:?}");
+    assert!(missing.is_empty(), "docs/reference/settings.md lacks {missing:?}");
     let unknown: Vec<_> = listed.difference(&known).collect();
     assert!(unknown.is_empty(), "a core does not know {unknown:?}");
 }
