@@ -1,6 +1,7 @@
 //! No client freezes a private core, exhausts its memory or takes a plugin from others, and SIGTERM always ends it.
 
 use std::process::Command;
+use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use gossamer_tests::mesh::TestMesh;
@@ -136,4 +137,27 @@ async fn sigterm_ends_a_core_that_hangs() {
     let _silent = std::fs::OpenOptions::new().write(true).open(&policy).unwrap();
     assert_eq!(mesh.core().stop().code(), Some(1));
     assert!(mesh.core().logged().contains("did not stop within grace_ms"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_request_waits_for_an_instance_that_is_being_admitted_and_for_no_other() {
+    let forward =
+        "package router\noutput := {\"action\": \"forward\", \"repository\": \"artifacts/guest/r\"}\n";
+    let mut mesh = crate::core().await;
+    mesh.start_guest("guest-1", "guest", forward).await;
+    mesh.until("the guest is routed to", async || mesh.instances("guest").await.len() == 1).await;
+    mesh.process("guest-1").stop();
+    let announced = async |mesh: &TestMesh| {
+        mesh.api("/api/v1/plugins").await["plugins"][0]["instances"].as_array().unwrap().len()
+    };
+    mesh.until("the guest has left", async || announced(&mesh).await == 0).await;
+    let asked = Instant::now();
+    assert_eq!(mesh.get("/artifacts/guest/r").await.status(), 503);
+    assert!(asked.elapsed() < Duration::from_secs(10), "the request has waited for nobody");
+
+    // The core needs a moment to check so many rules, during which the instance is known and not admitted.
+    let rules: String = (0..300).map(|number| format!("rule_{number} := {number}\n")).collect();
+    mesh.start_guest("guest-2", "guest", &format!("{forward}{rules}")).await;
+    mesh.until("the core knows of the instance", async || announced(&mesh).await == 1).await;
+    assert_eq!(mesh.get("/artifacts/guest/r").await.status(), 200);
 }

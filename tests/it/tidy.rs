@@ -553,7 +553,8 @@ fn manifests() -> BTreeMap<String, BTreeSet<String>> {
 }
 
 fn crate_folders() -> Vec<PathBuf> {
-    let manifests = files(&root().join("crates"), "toml").into_iter().filter(|file| file.ends_with("Cargo.toml"));
+    let manifests =
+        files(&root().join("crates"), "toml").into_iter().filter(|file| file.ends_with("Cargo.toml"));
     manifests.map(|manifest| manifest.parent().unwrap().to_owned()).collect()
 }
 

@@ -36,8 +36,12 @@ fn start(programs: &[&str], change: impl Fn(String) -> String) -> Option<(Vec<Pr
         "provider.log",
         &format!("exec {tools:?}/bin/node provider.mjs {URL}/api/v1/sso/callback"),
     );
-    let manual =
-        include_str!("../../../docs/operating/single-sign-on.md").split("```").nth(1).unwrap().strip_prefix("toml").unwrap();
+    let manual = include_str!("../../../docs/operating/single-sign-on.md")
+        .split("```")
+        .nth(1)
+        .unwrap()
+        .strip_prefix("toml")
+        .unwrap();
     let settings =
         manual.replace("https://sso.example.org", "http://127.0.0.1:3000").replace("https:", "http:");
     let all = vec![

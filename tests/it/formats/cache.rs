@@ -36,8 +36,8 @@ fn podman_pulls_through_the_cache_sees_tags_move_and_is_served_while_the_upstrea
     let Some(world) = world() else { return };
     world.sh("echo bob:a-long-password >hub; echo a-long-password | gossamer user add bob --accounts accounts-there --scheme bcrypt --password-file /dev/stdin; cut -d: -f1,2 accounts-there | grep ^bob >htpasswd");
     let mut registry = world.registry("auth: { htpasswd: { realm: there, path: htpasswd } }");
-    let settings =
-        blocks("formats/image-cache", "toml") + "allow = ['127.0.0.1']\ntag_seconds = 0\ncredentials_file = 'hub'\n";
+    let settings = blocks("formats/image-cache", "toml")
+        + "allow = ['127.0.0.1']\ntag_seconds = 0\ncredentials_file = 'hub'\n";
     let world = world.with_core(&settings, &[]);
     push(&world, 2, "library/alpine:3");
     world.sh(&format!("export REGISTRY_AUTH_FILE=auth.json; podman login --tls-verify=false -u bob -p a-long-password 127.0.0.1:5000\n{}", blocks("formats/image-cache", "sh")));

@@ -32,7 +32,8 @@ fn two_cores(s3: &S3) -> Option<World> {
     let shared = "ca = { certificate = 'ca.crt', key = 'ca.key' }\ncluster.seeds = ['127.0.0.1:5002']";
     let realm = format!("access.tokens.realm = '{URL}/token'");
     let settings =
-        [&crate::stores::shared(&database, s3), shared, &realm, &blocks("operating/reverse-proxy", "toml")].join("\n");
+        [&crate::stores::shared(&database, s3), shared, &realm, &blocks("operating/reverse-proxy", "toml")]
+            .join("\n");
     let mut world = world.with_core(&settings, &["yum", "pypi"]);
     world.sh(r#"sed "/listen =/s/:500/:501/; s/:9090/:9091/; s|/core\"|/core2\"|; 1i listen = '127.0.0.1:5010'" core.toml >core2.toml"#);
     world.processes.push(world.listen("core2", 5010, "gossamer core --config core2.toml"));

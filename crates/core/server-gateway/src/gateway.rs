@@ -32,7 +32,7 @@ use gossamer_registry::Registry;
 use gossamer_server_access::access::{Access, Principal};
 use gossamer_server_base::warn;
 use gossamer_server_routing::decisions::{Decisions, Record, Verdict};
-use gossamer_server_routing::directory::{Directory, Instance};
+use gossamer_server_routing::directory::{Directory, Instance, Snapshot};
 use gossamer_server_routing::proxy::Pool;
 use gossamer_server_routing::trials::Trials;
 use http::header::{self, HeaderMap, HeaderValue};
@@ -256,6 +256,7 @@ impl Gateway {
         let Ruling { route, decision, trail, forwarding } = settled;
         admitted::check_age(self, &head, &plugin, &trail).await?;
         admitted::check_blob(self, record, &head, &trail).await?;
+        let snapshot = self.with_instance(snapshot, &plugin, &decision).await;
         let instances = match &decision {
             Decision::Forward { key } => replicas::ranked(&snapshot, &route, key.as_deref(), record.id()),
             Decision::Blob { .. }
@@ -269,6 +270,19 @@ impl Gateway {
             .filter(|storing| storing.suits(&snapshot, &instances));
         let modified = Modified::of(&self.registry, &head, &trail).await;
         Ok((head, Considered { plugin: route.plugin, decision, instances, body, upload, modified, trail }))
+    }
+
+    /// Returns `snapshot`, or a later one if the request needs an instance and one is about to be admitted.
+    async fn with_instance(
+        &self,
+        snapshot: Arc<Snapshot>,
+        plugin: &PluginName,
+        decision: &Decision,
+    ) -> Arc<Snapshot> {
+        if matches!(decision, Decision::Forward { .. }) && snapshot.instances(plugin).is_empty() {
+            return Box::pin(self.directory.await_instance(plugin)).await;
+        }
+        snapshot
     }
 }
 

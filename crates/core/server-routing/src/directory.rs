@@ -2,6 +2,7 @@
 
 mod agreement;
 mod allowance;
+mod arrival;
 mod cache;
 mod canary_events;
 mod catalog;
@@ -88,6 +89,7 @@ pub struct Directory {
     overlaps: watch::Sender<Overlaps>,
     plans: watch::Receiver<Arc<PlanTable>>,
     pins: Arc<BTreeMap<PluginName, Version>>,
+    view: watch::Receiver<Arc<View>>,
 }
 
 /// The cores that route differently from this one, and since when.
@@ -146,7 +148,8 @@ impl Config {
         };
         let overlaps = watch::Sender::default();
         let (plans, pins) = (follower.plans.clone(), Arc::new(follower.config.pins.clone()));
-        Ok((Directory { snapshot, dissent: dissenting, overlaps, plans, pins }, follower))
+        let view = follower.view.clone();
+        Ok((Directory { snapshot, dissent: dissenting, overlaps, plans, pins, view }, follower))
     }
 }
 

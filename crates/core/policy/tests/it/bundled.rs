@@ -126,7 +126,10 @@ async fn an_upload_does_not_wait_for_its_body() {
 }
 
 fn shipped() -> gossamer_policy::PolicySource {
-    source(include_str!("../../../../../policies/static.rego"), include_str!("../../../../../policies/static.json"))
+    source(
+        include_str!("../../../../../policies/static.rego"),
+        include_str!("../../../../../policies/static.json"),
+    )
 }
 
 fn authz(policies: &Policies, data: &str) -> Arc<Policy> {

@@ -13,7 +13,10 @@ const METADATA: &str = "application/vnd.gossamer.pypi.metadata.v1";
 const DEMO: &str = "artifacts/pypi/team/demo";
 
 fn shipped() -> PolicySource {
-    source(include_str!("../../../../../policies/pypi.rego"), include_str!("../../../../../policies/pypi.json"))
+    source(
+        include_str!("../../../../../policies/pypi.rego"),
+        include_str!("../../../../../policies/pypi.json"),
+    )
 }
 
 /// A blob as it is served: with another media type than the layer's, and with this `Cache-Control`.

@@ -78,7 +78,10 @@ fn nearly_all_pure_builtins_are_offered_and_the_reference_lists_them() {
     }
     report(&format!("builtins: {offered} of {pure} are offered"));
     assert!(offered * 100 >= pure * 95, "{offered} of {pure}");
-    assert!(reference.contains(&format!("{offered} of the {pure}")), "docs/reference/builtins.md has another count");
+    assert!(
+        reference.contains(&format!("{offered} of the {pure}")),
+        "docs/reference/builtins.md has another count"
+    );
     assert!(reference.contains(&format!("OPA {}", description["version"].as_str().unwrap())));
 }
 

@@ -105,7 +105,8 @@ async fn each_sample_of_the_manual_asks_its_provider_for_what_that_accepts() {
     let directory = tempfile::tempdir().unwrap();
     let secret = directory.path().join("sso.secret");
     std::fs::write(&secret, "secret").unwrap();
-    let manual = include_str!("../../../../../../docs/operating/single-sign-on.md").replace("sso.secret", secret.to_str().unwrap());
+    let manual = include_str!("../../../../../../docs/operating/single-sign-on.md")
+        .replace("sso.secret", secret.to_str().unwrap());
     let mut asked = Vec::new();
     for block in manual.split("```").filter_map(|block| block.strip_prefix("toml")) {
         let Sample { access } = toml::from_str(block).unwrap();

@@ -31,7 +31,8 @@ async fn notes() -> Client {
         rule("nested", "artifacts/other/team/files/**", &[Pull]),
     ];
     let access = crate::testing::access(&Config { rules, ..Config::default() }).await;
-    let written = serde_json::from_str(include_str!("../../../../../../../policies/format.parts.json")).unwrap();
+    let written =
+        serde_json::from_str(include_str!("../../../../../../../policies/format.parts.json")).unwrap();
     let declared = Arc::new(Parts::read(&written).unwrap());
     access.find_parts_by(move |stored: &RepositoryName| {
         let repository = owner_key(stored);

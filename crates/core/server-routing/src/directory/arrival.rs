@@ -1,0 +1,71 @@
+//! Lets a request wait for an instance that is alive, but that this core has not admitted yet.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use gossamer_cluster::Member;
+use gossamer_oci::PluginName;
+use tokio::time::timeout;
+
+use super::{AnnouncementState, Directory, Hint, Snapshot};
+
+/// How long one request waits. A busy core needs seconds to meet all instances after its start.
+const WAITING_MAX: Duration = Duration::from_secs(10);
+
+/// An instance that could not be asked this often is not waited for: it may never be reached.
+const ATTEMPTS_MAX: u32 = 3;
+
+impl Directory {
+    /// Returns the plugins once `plugin` has an instance, or none is about to be admitted.
+    #[doc(hidden)]
+    pub async fn await_instance(&self, plugin: &PluginName) -> Arc<Snapshot> {
+        let _elapsed = timeout(WAITING_MAX, self.follow_arrivals(plugin)).await;
+        self.snapshot()
+    }
+
+    async fn follow_arrivals(&self, plugin: &PluginName) {
+        let mut snapshots = self.snapshot.clone();
+        let mut views = self.view.clone();
+        loop {
+            let snapshot = Arc::clone(&snapshots.borrow_and_update());
+            let view = Arc::clone(&views.borrow_and_update());
+            let state_of = |hint: &Hint| {
+                let announced = snapshot.plugins().get(plugin)?.announced.get(hint)?;
+                Some(announced.standing.clone())
+            };
+            let is_any_arriving = view.others().any(|member| is_arriving(member, plugin, state_of));
+            if !is_any_arriving || !snapshot.instances(plugin).is_empty() {
+                return;
+            }
+            let changed = tokio::select! {
+                changed = snapshots.changed() => changed,
+                changed = views.changed() => changed,
+            };
+            if changed.is_err() {
+                return;
+            }
+        }
+    }
+}
+
+/// Whether `member` may turn out to be an instance of `plugin` in a moment.
+fn is_arriving(
+    member: &Member,
+    plugin: &PluginName,
+    state_of: impl Fn(&Hint) -> Option<AnnouncementState>,
+) -> bool {
+    let has_other_role = member.role().is_some_and(|role| role.plugin() != Some(plugin));
+    if has_other_role || member.is_leaving() {
+        return false;
+    }
+    // A core that has just started knows members before it knows what they say of themselves.
+    let Some(record) = &member.record else { return true };
+    let Some(announcement) = record.announcement else { return false };
+    match state_of(&Hint { node: member.node, plugin: plugin.clone(), announcement }) {
+        None | Some(AnnouncementState::Pulling | AnnouncementState::Judging) => true,
+        Some(AnnouncementState::Retrying { attempts, .. }) => attempts < ATTEMPTS_MAX,
+        Some(
+            AnnouncementState::Admitted | AnnouncementState::Refused { .. } | AnnouncementState::HeldBack(_),
+        ) => false,
+    }
+}
