@@ -48,7 +48,7 @@ pub struct Description {
     pub authors_choose_times: bool,
 }
 
-/// What users type, with placeholders such as `{url}` and `{package}`: see `docs/extending/presentation.md`.
+/// What users type, with placeholders such as `{url}` and `{package}`: see `docs/reference/plugin-api.md`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Command {
