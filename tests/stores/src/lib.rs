@@ -4,8 +4,10 @@ mod postgres;
 mod s3;
 mod s3_faults;
 mod skip;
+mod upstream;
 
 pub use postgres::{Frozen, Network, Postgres};
 pub use s3::S3;
 pub use s3_faults::Fault;
 pub use skip::skip;
+pub use upstream::{Asked, Reply, Upstream, hold_clock};
