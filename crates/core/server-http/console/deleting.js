@@ -91,7 +91,7 @@ export function versionDeletion(repository, version, files) {
   return dialogButton("Delete version", async () => asking([
     h("p", {}, "Delete ", code(`${version.package} ${version.version}`), " from ", code(shownName(repository.repository)), `, with ${fileCount(files.length)}?`),
     list(files.map(({ name }) => name)),
-    h("p", { class: "faint" }, "Most formats refuse other content under a deleted version."),
+    h("p", { class: "faint" }, "In most formats, you cannot publish different content under this version number later."),
   ], remove), true);
 }
 

@@ -6,6 +6,22 @@ import { Output } from "./output.js";
 
 /** @import { Json, View } from "./dom.js" */
 
+/** The words that find the repositories in which projects are deployed. */
+const PROJECTS = "artifacts/jobs/ /project";
+
+/** By user. The core reads all names of repositories for each answer, so a tab asks only once. @type {Map<string, boolean>} */
+const seesProjects = new Map();
+
+/** Whether the page has anything to show to this user. After an error it may have, so the menu keeps it. @param {Json} session */
+export async function hasProjects({ principal, may_list: mayList }) {
+  if (!mayList) return false;
+  if (!seesProjects.has(principal)) {
+    const page = await repositories(PROJECTS).catch(() => null);
+    if (page) seesProjects.set(principal, page.repositories.length > 0);
+  }
+  return seesProjects.get(principal) ?? true;
+}
+
 /** @param {View} view */
 export async function jobs(view) {
   const [name, id] = view.rest.split("/").map(encodeURIComponent);
@@ -15,7 +31,7 @@ export async function jobs(view) {
     return [h("h1", {}, id), await live(view, () => run(name, id, output, rights.includes("deploy")))];
   }
   if (name) return [h("h1", {}, `Jobs of ${name}`), await live(view, () => project(name, view.query))];
-  const page = await repositories("artifacts/jobs/ /project", Number(view.query.get("offset") ?? 0));
+  const page = await repositories(PROJECTS, Number(view.query.get("offset") ?? 0));
   const names = page.repositories.flatMap((/** @type {string} */ one) => one.match(/^artifacts\/jobs\/([^/]+)\/project$/)?.[1] ?? []);
   const none = empty("No project that you may pull is deployed. With the jobs plugin running, ", code("gossamer job deploy"), " deploys one.");
   return [

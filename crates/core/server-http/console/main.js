@@ -6,7 +6,7 @@ import { decisions, trial } from "./decisions.js";
 import { empty, failure, h, link, nodes, update } from "./dom.js";
 import { events } from "./events.js";
 import { certificates, doctor } from "./health.js";
-import { jobs } from "./jobs.js";
+import { hasProjects, jobs } from "./jobs.js";
 import { login, proceed, signedIn } from "./login.js";
 import { mesh, routes } from "./mesh.js";
 import { repositories } from "./repositories.js";
@@ -37,13 +37,14 @@ const [header, main] = /** @type {HTMLElement[]} */ (["header", "main"].map((tag
 let shown = new AbortController();
 let pause = RETRY_MS;
 
-/** Whether a page that is not only for operators can show this user anything. @param {Json} session @param {string} name */
-const isUsable = (session, name) => ({ repositories: session.may_browse, jobs: session.may_list, tokens: mayListTokens(session) })[name] ?? true;
+/** Whether a page that is not only for operators can show this user anything.
+ * @param {Json} session @param {string} name @param {boolean} hasJobs */
+const isUsable = (session, name, hasJobs) => ({ repositories: session.may_browse, jobs: hasJobs, tokens: mayListTokens(session) })[name] ?? true;
 
-/** @param {Json} session @param {string} current */
-function navigation(session, current) {
+/** @param {Json} session @param {string} current @param {boolean} hasJobs */
+function navigation(session, current, hasJobs) {
   const pages = PAGES.filter(([, , , isForOperators]) => session.may_administer || session.may_observe || !isForOperators);
-  const usable = pages.filter(([name]) => isUsable(session, name));
+  const usable = pages.filter(([name]) => isUsable(session, name, hasJobs));
   const entrance = current ? `login?${new URLSearchParams({ then: location.hash.slice(2) })}` : "login";
   const leave = () => logOut().then(show, async (error) => {
     await show();
@@ -76,11 +77,12 @@ async function show() {
   let issuers = [];
   try {
     const session = await get("session");
+    const hasJobs = await hasProjects(session);
     if (signal.aborted) return;
     issuers = session.sso ?? [];
     // Those who only observe are offered no change that would be refused.
     main.classList.toggle("observed", Boolean(isForOperators) && !session.may_administer);
-    update(header, navigation(session, current ?? ""));
+    update(header, navigation(session, current ?? "", hasJobs));
     const view = { rest: decodeURIComponent(rest), query: new URLSearchParams(query), signal, session };
     if (name === "login") content = login(issuers);
     else if (name === "artifact") content = await artifact(view);

@@ -63,7 +63,7 @@ function cache({ success_time: succeeded, error_time: failed, sync_error: error 
   const contact = succeeded ? ["The upstream last answered on ", at(succeeded), "."] : `The upstream has not ${error ? "answered" : "been asked"} since the last start.`;
   return card(
     `sync ${tone || ""}`,
-    line(h("strong", {}, "Cache. "), contact, h("span", { class: "faint" }, " Each replica knows only its own requests.")),
+    line(h("strong", {}, "Cache. "), contact, h("span", { class: "faint" }, " If several cores or plugin instances run, this shows only the requests of the one that answered.")),
     error && line(hasRecovered ? "An earlier request failed" : "The last request failed", failed && [" on ", at(failed)], `: ${error}`),
   );
 }
