@@ -23,10 +23,16 @@ fn tour(site: &Site, prefix: &str) {
         .next()
         .unwrap()
         .replace("cargo run --", "exec unshare --pid --fork --mount-proc --kill-child gossamer");
-    let mut dev = site.start(HOST, "dev.log", &format!("{prelude}{start}"));
+    let log = format!("{prefix}/dev.log");
+    let mut dev = site.start(HOST, &log, &format!("{prelude}{start}"));
     site.until_instances(HOST, "static", 2);
-    // The tour kills a process, which must be one of this `dev`.
-    site.write("tour.sh", format!("{prelude}{}", commands("## A tour")));
+    // The tour kills a plugin by the id that `dev` has printed for its process.
+    site.until(HOST, &format!("grep '^data ' {log}"));
+    let printed = site.read(&log);
+    let (_, rest) = printed.split_once("  process ").unwrap();
+    let id = rest.split(' ').next().unwrap();
+    let steps = commands("## A tour").replace("PROCESS_ID", id);
+    site.write("tour.sh", format!("{prelude}{steps}"));
     let said = site.run(
         HOST,
         &format!(
@@ -45,7 +51,7 @@ fn tour(site: &Site, prefix: &str) {
 
 #[test]
 fn the_debian_package_and_the_tarball_run_the_tour_and_write_crates_with_all_that_they_need() {
-    let Some(site) = site(&[HOST], &["dpkg-deb", "strip", "skopeo", "pgrep", "nsenter", "cargo"]) else {
+    let Some(site) = site(&[HOST], &["dpkg-deb", "strip", "skopeo", "nsenter", "cargo"]) else {
         return;
     };
     // An unoptimised program is large, and takes minutes to compress well.
