@@ -1,4 +1,4 @@
-# Every value, with its default. docs/operating/deploying.md explains the chart.
+# Every value, with its default. docs/operating/kubernetes.md explains the chart.
 
 # Built from config/Containerfile, and pushed to a registry that the cluster can reach.
 image: gossamer:0.3.0

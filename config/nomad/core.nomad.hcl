@@ -1,4 +1,4 @@
-# Cores on Nomad clients that have `gossamer` installed. docs/operating/deploying.md explains the steps:
+# Cores on Nomad clients that have `gossamer` installed. docs/operating/nomad.md explains the steps:
 #   nomad var put nomad/jobs/gossamer ca_certificate=@ca.crt ca_key=@ca.key admin_token=@admin.token
 #   nomad job run -var cores=gossamer-mesh.service.consul -var nomad=https://nomad.example.org:4646 \
 #     -var 'plugins={static=[], notes=["application/vnd.notes.*"]}' core.nomad.hcl
