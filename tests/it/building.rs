@@ -1,4 +1,4 @@
-//! The two commands of the README share one build.
+//! The two commands of the README share one build, also with CI.
 
 use std::collections::BTreeSet;
 use std::process::Command;
@@ -25,4 +25,16 @@ fn the_tests_turn_on_no_feature_that_the_program_lacks() {
         twice.is_empty(),
         "the tests compile these again, and all that is above them. Give the program the same features: {twice:#?}"
     );
+}
+
+#[test]
+fn only_what_is_packaged_is_built_with_jitter_entropy() {
+    let setting = "AWS_LC_SYS_NO_JITTER_ENTROPY";
+    assert!(include_str!("../../.cargo/config.toml").contains(&format!("\n{setting} = \"1\"")));
+    for script in [include_str!("../../.ci/run"), include_str!("../../.ci/setup")] {
+        assert!(!script.contains(setting), "CI would compile most crates again");
+    }
+    for script in [include_str!("../../.ci/package"), include_str!("../../config/Containerfile")] {
+        assert!(script.contains(&format!("{setting}=0 cargo build --release")), "{script}");
+    }
 }
