@@ -297,7 +297,7 @@ async fn exec_reports_the_answer_although_its_input_goes_on() {
     agent.until("one", "running").await;
     let with_endless_input = |process, script| {
         let zeros = std::fs::File::open("/dev/zero").unwrap();
-        let ended = tool::output(beside(&agent, process, script).stdin(zeros));
+        let ended = tool::output_for(&mut beside(&agent, process, script), zeros);
         (ended.status.code(), ended.stdout.len(), String::from_utf8(ended.stderr).unwrap())
     };
     // Whether the client writes again before it has read the answer is a matter of chance.

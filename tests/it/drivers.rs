@@ -274,11 +274,7 @@ async fn without_a_daemon_the_container_driver_reports_that() {
 
 /// A third-party program, installed by `tests/fixtures/nomad/peers target/nomad-peers`.
 fn peer(name: &str) -> Option<PathBuf> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().join("target/nomad-peers").join(name);
-    if path.exists() {
-        return Some(path);
-    }
-    gossamer_tests::tool::skip(&format!("{name} is missing; tests/fixtures/nomad/peers builds it"))
+    gossamer_tests::tool::find_peer("nomad", name)
 }
 
 fn test_driver(program: &str, config: &str) {

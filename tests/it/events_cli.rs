@@ -88,7 +88,7 @@ async fn an_unknown_name_is_refused_and_a_closed_pipe_is_no_error() {
     let mut listing = mesh.command();
     let (reader, writer) = std::io::pipe().unwrap();
     drop(reader);
-    let listing = tool::output(listing.args(["events", "list"]).stdout(writer));
+    let listing = listing.args(["events", "list"]).stdout(writer).output().unwrap();
     assert!(listing.status.success() && listing.stderr.is_empty(), "{listing:?}");
 }
 

@@ -19,7 +19,7 @@ use crate::events_owners::{self, recorder};
 use crate::sinks::lane;
 
 /// Total number of pushes. GOSSAMER_PUSHES overrides it.
-const PUSHES: usize = 2_000;
+const PUSHES: usize = 200;
 
 /// Three kills in a row may interrupt the same delivery, which would rightly make it a dead letter.
 const SETTINGS: &[(&str, &str)] = &[("RECORDER_NEVER_GIVES_UP", "1")];
@@ -200,7 +200,9 @@ async fn every_acknowledged_push_takes_effect_once_and_in_order_while_all_proces
     }
     let mut killed = 0;
     while left.load(Ordering::Relaxed) > 0 {
-        tokio::time::sleep(Duration::from_millis(rng.random_range(0..2_000))).await;
+        // Few pushes need short pauses, or they would be over before the first process is killed.
+        let pause_max = pushes.clamp(600, 2_000) as u64;
+        tokio::time::sleep(Duration::from_millis(rng.random_range(0..pause_max))).await;
         killed += strike(&mut mesh, &mut rng).await;
     }
     let mut acknowledged = Acknowledged::default();

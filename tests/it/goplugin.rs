@@ -23,12 +23,7 @@ pub(crate) const GUEST: &str = env!("CARGO_BIN_EXE_goplugin-guest");
 
 /// A third-party program, installed by `tests/fixtures/goplugin/peers target/goplugin-peers`.
 pub(crate) fn peer(name: &str) -> Option<PathBuf> {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
-    let path = root.join("target/goplugin-peers").join(name);
-    if path.exists() {
-        return Some(path);
-    }
-    gossamer_tests::tool::skip(&format!("{name} is missing; tests/fixtures/goplugin/peers installs it"))
+    gossamer_tests::tool::find_peer("goplugin", name)
 }
 
 fn fixture(name: &str) -> PathBuf {

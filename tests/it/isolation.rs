@@ -105,6 +105,7 @@ async fn clients_that_send_a_byte_at_a_time_affect_no_other_and_are_disconnected
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_full_disk_refuses_writes_with_a_clear_error_while_reads_continue_and_needs_no_restart() {
+    let Some(()) = gossamer_tests::tool::root() else { return };
     let mut mesh = TestMesh::start(PROGRAMS).await;
     mesh.core().kill();
     let Some(_disk) = SmallDisk::mount_over(&mesh.path("core"), &mesh.path("copy")) else {

@@ -189,10 +189,10 @@ fn a_job_is_created_at_a_terminal() {
     // The program `script` gives its child a terminal.
     let mut command = Command::new(script);
     command.current_dir(&project.0).args(["-qec", &format!("{} job create", PROGRAMS.gossamer), "/dev/null"]);
-    command
-        .stdin(std::fs::File::open(project.0.path().join("answers")).unwrap())
-        .env("HOME", project.0.path());
-    let said = tool::run(&mut command);
+    command.env("HOME", project.0.path());
+    let created = tool::output_for(&mut command, std::fs::File::open(project.0.path().join("answers")).unwrap());
+    let said = String::from_utf8_lossy(&created.stdout);
+    assert!(created.status.success(), "{created:?}");
     assert!(said.contains("? What is the job name?") && said.contains("1) neo"), "{said}");
     assert!(said.contains("neither a date nor a macro"), "{said}");
     let job = project.read("is_new/job.yaml");
@@ -306,7 +306,7 @@ fn other_users_can_enter_a_run_only_for_a_step_of_theirs() {
         let (code, said, complaints) = project.gossamer(run);
         assert_eq!((code, said.as_str()), (0, "700\n"), "{complaints}");
     }
-    if rustix::process::geteuid().is_root() {
+    if gossamer_tests::tool::root().is_some() {
         let (code, said, complaints) = project.gossamer(&["job", "run", "j", "--manifest", "t=nobody.json"]);
         assert_eq!((code, said.as_str()), (0, "711\n"), "{complaints}");
     }
@@ -455,11 +455,7 @@ fn problems_of_a_job_are_found_without_running_it() {
 
 /// A task and a hook built with Optimus's own package, by `tests/fixtures/optimus/peers target/optimus-peers`.
 fn peer() -> Option<PathBuf> {
-    let path = root().join("target/optimus-peers/optimus-plugins");
-    if path.exists() {
-        return Some(path);
-    }
-    gossamer_tests::tool::skip("the Optimus plugins are missing; tests/fixtures/optimus/peers builds them")
+    gossamer_tests::tool::find_peer("optimus", "optimus-plugins")
 }
 
 #[test]

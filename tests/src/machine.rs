@@ -61,9 +61,7 @@ impl Machine {
         for program in ["systemd-nspawn", "nsenter", "ip"] {
             tool::find(program)?;
         }
-        if !rustix::process::geteuid().is_root() {
-            return tool::skip("containers with systemd need root");
-        }
+        tool::root()?;
         let name = format!("gossamer-{}-{}", std::process::id(), MACHINES.fetch_add(1, Ordering::Relaxed));
         let directory = tempfile::tempdir().unwrap();
         let mut machine = Self { name, gossamer, directory, running: None };

@@ -72,9 +72,7 @@ impl Net {
     /// Creates hosts with these names. Where that is not possible, reports that the calling test is skipped.
     pub fn of(hosts: &[&str]) -> Option<Self> {
         let programs = Programs { ip: tool::find("ip")?, tc: tool::find("tc")?, nft: tool::find("nft")? };
-        if !rustix::process::geteuid().is_root() {
-            return tool::skip("network namespaces need root");
-        }
+        tool::root()?;
         programs.clear_away();
         let name = format!("{PREFIX}{}-{}", std::process::id(), NETS.fetch_add(1, Ordering::Relaxed));
         let addresses = (1..).map(|last| Ipv4Addr::new(10, 77, 0, last));

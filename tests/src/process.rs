@@ -8,6 +8,9 @@ use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
 
+use crate::running::Account;
+use crate::usage;
+
 /// How long a process may take to stop before the test calls it hung.
 const STOP_PATIENCE: Duration = Duration::from_secs(90);
 
@@ -16,15 +19,20 @@ const STOP_PATIENCE: Duration = Duration::from_secs(90);
 pub struct Process {
     child: Child,
     log: PathBuf,
+    account: Account,
+    /// The processor time that is in the account already.
+    counted: Duration,
+    /// Once the process has been waited for, its id may be another's.
+    status: Option<ExitStatus>,
 }
 
 impl Process {
     /// Starts `command` with its standard error written to `log`.
     pub fn start(command: &mut Command, log: &Path) -> Self {
-        crate::running::start();
+        let account = Account::of_test();
         let file = File::options().create(true).append(true).open(log).unwrap();
         let child = command.stdin(Stdio::null()).stderr(file).spawn().unwrap();
-        Self { child, log: log.to_owned() }
+        Self { child, log: log.to_owned(), account, counted: Duration::ZERO, status: None }
     }
 
     /// Starts `command` and waits for the first line of its output.
@@ -52,8 +60,10 @@ impl Process {
 
     /// Sends SIGKILL, so that the process cannot clean up.
     pub fn kill(&mut self) {
-        self.child.kill().unwrap();
-        self.child.wait().unwrap();
+        if self.is_running() {
+            self.child.kill().unwrap();
+            self.status = Some(self.child.wait().unwrap());
+        }
     }
 
     /// Sends SIGTERM and waits for the process to exit.
@@ -77,16 +87,27 @@ impl Process {
     pub fn wait(&mut self) -> ExitStatus {
         let deadline = Instant::now() + STOP_PATIENCE;
         loop {
-            if let Some(status) = self.child.try_wait().unwrap() {
+            if let Some(status) = self.poll() {
                 return status;
             }
             assert!(Instant::now() < deadline, "the process has not exited: {}", self.logged());
-            std::thread::sleep(Duration::from_millis(10));
+            std::thread::sleep(Duration::from_millis(20));
         }
     }
 
     pub fn is_running(&mut self) -> bool {
-        self.child.try_wait().unwrap().is_none()
+        self.poll().is_none()
+    }
+
+    /// Adds the processor time so far to the test's, and returns the exit status if there is one.
+    fn poll(&mut self) -> Option<ExitStatus> {
+        if self.status.is_none() {
+            let used = usage::of_family(self.id()).max(self.counted);
+            self.account.add(used - self.counted);
+            self.counted = used;
+            self.status = self.child.try_wait().unwrap();
+        }
+        self.status
     }
 
     /// What the process has logged so far.
@@ -97,9 +118,7 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // It may have exited already, which is fine.
-        drop(self.child.kill());
-        drop(self.child.wait());
+        self.kill();
         if std::thread::panicking() {
             let logged = self.logged();
             let from = logged.char_indices().rev().nth(4_000).map_or(0, |(at, _)| at);

@@ -1,10 +1,15 @@
-//! Knows which tests with processes are running: records how long each takes, and lets one have the machine to itself.
+//! Knows which tests with processes are running: records what each costs, and lets one have the machine to itself.
 
 use std::cell::OnceCell;
 use std::fs::File;
 use std::io::Write;
-use std::sync::{Condvar, Mutex, PoisonError};
+use std::process::{Child, ExitStatus};
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::{Duration, Instant};
+
+use rustix::process::{Pid, WaitId, WaitIdOptions, waitid};
+
+use crate::usage;
 
 /// How long a test waits to be alone. Then it starts anyway, so that one hung test does not stop the others.
 const ALONE_WAIT_MAX: Duration = Duration::from_secs(300);
@@ -31,18 +36,17 @@ struct Test {
     name: String,
     is_exclusive: bool,
     started: Instant,
+    account: Account,
 }
+
+/// The processor time that the processes of one test have used. Cheap to clone.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Account(Arc<Mutex<Duration>>);
 
 /// Waits for the other tests with processes to end, and keeps new ones waiting until the calling test ends. It is for
 /// tests that fail if a process is late by a fraction of a second, and must be their first call.
 pub fn alone() {
     register(true);
-}
-
-/// Counts the calling test as running, unless it is counted already. When it ends, a line with its seconds and its name
-/// is appended to the file that `GOSSAMER_TIMES` names.
-pub(crate) fn start() {
-    register(false);
 }
 
 /// A directory for the calling test's processes. For one that is alone it is in memory, where the machine has room: the
@@ -62,6 +66,34 @@ fn register(is_exclusive: bool) {
     });
 }
 
+// === impl Account ===
+
+impl Account {
+    /// The account of the calling test, which counts as running from now on.
+    pub(crate) fn of_test() -> Self {
+        register(false);
+        TEST.with(|test| test.get().map(|test| test.account.clone())).unwrap_or_default()
+    }
+
+    /// Waits for `child` to end, and adds its time.
+    pub(crate) fn wait(&self, child: &mut Child) -> ExitStatus {
+        // The kernel forgets the time of a child together with its exit status.
+        let keeping = WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
+        if waitid(WaitId::Pid(Pid::from_child(child)), keeping).is_ok() {
+            self.add(usage::of_family(child.id()));
+        }
+        child.wait().unwrap()
+    }
+
+    pub(crate) fn add(&self, time: Duration) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) += time;
+    }
+
+    fn total(&self) -> Duration {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
 // === impl Test ===
 
 impl Test {
@@ -77,12 +109,15 @@ impl Test {
             eprintln!("{name} has waited {limit:?} for its turn, and starts beside other tests");
         }
         counts.running += 1;
-        Self { name: name.to_owned(), is_exclusive, started: Instant::now() }
+        Self { name: name.to_owned(), is_exclusive, started: Instant::now(), account: Account::default() }
     }
 
+    /// Appends the processor time, the elapsed time and the name to the file that `GOSSAMER_TIMES` names.
     fn record_time(&self) {
         let Some(path) = std::env::var_os("GOSSAMER_TIMES") else { return };
-        let line = format!("{:.1}\t{}\n", self.started.elapsed().as_secs_f64(), self.name);
+        let processor = (self.account.total() + usage::of_thread()).as_secs_f64();
+        let elapsed = self.started.elapsed().as_secs_f64();
+        let line = format!("{processor:.1}\t{elapsed:.1}\t{}\n", self.name);
         let file = File::options().create(true).append(true).open(&path);
         if let Err(error) = file.and_then(|mut file| file.write_all(line.as_bytes())) {
             eprintln!("cannot record the time in {}: {error}", path.display());

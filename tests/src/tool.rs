@@ -1,32 +1,44 @@
-//! Third-party programs that a test may need, and the message for those that are missing.
+//! Outside programs that a test may need. Each function here returns `None` if such tests are not asked for.
 
-use std::path::PathBuf;
-use std::process::{Command, Output};
+use std::io::Read;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output, Stdio};
 
-pub use gossamer_test_stores::skip;
+pub use gossamer_test_stores::{needs, skip};
 
-/// Finds `program` on the path. Without it, reports that the calling test is skipped.
+use crate::running::Account;
+
+/// Finds `program` on the path.
 pub fn find(program: &str) -> Option<PathBuf> {
-    on_path(program).or_else(|| skip(&format!("{program} is not installed")))
+    needs(program, || on_path(program))
 }
 
 /// Finds `program`, a Python tool, in the virtual environment that `GOSSAMER_PYTHON_TOOLS` names, or else on the path.
-/// Without it, reports that the calling test is skipped.
 pub fn find_python(program: &str) -> Option<PathBuf> {
-    let environment = std::env::var_os("GOSSAMER_PYTHON_TOOLS").map(PathBuf::from);
-    let found = match &environment {
-        Some(environment) => Some(environment.join("bin").join(program)).filter(|path| path.is_file()),
+    needs(program, || match std::env::var_os("GOSSAMER_PYTHON_TOOLS") {
+        Some(environment) => {
+            Some(Path::new(&environment).join("bin").join(program)).filter(|path| path.is_file())
+        }
         None => on_path(program),
-    };
-    found.or_else(|| skip(&format!("{program} is not installed")))
+    })
 }
 
-/// The directory that `GOSSAMER_NODE_TOOLS` names, if it has this npm package besides `bin/node`. Without it, reports
-/// that the calling test is skipped.
+/// The directory that `GOSSAMER_NODE_TOOLS` names, which has this npm package besides `bin/node`.
 pub fn find_node(package: &str) -> Option<PathBuf> {
     let tools = std::env::var_os("GOSSAMER_NODE_TOOLS").map(PathBuf::from);
-    let found = tools.filter(|tools| tools.join("node_modules").join(package).is_dir());
-    found.or_else(|| skip(&format!("{package} is not installed")))
+    needs(package, || tools.filter(|tools| tools.join("node_modules").join(package).is_dir()))
+}
+
+/// Finds a program that the script `tests/fixtures/<project>/peers` builds.
+pub fn find_peer(project: &str, program: &str) -> Option<PathBuf> {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
+    let path = root.join(format!("target/{project}-peers")).join(program);
+    needs(&format!("{program} from tests/fixtures/{project}/peers"), || path.exists().then_some(path))
+}
+
+/// For a test that needs root.
+pub fn root() -> Option<()> {
+    needs("root", || rustix::process::geteuid().is_root().then_some(()))
 }
 
 fn on_path(program: &str) -> Option<PathBuf> {
@@ -35,15 +47,13 @@ fn on_path(program: &str) -> Option<PathBuf> {
 }
 
 /// Environment variables that set a process's wall clock ahead by `ahead`, such as `+90d`, without changing its timers.
-/// `None` without faketime.
 pub fn clock(ahead: &str) -> Option<[(&'static str, String); 3]> {
     // Only the library is used. The program would outlive a child that is killed, and fails if an earlier process with
     // its id has left a semaphore behind.
     let libraries =
         ["lib".to_owned(), "lib64".to_owned(), format!("lib/{}-linux-gnu", std::env::consts::ARCH)];
     let mut files = libraries.iter().map(|directory| format!("/usr/{directory}/faketime/libfaketimeMT.so.1"));
-    let library =
-        files.find(|file| PathBuf::from(file).exists()).or_else(|| skip("faketime is not installed"))?;
+    let library = needs("faketime", || files.find(|file| Path::new(file).exists()))?;
     Some([
         ("LD_PRELOAD", library),
         ("FAKETIME", ahead.to_owned()),
@@ -71,6 +81,24 @@ pub fn run(command: &mut Command) -> String {
 
 /// Runs `command` to its end, whatever its exit code.
 pub fn output(command: &mut Command) -> Output {
-    crate::running::start();
-    command.output().unwrap_or_else(|error| panic!("cannot run {command:?}: {error}"))
+    output_for(command, Stdio::null())
+}
+
+/// Like [`output`], with this standard input.
+pub fn output_for(command: &mut Command, input: impl Into<Stdio>) -> Output {
+    let account = Account::of_test();
+    command.stdin(input).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut child = command.spawn().unwrap_or_else(|error| panic!("cannot run {command:?}: {error}"));
+    let stdout = child.stdout.take().unwrap();
+    let stderr = child.stderr.take().unwrap();
+    let complaints = std::thread::spawn(|| read_all(stderr));
+    let stdout = read_all(stdout);
+    let stderr = complaints.join().unwrap();
+    Output { status: account.wait(&mut child), stdout, stderr }
+}
+
+fn read_all(mut pipe: impl Read) -> Vec<u8> {
+    let mut all = Vec::new();
+    pipe.read_to_end(&mut all).unwrap();
+    all
 }

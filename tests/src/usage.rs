@@ -29,6 +29,22 @@ pub fn of_children() -> Duration {
     ticks(&fs::read_to_string("/proc/self/stat").unwrap(), 13..15)
 }
 
+/// Processor time of the calling thread.
+pub(crate) fn of_thread() -> Duration {
+    ticks(&fs::read_to_string("/proc/thread-self/stat").unwrap(), 11..13)
+}
+
+/// Processor time of a process and all below it, whether they run or have been waited for.
+pub(crate) fn of_family(process: u32) -> Duration {
+    let Ok(stat) = fs::read_to_string(format!("/proc/{process}/stat")) else { return Duration::ZERO };
+    let mut total = ticks(&stat, 11..15);
+    for thread in fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten() {
+        let children = fs::read_to_string(thread.path().join("children")).unwrap_or_default();
+        total += children.split_whitespace().map(|child| of_family(child.parse().unwrap())).sum::<Duration>();
+    }
+    total
+}
+
 /// Sum of some fields of a `stat` file, counted from after the name, as a duration.
 fn ticks(stat: &str, fields: std::ops::Range<usize>) -> Duration {
     // The name is in parentheses and may contain spaces.

@@ -138,9 +138,7 @@ fn helm_pulls_anonymously_and_pushes_with_a_password() {
 #[test]
 fn docker_pulls_anonymously_and_pushes_with_a_password() {
     let (Some(program), Some(dockerd)) = (tool::find("docker"), tool::find("dockerd")) else { return };
-    if !rustix::process::geteuid().is_root() {
-        return tool::skip("dockerd needs root").unwrap_or_default();
-    }
+    let Some(()) = tool::root() else { return };
     let mut stage = Stage::quiet();
     // The daemon gets its own network, and its own copies of what it would change on the machine.
     let script = "ip link set lo up && mount --bind -o ro /proc/sys /proc/sys && mount -t tmpfs none /run && \

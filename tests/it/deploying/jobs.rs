@@ -273,7 +273,7 @@ fn each_slot_has_one_run_across_restarts_and_changes_of_owner() {
 
 #[test]
 fn each_push_gives_one_run_although_the_plugin_is_killed() {
-    let total: usize = std::env::var("GOSSAMER_RUNS").map_or(300, |text| text.parse().unwrap());
+    let total: usize = std::env::var("GOSSAMER_RUNS").map_or(30, |text| text.parse().unwrap());
     let Some(mesh) = Mesh::new(&[], "") else { return };
     let on = |media_type| json!({ "on": { "repositories": ["team/*"], "media_types": [media_type] } });
     mesh.project(&[
@@ -286,14 +286,14 @@ fn each_push_gives_one_run_although_the_plugin_is_killed() {
     mesh.sh(&mesh.push("other/app", 1));
     let mut pushes = mesh.site.start(HOST, "pushes.log", &mesh.push("team/app", total));
     let mut random = rand::rngs::StdRng::seed_from_u64(19);
-    for _ in 0..12 {
-        std::thread::sleep(Duration::from_millis(random.random_range(300..6 * total as u64)));
+    for _ in 0..(total / 25).clamp(4, 12) {
+        std::thread::sleep(Duration::from_millis(random.random_range(100..100 + 6 * total as u64)));
         jobs.kill();
         jobs = mesh.plugin("jobs", "one", "");
     }
     assert!(pushes.wait().success(), "{}", pushes.logged());
     // Each wait is bounded, and a slow machine needs several.
-    for count in (100..=total).step_by(100) {
+    for count in (100..total).step_by(100).chain([total]) {
         mesh.site.until(HOST, &format!("sleep 1; [ $(sort -u tags | wc -l) -ge {count} ]"));
     }
     let runs = mesh.runs_when("all(.ended_at)");

@@ -9,5 +9,5 @@ mod upstream;
 pub use postgres::{Frozen, Network, Postgres};
 pub use s3::S3;
 pub use s3_faults::Fault;
-pub use skip::skip;
+pub use skip::{needs, skip};
 pub use upstream::{Asked, Reply, Upstream, hold_clock};

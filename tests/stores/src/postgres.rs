@@ -59,8 +59,9 @@ impl Postgres {
     /// The server of this process, started by the first caller. Without PostgreSQL's programs, reports that the calling
     /// test is skipped.
     pub fn shared() -> Option<&'static Self> {
-        static SERVER: OnceLock<Option<Postgres>> = OnceLock::new();
-        SERVER.get_or_init(|| installation().map(|programs| Self::start(&programs, None, None))).as_ref()
+        static SERVER: OnceLock<Postgres> = OnceLock::new();
+        let programs = installation()?;
+        Some(SERVER.get_or_init(|| Self::start(&programs, None, None)))
     }
 
     /// A separate server that also listens on the loopback network.
@@ -239,7 +240,7 @@ fn settings(settings: &[&str]) -> Vec<String> {
 
 /// The newest installation. Without one, reports that the calling test is skipped.
 fn installation() -> Option<PathBuf> {
-    newest().or_else(|| crate::skip("PostgreSQL is not installed"))
+    crate::needs("PostgreSQL", newest)
 }
 
 /// Debian installs the server's programs off the path.

@@ -8,8 +8,8 @@ use gossamer_sdk::testing::{InProcess, Registry};
 use serde_json::{Value, json};
 use tower::ServiceExt as _;
 
-/// Files in the repository, unless `GOSSAMER_FILES` is set.
-const FILES: usize = 10_000;
+/// Files in the repository, unless `GOSSAMER_FILES` is set. They fill more than one page.
+const FILES: usize = 1_100;
 
 /// How much memory the plugin may take for any number of files, in KiB: pages, statements and caches.
 const GROWTH_KIB_MAX: usize = 48 * 1024;

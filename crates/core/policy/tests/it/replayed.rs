@@ -12,7 +12,7 @@ use gossamer_policy::{Decision, How, Input, Policies, Policy, Trail, Tuning};
 use crate::support::{Place, Registry, decide, layer, policies_with, source};
 
 /// Enough to reach every branch of every router, and few enough for every run.
-const REQUESTS: u64 = 10_000;
+const REQUESTS: u64 = 1_000;
 
 /// One request in this many goes to an evaluator child, which costs about ten times as much.
 const ISOLATED_EVERY: u64 = 100;

@@ -4,6 +4,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdout, Command, Stdio};
 
+use gossamer_test_stores::needs;
 use serde_json::{Value, json};
 
 use crate::answer::Answer;
@@ -26,13 +27,7 @@ pub(crate) struct Verdict {
 /// The oracle's program, or `None` after reporting that the test is skipped.
 fn program() -> Option<PathBuf> {
     let built = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../target/opa-peers/opa-oracle");
-    if built.exists() {
-        return Some(built);
-    }
-    let why = "the oracle is missing; `tests/fixtures/opa/peers target/opa-peers` builds it";
-    assert!(std::env::var_os("GOSSAMER_NO_SKIP").is_none(), "no test may be skipped, but {why}");
-    report(&format!("skipped {}: {why}", std::thread::current().name().unwrap_or("a test")));
-    None
+    needs("the oracle from tests/fixtures/opa/peers", || built.exists().then_some(built))
 }
 
 /// Prints a line even if the test passes.

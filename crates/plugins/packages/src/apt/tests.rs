@@ -247,9 +247,8 @@ proptest! {
 fn the_order_is_that_of_dpkg() {
     use proptest::strategy::ValueTree as _;
 
-    if std::process::Command::new("dpkg").arg("--version").output().is_err() {
-        return assert!(std::env::var_os("GOSSAMER_NO_SKIP").is_none(), "dpkg is missing");
-    }
+    let find = || std::process::Command::new("dpkg").arg("--version").output().ok();
+    let Some(_) = gossamer_test_stores::needs("dpkg", find) else { return };
     let versions = prop::collection::vec("(0?[01]:)?1[019aZ.+~]{0,3}(-[01a+~]{1,2}){0,2}", 300);
     let versions = versions.new_tree(&mut proptest::test_runner::TestRunner::deterministic()).unwrap();
     for pair in Apt.sort(versions.current()).unwrap().windows(2) {
