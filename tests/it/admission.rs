@@ -230,7 +230,7 @@ async fn plugins_are_no_way_around_the_policy() {
     .await;
 
     mesh.start_guest("guest-1", "guest", crate::mounts::EVERYTHING).await;
-    mesh.until("the guest is routed to", async || mesh.instances("guest").await.len() == 1).await;
+    mesh.until_instances("guest", 1).await;
     for name in ["embargoed", "plain"] {
         let claimed = Artifact { config_type: crate::mounts::GUEST_TYPE, ..Artifact::file(name, "x") };
         mesh.push("team/app", name, &claimed).await;

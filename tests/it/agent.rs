@@ -9,9 +9,9 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use gossamer_tests::mesh::TestMesh;
-use gossamer_tests::ports;
 use gossamer_tests::process::Process;
 use gossamer_tests::tool;
+use gossamer_tests::{ports, wait};
 use reqwest::{Client, StatusCode};
 use rustix::process::{Pid, Signal, kill_process, test_kill_process};
 use serde_json::{Value, json};
@@ -101,14 +101,14 @@ impl Agent {
 
     /// Waits until every instance of a process is in this state, and returns their process ids.
     pub(crate) async fn until(&self, name: &str, state: &str) -> Vec<i32> {
-        self.mesh
-            .until(&format!("{name} is {state}: {:?}", self.status(name)), async || {
-                let all = self.status(name);
-                !all.is_empty() && all.iter().all(|process| process["state"] == state)
-            })
-            .await;
+        let look = async || {
+            let all = self.status(name);
+            let has_state = !all.is_empty() && all.iter().all(|process| process["state"] == state);
+            if has_state { Ok(all) } else { Err(Value::from(all)) }
+        };
+        let all = self.mesh.until(&format!("{name} is {state}"), look).await;
         let pid = |process: &Value| i32::try_from(process["pid"].as_i64().unwrap_or_default()).unwrap();
-        self.status(name).iter().map(pid).collect()
+        all.iter().map(pid).collect()
     }
 
     fn kill(&mut self) {
@@ -362,10 +362,7 @@ async fn a_killed_plugin_loses_its_routes_at_once_and_is_restarted() {
         let [pid] = agent.until("static", "running").await.try_into().unwrap();
         let killed = Instant::now();
         kill_process(Pid::from_raw(pid).unwrap(), Signal::KILL).unwrap();
-        while is_routed().await {
-            assert!(killed.elapsed() < Duration::from_secs(60), "the routes were not removed");
-            tokio::time::sleep(Duration::from_millis(2)).await;
-        }
+        wait::closely("the routes are removed", async || !is_routed().await).await;
         fastest = fastest.min(killed.elapsed());
         agent.mesh.until("the plugin is routed to again", &is_routed).await;
         if fastest < Duration::from_secs(1) {

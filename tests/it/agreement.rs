@@ -161,7 +161,7 @@ async fn a_core_that_routes_differently_is_reported_with_the_plugin_and_the_time
 async fn a_core_that_never_saw_a_plugin_routes_to_it_from_the_memory_of_others() {
     let mut mesh = core().await.plugin("static").await;
     mesh.process("static-1").kill();
-    mesh.until("the instance is removed", async || mesh.instances("static").await.is_empty()).await;
+    mesh.until_instances("static", 0).await;
     mesh.start_further_core("second").await;
     let bases = [mesh.base(), mesh.further_core("second").base()];
 

@@ -78,7 +78,7 @@ async fn a_plugin_can_join_at_any_core_and_is_told_if_the_core_that_made_its_tok
     let mut command = mesh.command();
     command.args(["plugin", "run", "static"]);
     mesh.spawn_plugin(command, "static-1", &token.reveal());
-    mesh.until("the plugin is routed to", async || mesh.instances("static").await.len() == 1).await;
+    mesh.until_instances("static", 1).await;
 
     mesh.further_core("second").process.stop();
     let key = NodeKey::generate().unwrap();

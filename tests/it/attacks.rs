@@ -16,6 +16,7 @@ use gossamer_cluster::{
 };
 use gossamer_identity::{Identity, JoinToken, NodeKey, Peer, admit};
 use gossamer_tests::mesh::TestMesh;
+use gossamer_tests::wait;
 use gossamer_wire::{
     Announcement, Generation, JoinConfirm, JoinRequest, JoinResponse, NodeId, Policy, PullResponse,
     ReattestRequest, Record, RenewRequest, Role, Trust, method,
@@ -273,7 +274,7 @@ async fn an_evicted_node_is_refused_by_every_core_within_a_second() {
     let path = format!("/api/v1/members/{node}/evict");
     let answer = mesh.request(Method::POST, &path).send().await.unwrap();
     assert_eq!(answer.status(), StatusCode::OK, "{}", answer.text().await.unwrap());
-    mesh.until("no core sees the node", async || {
+    wait::closely("no core sees the node", async || {
         !sees(&bases[0], &node).await && !sees(&bases[1], &node).await
     })
     .await;

@@ -9,7 +9,7 @@ mod tls;
 
 use std::process::Command;
 
-use gossamer_tests::tool;
+use gossamer_tests::{tool, wait};
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 
@@ -68,10 +68,10 @@ async fn skopeo_logs_in_with_a_password_only_while_it_is_valid() {
     assert!(copied.status.success(), "{}", String::from_utf8_lossy(&copied.stderr));
 
     stage.user(&["passwd", "alice", "--password-file", "-"], "battery staple");
-    stage.until("the new password counts", || copy("alice:battery staple").status.success());
+    wait::blocking("the new password counts", || copy("alice:battery staple").status.success());
     assert!(!copy("alice:correct horse").status.success());
     stage.user(&["remove", "alice"], "");
-    stage.until("the user is gone", || !copy("alice:battery staple").status.success());
+    wait::blocking("the user is gone", || !copy("alice:battery staple").status.success());
     core.said_nothing_of(&["correct horse", "battery staple", "reader secret"]);
 }
 
@@ -155,7 +155,7 @@ async fn a_token_covers_only_the_requested_scope_and_works_at_every_core() {
 
     // Another core of the mesh accepts the token. A core of another mesh does not.
     let further = stage.start_further(&core, RULES).await;
-    further.until_answers().await;
+    assert_eq!(further.get("/livez").await.status(), StatusCode::OK);
     let there = further.get_as("/v2/team/app/manifests/1", &bearer(&token)).await;
     assert_eq!(there.status(), StatusCode::NOT_FOUND, "it has its own registry");
     let other_stage = Stage::new();
@@ -212,11 +212,10 @@ async fn a_refresh_token_can_only_be_exchanged_for_tokens() {
 
     // A changed password invalidates every token that was issued for the old one.
     stage.user(&["passwd", "alice", "--password-file", "-"], "battery staple");
-    stage
-        .eventually("the old tokens are refused", async || {
-            core.get_as("/v2/team/app/tags/list", &bearer(&token)).await.status() == StatusCode::UNAUTHORIZED
-        })
-        .await;
+    wait::until("the old tokens are refused", async || {
+        core.get_as("/v2/team/app/tags/list", &bearer(&token)).await.status() == StatusCode::UNAUTHORIZED
+    })
+    .await;
     assert_eq!(core.post_token(&again(&refresh)).await.0, StatusCode::UNAUTHORIZED);
     core.said_nothing_of(&["correct horse", "battery staple", "eyJ"]);
 }
@@ -363,7 +362,7 @@ async fn refusals_by_the_policy_name_the_rule() {
     let stage = Stage::new();
     people(&stage);
     let core = stage.start(RULES);
-    core.until_answers().await;
+    assert_eq!(core.get("/livez").await.status(), StatusCode::OK);
     let reader = stage::basic(("reader", "reader secret"));
     for (path, who, status) in
         [("/v2/some/where/tags/list", None, 401), ("/v2/open/where/tags/list", Some(&reader), 403)]

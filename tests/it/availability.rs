@@ -70,7 +70,7 @@ async fn clients_that_break_a_plugins_policy_shut_out_only_themselves() {
         { principals = ["user/ann"], repositories = ["artifacts/guest/ann"], actions = ["*"] }"#;
     let mut mesh = governed::start(rules, None).await;
     mesh.start_guest("guest-1", "guest", QUADRATIC).await;
-    mesh.until("the guest is routed to", async || mesh.instances("guest").await.len() == 1).await;
+    mesh.until_instances("guest", 1).await;
     let long = json!({ "names": (0..11_000).collect::<Vec<_>>() }).to_string();
     let short = r#"{"names": [1, 2]}"#;
     for (client, refusal) in [("anonymous", 401), ("sam", 503)] {
@@ -145,7 +145,7 @@ async fn a_request_waits_for_an_instance_that_is_being_admitted_and_for_no_other
         "package router\noutput := {\"action\": \"forward\", \"repository\": \"artifacts/guest/r\"}\n";
     let mut mesh = crate::core().await;
     mesh.start_guest("guest-1", "guest", forward).await;
-    mesh.until("the guest is routed to", async || mesh.instances("guest").await.len() == 1).await;
+    mesh.until_instances("guest", 1).await;
     mesh.process("guest-1").stop();
     let announced = async |mesh: &TestMesh| {
         mesh.api("/api/v1/plugins").await["plugins"][0]["instances"].as_array().unwrap().len()

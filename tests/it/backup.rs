@@ -4,11 +4,10 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
-use std::time::Duration;
 
 use gossamer_test_stores::{Postgres, S3};
 use gossamer_tests::private_core::PrivateCore;
-use gossamer_tests::{oci, tool};
+use gossamer_tests::{oci, tool, wait};
 use serde_json::json;
 
 use crate::ownership::{core, database, invitation, objects, starts_with, used};
@@ -229,12 +228,7 @@ async fn a_core_without_the_root_key_continues_the_backups_and_keeps_that_key_in
 
     first.run(&["ca", "rotate"]);
     let roots = |core: &PrivateCore| fs::read(core.path("data/identity/ca.roots.crt")).ok();
-    let is_known = async {
-        while roots(&first) != roots(&second) {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), is_known).await.unwrap();
+    wait::until("both cores know the new root", async || roots(&first) == roots(&second)).await;
     second.fails(&["backup", &backups], 6, "from before the last `ca rotate`");
     first.run(&["backup", &backups]);
     assert_eq!(second.run(&["backup", &backups])["identity_from"], 6);

@@ -9,13 +9,13 @@ use std::io::Read as _;
 
 use gossamer_identity::{EvictionsFile, Identity, JoinToken, LedgerFile};
 use gossamer_test_stores::{Postgres, S3};
-use gossamer_tests::oci;
 use gossamer_tests::process::Process;
 use gossamer_tests::rpms::Rpm;
+use gossamer_tests::{oci, wait};
 use reqwest::Client;
 use serde_json::Value;
 
-use self::recording::{C51F357, RELEASES, Recording, Release, files, until};
+use self::recording::{C51F357, RELEASES, Recording, Release, files};
 
 /// The recorded upload has been idle for years.
 const KEEP_UPLOADS: &str = "limits = { upload_idle_seconds = 1_000_000_000 }";
@@ -85,10 +85,12 @@ async fn opens_whole(mesh: &Recording, settings: &str) -> Vec<Process> {
     let inbox = rusqlite::Connection::open(mesh.path("static-1/plugin.db")).unwrap();
     let late =
         "SELECT 1 FROM inbox_events WHERE repository = 'artifacts/static/late/files' AND event IS NULL";
-    until("the event that waited is handled", async || inbox.prepare(late).unwrap().exists([]).unwrap())
-        .await;
+    wait::until("the event that waited is handled", async || {
+        inbox.prepare(late).unwrap().exists([]).unwrap()
+    })
+    .await;
     mesh.assert_same_answers().await;
-    until("the recorded files are listed", async || core_has_listed_files(mesh, settings)).await;
+    wait::until("the recorded files are listed", async || core_has_listed_files(mesh, settings)).await;
     mesh.run("gc");
     mesh.assert_same_answers().await;
 
@@ -103,7 +105,7 @@ async fn opens_whole(mesh: &Recording, settings: &str) -> Vec<Process> {
         let status = client.put(url).body(unsigned.content.clone()).send().await.unwrap().status();
         assert!(if is_taken { status.is_success() } else { status == 400 }, "{repository}: {status}");
     }
-    until("new metadata lists the recorded package beside the new one", async || {
+    wait::until("new metadata lists the recorded package beside the new one", async || {
         let repomd = text("/artifacts/yum/plain/repo/repodata/repomd.xml").await;
         let primary = repomd.split('"').find(|part| part.ends_with("primary.xml.gz")).unwrap();
         let packed = get(&format!("/artifacts/yum/plain/repo/{primary}")).await.bytes().await.unwrap();
@@ -147,7 +149,7 @@ async fn a_released_agent_keeps_its_runs_its_homes_and_what_was_stopped() {
     for release in RELEASES {
         let host = Recording::unpack(release, "host");
         let mut agent = host.start("agent --config agent.toml");
-        until("the program finds the state of its first start", async || {
+        wait::until("the program finds the state of its first start", async || {
             files(&host.path("agent/logs"))
                 .iter()
                 .any(|log| fs::read_to_string(log).unwrap().contains("2 starts"))

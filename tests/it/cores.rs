@@ -67,7 +67,7 @@ async fn a_node_joins_and_serves_with_the_token_of_a_further_core() {
     command.args(["plugin", "run", "static"]);
     mesh.spawn_plugin(command, "static-1", answer["token"].as_str().unwrap());
 
-    mesh.until("the first core routes to it", async || mesh.instances("static").await.len() == 1).await;
+    mesh.until_instances("static", 1).await;
     mesh.put("/artifacts/static/docs/file/a", "whole").await;
 
     let refused = client

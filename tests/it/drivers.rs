@@ -3,14 +3,13 @@
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use gossamer_drivers::conformance::{self, Outcome, Report, Subject};
 use gossamer_drivers::container::{self, Container};
 use gossamer_drivers::{Driver, Error, Health, Task, exec};
 use gossamer_tests::mesh::TestMesh;
 use gossamer_tests::process::Process;
-use gossamer_tests::tool;
+use gossamer_tests::{tool, wait};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -164,10 +163,11 @@ impl Daemon {
     async fn start(command: &mut Command, directory: TempDir) -> Self {
         // Podman's monitor leaves a file in its working directory for each container that ran out of memory.
         let mut process = Process::start(command.current_dir(&directory), &directory.path().join("log"));
-        while !directory.path().join(SOCKET).exists() {
+        wait::until("the daemon listens", async || {
             assert!(process.is_running(), "the daemon did not start");
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
+            directory.path().join(SOCKET).exists()
+        })
+        .await;
         Self { directory, process }
     }
 
@@ -311,21 +311,11 @@ fn a_task_of_a_plugin_ends_with_the_process_that_started_it() {
     ]);
     command.args(["--driver", "{{name}}", "--directory", "run"]);
     let mut agent = Process::start(&mut command, &directory.path().join("log"));
-    let until = |what: &str, holds: &mut dyn FnMut() -> bool| {
-        let deadline = Instant::now() + Duration::from_secs(60);
-        while !holds() {
-            assert!(Instant::now() < deadline, "timed out waiting for {what}");
-            std::thread::sleep(Duration::from_millis(20));
-        }
-    };
     let file = directory.path().join("run/task/local/pid");
-    let mut pid = String::new();
-    until("the task to start", &mut || {
-        pid = std::fs::read_to_string(&file).unwrap_or_default();
-        pid.ends_with('\n')
-    });
+    let written = || std::fs::read_to_string(&file).ok().filter(|pid| pid.ends_with('\n'));
+    let pid = wait::blocking("the task starts", written);
     agent.kill();
-    until("the task to end", &mut || !Path::new("/proc").join(pid.trim()).exists());
+    wait::blocking("the task ends", || !Path::new("/proc").join(pid.trim()).exists());
 }
 
 #[test]

@@ -62,7 +62,7 @@ async fn agree(mesh: &TestMesh, Case { user, line, more, status, plugin }: Case<
 async fn mesh() -> TestMesh {
     let mut mesh = governed::start(RULES, None).await.plugin("static").await;
     mesh.start_guest("guest-1", "guest", EVERYTHING).await;
-    mesh.until("the guest is routed to", async || mesh.instances("guest").await.len() == 1).await;
+    mesh.until_instances("guest", 1).await;
     mesh.put(FILE, "content").await;
     mesh.push("team/app", "plain", &Artifact::file("f", "x")).await;
     mesh.push("team/app", "claimed", &Artifact { config_type: GUEST_TYPE, ..Artifact::file("f", "x") }).await;
@@ -117,7 +117,7 @@ async fn explain_agrees_with_the_answer_on_every_path() {
         agree(&mesh, Case { user, line, more, status, plugin }).await;
     }
     mesh.process("guest-1").stop();
-    mesh.until("the guest is gone", async || mesh.instances("guest").await.is_empty()).await;
+    mesh.until_instances("guest", 0).await;
     let gone =
         Case { user: "sam", line: "GET /artifacts/guest/x", more: "", status: 503, plugin: Some("guest") };
     agree(&mesh, gone).await;

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use gossamer_tests::mesh::TestMesh;
 use gossamer_tests::oci::{self, Artifact};
+use gossamer_tests::wait;
 use rand::rngs::SmallRng;
 use rand::{RngExt as _, SeedableRng as _};
 use reqwest::{Client, StatusCode};
@@ -28,9 +29,6 @@ const PUSHERS: usize = 8;
 
 /// Number of tags that a client moves, in turn.
 const TAGS: usize = 20;
-
-/// The longest time without progress while waiting for the remaining events.
-const PATIENCE: Duration = Duration::from_secs(60);
 
 /// One client. It pushes to two repositories, one for each plugin.
 struct Pusher {
@@ -151,20 +149,18 @@ pub fn pending(mesh: &TestMesh, instance: &str) -> u32 {
 
 /// Waits until both plugins have received and handled everything, as long as they make progress.
 async fn everything_arrives(mesh: &TestMesh) {
-    let (mut least, mut since) = (u64::MAX, Instant::now());
-    loop {
-        let mut left = 0;
-        for (subscriber, instance) in [("recorder", "recorder-1"), ("static", "static-1")] {
-            left += lane(mesh, subscriber).await["lag"].as_u64().unwrap_or(u64::from(u32::MAX));
-            left += u64::from(pending(mesh, instance));
-        }
-        if left == 0 {
-            return;
-        }
-        if left < least {
-            (least, since) = (left, Instant::now());
-        }
-        assert!(since.elapsed() < PATIENCE, "no progress with {left} events left");
+    let mut least = u64::MAX;
+    while least > 0 {
+        let look = async || {
+            let mut left = 0;
+            for (subscriber, instance) in [("recorder", "recorder-1"), ("static", "static-1")] {
+                left += lane(mesh, subscriber).await["lag"].as_u64().unwrap_or(u64::from(u32::MAX));
+                left += u64::from(pending(mesh, instance));
+            }
+            if left < least { Ok(left) } else { Err(format!("{left} events are left")) }
+        };
+        least = wait::until("the plugins make progress", look).await;
+        // While events arrive, every first look succeeds, and so no wait would pause.
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }

@@ -4,7 +4,7 @@
 use gossamer_tests::mesh::TestMesh;
 use gossamer_tests::oci::Artifact;
 use gossamer_tests::receiver::{Received, Receiver};
-use gossamer_tests::tool;
+use gossamer_tests::{tool, wait};
 use serde_json::{Value, json};
 
 use crate::PROGRAMS;
@@ -41,8 +41,7 @@ impl Stage {
 
     async fn until_kept(&self, sequences: std::ops::RangeInclusive<u64>) {
         let expected: Vec<u64> = sequences.collect();
-        let what = format!("the log has {expected:?}");
-        self.mesh.until(&what, async || self.kept().await == expected).await;
+        self.mesh.until("the log is trimmed", async || wait::equal(&self.kept().await, &expected)).await;
     }
 
     async fn kept(&self) -> Vec<u64> {

@@ -80,8 +80,7 @@ pub async fn join(mesh: &mut TestMesh, instance: &str, settings: &[(&str, &str)]
         if is_new { mesh.token("recorder", &["application/vnd.recorder.*"]).await } else { String::new() };
     let command = recorder(mesh, instance, settings);
     mesh.spawn_plugin(command, instance, &token);
-    let node = mesh.node_of(instance).await;
-    mesh.until("the recorder is there", async || mesh.instances("recorder").await.contains(&node)).await;
+    mesh.until_routed("recorder", instance).await;
 }
 
 async fn dead(mesh: &TestMesh) -> Vec<Value> {

@@ -57,7 +57,7 @@ async fn a_decision_replays_to_itself_after_the_registry_has_moved_on() {
 async fn a_decision_replays_by_a_policy_that_is_no_longer_active() {
     let mut mesh = core().await;
     mesh.start_guest("guest-1", "guest", &router(451)).await;
-    mesh.until("the guest is routed to", async || mesh.instances("guest").await.len() == 1).await;
+    mesh.until_instances("guest", 1).await;
     let refused = mesh.get("/artifacts/guest/x").await;
     assert_eq!(refused.status(), 451);
     let old = id(&refused);
@@ -80,7 +80,7 @@ async fn an_evaluation_that_failed_is_replayed_to_the_same_failure() {
                   output := {\"found\": true, \"status\": 2} if input.path == \"/artifacts/guest/twice\"\n\
                   output := {\"n\": count(numbers.range(1, 100000000))} if input.path == \"/artifacts/guest/long\"\n";
     mesh.start_guest("guest-1", "guest", breaks).await;
-    mesh.until("the guest is routed to", async || mesh.instances("guest").await.len() == 1).await;
+    mesh.until_instances("guest", 1).await;
     for (path, status) in [("/artifacts/guest/twice", 500), ("/artifacts/guest/long", 503)] {
         let failed = mesh.get(path).await;
         assert_eq!(failed.status(), status, "{path}");
@@ -110,7 +110,7 @@ async fn why_not_names_the_first_condition_that_failed() {
     let mut mesh = core().await.plugin("static").await;
     mesh.start_guest("guest-1", "guest", &router(451)).await;
     mesh.start_guest("broken-1", "broken", "package router\noutput := {").await;
-    mesh.until("the guest is routed to", async || mesh.instances("guest").await.len() == 1).await;
+    mesh.until_instances("guest", 1).await;
     crate::policies::refusal(&mesh, "broken").await;
 
     let path = "/artifacts/static/docs/file/absent";

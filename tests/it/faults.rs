@@ -128,7 +128,7 @@ async fn a_core_that_restarts_without_its_plugins_still_serves_blobs() {
 async fn processes_stop_in_order_when_asked() {
     let mut mesh = core().await.plugin("static").await;
     assert!(mesh.process("static-1").stop().success());
-    mesh.until("the core saw it leave", async || mesh.instances("static").await.is_empty()).await;
+    mesh.until_instances("static", 0).await;
     assert!(mesh.core().stop().success());
     let said = mesh.core().logged();
     assert!(said.contains("Stopped") && !said.contains("did not end in time"), "{said}");

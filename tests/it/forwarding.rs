@@ -102,7 +102,7 @@ async fn with_guests(mut mesh: TestMesh, count: usize) -> TestMesh {
     for number in 1..=count {
         mesh.start_guest(&format!("guest-{number}"), "guest", EVERYTHING).await;
     }
-    mesh.until("the guests are routed to", async || mesh.instances("guest").await.len() == count).await;
+    mesh.until_instances("guest", count).await;
     mesh
 }
 
@@ -159,8 +159,7 @@ async fn replacing_every_instance_at_a_steady_rate_fails_no_request() {
         mesh.until("the mesh takes the whole rate", async || load.is_on_time()).await;
         let new = format!("guest-new-{number}");
         mesh.start_guest(&new, "guest", EVERYTHING).await;
-        let node = mesh.node_of(&new).await;
-        mesh.until("the new one is routed to", async || mesh.instances("guest").await.contains(&node)).await;
+        mesh.until_routed("guest", &new).await;
         let stopped = tokio::task::block_in_place(|| mesh.process(&format!("guest-{number}")).stop());
         assert!(stopped.success(), "{stopped}");
     }
@@ -200,7 +199,7 @@ async fn an_instance_that_hangs_delays_only_its_own_requests_and_is_used_again_a
     let before = load.good();
     mesh.until("the other one takes over", async || load.good() > before + 300).await;
     mesh.process("guest-1").signal(Signal::CONT);
-    mesh.until("it is routed to again", async || mesh.instances("guest").await.len() == 2).await;
+    mesh.until_instances("guest", 2).await;
 
     let counts = load.finish().await;
     assert_eq!(counts.failed(), Vec::<String>::new(), "reads go on to the other instance");

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use gossamer_goplugin::host::{Cookie, Launch, Output, Plugin, Sink, StartError, Stopped};
 use gossamer_tests::tool::run;
+use gossamer_tests::wait;
 use serde_json::json;
 use tonic::service::Routes;
 use tonic::{Request, Response, Status};
@@ -50,13 +51,11 @@ struct Heard(Arc<Mutex<Vec<Output>>>);
 
 impl Heard {
     async fn eventually(&self, what: &str, wanted: impl Fn(&Output) -> bool) {
-        for _ in 0..6_000 {
-            if self.0.lock().unwrap().iter().any(&wanted) {
-                return;
-            }
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-        panic!("never heard {what}: {:?}", self.0.lock().unwrap());
+        wait::until(what, async || {
+            let heard = self.0.lock().unwrap();
+            if heard.iter().any(&wanted) { Ok(()) } else { Err(format!("{heard:?}")) }
+        })
+        .await;
     }
 }
 

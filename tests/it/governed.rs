@@ -12,8 +12,7 @@ pub(crate) const PASSWORD: &str = "the password of all";
 /// A core with `rules`, the account `ann` in the group `dev` and `sam` in `signers`, and this admission policy.
 pub(crate) async fn start(rules: &str, admission: Option<&str>) -> TestMesh {
     let environment = Environment { ip: "127.0.0.2".to_owned(), enter: Vec::new() };
-    let mut mesh = TestMesh::start_at(PROGRAMS, "", environment).await;
-    mesh.core().kill();
+    let mut mesh = TestMesh::new(PROGRAMS, "", environment);
     let (accounts, password) = (mesh.path("accounts"), mesh.path("password"));
     std::fs::write(&password, PASSWORD).unwrap();
     for (name, group) in [("ann", "dev"), ("sam", "signers")] {

@@ -23,7 +23,7 @@ async fn a_token_admits_only_one_node() {
     let first = run(&mesh);
     mesh.spawn_plugin(first, "first", &token);
     mesh.node_of("first").await;
-    mesh.until("the first has joined", async || mesh.instances("static").await.len() == 1).await;
+    mesh.until_instances("static", 1).await;
 
     let second = run(&mesh);
     mesh.spawn_plugin(second, "second", &token);
@@ -147,7 +147,7 @@ async fn no_secret_reaches_the_logs() {
     let mut command = mesh.command();
     command.args(["plugin", "run", "static"]).env("GOSSAMER_LOG", "trace");
     mesh.spawn_plugin(command, "plugin", &token);
-    mesh.until("it has joined", async || mesh.instances("static").await.len() == 1).await;
+    mesh.until_instances("static", 1).await;
 
     let secret = &token[token.len() - 24..];
     assert!(!mesh.process("plugin").logged().contains(secret));

@@ -11,15 +11,14 @@ const CAUSES: [&str; 5] =
 
 /// Waits until the first core has exactly these of the [`CAUSES`], and returns its findings as text.
 async fn until_found(mesh: &TestMesh, causes: &[&str]) -> String {
-    let mut text = String::new();
     mesh.until(&format!("doctor finds {causes:?}"), async || {
         let diagnosis = mesh.api("/api/v1/doctor").await;
-        text = diagnosis["findings"].to_string();
+        let text = diagnosis["findings"].to_string();
         let found = CAUSES.into_iter().filter(|cause| text.contains(*cause));
-        diagnosis["heard"] == 2 && found.eq(causes.iter().copied())
+        let is_complete = diagnosis["heard"] == 2 && found.eq(causes.iter().copied());
+        if is_complete { Ok(text) } else { Err(text) }
     })
-    .await;
-    text
+    .await
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -25,7 +25,7 @@ async fn with_a_bad_neighbour() -> TestMesh {
     let limits = "proxy.plugins.guest = { requests_max = 4, queue_max = 4, queue_wait_ms = 200, first_byte_ms = 10000 }\n";
     let mut mesh = TestMesh::start_with(PROGRAMS, limits).await.plugin("static").await;
     mesh.start_guest("guest-1", "guest", EVERYTHING).await;
-    mesh.until("the guest is routed to", async || mesh.instances("guest").await.len() == 1).await;
+    mesh.until_instances("guest", 1).await;
     mesh.put("/artifacts/static/docs/file/steady", "steady").await;
     mesh
 }

@@ -225,10 +225,9 @@ async fn explaining_requests_does_not_end_a_canary() {
 }
 
 /// A core that lets everybody read, but only those with credentials do anything else.
-async fn public_core() -> TestMesh {
+fn public_core() -> TestMesh {
     let environment = Environment { ip: "127.0.0.2".to_owned(), enter: Vec::new() };
-    let mut mesh = TestMesh::start_at(PROGRAMS, "", environment).await;
-    mesh.core().kill();
+    let mut mesh = TestMesh::new(PROGRAMS, "", environment);
     mesh.set_access("anonymous_pull = true\n");
     mesh.start_core();
     mesh
@@ -236,7 +235,7 @@ async fn public_core() -> TestMesh {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn clients_without_credentials_end_a_canary_only_if_the_operator_counts_them() {
-    let mesh = two_versions_in(public_core().await, BREAKS).await;
+    let mesh = two_versions_in(public_core(), BREAKS).await;
     let anybody = Client::new();
     let send = async |method: Method| {
         let url = format!("{}/artifacts/guest/r/x", mesh.base());

@@ -30,14 +30,14 @@ output := {"action": "forward", "repository": input.path} if startswith(input.pa
 async fn guest(settings: &str, policy: &str) -> TestMesh {
     let mut mesh = TestMesh::start_with(PROGRAMS, settings).await;
     mesh.start_guest("guest-1", "guest", policy).await;
-    mesh.until("the guest is routed to", async || mesh.instances("guest").await.len() == 1).await;
+    mesh.until_instances("guest", 1).await;
     mesh
 }
 
 /// Starts a second plugin with the same claim as the guest.
 async fn twin(mesh: &mut TestMesh) {
     claim_too(mesh).await;
-    mesh.until("the twin is routed to", async || mesh.instances("twin").await.len() == 1).await;
+    mesh.until_instances("twin", 1).await;
 }
 
 async fn claim_too(mesh: &mut TestMesh) {
@@ -238,11 +238,11 @@ async fn a_policy_that_forwards_whatever_it_does_not_know_has_not_asked_for_the_
     for (number, (rules, asks)) in rows.into_iter().enumerate() {
         let instance = format!("guest-{number}");
         mesh.start_guest(&instance, "guest", &format!("package router\nimport rego.v1\n{rules}\n")).await;
-        mesh.until("the guest is routed to", async || mesh.instances("guest").await.len() == 1).await;
+        mesh.until_instances("guest", 1).await;
         let answer: Value = mesh.get("/v2/team/app/manifests/v1").await.json().await.unwrap();
         assert_eq!((answer["uri"].is_string(), answer["schemaVersion"] == 2), (asks, !asks), "{rules}");
         mesh.process(&instance).stop();
-        mesh.until("the guest is gone", async || mesh.instances("guest").await.is_empty()).await;
+        mesh.until_instances("guest", 0).await;
     }
 }
 

@@ -33,7 +33,7 @@ output = obj {
 async fn a_router_written_for_beskar_decides_as_it_does_there() {
     let mut mesh = core().await;
     mesh.start_guest("guest-1", "guest", V0).await;
-    mesh.until("the guest is routed to", async || mesh.instances("guest").await.len() == 1).await;
+    mesh.until_instances("guest", 1).await;
     let mut file = gossamer_tests::oci::Artifact::file("f", "from a blob");
     file.config_type = "application/vnd.guest.file.v1.config+json";
     mesh.push("artifacts/guest/r/files", "8fa14cdd754f91cc6554c9e71929cce7", &file).await;
@@ -90,7 +90,7 @@ async fn a_policy_that_loops_or_exhausts_memory_gets_a_503_and_affects_no_other(
         let module =
             format!("package router\nimport rego.v1\ndefault output := {{\"found\": false}}\n{hostile}");
         mesh.start_guest("guest-1", "guest", &module).await;
-        mesh.until("the guest is routed to", async || mesh.instances("guest").await.len() == 1).await;
+        mesh.until_instances("guest", 1).await;
 
         let started = Instant::now();
         assert_eq!(mesh.get("/artifacts/guest/bad").await.status(), StatusCode::SERVICE_UNAVAILABLE);

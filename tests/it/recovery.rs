@@ -14,7 +14,7 @@ use gossamer_tests::process::Process;
 use gossamer_tests::python::Distribution;
 use gossamer_tests::receiver::Receiver;
 use gossamer_tests::rpms::Rpm;
-use gossamer_tests::tool;
+use gossamer_tests::{tool, wait};
 use reqwest::Method;
 use rustix::process::Signal;
 use serde_json::Value;
@@ -39,14 +39,7 @@ fn copy(mesh: &TestMesh, from: &str, to: &str) {
 
 /// Copies the directory of a running node at one instant, as a snapshot of its disk does.
 fn snapshot(mesh: &mut TestMesh, node: &str, name: &str) {
-    process(mesh, node).signal(Signal::STOP);
-    let threads = format!("/proc/{}/task", process(mesh, node).id());
-    let runs = |thread: fs::DirEntry| {
-        fs::read_to_string(thread.path().join("stat")).is_ok_and(|stat| !stat.contains(") T "))
-    };
-    while fs::read_dir(&threads).unwrap().flatten().any(runs) {
-        std::thread::yield_now();
-    }
+    process(mesh, node).freeze();
     copy(mesh, node, name);
     process(mesh, node).signal(Signal::CONT);
 }
@@ -71,7 +64,7 @@ async fn push(mesh: &TestMesh, names: &[&str]) {
 }
 
 async fn until_listed(mesh: &TestMesh, names: &[&str]) {
-    mesh.until(&format!("{names:?} are listed"), async || listed(mesh).await == names).await;
+    mesh.until("the files are listed", async || wait::equal(listed(mesh).await, names)).await;
     mesh.until("their events arrived", async || {
         names.iter().all(|name| handled(mesh).iter().any(|known| known == name))
     })

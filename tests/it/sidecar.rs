@@ -22,8 +22,7 @@ use crate::{core, governed};
 pub(crate) async fn start(mesh: &mut TestMesh, name: &str, instance: &str) {
     spawn(mesh, name, instance, &[]).await;
     mesh.eventually(&format!("/artifacts/{name}/"), StatusCode::OK).await;
-    let node = mesh.node_of(instance).await;
-    mesh.until("the plugin is routed to", async || mesh.instances(name).await.contains(&node)).await;
+    mesh.until_routed(name, instance).await;
 }
 
 async fn spawn(mesh: &mut TestMesh, name: &str, instance: &str, arguments: &[&str]) {

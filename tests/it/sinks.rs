@@ -11,7 +11,7 @@ use gossamer_tests::mesh::TestMesh;
 use gossamer_tests::nats::{NatsServer, Tls};
 use gossamer_tests::oci::Artifact;
 use gossamer_tests::receiver::{Received, Receiver};
-use gossamer_tests::tool;
+use gossamer_tests::{tool, wait};
 use http::StatusCode;
 use serde_json::Value;
 use tempfile::TempDir;
@@ -365,13 +365,8 @@ async fn a_redelivery_is_no_second_message() {
     let again = Event { occasion: Occasion::Again { order: 1 }, ..event() };
 
     for event in [&event(), &event(), &again, &again] {
-        let delivered = async {
-            // The first connection is made in the background.
-            while sink.deliver(LogId::UNNAMED, event).await.is_err() {
-                tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-            }
-        };
-        tokio::time::timeout(std::time::Duration::from_secs(60), delivered).await.expect("it is delivered");
+        // The first connection is made in the background.
+        wait::until("it is delivered", async || sink.deliver(LogId::UNNAMED, event).await.is_ok()).await;
     }
 
     let ids: Vec<_> = server.messages("E").await.into_iter().map(|(_, id, _)| id).collect();

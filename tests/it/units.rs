@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use gossamer_tests::machine::Machine;
-use gossamer_tests::tool;
+use gossamer_tests::{tool, wait};
 use serde_json::Value;
 
 use crate::PROGRAMS;
@@ -90,7 +90,7 @@ fn property(machine: &Machine, unit: &str, name: &str) -> String {
 fn kill(machine: &Machine, unit: &str) {
     let killed = property(machine, unit, "MainPID");
     machine.run(&format!("systemctl kill --kill-who=main --signal=KILL {unit}"));
-    machine.until(&format!("{unit} is active again"), |machine| {
+    wait::blocking(&format!("{unit} is active again"), || {
         let state = machine.run(&format!("systemctl show --property ActiveState,MainPID {unit}"));
         let has = |line: &str| state.lines().any(|found| found == line);
         has("ActiveState=active") && !has("MainPID=0") && !has(&format!("MainPID={killed}"))
@@ -153,13 +153,13 @@ fn the_processes_of_an_agent_outlive_it_unless_its_unit_is_stopped() {
         running.map(|process| process["pid"].as_u64()).collect::<Vec<_>>()
     };
     machine.run("systemctl start gossamer-agent");
-    machine.until("all processes run", |machine| running(machine).len() == 3);
+    wait::blocking("all processes run", || wait::equal(running(&machine).len(), 3));
     let started = running(&machine);
     kill(&machine, "gossamer-agent");
-    machine.until("the next agent has found them", |machine| running(machine) == started);
+    wait::blocking("the next agent has found them", || running(&machine) == started);
     machine.run("systemctl stop gossamer-agent");
     assert_eq!(property(&machine, "gossamer-agent", "Result"), "success");
-    machine.until("only the core is left", |machine| members(machine).len() == 1);
+    wait::blocking("only the core is left", || wait::equal(members(&machine).len(), 1));
 }
 
 #[test]
@@ -183,7 +183,7 @@ fn what_init_writes_runs_under_the_units_and_its_user_may_deploy() {
          gossamer config check /etc/gossamer/core.toml /etc/gossamer/agent.toml
          gossamer login https://10.0.0.1:5000 --user ada --password-file password --ca /etc/gossamer/tls.pem",
     );
-    machine.until("the plugin serves", |_| {
+    wait::blocking("the plugin serves", || {
         shell("gossamer mesh plugins --output json").contains("\"admitted\"")
     });
     shell(

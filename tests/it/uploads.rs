@@ -1,10 +1,9 @@
 //! Uploads from the view of clients: they survive their core, belong to one user, expire, and are limited in number.
 
-use std::time::{Duration, Instant};
-
 use gossamer_tests::oci::digest;
 use gossamer_tests::raw::{self, Answer};
 use gossamer_tests::standalone::StandaloneCore;
+use gossamer_tests::wait;
 
 use crate::PROGRAMS;
 
@@ -103,15 +102,9 @@ fn an_idle_upload_expires_and_makes_room() {
         core("registry.limits.uploads_per_principal_max = 1\nregistry.limits.upload_idle_seconds = 3\n");
     let abandoned = start(&core, &[]);
     assert_eq!(ask(&core, "PATCH", &abandoned, &[], b"some").status, 202);
-    let deadline = Instant::now() + Duration::from_secs(60);
-    while ask(&core, "GET", &abandoned, &[], b"").status != 404 {
-        assert!(Instant::now() < deadline, "it never ends");
-        std::thread::sleep(Duration::from_millis(50));
-    }
+    wait::blocking("the upload ends", || wait::equal(ask(&core, "GET", &abandoned, &[], b"").status, 404));
     start(&core, &[]);
     // The file is removed after the upload has ended.
-    while std::fs::read_dir(core.data().join("registry/uploads")).unwrap().count() > 0 {
-        assert!(Instant::now() < deadline, "its bytes stay");
-        std::thread::sleep(Duration::from_millis(50));
-    }
+    let files = || std::fs::read_dir(core.data().join("registry/uploads")).unwrap().count();
+    wait::blocking("its bytes are removed", || wait::equal(files(), 0));
 }

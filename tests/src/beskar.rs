@@ -2,24 +2,20 @@
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
 
 use md5::{Digest as _, Md5};
 use reqwest::{Client, StatusCode};
 use serde_json::{Value, json};
 
 use crate::oci::{self, Artifact};
-use crate::ports;
 use crate::process::Process;
+use crate::{ports, wait};
 
 /// The variable that names the directory with the programs `beskar`, `beskar-static` and `beskar-yum`.
 const PROGRAMS: &str = "BESKAR_PROGRAMS";
 
 /// 32 bytes in base64. The cluster is on loopback and lasts for one measurement.
 const GOSSIP_KEY: &str = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
-
-/// How long a program may take until it serves.
-const START_MAX: Duration = Duration::from_secs(60);
 
 /// A core and a plugin with their storage in files. Like the mesh in the measurements, they ask for no passwords and do
 /// not log requests.
@@ -106,9 +102,6 @@ fn address() -> String {
 }
 
 async fn until_served(url: &str) {
-    let began = Instant::now();
-    while !reqwest::get(url).await.is_ok_and(|answer| answer.status() == StatusCode::OK) {
-        assert!(began.elapsed() < START_MAX, "Beskar does not serve {url}");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    let is_served = async || reqwest::get(url).await.is_ok_and(|answer| answer.status() == StatusCode::OK);
+    wait::until(&format!("Beskar serves {url}"), is_served).await;
 }

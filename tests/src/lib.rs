@@ -24,3 +24,4 @@ pub mod standalone;
 pub mod steady_load;
 pub mod tool;
 pub mod usage;
+pub mod wait;

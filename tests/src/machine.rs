@@ -9,18 +9,15 @@ use std::os::unix::net::UnixDatagram;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
 use crate::process::Process;
-use crate::tool;
+use crate::{tool, wait};
 
-/// How long the machine may take to start or to stop everything.
-const PATIENCE: Duration = Duration::from_secs(120);
-
-/// How often a condition is checked.
+/// How long one look waits for a notice of the container.
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// Where control groups may be mounted. Version 1 has a hierarchy for systemd, and often version 2 beside it.
@@ -177,15 +174,6 @@ impl Machine {
         );
         said(&output.stdout)
     }
-
-    /// Waits until `condition` holds.
-    pub fn until(&self, what: &str, condition: impl Fn(&Self) -> bool) {
-        let deadline = Instant::now() + PATIENCE;
-        while !condition(self) {
-            assert!(Instant::now() < deadline, "not within {PATIENCE:?}: {what}");
-            std::thread::sleep(PAUSE);
-        }
-    }
 }
 
 impl Drop for Machine {
@@ -203,16 +191,12 @@ impl Drop for Machine {
 
 /// What the container reports next. Fails if it has ended.
 fn next_notice(notices: &UnixDatagram, container: &mut Process) -> Result<String, String> {
-    let (deadline, mut notice) = (Instant::now() + PATIENCE, [0; 4096]);
-    loop {
-        if let Ok(length) = notices.recv(&mut notice) {
-            return Ok(String::from_utf8_lossy(&notice[..length]).into_owned());
-        }
-        if !container.is_running() {
-            return Err(container.logged());
-        }
-        assert!(Instant::now() < deadline, "the machine has not started within {PATIENCE:?}");
-    }
+    let mut notice = [0; 4096];
+    wait::blocking("the machine starts", || match notices.recv(&mut notice) {
+        Ok(length) => Some(Ok(String::from_utf8_lossy(&notice[..length]).into_owned())),
+        Err(_) if container.is_running() => None,
+        Err(_) => Some(Err(container.logged())),
+    })
 }
 
 /// Removes a control group and those below it. The files in them are the kernel's.

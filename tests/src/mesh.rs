@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::{Duration, Instant};
 
 use gossamer_identity::Identity;
 use reqwest::{Client, Method, RequestBuilder, StatusCode};
@@ -13,9 +12,7 @@ use tempfile::TempDir;
 use crate::oci::{self, Artifact};
 use crate::ports;
 use crate::process::Process;
-
-/// How long a test waits for a condition: a limit for failures, far longer than anything takes on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(90);
+use crate::wait::{self, Outcome};
 
 /// How long a token is valid: longer than a process takes to start on a busy machine.
 const TOKEN_SECONDS: u64 = 600;
@@ -127,12 +124,20 @@ impl TestMesh {
 
     /// Like [`start_with`](Self::start_with), with the first core and everything started later in this environment.
     pub async fn start_at(programs: Programs, settings: &str, environment: Environment) -> Self {
+        let mut mesh = Self::new(programs, settings, environment);
+        mesh.start_core();
+        mesh
+    }
+
+    /// A mesh whose core has not been started, for a test that prepares its files or its access first.
+    pub fn new(programs: Programs, settings: &str, environment: Environment) -> Self {
         let mut headers = reqwest::header::HeaderMap::new();
         if !environment.is_loopback() {
             headers.insert("authorization", format!("Bearer {ADMIN_TOKEN}").parse().unwrap());
         }
-        let client = Client::builder().redirect(reqwest::redirect::Policy::none()).default_headers(headers);
-        let mut mesh = Self {
+        let client = Client::builder().tls_certs_only([]).redirect(reqwest::redirect::Policy::none());
+        let client = client.default_headers(headers);
+        Self {
             programs,
             core: None,
             plugins: BTreeMap::new(),
@@ -143,9 +148,7 @@ impl TestMesh {
             environment,
             client: client.build().unwrap(),
             directory: crate::running::directory().unwrap(),
-        };
-        mesh.start_core();
-        mesh
+        }
     }
 
     /// Everything started from now on runs in this environment.
@@ -226,7 +229,7 @@ impl TestMesh {
         let mut command = self.command();
         command.args(["plugin", "run", plugin]);
         self.spawn_plugin(command, instance, &token);
-        self.until_ready(plugin, instance).await;
+        self.until_routed(plugin, instance).await;
     }
 
     /// Starts the guest plugin with `policy` (a Rego module) and a token for the plugin `granted`.
@@ -244,7 +247,7 @@ impl TestMesh {
         let mut command = self.command();
         command.args(["plugin", "run", plugin]);
         self.spawn_plugin(command, instance, "");
-        self.until_ready(plugin, instance).await;
+        self.until_routed(plugin, instance).await;
     }
 
     /// Starts `command` as the plugin process `instance`, without waiting for anything.
@@ -278,12 +281,17 @@ impl TestMesh {
         answer["token"].as_str().unwrap().to_owned()
     }
 
-    async fn until_ready(&self, plugin: &str, instance: &str) {
+    /// Waits until the core routes to the process `instance` of `plugin`.
+    pub async fn until_routed(&self, plugin: &str, instance: &str) {
         let node = self.node_of(instance).await;
-        self.until(&format!("{instance} is routed to"), async || {
-            self.instances(plugin).await.contains(&node)
-        })
-        .await;
+        let what = format!("{instance} is routed to");
+        self.until(&what, async || self.instances(plugin).await.contains(&node)).await;
+    }
+
+    /// Waits until the core routes to exactly `count` instances of `plugin`.
+    pub async fn until_instances(&self, plugin: &str, count: usize) {
+        let what = format!("{count} instances of {plugin} are routed to");
+        self.until(&what, async || wait::equal(self.instances(plugin).await.len(), count)).await;
     }
 
     /// The core routes to a plugin first, and then writes down its announcement.
@@ -299,8 +307,7 @@ impl TestMesh {
     pub async fn node_of(&self, instance: &str) -> String {
         let directory = self.path(instance).join("identity");
         let node = || Some(Identity::load(&directory).ok()??.id().node.to_string());
-        self.until(&format!("{instance} has joined"), async || node().is_some()).await;
-        node().unwrap()
+        self.until(&format!("{instance} has joined"), async || node()).await
     }
 
     /// Node ids of the instances of `plugin` that the core routes to.
@@ -345,19 +352,20 @@ impl TestMesh {
 
     /// Waits until a GET of `path` is answered with `status`.
     pub async fn eventually(&self, path: &str, status: StatusCode) {
-        self.until(&format!("GET {path} answers {status}"), async || self.get(path).await.status() == status)
-            .await;
+        self.until(&format!("GET {path} answers {status}"), async || {
+            wait::equal(self.get(path).await.status(), status)
+        })
+        .await;
     }
 
-    /// Waits until `condition` holds. `what` describes it in the panic message if it never does.
-    pub async fn until(&self, what: &str, mut condition: impl AsyncFnMut() -> bool) {
-        let deadline = Instant::now() + PATIENCE;
-        while !condition().await {
-            if Instant::now() >= deadline {
-                panic!("timed out after {PATIENCE:?}: {what}\n{}", self.diagnosis().await);
-            }
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
+    /// Like [`wait::until`], and a timeout also shows what the core reports about itself.
+    pub async fn until<O: Outcome>(&self, what: &str, look: impl AsyncFnMut() -> O) -> O::Value {
+        let seen = match wait::attempt(look).await {
+            Ok(value) => return value,
+            Err(seen) => seen,
+        };
+        let diagnosis = self.diagnosis().await;
+        wait::timed_out(what, &format!("{seen}\n{diagnosis}"))
     }
 
     /// What the core reports about itself, for the message of a timeout.

@@ -3,16 +3,12 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::process::Command;
-use std::time::{Duration, Instant};
 
 use async_nats::jetstream::{self, stream};
 use tempfile::TempDir;
 
 use crate::process::Process;
-use crate::{ports, tool};
-
-/// How long the server may take to accept connections.
-const PATIENCE: Duration = Duration::from_secs(60);
+use crate::{ports, tool, wait};
 
 /// A server that can be killed and restarted.
 pub struct NatsServer {
@@ -162,11 +158,7 @@ impl Setup {
         let mut command = Command::new(program);
         command.arg("-c").arg(&config);
         let process = Process::start(&mut command, &directory.path().join("nats.log"));
-        let deadline = Instant::now() + PATIENCE;
-        while std::net::TcpStream::connect(address).is_err() {
-            assert!(Instant::now() < deadline, "nats-server is not listening: {}", process.logged());
-            std::thread::sleep(Duration::from_millis(20));
-        }
+        wait::blocking("nats-server listens", || std::net::TcpStream::connect(address));
         process
     }
 }

@@ -2,10 +2,9 @@
 
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
 use crate::process::Process;
-use crate::{ports, tool};
+use crate::{ports, tool, wait};
 
 /// Serves `files` on a port of its own, with a worker per processor of a small machine, and writes its
 /// own files to `home`. Returns the process and its URL without a trailing slash. Stop the process instead of killing
@@ -26,8 +25,6 @@ pub async fn serve(home: &Path, files: &Path) -> (Process, String) {
     let process = Process::start(&mut command, &home.join("log"));
     let base = format!("http://127.0.0.1:{port}");
     // Waits for an answer, as the port is open before the workers exist.
-    while reqwest::get(&base).await.is_err() {
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    wait::until("nginx answers", async || reqwest::get(&base).await).await;
     (process, base)
 }

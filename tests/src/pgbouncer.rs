@@ -3,14 +3,11 @@
 use std::net::TcpStream;
 use std::path::PathBuf;
 use std::process::Command;
-use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 
 use crate::process::Process;
-use crate::{ports, tool};
-
-const PATIENCE: Duration = Duration::from_secs(60);
+use crate::{ports, tool, wait};
 
 pub struct PgBouncer {
     pub port: u16,
@@ -35,11 +32,7 @@ impl PgBouncer {
             command.args(["-u", "nobody"]);
         }
         let process = Process::start(command.arg(config), &directory.path().join("log"));
-        let deadline = Instant::now() + PATIENCE;
-        while TcpStream::connect(("127.0.0.1", port)).is_err() {
-            assert!(Instant::now() < deadline, "PgBouncer is not listening: {}", process.logged());
-            std::thread::sleep(Duration::from_millis(20));
-        }
+        wait::blocking("PgBouncer listens", || TcpStream::connect(("127.0.0.1", port)));
         Some(Self { port, _process: process, _directory: directory })
     }
 }

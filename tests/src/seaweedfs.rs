@@ -1,16 +1,13 @@
 //! SeaweedFS with its S3 gateway, on loopback, with the bucket and the keys of [`S3`].
 
 use std::process::Command;
-use std::time::{Duration, Instant};
 
 use gossamer_test_stores::S3;
 use serde_json::json;
 use tempfile::TempDir;
 
 use crate::process::Process;
-use crate::{ports, tool};
-
-const PATIENCE: Duration = Duration::from_secs(120);
+use crate::{ports, tool, wait};
 
 pub struct SeaweedFs {
     pub process: Process,
@@ -41,15 +38,12 @@ impl SeaweedFs {
             format!("http://127.0.0.1:{port}")
         });
         let process = Process::start(&mut command, &directory.path().join("log"));
-        let (client, deadline) = (reqwest::Client::new(), Instant::now() + PATIENCE);
+        let client = reqwest::Client::new();
+        wait::until("the gateway of SeaweedFS answers", async || client.get(&endpoint).send().await).await;
         // A bucket is a folder of the filer, which takes a file once a volume is ready.
         let first = || client.put(format!("{filer}/buckets/{}/first", S3::BUCKET)).body("x").send();
-        while client.get(&endpoint).send().await.is_err()
-            || !first().await.is_ok_and(|answer| answer.status().is_success())
-        {
-            assert!(Instant::now() < deadline, "SeaweedFS is not ready: {}", process.logged());
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
+        let is_ready = async || first().await.is_ok_and(|answer| answer.status().is_success());
+        wait::until("SeaweedFS takes a file", is_ready).await;
         Some(Self { process, endpoint, _directory: directory })
     }
 }

@@ -4,16 +4,13 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::netns::Net;
 use crate::process::Process;
-use crate::tool;
-
-const PATIENCE: Duration = Duration::from_secs(120);
+use crate::{tool, wait};
 
 /// No host has a route to anywhere but the others.
 pub struct Site {
@@ -90,26 +87,14 @@ impl Site {
         nginx
     }
 
-    /// Runs a script until it succeeds. Returns how long that took.
+    /// Runs a script until it succeeds.
     #[track_caller]
-    pub fn until(&self, host: &str, script: &str) -> Duration {
-        let began = Instant::now();
-        loop {
+    pub fn until(&self, host: &str, script: &str) {
+        wait::blocking(script, || {
             let output = tool::output(&mut self.command(host, script));
-            if output.status.success() {
-                return began.elapsed();
-            }
-            let said = [output.stdout, output.stderr].concat();
-            assert!(
-                began.elapsed() < PATIENCE,
-                "never succeeded: {script}\n{}",
-                String::from_utf8_lossy(&said)
-            );
-            // Each try starts programs, which take the processors from what is awaited.
-            std::thread::sleep(
-                (began.elapsed() / 8).clamp(Duration::from_millis(150), Duration::from_secs(1)),
-            );
-        }
+            let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+            if output.status.success() { Ok(()) } else { Err(said) }
+        });
     }
 
     /// Waits until the core that `gossamer` talks to on `host` knows `count` instances of `plugin`, and routes to all.

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use gossamer_tests::mesh::{Programs, TestMesh};
 use gossamer_tests::usage::Usage;
+use gossamer_tests::wait;
 use serde_json::{Value, json};
 
 use self::load::{Load, Pushed};
@@ -73,7 +74,7 @@ async fn durable(seconds: Duration) -> Value {
 /// Waits until the static plugin has acknowledged everything.
 async fn caught_up(mesh: &TestMesh) {
     let head = load::head(mesh).await;
-    mesh.until("the plugin has everything", async || load::low(mesh, "static").await >= head).await;
+    wait::closely("the plugin has everything", async || load::low(mesh, "static").await >= head).await;
 }
 
 fn print(durable: &Value, peer: Option<&Value>) {

@@ -8,6 +8,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use gossamer_tests::mesh::{Programs, TestMesh};
+use gossamer_tests::wait;
 use reqwest::StatusCode;
 use serde_json::Value;
 
@@ -92,8 +93,10 @@ async fn measure(members: usize) {
         let token = mesh.token_for("static", &["application/vnd.ciq.static.*"], 600).await;
         spawn(&mut mesh, plugin, &token, None);
     }
-    mesh.until("all have joined", async || count(&mesh, &bases).await.iter().all(|count| *count == members))
-        .await;
+    wait::closely("all have joined", async || {
+        count(&mesh, &bases).await.iter().all(|count| *count == members)
+    })
+    .await;
     let joined = begin.elapsed();
     tokio::time::sleep(SETTLING).await;
 
@@ -118,10 +121,12 @@ async fn measure(members: usize) {
         mesh.process(plugin).kill();
         let killed = Instant::now();
         let missing = async |counts: &[usize]| counts.iter().filter(|count| **count < all).count();
-        mesh.until("a core has noticed the death", async || missing(&count(&mesh, &bases).await).await > 0)
-            .await;
+        wait::closely("a core has noticed the death", async || {
+            missing(&count(&mesh, &bases).await).await > 0
+        })
+        .await;
         first.push(killed.elapsed());
-        mesh.until("all cores have noticed the death", async || {
+        wait::closely("all cores have noticed the death", async || {
             missing(&count(&mesh, &bases).await).await == cores
         })
         .await;

@@ -3,13 +3,12 @@
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
 
 use gossamer_tests::oci::digest;
 use gossamer_tests::process::Process;
-use gossamer_tests::raw;
 use gossamer_tests::standalone::StandaloneCore;
 use gossamer_tests::tool;
+use gossamer_tests::{raw, wait};
 
 use super::Ask;
 use super::load::Client;
@@ -19,9 +18,6 @@ pub const REPOSITORY: &str = "bench/a";
 
 /// The tag that is read.
 const TAG: &str = "latest";
-
-/// How long a server may take until its first answer.
-const START_MAX: Duration = Duration::from_secs(30);
 
 /// The content of every server.
 pub struct Content {
@@ -156,14 +152,10 @@ fn free_port() -> u16 {
 
 /// Waits for an answer, as a port may be open earlier.
 fn until_ready(address: &str) {
-    let deadline = Instant::now() + START_MAX;
     let request = raw::request("GET", "/v2/", &["Connection: close"], b"");
     let answers = || {
         let mut stream = std::net::TcpStream::connect(address)?;
         raw::exchange(&mut stream, &request)
     };
-    while answers().is_err() {
-        assert!(Instant::now() < deadline, "no answer from {address}");
-        std::thread::sleep(Duration::from_millis(20));
-    }
+    wait::blocking(&format!("{address} answers"), answers);
 }

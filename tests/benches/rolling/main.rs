@@ -86,8 +86,7 @@ async fn start(mesh: &mut TestMesh, number: usize) -> String {
     let name = format!("guest-{number}");
     let before = mesh.instances("guest").await.len();
     mesh.start_guest(&name, "guest", POLICY).await;
-    mesh.until("the new instance is routed to", async || mesh.instances("guest").await.len() == before + 1)
-        .await;
+    mesh.until_instances("guest", before + 1).await;
     name
 }
 

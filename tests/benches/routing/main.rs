@@ -189,8 +189,7 @@ async fn memory() -> serde_json::Value {
         let token = mesh.token("greeter", &[]).await;
         mesh.spawn_plugin(Command::new(EXAMPLE), name, &token);
     }
-    mesh.until("the examples are routed to", async || mesh.instances("greeter").await.len() == EXAMPLES)
-        .await;
+    mesh.until_instances("greeter", EXAMPLES).await;
     tokio::time::sleep(SETTLING).await;
     let mut median = |names: &[String]| {
         let mut all: Vec<_> = names.iter().map(|name| Memory::of(mesh.process(name).id())).collect();

@@ -7,7 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use gossamer_tests::oci::digest;
 use gossamer_tests::private_core::PrivateCore;
-use gossamer_tests::tool;
+use gossamer_tests::{tool, wait};
 use jsonwebtoken::{Algorithm, EncodingKey};
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair, PublicKeyData as _};
 use reqwest::StatusCode;
@@ -213,7 +213,7 @@ async fn tokens_of_an_issuer_are_accepted_as_configured() {
     // The issuer changes its key. The new key is found, and the old one becomes invalid with the next fetch.
     publisher.publish(&[&two]);
     let next = two.sign(&with(&header, "kid", json!("two")), &claims);
-    stage.eventually("the new key is known", async || status(&next).await == StatusCode::OK).await;
+    wait::until("the new key is known", async || status(&next).await == StatusCode::OK).await;
     assert_eq!(status(&token).await, StatusCode::UNAUTHORIZED);
 
     // Unknown key ids must not make the core fetch the keys over and over.
@@ -271,7 +271,7 @@ async fn keys_come_from_a_file_and_required_claims_may_be_nested() {
     assert_eq!(status(&one, "ci").await, StatusCode::OK);
     assert_eq!(status(&one, "other").await, StatusCode::UNAUTHORIZED);
     write(&two).unwrap();
-    stage.eventually("the file is read again", async || status(&two, "ci").await == StatusCode::OK).await;
+    wait::until("the file is read again", async || status(&two, "ci").await == StatusCode::OK).await;
     assert_eq!(status(&one, "ci").await, StatusCode::UNAUTHORIZED);
 }
 
@@ -310,7 +310,7 @@ async fn keys_are_fetched_with_a_token_and_although_the_first_client_hangs_up() 
     let mut impatient = tokio::net::TcpStream::connect(core.address()).await.unwrap();
     let request = format!("GET /v2/ HTTP/1.1\r\nhost: core\r\nauthorization: {authorization}\r\n\r\n");
     impatient.write_all(request.as_bytes()).await.unwrap();
-    stage.eventually("the keys are being fetched", async || publisher.asked() == 1).await;
+    wait::until("the keys are being fetched", async || publisher.asked() == 1).await;
     impatient.shutdown().await.unwrap();
     assert_eq!(impatient.read(&mut [0]).await.unwrap_or(0), 0, "the core has dropped the request");
     drop(closed);

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use gossamer_tests::process::Process;
-use gossamer_tests::tool;
+use gossamer_tests::{tool, wait};
 use reqwest::Method;
 
 use super::stage::{Stage, basic, bearer, challenge};
@@ -149,7 +149,7 @@ fn docker_pulls_anonymously_and_pushes_with_a_password() {
     command.args(["--net", "--pid", "--mount-proc", "--kill-child", "sh", "-c", script]).arg(dockerd);
     let mut daemon =
         Process::start(command.current_dir(stage.path("")).stdout(Stdio::null()), &stage.path("log"));
-    stage.until("dockerd listens", || {
+    wait::blocking("dockerd listens", || {
         assert!(daemon.is_running(), "dockerd did not start");
         stage.path("socket").exists()
     });

@@ -9,7 +9,7 @@ use std::process::Command;
 use gossamer_tests::files::{Fault, FileServer};
 use gossamer_tests::process::Process;
 use gossamer_tests::rpms::Rpm;
-use gossamer_tests::tool;
+use gossamer_tests::{tool, wait};
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 
@@ -107,7 +107,7 @@ impl Mesh {
                 .as_array()
                 .is_some_and(|all| all.iter().any(|one| one["state"] == "admitted"))
         };
-        mesh.stage.eventually("the plugin is routed to", is_routed).await;
+        wait::until("the plugin is routed to", is_routed).await;
         mesh
     }
 

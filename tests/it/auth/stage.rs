@@ -3,7 +3,6 @@
 use std::io::Write as _;
 use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
-use std::time::{Duration, Instant};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
@@ -14,8 +13,6 @@ use gossamer_tests::usage::Usage;
 use reqwest::{Client, Method, RequestBuilder, Response, StatusCode};
 use serde_json::{Value, json};
 use tempfile::TempDir;
-
-const PATIENCE: Duration = Duration::from_secs(60);
 
 /// The administrator in these tests.
 pub(super) const ADMIN: &str = "the-administrator-of-the-test";
@@ -170,24 +167,6 @@ impl Stage {
         let field = |key: &str| ready[key].as_str().unwrap().to_owned();
         Core { process, address: field("http"), cluster: field("cluster"), client: Client::new() }
     }
-
-    /// Waits until `condition` holds.
-    pub(super) fn until(&self, what: &str, mut condition: impl FnMut() -> bool) {
-        let deadline = Instant::now() + PATIENCE;
-        while !condition() {
-            assert!(Instant::now() < deadline, "timed out after {PATIENCE:?}: {what}");
-            std::thread::sleep(Duration::from_millis(50));
-        }
-    }
-
-    /// Like `until`, for asynchronous conditions.
-    pub(super) async fn eventually(&self, what: &str, mut condition: impl AsyncFnMut() -> bool) {
-        let deadline = Instant::now() + PATIENCE;
-        while !condition().await {
-            assert!(Instant::now() < deadline, "timed out after {PATIENCE:?}: {what}");
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    }
 }
 
 impl Core {
@@ -219,10 +198,6 @@ impl Core {
         let request = self.request(Method::PUT, path, authorization);
         let request = request.header("content-type", "application/vnd.oci.image.manifest.v1+json");
         request.body(manifest.to_string()).send().await.unwrap()
-    }
-
-    pub(super) async fn until_answers(&self) {
-        assert_eq!(self.get("/livez").await.status(), StatusCode::OK);
     }
 
     /// Pushes the blobs of an image whose layer is `content`. Returns its manifest.

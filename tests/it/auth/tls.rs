@@ -2,7 +2,7 @@
 
 use std::process::{Command, Output};
 
-use gossamer_tests::tool;
+use gossamer_tests::{tool, wait};
 
 use super::stage::Stage;
 use crate::authority::{Authority, write};
@@ -93,7 +93,7 @@ fn a_client_certificate_identifies_its_user() {
     let renewed = Authority::new(&stage.path("ca.pem"));
     assert_eq!(curl.status(None, "/livez"), "", "the old certificate is not from the new authority");
     renewed.certify(&stage.path("server"), "the core", None);
-    stage.until("the new certificate is used", || curl.status(None, "/livez") == "200 2");
+    wait::blocking("the new certificate is used", || curl.status(None, "/livez") == "200 2");
     // An incomplete change keeps the previous certificate.
     write(&stage.path("server.pem"), "not a certificate");
     std::thread::sleep(std::time::Duration::from_millis(1_100)); // longer than between two checks of the files

@@ -4,13 +4,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
-use std::time::{Duration, Instant};
 
 use gossamer_test_stores::{Postgres, S3};
 use gossamer_tests::private_core::PrivateCore;
 use gossamer_tests::process::Process;
 use gossamer_tests::receiver::Receiver;
-use gossamer_tests::tool;
+use gossamer_tests::{tool, wait};
 use rand::rngs::SmallRng;
 use rand::seq::{IteratorRandom, SliceRandom};
 use rand::{RngExt, SeedableRng};
@@ -151,9 +150,10 @@ impl World {
         self.core.push(&name).await;
         let put =
             || self.core.client().put(format!("{}{FILES}/{name}", self.core.base())).body(name.repeat(2));
-        until("the plugin stores the file", async || put().send().await.unwrap().status().is_success()).await;
+        wait::until("the plugin stores the file", async || put().send().await.unwrap().status().is_success())
+            .await;
         let has_arrived = || self.receiver.taken().iter().any(|event| event.json()["data"]["tag"] == *name);
-        until("the push is delivered", async || has_arrived()).await;
+        wait::until("the push is delivered", async || has_arrived()).await;
         self.promised.insert(name);
     }
 
@@ -240,8 +240,8 @@ impl World {
 
     async fn check(&self) {
         assert_eq!(Names::from_iter(self.core.pull_all().await), self.promised);
-        until("the plugin lists what the registry has", async || {
-            self.listed().await.as_ref() == Some(&self.promised)
+        wait::until("the plugin lists what the registry has", async || {
+            wait::equal(self.listed().await.as_ref(), Some(&self.promised))
         })
         .await;
         for name in &self.promised {
@@ -272,12 +272,4 @@ fn copy(from: &std::path::Path, to: &std::path::Path) {
         std::fs::remove_dir_all(to).unwrap();
     }
     tool::run(Command::new("cp").arg("-a").args([from, to]));
-}
-
-async fn until(what: &str, condition: impl AsyncFn() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(90);
-    while !condition().await {
-        assert!(Instant::now() < deadline, "timed out: {what}");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
 }

@@ -5,10 +5,11 @@ use std::fs;
 
 use gossamer_test_stores::Postgres;
 use gossamer_tests::process::Process;
+use gossamer_tests::wait;
 use reqwest::Client;
 use serde_json::Value;
 
-use super::recording::{R0F43D0E, Recording, files, until};
+use super::recording::{R0F43D0E, Recording, files};
 use super::{KEEP_UPLOADS, on_postgres, opens_whole};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -66,7 +67,7 @@ pub(super) async fn goes_on(mesh: &Recording) -> Process {
         listed["runs"].as_array().cloned().unwrap_or_default()
     };
     let late = async || runs().await.into_iter().find(|run| run["push"]["tag"] == "late");
-    until("the push that waited has its run", async || {
+    wait::until("the push that waited has its run", async || {
         late().await.is_some_and(|run| !run["ended_at"].is_null())
     })
     .await;

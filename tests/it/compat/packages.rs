@@ -5,11 +5,11 @@ use std::fs;
 use std::process::Command;
 
 use gossamer_test_stores::Postgres;
-use gossamer_tests::{oci, tool};
+use gossamer_tests::{oci, tool, wait};
 use reqwest::{Client, Response};
 use serde_json::{Value, json};
 
-use super::recording::{R1C2FE342, Recording, until};
+use super::recording::{R1C2FE342, Recording};
 use super::{KEEP_UPLOADS, additions, on_postgres, opens_whole};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -81,7 +81,7 @@ async fn an_agent_of_0_2_0_keeps_the_revision_that_has_served() {
 
     let mut agent = mesh.start("agent --config agent.toml");
     let status = || mesh.json("agent --config agent.toml status")["processes"][0].clone();
-    until("the agent reports its process", async || !status().is_null()).await;
+    wait::until("the agent reports its process", async || !status().is_null()).await;
     assert_eq!(status()["wanted"], revision);
     assert!(agent.stop().success());
     assert_eq!(mesh.read("agent/runs/served"), recorded);

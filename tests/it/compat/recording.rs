@@ -4,11 +4,10 @@ use std::fs::{self, File};
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::{Duration, Instant};
 
 use flate2::read::GzDecoder;
 use gossamer_tests::process::Process;
-use gossamer_tests::{oci, tool};
+use gossamer_tests::{oci, tool, wait};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -17,7 +16,6 @@ use crate::PROGRAMS;
 const RECORDINGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/compat");
 const OF_JOBS: &str = r#"{"path":"/artifacts/jobs/"#;
 const OF_PLUGINS: &str = r#"{"path":"/artifacts/"#;
-const PATIENCE: Duration = Duration::from_secs(120);
 
 /// What was recorded of one release.
 #[derive(Clone, Copy)]
@@ -120,7 +118,7 @@ impl Recording {
     }
 
     pub(super) async fn until_admitted(&self, instances: usize) {
-        until("the plugins are back", async || {
+        wait::until("the plugins are back", async || {
             self.json("mesh plugins").to_string().matches("\"admitted\"").count() == instances
         })
         .await;
@@ -180,12 +178,4 @@ fn assert_extends(now: &Value, then: &Value, place: &str) {
 pub(super) fn files(place: &Path) -> Vec<PathBuf> {
     let Ok(entries) = fs::read_dir(place) else { return vec![place.to_owned()] };
     entries.flat_map(|entry| files(&entry.unwrap().path())).collect()
-}
-
-pub(super) async fn until(what: &str, mut condition: impl AsyncFnMut() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
-    while !condition().await {
-        assert!(Instant::now() < deadline, "timed out: {what}");
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
 }

@@ -4,12 +4,11 @@ use std::os::fd::AsRawFd;
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::process::Command;
-use std::time::{Duration, Instant};
 
 use gossamer_tests::oci::digest;
 use gossamer_tests::raw::{self, Answer};
 use gossamer_tests::standalone::StandaloneCore;
-use gossamer_tests::tool;
+use gossamer_tests::{tool, wait};
 use serde_json::Value;
 
 use super::pushers::{IMAGE, REPOSITORY};
@@ -191,11 +190,13 @@ fn a_full_disk_leaves_deletes_collection_and_a_restart_working() {
     let upload = started.header("location");
     while small.send("PATCH", upload, &[], &blob[..1 << 20]).status == 202 {}
     assert_eq!(small.push(&blob[..2 << 20]).status, 507);
-    let deadline = Instant::now() + Duration::from_secs(60);
-    while small.send("GET", upload, &[], b"").status != 404 {
-        assert!(Instant::now() < deadline, "the upload was not ended");
-        collect(&small);
-    }
+    wait::blocking("a collection ends the upload", || {
+        let status = small.send("GET", upload, &[], b"").status;
+        if status != 404 {
+            collect(&small);
+        }
+        wait::equal(status, 404)
+    });
     assert_eq!(small.push(&blob[..2 << 20]).status, 201);
 }
 

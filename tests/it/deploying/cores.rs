@@ -4,7 +4,7 @@ use std::process::Command;
 
 use gossamer_test_stores::{Postgres, S3};
 use gossamer_tests::process::Process;
-use gossamer_tests::{ports, tool};
+use gossamer_tests::{ports, tool, wait};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -50,14 +50,12 @@ impl Cores {
 
     /// The answer of a command, as soon as it succeeds.
     fn ask(&self, number: usize, words: &str) -> Value {
-        for _ in 0..600 {
+        let printed = wait::blocking(words, || {
             let output = tool::output(self.command(number, words).args(["--output", "json"]));
-            if output.status.success() {
-                return serde_json::from_slice(&output.stdout).unwrap();
-            }
-            std::thread::sleep(std::time::Duration::from_millis(100));
-        }
-        panic!("{words}: {}", tool::run(&mut self.command(number, words)));
+            let said = String::from_utf8_lossy(&output.stderr).into_owned();
+            if output.status.success() { Ok(output.stdout) } else { Err(said) }
+        });
+        serde_json::from_slice(&printed).unwrap()
     }
 
     fn plugin(&self, number: usize, data: &str) -> Process {

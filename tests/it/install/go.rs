@@ -7,7 +7,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::Command;
 
-use gossamer_tests::tool;
+use gossamer_tests::{tool, wait};
 use serde_json::Value;
 use zip::write::{SimpleFileOptions, ZipWriter};
 
@@ -135,11 +135,10 @@ fn a_build_that_hangs_ends_with_the_installation_or_at_its_timeout() {
 
     machine.configure(&provider, PACKAGE);
     let mut installation = machine.command(&["install"]).spawn().unwrap();
-    let mut accepted = silent.accept();
-    while accepted.is_err() && installation.try_wait().unwrap().is_none() {
-        std::thread::sleep(std::time::Duration::from_millis(20));
-        accepted = silent.accept();
-    }
+    let accepted = wait::blocking("go connects, or the installation ends", || {
+        let accepted = silent.accept();
+        (accepted.is_ok() || installation.try_wait().unwrap().is_some()).then_some(accepted)
+    });
     installation.kill().unwrap();
     installation.wait().unwrap();
     let (mut connection, _) = accepted.unwrap();

@@ -3,8 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::thread;
-use std::time::{Duration, Instant};
 
 use gossamer_identity::Identity;
 use serde_json::Value;
@@ -13,10 +11,7 @@ use tempfile::TempDir;
 use super::Net;
 use crate::mesh::Programs;
 use crate::process::Process;
-use crate::tool;
-
-/// How long a test waits for a condition.
-const PATIENCE: Duration = Duration::from_secs(90);
+use crate::{tool, wait};
 
 /// The host of the core.
 pub const CORE: &str = "core";
@@ -136,15 +131,13 @@ impl NetMesh {
         self.processes.values().map(deaths).sum()
     }
 
-    /// Waits until `condition` holds. `what` describes it in the panic message if it never does.
+    /// Like [`wait::blocking`], and a timeout also shows the members and the findings of the doctor.
+    #[track_caller]
     pub fn until(&self, what: &str, mut condition: impl FnMut(&Self) -> bool) {
-        let deadline = Instant::now() + PATIENCE;
-        while !condition(self) {
-            if Instant::now() >= deadline {
-                let (members, findings) = (self.ask(&["mesh", "members"]), self.ask(&["doctor"]));
-                panic!("timed out after {PATIENCE:?}: {what}\n{members:#}\n{findings:#}");
-            }
-            thread::sleep(Duration::from_millis(100));
+        if wait::within(wait::PATIENCE, || condition(self)).is_err() {
+            let members = self.ask(&["mesh", "members"]);
+            let findings = self.ask(&["doctor"]);
+            wait::timed_out(what, &format!("{members:#}\n{findings:#}"));
         }
     }
 

@@ -3,6 +3,7 @@
 use gossamer_tests::oci::digest;
 use gossamer_tests::python::Distribution;
 use gossamer_tests::rpms::Rpm;
+use gossamer_tests::wait;
 use md5::{Digest as _, Md5};
 use serde_json::{Value, json};
 
@@ -184,7 +185,7 @@ async fn every_route_of_pypi_needs_the_rights_that_v2_needs() {
     assert_eq!(fetched.bytes().await.unwrap(), demo.content);
     let kept = format!("/v2/{team}/demo.upstream/tags/list");
     let has_both = async || mesh.json(&kept).await["tags"].as_array().unwrap().len() == 2;
-    mesh.stage.eventually("the page and the download are kept", has_both).await;
+    wait::until("the page and the download are kept", has_both).await;
     assert_eq!(mesh.tags(&team).await.len(), 3, "with the setting");
 }
 
