@@ -4,7 +4,7 @@ use std::process::Command;
 
 use gossamer_tests::mesh::TestMesh;
 use gossamer_tests::oci::{self, Artifact};
-use gossamer_tests::private_core::PrivateCore;
+use gossamer_tests::standalone::StandaloneCore;
 use gossamer_tests::tool;
 use reqwest::{Method, Response};
 use serde_json::{Value, json};
@@ -243,7 +243,7 @@ async fn plugins_are_no_way_around_the_policy() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_core_starts_only_with_a_policy_that_it_can_use() {
     let mut core =
-        PrivateCore::new(PROGRAMS.gossamer, "admission = { policy = \"a.rego\", data = \"a.json\" }\n");
+        StandaloneCore::new(PROGRAMS.gossamer, "admission = { policy = \"a.rego\", data = \"a.json\" }\n");
     core.refuses("a.rego");
     let module = "package admission\r\noutput := {\"action\": data.action}\r\n";
     for (module, data, cause) in [

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use gossamer_tests::load::Load;
 use gossamer_tests::mesh::TestMesh;
 use gossamer_tests::process::Process;
 use gossamer_tests::tool;
@@ -17,7 +18,6 @@ use rustix::process::{Pid, Signal, kill_process, test_kill_process};
 use serde_json::{Value, json};
 
 use crate::core;
-use crate::forwarding::Load;
 
 /// An agent process and the command line that controls it. Its processes end with it.
 pub(crate) struct Agent {
@@ -387,7 +387,7 @@ async fn processes_keep_running_when_their_agent_is_killed_or_detached() {
     agent.start();
     assert_eq!(agent.until("static", "running").await, pids);
     goes_on(&agent.mesh, &load).await;
-    assert_eq!(load.finish().await.failed(), Vec::<String>::new());
+    assert_eq!(load.finish().await.failed, Vec::<String>::new());
     // The new agent also notices when they exit.
     kill_process(Pid::from_raw(pids[0]).unwrap(), Signal::KILL).unwrap();
     agent.mesh.until("another process runs", async || agent.until("static", "running").await != pids).await;
@@ -449,7 +449,7 @@ async fn an_upgrade_under_load_fails_no_request_and_one_that_never_becomes_ready
     assert!(String::from_utf8_lossy(&failed.stderr).contains("exited with 1"), "{failed:?}");
     assert_eq!(agent.until("static", "outdated").await, pids);
     goes_on(&agent.mesh, &load).await;
-    assert_eq!(load.finish().await.failed(), Vec::<String>::new());
+    assert_eq!(load.finish().await.failed, Vec::<String>::new());
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -6,7 +6,7 @@ use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
 
 use gossamer_test_stores::{Postgres, S3};
-use gossamer_tests::private_core::PrivateCore;
+use gossamer_tests::standalone::StandaloneCore;
 use gossamer_tests::{oci, tool, wait};
 use serde_json::json;
 
@@ -16,7 +16,7 @@ mod buckets;
 mod mistakes;
 mod repository;
 
-fn blob(core: &PrivateCore, store: &str, tag: &str) -> PathBuf {
+fn blob(core: &StandaloneCore, store: &str, tag: &str) -> PathBuf {
     let hex = oci::digest(tag.as_bytes()).replace("sha256:", "");
     core.path(&format!("{store}/blobs/sha256/{}/{hex}", &hex[..2]))
 }
@@ -35,7 +35,7 @@ async fn round_trip(from: &str, to: &str) {
     }
     backup.join().unwrap();
     let verified = core.run(&["verify", "backups"]);
-    let secrets = |core: &PrivateCore| {
+    let secrets = |core: &StandaloneCore| {
         ["data/identity/ca.key", "data/admin.token"].map(|name| fs::read(core.path(name)).unwrap())
     };
     let before = secrets(&core);
@@ -132,7 +132,7 @@ async fn a_wrong_directory_is_refused_and_nothing_is_replaced() {
 async fn a_backup_or_a_restore_that_is_killed_continues_and_no_core_starts_in_between() {
     let mut core = used("").await;
     fs::create_dir(core.path("tmp")).unwrap();
-    let kill_at = |core: &PrivateCore, command, place: &str| {
+    let kill_at = |core: &StandaloneCore, command, place: &str| {
         let killed = tool::output(
             core.command(&[command, "backups"])
                 .env("TMPDIR", core.path("tmp"))
@@ -227,7 +227,7 @@ async fn a_core_without_the_root_key_continues_the_backups_and_keeps_that_key_in
     assert_eq!(second.run(&["backup", &backups])["identity_from"], 2);
 
     first.run(&["ca", "rotate"]);
-    let roots = |core: &PrivateCore| fs::read(core.path("data/identity/ca.roots.crt")).ok();
+    let roots = |core: &StandaloneCore| fs::read(core.path("data/identity/ca.roots.crt")).ok();
     wait::until("both cores know the new root", async || roots(&first) == roots(&second)).await;
     second.fails(&["backup", &backups], 6, "from before the last `ca rotate`");
     first.run(&["backup", &backups]);

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use gossamer_tests::standalone::StandaloneCore;
+use gossamer_tests::standalone::{OPEN, StandaloneCore};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 
@@ -46,6 +46,11 @@ const PLACES: [&str; 17] = [
 /// Longer than it takes to reach any failpoint once more, even on a busy machine.
 const PUSHING_MAX: Duration = Duration::from_secs(5);
 
+/// Every death leaves uploads behind.
+fn settings() -> String {
+    format!("{OPEN}registry.limits.uploads_per_principal_max = 10000\n")
+}
+
 fn from_env(name: &str, otherwise: usize) -> usize {
     std::env::var(name).ok().and_then(|text| text.parse().ok()).unwrap_or(otherwise)
 }
@@ -55,15 +60,14 @@ fn a_core_that_dies_anywhere_keeps_what_it_acknowledged() {
     let (crashes, seed) = (from_env("GOSSAMER_CRASHES", CRASHES), from_env("GOSSAMER_SEED", 7));
     println!("{crashes} crashes with seed {seed}");
     let mut chance = SmallRng::seed_from_u64(seed as u64);
-    let mut core =
-        StandaloneCore::new(PROGRAMS.gossamer, "registry.limits.uploads_per_principal_max = 10000\n");
+    let mut core = StandaloneCore::new(PROGRAMS.gossamer, &settings());
     let (mut ledger, mut reached) = (Ledger::default(), vec![0_usize; PLACES.len()]);
     for crash in 0..crashes {
         // Alternately at the nth visit of a failpoint, and at a random time.
         let place = crash % (PLACES.len() + PLACES.len() / 3);
         let visit = 1 + crash / PLACES.len() % 4 * 3 + chance.random_range(0..3);
         let plan = PLACES.get(place).map(|place| format!("{place}:{visit}:kill"));
-        if !core.start(plan.as_deref()) {
+        if !core.start_with_failpoint(plan.as_deref()) {
             // It died while opening the data that the previous one had left.
             reached[place] += 1;
             continue;
@@ -78,7 +82,7 @@ fn a_core_that_dies_anywhere_keeps_what_it_acknowledged() {
         core.kill();
         ledger.add(pushing.end());
     }
-    assert!(core.start(None));
+    core.start();
     checks::everything_acknowledged_is_there(&core, &mut ledger);
     checks::uploads_go_on(&core, &ledger);
     checks::the_log_tells_what_happened(&core, &ledger);

@@ -1,67 +1,29 @@
 //! Processes are killed with SIGKILL under load, and everything else continues to work.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::time::Duration;
 
+use gossamer_tests::load::Load;
+use gossamer_tests::mesh::TestMesh;
 use gossamer_tests::oci::{self, Artifact};
-use reqwest::StatusCode;
+use reqwest::{Client, StatusCode};
 
 use crate::core;
 use crate::events::handled;
 
-/// Requests `url` repeatedly and counts the successful and the failed GETs.
-struct Load {
-    good: Arc<AtomicUsize>,
-    bad: Arc<AtomicUsize>,
-    stop: Arc<AtomicBool>,
-    tasks: Vec<tokio::task::JoinHandle<()>>,
-}
-
-impl Load {
-    fn start(client: &reqwest::Client, url: &str, width: usize) -> Self {
-        let (good, bad) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
-        let stop = Arc::new(AtomicBool::new(false));
-        let tasks = (0..width)
-            .map(|_| {
-                let (client, url, stop) = (client.clone(), url.to_owned(), stop.clone());
-                let (good, bad) = (good.clone(), bad.clone());
-                tokio::spawn(async move {
-                    while !stop.load(Ordering::Relaxed) {
-                        let answer = client.get(&url).send().await;
-                        let count = match answer {
-                            Ok(answer) if answer.status() == StatusCode::OK => &good,
-                            Ok(_) | Err(_) => &bad,
-                        };
-                        count.fetch_add(1, Ordering::Relaxed);
-                    }
-                })
-            })
-            .collect();
-        Self { good, bad, stop, tasks }
-    }
-
-    fn good(&self) -> usize {
-        self.good.load(Ordering::Relaxed)
-    }
-
-    /// Returns the numbers of successful and failed requests.
-    async fn finish(self) -> (usize, usize) {
-        self.stop.store(true, Ordering::Relaxed);
-        for task in self.tasks {
-            task.await.unwrap();
-        }
-        (self.good.load(Ordering::Relaxed), self.bad.load(Ordering::Relaxed))
-    }
+/// `width` clients that GET `path` without a pause, so that each has a request in flight at any time.
+fn gets(mesh: &TestMesh, path: &str, width: usize) -> Load {
+    let url = format!("{}{path}", mesh.base());
+    Load::start(mesh.client(), width, Duration::ZERO, move |client: &Client, _| client.get(&url))
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_killed_plugin_affects_no_blob_routes_and_only_forwarded_requests_in_flight() {
     let mut mesh = core().await.plugin("static").await.plugin("static").await;
     mesh.put("/artifacts/static/docs/file/steady", "steady").await;
-    let blobs = Load::start(mesh.client(), &format!("{}/artifacts/static/docs/file/steady", mesh.base()), 4);
+    let blobs = gets(&mesh, "/artifacts/static/docs/file/steady", 4);
     let list = "/artifacts/static/api/v1/repository/file:list?repository=artifacts/static/docs";
     let width = 4;
-    let forwards = Load::start(mesh.client(), &format!("{}{list}", mesh.base()), width);
+    let forwards = gets(&mesh, list, width);
     mesh.until("requests succeed", async || blobs.good() > 50 && forwards.good() > 10).await;
 
     // Only the death of the repository's owner has an effect.
@@ -79,9 +41,8 @@ async fn a_killed_plugin_affects_no_blob_routes_and_only_forwarded_requests_in_f
     })
     .await;
 
-    let (_, bad) = blobs.finish().await;
-    assert_eq!(bad, 0, "blob routes must not notice");
-    let (_, bad) = forwards.finish().await;
+    assert_eq!(blobs.finish().await.failed, Vec::<String>::new(), "blob routes must not notice");
+    let bad = forwards.finish().await.failed.len();
     assert!(bad <= width, "{bad} forwarded requests failed, but only {width} can have been in flight");
 }
 

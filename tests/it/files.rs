@@ -1,6 +1,5 @@
 //! The static plugin with curl, through the mesh: trees of files, conditions, checksums, and paged lists.
 
-use std::path::PathBuf;
 use std::process::Command;
 
 use gossamer_tests::mesh::TestMesh;
@@ -20,33 +19,23 @@ const NAMES: [(&str, &str); 6] = [
     ("UPPER_lower-1.2.txt", "UPPER_lower-1.2.txt"),
 ];
 
-/// curl with the repository `docs` of a mesh.
-struct Curl {
-    program: PathBuf,
-    base: String,
+/// Asks with curl for a path of the repository `docs`. Returns the status and the body of the answer.
+fn curl(mesh: &TestMesh, path: &str, arguments: &[&str]) -> (u16, String) {
+    let mut command = Command::new("curl");
+    command.args(["-sS", "-w", "\n%{http_code}"]).args(arguments);
+    let said = tool::run(command.arg(format!("{}/artifacts/static/docs/{path}", mesh.base())));
+    let (body, status) = said.rsplit_once('\n').unwrap();
+    (status.parse().unwrap(), body.to_owned())
 }
 
-impl Curl {
-    /// The status and the body of the answer.
-    fn ask(&self, path: &str, arguments: &[&str]) -> (u16, String) {
-        let mut command = Command::new(&self.program);
-        command.args(["-sS", "-w", "\n%{http_code}"]).args(arguments);
-        let said = tool::run(command.arg(format!("{}/artifacts/static/docs/{path}", self.base)));
-        let (body, status) = said.rsplit_once('\n').unwrap();
-        (status.parse().unwrap(), body.to_owned())
-    }
-
-    fn put(&self, path: &str, content: &str, arguments: &[&str]) -> u16 {
-        let put = [&["-X", "PUT", "--data-binary", content], arguments].concat();
-        self.ask(&format!("file/{path}"), &put).0
-    }
+fn put(mesh: &TestMesh, path: &str, content: &str, arguments: &[&str]) -> u16 {
+    let arguments = [&["-X", "PUT", "--data-binary", content], arguments].concat();
+    curl(mesh, &format!("file/{path}"), &arguments).0
 }
 
-async fn mesh() -> Option<(TestMesh, Curl)> {
-    let program = tool::find("curl")?;
-    let mesh = core().await.plugin("static").await;
-    let base = mesh.base();
-    Some((mesh, Curl { program, base }))
+async fn mesh() -> Option<TestMesh> {
+    tool::find("curl")?;
+    Some(core().await.plugin("static").await)
 }
 
 fn names(list: &Value) -> Vec<&str> {
@@ -55,27 +44,27 @@ fn names(list: &Value) -> Vec<&str> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_tree_with_typical_names_is_put_listed_checked_and_deleted() {
-    let Some((mesh, curl)) = mesh().await else { return };
+    let Some(mesh) = mesh().await else { return };
     for (name, path) in NAMES {
-        assert_eq!(curl.put(path, name, &[]), 201, "{name}");
-        assert_eq!(curl.ask(&format!("file/{path}"), &["-f"]), (200, name.to_owned()));
+        assert_eq!(put(&mesh, path, name, &[]), 201, "{name}");
+        assert_eq!(curl(&mesh, &format!("file/{path}"), &["-f"]), (200, name.to_owned()));
     }
 
     let mut expected = NAMES.map(|(name, _)| name);
     expected.sort_unstable();
-    let everything: Value = serde_json::from_str(&curl.ask("", &[]).1).unwrap();
+    let everything: Value = serde_json::from_str(&curl(&mesh, "", &[]).1).unwrap();
     assert_eq!(names(&everything), expected);
-    let directory: Value = serde_json::from_str(&curl.ask("file/guides/", &[]).1).unwrap();
+    let directory: Value = serde_json::from_str(&curl(&mesh, "file/guides/", &[]).1).unwrap();
     assert_eq!(directory["directories"], json!(["deep"]));
     assert_eq!(names(&directory), ["guides/a first guide.html"]);
 
     // The input of sha256sum matches the files that curl downloads.
-    let sums = curl.ask("", &["-H", "accept: text/plain"]).1;
+    let sums = curl(&mesh, "", &["-H", "accept: text/plain"]).1;
     let place = mesh.path("downloaded");
     for (name, path) in NAMES {
         let file = place.join(name);
         std::fs::create_dir_all(file.parent().unwrap()).unwrap();
-        curl.ask(&format!("file/{path}"), &["-f", "-o", file.to_str().unwrap()]);
+        curl(&mesh, &format!("file/{path}"), &["-f", "-o", file.to_str().unwrap()]);
     }
     std::fs::write(mesh.path("sums"), sums).unwrap();
     let mut check = Command::new("sha256sum");
@@ -83,27 +72,27 @@ async fn a_tree_with_typical_names_is_put_listed_checked_and_deleted() {
     assert_eq!(checked.matches(": OK").count(), NAMES.len(), "{checked}");
 
     for (name, path) in NAMES {
-        assert_eq!(curl.ask(&format!("file/{path}"), &["-X", "DELETE"]).0, 204, "{name}");
+        assert_eq!(curl(&mesh, &format!("file/{path}"), &["-X", "DELETE"]).0, 204, "{name}");
     }
-    assert_eq!(curl.ask("", &[]).0, 404);
+    assert_eq!(curl(&mesh, "", &[]).0, 404);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_browser_can_navigate_the_directories() {
-    let Some((_mesh, curl)) = mesh().await else { return };
+    let Some(mesh) = mesh().await else { return };
     for (name, path) in NAMES {
-        assert_eq!(curl.put(path, name, &[]), 201, "{name}");
+        assert_eq!(put(&mesh, path, name, &[]), 201, "{name}");
     }
     let browse = |path: &str| {
-        let (status, page) = curl.ask(path, &["-H", "accept: text/html,application/xml;q=0.9,*/*;q=0.8"]);
+        let (status, page) = curl(&mesh, path, &["-H", "accept: text/html,application/xml;q=0.9,*/*;q=0.8"]);
         assert_eq!(status, 200, "{path}");
         assert!(page.starts_with("<!doctype html>"), "{page}");
         let links = page.split("href=\"").skip(1).map(|rest| rest.split('"').next().unwrap().to_owned());
         links.collect::<Vec<_>>()
     };
     assert_eq!(browse("../"), ["docs/"]);
-    assert_eq!(curl.ask("../docs", &["-L"]).1, curl.ask("", &[]).1);
-    assert_eq!(curl.ask("../../static", &["-L"]).1, curl.ask("../", &[]).1);
+    assert_eq!(curl(&mesh, "../docs", &["-L"]).1, curl(&mesh, "", &[]).1);
+    assert_eq!(curl(&mesh, "../../static", &["-L"]).1, curl(&mesh, "../", &[]).1);
     // Every link works, from the top down to each file.
     let (mut open, mut files) = (vec![String::new()], 0);
     while let Some(directory) = open.pop() {
@@ -112,7 +101,7 @@ async fn a_browser_can_navigate_the_directories() {
             if path.ends_with('/') {
                 open.push(path);
             } else {
-                assert_eq!(curl.ask(&path, &[]).0, 200, "{path}");
+                assert_eq!(curl(&mesh, &path, &[]).0, 200, "{path}");
                 files += 1;
             }
         }
@@ -122,25 +111,25 @@ async fn a_browser_can_navigate_the_directories() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_file_is_put_only_where_the_conditions_hold_and_the_content_is_whole() {
-    let Some((mesh, curl)) = mesh().await else { return };
+    let Some(mesh) = mesh().await else { return };
     let etag = |content: &str| format!("\"{}\"", gossamer_tests::oci::digest(content.as_bytes()));
     let matches = |content: &str| format!("if-match: {}", etag(content));
 
-    assert_eq!(curl.put("a", "none yet", &["-H", "if-match: *"]), 412);
-    assert_eq!(curl.put("a", "one", &["-H", "if-none-match: *"]), 201);
-    assert_eq!(curl.put("a", "two", &["-H", "if-none-match: *"]), 412);
-    assert_eq!(curl.put("a", "two", &["-H", &matches("one")]), 201);
-    assert_eq!(curl.put("a", "three", &["-H", &matches("one")]), 412);
+    assert_eq!(put(&mesh, "a", "none yet", &["-H", "if-match: *"]), 412);
+    assert_eq!(put(&mesh, "a", "one", &["-H", "if-none-match: *"]), 201);
+    assert_eq!(put(&mesh, "a", "two", &["-H", "if-none-match: *"]), 412);
+    assert_eq!(put(&mesh, "a", "two", &["-H", &matches("one")]), 201);
+    assert_eq!(put(&mesh, "a", "three", &["-H", &matches("one")]), 412);
     let head = mesh.request(Method::HEAD, "/artifacts/static/docs/file/a").send().await.unwrap();
     assert_eq!(head.headers()["etag"], etag("two"));
 
     let digest = gossamer_tests::oci::digest(b"three");
-    assert_eq!(curl.put(&format!("a?digest={digest}"), "thre", &[]), 400);
-    assert_eq!(curl.ask("file/a", &[]), (200, "two".to_owned()));
-    assert_eq!(curl.put(&format!("a?digest={digest}"), "three", &[]), 201);
-    assert_eq!(curl.ask("file/a", &["-r", "1-2"]), (206, "hr".to_owned()));
-    assert_eq!(curl.ask("file/a", &["-X", "DELETE", "-H", &matches("two")]).0, 412);
-    assert_eq!(curl.ask("file/a", &["-X", "DELETE", "-H", &matches("three")]).0, 204);
+    assert_eq!(put(&mesh, &format!("a?digest={digest}"), "thre", &[]), 400);
+    assert_eq!(curl(&mesh, "file/a", &[]), (200, "two".to_owned()));
+    assert_eq!(put(&mesh, &format!("a?digest={digest}"), "three", &[]), 201);
+    assert_eq!(curl(&mesh, "file/a", &["-r", "1-2"]), (206, "hr".to_owned()));
+    assert_eq!(curl(&mesh, "file/a", &["-X", "DELETE", "-H", &matches("two")]).0, 412);
+    assert_eq!(curl(&mesh, "file/a", &["-X", "DELETE", "-H", &matches("three")]).0, 204);
 }
 
 #[tokio::test(flavor = "multi_thread")]

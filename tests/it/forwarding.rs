@@ -1,98 +1,15 @@
 //! Forwarding continues to work while instances are replaced, killed and stopped under load.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
+use gossamer_tests::load::Load;
 use gossamer_tests::mesh::{Programs, TestMesh};
 use gossamer_tests::steady_load::{SteadyLoad, reads_and_writes};
-use reqwest::{Client, Method, RequestBuilder, StatusCode};
+use reqwest::{Client, Method, StatusCode};
 use rustix::process::Signal;
-use tokio::task::JoinHandle;
 
 use crate::mounts::EVERYTHING;
 use crate::{PROGRAMS, core};
-
-/// Requests at a steady rate, and their results.
-pub(crate) struct Load {
-    counts: Arc<Counts>,
-    stop: Arc<AtomicBool>,
-    tasks: Vec<JoinHandle<()>>,
-}
-
-#[derive(Default)]
-pub(crate) struct Counts {
-    good: AtomicUsize,
-    /// Successful ones that took longer than [`SLOW`].
-    slow: AtomicUsize,
-    failed: std::sync::Mutex<Vec<String>>,
-}
-
-/// Far longer than an undelayed request takes on a busy machine.
-const SLOW: Duration = Duration::from_secs(2);
-
-impl Load {
-    /// `width` clients, each of which repeatedly sends the request that `make` creates from its number, and then
-    /// pauses.
-    pub(crate) fn start<F>(client: &Client, width: usize, pause: Duration, make: F) -> Self
-    where
-        F: Fn(&Client, usize) -> RequestBuilder + Clone + Send + 'static,
-    {
-        let (counts, stop) = (Arc::new(Counts::default()), Arc::new(AtomicBool::new(false)));
-        let tasks = (0..width)
-            .map(|lane| {
-                let (client, make) = (client.clone(), make.clone());
-                let (counts, stop) = (counts.clone(), stop.clone());
-                tokio::spawn(async move {
-                    let mut number = lane;
-                    while !stop.load(Ordering::Relaxed) {
-                        counts.one(make(&client, number)).await;
-                        number += width;
-                        tokio::time::sleep(pause).await;
-                    }
-                })
-            })
-            .collect();
-        Self { counts, stop, tasks }
-    }
-
-    pub(crate) fn good(&self) -> usize {
-        self.counts.good.load(Ordering::Relaxed)
-    }
-
-    pub(crate) async fn finish(self) -> Arc<Counts> {
-        self.stop.store(true, Ordering::Relaxed);
-        for task in self.tasks {
-            task.await.unwrap();
-        }
-        self.counts
-    }
-}
-
-impl Counts {
-    async fn one(&self, request: RequestBuilder) {
-        let began = Instant::now();
-        let answered = async {
-            let answer = request.send().await?;
-            let status = answer.status();
-            answer.text().await.map(|text| (status, text))
-        };
-        match answered.await {
-            Ok((status, _)) if status.is_success() => {
-                self.good.fetch_add(1, Ordering::Relaxed);
-                if began.elapsed() > SLOW {
-                    self.slow.fetch_add(1, Ordering::Relaxed);
-                }
-            }
-            Ok((status, text)) => self.failed.lock().unwrap().push(format!("{status}: {text}")),
-            Err(error) => self.failed.lock().unwrap().push(format!("{error:?}")),
-        }
-    }
-
-    pub(crate) fn failed(&self) -> Vec<String> {
-        self.failed.lock().unwrap().clone()
-    }
-}
 
 async fn guests(count: usize, settings: &str) -> TestMesh {
     with_guests(TestMesh::start_with(PROGRAMS, settings).await, count).await
@@ -130,8 +47,8 @@ async fn replacing_every_instance_under_load_fails_no_request() {
     mesh.until("requests continue to succeed", async || load.good() > before + 50).await;
 
     let counts = load.finish().await;
-    assert_eq!(counts.failed(), Vec::<String>::new());
-    assert!(counts.good.load(Ordering::Relaxed) > 150);
+    assert_eq!(counts.failed, Vec::<String>::new());
+    assert!(counts.good > 150);
 }
 
 /// Requests per second, unless `GOSSAMER_RATE` says otherwise.
@@ -182,7 +99,7 @@ async fn killing_an_instance_under_load_fails_no_request_that_can_be_retried() {
     mesh.process("guest-1").kill();
     let before = load.good();
     mesh.until("requests continue to succeed", async || load.good() > before + 200).await;
-    assert_eq!(load.finish().await.failed(), Vec::<String>::new());
+    assert_eq!(load.finish().await.failed, Vec::<String>::new());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -202,8 +119,8 @@ async fn an_instance_that_hangs_delays_only_its_own_requests_and_is_used_again_a
     mesh.until_instances("guest", 2).await;
 
     let counts = load.finish().await;
-    assert_eq!(counts.failed(), Vec::<String>::new(), "reads go on to the other instance");
-    let slow = counts.slow.load(Ordering::Relaxed);
+    assert_eq!(counts.failed, Vec::<String>::new(), "reads go on to the other instance");
+    let slow = counts.slow;
     assert!(slow <= 2 * width, "{slow} requests were held up");
 }
 

@@ -3,7 +3,7 @@
 use std::fs;
 
 use gossamer_test_stores::{Postgres, S3};
-use gossamer_tests::private_core::PrivateCore;
+use gossamer_tests::standalone::StandaloneCore;
 
 use crate::PROGRAMS;
 
@@ -15,26 +15,26 @@ pub(crate) fn database(url: &str) -> String {
     format!("registry.postgres.url = {url:?}\n")
 }
 
-pub(crate) fn core(settings: &str) -> PrivateCore {
-    PrivateCore::new(PROGRAMS.gossamer, settings)
+pub(crate) fn core(settings: &str) -> StandaloneCore {
+    StandaloneCore::new(PROGRAMS.gossamer, settings)
 }
 
 /// A running core that has the tag `v1`.
-pub(crate) async fn used(settings: &str) -> PrivateCore {
+pub(crate) async fn used(settings: &str) -> StandaloneCore {
     let mut core = core(settings);
     core.start();
     core.push("v1").await;
     core
 }
 
-pub(crate) async fn starts_with(core: &mut PrivateCore, settings: &str, tags: &[&str]) {
+pub(crate) async fn starts_with(core: &mut StandaloneCore, settings: &str, tags: &[&str]) {
     core.configure(settings);
     core.start();
     assert_eq!(core.pull_all().await, tags);
 }
 
 /// The setting with which a core joins this one.
-pub(crate) fn invitation(core: &PrivateCore) -> String {
+pub(crate) fn invitation(core: &StandaloneCore) -> String {
     fs::write(core.path("token"), core.run(&["token", "create", "--core"])["token"].as_str().unwrap())
         .unwrap();
     format!("join_file = {:?}\n", core.path("token"))

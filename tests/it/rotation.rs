@@ -1,10 +1,9 @@
 //! Certificates that are valid for seconds, and a new root, under load: no client notices.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use gossamer_identity::{Authority, Grant, Identity, NodeKey};
+use gossamer_tests::load::{Counts, Load};
 use gossamer_tests::mesh::TestMesh;
 use reqwest::{Client, Method, StatusCode};
 
@@ -20,14 +19,6 @@ const RENEWALS: f64 = 200.0;
 /// A limit for failures: the renewals take half a minute on an idle machine.
 const LOAD_MAX: Duration = Duration::from_secs(180);
 
-/// The results that the clients saw.
-#[derive(Default)]
-struct Load {
-    stop: AtomicBool,
-    answered: AtomicU64,
-    failed: AtomicU64,
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn two_hundred_renewals_and_a_new_root_under_load_fail_no_request() {
     gossamer_tests::running::alone();
@@ -35,15 +26,12 @@ async fn two_hundred_renewals_and_a_new_root_under_load_fail_no_request() {
     for number in 1..=INSTANCES {
         mesh.start_plugin("static", &format!("static-{number}")).await;
     }
-    let load = Arc::new(Load::default());
-    let clients: Vec<_> =
-        (0..4).map(|client| tokio::spawn(ask(mesh.base(), client, Arc::clone(&load)))).collect();
+    let load = puts_and_gets(&mesh, 4);
 
     let begun = Instant::now();
     let before = renewals(&mesh).await;
     let mut rotated = false;
-    let is_enough =
-        async || renewals(&mesh).await - before >= RENEWALS && load.answered.load(Ordering::Relaxed) > 200;
+    let is_enough = async || renewals(&mesh).await - before >= RENEWALS && load.good() > 200;
     while !is_enough().await && begun.elapsed() < LOAD_MAX {
         if !rotated && renewals(&mesh).await - before > RENEWALS / 2.0 {
             let answer = mesh.request(Method::POST, "/api/v1/ca/rotate").send().await.unwrap();
@@ -52,43 +40,25 @@ async fn two_hundred_renewals_and_a_new_root_under_load_fail_no_request() {
         }
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
-    load.stop.store(true, Ordering::Relaxed);
-    for client in clients {
-        client.await.unwrap();
-    }
+    let Counts { good, failed, .. } = load.finish().await;
 
     let renewed = renewals(&mesh).await - before;
-    let (answered, failed) = (load.answered.load(Ordering::Relaxed), load.failed.load(Ordering::Relaxed));
     assert!(renewed >= RENEWALS, "only {renewed} renewals in {:?}", begun.elapsed());
-    assert!(rotated && answered > 200, "{answered} requests are no load");
-    assert_eq!(failed, 0, "of {answered} requests");
+    assert!(rotated && good > 200, "{good} requests are no load");
+    assert_eq!(failed, Vec::<String>::new(), "beside {good} good requests");
     assert_eq!(mesh.instances("static").await.len(), INSTANCES, "every instance is still routed to");
 }
 
-/// Puts and gets files of many repositories, so that every instance owns some, until told to stop.
-async fn ask(base: String, client: usize, load: Arc<Load>) {
-    let http = Client::new();
-    for number in 0_u32.. {
-        if load.stop.load(Ordering::Relaxed) {
-            return;
-        }
-        let url = format!("{base}/artifacts/static/docs-{client}-{}/file/a", number % 16);
-        let method = if number % 32 < 16 { Method::PUT } else { Method::GET };
-        let answer = http.request(method.clone(), &url).body("content").send().await;
-        load.answered.fetch_add(1, Ordering::Relaxed);
-        match answer {
-            Ok(answer) if answer.status().is_success() => {}
-            Ok(answer) => {
-                load.failed.fetch_add(1, Ordering::Relaxed);
-                eprintln!("{method} {url}: {} {}", answer.status(), answer.text().await.unwrap_or_default());
-            }
-            Err(error) => {
-                load.failed.fetch_add(1, Ordering::Relaxed);
-                eprintln!("{method} {url}: {error:?}");
-            }
-        }
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+/// Clients that put and get files of many repositories, so that every instance owns some.
+fn puts_and_gets(mesh: &TestMesh, clients: usize) -> Load {
+    let base = mesh.base();
+    Load::start(&Client::new(), clients, Duration::from_millis(5), move |http: &Client, number: usize| {
+        let client = number % clients;
+        let turn = number / clients;
+        let url = format!("{base}/artifacts/static/docs-{client}-{}/file/a", turn % 16);
+        let method = if turn % 32 < 16 { Method::PUT } else { Method::GET };
+        http.request(method, url).body("content")
+    })
 }
 
 /// The number of certificates that the core has renewed for others.
@@ -158,8 +128,7 @@ async fn an_old_root_is_retired_and_only_its_certificates_are_refused() {
     let door = mesh.mesh().parse().unwrap();
     assert!(request(&stale, door, "GET", "/livez").await.is_some());
 
-    let load = Arc::new(Load::default());
-    let client = tokio::spawn(ask(mesh.base(), 0, Arc::clone(&load)));
+    let load = puts_and_gets(&mesh, 1);
     let answer = mesh.request(Method::POST, "/api/v1/ca/rotate").send().await.unwrap();
     assert_eq!(answer.status(), StatusCode::OK, "{}", answer.text().await.unwrap());
     assert!(request(&stale, door, "GET", "/livez").await.is_some(), "while the two overlap it is good");
@@ -178,9 +147,9 @@ async fn an_old_root_is_retired_and_only_its_certificates_are_refused() {
     })
     .await;
     tokio::time::sleep(Duration::from_secs(3)).await; // a whole life later
-    load.stop.store(true, Ordering::Relaxed);
-    client.await.unwrap();
-    assert_eq!(load.failed.load(Ordering::Relaxed), 0, "of {}", load.answered.load(Ordering::Relaxed));
+    let Counts { good, failed, .. } = load.finish().await;
+
+    assert_eq!(failed, Vec::<String>::new(), "beside {good} good requests");
     mesh.start_plugin("static", "static-2").await;
     assert_eq!(mesh.instances("static").await.len(), 2);
 }

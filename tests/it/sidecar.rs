@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use axum::body::Bytes;
 use futures::StreamExt as _;
+use gossamer_tests::load::Load;
 use gossamer_tests::mesh::TestMesh;
 use gossamer_tests::oci::Artifact;
 use gossamer_tests::ports;
@@ -15,7 +16,6 @@ use reqwest::{Body, Client, Method, StatusCode};
 use serde_json::{Value, json};
 use tokio::sync::mpsc;
 
-use crate::forwarding::Load;
 use crate::{core, governed};
 
 /// Starts the sidecar of an example, whose plugin has the same name, and waits until it is routed to.
@@ -124,7 +124,7 @@ async fn a_sidecar_that_is_stopped_finishes_its_requests() {
     assert!(mesh.process("notes-1").stop().success());
     let before = load.good();
     mesh.until("requests continue to succeed", async || load.good() > before + 20).await;
-    assert_eq!(load.finish().await.failed(), Vec::<String>::new());
+    assert_eq!(load.finish().await.failed, Vec::<String>::new());
     assert!(mesh.process("notes-1").logged().contains("notes listens on"), "what the program says comes out");
 }
 

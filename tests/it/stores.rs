@@ -4,7 +4,7 @@ use gossamer_test_stores::{Network, Postgres, S3};
 use gossamer_tests::mesh::TestMesh;
 use gossamer_tests::oci::{self, Artifact};
 use gossamer_tests::ports;
-use gossamer_tests::standalone::StandaloneCore;
+use gossamer_tests::standalone::{OPEN, StandaloneCore};
 use rcgen::{CertifiedKey, generate_simple_self_signed};
 use reqwest::{Client, Method, StatusCode};
 
@@ -113,7 +113,7 @@ fn over_a_network_postgresql_is_reached_only_with_verified_tls() {
     let Some(secured) = Postgres::on_network(&Network { port: ports::reserve(), identity }) else { return };
     let plain = Postgres::on_network(&Network { port: ports::reserve(), identity: None }).unwrap();
     // Whether a core starts, and its error output if it does not.
-    let start = |server: &Postgres, query: &str, ca: &str| {
+    let start = |server: &Postgres, query: &str, ca: &str| -> Result<String, String> {
         let database = server.database();
         let name = database.rsplit('/').next().unwrap();
         let file = s3.bucket().with_file_name("ca.pem");
@@ -124,10 +124,8 @@ fn over_a_network_postgresql_is_reached_only_with_verified_tls() {
             server.port(),
             bucket(&s3, "").replace("/mesh", &format!("/{name}"))
         );
-        let mut core = StandaloneCore::new(PROGRAMS.gossamer, &settings);
-        if !core.start(None) {
-            return Err(std::fs::read_to_string(core.path("core.log")).unwrap());
-        }
+        let mut core = StandaloneCore::new(PROGRAMS.gossamer, &format!("{OPEN}{settings}"));
+        core.try_start()?;
         let sql = "SELECT bool_and(ssl) FROM pg_stat_ssl JOIN pg_stat_activity USING (pid)
             WHERE application_name = 'gossamer' AND datname = current_database()";
         Ok(server.ask(&database, sql))

@@ -2,6 +2,7 @@
 
 pub mod beskar;
 pub mod files;
+pub mod load;
 pub mod machine;
 pub mod mesh;
 pub mod nats;

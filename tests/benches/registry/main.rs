@@ -5,7 +5,7 @@
 mod load;
 mod peers;
 
-use gossamer_tests::standalone::StandaloneCore;
+use gossamer_tests::standalone::{OPEN, StandaloneCore};
 use gossamer_tests::tool;
 use gossamer_tests::usage::Usage;
 use serde_json::{Value, json};
@@ -57,8 +57,8 @@ fn main() {
     if missing {
         return;
     }
-    let mut core = StandaloneCore::new(GOSSAMER, "");
-    assert!(core.start(None), "the core did not start");
+    let mut core = StandaloneCore::new(GOSSAMER, OPEN);
+    core.start();
     let folder = tempfile::tempdir().unwrap();
     let content = Content::make();
     let peers = [

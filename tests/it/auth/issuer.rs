@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use gossamer_tests::oci::digest;
-use gossamer_tests::private_core::PrivateCore;
+use gossamer_tests::standalone::StandaloneCore;
 use gossamer_tests::{tool, wait};
 use jsonwebtoken::{Algorithm, EncodingKey};
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair, PublicKeyData as _};
@@ -277,7 +277,7 @@ async fn keys_come_from_a_file_and_required_claims_may_be_nested() {
 
 #[test]
 fn a_core_does_not_start_with_files_of_an_issuer_that_it_cannot_use() {
-    let mut core = PrivateCore::new(crate::PROGRAMS.gossamer, "");
+    let mut core = StandaloneCore::new(crate::PROGRAMS.gossamer, "");
     std::fs::write(core.path("keys"), "{\"keys\": []}").unwrap();
     for (more, cause) in [
         (format!("jwks = \"file://{}\"", core.path("keys").display()), "not a JWK set"),

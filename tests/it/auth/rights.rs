@@ -94,11 +94,7 @@ impl Mesh {
         );
         let core = stage.start(&format!("{access}\nrules = [\n{rules}{others}]"));
         let wish = json!({ "plugin": plugin, "media_types": ["*"], "ttl_seconds": 600 });
-        let token = core.request(Method::POST, "/api/v1/tokens", &bearer(ADMIN)).json(&wish).send().await;
-        let token: Value = token.unwrap().json().await.unwrap();
-        command
-            .env("GOSSAMER_JOIN", token["token"].as_str().unwrap())
-            .env("GOSSAMER_DATA", stage.path("plugin"));
+        command.env("GOSSAMER_JOIN", core.join_token(&wish).await).env("GOSSAMER_DATA", stage.path("plugin"));
         command.env("GOSSAMER_LISTEN", "127.0.0.1:0").env("GOSSAMER_BIND", "127.0.0.1:0");
         let mesh = Self { _plugin: Process::start(&mut command, &stage.path("plugin.log")), core, stage };
         let is_routed = async || {
@@ -232,7 +228,7 @@ async fn administer_with_repositories_reaches_only_those_and_is_reported() {
     assert_eq!(core.get_as("/api/v1/members", &lead).await.status(), 403);
 
     let doctor = core.get_as("/api/v1/doctor", &bearer(ADMIN)).await.text().await.unwrap();
-    for said in [doctor, std::fs::read_to_string(stage.path("core.log")).unwrap()] {
+    for said in [doctor, core.logged()] {
         assert!(said.contains("rule 1 of access.rules: `administer` with `repositories`"), "{said}");
         assert!(said.contains("rule 2 of access.rules: the principal"), "{said}");
     }

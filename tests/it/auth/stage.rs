@@ -7,8 +7,7 @@ use std::process::{Command, Output, Stdio};
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use gossamer_tests::oci::digest;
-use gossamer_tests::ports;
-use gossamer_tests::process::Process;
+use gossamer_tests::standalone::StandaloneCore;
 use gossamer_tests::usage::Usage;
 use reqwest::{Client, Method, RequestBuilder, Response, StatusCode};
 use serde_json::{Value, json};
@@ -25,19 +24,10 @@ pub(super) struct Stage {
     log_filter: &'static str,
 }
 
-/// A running core.
+/// A running core, and a client without credentials.
 pub(super) struct Core {
-    process: Process,
-    address: String,
-    cluster: String,
+    inner: StandaloneCore,
     pub(super) client: Client,
-}
-
-/// How a further core enters the mesh of the first.
-struct Invitation<'a> {
-    token: &'a str,
-    /// The cluster address of the first core.
-    seed: &'a str,
 }
 
 impl Stage {
@@ -86,100 +76,88 @@ impl Stage {
 
     /// A private core with these lines in `[access]`.
     pub(super) fn start(&self, access: &str) -> Core {
-        self.start_core(&free_address(), access, "", None)
+        self.start_with(access, "")
     }
 
     /// Like `start`, with a token server and these lines in `[access.tokens]`.
     pub(super) fn start_with_tokens(&self, access: &str, tokens: &str) -> Core {
-        let address = free_address();
-        let tokens = format!("[access.tokens]\nrealm = \"http://{address}/token\"\n{tokens}\n");
-        self.start_core(&address, access, &tokens, None)
+        let core = self.prepare("core", &[]);
+        let settings = format!("{}{}{tokens}\n", self.access(access), token_server(&core));
+        Core::start(core, &settings)
     }
 
     /// A private core with these lines in `[access]` and these additional tables.
     pub(super) fn start_with(&self, access: &str, tables: &str) -> Core {
-        self.start_core(&free_address(), access, tables, None)
+        Core::start(self.prepare("core", &[]), &format!("{}{tables}\n", self.access(access)))
     }
 
     /// An additional core in the mesh of `core`, with the same accounts.
     pub(super) async fn start_further(&self, core: &Core, access: &str) -> Core {
-        let body = json!({ "core": true, "media_types": [], "ttl_seconds": 600 });
-        let token =
-            core.request(Method::POST, "/api/v1/tokens", &bearer(ADMIN)).json(&body).send().await.unwrap();
-        let token: Value = token.json().await.unwrap();
-        let address = free_address();
-        let tokens = format!("[access.tokens]\nrealm = \"http://{address}/token\"\n");
-        let invitation = Invitation { token: token["token"].as_str().unwrap(), seed: &core.cluster };
-        self.start_core(&address, access, &tokens, Some(&invitation))
+        let token = core.join_token(&json!({ "core": true, "media_types": [], "ttl_seconds": 600 })).await;
+        let further =
+            self.prepare("further", &[&format!("GOSSAMER_JOIN={token}"), "GOSSAMER_OWN_REGISTRY=true"]);
+        let seeds = format!("cluster.seeds = [{:?}]\n", core.inner.cluster());
+        let settings = format!("{seeds}{}{}", self.access(access), token_server(&further));
+        Core::start(further, &settings)
     }
 
-    /// The error output of a core that must not start with these tables.
-    pub(super) fn start_in_vain(&self, tables: &str) -> String {
-        let config = self.path("vain.toml");
-        let data = self.path("vain");
-        std::fs::write(
-            &config,
-            format!("mesh = \"test\"\ndata = {data:?}\nlisten = \"127.0.0.1:0\"\n{tables}\n"),
-        )
-        .unwrap();
-        let mut command = Command::new(crate::PROGRAMS.gossamer);
-        let output = command.args(["core", "--config"]).arg(&config).output().unwrap();
-        assert!(!output.status.success(), "the core starts with {tables}");
-        String::from_utf8(output.stderr).unwrap()
-    }
-
-    fn start_core(
-        &self,
-        address: &str,
-        access: &str,
-        tables: &str,
-        invitation: Option<&Invitation<'_>>,
-    ) -> Core {
-        let name = if invitation.is_some() { "further" } else { "core" };
+    /// A core with these variables that is not started yet. Its data, in the directory `name`, outlasts it.
+    fn prepare(&self, name: &str, variables: &[&str]) -> StandaloneCore {
         let data = self.path(name);
         std::fs::create_dir_all(&data).unwrap();
         std::fs::write(data.join("admin.token"), ADMIN).unwrap();
         if !self.accounts().exists() {
             std::fs::write(self.accounts(), "").unwrap();
         }
-        let (accounts, config) = (self.accounts(), self.path(&format!("{name}.toml")));
-        let seeds =
-            invitation.map(|invitation| format!("seeds = [{:?}]", invitation.seed)).unwrap_or_default();
-        let text = format!(
-            "mesh = \"test\"\ndata = {data:?}\nlisten = {address:?}\nmesh_listen = \"127.0.0.1:0\"\n\n\
-             [cluster]\nlisten = \"127.0.0.1:0\"\n{seeds}\n[access]\naccounts = {accounts:?}\n{access}\n{tables}\n"
-        );
-        std::fs::write(&config, text).unwrap();
-        let mut command = Command::new(self.network.map_or(crate::PROGRAMS.gossamer, |_| "nsenter"));
+        let filter = self.log_filter;
+        let mut enter =
+            vec!["env".to_owned(), format!("GOSSAMER_LOG={filter}"), format!("RUST_LOG={filter}")];
+        enter.extend(variables.iter().map(|variable| (*variable).to_owned()));
         if let Some(process) = self.network {
-            command.arg(format!("--net=/proc/{process}/ns/net")).arg(crate::PROGRAMS.gossamer);
+            enter.extend(["nsenter".to_owned(), format!("--net=/proc/{process}/ns/net")]);
         }
-        command
-            .args(["core", "--output", "json", "--config"])
-            .arg(&config)
-            .env("GOSSAMER_LOG", self.log_filter);
-        command.env("RUST_LOG", self.log_filter);
-        if let Some(invitation) = invitation {
-            command.env("GOSSAMER_JOIN", invitation.token).arg("--own-registry");
-        }
-        let (process, line) = Process::start_and_read_line(&mut command, &self.path(&format!("{name}.log")));
-        let ready: Value = serde_json::from_str(&line).unwrap();
-        let field = |key: &str| ready[key].as_str().unwrap().to_owned();
-        Core { process, address: field("http"), cluster: field("cluster"), client: Client::new() }
+        StandaloneCore::at(crate::PROGRAMS.gossamer, "", &data, enter)
+    }
+
+    /// The table `[access]` with the accounts and these lines.
+    fn access(&self, lines: &str) -> String {
+        format!("[access]\naccounts = {:?}\n{lines}\n", self.accounts())
     }
 }
 
+/// The beginning of the table `[access.tokens]`.
+fn token_server(core: &StandaloneCore) -> String {
+    format!("[access.tokens]\nrealm = \"{}/token\"\n", core.base())
+}
+
 impl Core {
+    fn start(mut inner: StandaloneCore, settings: &str) -> Self {
+        inner.configure(settings);
+        inner.start();
+        Self { inner, client: Client::builder().tls_certs_only([]).build().unwrap() }
+    }
+
+    /// A token to join the mesh, as `wish` describes it to the API.
+    pub(super) async fn join_token(&self, wish: &Value) -> String {
+        let answer = self.request(Method::POST, "/api/v1/tokens", &bearer(ADMIN)).json(wish).send().await;
+        let answer: Value = answer.unwrap().json().await.unwrap();
+        answer["token"].as_str().unwrap().to_owned()
+    }
+
+    pub(super) fn logged(&self) -> String {
+        self.inner.logged()
+    }
+
     pub(super) fn address(&self) -> &str {
-        &self.address
+        self.inner.address()
     }
 
     pub(super) fn usage(&self) -> Usage {
-        Usage::of(self.process.id())
+        Usage::of(self.inner.id())
     }
 
     pub(super) fn url(&self, path: &str) -> String {
-        format!("http://{}{path}", self.address)
+        format!("{}{path}", self.inner.base())
     }
 
     pub(super) fn request(&self, method: Method, path: &str, authorization: &str) -> RequestBuilder {
@@ -248,15 +226,14 @@ impl Core {
 
     /// The sum over all series of a counter.
     pub(super) fn metric(&self, name: &str) -> f64 {
-        let output = Command::new("curl").args(["-s", &self.url("/metrics")]).output().unwrap();
-        let text = String::from_utf8(output.stdout).unwrap();
+        let text = self.inner.send("GET", "/metrics", &[], b"").text();
         let lines = text.lines().filter(|line| line.starts_with(name));
         lines.filter_map(|line| line.rsplit_once(' ')?.1.parse::<f64>().ok()).sum()
     }
 
     /// Checks that the log, at its most verbose level, contains none of these secrets.
     pub(super) fn said_nothing_of(&self, secrets: &[&str]) {
-        let said = self.process.logged();
+        let said = self.logged();
         assert!(said.len() > 1_000, "the log is too short to prove anything: {said}");
         for secret in secrets.iter().copied().chain([ADMIN]) {
             let encoded = STANDARD.encode(secret);
@@ -296,9 +273,4 @@ pub(super) fn open(part: &str) -> Value {
 /// Encodes this JSON as a part of a token.
 pub(super) fn close(json: &Value) -> String {
     URL_SAFE_NO_PAD.encode(json.to_string())
-}
-
-/// An unused address, as a token server must know its own before it starts.
-pub(super) fn free_address() -> String {
-    format!("127.0.0.1:{}", ports::reserve())
 }

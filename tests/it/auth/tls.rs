@@ -2,38 +2,25 @@
 
 use std::process::{Command, Output};
 
+use gossamer_tests::standalone::StandaloneCore;
 use gossamer_tests::{tool, wait};
 
-use super::stage::Stage;
+use super::stage::{Core, Stage};
 use crate::authority::{Authority, write};
 
-struct Curl<'a> {
-    stage: &'a Stage,
-    port: String,
+/// Asks a core over TLS, and prints the status and the version of HTTP.
+fn curl(stage: &Stage, core: &Core, arguments: &[&str], path: &str) -> Output {
+    let mut command = Command::new("curl");
+    command.current_dir(stage.path("")).args(["-sS", "--cacert", "ca.pem"]);
+    command.args(["-o", "/dev/null", "-w", "%{http_code} %{http_version}"]).args(arguments);
+    tool::output(command.arg(core.url(path).replace("http://127.0.0.1", "https://localhost")))
 }
 
-impl Curl<'_> {
-    fn run(&self, arguments: &[&str], path: &str) -> Output {
-        let url = format!("https://localhost:{}{path}", self.port);
-        let mut command = Command::new("curl");
-        command.args(["-sS", "--cacert"]).arg(self.stage.path("ca.pem"));
-        command.args(["-o", "/dev/null", "-w", "%{http_code} %{http_version}"]).args(arguments).arg(url);
-        tool::output(&mut command)
-    }
-
-    /// HTTP status and version, or an empty string without a connection.
-    fn status(&self, client: Option<&str>, path: &str) -> String {
-        let files = client
-            .map(|name| [self.stage.path(&format!("{name}.pem")), self.stage.path(&format!("{name}.key"))]);
-        let files = files.map(|files| files.map(|path| path.display().to_string()));
-        let arguments: Vec<&str> = match &files {
-            Some([certificate, key]) => vec!["--cert", certificate, "--key", key],
-            None => Vec::new(),
-        };
-        let output = self.run(&arguments, path);
-        let text = String::from_utf8(output.stdout).unwrap();
-        if output.status.success() { text } else { String::new() }
-    }
+/// What curl prints with the certificate of `client`, or an empty string without a connection.
+fn status(stage: &Stage, core: &Core, client: Option<&str>, path: &str) -> String {
+    let arguments = client.map(|name| format!("--cert ./{name}.pem --key ./{name}.key")).unwrap_or_default();
+    let output = curl(stage, core, &Vec::from_iter(arguments.split_whitespace()), path);
+    if output.status.success() { String::from_utf8(output.stdout).unwrap() } else { String::new() }
 }
 
 const RULES: &str = r#"
@@ -65,39 +52,34 @@ fn a_client_certificate_identifies_its_user() {
         )
     };
     let core = stage.start_with(RULES, &tls("optional"));
-    let port = core.address().rsplit_once(':').unwrap().1.to_owned();
-    let curl = Curl { stage: &stage, port };
+    let status = |client: Option<&str>, path: &str| status(&stage, &core, client, path);
 
     // Allowed but missing; known but not allowed; unknown.
-    assert_eq!(curl.status(Some("robot"), "/v2/team/app/tags/list"), "404 2");
-    assert_eq!(curl.status(Some("robot"), "/v2/build/app/tags/list"), "403 2");
-    assert_eq!(curl.status(Some("builder"), "/v2/build/app/tags/list"), "404 2");
-    assert_eq!(curl.status(Some("builder"), "/v2/team/app/tags/list"), "403 2");
-    assert_eq!(curl.status(None, "/v2/team/app/tags/list"), "401 2");
-    assert_eq!(
-        curl.status(Some("stranger"), "/v2/team/app/tags/list"),
-        "",
-        "a foreign authority was accepted"
-    );
+    assert_eq!(status(Some("robot"), "/v2/team/app/tags/list"), "404 2");
+    assert_eq!(status(Some("robot"), "/v2/build/app/tags/list"), "403 2");
+    assert_eq!(status(Some("builder"), "/v2/build/app/tags/list"), "404 2");
+    assert_eq!(status(Some("builder"), "/v2/team/app/tags/list"), "403 2");
+    assert_eq!(status(None, "/v2/team/app/tags/list"), "401 2");
+    assert_eq!(status(Some("stranger"), "/v2/team/app/tags/list"), "", "a foreign authority was accepted");
     // An Authorization header takes precedence over the client certificate.
     let header = format!("Authorization: Bearer {}", super::stage::ADMIN);
-    let both = curl.run(&["-H", &header], "/api/v1/members");
+    let both = curl(&stage, &core, &["-H", &header], "/api/v1/members");
     assert_eq!(String::from_utf8_lossy(&both.stdout), "200 2");
     // TLS 1.2 is accepted; older versions and plain text are refused.
-    assert!(curl.run(&["--tls-max", "1.2"], "/livez").status.success());
-    assert!(!curl.run(&["--tls-max", "1.1"], "/livez").status.success());
+    assert!(curl(&stage, &core, &["--tls-max", "1.2"], "/livez").status.success());
+    assert!(!curl(&stage, &core, &["--tls-max", "1.1"], "/livez").status.success());
     let plain = Command::new("curl").args(["-sS", &core.url("/livez")]).output().unwrap();
     assert!(!plain.status.success());
 
     // A new certificate from another authority is used without a restart.
     let renewed = Authority::new(&stage.path("ca.pem"));
-    assert_eq!(curl.status(None, "/livez"), "", "the old certificate is not from the new authority");
+    assert_eq!(status(None, "/livez"), "", "the old certificate is not from the new authority");
     renewed.certify(&stage.path("server"), "the core", None);
-    wait::blocking("the new certificate is used", || curl.status(None, "/livez") == "200 2");
+    wait::blocking("the new certificate is used", || status(None, "/livez") == "200 2");
     // An incomplete change keeps the previous certificate.
     write(&stage.path("server.pem"), "not a certificate");
     std::thread::sleep(std::time::Duration::from_millis(1_100)); // longer than between two checks of the files
-    assert_eq!(curl.status(None, "/livez"), "200 2");
+    assert_eq!(status(None, "/livez"), "200 2");
     core.said_nothing_of(&[]);
 }
 
@@ -115,16 +97,14 @@ fn a_core_can_require_certificates_and_refuses_an_incomplete_configuration() {
         "[tls]\ncertificate = {certificate:?}\nkey = {key:?}\nclient_authorities = {ca:?}\nclients = \"required\"\n"
     );
     let core = stage.start_with(RULES, &tls);
-    let curl = Curl { stage: &stage, port: core.address().rsplit_once(':').unwrap().1.to_owned() };
-    assert_eq!(curl.status(Some("robot"), "/livez"), "200 2");
-    assert_eq!(curl.status(None, "/livez"), "");
+    assert_eq!(status(&stage, &core, Some("robot"), "/livez"), "200 2");
+    assert_eq!(status(&stage, &core, None, "/livez"), "");
     drop(core);
     for (tables, reason) in [
         (format!("[tls]\ncertificate = {certificate:?}\n"), "must be set together"),
         (format!("[tls]\nclient_authorities = {ca:?}\n"), "needs tls.certificate"),
         (format!("[tls]\ncertificate = {certificate:?}\nkey = {ca:?}\n"), "cannot use"),
     ] {
-        let refused = stage.start_in_vain(&tables);
-        assert!(refused.contains(reason), "{tables}: {refused}");
+        StandaloneCore::new(crate::PROGRAMS.gossamer, &tables).refuses(reason);
     }
 }

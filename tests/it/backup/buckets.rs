@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::time::{Duration, SystemTime};
 
 use gossamer_test_stores::{Fault, Postgres, S3};
-use gossamer_tests::private_core::PrivateCore;
+use gossamer_tests::standalone::StandaloneCore;
 use gossamer_tests::tool;
 use reqwest::Method;
 use serde_json::json;
@@ -23,7 +23,7 @@ fn variables(s3: &S3) -> [(&'static str, String); 4] {
     ]
 }
 
-fn with_options(core: PrivateCore, s3: &S3) -> PrivateCore {
+fn with_options(core: StandaloneCore, s3: &S3) -> StandaloneCore {
     fs::write(core.path("options"), variables(s3).map(|(key, value)| format!("{key} = {value}\n")).concat())
         .unwrap();
     core

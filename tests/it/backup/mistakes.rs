@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
 
 use gossamer_test_stores::{Postgres, S3};
-use gossamer_tests::private_core::PrivateCore;
 use gossamer_tests::process::Process;
 use gossamer_tests::receiver::Receiver;
+use gossamer_tests::standalone::StandaloneCore;
 use gossamer_tests::{tool, wait};
 use rand::rngs::SmallRng;
 use rand::seq::{IteratorRandom, SliceRandom};
@@ -39,7 +39,7 @@ type Names = BTreeSet<String>;
 
 struct World {
     plugin: Option<Process>,
-    core: PrivateCore,
+    core: StandaloneCore,
     postgres: Option<&'static Postgres>,
     /// The URL of the present database.
     database: Option<String>,

@@ -1,14 +1,14 @@
 //! One repository is restored into a registry that serves others.
 
 use gossamer_tests::oci::{self, Artifact};
-use gossamer_tests::private_core::PrivateCore;
+use gossamer_tests::standalone::StandaloneCore;
 use serde_json::json;
 
 use crate::ownership::{core, used};
 
 const APP: &str = "--repository=team/app";
 
-async fn push(core: &PrivateCore, repository: &str, tag: &str, content: &str) -> String {
+async fn push(core: &StandaloneCore, repository: &str, tag: &str, content: &str) -> String {
     oci::push(core.client(), &core.base(), repository, tag, &Artifact::file("f", content)).await
 }
 

@@ -13,7 +13,7 @@ use gossamer_tests::tool;
 use tempfile::TempDir;
 
 use super::pushers::Ledger;
-use super::{checks, pushers};
+use super::{checks, pushers, settings};
 use crate::PROGRAMS;
 
 /// Number of power failures.
@@ -21,8 +21,6 @@ const ROUNDS: usize = 3;
 
 /// How long clients push before: shorter than the kernel keeps anything in memory by default.
 const PUSHING: Duration = Duration::from_millis(1_200);
-
-const SETTINGS: &str = "registry.limits.uploads_per_principal_max = 10000\n";
 
 /// Data reaches the disk neither by timeout nor because a file replaces another, only by a sync.
 const OPTIONS: &str = "loop,noatime,commit=1000,noauto_da_alloc";
@@ -82,8 +80,8 @@ impl Disk {
     /// A core with its data on this disk.
     fn core(&self) -> StandaloneCore {
         let enter = ["nsenter", "--target", &self.keeper.id().to_string(), "--mount"].map(str::to_owned);
-        let core = StandaloneCore::new(PROGRAMS.gossamer, SETTINGS);
-        core.at(&self.mount.join("data"), enter.into()).seen(&self.data())
+        let data = self.mount.join("data");
+        StandaloneCore::at(PROGRAMS.gossamer, &settings(), &data, enter.into()).seen(&self.data())
     }
 
     /// The path of the data for other processes.
@@ -108,7 +106,7 @@ fn a_core_that_loses_power_keeps_what_it_acknowledged() {
     let mut ledger = Ledger::default();
     for round in 1..=ROUNDS {
         let mut core = disk.core();
-        assert!(core.start(None), "the core did not start on the remaining data");
+        core.start();
         checks::everything_acknowledged_is_there(&core, &mut ledger);
         let pushing = pushers::start(core.address(), round);
         std::thread::sleep(PUSHING);
@@ -120,8 +118,8 @@ fn a_core_that_loses_power_keeps_what_it_acknowledged() {
     // The checks also open the SQLite database, which requires a path without symbolic links.
     let left = folder.path().join("left");
     tool::run(Command::new("cp").arg("-a").args([&disk.data(), &left]));
-    let mut core = StandaloneCore::new(PROGRAMS.gossamer, SETTINGS).at(&left, Vec::new());
-    assert!(core.start(None));
+    let mut core = StandaloneCore::at(PROGRAMS.gossamer, &settings(), &left, Vec::new());
+    core.start();
     checks::everything_acknowledged_is_there(&core, &mut ledger);
     checks::forget_uploads_without_a_byte(&core, &mut ledger);
     checks::uploads_go_on(&core, &ledger);

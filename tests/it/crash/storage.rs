@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use gossamer_tests::oci::digest;
-use gossamer_tests::raw::{self, Answer};
-use gossamer_tests::standalone::StandaloneCore;
+use gossamer_tests::raw::Answer;
+use gossamer_tests::standalone::{OPEN, StandaloneCore};
 use gossamer_tests::{tool, wait};
 use serde_json::Value;
 
@@ -38,8 +38,8 @@ impl Small {
             ));
         }
         let enter = own.into_iter().chain(["sh", "-c", script, &place]).map(str::to_owned).collect();
-        let mut core = StandaloneCore::new(PROGRAMS.gossamer, "").at(&mount, enter);
-        assert!(core.start(None), "the core did not start");
+        let mut core = StandaloneCore::at(PROGRAMS.gossamer, OPEN, &mount, enter);
+        core.start();
         Some(Self { core, mount })
     }
 
@@ -49,13 +49,13 @@ impl Small {
         self.core.kill();
         let held = format!("--mount=/proc/{}/fd/{}", std::process::id(), namespace.as_raw_fd());
         self.core =
-            StandaloneCore::new(PROGRAMS.gossamer, "").at(&self.mount, vec!["nsenter".to_owned(), held]);
-        assert!(self.core.start(None), "the core did not start again");
+            StandaloneCore::at(PROGRAMS.gossamer, OPEN, &self.mount, vec!["nsenter".to_owned(), held]);
+        self.core.start();
         self
     }
 
     fn send(&self, method: &str, path: &str, headers: &[&str], body: &[u8]) -> Answer {
-        raw::ask(self.core.address(), &raw::request(method, path, headers, body))
+        self.core.send(method, path, headers, body)
     }
 
     fn push(&self, content: &[u8]) -> Answer {
@@ -231,7 +231,7 @@ fn read_only_storage_is_503_until_it_can_be_written_again() {
 /// The same with failpoints, at every step of a push. A step that fails results in an error and has no other effect.
 #[test]
 fn a_push_that_fails_at_any_step_leaves_nothing_and_can_be_repeated() {
-    let mut core = StandaloneCore::new(PROGRAMS.gossamer, "");
+    let mut core = StandaloneCore::new(PROGRAMS.gossamer, OPEN);
     let steps = [
         "upload.open",
         "upload.write",
@@ -248,20 +248,20 @@ fn a_push_that_fails_at_any_step_leaves_nothing_and_can_be_repeated() {
         .iter()
         .flat_map(|step| [("full", 507), ("read-only", 503), ("broken", 500)].map(|act| (step, act)))
     {
-        assert!(core.start(Some(&format!("{step}:1:{act}"))));
+        assert!(core.start_with_failpoint(Some(&format!("{step}:1:{act}"))));
         let content = format!("{step} {act}").into_bytes();
         let path = format!("/v2/{REPOSITORY}/blobs/uploads/?digest={}", digest(&content));
-        let request = raw::request("POST", &path, &[], &content);
+        let push = || core.send("POST", &path, &[], &content);
         let blob = format!("/v2/{REPOSITORY}/blobs/{}", digest(&content));
-        let first = raw::ask(core.address(), &request);
+        let first = push();
         // Some steps are needed only once: an existing folder is not created again.
         if *step != "publish.folder" || first.status != 201 {
             assert_eq!(first.status, status, "{step} {act}: {}", first.text());
-            let visible = raw::ask(core.address(), &raw::request("GET", &blob, &[], b""));
+            let visible = core.send("GET", &blob, &[], b"");
             assert_eq!(visible.status, 404, "{step} {act}");
         }
-        assert_eq!(raw::ask(core.address(), &request).status, 201, "{step} {act}, again");
-        assert_eq!(raw::ask(core.address(), &raw::request("GET", &blob, &[], b"")).body, content);
+        assert_eq!(push().status, 201, "{step} {act}, again");
+        assert_eq!(core.send("GET", &blob, &[], b"").body, content);
         assert_eq!(
             std::fs::read_dir(core.data().join("registry/uploads")).unwrap().count(),
             0,

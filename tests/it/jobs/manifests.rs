@@ -4,7 +4,7 @@ use std::io::Read as _;
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 
-use gossamer_tests::private_core::PrivateCore;
+use gossamer_tests::standalone::StandaloneCore;
 use gossamer_tests::tool;
 use serde_json::json;
 
@@ -56,7 +56,7 @@ fn the_steps_of_a_build_get_environment_and_credentials_and_the_image_does_not()
 #[tokio::test(flavor = "multi_thread")]
 async fn a_private_image_is_pulled_with_the_login_of_the_user() {
     let (Some(docker), Some(_)) = (Daemon::docker().await, tool::find("skopeo")) else { return };
-    let (open, mut private) = (crate::core().await, PrivateCore::new(PROGRAMS.gossamer, ""));
+    let (open, mut private) = (crate::core().await, StandaloneCore::new(PROGRAMS.gossamer, ""));
     let Some(()) = push_shell(&open) else { return };
     private.start();
     private.run(&["import", &open.base()]);

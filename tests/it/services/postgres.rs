@@ -7,7 +7,7 @@ use gossamer_test_stores::{Network, Postgres, S3};
 use gossamer_tests::oci::Artifact;
 use gossamer_tests::pgbouncer::PgBouncer;
 use gossamer_tests::ports;
-use gossamer_tests::standalone::StandaloneCore;
+use gossamer_tests::standalone::{OPEN, StandaloneCore};
 
 use super::*;
 use crate::PROGRAMS;
@@ -164,9 +164,10 @@ fn each_sslmode_verifies_what_it_promises_and_client_certificates_log_in() {
         let database = server.database();
         let name = database.rsplit('/').next().unwrap();
         let url = format!("{common} dbname={name} {more}").replace('~', directory.path().to_str().unwrap());
-        let mut core =
-            StandaloneCore::new(PROGRAMS.gossamer, &shared(&url, &s3).replace("/mesh", &format!("/{name}")));
-        let (has_started, log) = (core.start(None), fs::read_to_string(core.path("core.log")).unwrap());
+        let stores = shared(&url, &s3).replace("/mesh", &format!("/{name}"));
+        let mut core = StandaloneCore::new(PROGRAMS.gossamer, &format!("{OPEN}{stores}"));
+        let has_started = core.try_start().is_ok();
+        let log = core.logged();
         assert_eq!(has_started, refusal.is_none(), "{more}: {log}");
         assert!(log.contains(refusal.unwrap_or("\"through_pooler\":false")), "{more}: {log}");
     }
