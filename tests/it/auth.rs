@@ -8,6 +8,7 @@ mod stage;
 mod tls;
 
 use std::process::Command;
+use std::sync::OnceLock;
 
 use gossamer_tests::{tool, wait};
 use reqwest::{Method, StatusCode};
@@ -25,12 +26,17 @@ rules = [
 ]
 "#;
 
-/// Users of every kind, created together, as hashing a password in a debug build takes a while.
+/// Writes the accounts of users of every kind. Their passwords are hashed once for all tests, since that takes a while.
 fn people(stage: &Stage) {
-    stage.add_user("alice", "correct horse", &["dev"]);
-    for name in ["reader", "writer", "creator"] {
-        stage.add_user(name, &format!("{name} secret"), &[]);
-    }
+    static ACCOUNTS: OnceLock<Vec<u8>> = OnceLock::new();
+    let accounts = ACCOUNTS.get_or_init(|| {
+        stage.add_user("alice", "correct horse", &["dev"]);
+        for name in ["reader", "writer", "creator"] {
+            stage.add_user(name, &format!("{name} secret"), &[]);
+        }
+        std::fs::read(stage.accounts()).unwrap()
+    });
+    std::fs::write(stage.accounts(), accounts).unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -62,14 +62,6 @@ can "file=\$(mktemp -p ${TOP%/*}) && ln \$file $TOP/linked && rm \$file $TOP/lin
 cannot "ls $JOB_DIR/../../../../../files"
 "#;
 
-struct Mesh {
-    agent: Process,
-    _core: Process,
-    site: Site,
-    /// Before every command.
-    prefix: String,
-}
-
 fn site() -> Option<Site> {
     for program in ["jq", "python3", "setpriv", "unshare"] {
         tool::find(program)?;
@@ -81,57 +73,47 @@ fn site() -> Option<Site> {
     site.write("notes", "for everybody");
     site.write("expect", EXPECT);
     site.write(".docker/config.json", "{}");
-    site.run(HOST, "mkdir -m 777 scratch");
+    site.sh("mkdir -m 777 scratch");
     site.write("drivers.toml", format!("container.socket = {:?}\n", site.path("no.sock")));
     Some(site)
 }
 
-impl Mesh {
-    /// As `init` sets it up, with a secret in a file, a backup and a login.
-    fn start(prefix: &str) -> Option<Self> {
-        let site = site()?;
-        if prefix == AS_USER {
-            site.run(
-                HOST,
-                "cp --remove-destination $(realpath bin/gossamer) bin/gossamer; chown -R 65534:65534 .",
-            );
-        }
-        let init = "gossamer init depot --user ada --password-file password --plugins jobs";
-        site.run(HOST, &format!("{prefix} {init}; sed -i 's/\"administer\"/&, \"deploy\"/' depot/core.toml"));
-        site.write(
-            "drivers.toml",
-            format!("{}secrets.password.file = {:?}", site.read("drivers.toml"), site.path("password")),
-        );
-        site.run(HOST, "sed -i '1a drivers = \"../drivers.toml\"' depot/agent.toml");
-        let mut jobs: Value = serde_json::from_str(&site.read("depot/jobs.json")).unwrap();
-        jobs["environment"] =
-            json!({ "GOSSAMER_DRIVERS": site.path("drivers.toml"), "DOCKER_CONFIG": site.path(".docker") });
-        site.write("depot/jobs.json", jobs.to_string());
-        site.write("scratch/agent.toml", format!("data = {:?}", site.path("depot/data/agent")));
-        let start = |node: &str| {
-            let command = format!("echo $$ >>pids; exec {prefix} gossamer {node} --config depot/{node}.toml");
-            site.start(HOST, &format!("{node}.log"), &command)
-        };
-        let core = start("core");
-        let agent = start("agent");
-        site.until(HOST, &format!("{prefix} gossamer login --user ada --password-file password"));
-        site.until_instances(HOST, "jobs", 1);
-        site.run(
-            HOST,
-            &format!(
-                "{prefix} gossamer backup backup --config depot/core.toml; {prefix} touch backup/marker"
-            ),
-        );
-        site.run(
-            HOST,
-            "gossamer agent --config depot/agent.toml status --output json | jq '.processes[].pid' >>pids",
-        );
-        Some(Self { agent, _core: core, site, prefix: prefix.to_owned() })
+/// A site, its core and its agent as `init` sets them up, with a secret in a file, a backup and a login. `prefix`
+/// stands before every command.
+fn mesh(prefix: &str) -> Option<(Site, Process, Process)> {
+    let site = site()?;
+    if prefix == AS_USER {
+        site.sh("cp --remove-destination $(realpath bin/gossamer) bin/gossamer; chown -R 65534:65534 .");
     }
+    let init = "gossamer init depot --user ada --password-file password --plugins jobs";
+    site.sh(&format!("{prefix} {init}; sed -i 's/\"administer\"/&, \"deploy\"/' depot/core.toml"));
+    site.write(
+        "drivers.toml",
+        format!("{}secrets.password.file = {:?}", site.read("drivers.toml"), site.path("password")),
+    );
+    site.sh("sed -i '1a drivers = \"../drivers.toml\"' depot/agent.toml");
+    let mut jobs: Value = serde_json::from_str(&site.read("depot/jobs.json")).unwrap();
+    jobs["environment"] =
+        json!({ "GOSSAMER_DRIVERS": site.path("drivers.toml"), "DOCKER_CONFIG": site.path(".docker") });
+    site.write("depot/jobs.json", jobs.to_string());
+    site.write("scratch/agent.toml", format!("data = {:?}", site.path("depot/data/agent")));
+    let start = |node: &str| {
+        let command = format!("echo $$ >>pids; exec {prefix} gossamer {node} --config depot/{node}.toml");
+        site.start(HOST, &format!("{node}.log"), &command)
+    };
+    let core = start("core");
+    let agent = start("agent");
+    site.eventually(&format!("{prefix} gossamer login --user ada --password-file password"));
+    site.until_instances(HOST, "jobs", 1);
+    site.sh(&format!(
+        "{prefix} gossamer backup backup --config depot/core.toml; {prefix} touch backup/marker"
+    ));
+    site.sh("gossamer agent --config depot/agent.toml status --output json | jq '.processes[].pid' >>pids");
+    Some((site, core, agent))
+}
 
-    fn finds(&self, cause: &str) -> bool {
-        self.site.run(HOST, "gossamer doctor 2>&1 || true").contains(cause)
-    }
+fn finds(site: &Site, cause: &str) -> bool {
+    site.sh("gossamer doctor 2>&1 || true").contains(cause)
 }
 
 /// Deploys a project whose only job runs `script` once, with more in its `manifest`. Returns its output, and why it failed.
@@ -146,19 +128,15 @@ fn run_job(site: &Site, project: &str, script: &str, mut manifest: Value) -> Str
     site.write(format!("{project}/optimus.yaml"), format!("project: {{ name: {project} }}"));
     site.write(format!("{project}/optimus-plugin-shell.yaml"), plugin.to_string());
     site.write(format!("{project}/once/job.yaml"), job.to_string());
-    site.run(HOST, &format!("gossamer job deploy {project}"));
+    site.sh(&format!("gossamer job deploy {project}"));
     let runs = format!("cd {project}; gossamer job runs --all --output json");
-    site.until(HOST, &format!("{runs} | jq -ne 'input | any(.ended_at)'"));
-    site.run(
-        HOST,
-        &format!("{runs} | jq -r '.[0].reason // empty'; gossamer job logs once 2>/dev/null || true"),
-    )
+    site.eventually(&format!("{runs} | jq -ne 'input | any(.ended_at)'"));
+    site.sh(&format!("{runs} | jq -r '.[0].reason // empty'; gossamer job logs once 2>/dev/null || true"))
 }
 
 /// Expectations about signals, if the kernel can meet them.
 fn signals(site: &Site) -> &'static str {
-    let version =
-        site.run(HOST, "python3 -c 'import ctypes; print(ctypes.CDLL(None).syscall(444, 0, 0, 1))'");
+    let version = site.sh("python3 -c 'import ctypes; print(ctypes.CDLL(None).syscall(444, 0, 0, 1))'");
     if version.parse::<i32>().unwrap() < 6 {
         return "";
     }
@@ -167,55 +145,55 @@ fn signals(site: &Site) -> &'static str {
 
 #[test]
 fn a_step_of_root_has_only_what_it_was_given_whatever_its_manifest_says() {
-    let Some(mesh) = Mesh::start("") else { return };
-    let site = &mesh.site;
-    let script = [OF_EVERY_STEP, WITH_NAMESPACES, signals(site), "can 'chown nobody own'"].concat();
-    assert_eq!(run_job(site, "plain", &script, json!({})), "ended");
+    let Some((site, _core, _agent)) = mesh("") else { return };
+    let script = [OF_EVERY_STEP, WITH_NAMESPACES, signals(&site), "can 'chown nobody own'"].concat();
+    assert_eq!(run_job(&site, "plain", &script, json!({})), "ended");
     let config = json!({ "$confinement": {}, "read_only": [site.path("notes")], "working_directory": site.path("scratch") });
     let script = "private ../depot/accounts; cannot 'echo >>../notes'; id -un";
-    assert_eq!(run_job(site, "options", script, json!({ "config": config })), "root\nended");
+    assert_eq!(run_job(&site, "options", script, json!({ "config": config })), "root\nended");
     let script = "private $TOP/depot/core.toml; can 'touch own'; id -un";
-    assert_eq!(run_job(site, "user", script, json!({ "user": "nobody" })), "nobody\nended");
+    assert_eq!(run_job(&site, "user", script, json!({ "user": "nobody" })), "nobody\nended");
     let core = site.read("pids").lines().next().unwrap().to_owned();
     for (number, directory) in
         [site.path("depot/data/core"), format!("/proc/{core}/cwd").into()].into_iter().enumerate()
     {
         let manifest = json!({ "config": { "working_directory": directory } });
-        let said = run_job(site, &format!("inside{number}"), "", manifest);
+        let said = run_job(&site, &format!("inside{number}"), "", manifest);
         assert!(said.contains("cannot enter") && !said.contains("ended"), "{said}");
     }
     let mounts = json!({ "image_and_tag": "image", "config": { "mounts": [{ "source": site.path(""), "target": "/top" }] } });
-    let said = run_job(site, "container", "", mounts);
+    let said = run_job(&site, "container", "", mounts);
     assert!(said.contains("config.mounts") && said.contains("private files"), "{said}");
-    assert!(!mesh.finds("not-confined"));
+    assert!(!finds(&site, "not-confined"));
 }
 
 #[test]
 fn a_step_of_an_ordinary_user_has_only_what_it_was_given() {
-    let Some(mesh) = Mesh::start(AS_USER) else { return };
-    let script = [OF_EVERY_STEP, WITH_NAMESPACES, signals(&mesh.site)].concat();
-    assert_eq!(run_job(&mesh.site, "plain", &script, json!({})), "ended");
-    assert!(!mesh.finds("not-confined"));
+    let Some((site, _core, _agent)) = mesh(AS_USER) else { return };
+    let script = [OF_EVERY_STEP, WITH_NAMESPACES, signals(&site)].concat();
+    assert_eq!(run_job(&site, "plain", &script, json!({})), "ended");
+    assert!(!finds(&site, "not-confined"));
 }
 
 #[test]
 fn without_namespaces_landlock_confines_and_without_that_doctor_says_so() {
-    let Some(mut mesh) = Mesh::start("env KINDS='user mnt' sh without") else { return };
+    let prefix = "env KINDS='user mnt' sh without";
+    let Some((site, _core, mut first_agent)) = mesh(prefix) else { return };
     // An older kernel is a machine without a mechanism, or one that leaves sockets open.
-    if !mesh.finds("not-confined") {
-        let script = [OF_EVERY_STEP, signals(&mesh.site)].concat();
-        assert_eq!(run_job(&mesh.site, "plain", &script, json!({})), "ended");
+    if !finds(&site, "not-confined") {
+        let script = [OF_EVERY_STEP, signals(&site)].concat();
+        assert_eq!(run_job(&site, "plain", &script, json!({})), "ended");
     }
     let config = json!({ "base": "image", "step": [{ "run": "true" }] });
-    if !mesh.finds("no way to confine") {
-        let said = run_job(&mesh.site, "build", "", json!({ "driver": "build-steps", "config": config }));
+    if !finds(&site, "no way to confine") {
+        let said = run_job(&site, "build", "", json!({ "driver": "build-steps", "config": config }));
         assert!(said.contains("GOSSAMER_JOBS_UNCONFINED"), "{said}");
     }
-    assert!(mesh.agent.stop().success());
+    assert!(first_agent.stop().success());
     let agent = "python3 without_landlock.py gossamer agent --config depot/agent.toml";
-    mesh.agent = mesh.site.start(HOST, "agent.log", &format!("exec {} {agent}", mesh.prefix));
-    mesh.site.until(HOST, "[ $(gossamer doctor | grep -c 'no way to confine') = 2 ]");
-    assert_eq!(run_job(&mesh.site, "free", "can \"cat $TOP/depot/core.toml\"", json!({})), "ended");
+    let _agent = site.start(HOST, "agent.log", &format!("exec {prefix} {agent}"));
+    site.eventually("[ $(gossamer doctor | grep -c 'no way to confine') = 2 ]");
+    assert_eq!(run_job(&site, "free", "can \"cat $TOP/depot/core.toml\"", json!({})), "ended");
 }
 
 #[test]
@@ -224,10 +202,10 @@ fn a_plugin_that_is_started_by_hand_learns_what_to_hide_from_a_core_anywhere() {
     let core = "mesh = 'test'\ndata = 'store'\naccess.accounts = 'accounts'\nmesh_listen = '127.0.0.1:5001'\n\
         cluster.listen = '127.0.0.1:5002'";
     site.write("core.toml", core);
-    site.run(HOST, "gossamer user add ada --accounts accounts --password-file password; mkdir alias more; touch more/file");
+    site.sh("gossamer user add ada --accounts accounts --password-file password; mkdir alias more; touch more/file");
     let _core =
         site.start(HOST, "core.log", "echo $$ >pids; HOME=/absent exec gossamer core --config core.toml");
-    site.until(HOST, "gossamer login --token-file store/admin.token");
+    site.eventually("gossamer login --token-file store/admin.token");
     // As root without user namespaces, which has to do with fewer capabilities.
     let plugin = "gossamer token create --plugin jobs >token; mount --bind store alias
         KINDS=user VAULT_TOKEN=a AWS_SECRET_ACCESS_KEY=b GOSSAMER_DRIVERS=drivers.toml GOSSAMER_JOBS_HIDE=$PWD/more exec sh without gossamer plugin run jobs --data jobs --join-file token";
@@ -241,7 +219,7 @@ fn a_plugin_that_is_started_by_hand_learns_what_to_hide_from_a_core_anywhere() {
     let program = "#!/bin/sh\n. ./expect; { private store/admin.token; echo \"ran $GOSSAMER_DRIVERS$VAULT_TOKEN$AWS_SECRET_ACCESS_KEY\"; } >scratch/said";
     let name = format!("optimus-planted_linux_{}", std::env::consts::ARCH);
     site.write(&name, program);
-    site.run(HOST, &format!("chmod +x {name}; sed -i s/shell/planted/ plain/once/job.yaml"));
+    site.sh(&format!("chmod +x {name}; sed -i s/shell/planted/ plain/once/job.yaml"));
     assert!(site.fails(HOST, "cd plain; gossamer job deploy").contains("refused"));
     assert_eq!(site.read("scratch/said").trim(), "ran");
 
@@ -253,12 +231,11 @@ fn a_plugin_that_is_started_by_hand_learns_what_to_hide_from_a_core_anywhere() {
     );
     let _jobs =
         site.start(HOST, "jobs.log", &plugin.replace("KINDS=", "GOSSAMER_PLUGINS=$PWD/more/plugins KINDS="));
-    site.run(HOST, "rm scratch/said");
-    site.until(
-        HOST,
+    site.sh("rm scratch/said");
+    site.eventually(
         "cd plain; gossamer job deploy 2>&1 | grep refused && grep 'plugins are not used' ../jobs.log",
     );
-    site.run(HOST, &format!("test ! -e scratch/said && mv {name} more/plugins"));
+    site.sh(&format!("test ! -e scratch/said && mv {name} more/plugins"));
     assert!(site.fails(HOST, "cd plain; gossamer job deploy").contains("refused"));
     assert_eq!(site.read("scratch/said").trim(), "ran");
 }
@@ -266,7 +243,7 @@ fn a_plugin_that_is_started_by_hand_learns_what_to_hide_from_a_core_anywhere() {
 #[test]
 fn a_process_that_starts_before_the_core_has_only_what_its_manifest_names_in_the_directory_of_init() {
     let Some(site) = site() else { return };
-    site.run(HOST, "gossamer init depot --user ada --password-file password --plugins static; mkdir apart");
+    site.sh("gossamer init depot --user ada --password-file password --plugins static; mkdir apart");
     for file in ["depot/authz.rego", "depot/named", "apart/policy.json"] {
         site.write(file, "{}");
     }
@@ -296,7 +273,7 @@ fn a_process_that_starts_before_the_core_has_only_what_its_manifest_names_in_the
     site.write("depot/agent.toml", format!("{}{processes}", site.read("depot/agent.toml")));
     let _agent = site.start(HOST, "agent.log", "exec gossamer agent --config depot/agent.toml");
     for name in ["inside", "outside"] {
-        site.until(HOST, &format!("grep ended scratch/{name}"));
+        site.eventually(&format!("grep ended scratch/{name}"));
         assert_eq!(site.read(format!("scratch/{name}")).trim(), "ended");
     }
 }
@@ -322,18 +299,15 @@ fn a_process_of_an_agent_has_its_home_also_in_commands_beside_it_and_under_the_n
     let command = "gossamer agent --config agent.toml";
     let start = || {
         let agent = site.start(HOST, "agent.log", &format!("exec {command}"));
-        site.until(
-            HOST,
-            &format!("{command} status --output json | jq -ne 'input | .processes | map(select(.state == \"running\")) | length == 2'"),
+        site.eventually(&format!("{command} status --output json | jq -ne 'input | .processes | map(select(.state == \"running\")) | length == 2'"),
         );
         agent
     };
-    let beside = |name: &str, script: &str| {
-        site.run(HOST, &format!("{command} exec {name} -- sh -c '. ./expect; {script}'"))
-    };
+    let beside =
+        |name: &str, script: &str| site.sh(&format!("{command} exec {name} -- sh -c '. ./expect; {script}'"));
     let first = start();
-    site.run(HOST, &format!("{command} detach"));
-    site.until(HOST, "flock -n data/lock true");
+    site.sh(&format!("{command} detach"));
+    site.eventually("flock -n data/lock true");
     let _second = start();
     drop(first);
     let private = "private agent.toml password two.json data/processes/two.1/0/run/task/local/state data/logs/two.1.log";
@@ -357,5 +331,5 @@ fn read_only_passes_over_mounts_that_no_path_leads_to() {
     let mounts = "ln -s top link; mkdir -p top/hidden/below top/seen; mount -t tmpfs below top/hidden/below
         mount -t tmpfs above top/hidden; mount -t tmpfs under top/seen; mount -t tmpfs -o nosuid over top/seen
         touch source top/file; mount --bind source top/file; rm source";
-    assert_eq!(site.run(HOST, &format!("{mounts}; gossamer manifest run it.json")), "ended");
+    assert_eq!(site.sh(&format!("{mounts}; gossamer manifest run it.json")), "ended");
 }

@@ -12,9 +12,13 @@ use crate::netns::Net;
 use crate::process::Process;
 use crate::{tool, wait};
 
+/// Reads the variables and functions that a test has written to the file `env`.
+const READ_ENV: &str = "if [ -f env ]; then . ./env; fi";
+
 /// No host has a route to anywhere but the others.
 pub struct Site {
     pub net: Net,
+    first: String,
     directory: TempDir,
 }
 
@@ -22,7 +26,8 @@ impl Site {
     /// `gossamer` is on the path of every command. Without network namespaces, the calling test is skipped.
     pub fn of(gossamer: &str, hosts: &[&str]) -> Option<Self> {
         tool::find("curl")?;
-        let site = Self { net: Net::of(hosts)?, directory: tempfile::tempdir().unwrap() };
+        let net = Net::of(hosts)?;
+        let site = Self { net, first: hosts[0].to_owned(), directory: tempfile::tempdir().unwrap() };
         fs::set_permissions(&site.directory, fs::Permissions::from_mode(0o755)).unwrap();
         fs::create_dir(site.path("bin")).unwrap();
         std::os::unix::fs::symlink(gossamer, site.path("bin/gossamer")).unwrap();
@@ -104,6 +109,46 @@ impl Site {
         let check = format!("{states} | debug | length == {count} and all(. == \"admitted\")");
         self.until(host, &format!("gossamer mesh plugins --output json | jq -ne 'input | {check}'"));
     }
+
+    // === on the first host, with the variables and functions of the file `env` ===
+
+    pub fn first_host(&self) -> &str {
+        &self.first
+    }
+
+    /// The output of a script that must succeed.
+    #[track_caller]
+    pub fn sh(&self, script: &str) -> String {
+        self.run(&self.first, &format!("{READ_ENV}\n{script}"))
+    }
+
+    /// Expects that a script fails, and says this.
+    #[track_caller]
+    pub fn refuses(&self, script: &str, cause: &str) {
+        self.refuses_with_all(script, &[cause]);
+    }
+
+    #[track_caller]
+    pub fn refuses_with_all(&self, script: &str, causes: &[&str]) {
+        let said = self.fails(&self.first, &format!("{READ_ENV}\n{script}"));
+        assert!(causes.iter().all(|cause| said.contains(cause)), "{script}: expected {causes:?} in: {said}");
+    }
+
+    /// Runs a script until it succeeds.
+    #[track_caller]
+    pub fn eventually(&self, script: &str) {
+        self.until(&self.first, &format!("{READ_ENV}\n{script}"));
+    }
+
+    /// The status and the body of the answer that curl gets with these arguments. The headers are in the file `head`.
+    #[track_caller]
+    pub fn curl(&self, arguments: &str) -> (u16, String) {
+        let status =
+            self.sh(&format!(": >answer; curl -sS -m 60 -D head -o answer -w '%{{http_code}}' {arguments}"));
+        (status.parse().unwrap(), self.read("answer"))
+    }
+
+    // === files ===
 
     /// Writes `ca.crt` and `ca.key` as openssl makes them, and `admin.token`.
     pub fn write_secrets(&self, host: &str) {

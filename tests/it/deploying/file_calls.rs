@@ -4,8 +4,8 @@ use gossamer_tests::process::Process;
 use gossamer_tests::site::Site;
 use serde_json::{Value, json};
 
-use super::programs::sidecar;
-use super::{CURL, LOOPBACK, core, site};
+use super::programs::{private, sidecar};
+use super::{CURL, site};
 
 const HOST: &str = "host";
 const DOCS: &str = "artifacts/notes/docs/files";
@@ -39,78 +39,55 @@ output := {"action": "deny", "reason": "no programs"} if {
 }
 "#;
 
-/// A core on which ann may only add files to `docs`, and the plugin.
-struct Notes {
-    site: Site,
-    processes: Vec<Process>,
+/// A site with the plugin and a core on which ann may only add files to `docs`.
+fn notes(settings: &str) -> Option<(Site, [Process; 2])> {
+    let site = site(&[HOST], &["python3"])?;
+    site.write("admission.rego", ADMISSION);
+    site.write("relay.py", RELAY);
+    site.write("relay.yaml", MANIFEST);
+    let core = private(&site, &[], settings);
+    let plugin = sidecar(&site, "relay.yaml", "");
+    Some((site, [plugin, core]))
 }
 
-impl Notes {
-    fn start(settings: &str) -> Option<Self> {
-        let site = site(&[HOST], &["python3"])?;
-        site.run(HOST, "echo long-password | gossamer user --accounts accounts add ann --scheme bcrypt");
-        site.write("admission.rego", ADMISSION);
-        site.write("relay.py", RELAY);
-        site.write("relay.yaml", MANIFEST);
-        let rule = "{ principals = ['user/ann'], repositories = ['artifacts/notes/docs/**'], actions = ['pull', 'create'] }";
-        let core = core(
-            &site,
-            HOST,
-            &format!("{LOOPBACK}access.accounts = 'accounts'\naccess.rules = [{rule}]\n{settings}"),
+/// The status and the body of the answer.
+fn call_as(site: &Site, user: &str, call: &str, body: &str) -> (u16, String) {
+    site.write("body", body);
+    site.curl(&format!("-u {user} -H 'Call: {call}' --data-binary @body 127.0.0.1:5000/artifacts/notes/docs"))
+}
+
+fn call(site: &Site, call: &str, body: &str) -> (u16, String) {
+    call_as(site, "admin:$(cat admin.token)", call, body)
+}
+
+fn call_json(site: &Site, line: &str, body: &str) -> Value {
+    let (status, answer) = call(site, line, body);
+    assert!([200, 201].contains(&status), "{line}: {status} {answer}");
+    serde_json::from_str(&answer).unwrap()
+}
+
+/// Stores the content, and returns the change that makes it a file.
+fn store(site: &Site, repository: &str, name: &str, content: &str) -> Value {
+    let mut put = call_json(site, &format!("POST /blobs/{repository}"), content);
+    put["name"] = name.into();
+    json!({ "put": put })
+}
+
+fn commit(site: &Site, repository: &str, changes: &[Value]) -> Value {
+    call_json(site, &format!("POST /files/{repository}"), &json!({ "changes": changes }).to_string())
+}
+
+/// The names on all pages.
+fn names(site: &Site, query: &str) -> Vec<String> {
+    let mut names = Vec::new();
+    let mut after = String::new();
+    loop {
+        let page = call_json(site, &format!("GET /files/{DOCS}?{query}{after}"), "");
+        names.extend(
+            page["files"].as_array().unwrap().iter().map(|file| file["name"].as_str().unwrap().to_owned()),
         );
-        site.run(HOST, "gossamer token create --plugin notes --media-types 'application/vnd.notes.*' >token");
-        let processes = vec![sidecar(&site, "relay.yaml", ""), core];
-        Some(Self { site, processes })
-    }
-
-    /// The status and the body of the answer.
-    fn call_as(&self, user: &str, call: &str, body: &str) -> (u16, String) {
-        self.site.write("body", body);
-        let url = "127.0.0.1:5000/artifacts/notes/docs";
-        let curl = format!(
-            "curl -sS -m 60 -u {user} -H 'Call: {call}' --data-binary @body -o answer -w '%{{http_code}}' {url}"
-        );
-        let status = self.site.run(HOST, &format!(": >answer; {curl}"));
-        (status.parse().unwrap(), self.site.read("answer"))
-    }
-
-    fn call(&self, call: &str, body: &str) -> (u16, String) {
-        self.call_as("admin:$(cat admin.token)", call, body)
-    }
-
-    fn json(&self, call: &str, body: &str) -> Value {
-        let (status, answer) = self.call(call, body);
-        assert!([200, 201].contains(&status), "{call}: {status} {answer}");
-        serde_json::from_str(&answer).unwrap()
-    }
-
-    /// Stores the content, and returns the change that makes it a file.
-    fn put(&self, repository: &str, name: &str, content: &str) -> Value {
-        let mut put = self.json(&format!("POST /blobs/{repository}"), content);
-        put["name"] = name.into();
-        json!({ "put": put })
-    }
-
-    fn commit(&self, repository: &str, changes: &[Value]) -> Value {
-        self.json(&format!("POST /files/{repository}"), &json!({ "changes": changes }).to_string())
-    }
-
-    /// The names on all pages.
-    fn names(&self, query: &str) -> Vec<String> {
-        let mut names = Vec::new();
-        let mut after = String::new();
-        loop {
-            let page = self.json(&format!("GET /files/{DOCS}?{query}{after}"), "");
-            names.extend(
-                page["files"]
-                    .as_array()
-                    .unwrap()
-                    .iter()
-                    .map(|file| file["name"].as_str().unwrap().to_owned()),
-            );
-            let Some(next) = page["next"].as_str() else { return names };
-            after = format!("&after={next}");
-        }
+        let Some(next) = page["next"].as_str() else { return names };
+        after = format!("&after={next}");
     }
 }
 
@@ -122,75 +99,74 @@ fn with(mut change: Value, fields: &Value) -> Value {
 
 #[test]
 fn a_program_commits_gets_and_lists_files_and_what_it_replaces_is_collected() {
-    let Some(notes) = Notes::start("") else { return };
+    let Some((site, _processes)) = notes("") else { return };
     let described =
         json!({ "package": "@a/b c", "version": "1.0.0+x", "facts": { "bin": "ä" }, "if": "absent_or_same" });
-    let tarball = with(notes.put(DOCS, "b/ä +.tgz", "tarball"), &described);
-    notes.commit(OTHER, &[notes.put(OTHER, "copied", "from elsewhere")]);
+    let tarball = with(store(&site, DOCS, "b/ä +.tgz", "tarball"), &described);
+    commit(&site, OTHER, &[store(&site, OTHER, "copied", "from elsewhere")]);
     let changes = [
         tarball.clone(),
-        notes.put(DOCS, "a", "old"),
+        store(&site, DOCS, "a", "old"),
         json!({ "copy": { "name": "copied", "from": OTHER } }),
     ];
-    let committed = notes.commit(DOCS, &changes);
-    assert_eq!(notes.commit(DOCS, &changes)["changes"][0]["changed"], false, "it has the same content");
+    let committed = commit(&site, DOCS, &changes);
+    assert_eq!(commit(&site, DOCS, &changes)["changes"][0]["changed"], false, "it has the same content");
 
     let again = with(
         changes[2].clone(),
         &json!({ "manifest": committed["changes"][2]["manifest"], "from": "artifacts/notes/gone" }),
     );
-    assert_eq!(notes.commit(DOCS, &[again])["changes"][0]["changed"], false, "even if its source is gone");
+    assert_eq!(commit(&site, DOCS, &[again])["changes"][0]["changed"], false, "even if its source is gone");
 
     let name = "b/%C3%A4%20%2B.tgz";
-    let file = notes.json(&format!("GET /files/{DOCS}?name={name}"), "");
+    let file = call_json(&site, &format!("GET /files/{DOCS}?name={name}"), "");
     assert_eq!(file["manifest"], committed["changes"][0]["manifest"]);
     for key in ["name", "digest", "size", "package", "version", "facts"] {
         assert_eq!(file[key], tarball["put"][key], "{key}");
     }
     assert_eq!(
-        notes.call(&format!("GET /files/{DOCS}?name={name}&content=true"), ""),
+        call(&site, &format!("GET /files/{DOCS}?name={name}&content=true"), ""),
         (200, "tarball".into())
     );
-    assert_eq!(notes.call(&format!("GET /files/{DOCS}?name=copied&content=true"), "").1, "from elsewhere");
-    assert_eq!(notes.names("limit=1"), ["a", "b/ä +.tgz", "copied"]);
-    assert_eq!(notes.names("package=@a/b+c"), notes.names("prefix=b/%C3%A4%20%2B"));
+    assert_eq!(call(&site, &format!("GET /files/{DOCS}?name=copied&content=true"), "").1, "from elsewhere");
+    assert_eq!(names(&site, "limit=1"), ["a", "b/ä +.tgz", "copied"]);
+    assert_eq!(names(&site, "package=@a/b+c"), names(&site, "prefix=b/%C3%A4%20%2B"));
 
     // A put of one file has the manifest that it has through `/v2`, which 0.1.0 used.
-    let stored = notes.json(&format!("PUT /files/{DOCS}?name=a"), "new");
-    let served =
-        notes.site.run(HOST, &format!("{CURL} 127.0.0.1:5000/v2/{DOCS}/manifests/{}", stored["tag"]));
+    let stored = call_json(&site, &format!("PUT /files/{DOCS}?name=a"), "new");
+    let served = site.sh(&format!("{CURL} 127.0.0.1:5000/v2/{DOCS}/manifests/{}", stored["tag"]));
     let content = (gossamer_sdk::Digest::sha256(b"new"), 3);
     let image =
         gossamer_sdk::Image::of_file(("application/vnd.notes.v1", "application/octet-stream"), "a", content);
     assert_eq!(served.as_bytes(), image.unwrap().manifest());
-    assert_eq!([(); 2].map(|()| notes.call(&format!("DELETE /files/{DOCS}?name={name}"), "").0), [204, 404]);
-    assert_eq!(notes.call(&format!("PUT /files/{DOCS}?name=..//x"), "new").0, 201);
-    assert_eq!(notes.call(&format!("DELETE /files/{DOCS}?name=..//x"), "").0, 204);
+    assert_eq!([(); 2].map(|()| call(&site, &format!("DELETE /files/{DOCS}?name={name}"), "").0), [204, 404]);
+    assert_eq!(call(&site, &format!("PUT /files/{DOCS}?name=..//x"), "new").0, 201);
+    assert_eq!(call(&site, &format!("DELETE /files/{DOCS}?name=..//x"), "").0, 204);
 
-    let collected = notes.site.json(HOST, "sleep 0.1; gossamer gc --grace-seconds 0 --output json");
+    let collected = site.json(HOST, "sleep 0.1; gossamer gc --grace-seconds 0 --output json");
     assert_eq!([&collected["manifests"], &collected["links"]], [2, 2], "{collected}");
-    assert_eq!(notes.names(""), ["a", "copied"]);
-    let verified = notes.site.json(HOST, "gossamer verify --config host.toml --output json");
+    assert_eq!(names(&site, ""), ["a", "copied"]);
+    let verified = site.json(HOST, "gossamer verify --config host.toml --output json");
     assert_eq!((&verified["files"], &verified["wrong_file_lists"]), (&json!(3), &json!([])));
-    let catalog = rusqlite::Connection::open(notes.site.path("host-data/registry/catalog.db")).unwrap();
+    let catalog = rusqlite::Connection::open(site.path("host-data/registry/catalog.db")).unwrap();
     catalog.execute("UPDATE files SET size = 99", []).unwrap();
-    let said = notes.site.fails(HOST, "gossamer verify --config host.toml");
+    let said = site.fails(HOST, "gossamer verify --config host.toml");
     assert!(
         said.contains(&format!("wrong list of files: {DOCS}")) && said.contains("DELETE FROM file_lists"),
         "{said}"
     );
     catalog.execute("DELETE FROM file_lists", []).unwrap();
-    assert_eq!(notes.json(&format!("GET /files/{DOCS}"), "")["files"][0]["size"], 3);
+    assert_eq!(call_json(&site, &format!("GET /files/{DOCS}"), "")["files"][0]["size"], 3);
 }
 
 #[test]
 fn one_refused_change_refuses_the_whole_commit_with_its_reason() {
     let settings = "admission.policy = 'admission.rego'\nregistry.quotas = [{ below = 'artifacts/notes/docs', tags = 3 }]";
-    let Some(notes) = Notes::start(settings) else { return };
-    notes.commit(DOCS, &[notes.put(DOCS, "there", "old")]);
-    notes.commit(OTHER, &[notes.put(OTHER, "secret", "secret")]);
-    let put = |name: &str| notes.put(DOCS, name, "new");
-    let secret = with(notes.put(OTHER, "b", "secret"), &json!({ "from": OTHER }));
+    let Some((site, _processes)) = notes(settings) else { return };
+    commit(&site, DOCS, &[store(&site, DOCS, "there", "old")]);
+    commit(&site, OTHER, &[store(&site, OTHER, "secret", "secret")]);
+    let put = |name: &str| store(&site, DOCS, name, "new");
+    let secret = with(store(&site, OTHER, "b", "secret"), &json!({ "from": OTHER }));
     let (admin, ann) = ("admin:$(cat admin.token)", "ann:long-password");
     let rows = [
         (ann, vec![put("there")], 403, "`update`"),
@@ -227,20 +203,20 @@ fn one_refused_change_refuses_the_whole_commit_with_its_reason() {
     let first = put("first");
     for (user, last, status, reason) in rows {
         let commit = json!({ "changes": ([vec![first.clone()], last].concat()) }).to_string();
-        let answer = notes.call_as(user, &format!("POST /files/{DOCS}"), &commit);
+        let answer = call_as(&site, user, &format!("POST /files/{DOCS}"), &commit);
         assert!(answer.0 == status && answer.1.contains(reason), "{reason}: {answer:?}");
     }
-    assert_eq!(notes.names(""), ["there"]);
-    assert_eq!(notes.call_as(ann, &format!("GET /files/{OTHER}"), "").0, 403);
-    assert_eq!(notes.call_as(ann, &format!("GET /files/{OTHER}?name=secret"), "").0, 403);
+    assert_eq!(names(&site, ""), ["there"]);
+    assert_eq!(call_as(&site, ann, &format!("GET /files/{OTHER}"), "").0, 403);
+    assert_eq!(call_as(&site, ann, &format!("GET /files/{OTHER}?name=secret"), "").0, 403);
     for query in ["limit=0", "after=x", "prefx=a", "name=a&prefix=b"] {
-        assert_eq!(notes.call(&format!("GET /files/{DOCS}?{query}"), "").0, 400, "{query}");
+        assert_eq!(call(&site, &format!("GET /files/{DOCS}?{query}"), "").0, 400, "{query}");
     }
 
-    let revision = notes.json(&format!("GET /files/{DOCS}"), "")["revision"].clone();
+    let revision = call_json(&site, &format!("GET /files/{DOCS}"), "")["revision"].clone();
     let guarded = |change: &Value| {
         let commit = json!({ "changes": [change], "revision": revision }).to_string();
-        notes.call_as(ann, &format!("POST /files/{DOCS}"), &commit)
+        call_as(&site, ann, &format!("POST /files/{DOCS}"), &commit)
     };
     assert_eq!(guarded(&first).0, 200);
     let (status, said) = guarded(&put("second"));
@@ -249,43 +225,43 @@ fn one_refused_change_refuses_the_whole_commit_with_its_reason() {
 
 #[test]
 fn what_the_plugin_derives_needs_no_right_of_the_user_and_is_in_the_same_transaction() {
-    let Some(notes) = Notes::start("") else { return };
+    let Some((site, _processes)) = notes("") else { return };
     let publish = |version: &str, content: &str| {
-        let latest = with(notes.put(DOCS, "latest", version), &json!({ "as_plugin": true }));
-        let commit = json!({ "changes": [latest, notes.put(DOCS, version, content)] }).to_string();
-        notes.call_as("ann:long-password", &format!("POST /files/{DOCS}"), &commit).0
+        let latest = with(store(&site, DOCS, "latest", version), &json!({ "as_plugin": true }));
+        let commit = json!({ "changes": [latest, store(&site, DOCS, version, content)] }).to_string();
+        call_as(&site, "ann:long-password", &format!("POST /files/{DOCS}"), &commit).0
     };
     assert_eq!([publish("1", "first"), publish("2", "second"), publish("1", "replaced")], [200, 200, 403]);
-    assert_eq!(notes.call(&format!("GET /files/{DOCS}?name=latest&content=true"), "").1, "2");
+    assert_eq!(call(&site, &format!("GET /files/{DOCS}?name=latest&content=true"), "").1, "2");
 }
 
 #[test]
 fn of_several_files_of_a_tag_the_name_selects_one_and_a_delete_takes_no_other_unasked() {
-    let Some(notes) = gossamer_tests::tool::find("oras").and_then(|_| Notes::start("")) else { return };
+    let Some((site, _processes)) = gossamer_tests::tool::find("oras").and_then(|_| notes("")) else { return };
     let oras = format!("oras push --plain-http -u admin -p $(cat admin.token) 127.0.0.1:5000/{DOCS}:v1 a b");
-    notes.site.run(HOST, &format!("printf A >a; printf B >b; {oras}"));
-    assert_eq!(notes.names(""), ["a", "b"]);
-    assert_eq!(notes.call(&format!("GET /files/{DOCS}?tag=v1&name=b&content=true"), "").1, "B");
-    assert_eq!(notes.call(&format!("GET /files/{DOCS}?tag=v1&name=c"), "").0, 404);
-    let (status, said) = notes.call(&format!("DELETE /files/{DOCS}?tag=v1&name=b"), "");
+    site.sh(&format!("printf A >a; printf B >b; {oras}"));
+    assert_eq!(names(&site, ""), ["a", "b"]);
+    assert_eq!(call(&site, &format!("GET /files/{DOCS}?tag=v1&name=b&content=true"), "").1, "B");
+    assert_eq!(call(&site, &format!("GET /files/{DOCS}?tag=v1&name=c"), "").0, 404);
+    let (status, said) = call(&site, &format!("DELETE /files/{DOCS}?tag=v1&name=b"), "");
     assert!(status == 400 && said.contains("has other content"), "{status} {said}");
-    notes.json(&format!("PUT /files/{DOCS}?tag=v2&name=c"), "C");
+    call_json(&site, &format!("PUT /files/{DOCS}?tag=v2&name=c"), "C");
     let copy = json!({ "changes": [{ "copy": { "name": "typo", "tag": "v2", "from": DOCS } }] }).to_string();
-    assert_eq!(notes.call(&format!("POST /files/{DOCS}"), &copy).0, 412);
-    let delete = |name: &str| notes.call(&format!("DELETE /files/{DOCS}?tag=v2&name={name}"), "").0;
+    assert_eq!(call(&site, &format!("POST /files/{DOCS}"), &copy).0, 412);
+    let delete = |name: &str| call(&site, &format!("DELETE /files/{DOCS}?tag=v2&name={name}"), "").0;
     assert_eq!([delete("typo"), delete("c"), delete("c")], [400, 204, 404]);
-    let manifest = notes.json(&format!("GET /files/{DOCS}?tag=v1"), "")["manifest"].clone();
-    notes.commit(DOCS, &[json!({ "delete": { "name": "b", "tag": "v1", "if": { "manifest": manifest } } })]);
-    assert!(notes.names("").is_empty());
+    let manifest = call_json(&site, &format!("GET /files/{DOCS}?tag=v1"), "")["manifest"].clone();
+    commit(&site, DOCS, &[json!({ "delete": { "name": "b", "tag": "v1", "if": { "manifest": manifest } } })]);
+    assert!(names(&site, "").is_empty());
 }
 
 #[test]
 fn without_deletes_a_commit_deletes_nothing_and_what_it_replaces_stays() {
-    let Some(mut notes) = Notes::start("registry.deletes = false") else { return };
-    let old = notes.json(&format!("PUT /files/{DOCS}?name=a"), "old");
-    notes.json(&format!("PUT /files/{DOCS}?name=a"), "new");
-    assert_eq!(notes.call(&format!("DELETE /files/{DOCS}?name=a"), "").0, 403);
-    notes.site.run(HOST, "sleep 0.1; gossamer gc --grace-seconds 0");
-    notes.site.run(HOST, &format!("{CURL} 127.0.0.1:5000/v2/{DOCS}/manifests/{}", old["manifest"]));
-    assert!(notes.processes.iter_mut().all(|process| process.stop().success()));
+    let Some((site, mut processes)) = notes("registry.deletes = false") else { return };
+    let old = call_json(&site, &format!("PUT /files/{DOCS}?name=a"), "old");
+    call_json(&site, &format!("PUT /files/{DOCS}?name=a"), "new");
+    assert_eq!(call(&site, &format!("DELETE /files/{DOCS}?name=a"), "").0, 403);
+    site.sh("sleep 0.1; gossamer gc --grace-seconds 0");
+    site.sh(&format!("{CURL} 127.0.0.1:5000/v2/{DOCS}/manifests/{}", old["manifest"]));
+    assert!(processes.iter_mut().all(|process| process.stop().success()));
 }

@@ -29,15 +29,21 @@ ThreadingHTTPServer(("127.0.0.1", int(os.environ["PORT"])), Probe).serve_forever
 
 const MANIFEST: &str = "name: notes\ncommand: [python3, probe.py]\nmesh: { version: 1.0.0, media_types: [application/vnd.notes.v1], events: /events }\n";
 
-/// A private core on which ann may add files to `docs`, and a token for the plugin.
-fn private(site: &Site) -> Process {
-    site.run(HOST, "echo long-password | gossamer user --accounts accounts add ann --scheme bcrypt");
-    let rule = "{ principals = ['user/ann'], repositories = ['artifacts/notes/docs/**'], actions = ['pull', 'create'] }";
-    let core = core(site, HOST, &format!("{LOOPBACK}access.accounts = 'accounts'\naccess.rules = [{rule}]"));
-    site.run(
-        HOST,
-        "gossamer token create --plugin notes --media-types 'application/vnd.notes.*' --uses 9 >token",
-    );
+/// A private core with these settings, and a token for the plugin. `ann` may read and add files in `docs`, and each of the
+/// `readers` may read them.
+pub(super) fn private(site: &Site, readers: &[&str], settings: &str) -> Process {
+    let account = |user: &str, actions: &str| {
+        site.sh(&format!("echo long-password | gossamer user --accounts accounts add {user}"));
+        format!(
+            "{{ principals = ['user/{user}'], repositories = ['artifacts/notes/docs/**'], actions = [{actions}] }}"
+        )
+    };
+    let mut rules = vec![account("ann", "'pull', 'create'")];
+    rules.extend(readers.iter().map(|user| account(user, "'pull'")));
+    let rules = rules.join(", ");
+    let settings = format!("{LOOPBACK}access.accounts = 'accounts'\naccess.rules = [{rules}]\n{settings}");
+    let core = core(site, HOST, &settings);
+    site.sh("gossamer token create --plugin notes --media-types 'application/vnd.notes.*' --uses 9 >token");
     core
 }
 
@@ -70,7 +76,7 @@ fn new_plugin_works(language: &str, program: &str) {
         "export GOCACHE={cache:?} GOTOOLCHAIN=local GOTELEMETRY=off
          gossamer plugin new notes --language {language}; gossamer manifest check notes/plugin.json; gossamer plugin test notes"
     ));
-    let _running = (private(&site), sidecar(&site, "notes/plugin.json", ""));
+    let _running = (private(&site, &[], ""), sidecar(&site, "notes/plugin.json", ""));
     let (file, ann) =
         (format!("'{URL}/docs/%C3%A4%20b+c.bin'"), "curl -sS --fail-with-body -u ann:long-password");
     site.run(
@@ -108,7 +114,7 @@ fn a_new_plugin_for_node_keeps_the_contract_and_stores_files_with_its_users_righ
 #[test]
 fn a_program_knows_its_caller_has_the_plugins_rights_and_keeps_its_state() {
     let Some(site) = site(&[HOST], &["python3", "oras"]) else { return };
-    let (_core, sidecar) = (private(&site), probe(&site, ""));
+    let (_core, sidecar) = (private(&site, &[], ""), probe(&site, ""));
     let forged =
         "-H 'Gossamer-User: admin' -H 'Gossamer_User: admin' -H 'Gossamer-Registry: http://elsewhere.test'";
     let ours = ".headers | map(select(.[0] | test(\"gossamer.(user|registry)\"))) | sort";
@@ -147,7 +153,7 @@ fn a_program_knows_its_caller_has_the_plugins_rights_and_keeps_its_state() {
 #[test]
 fn a_stuck_plugin_says_so_everywhere_and_without_a_lasting_disk_its_events_wait_at_the_core() {
     let Some(site) = site(&[HOST], &["python3"]) else { return };
-    let (_core, mut sidecar) = (private(&site), probe(&site, "GOSSAMER_EPHEMERAL=true"));
+    let (_core, mut sidecar) = (private(&site, &[], ""), probe(&site, "GOSSAMER_EPHEMERAL=true"));
     site.write("locked", "");
     let registry = variable(&site, "GOSSAMER_REGISTRY");
     site.run(HOST, &format!("for tag in a b; do curl -sf -T ca.crt \"{registry}/files/artifacts/notes/docs?name=a&tag=$tag\"; done"));

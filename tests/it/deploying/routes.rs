@@ -5,8 +5,8 @@ use gossamer_tests::process::Process;
 use gossamer_tests::site::Site;
 use serde_json::{Value, json};
 
-use super::programs::sidecar;
-use super::{LOOPBACK, core, site};
+use super::programs::{private, sidecar};
+use super::site;
 
 const HOST: &str = "host";
 const URL: &str = "127.0.0.1:5000/artifacts/notes";
@@ -65,99 +65,71 @@ output := {"action": "deny", "reason": "no programs"} if {
 }
 "#;
 
-struct Notes {
-    plugin: Process,
-    core: Process,
-    site: Site,
+/// A site, its core and the plugin. The policy is the manual's, after routes whose uploads the program checks or keeps.
+fn notes(settings: &str) -> Option<(Site, Process, Process)> {
+    let site = site(&[HOST], &["python3"])?;
+    let example = include_str!("../../../docs/extending/routes.md").split("```").nth(1).unwrap();
+    site.write("notes.rego", example.strip_prefix("rego").unwrap().replace(":= [", &format!(":= [{MORE}")));
+    site.write("notes.py", PROGRAM);
+    site.write("notes.yaml", MANIFEST);
+    site.write("admission.rego", ADMISSION);
+    let core = private(&site, &["bob"], settings);
+    let plugin = sidecar(&site, "notes.yaml", "");
+    Some((site, core, plugin))
 }
 
-impl Notes {
-    /// The policy is the manual's, after routes whose uploads the program checks or keeps.
-    fn start(settings: &str) -> Option<Self> {
-        let site = site(&[HOST], &["python3"])?;
-        let example = include_str!("../../../docs/extending/routes.md").split("```").nth(1).unwrap();
-        site.write(
-            "notes.rego",
-            example.strip_prefix("rego").unwrap().replace(":= [", &format!(":= [{MORE}")),
-        );
-        site.write("notes.py", PROGRAM);
-        site.write("notes.yaml", MANIFEST);
-        site.write("admission.rego", ADMISSION);
-        let rule = |user: &str, actions: &str| {
-            site.run(
-                HOST,
-                &format!("echo long-password | gossamer user --accounts accounts add {user} --scheme bcrypt"),
-            );
-            format!(
-                "{{ principals = ['user/{user}'], repositories = ['artifacts/notes/docs/**'], actions = [{actions}] }}"
-            )
-        };
-        let rules = [rule("ann", "'pull', 'create'"), rule("bob", "'pull'")].join(", ");
-        let settings =
-            format!("{LOOPBACK}access.accounts = 'accounts'\naccess.rules = [{rules}]\n{settings}");
-        let core = core(&site, HOST, &settings);
-        site.run(HOST, "gossamer token create --plugin notes --media-types 'application/vnd.notes.*' >token");
-        Some(Self { plugin: sidecar(&site, "notes.yaml", ""), core, site })
-    }
+/// The status and the body of the answer.
+fn ask(site: &Site, user: &str, path: &str, options: &str) -> (u16, String) {
+    site.curl(&format!("-u {user} {options} '{URL}/{path}'"))
+}
 
-    /// The status and the body of the answer.
-    fn curl(&self, user: &str, path: &str, options: &str) -> (u16, String) {
-        let curl = format!(
-            "curl -sS -m 60 -u {user} {options} -D head -o answer -w '%{{http_code}}' '{URL}/{path}'"
-        );
-        let status = self.site.run(HOST, &format!(": >answer; {curl}"));
-        (status.parse().unwrap(), self.site.read("answer"))
-    }
+fn put(site: &Site, user: &str, path: &str, content: &str, options: &str) -> (u16, String) {
+    site.write("body", content);
+    ask(site, user, path, &format!("-T body {options}"))
+}
 
-    fn put(&self, user: &str, path: &str, content: &str, options: &str) -> (u16, String) {
-        self.site.write("body", content);
-        self.curl(user, path, &format!("-T body {options}"))
-    }
+/// Sends half of the content, and the rest once the file `go` exists.
+fn begin_upload(site: &Site, path: &str) -> Process {
+    let content = "{ printf no; until test -e go; do sleep 0.1; done; printf te; }";
+    let curl = format!("{content} | curl -fv -m 120 -u {ADMIN} -T - 127.0.0.1:5000/artifacts/{path} 2>said");
+    let upload = site.start(HOST, "upload.log", &curl);
+    site.eventually("grep '100 Continue' said");
+    upload
+}
 
-    /// Sends half of the content, and the rest once the file `go` exists.
-    fn begin_upload(&self, path: &str) -> Process {
-        let content = "{ printf no; until test -e go; do sleep 0.1; done; printf te; }";
-        let curl =
-            format!("{content} | curl -fv -m 120 -u {ADMIN} -T - 127.0.0.1:5000/artifacts/{path} 2>said");
-        let upload = self.site.start(HOST, "upload.log", &curl);
-        self.site.until(HOST, "grep '100 Continue' said");
-        upload
-    }
-
-    /// Of the last request.
-    fn explanation(&self) -> Value {
-        let head = self.site.read("head");
-        let id = head.lines().find_map(|line| line.strip_prefix("gossamer-decision: ")).unwrap();
-        self.site.json(HOST, &format!("gossamer explain {id} --output json"))
-    }
+/// Of the last request.
+fn explanation(site: &Site) -> Value {
+    let head = site.read("head");
+    let id = head.lines().find_map(|line| line.strip_prefix("gossamer-decision: ")).unwrap();
+    site.json(HOST, &format!("gossamer explain {id} --output json"))
 }
 
 const CHUNKED: &str = "-H 'Transfer-Encoding: chunked'";
 
 #[test]
 fn the_core_commits_and_serves_files_while_no_instance_runs() {
-    let Some(mut notes) = Notes::start("") else { return };
-    assert!(notes.plugin.stop().success());
+    let Some((site, _core, mut plugin)) = notes("") else { return };
+    assert!(plugin.stop().success());
     for (size, options) in [(0, ""), (5, CHUNKED), (65_536, "-C -"), (65_537, CHUNKED), (700_000, "")] {
         let content = "x".repeat(size);
         let path = format!("docs/a%20b/{size}");
-        let (status, answer) = notes.put(ANN, &path, &content, options);
+        let (status, answer) = put(&site, ANN, &path, &content, options);
         let expected =
             json!({ "name": format!("a b/{size}"), "digest": digest(content.as_bytes()), "size": size });
         assert_eq!((status, serde_json::from_str(&answer).unwrap()), (201, expected));
-        assert_eq!(notes.curl(BOB, &path, ""), (200, content));
+        assert_eq!(ask(&site, BOB, &path, ""), (200, content));
     }
-    let explained = notes.explanation();
+    let explained = explanation(&site);
     assert_eq!([&explained["trail"]["how"], &explained["rules"][0]["rule"]], ["route", "gossamer_routes[3]"]);
-    assert_eq!(notes.site.json(HOST, "gossamer verify --config host.toml --output json")["files"], 5);
-    assert_eq!(notes.put(ANN, "docs/checked/a", "note", "").0, 503);
+    assert_eq!(site.json(HOST, "gossamer verify --config host.toml --output json")["files"], 5);
+    assert_eq!(put(&site, ANN, "docs/checked/a", "note", "").0, 503);
 }
 
 #[test]
 fn a_refused_upload_names_its_cause_and_changes_nothing() {
     let settings = "admission.policy = 'admission.rego'\nregistry.quotas = [{ below = 'artifacts/notes/small', bytes = 100000 }]";
-    let Some(notes) = Notes::start(settings) else { return };
-    assert_eq!(notes.put(ANN, "docs/there", "old", "").0, 201);
+    let Some((site, _core, _plugin)) = notes(settings) else { return };
+    assert_eq!(put(&site, ANN, "docs/there", "old", "").0, 201);
     let large = "x".repeat(150_000);
     for way in ["/", "/checked/"] {
         for (user, path, content, options, status, cause) in [
@@ -171,76 +143,76 @@ fn a_refused_upload_names_its_cause_and_changes_nothing() {
             (ADMIN, "small/new", &large, "", 403, "quota"),
             (ADMIN, "small/new", &large, CHUNKED, 403, "quota"),
         ] {
-            let answer = notes.put(user, &path.replace('/', way), content, options);
+            let answer = put(&site, user, &path.replace('/', way), content, options);
             assert!(answer.0 == status && answer.1.contains(cause), "{way} {path} {options}: {answer:?}");
         }
     }
     for options in [CHUNKED, "-H 'Expect: 100-continue'"] {
-        assert_eq!(notes.put(ADMIN, "docs/checked/new", &"x".repeat(200_001), options).0, 413);
+        assert_eq!(put(&site, ADMIN, "docs/checked/new", &"x".repeat(200_001), options).0, 413);
     }
-    assert!(!notes.site.read("head").contains("100 Continue"), "the body was not asked for");
-    assert_eq!(notes.put(ADMIN, "docs/checked/there", "bad", ""), (422, "no note".into()));
-    assert_eq!(notes.put(ANN, "docs/checked/there", "new", "-X POST").0, 403);
-    assert_eq!(notes.curl(ADMIN, "docs/there", "-X POST").0, 404);
+    assert!(!site.read("head").contains("100 Continue"), "the body was not asked for");
+    assert_eq!(put(&site, ADMIN, "docs/checked/there", "bad", ""), (422, "no note".into()));
+    assert_eq!(put(&site, ANN, "docs/checked/there", "new", "-X POST").0, 403);
+    assert_eq!(ask(&site, ADMIN, "docs/there", "-X POST").0, 404);
     // The client goes away before the end of its body.
-    notes.site.write("body", "x".repeat(600_000));
-    notes.site.fails(
+    site.write("body", "x".repeat(600_000));
+    site.fails(
         HOST,
         &format!(
             "curl -sS -m 1 -u {ADMIN} -H 'Content-Length: 700000' -X PUT --data-binary @body {URL}/docs/there"
         ),
     );
-    notes.site.until(HOST, "test -z \"$(ls host-data/registry/uploads)\"");
-    assert_eq!(notes.curl(BOB, "docs/there", ""), (200, "old".into()));
-    assert_eq!(notes.site.json(HOST, "gossamer verify --config host.toml --output json")["files"], 1);
-    assert_eq!(notes.put(ANN, "docs/there", "old", "").0, 201, "an upload can be repeated");
+    site.eventually("test -z \"$(ls host-data/registry/uploads)\"");
+    assert_eq!(ask(&site, BOB, "docs/there", ""), (200, "old".into()));
+    assert_eq!(site.json(HOST, "gossamer verify --config host.toml --output json")["files"], 1);
+    assert_eq!(put(&site, ANN, "docs/there", "old", "").0, 201, "an upload can be repeated");
 }
 
 #[test]
 fn a_program_gets_a_digest_only_from_the_core_and_no_more_rights_than_its_user() {
-    let Some(notes) = Notes::start("") else { return };
+    let Some((site, _core, _plugin)) = notes("") else { return };
     let forged = format!("-H 'Gossamer-Stored: {} 0 artifacts/notes/docs/files'", digest(b""));
-    assert_eq!(notes.put(ANN, "docs/checked/a", "note", &format!("{forged} {CHUNKED}")).0, 200);
-    assert_eq!(notes.curl(BOB, "docs/a", ""), (200, "note".into()));
+    assert_eq!(put(&site, ANN, "docs/checked/a", "note", &format!("{forged} {CHUNKED}")).0, 200);
+    assert_eq!(ask(&site, BOB, "docs/a", ""), (200, "note".into()));
     // Without `update`, these succeed only if they find the file and leave its package.
-    assert_eq!(["docs/a", "docs/checked/a"].map(|path| notes.put(ANN, path, "note", "").0), [201, 200]);
-    assert_eq!(notes.curl(BOB, "docs/-/search", &format!("-d note {forged}")), (200, "4 bytes, None".into()));
-    assert_eq!(notes.curl(BOB, "docs/-/search?write", "-d note").0, 403);
-    assert_eq!(notes.curl(BOB, "other/-/search", "-d note").0, 403);
-    assert_eq!([ADMIN, ANN].map(|user| notes.put(user, "docs/own", "exists", "").0), [200, 403]);
-    assert_eq!(notes.curl(ANN, "docs/a", "-X DELETE").0, 403);
-    assert_eq!([notes.curl(BOB, "docs/written", "").0, notes.curl(BOB, "other/missing", "").0], [404, 403]);
-    assert!(notes.curl(ADMIN, "Docs/a", "").1.contains("notes are at"), "`output` decides the rest");
+    assert_eq!(["docs/a", "docs/checked/a"].map(|path| put(&site, ANN, path, "note", "").0), [201, 200]);
+    assert_eq!(ask(&site, BOB, "docs/-/search", &format!("-d note {forged}")), (200, "4 bytes, None".into()));
+    assert_eq!(ask(&site, BOB, "docs/-/search?write", "-d note").0, 403);
+    assert_eq!(ask(&site, BOB, "other/-/search", "-d note").0, 403);
+    assert_eq!([ADMIN, ANN].map(|user| put(&site, user, "docs/own", "exists", "").0), [200, 403]);
+    assert_eq!(ask(&site, ANN, "docs/a", "-X DELETE").0, 403);
+    assert_eq!([ask(&site, BOB, "docs/written", "").0, ask(&site, BOB, "other/missing", "").0], [404, 403]);
+    assert!(ask(&site, ADMIN, "Docs/a", "").1.contains("notes are at"), "`output` decides the rest");
 }
 
 #[test]
 fn an_upload_outlives_its_instance_and_one_without_the_route_gets_the_body() {
-    let Some(mut notes) = Notes::start("") else { return };
-    let mut upload = notes.begin_upload("notes/docs/checked/a");
-    assert!(notes.plugin.stop().success());
-    notes.plugin = sidecar(&notes.site, "notes.yaml", "");
-    notes.site.write("go", "");
-    assert!(upload.wait().success(), "{}", notes.site.read("said"));
-    assert_eq!(notes.curl(BOB, "docs/a", ""), (200, "note".into()));
+    let Some((site, _core, mut plugin)) = notes("") else { return };
+    let mut upload = begin_upload(&site, "notes/docs/checked/a");
+    assert!(plugin.stop().success());
+    plugin = sidecar(&site, "notes.yaml", "");
+    site.write("go", "");
+    assert!(upload.wait().success(), "{}", site.read("said"));
+    assert_eq!(ask(&site, BOB, "docs/a", ""), (200, "note".into()));
 
-    notes.site.run(HOST, "gossamer policy pin notes 1.0.0");
-    assert!(notes.plugin.stop().success());
-    notes.site.write("notes.yaml", MANIFEST.replace("1.0.0", "0.9.0").replace(", policy: notes.rego", ""));
-    notes.plugin = sidecar(&notes.site, "notes.yaml", "");
-    assert_eq!(notes.put(ADMIN, "docs/checked/b", "note", ""), (200, "4 bytes, None".into()));
-    assert_eq!(notes.explanation()["rules"][0]["value"]["action"], "store");
+    site.sh("gossamer policy pin notes 1.0.0");
+    assert!(plugin.stop().success());
+    site.write("notes.yaml", MANIFEST.replace("1.0.0", "0.9.0").replace(", policy: notes.rego", ""));
+    plugin = sidecar(&site, "notes.yaml", "");
+    assert_eq!(put(&site, ADMIN, "docs/checked/b", "note", ""), (200, "4 bytes, None".into()));
+    assert_eq!(explanation(&site)["rules"][0]["value"]["action"], "store");
 }
 
 #[test]
 fn a_core_that_stops_lets_plugins_commit_the_uploads_that_are_running() {
-    let Some(mut notes) = Notes::start("") else { return };
-    let mut upload = notes.begin_upload("notes/docs/checked/a");
-    notes.core.signal(rustix::process::Signal::TERM);
-    notes.site.until(HOST, "! curl -sf 127.0.0.1:9100/readyz");
-    notes.site.write("go", "");
-    assert!(upload.wait().success(), "{}", notes.site.read("said"));
-    assert!(notes.core.wait().success());
-    assert_eq!(notes.site.json(HOST, "gossamer verify --config host.toml --output json")["files"], 1);
+    let Some((site, mut core, _plugin)) = notes("") else { return };
+    let mut upload = begin_upload(&site, "notes/docs/checked/a");
+    core.signal(rustix::process::Signal::TERM);
+    site.eventually("! curl -sf 127.0.0.1:9100/readyz");
+    site.write("go", "");
+    assert!(upload.wait().success(), "{}", site.read("said"));
+    assert!(core.wait().success());
+    assert_eq!(site.json(HOST, "gossamer verify --config host.toml --output json")["files"], 1);
 }
 
 /// Prints the answers on one connection, between which the file and the accounts change.
@@ -267,9 +239,9 @@ print(ask(bob))
 
 #[test]
 fn a_repeated_download_follows_each_change_of_the_file_and_the_user() {
-    let Some(notes) = Notes::start("") else { return };
-    notes.site.write("client.py", ONE_CONNECTION);
-    let said = notes.site.run(HOST, "python3 client.py");
+    let Some((site, _core, _plugin)) = notes("") else { return };
+    site.write("client.py", ONE_CONNECTION);
+    let said = site.sh("python3 client.py");
     assert_eq!(said.lines().collect::<Vec<_>>(), ["201 201 old", "ld 403 401 201 new", "201 403", "401"]);
 }
 
@@ -298,9 +270,9 @@ for headers in {"Content-Length": "1000000"}, {"Transfer-Encoding": "chunked"}, 
 
 #[test]
 fn after_a_refusal_that_precedes_the_body_the_connection_goes_on_or_is_said_to_end() {
-    let Some(notes) = Notes::start("") else { return };
-    notes.site.write("client.py", LATE_BODIES);
-    let said = notes.site.run(HOST, "python3 client.py");
+    let Some((site, _core, _plugin)) = notes("") else { return };
+    site.write("client.py", LATE_BODIES);
+    let said = site.sh("python3 client.py");
     let expected = [["403 None 200", "403 None 200", "401 None 200"], ["403 close 200"; 3]];
     assert_eq!(said.lines().collect::<Vec<_>>(), expected.concat());
 }

@@ -6,7 +6,7 @@ use gossamer_tests::tool;
 use serde_json::json;
 
 use super::browser::Browser;
-use super::jobs::Mesh;
+use super::jobs::{plugin, project, push, shown_after};
 use super::{LOOPBACK, core, plain_proxy, site};
 
 const HOST: &str = "host";
@@ -194,24 +194,22 @@ fn a_pasted_address_signs_in_and_a_refusal_by_require_ends_what_the_user_has() {
 fn jobs_follow_the_provider_within_the_scope_of_the_token_that_deployed_them() {
     let rule = "access.rules = [{ principals = ['oidc/**'], repositories = ['artifacts/jobs/**'], actions = ['deploy'] },";
     let change = |manual: String| manual.replace("access.rules = [", rule) + "recheck_seconds = 1";
-    let Some((mut all, site)) = start(&["nginx"], change) else { return };
-    let mesh = Mesh { core: all.remove(0), site };
-    mesh.project(&[("show", json!({ "on": { "repositories": ["team/*", "users/**"] } }), "true")]);
-    let _jobs = mesh.plugin("jobs", "one", "");
-    mesh.sh(&format!(
+    let Some((_all, site)) = start(&["nginx"], change) else { return };
+    project(&site, &[("show", json!({ "on": { "repositories": ["team/*", "users/**"] } }), "true")]);
+    let _jobs = plugin(&site, "jobs", "one", "");
+    site.sh(&format!(
         "{SIGN_IN}
         gossamer access-token create ci --repositories 'artifacts/jobs/**,team/in*,users/**' --rights deploy >token
         {WITH_TOKEN} job deploy demo"
     ));
-    assert_eq!(mesh.shown_after(&["team/outside", "team/inside"]), ["team/inside"]);
+    assert_eq!(shown_after(&site, &["team/outside", "team/inside"]), ["team/inside"]);
 
-    mesh.site.write("users.json", "{}");
-    mesh.site.until(
-        HOST,
+    site.write("users.json", "{}");
+    site.eventually(
         "GOSSAMER_TOKEN_FILE=admin.token gossamer job status | grep 'pushes wait.*ann must sign in again'",
     );
-    mesh.sh(&[mesh.push("team/inner", 1), mesh.push("users/ann/held", 1)].join("\n"));
-    mesh.site.write("users.json", r#"{"ann": []}"#);
-    mesh.sh(SIGN_IN);
-    assert_eq!(mesh.shown_after(&["users/ann/last"]), ["team/inside", "users/ann/held", "users/ann/last"]);
+    site.sh(&[push(&site, "team/inner", 1), push(&site, "users/ann/held", 1)].join("\n"));
+    site.write("users.json", r#"{"ann": []}"#);
+    site.sh(SIGN_IN);
+    assert_eq!(shown_after(&site, &["users/ann/last"]), ["team/inside", "users/ann/held", "users/ann/last"]);
 }

@@ -1,8 +1,10 @@
 //! What a deployed job is given: the pushes that its deployer may pull, and the secrets of its project, masked.
 
+use gossamer_tests::process::Process;
+use gossamer_tests::site::Site;
 use serde_json::json;
 
-use super::{CONFIG, CURL, HOST, Mesh};
+use super::{CONFIG, CURL, HOST, mesh, plugin, project, push, runs_when, shown_after};
 
 /// Before a command, makes it that of `eve`, who may deploy `demo`. Her group may pull `team/*`.
 const EVE: &str = "GOSSAMER_TOKEN=eve:a-long-password";
@@ -30,27 +32,27 @@ c $url/manifests/$GOSSAMER_DIGEST; echo; echo "password $GOSSAMER_REGISTRY_PASSW
 while [ $GOSSAMER_TAG = t2 ] && c -f -o /dev/null $url/tags/list; do sleep 0.1; done"#;
 
 /// With `eve`, the issuer, and a project that follows all pushes.
-fn mesh() -> Option<Mesh> {
-    let mut mesh = Mesh::new(&["basenc"], "")?;
-    mesh.sh("gossamer user add eve --group team --accounts accounts --password-file password");
-    mesh.sh(ISSUER);
+fn with_eve() -> Option<(Site, Process)> {
+    let (site, mut core) = mesh(&["basenc"], "")?;
+    site.sh("gossamer user add eve --group team --accounts accounts --password-file password");
+    site.sh(ISSUER);
     let file = format!("{HOST}.toml");
-    let rules = mesh.site.read(&file).replace("access.rules = [", &format!("access.rules = [{SETTINGS}"));
-    let keys = mesh.site.path("keys.json");
+    let rules = site.read(&file).replace("access.rules = [", &format!("access.rules = [{SETTINGS}"));
+    let keys = site.path("keys.json");
     let issuer = format!(
         "access.issuers = [{{ name = 'ci', issuer = 'https://ci.test', audience = ['registry'], groups_claim = 'groups', jwks = 'file://{}' }}]",
         keys.display()
     );
-    mesh.site.write(&file, format!("{rules}\n{issuer}\n"));
-    restart_core(&mut mesh, "second.log");
-    mesh.project(&[("show", json!({ "on": { "repositories": ["**"] } }), SCRIPT)]);
-    Some(mesh)
+    site.write(&file, format!("{rules}\n{issuer}\n"));
+    restart_core(&site, &mut core, "second.log");
+    project(&site, &[("show", json!({ "on": { "repositories": ["**"] } }), SCRIPT)]);
+    Some((site, core))
 }
 
-fn restart_core(mesh: &mut Mesh, log: &str) {
-    mesh.core.kill();
-    mesh.core = mesh.site.start(HOST, log, &format!("exec gossamer core --config {HOST}.toml"));
-    mesh.site.until(HOST, "curl -sf 127.0.0.1:5000/readyz");
+fn restart_core(site: &Site, core: &mut Process, log: &str) {
+    core.kill();
+    *core = site.start(HOST, log, &format!("exec gossamer core --config {HOST}.toml"));
+    site.eventually("curl -sf 127.0.0.1:5000/readyz");
 }
 
 /// A script that stores a manifest of the project again, changed by jq.
@@ -61,149 +63,147 @@ fn rewrite(user: &str, path: &str, change: &str) -> String {
     )
 }
 
-fn delete_records(mesh: &Mesh) {
-    mesh.sh(&format!(
+fn delete_records(site: &Site) {
+    site.sh(&format!(
         "for tag in $({CURL} {JOBS}/authors/tags/list | jq -r .tags[]); do {CURL} -X DELETE {JOBS}/authors/manifests/$tag; done"
     ));
 }
 
 #[test]
 fn a_job_sees_and_reaches_only_what_its_deployer_may_now() {
-    let Some(mesh) = mesh() else { return };
-    let _jobs = mesh.plugin("jobs", "one", "");
-    mesh.sh("GOSSAMER_TOKEN=$(cat admin.token) gossamer job deploy demo");
-    assert_eq!(mesh.shown_after(&["finance/before"]), ["finance/before"]);
+    let Some((site, _core)) = with_eve() else { return };
+    let _jobs = plugin(&site, "jobs", "one", "");
+    site.sh("GOSSAMER_TOKEN=$(cat admin.token) gossamer job deploy demo");
+    assert_eq!(shown_after(&site, &["finance/before"]), ["finance/before"]);
 
     // A push that fails changes nothing.
     let failing = rewrite("eve:a-long-password -H 'If-None-Match: *'", "project/manifests/latest", ".");
-    mesh.refuses(&failing, &["412"]);
-    assert_eq!(mesh.shown_after(&["finance/before2"]), ["finance/before", "finance/before2"]);
+    site.refuses(&failing, "412");
+    assert_eq!(shown_after(&site, &["finance/before2"]), ["finance/before", "finance/before2"]);
 
     // The administrator's manifest, stored again by eve, is hers. So is what is replayed.
-    mesh.sh(&rewrite("eve:a-long-password", "project/manifests/latest", "."));
-    mesh.site.until(HOST, "gossamer job status | grep 'where user/eve may pull'");
-    let said = mesh.sh(&format!("{EVE} gossamer job deploy demo 2>&1"));
+    site.sh(&rewrite("eve:a-long-password", "project/manifests/latest", "."));
+    site.eventually("gossamer job status | grep 'where user/eve may pull'");
+    let said = site.sh(&format!("{EVE} gossamer job deploy demo 2>&1"));
     assert!(
         said.contains("user/eve, who deployed the project, lacks the right `pull` on some or all of **"),
         "{said}"
     );
-    let first = mesh.runs_when("true")[0]["id"].as_str().unwrap().to_owned();
-    mesh.sh(&format!("{EVE} gossamer job replay {first}"));
-    mesh.runs_when(".[0] | .state == \"cancelled\" and (.reason | contains(\"`pull` on finance/before\"))");
-    let mut shown = mesh.shown_after(&["finance/payroll", "team/app"]);
+    let first = runs_when(&site, "true")[0]["id"].as_str().unwrap().to_owned();
+    site.sh(&format!("{EVE} gossamer job replay {first}"));
+    runs_when(&site, ".[0] | .state == \"cancelled\" and (.reason | contains(\"`pull` on finance/before\"))");
+    let mut shown = shown_after(&site, &["finance/payroll", "team/app"]);
     // She may pull her own project, and its manifests are pushes like any other.
     shown.retain(|repository| repository != "artifacts/jobs/demo/project");
     assert_eq!(shown, ["finance/before", "finance/before2", "team/app"]);
-    let log = mesh.sh("gossamer job logs show");
+    let log = site.sh("gossamer job logs show");
     for part in ["schemaVersion", "password ***"] {
         assert!(log.contains(part), "{log}");
     }
 
     // She can write neither the plugin's records nor the core's.
     for path in ["state/manifests/deployed".to_owned(), format!("runs/manifests/{first}")] {
-        mesh.refuses(&rewrite("eve:a-long-password", &path, "."), &["store a record of the jobs plugin"]);
+        site.refuses(&rewrite("eve:a-long-password", &path, "."), "store a record of the jobs plugin");
     }
     let record = format!("authors/manifests/$({CURL} {JOBS}/authors/tags/list | jq -r .tags[0])");
-    mesh.refuses(&rewrite("eve:a-long-password", &record, "."), &["dev.gossamer.access.requires"]);
+    site.refuses(&rewrite("eve:a-long-password", &record, "."), "dev.gossamer.access.requires");
 
     // Without her group, a step that runs loses the repository, and further pushes start nothing.
-    mesh.sh(&mesh.push("team/app", 2));
-    mesh.runs_when("any(.push.tag == \"t2\" and .state == \"running\")");
-    mesh.site.until(HOST, "gossamer job logs show | grep 'password \\*\\*\\*'");
-    mesh.sh("gossamer user groups eve --accounts accounts");
-    mesh.runs_when("all(.ended_at)");
-    let shown = mesh.shown_after(&["team/later", "artifacts/jobs/demo/mark"]);
+    site.sh(&push(&site, "team/app", 2));
+    runs_when(&site, "any(.push.tag == \"t2\" and .state == \"running\")");
+    site.eventually("gossamer job logs show | grep 'password \\*\\*\\*'");
+    site.sh("gossamer user groups eve --accounts accounts");
+    runs_when(&site, "all(.ended_at)");
+    let shown = shown_after(&site, &["team/later", "artifacts/jobs/demo/mark"]);
     assert!(!shown.contains(&json!("team/later")), "{shown:?}");
-    mesh.sh("gossamer user remove eve --accounts accounts");
-    mesh.site
-        .until(HOST, "gossamer job status | grep 'user/eve, who deployed the project, is no longer a user'");
+    site.sh("gossamer user remove eve --accounts accounts");
+    site.eventually("gossamer job status | grep 'user/eve, who deployed the project, is no longer a user'");
 }
 
 #[test]
 fn the_deployer_outlasts_restarts_and_pushes_wait_while_nobody_knows_who_it_is() {
-    let Some(mut mesh) = mesh() else { return };
-    mesh.project(&[("show", json!({ "on": { "repositories": ["team/*", "finance/*"] } }), "true")]);
-    let mut jobs = mesh.plugin("jobs", "one", "");
-    mesh.sh(&format!("{ROBOT} gossamer job deploy demo"));
+    let Some((site, mut core)) = with_eve() else { return };
+    project(&site, &[("show", json!({ "on": { "repositories": ["team/*", "finance/*"] } }), "true")]);
+    let mut jobs = plugin(&site, "jobs", "one", "");
+    site.sh(&format!("{ROBOT} gossamer job deploy demo"));
     assert!(jobs.stop().success());
-    restart_core(&mut mesh, "third.log");
-    jobs = mesh.plugin("jobs", "one", "");
-    assert_eq!(mesh.shown_after(&["finance/a", "team/a"]), ["team/a"]);
+    restart_core(&site, &mut core, "third.log");
+    jobs = plugin(&site, "jobs", "one", "");
+    assert_eq!(shown_after(&site, &["finance/a", "team/a"]), ["team/a"]);
 
     // As after a push through a core of 0.1.0, only the event is left, which has no groups.
-    delete_records(&mesh);
-    mesh.site.until(HOST, "gossamer job status | grep 'pushes wait until the project is deployed again'");
-    mesh.sh(&mesh.push("team/b", 1));
-    mesh.sh(&format!("{EVE} gossamer job deploy demo"));
-    assert_eq!(mesh.shown_after(&["team/c"]), ["team/a", "team/b", "team/c"]);
+    delete_records(&site);
+    site.eventually("gossamer job status | grep 'pushes wait until the project is deployed again'");
+    site.sh(&push(&site, "team/b", 1));
+    site.sh(&format!("{EVE} gossamer job deploy demo"));
+    assert_eq!(shown_after(&site, &["team/c"]), ["team/a", "team/b", "team/c"]);
     // For a user with an account, the event is enough.
-    delete_records(&mesh);
-    assert_eq!(mesh.shown_after(&["finance/d", "team/d"]), ["team/a", "team/b", "team/c", "team/d"]);
+    delete_records(&site);
+    assert_eq!(shown_after(&site, &["finance/d", "team/d"]), ["team/a", "team/b", "team/c", "team/d"]);
 
     // A policy that fails is no refusal. Two values for one rule make it fail for eve.
     let file = format!("{HOST}.toml");
-    let config = mesh.site.read(&file);
+    let config = site.read(&file);
     let conflict = "principal := 1 if input.access.principal.name == \"user/eve\"";
-    mesh.sh(&format!("cp {CONFIG}/../policies/authz.rego own.rego; echo '{conflict}' >>own.rego"));
-    mesh.site.write(&file, format!("{config}access.policy = 'own.rego'\n"));
-    restart_core(&mut mesh, "fourth.log");
-    mesh.sh(&mesh.push("team/held", 1));
-    mesh.site.until(HOST, "gossamer job status | grep 'the access policy has failed'");
-    mesh.site.write(&file, config);
-    restart_core(&mut mesh, "fifth.log");
-    mesh.runs_when("any(.push.repository == \"team/held\" and .state == \"success\")");
+    site.sh(&format!("cp {CONFIG}/../policies/authz.rego own.rego; echo '{conflict}' >>own.rego"));
+    site.write(&file, format!("{config}access.policy = 'own.rego'\n"));
+    restart_core(&site, &mut core, "fourth.log");
+    site.sh(&push(&site, "team/held", 1));
+    site.eventually("gossamer job status | grep 'the access policy has failed'");
+    site.write(&file, config);
+    restart_core(&site, &mut core, "fifth.log");
+    runs_when(&site, "any(.push.repository == \"team/held\" and .state == \"success\")");
 
     // What the plugin of 0.1.0 has accepted from a user whom no core knows goes on as it did, and doctor names it.
-    mesh.sh(&format!("{ROBOT} gossamer job deploy demo"));
+    site.sh(&format!("{ROBOT} gossamer job deploy demo"));
     assert!(jobs.stop().success());
-    delete_records(&mesh);
+    delete_records(&site);
     let released = r#".annotations["dev.gossamer.jobs.record"] |= (fromjson | del(.limit) | tojson)"#;
-    mesh.sh(&rewrite("admin:$(cat admin.token)", "state/manifests/deployed", released));
-    let _jobs = mesh.plugin("jobs", "one", "");
-    assert_eq!(mesh.shown_after(&["finance/e"]).len(), 6);
-    mesh.site.until(
-        HOST,
+    site.sh(&rewrite("admin:$(cat admin.token)", "state/manifests/deployed", released));
+    let _jobs = plugin(&site, "jobs", "one", "");
+    assert_eq!(shown_after(&site, &["finance/e"]).len(), 6);
+    site.eventually(
         "GOSSAMER_TOKEN=$(cat admin.token) gossamer doctor | grep 'the project demo see all pushes'",
     );
 }
 
 #[test]
 fn an_empty_truncation_that_a_release_has_accepted_keeps_its_window_until_the_next_deployment() {
-    let Some(mesh) = Mesh::new(&[], "") else { return };
+    let Some((site, _core)) = mesh(&[], "") else { return };
     let schedule = json!({ "start_date": "2021-05-25", "end_date": "2021-05-25", "interval": "30 2 * * *" });
     let behavior = json!({ "catch_up": true });
     let window = json!({ "size": "1h", "offset": "0", "truncate_to": "" });
     let task = json!({ "name": "shell", "window": window, "config": { "SCRIPT": "echo $DEND >$TOP/end" } });
-    mesh.project(&[("load", json!({ "schedule": schedule, "behavior": behavior, "task": task }), "")]);
+    project(&site, &[("load", json!({ "schedule": schedule, "behavior": behavior, "task": task }), "")]);
     let end_of_run = |replays: usize| {
-        mesh.runs_when(&format!("any(.replays == {replays} and .state == \"success\")"));
-        mesh.sh("cat end")
+        runs_when(&site, &format!("any(.replays == {replays} and .state == \"success\")"));
+        site.sh("cat end")
     };
     let replay = "gossamer job replay load.20210525T023000Z";
-    let mut jobs = mesh.plugin("jobs", "one", "");
-    mesh.sh("gossamer job deploy demo");
+    let mut jobs = plugin(&site, "jobs", "one", "");
+    site.sh("gossamer job deploy demo");
     assert_eq!(end_of_run(0), "2021-05-25T02:30:00Z");
 
     assert!(jobs.stop().success());
     let released =
         r#".annotations["dev.gossamer.jobs.record"] |= (fromjson | del(.honours_empty_truncation) | tojson)"#;
-    mesh.sh(&rewrite("admin:$(cat admin.token)", "state/manifests/deployed", released));
-    let _jobs = mesh.plugin("jobs", "one", "");
-    mesh.site.until(HOST, replay);
+    site.sh(&rewrite("admin:$(cat admin.token)", "state/manifests/deployed", released));
+    let _jobs = plugin(&site, "jobs", "one", "");
+    site.eventually(replay);
     assert_eq!(end_of_run(1), "2021-05-25T00:00:00Z");
 
-    mesh.sh(&format!("gossamer job deploy demo; {replay}"));
+    site.sh(&format!("gossamer job deploy demo; {replay}"));
     assert_eq!(end_of_run(2), "2021-05-25T02:30:00Z");
 }
 
 #[test]
 fn a_secret_is_only_for_its_projects_and_no_log_shows_it() {
-    let Some(mesh) = Mesh::new(&[], "") else { return };
-    mesh.site.write("db", "it's tangerine\nline-4711\n");
-    mesh.site.write("common", "clementine");
+    let Some((site, _core)) = mesh(&[], "") else { return };
+    site.write("db", "it's tangerine\nline-4711\n");
+    site.write("common", "clementine");
     let drivers = |projects: &str| {
-        let entry = |name| format!("secrets.{name}.file = {:?}\n", mesh.site.path(name));
-        mesh.site.write(
+        let entry = |name| format!("secrets.{name}.file = {:?}\n", site.path(name));
+        site.write(
             "drivers.toml",
             format!("{}{}secrets.db.projects = {projects}\n", entry("db"), entry("common")),
         );
@@ -215,18 +215,17 @@ fn a_secret_is_only_for_its_projects_and_no_log_shows_it() {
     let config = json!({ "SCRIPT": script, "DB": "{{ .secret.db }}", "LOUD": "{{ upper .secret.common }}",
         "BOTH": "{{ .secret.common }}:{{ upper .secret.db }}" });
     let schedule = json!({ "start_date": "2021-05-25", "interval": "@yearly" });
-    mesh.project(&[(
-        "load",
-        json!({ "schedule": schedule, "task": { "name": "shell", "config": config } }),
-        "",
-    )]);
-    let mut jobs = mesh.plugin("jobs", "one", "GOSSAMER_DRIVERS=drivers.toml");
-    mesh.sh("gossamer job deploy demo");
-    mesh.site.until(HOST, "gossamer job logs load | grep printed");
-    let live = mesh.sh("gossamer job logs load");
-    let id = mesh.runs_when("length == 1")[0]["id"].clone();
-    mesh.sh(&format!("gossamer job cancel {id}"));
-    assert_eq!(mesh.sh("gossamer job logs load"), live);
+    project(
+        &site,
+        &[("load", json!({ "schedule": schedule, "task": { "name": "shell", "config": config } }), "")],
+    );
+    let mut jobs = plugin(&site, "jobs", "one", "GOSSAMER_DRIVERS=drivers.toml");
+    site.sh("gossamer job deploy demo");
+    site.eventually("gossamer job logs load | grep printed");
+    let live = site.sh("gossamer job logs load");
+    let id = runs_when(&site, "length == 1")[0]["id"].clone();
+    site.sh(&format!("gossamer job cancel {id}"));
+    assert_eq!(site.sh("gossamer job logs load"), live);
     assert!(
         live.contains("DB='***'") && live.contains("*** ***\n") && live.ends_with("\n0\nprinted"),
         "{live}"
@@ -235,7 +234,7 @@ fn a_secret_is_only_for_its_projects_and_no_log_shows_it() {
         assert!(!live.contains(part) && !jobs.logged().contains(part), "{part}: {live}");
     }
     let doctor = "GOSSAMER_TOKEN=$(cat admin.token) gossamer doctor --output json | jq -c .warnings";
-    let warnings = mesh.sh(doctor);
+    let warnings = site.sh(doctor);
     assert!(
         warnings.contains(r#"secret \"common\""#) && !warnings.contains(r#"secret \"db\""#),
         "{warnings}"
@@ -243,17 +242,16 @@ fn a_secret_is_only_for_its_projects_and_no_log_shows_it() {
 
     // The name in optimus.yaml does not count, whichever way the secret is asked for.
     let refusal = "the secret \"db\": the project other may not use it";
-    mesh.refuses("gossamer job deploy demo --project other", &[refusal]);
-    mesh.sh("cp -r demo copy; sed -i 's/{{ .secret.db }}//' copy/load/job.yaml
+    site.refuses("gossamer job deploy demo --project other", refusal);
+    site.sh("cp -r demo copy; sed -i 's/{{ .secret.db }}//' copy/load/job.yaml
         jq '.manifest.credentials.DB = \"db\"' demo/optimus-plugin-shell.yaml >copy/optimus-plugin-shell.yaml");
-    mesh.refuses("gossamer job deploy copy --project other", &[refusal]);
+    site.refuses("gossamer job deploy copy --project other", refusal);
     // What is deployed loses a secret that is bound later.
     assert!(jobs.stop().success());
     drivers("['other']");
-    let _jobs = mesh.plugin("jobs", "one", "GOSSAMER_DRIVERS=drivers.toml");
-    mesh.site.until(HOST, &format!("gossamer job replay {id} --project demo"));
-    mesh.site
-        .until(HOST, "gossamer job runs --project demo | grep 'failed.*the project demo may not use it'");
+    let _jobs = plugin(&site, "jobs", "one", "GOSSAMER_DRIVERS=drivers.toml");
+    site.eventually(&format!("gossamer job replay {id} --project demo"));
+    site.eventually("gossamer job runs --project demo | grep 'failed.*the project demo may not use it'");
 }
 
 #[test]
@@ -264,11 +262,11 @@ fn a_command_whose_record_is_refused_names_the_cause_and_the_next_has_no_effect(
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("admission.rego");
     std::fs::write(&file, policy).unwrap();
-    let Some(mesh) = Mesh::new(&[], &format!("admission.policy = '{}'", file.display())) else { return };
+    let Some((site, _core)) = mesh(&[], &format!("admission.policy = '{}'", file.display())) else { return };
     let job = json!({ "schedule": { "start_date": "2100-01-01", "interval": "@daily" } });
-    mesh.project(&[("first", job.clone(), "true"), ("second", job, "true")]);
-    let _jobs = mesh.plugin("jobs", "one", "");
-    mesh.sh("gossamer job deploy demo");
-    mesh.refuses("gossamer job trigger first", &["no runs today", "may take effect"]);
-    mesh.refuses("gossamer job trigger second", &["no runs today", "nothing was changed"]);
+    project(&site, &[("first", job.clone(), "true"), ("second", job, "true")]);
+    let _jobs = plugin(&site, "jobs", "one", "");
+    site.sh("gossamer job deploy demo");
+    site.refuses_with_all("gossamer job trigger first", &["no runs today", "may take effect"]);
+    site.refuses_with_all("gossamer job trigger second", &["no runs today", "nothing was changed"]);
 }

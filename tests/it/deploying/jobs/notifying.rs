@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{HOST, Mesh};
+use super::{HOST, mesh, plugin, project, runs_when};
 
 /// Refuses all until the file `open` exists, with an answer that repeats the secret path.
 const RECEIVER: &str = "
@@ -35,57 +35,59 @@ fn once(behavior: &Value) -> Value {
 
 #[test]
 fn failures_are_heard_after_an_outage_a_replay_and_a_crash() {
-    let Some(mesh) = Mesh::new(&["python3"], "") else { return };
+    let Some((site, _core)) = mesh(&["python3"], "") else { return };
     let endpoint = json!({ "url": "http://127.0.0.1:8000/done", "headers": { "key": "{{.secret.KEY}}" } });
     let broken = json!({ "notify": [{ "on": "failure", "channels": ["slack://#data"] }], "webhook": [{ "on": "success", "endpoints": [endpoint] }] });
     let slow = json!({ "notify": [
         { "on": "sla_miss", "config": { "duration": "1s" }, "channels": ["slack://#late"] },
         { "on": "failure", "channels": ["pagerduty://#data", "{{ .secret.FOREIGN }}"] },
     ] });
-    mesh.project(&[
-        ("broken", once(&broken), "echo said; [ -e $TOP/mended ]"),
-        ("slow", once(&slow), "sleep 600"),
-    ]);
-    mesh.site.write("drivers.toml", DRIVERS);
-    mesh.site.write("receiver.py", RECEIVER);
-    let _receiver = mesh.site.start(HOST, "receiver.log", "exec python3 receiver.py");
-    let guarded = mesh.plugin("jobs", "one", VARIABLES);
-    let warnings = mesh.sh("gossamer job deploy demo 2>&1");
+    project(
+        &site,
+        &[("broken", once(&broken), "echo said; [ -e $TOP/mended ]"), ("slow", once(&slow), "sleep 600")],
+    );
+    site.write("drivers.toml", DRIVERS);
+    site.write("receiver.py", RECEIVER);
+    let _receiver = site.start(HOST, "receiver.log", "exec python3 receiver.py");
+    let guarded = plugin(&site, "jobs", "one", VARIABLES);
+    let warnings = site.sh("gossamer job deploy demo 2>&1");
     for cause in ["needs the secret \"pagerduty://#data\"", "the project demo may not use it"] {
         assert!(warnings.contains(cause), "{warnings}");
     }
-    let until = |script: &str| mesh.site.until(HOST, script);
-    until("gossamer job status | grep 'slack://#data of failure (1 waiting): its host is loopback'");
-    until(
+    site.eventually(
+        "gossamer job status | grep 'slack://#data of failure (1 waiting): its host is loopback'",
+    );
+    site.eventually(
         "gossamer job status --output json | jq -ne 'input | [.jobs[] | .failed, .overdue] == [1, 0, 0, 1]'",
     );
-    until(&format!(
+    site.eventually(&format!(
         "{DOCTOR} | tee doctor | grep -cE 'runs-failed|runs-overdue|notifications-failing' | grep -x 3"
     ));
-    until("curl -s 127.0.0.1:9000/metrics | grep -cE '_(failed|overdue)_runs.project=.demo.. 1' | grep -x 2");
-    until("gossamer job status | grep 'slack://#late of sla_miss'");
-    mesh.sh("[ ! -e refused ]; touch mended; gossamer job replay broken.20210525T000000Z");
-    mesh.sh("gossamer job cancel slow.20210525T000000Z");
-    mesh.runs_when("map(.state) == [\"success\", \"cancelled\"]");
+    site.eventually(
+        "curl -s 127.0.0.1:9000/metrics | grep -cE '_(failed|overdue)_runs.project=.demo.. 1' | grep -x 2",
+    );
+    site.eventually("gossamer job status | grep 'slack://#late of sla_miss'");
+    site.sh("[ ! -e refused ]; touch mended; gossamer job replay broken.20210525T000000Z");
+    site.sh("gossamer job cancel slow.20210525T000000Z");
+    runs_when(&site, "map(.state) == [\"success\", \"cancelled\"]");
     drop(guarded);
 
-    let _jobs = mesh.plugin("jobs", "one", &format!("{VARIABLES} GOSSAMER_EGRESS_ALLOW=127.0.0.1"));
-    until("gossamer job status | grep -c 'it answered 503' | grep -x 3");
-    let shown = mesh.sh("gossamer job status --output json; cat doctor one.log runs.json");
+    let _jobs = plugin(&site, "jobs", "one", &format!("{VARIABLES} GOSSAMER_EGRESS_ALLOW=127.0.0.1"));
+    site.eventually("gossamer job status | grep -c 'it answered 503' | grep -x 3");
+    let shown = site.sh("gossamer job status --output json; cat doctor one.log runs.json");
     assert!(!shown.contains("swordfish"), "{shown}");
-    mesh.sh("touch open");
-    mesh.runs_when("all(.unsent == null)");
-    let heard =
-        mesh.site.json(HOST, "jq -s 'map([.event, .job, .state, .reason, .path, .key]) | unique' heard");
+    site.sh("touch open");
+    runs_when(&site, "all(.unsent == null)");
+    let heard = site.json(HOST, "jq -s 'map([.event, .job, .state, .reason, .path, .key]) | unique' heard");
     let expected = json!([
         ["failure", "broken", "failed", "task shell: exited with 1", "/swordfish", null],
         ["sla_miss", "slow", "running", null, "/swordfish", null],
         ["success", "broken", "success", null, "/done", "swordfish"],
     ]);
     assert_eq!(heard, expected);
-    assert_eq!(mesh.sh("jq -s 'unique_by(.id) | length' heard refused"), "3");
-    assert_eq!(mesh.sh("gossamer job logs broken"), "said");
-    until(
+    assert_eq!(site.sh("jq -s 'unique_by(.id) | length' heard refused"), "3");
+    assert_eq!(site.sh("gossamer job logs broken"), "said");
+    site.eventually(
         "gossamer job status --output json | jq -ne 'input | all(.jobs[]; .failed + .overdue == 0 and .undelivered == [])'",
     );
 }
