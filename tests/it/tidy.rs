@@ -1,15 +1,18 @@
-//! Rules that no lint can check: dependencies between crates, forbidden words, the first line of files, and documented
-//! metrics.
+//! Rules that no lint can check: dependencies between crates, forbidden words, and the first line of files.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Allowed dependencies between crates, besides that on `gossamer-failure`. Discuss a new one before adding it.
+/// The crates on which every crate may depend. They have no dependencies of their own.
+const FOR_ALL: &[&str] = &["failure", "wildcard"];
+
+/// The other dependencies that are allowed between crates. Discuss a new one before adding it.
 const EDGES: &[(&str, &[&str])] = &[
     ("gossamer-oci", &[]),
     ("gossamer-disk", &[]),
     ("gossamer-failure", &[]),
+    ("gossamer-wildcard", &[]),
     ("gossamer-tls", &[]),
     ("gossamer-goplugin", &["tls"]),
     ("gossamer-drivers", &["disk", "goplugin"]),
@@ -31,7 +34,7 @@ const EDGES: &[(&str, &[&str])] = &[
         "gossamer-agent",
         &[
             "disk", "cluster", "drivers", "events", "format", "goplugin", "identity", "node", "oci", "sdk",
-            "sinks", "wire",
+            "wire",
         ],
     ),
     (
@@ -225,6 +228,7 @@ const PURE: &[&str] = &[
     "crates/gossamer-format/src/json.rs",
     "crates/gossamer-format/src/rules.rs",
     "crates/support/gotime/src",
+    "crates/support/wildcard/src",
     "crates/gossamer-identity/src/known_nodes.rs",
     "crates/gossamer-identity/src/ledger.rs",
     "crates/gossamer-identity/src/renewal.rs",
@@ -281,6 +285,7 @@ const PURE: &[&str] = &[
     "crates/core/policy/src/rollout.rs",
     "crates/core/policy/src/table.rs",
     "crates/core/registry/src/store/ownership.rs",
+    "crates/core/server-access/src/access/restrictions.rs",
     "crates/core/server-gateway/src/admission/attachment.rs",
     "crates/core/server-gateway/src/admission/runtimes.rs",
     "crates/core/server/src/binding/rule.rs",
@@ -344,7 +349,7 @@ fn crates_depend_only_on_those_below_them() {
         for dependency in dependencies.iter().filter(|name| name.starts_with("gossamer")) {
             let short = dependency.trim_start_matches("gossamer-");
             assert!(
-                allowed.contains(&short) || short == "failure",
+                allowed.contains(&short) || FOR_ALL.contains(&short),
                 "{package} may not depend on {dependency}"
             );
         }
@@ -501,40 +506,20 @@ fn every_crate_readme_names_its_entry_point() {
         }
     }
 }
-
 #[test]
-fn every_metric_is_in_the_manual_and_neither_it_nor_an_alert_has_others() {
-    let crates = root().join("crates");
-    let read = |path: &Path| fs::read_to_string(path).unwrap_or_default();
-    let counted: BTreeSet<String> =
-        rust_files(&crates).iter().flat_map(|file| metrics(&read(file), '"')).collect();
-    let mut documented = BTreeSet::from_iter(metrics(&read(&root().join("docs/reference/metrics.md")), '`'));
-    let missing: Vec<_> = counted.difference(&documented).collect();
-    assert!(missing.is_empty(), "docs/reference/metrics.md lacks {missing:?}");
-    let queries = ["alerts.yaml", "dashboard.json"]
-        .map(|name| read(&root().join("config/monitoring").join(name)))
-        .concat();
-    let words = queries
-        .replace(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_', " ")
-        .replace("_bucket", "");
-    documented.extend(metrics(&words, ' '));
-    // The agent puts these names together from parts.
-    let is_made = |name: &&String| name.starts_with("gossamer_process_");
-    let gone: Vec<_> = documented.difference(&counted).filter(|name| !is_made(name)).collect();
-    assert!(gone.is_empty(), "no code counts {gone:?}");
+fn the_readme_of_a_group_links_to_each_of_its_crates() {
+    for folder in crate_folders() {
+        let group = folder.parent().unwrap();
+        if group == root().join("crates") {
+            continue;
+        }
+        let text = fs::read_to_string(group.join("README.md")).unwrap_or_default();
+        let link = format!("]({})", folder.file_name().unwrap().display());
+        assert!(text.contains(&link), "{}/README.md does not contain {link}", group.display());
+    }
 }
 
-/// The texts between `quote`s that look like the name of a metric: `gossamer_`, and at least two more words.
-fn metrics(text: &str, quote: char) -> Vec<String> {
-    let is_metric = |name: &&str| {
-        name.starts_with("gossamer_")
-            && name.matches('_').count() >= 2
-            && name.chars().all(|letter| letter.is_ascii_lowercase() || letter == '_' || letter == '2')
-    };
-    text.split(quote).filter(is_metric).map(str::to_owned).collect()
-}
-
-fn root() -> PathBuf {
+pub(super) fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()
 }
 
@@ -552,7 +537,7 @@ fn manifests() -> BTreeMap<String, BTreeSet<String>> {
         .collect()
 }
 
-fn crate_folders() -> Vec<PathBuf> {
+pub(super) fn crate_folders() -> Vec<PathBuf> {
     let manifests =
         files(&root().join("crates"), "toml").into_iter().filter(|file| file.ends_with("Cargo.toml"));
     manifests.map(|manifest| manifest.parent().unwrap().to_owned()).collect()

@@ -37,21 +37,22 @@ pub struct Config {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Tuning {
-    /// How often one member is probed. Must be more than twice `round_trip_ms`.
+    /// How often the node checks that one of the other members is alive. Must be more than twice `round_trip_ms`.
     pub probe_ms: u64,
-    /// How long a direct answer may take before others are asked to probe.
+    /// How long the node waits for the answer to such a probe before it asks other members to try.
     pub round_trip_ms: u64,
-    /// How long a suspected member may defend itself in a cluster of up to ten; grows with the logarithm of the number
-    /// of members.
+    /// How long a suspected member has to show that it is alive. Beyond ten members, this time grows with the logarithm
+    /// of their number.
     pub suspicion_ms: u64,
-    /// How often news is passed on.
+    /// How often the node passes news on to other members.
     pub gossip_ms: u64,
-    /// How many times each piece of news is passed on, at least 1. Beyond a hundred members on other machines, grows with
-    /// the logarithm of their number.
+    /// How many times each piece of news is passed on; at least 1. With more than 100 members on other machines, news
+    /// is passed on a few times more.
     pub transmissions: u8,
-    /// How often the node compares what it knows with one member.
+    /// How often the node compares what it knows with one other member (anti-entropy).
     pub exchange_ms: u64,
-    /// How often a missing member is looked for; also the longest pause between the attempts of a node that is alone.
+    /// How often the node tries to reach a missing member. This is also the longest pause between the attempts of a
+    /// node that is alone.
     pub greet_ms: u64,
 }
 

@@ -124,21 +124,28 @@ pub struct Finding {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Cause {
-    /// Two nodes that others reach do not reach each other, in at least one direction.
+    /// Fault `one-way-link`: Two nodes do not reach each other in at least one direction, although other nodes reach
+    /// both.
     OneWayLink,
-    /// A node is too slow to process answers in time, and blames others.
+    /// Fault `starved-observer`: A node gets too little processor time. It handles answers too late, and wrongly
+    /// suspects other nodes.
     StarvedObserver,
-    /// The path does not carry the packets of a handshake.
+    /// Fault `mtu`: The network between two nodes drops the large packets of a handshake.
     Mtu,
+    /// Fault `clock-skew`: The clocks of nodes differ too much for their certificates to be accepted.
     ClockSkew,
-    /// Two processes are the same node: a data directory was copied.
+    /// Fault `duplicate-node`: Two processes claim to be the same node, because a data directory was copied.
     DuplicateNode,
+    /// Fault `wrong-ca`: A node has the certificate of another mesh.
     WrongCa,
+    /// Fault `blocked-udp`: Gossip, which uses UDP, does not reach a node.
     BlockedUdp,
-    /// The node is a member, but its service cannot be reached over TCP.
+    /// Fault `unreachable-service`: A node is a member, but its TCP port cannot be reached. Check firewalls and
+    /// `GOSSAMER_ADVERTISE`.
     UnreachableService,
+    /// Fault `dead-process`: The process of a node has ended.
     DeadProcess,
-    /// A node comes and goes.
+    /// Fault `flapping-link`: A node keeps disappearing and coming back.
     FlappingLink,
 }
 

@@ -78,7 +78,10 @@ impl Health {
         let address = listener.local_addr()?;
         info!(health = %address, "Serving health and metrics");
         RECORDER.get_or_init(|| match PrometheusBuilder::new().install_recorder() {
-            Ok(handle) => Some(handle),
+            Ok(handle) => {
+                crate::metric::describe_all();
+                Some(handle)
+            }
             Err(error) => {
                 warn!(%error, "Another recorder collects metrics in this process; /metrics is off");
                 None

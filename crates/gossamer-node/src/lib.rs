@@ -15,6 +15,8 @@ pub mod joining;
 pub mod log;
 pub mod member;
 mod memory;
+#[doc(hidden)]
+pub mod metric;
 mod network;
 mod node;
 mod notify;

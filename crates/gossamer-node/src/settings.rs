@@ -1,7 +1,7 @@
 //! The settings of a plugin, a sidecar or an agent as a member of the mesh, and how they are read from the environment.
 //!
-//! To add one: add a field to [`Settings`], read it in [`Settings::of_platform`], and list its variable in
-//! `docs/operating/deploying.md`.
+//! To add one: add a field to [`Settings`], read it in [`Settings::of_platform`], and describe its variable
+//! in the field's comment, from which `docs/reference/settings.md` is generated.
 
 use std::env;
 use std::ffi::OsString;
@@ -27,27 +27,44 @@ const EPHEMERAL: &str = "GOSSAMER_EPHEMERAL";
 /// The settings of a member. It has no `Debug`, because the join token is a secret.
 #[derive(Clone, Default)]
 pub(crate) struct Settings {
-    /// `GOSSAMER_JOIN`: the join token, needed once.
+    /// Variable `GOSSAMER_JOIN`: The token with which the node joins the mesh. It is needed once.
     pub(crate) join: Option<String>,
-    /// `GOSSAMER_JOIN_FILE`: a file that holds the join token.
+    /// Variable `GOSSAMER_JOIN_FILE`: A file that holds the join token. An agent has the key `join_file` for this.
     pub(crate) join_file: Option<PathBuf>,
-    /// `GOSSAMER_DATA`: the data directory.
+    /// Variable `GOSSAMER_DATA`: The data directory. By default it is `gossamer-PLUGIN` in the working directory. An
+    /// agent has the key `data` for this.
     pub(crate) data: Option<PathBuf>,
-    /// `GOSSAMER_LISTEN`: the TCP address where cores reach the plugin.
+    /// Variable `GOSSAMER_LISTEN`: The TCP address on which the plugin listens for cores. By default it takes a free
+    /// port.
     pub(crate) listen: Option<SocketAddr>,
-    /// `GOSSAMER_BIND`: the UDP address for the cluster.
+    /// Variable `GOSSAMER_BIND`: The UDP address on which the node listens for gossip. By default it takes a free port.
     pub(crate) bind: Option<SocketAddr>,
-    /// `GOSSAMER_HEALTH`: the address for health and metrics.
+    /// Variable `GOSSAMER_HEALTH`: The address on which the node serves `/livez`, `/readyz` and `/metrics`, without
+    /// authentication. By default it does not serve them.
     pub(crate) health: Option<SocketAddr>,
-    /// `GOSSAMER_LOG`: the log filter.
+    /// Variable `GOSSAMER_LOG`: The log filter, such as `gossamer_sdk=debug,warn`. The default is `info`.
     pub(crate) log: Option<String>,
-    /// `GOSSAMER_CORES`: where cores are, besides what a token says.
+    /// Variable `GOSSAMER_CORES`: The cores to contact besides those that the join token names, each as `HOST[:PORT]`,
+    /// separated by commas.
     pub(crate) cores: Vec<Address>,
-    /// `GOSSAMER_ADVERTISE`: what others dial. Port 0 stands for the bound ones.
+    /// Variable `GOSSAMER_ADVERTISE`: The host at which other nodes reach this one. By default it is the node's address
+    /// on the route to the cores. With `HOST:PORT`, that port must lead to both `GOSSAMER_LISTEN` and `GOSSAMER_BIND`.
+    /// An agent passes the host on to its plugins.
+    ///
+    /// Port 0 stands for the bound ones.
     pub(crate) advertise: Option<Address>,
-    /// `GOSSAMER_WORKLOAD_TOKEN_FILE`, with `GOSSAMER_MESH_CA_FILE` or `GOSSAMER_MESH_CA_PIN`.
+    /// Variable `GOSSAMER_WORKLOAD_TOKEN_FILE`: A file with the JWT that a platform such as Kubernetes or Nomad gives
+    /// the node, which joins with it in place of a token. It needs `GOSSAMER_CORES`, and `GOSSAMER_MESH_CA_FILE` or
+    /// `GOSSAMER_MESH_CA_PIN`.
+    ///
+    /// Variable `GOSSAMER_MESH_CA_FILE`: A file with the root certificate of the mesh, by which a workload recognizes
+    /// the cores.
+    ///
+    /// Variable `GOSSAMER_MESH_CA_PIN`: The pin of that root certificate, as `gossamer ca show` prints it, in place of
+    /// the file.
     pub(crate) workload: Option<Workload>,
-    /// `GOSSAMER_EPHEMERAL`: whether the data directory may end with the process.
+    /// Variable `GOSSAMER_EPHEMERAL`: Set it to `true` if the data directory may be lost when the process ends. That is
+    /// the default for a node that joins as a workload.
     pub(crate) is_ephemeral: bool,
 }
 

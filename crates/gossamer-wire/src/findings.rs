@@ -39,6 +39,8 @@ impl Findings {
     pub fn encode(&self) -> Bytes {
         let mut findings = self.findings.clone();
         if findings.len() > FINDINGS_MAX {
+            // Warning `more-findings`: A member has more findings than it can report at once. This warning names the
+            // rest.
             let causes = findings.drain(FINDINGS_MAX - 1..).map(|finding| finding.cause).collect();
             findings.push(Finding::new(
                 "more-findings",

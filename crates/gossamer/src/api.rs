@@ -40,6 +40,9 @@ impl Api {
     /// A client of the core at `address`, with the credentials from `GOSSAMER_TOKEN`, from the file that
     /// `GOSSAMER_TOKEN_FILE` names, or from the login to that core: a token, or `user:password`.
     pub(crate) fn new(address: &str) -> anyhow::Result<Self> {
+        // Variable `GOSSAMER_TOKEN`: Your credentials for the command line, in place of `gossamer login`: an access
+        // token, the administrator's token, another bearer token, or `user:password`.
+        // Variable `GOSSAMER_TOKEN_FILE`: A file that holds these credentials.
         let mut logins = Logins::read()?;
         let url = scheme::of_core(address, &logins)?;
         let login = logins.cores.remove(&url).unwrap_or_default();

@@ -120,7 +120,8 @@ pub(crate) enum Output {
 pub(crate) enum Command {
     /// Run a whole mesh on this machine: a core and its plugins, each in a process of its own.
     Dev(Dev),
-    /// Write a private set-up for this machine: a core, its first user, and plugins under an agent.
+    /// Write the configuration for a private registry on this machine: a core, its first user, and an agent with
+    /// plugins.
     Init(Init),
     /// Check configuration files as the programs that read them would.
     #[command(subcommand)]
@@ -129,7 +130,7 @@ pub(crate) enum Command {
     Login(Login),
     /// Forget what `login` has remembered of a core, and end its session.
     Logout,
-    /// Show who the core takes you for.
+    /// Show as whom you are logged in.
     Whoami,
     /// Find the repositories, packages, files, tags and digests that you may pull.
     Search(Search),
@@ -164,9 +165,9 @@ pub(crate) enum Command {
     Backup(Backup),
     /// Restore a backup to empty storage of either kind, or one repository of it to a running core.
     Restore(Restore),
-    /// Hash all that a backup or a registry has; exits with 6 if something is damaged.
+    /// Check the digest of everything in a backup or a registry; exits with 6 if something is damaged.
     Verify(Verify),
-    /// Overrule a core's refusal of its store or its catalog.
+    /// Make a core accept a blob store or a catalog that it refuses because it is not its own.
     #[command(subcommand)]
     Adopt(Adopt),
     /// Compare, try out, pin and test the plugins' routing policies.
@@ -209,12 +210,15 @@ pub(crate) enum Command {
     /// Search and delete packages of npm, maven, apt, cargo, go or your own format, and purge what was fetched.
     #[command(subcommand)]
     Package(Package),
-    /// Copy what a running Beskar or any other OCI registry has. Run it again to continue or to catch up.
+    /// Copy the content of a running Beskar or any other OCI registry. Run it again to continue or to catch up.
     Import(Import),
     /// Manage the users in a core's accounts file.
     User(User),
     /// Print a completion script for your shell: `source <(gossamer completions bash)`.
-    Completions { shell: Shell },
+    Completions {
+        /// The shell that will read the script.
+        shell: Shell,
+    },
     /// Write manual pages, one for each command.
     Man {
         /// Directory to write them to, such as `/usr/local/share/man/man1`.
@@ -297,7 +301,8 @@ pub(crate) struct TokenCreate {
     /// How many nodes may join with it: 1 to 1000, or `unlimited` [default: 1].
     #[arg(long)]
     pub uses: Option<String>,
-    /// Leave out the DNS names of the cores, for a plugin that was built with the SDK 0.1.0.
+    /// Leave out the DNS names of the cores, for a plugin whose SDK cannot read them; see
+    /// `docs/operating/upgrading.md`.
     #[arg(long)]
     pub no_names: bool,
 }
@@ -330,7 +335,7 @@ pub(crate) enum Plugin {
     },
     /// List the Optimus task and hook plugins installed on this machine.
     Discover(Place),
-    /// Install the plugins that a configuration names, exactly as its lock pins them.
+    /// Install the plugins that a configuration names, in exactly the versions that its lock file pins.
     Install(PluginInstall),
     /// Show what `install` would do, and which plugins of the mesh have another version than the lock.
     Diff(Place),
@@ -340,7 +345,7 @@ pub(crate) enum Plugin {
     List(Place),
     /// Compare every installed file with what the lock pins; exits with 6 if one differs.
     Verify(PluginVerify),
-    /// Publish the lock and its artifacts in the core's registry, for `sync`.
+    /// Publish the lock file and its plugins in the core's registry, from which `plugin sync` installs them.
     Publish(PluginShare),
     /// Install exactly what was published in the core's registry.
     Sync(PluginShare),
@@ -358,10 +363,10 @@ pub(crate) struct PluginNew {
     /// Media type (config or artifactType) whose events the plugin receives. May be repeated.
     #[arg(long = "media-type", value_name = "TYPE")]
     pub media_types: Vec<String>,
-    /// Create a package format: a Helm chart repository to start from.
+    /// Create a package format instead of a general plugin. The code starts as a Helm chart repository.
     #[arg(long, conflicts_with = "media_types")]
     pub format: bool,
-    /// Rust uses the SDK; the others run behind a sidecar, and need no library.
+    /// Language of the plugin. Rust uses the SDK; the others run behind a sidecar, and need no library.
     #[arg(long, value_enum, default_value_t = Language::Rust)]
     pub language: Language,
     /// Directory to create. Default: the name.
@@ -517,7 +522,8 @@ pub(crate) struct Gc {
     /// Use this grace period instead of the configured one. A short one can fail pushes that are in progress.
     #[arg(long, value_name = "SECONDS")]
     pub grace_seconds: Option<u32>,
-    /// Delete orphans that were found at least this long ago [default: 7].
+    /// Delete orphans, which are stored blobs that the catalog does not know, if they were found at least this long ago
+    /// [default: 7].
     #[arg(long, value_name = "DAYS")]
     pub orphan_days: Option<u16>,
     /// Restore the tags and manifests that the last collection deleted.

@@ -17,6 +17,8 @@ mod locations;
 mod logging;
 mod logins;
 mod program;
+#[cfg(test)]
+mod reference_tests;
 
 use std::process::ExitCode;
 

@@ -2,6 +2,7 @@
 
 /// Starts logging with the directives in `GOSSAMER_LOG` (see `tracing`'s `EnvFilter`), or else with `default`.
 pub(crate) fn start(default: &str) {
+    // Variable `GOSSAMER_LOG`: The log filter of a core or a command, such as `info,gossamer_cluster=debug`.
     gossamer_sdk::start_logging(std::env::var("GOSSAMER_LOG").ok().as_deref(), default);
 }
 

@@ -42,15 +42,16 @@ pub struct Config {
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Tuning {
-    /// Number of evaluator children. One policy uses at most all but one, so two is the minimum for good isolation.
+    /// How many evaluator processes run untrusted policies. One policy can occupy all but one of them, so it takes two
+    /// to keep a slow policy from holding up the others.
     pub children: usize,
-    /// Number of threads for trusted policies. 0 means one per processor, at most 8.
+    /// How many threads run trusted policies. 0 means one for each processor, but at most 8.
     pub threads: usize,
-    /// Longest evaluation, in milliseconds of wall-clock time. A busy machine needs at least 250.
+    /// How long one evaluation of a policy may take by the clock. A busy machine needs at least 250.
     pub evaluation_ms_max: u64,
-    /// Address space of a child, in bytes, including its program.
+    /// The address space of an evaluator process, including its program.
     pub memory_bytes_max: u64,
-    /// Number of decisions that are remembered. 0 disables this.
+    /// How many decisions the core remembers, so that it need not evaluate a policy again; 0 for none.
     pub memo_entries: usize,
 }
 

@@ -43,16 +43,19 @@ pub struct Config {
 #[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ObjectsConfig {
-    /// `s3://bucket/prefix`, `gs://bucket/prefix` or `az://container/prefix`.
+    /// The bucket for blobs and a prefix in it, with the scheme `s3:`, `gs:` or `az:`. Give the bucket a lifecycle rule
+    /// that aborts incomplete multipart uploads. Example: `"s3://artifacts/gossamer"`.
     pub url: Url,
-    /// Options as named by the crate `object_store`: `endpoint`, `region`, `allow_http` …
+    /// Options for the bucket, such as `endpoint` and `allow_http`, with the names that the Rust crate `object_store`
+    /// gives them. Example: `{ region = "eu-central-1" }`.
     #[serde(default)]
     pub options: BTreeMap<String, String>,
-    /// A file with further options, one `key = value` per line: the place for secrets.
+    /// A file with further options, one `key = value` a line. Put secrets such as `secret_access_key` here. Credentials
+    /// may also come from the environment variables that each cloud's own tools use. Example: `"/run/secrets/s3"`.
     #[serde(default)]
     pub options_file: Option<PathBuf>,
-    /// Redirect clients that pull a blob to the bucket, with a URL that is valid for this long. By default, the core
-    /// sends the bytes itself.
+    /// Redirects a client that pulls a blob to the bucket, with a URL that is valid for this long. Without this key,
+    /// the core sends the blob itself. Example: `300`.
     #[serde(default)]
     pub redirect_seconds: Option<u64>,
 }
@@ -61,14 +64,16 @@ pub struct ObjectsConfig {
 #[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SharedCatalog {
-    /// `postgresql://user@host/database`, in libpq's format. Network connections use TLS and verify the certificate,
-    /// unless the URL contains `sslmode=disable`.
+    /// The PostgreSQL database that holds the catalog, in libpq's format. Connections over a network use TLS and verify
+    /// the certificate, unless the URL has `sslmode=disable`. Example:
+    /// `"postgresql://gossamer@db.example.org/gossamer"`.
     pub url: String,
-    /// A file containing the password, if it is not in the URL. By default, the password is read from
-    /// `GOSSAMER_POSTGRES_PASSWORD`.
+    /// A file with the database's password, if that is not in the URL. Without this key, the core reads
+    /// `GOSSAMER_POSTGRES_PASSWORD`. Example: `"/run/secrets/postgres"`.
     #[serde(default)]
     pub password_file: Option<PathBuf>,
-    /// A PEM file of the authorities to trust instead of the system's.
+    /// A PEM file with the certificate authorities to trust for the database, in place of the system's. Example:
+    /// `"/etc/gossamer/db.pem"`.
     #[serde(default)]
     pub ca: Option<PathBuf>,
 }
@@ -77,23 +82,30 @@ pub struct SharedCatalog {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Limits {
-    /// Size of a blob in bytes.
+    /// The largest size of a blob.
     pub blob_bytes_max: u64,
-    /// Open uploads of all principals together, including blobs pushed in a single request. Each takes about 300 bytes
-    /// of memory.
+    /// How many uploads may be open, including blobs that are pushed in a single request. Further uploads get 429.
+    ///
+    /// Each takes about 300 bytes of memory.
     pub uploads_max: usize,
-    /// Open upload sessions of one principal. All clients without credentials count as one.
+    /// How many upload sessions one user or other principal may have open. Further uploads get 429. All clients without
+    /// credentials count as one principal.
     pub uploads_per_principal_max: usize,
-    /// Uploads without activity for this long are removed.
+    /// An upload session is removed after this long without activity.
     pub upload_idle_seconds: u64,
-    /// Size of a manifest in bytes; at most [`Manifest::SIZE_MAX`], which other nodes rely on.
+    /// The largest size of a manifest. A larger manifest gets 413. This limit can only be lowered.
+    ///
+    /// Other nodes rely on [`Manifest::SIZE_MAX`].
     #[serde(deserialize_with = "manifest_bytes")]
     pub manifest_bytes_max: usize,
-    /// Length in bytes of the names of repositories that are pushed to; at most [`RepositoryName::BYTES_MAX`].
+    /// The longest name of a repository that clients can push to. This limit can only be lowered.
+    ///
+    /// The highest value is [`RepositoryName::BYTES_MAX`].
     pub name_bytes_max: usize,
-    /// Entries per page of any listing.
+    /// How many entries one page of any listing has at most.
     pub page_max: usize,
-    /// Memory for parsed manifests and blob sizes, in bytes.
+    /// How much memory the core uses to keep parsed manifests and the sizes of blobs. 64 MiB are enough for downloads
+    /// of about 50 000 different files.
     pub index_bytes_max: usize,
 }
 
@@ -164,6 +176,8 @@ impl SharedCatalog {
                     .map_err(|error| format!("cannot read {}: {error}", path.display()))?;
                 Ok(Some(text.trim_end().to_owned()))
             }
+            // Variable `GOSSAMER_POSTGRES_PASSWORD`: The password of the PostgreSQL database, if
+            // `registry.postgres.password_file` is not set.
             None => Ok(std::env::var("GOSSAMER_POSTGRES_PASSWORD").ok()),
         }
     }

@@ -11,14 +11,18 @@ use crate::Error;
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Quota {
-    /// Applies to the repository of this name and those below it; by default, to all repositories.
+    /// The quota covers this repository and all below it, taken together. Without this key, it covers all repositories.
+    /// Example: `"team/a"`.
     #[serde(default)]
     pub below: Option<RepositoryName>,
-    /// Blobs and manifests. What several repositories have counts for each of them.
+    /// How many bytes of blobs and manifests these repositories may hold. A blob that is in several repositories counts
+    /// in each. Example: `107374182400`.
     #[serde(default)]
     pub bytes: Option<u64>,
+    /// How many manifests these repositories may hold. Example: `1000000`.
     #[serde(default)]
     pub manifests: Option<u64>,
+    /// How many tags these repositories may hold. Example: `500`.
     #[serde(default)]
     pub tags: Option<u64>,
 }

@@ -53,11 +53,13 @@ pub(crate) const REFUSED: &str = "refused by the admission policy";
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Config {
-    /// A file with Rego, or a directory of such files.
+    /// A file or a directory of Rego that can refuse pushes and pulls, by what the registry knows about the artifact.
+    /// Example: `"/etc/gossamer/admission.rego"`.
     pub policy: PathBuf,
-    /// A JSON file that the policy reads as `data`.
+    /// A JSON file that the admission policy reads as `data`. Example: `"/etc/gossamer/admission.json"`.
     pub data: Option<PathBuf>,
-    /// Files with public keys for cosign's signatures, by the names that the policy sees.
+    /// Files with the public keys that verify cosign's signatures. The policy sees each key under the name given here.
+    /// Example: `{ release = "/etc/gossamer/release.pub" }`.
     #[serde(default)]
     pub keys: BTreeMap<String, PathBuf>,
 }
@@ -167,6 +169,7 @@ impl Admission {
     }
 
     /// The blobs whose content decides whether a manifest is an attachment.
+    #[doc(hidden)]
     pub fn classified_blobs(manifest: &Manifest) -> BTreeSet<Digest> {
         let is_read = attachment::is_candidate(manifest) && attachment::is_decidable(manifest);
         manifest.blobs().filter(|_| is_read).map(|blob| blob.digest).collect()

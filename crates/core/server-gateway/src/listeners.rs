@@ -51,24 +51,26 @@ const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Config {
-    /// The maximum number of open connections. Further ones wait in the kernel's queue.
+    /// How many connections may be open. Further connections wait in the kernel's queue.
     pub open_max: usize,
-    /// The time limit for the TLS handshake, and for the head of a request from its first byte to its last header.
+    /// How long a client may take for the TLS handshake, and from the first byte of a request to the end of its
+    /// headers.
     pub header_timeout_ms: u64,
-    /// How long a connection may have no traffic before it is closed, unless the core still has to answer a request on
-    /// it. It is also closed if the client has read none of its answers for this long.
+    /// A connection is closed after this long without traffic, unless the core still owes it an answer. It is also
+    /// closed when the client has read none of its answers for this long.
     pub idle_timeout_ms: u64,
-    /// The maximum number of concurrent requests on one HTTP/2 connection.
+    /// How many requests may run at once on one HTTP/2 connection. Nodes of the mesh get at least 1024.
     pub streams_max: u32,
-    /// The maximum size of a request's headers in bytes, each counted with 32 bytes of overhead. Beyond it, the answer
-    /// is 431.
+    /// The largest size of a request's headers, where each header counts 32 bytes extra. A larger request gets 431.
     pub header_bytes_max: u32,
-    /// How long the core waits for a body in total, before the received bytes earn it more time.
+    /// How long the core waits for the body of a request in total. Arriving data extends this time.
     pub body_grace_ms: u64,
-    /// The minimum rate of a body. A slower one would hold a connection, a slot at the plugin and an upload to no
-    /// purpose.
+    /// The slowest upload that the core accepts. Whenever this many bytes have arrived, `body_grace_ms` grows by one
+    /// second.
+    ///
+    /// A slower body would hold a connection, a slot at the plugin and an upload to no purpose.
     pub body_bytes_per_second_min: u64,
-    /// The longest pause within a body.
+    /// The longest pause within the body of a request.
     pub body_idle_ms: u64,
 }
 

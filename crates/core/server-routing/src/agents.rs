@@ -56,8 +56,7 @@ impl Agents {
     /// not appear.
     pub fn metrics(&self) -> String {
         let name = "gossamer_agent_driver_up";
-        let mut text =
-            format!("# HELP {name} 1 while the agent can run programs by the driver\n# TYPE {name} gauge\n");
+        let mut text = gossamer_node::metric::header(name);
         for (agent, announcement) in &*self.announced() {
             for driver in &announcement.drivers {
                 let label = escaped(&driver.name);

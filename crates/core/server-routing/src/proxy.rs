@@ -28,14 +28,14 @@ pub use replay::ResumedBody;
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Config {
-    /// The time limit for the TCP and TLS handshakes together, per instance tried.
+    /// How long the TCP and TLS handshakes with one instance may take together.
     pub connect_timeout_ms: u64,
-    /// The maximum number of concurrent requests to one instance. Further ones go to the next instance, or are answered
-    /// 503.
+    /// How many requests one instance gets at once. Further requests go to the next instance, or get 503.
     pub requests_per_instance_max: usize,
     /// The limits of each plugin.
     pub limits: Limits,
-    /// Limits of individual plugins, which replace `limits`.
+    /// Limits for single plugins, in place of `proxy.limits`. A key that is left out has its default, and not the value
+    /// from `proxy.limits`. Example: `{ yum = { requests_max = 64 } }`.
     pub plugins: BTreeMap<PluginName, Limits>,
     /// When a request may be sent a second time.
     pub retries: budget::Config,

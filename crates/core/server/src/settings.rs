@@ -1,9 +1,10 @@
 //! The settings of a core: every key of its file, in the one type from which it starts.
 //!
-//! To add a setting, add a field here (for `[access]`, in `gossamer-server-access`), its default to `Settings::new`, and a
-//! row to `docs/reference/settings.md`, which a test compares. If the setting names a file, also list it in `paths`. Some tables are
-//! read straight into the released struct of the part that uses them, which may not gain a field: give such a table the
-//! type `gossamer_disk::Extended`, as `Issuer` has.
+//! To add a setting, add a field here (for `[access]`, in `gossamer-server-access`), its default to `Settings::new`, and
+//! a doc comment, whose first paragraph becomes its row in `docs/reference/settings.md` (see `reference_tests` of the crate
+//! `gossamer`). If the setting names a file, also list it in `paths`. Some tables are read straight into the released
+//! struct of the part that uses them, which may not gain a field: give such a table the type
+//! `gossamer_disk::Extended`, as `Issuer` has.
 
 mod file;
 mod paths;
@@ -45,36 +46,44 @@ pub(crate) const CLUSTER_LISTEN: SocketAddr = on(Ipv4Addr::UNSPECIFIED, 5002);
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Settings {
-    /// The mesh that this core starts or belongs to; the trust domain of every certificate.
+    /// The name of the mesh that this core starts or joins. It is the trust domain of all certificates
+    /// (`spiffe://MESH/…`), and cannot be changed later. Example: `"example"`.
     pub(crate) mesh: MeshName,
-    /// The directory for keys, registry and caches. One core per directory.
+    /// The directory for the registry, caches and keys, including the key of the certificate authority and
+    /// `admin.token`. Each core needs a directory of its own. Example: `"/var/lib/gossamer"`.
     pub(crate) data: PathBuf,
-    /// The token with which an additional core joins at its first start. Without one, a core starts its own mesh.
+    /// A file with the token from `gossamer token create --core`, which an additional core needs at its first start.
+    /// Without a token, a core starts a new mesh and holds its root key. Example: `"/run/secrets/join"`.
     pub(crate) join_file: Option<PathBuf>,
     /// The root of the mesh, if the operator supplies it.
     pub(crate) ca: Option<Ca>,
     /// Who may join without a token.
     #[serde(default)]
     pub(crate) join: Join,
-    /// How long the certificates that this core issues are valid. Each is renewed at half of that.
+    /// How long the certificates that this core issues to nodes are valid. Each is renewed after half of that time.
     #[serde(default = "default_certificate_seconds")]
     pub(crate) certificate_seconds: u64,
-    /// How long a rotated root is trusted alongside the next one. By default a week and twice `certificate_seconds`.
+    /// How long the core with the root key still trusts the old root after `gossamer ca rotate`. A node that is off for
+    /// longer needs a new token. The minimum is twice `certificate_seconds`. Without this key, the overlap is a week
+    /// more than the minimum. Example: `777600`.
     pub(crate) root_overlap_seconds: Option<u64>,
-    /// The address for clients: HTTP/1.1 and HTTP/2, without TLS unless `tls` is set.
+    /// The address for clients, which speaks HTTP/1.1 and HTTP/2. It has no TLS unless `tls.certificate` is set.
     #[serde(default = "default_listen")]
     pub(crate) listen: Address,
-    /// Where clients reach the registry, if that is at a proxy.
+    /// The URL at which clients reach the registry, if the core is behind a reverse proxy. Example:
+    /// `"https://registry.example.org"`.
     pub(crate) public_url: Option<PublicUrl>,
-    /// The proxies that are believed about their clients.
+    /// The addresses and networks of your reverse proxies. The core believes the headers `X-Forwarded-*` and
+    /// `Forwarded` only from these. Example: `["127.0.0.1", "10.0.8.0/24"]`.
     #[serde(default)]
     pub(crate) trusted_proxies: Vec<Network>,
-    /// The address for `/metrics`, in place of `listen`.
+    /// Serves `/metrics` on this address, without TLS, and no longer on `listen`. Example: `"127.0.0.1:9090"`.
     pub(crate) metrics_listen: Option<Address>,
-    /// The address for plugins, over mutual TLS.
+    /// The TCP address at which plugins reach the core, over mutual TLS.
     #[serde(default = "default_mesh_listen")]
     pub(crate) mesh_listen: Address,
-    /// How plugins reach `mesh_listen`, if that differs from the bound address.
+    /// The address that plugins dial, if it differs from `mesh_listen`, as it does behind NAT. Example:
+    /// `"203.0.113.7:5001"`.
     pub(crate) mesh_advertise: Option<Address>,
     /// Gossip, calls and joining.
     #[serde(default)]
@@ -120,7 +129,8 @@ pub struct Settings {
     /// NATS servers that receive events.
     #[serde(default)]
     pub(crate) nats: Vec<gossamer_sinks::NatsConfig>,
-    /// How long requests may take to finish once the core is told to stop.
+    /// How long the core may take to stop. A value below five seconds counts as five. Running requests may use all of
+    /// this time except the last five seconds, and always at least half of it.
     #[serde(default = "default_grace_ms")]
     pub(crate) grace_ms: u64,
     /// What is not a key of the file.
@@ -133,9 +143,11 @@ pub struct Settings {
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Ca {
-    /// The root's certificate, in PEM.
+    /// A root certificate of your own for the mesh, in PEM. Without `ca`, the first core creates the root. Cores that
+    /// share this root and their storage need no token, and find each other through `cluster.seeds`. Example:
+    /// `"/run/secrets/ca.crt"`.
     pub certificate: PathBuf,
-    /// Its key, in PEM.
+    /// The private key of `ca.certificate`, in PEM. Example: `"/run/secrets/ca.key"`.
     pub key: PathBuf,
 }
 
@@ -153,11 +165,15 @@ pub(crate) struct Join {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct Cluster {
-    /// The UDP address to bind.
+    /// The UDP address on which the core listens for other nodes.
     pub(crate) listen: Address,
-    /// How other nodes reach it, if that differs from the bound address.
+    /// The address that other nodes dial. Without this key it is `cluster.listen`. For 0.0.0.0 the core takes the
+    /// interface that leads to the first seed or, without seeds, the interface of the default route. Example:
+    /// `"203.0.113.7:5002"`.
     pub(crate) advertise: Option<Address>,
-    /// Members to contact at start, in addition to the members known from the last run.
+    /// Members that the core contacts at its start, besides those that it knows from its last run. One DNS name may
+    /// stand for all cores. Other nodes learn the names in this key and in `advertise`, and use them to find the cores
+    /// when addresses change. Example: `["cores.example.org:5002"]`.
     pub(crate) seeds: Vec<Address>,
     /// The timing of the protocol.
     pub(crate) tuning: gossamer_cluster::Tuning,
@@ -167,16 +183,19 @@ pub(crate) struct Cluster {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct Gateway {
-    /// Whether a blob is sent from the artifact's own URL, or by a 307 to its location under `/v2`.
+    /// How a plugin's file is downloaded. With `inline`, the core sends it from the URL that the client asked for. With
+    /// `redirect`, the core answers 307 with the blob's URL below `/v2`.
     pub(crate) blobs: BlobAnswers,
     /// Additional hosts and paths that lead to a plugin, besides `/artifacts/<plugin>/`.
     pub(crate) mounts: Vec<Mount>,
-    /// Plugins that are pinned to one version, even if newer ones are announced.
+    /// Keeps these plugins at one version, even when newer versions join the mesh. Example: `{ yum = "1.4.2" }`.
     pub(crate) pins: BTreeMap<PluginName, Version>,
-    /// What happens to an announcement that claims a media type which another plugin was given first. Must be the same
-    /// on all cores.
+    /// What happens when a plugin claims a media type that belongs to another plugin. With `hold`, the newcomer is held
+    /// back. With `refuse`, both plugins are routed, and requests by that media type get 409. Must be the same on all
+    /// cores.
     pub(crate) conflicts: Conflicts,
-    /// Media types that belong to a plugin, whichever plugin claimed them first. Must be the same on all cores.
+    /// Gives these media types to these plugins, no matter which plugin claimed them first. Must be the same on all
+    /// cores. Example: `{ "application/vnd.ciq.rpm.package.v1.config+json" = "yum" }`.
     pub(crate) claims: BTreeMap<MediaType, PluginName>,
 }
 
@@ -184,10 +203,12 @@ pub(crate) struct Gateway {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct Policies {
-    /// The program that evaluates untrusted policies, and its arguments. By default the `evaluator` command of this
-    /// executable.
+    /// The program, with its arguments, that evaluates untrusted policies outside the core's process. If the list is
+    /// empty, the core uses its own executable.
     pub(crate) evaluator: Vec<String>,
-    /// Digests of policies that may run in this process. `gossamer core` adds those of the bundled plugins.
+    /// The digests of policies that may run inside the core's process. The policies of the bundled plugins always may.
+    ///
+    /// `gossamer core` adds the digests of the bundled plugins to this list.
     pub(crate) trusted: Vec<Digest>,
     /// The resource limits of policies.
     pub(crate) tuning: gossamer_policy::Tuning,
@@ -199,15 +220,16 @@ pub(crate) struct Policies {
 pub(crate) struct Registry {
     /// The limits of the registry.
     pub(crate) limits: gossamer_registry::Limits,
-    /// Accept manifests that refer to blobs or manifests which the repository does not have.
+    /// Accepts manifests that refer to blobs or manifests which their repository does not have.
     pub(crate) sparse: bool,
-    /// Whether blobs, manifests and tags can be deleted; if not, deletes are answered 405 for everyone.
+    /// Whether blobs, manifests and tags can be deleted. With `false`, every delete gets 405, whoever sends it.
     pub(crate) deletes: bool,
-    /// The smallest chunk that clients are asked to send, in bytes.
+    /// The smallest chunk that clients are asked to upload, in the header `OCI-Chunk-Min-Length`. Smaller chunks are
+    /// still accepted. Example: `5242880`.
     pub(crate) chunk_bytes_min: Option<u64>,
-    /// How many bytes of a refused request's body are read, so that the client receives the response.
+    /// How much of the body of a refused request the core still reads, so that the client receives the answer.
     pub(crate) refused_bytes_max: u64,
-    /// How long the client may take to send them.
+    /// How long the core keeps reading the body of a refused request.
     pub(crate) refused_ms_max: u64,
     /// The catalog that several cores share; an embedded one if not set.
     pub(crate) postgres: Option<gossamer_registry::SharedCatalog>,
@@ -217,11 +239,13 @@ pub(crate) struct Registry {
     pub(crate) collection: gossamer_registry::CollectionPolicy,
     /// How much repositories may hold.
     pub(crate) quotas: Vec<gossamer_registry::Quota>,
-    /// How often garbage is collected; 0 for never.
+    /// The time between two garbage collections, counted across restarts; 0 for never. If several cores share the
+    /// registry, one of them collects. Pushes go on meanwhile.
     pub(crate) collect_seconds: u64,
-    /// How often every blob is hashed again; 0 for never.
+    /// How often every blob is hashed again to find damage; 0 for never. A damaged blob is quarantined and gets 404, so
+    /// that the next push repairs it.
     pub(crate) scrub_seconds: u64,
-    /// How many bytes per second are read for that.
+    /// How fast the scrub reads blobs.
     pub(crate) scrub_bytes_per_second: u64,
 }
 

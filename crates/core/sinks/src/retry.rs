@@ -10,13 +10,15 @@ use serde::Deserialize;
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct RetryPolicy {
-    /// Attempts that got an answer before the event is given up. None: retry forever.
+    /// After this many attempts, an event is given up. Attempts that cannot connect do not count. Without this key
+    /// there is no limit. Example: `50`.
     pub attempts_max: Option<NonZeroU32>,
-    /// Upper bound of the first pause, in milliseconds; the pause doubles with each attempt.
+    /// The longest pause after the first failed attempt. It doubles with each further attempt.
     pub backoff_min_ms: u64,
-    /// Upper bound of every pause, in milliseconds.
+    /// The longest pause between any two attempts.
     pub backoff_max_ms: u64,
-    /// Whether a rejected or given-up event becomes a dead letter, or blocks its repository.
+    /// What happens to an event that the receiver rejects, or that is given up. With `park`, it becomes a dead letter.
+    /// With `hold`, it blocks the later events of its repository.
     pub then: GivenUp,
 }
 

@@ -12,36 +12,44 @@ use super::{FailurePolicy, GivenUp};
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
-    /// Deliveries in flight per plugin. Each occupies one manifest and one HTTP/2 stream; 64 keep a plugin's inbox busy
-    /// during its fsync.
+    /// How many deliveries to one plugin may run at once.
+    ///
+    /// Each occupies one manifest and one HTTP/2 stream. The default keeps a plugin's inbox busy during its fsync.
     pub in_flight_max: usize,
-    /// Lanes per plugin kept in memory. When the limit is reached, the log is not scanned further for this plugin.
-    /// Effectively at least `scan_limit`.
+    /// How many lanes of one plugin the core keeps in memory, but at least `scan_limit`. At the limit, the core reads
+    /// no further in the log for that plugin.
     pub lanes_max: usize,
-    /// Upcoming sequences that a lane keeps in memory. Further ones are read again when it is their turn.
+    /// How many upcoming events a lane keeps in memory, and sends in one request.
+    ///
+    /// Further ones are read again when it is their turn.
     pub window_max: usize,
-    /// Heads per read of the log. Small enough that plugins which are catching up alternate with those at the end of
-    /// the log.
+    /// How many events the core takes from the log in one read.
+    ///
+    /// Small enough that plugins which are catching up alternate with those at the end of the log.
     pub scan_limit: usize,
-    /// Heads per read of one repository.
+    /// How many events of one repository the core takes from the log in one read.
     pub load_limit: usize,
-    /// Acknowledged events per lane whose cursor is not durable yet, which a crash redelivers. More than one, so that a
-    /// lane does not wait for the disk between two events.
+    /// How many events of a lane may be acknowledged before the lane's position is on disk. After a crash of the core,
+    /// these events are delivered again, and so are those of one more request.
+    ///
+    /// More than one, so that a lane does not wait for the disk between two events.
     pub ahead_max: u32,
-    /// The upper bound of the pause after the first failure; it doubles with each further failure. This, `backoff_max`
-    /// and `attempts_max` apply to plugins that do not announce their own values.
+    /// The longest pause after the first failed delivery. It doubles with each further failure. A plugin may announce
+    /// its own value.
     #[serde(rename = "backoff_min_ms", with = "milliseconds")]
     pub backoff_min: Duration,
-    /// The longest pause.
+    /// The longest pause between any two attempts. A plugin may announce its own value.
     #[serde(rename = "backoff_max_ms", with = "milliseconds")]
     pub backoff_max: Duration,
-    /// How often an event is offered to a reachable plugin before it is given up. `None`: never give up.
+    /// After this many attempts, an event becomes a dead letter. Attempts that find no instance or a full inbox do not
+    /// count. Without this key there is no limit. A plugin may announce its own value. Example: `20`.
     pub attempts_max: Option<NonZeroU32>,
-    /// The pause after a failure of the log itself.
+    /// How long the core pauses after the event log itself has failed.
     #[serde(rename = "log_retry_ms", with = "milliseconds")]
     pub log_retry: Duration,
-    /// How long writing a low-water mark may be delayed to combine writes. Losing it in a crash costs another scan, not
-    /// redelivery.
+    /// How long the core may wait before it stores the position up to which a plugin has all events.
+    ///
+    /// The delay combines writes. Losing this low-water mark in a crash costs another scan, not redelivery.
     #[serde(rename = "low_delay_ms", with = "milliseconds")]
     pub low_delay: Duration,
 }

@@ -21,6 +21,10 @@ pub(super) struct Signer {
 
 impl Signer {
     pub(super) fn from_environment(format: &str) -> Self {
+        // Variable `GOSSAMER_APT_SIGNING_KEY`: A file with the OpenPGP secret key that signs the indexes of apt
+        // repositories, armoured and without a passphrase. It may also be a directory with a key for each repository. A
+        // format of your own reads the same variable with its own name in place of `APT`. Add such a key to the agent's
+        // `hide`.
         let variable = format!("GOSSAMER_{}_SIGNING_KEY", format.to_uppercase().replace('-', "_"));
         let keys = std::env::var_os(&variable).filter(|path| !path.is_empty()).map(SigningKeys::new);
         Self { variable, keys, notes: Mutex::default() }
@@ -56,6 +60,10 @@ impl Signer {
         let unsigned = notes.iter().filter(|(_, note)| note.is_none()).map(|(name, _)| name.clone());
         let advice =
             format!("Give every instance an armoured secret key without a passphrase in {}.", self.variable);
+        // Fault `index-failing`: A plugin cannot make a signed index, such as apt's, so clients get errors. Usually the
+        // signing key is missing or unusable.
+        // Warning `index-unsigned`: An index that should be signed is served without a signature, because the plugin
+        // has no key for the repository.
         let all = [("index-failing", failing.collect::<Vec<_>>()), ("index-unsigned", unsigned.collect())];
         let found = all.into_iter().filter(|(_, evidence)| !evidence.is_empty());
         found.map(|(cause, evidence)| Finding::new(cause, evidence, &advice)).collect()

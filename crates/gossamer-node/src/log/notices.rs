@@ -115,10 +115,13 @@ fn examine(stream: Stream, queue: &Queue, now: Instant) -> Vec<Finding> {
         }
         let advice =
             "Free the log's disk, or restart what reads it. Restarting this process loses what waits.";
+        // Fault `log-unwritable`: A node cannot write its log.
         findings.push(Finding::new("log-unwritable", evidence, advice));
     }
     if ordinary + audit > 0 {
         let is_alarming = queue.last_audit_drop.is_some_and(|last| now - last < AUDIT_ALARM);
+        // Fault `audit-dropped`: A core has dropped audit records within the last hour.
+        // Warning `log-dropped`: A node has dropped lines of its log since it started.
         let cause = if is_alarming { "audit-dropped" } else { "log-dropped" };
         let evidence = format!(
             "{stream} lacks {audit} audit records and {ordinary} other lines since the process started"

@@ -87,8 +87,9 @@ fn the_manual_lists_exactly_the_variables_that_are_read() {
     };
     assert!(Settings::read(Environment(&record)).is_ok());
 
-    let page = include_str!("../../../../docs/operating/deploying.md");
-    let (_, section) = page.split_once("# Settings of plugins, sidecars and agents").unwrap();
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/settings.md");
+    let page = std::fs::read_to_string(path).unwrap();
+    let (_, section) = page.split_once("# Variables of plugins, sidecars and agents").unwrap();
     let rows = section.lines().take_while(|line| !line.starts_with('#'));
     let first_cells = rows.filter_map(|row| row.strip_prefix('|')?.split('|').next());
     let listed: BTreeSet<_> = first_cells.flat_map(|cell| cell.split('`').skip(1).step_by(2)).collect();

@@ -46,6 +46,8 @@ impl Health {
     }
 
     pub(super) fn findings(&self) -> Vec<Finding> {
+        // Warning `sync-failed`: The last sync of a mirror has failed, so clients get an older state.
+        // Warning `sync-skipped-files`: The last sync of a mirror has left out files that it could not read.
         let kinds = [
             (
                 "sync-failed",

@@ -8,18 +8,18 @@ pub(crate) enum AccessToken {
     Create(AccessTokenCreate),
     /// List your tokens with their last use.
     List {
-        /// List those of this principal, such as `user/NAME` or `robot/NAME`.
+        /// List the tokens of this owner, such as `user/NAME` or `robot/NAME`.
         #[arg(long)]
         owner: Option<String>,
-        /// List those of all owners.
+        /// List the tokens of all owners.
         #[arg(long, conflicts_with = "owner")]
         all: bool,
     },
     /// Revoke a token at every core.
     Revoke {
-        /// Its id, or its name.
+        /// Id or name of the token.
         token: String,
-        /// The principal among whose tokens the name is. Default: you.
+        /// Owner of the token, if you revoke it by name. Default: you.
         #[arg(long)]
         owner: Option<String>,
     },
@@ -27,18 +27,19 @@ pub(crate) enum AccessToken {
 
 #[derive(Debug, Args)]
 pub(crate) struct AccessTokenCreate {
-    /// What it is for, such as `laptop`.
+    /// Name that says what the token is for, such as `laptop`.
     pub name: String,
-    /// Where it works, with `*` and `**` as in access rules: `team/**,artifacts/yum/el9/**`.
+    /// Repositories in which the token works, with `*` and `**` as in access rules: `team/**,artifacts/yum/el9/**`.
     #[arg(long, value_delimiter = ',')]
     pub repositories: Vec<String>,
-    /// What it allows there, as far as its owner may: pull, push, create, update, delete, deploy, observe, administer.
+    /// Rights that the token gives, as far as its owner has them: pull, push, create, update, delete, deploy, observe,
+    /// administer.
     #[arg(long, value_delimiter = ',', default_value = "pull")]
     pub rights: Vec<String>,
-    /// How long it is valid, such as 12h or 30d [default: 90d].
+    /// How long the token is valid, such as 12h or 30d [default: 90d].
     #[arg(long)]
     pub ttl: Option<String>,
-    /// Make `robot/NAME` its owner, to whom access rules give rights. Needs `administer`.
+    /// Create the token for `robot/NAME`, which gets its rights from access rules. Needs `administer`.
     #[arg(long, value_name = "NAME")]
     pub robot: Option<String>,
 }

@@ -32,7 +32,7 @@ pub(crate) enum AgentCommand {
         /// Only print what would be done.
         #[arg(long)]
         dry_run: bool,
-        /// Stop waiting when no process has got ready for so long. The agent goes on.
+        /// Stop waiting when no process has become ready for this long. The agent goes on with the upgrade.
         #[arg(long, default_value_t = 900, value_name = "SECONDS")]
         timeout_seconds: u32,
     },

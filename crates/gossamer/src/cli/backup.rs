@@ -11,7 +11,7 @@ pub(crate) struct Backup {
     /// Directory or bucket (s3://, gs://, az://): an empty one, or that of this registry's earlier backups.
     #[arg(value_name = "PLACE")]
     pub directory: PathBuf,
-    /// File with the bucket's options, one `key = value` a line. Default: only the environment, such as AWS_*.
+    /// File with the bucket's options, one `key = value` a line. Default: only the environment, such as `AWS_*`.
     #[arg(long, value_name = "FILE")]
     pub options_file: Option<PathBuf>,
     /// Configuration file of the core.
@@ -33,7 +33,7 @@ pub(crate) struct Restore {
     /// Directory or bucket (s3://, gs://, az://) of the backups.
     #[arg(value_name = "PLACE")]
     pub directory: PathBuf,
-    /// File with the bucket's options, one `key = value` a line. Default: only the environment, such as AWS_*.
+    /// File with the bucket's options, one `key = value` a line. Default: only the environment, such as `AWS_*`.
     #[arg(long, value_name = "FILE")]
     pub options_file: Option<PathBuf>,
     /// Configuration file of the core, which names where to restore to.
@@ -42,7 +42,7 @@ pub(crate) struct Restore {
     /// Number of the snapshot. Default: the newest.
     #[arg(long)]
     pub snapshot: Option<u64>,
-    /// The bucket is the one that was backed up, and its catalog is gone: take it over, and copy only what it lacks.
+    /// Reuse the bucket of the registry that was backed up, after its catalog was lost. Only missing blobs are copied.
     #[arg(long)]
     pub reuse_store: bool,
     /// Restore the certificate authority and the core's other files, and leave the registry as it is.
@@ -51,10 +51,10 @@ pub(crate) struct Restore {
     /// Push only this repository, and those below it, to the running core at --address: team/app, artifacts/yum/tools.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["reuse_store", "identity_only"])]
     pub repository: Option<RepositoryName>,
-    /// Move tags back that point at something else by now. Default: refuse, and change nothing.
+    /// Move back the tags that have changed since the backup. Default: refuse, and change nothing.
     #[arg(long, requires = "repository", conflicts_with_all = ["reuse_store", "identity_only"])]
     pub overwrite: bool,
-    /// Leave such tags as they are, and restore the rest.
+    /// Leave the tags that have changed since the backup as they are, and restore the rest.
     #[arg(long, requires = "repository", conflicts_with_all = ["overwrite", "reuse_store", "identity_only"])]
     pub only_missing: bool,
     /// Only say what would be restored of the repository.
@@ -67,7 +67,7 @@ pub(crate) struct Verify {
     /// Directory or bucket (s3://, gs://, az://) of the backups.
     #[arg(required_unless_present = "config", value_name = "PLACE")]
     pub directory: Option<PathBuf>,
-    /// File with the bucket's options, one `key = value` a line. Default: only the environment, such as AWS_*.
+    /// File with the bucket's options, one `key = value` a line. Default: only the environment, such as `AWS_*`.
     #[arg(long, value_name = "FILE", conflicts_with = "config")]
     pub options_file: Option<PathBuf>,
     /// Number of the snapshot. Default: the newest.
@@ -80,10 +80,10 @@ pub(crate) struct Verify {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Adopt {
-    /// Make the configured store that of the configured catalog. Blobs that the catalog does not know become orphans,
-    /// which collection removes in time.
+    /// Bind the configured blob store to the configured catalog. Blobs that the catalog does not know become orphans,
+    /// which garbage collection removes in time.
     Store(AdoptTarget),
-    /// Make the configured catalog that of this core's mesh. Founds a mesh if the data directory has none.
+    /// Bind the configured catalog to this core's mesh. Starts a new mesh if the data directory has none.
     Catalog(AdoptTarget),
 }
 

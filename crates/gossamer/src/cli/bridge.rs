@@ -7,9 +7,9 @@ use clap::Args;
 
 #[derive(Debug, Args)]
 pub(crate) struct PluginBridge {
-    /// The program. An Optimus plugin needs no flags: its file name says it all.
+    /// The program. An Optimus plugin needs no flags, since they are derived from its file name.
     pub program: PathBuf,
-    /// Its arguments.
+    /// Arguments of the program.
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
     pub arguments: Vec<OsString>,
     /// Name in the mesh.

@@ -8,7 +8,7 @@ pub(crate) enum Events {
     List(EventsList),
     /// Show one event with its manifest and its delivery to each plugin and sink.
     Show {
-        /// Sequence of the event.
+        /// Sequence number of the event.
         sequence: u64,
     },
     /// Print events as they are committed; reconnects when the core restarts.
@@ -17,7 +17,7 @@ pub(crate) enum Events {
     Replay(EventsReplay),
     /// Show the backlog of each plugin and sink.
     Lanes {
-        /// Show only this one, by repository.
+        /// Show only this plugin or sink, with the backlog of each repository.
         #[arg(long, alias = "subscriber", value_name = "NAME")]
         plugin: Option<String>,
     },

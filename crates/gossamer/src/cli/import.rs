@@ -19,7 +19,7 @@ pub(crate) struct Import {
     /// Only list the repositories, with the number of their tags.
     #[arg(long)]
     pub dry_run: bool,
-    /// Tags to copy at a time.
+    /// How many tags to copy at a time.
     #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u8).range(1..=64))]
     pub jobs: u8,
 }

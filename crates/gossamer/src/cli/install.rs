@@ -23,7 +23,7 @@ pub(crate) struct PluginInstall {
     pub names: Vec<String>,
     #[command(flatten)]
     pub place: Place,
-    /// Look up again what the lock pins, and accept what the sources have now.
+    /// Ask the sources again, and pin what they have now in the lock file.
     #[arg(long)]
     pub update: bool,
     /// Fail if the lock does not match the configuration, instead of changing it.
@@ -53,7 +53,7 @@ pub(crate) struct PluginClean {
 pub(crate) struct PluginVerify {
     #[command(flatten)]
     pub place: Place,
-    /// Install again what is damaged.
+    /// Install the damaged plugins again.
     #[arg(long)]
     pub repair: bool,
 }

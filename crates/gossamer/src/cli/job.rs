@@ -37,12 +37,12 @@ pub(crate) enum Deployed {
     Status(InProject),
     /// List the runs of deployed jobs, the newest first.
     Runs {
-        /// Only those of this job.
+        /// Only the runs of this job.
         job: Option<String>,
-        /// Only those in this state.
+        /// Only the runs in this state.
         #[arg(long, value_parser = ["waiting", "running", "success", "failed", "upstream_failed", "cancelled"])]
         state: Option<String>,
-        /// The most runs to list.
+        /// Maximum number of runs to list.
         #[arg(long, default_value_t = 50)]
         limit: usize,
         /// List all runs.
@@ -53,22 +53,22 @@ pub(crate) enum Deployed {
     },
     /// Print the output of a run.
     Logs {
-        /// The ID of a run, or the name of a job for its newest.
+        /// The ID of a run, or the name of a job for its newest run.
         run: String,
-        /// Go on until it has ended, and exit with 7 unless it has succeeded.
+        /// Follow the output until the run has ended, and exit with 7 unless it has succeeded.
         #[arg(long, short)]
         follow: bool,
         #[command(flatten)]
         project: InProject,
     },
-    /// Run again, with the project as it is deployed now. What did not run because of a failure follows.
+    /// Repeat runs, with the project as it is deployed now. Runs that were skipped because these had failed follow.
     Replay {
         /// The ID of a run, or with --from the name of a job.
         run: String,
-        /// The first slot or push, such as 2021-05-25 or 2021-05-25T02:00:00Z.
+        /// Time of the first scheduled run or push to repeat, such as 2021-05-25 or 2021-05-25T02:00:00Z.
         #[arg(long, value_name = "TIME")]
         from: Option<String>,
-        /// The last one; a day counts whole. Default: now.
+        /// Time of the last run or push to repeat. A date includes its whole day. Default: now.
         #[arg(long, value_name = "TIME", requires = "from")]
         to: Option<String>,
         #[command(flatten)]
@@ -78,7 +78,7 @@ pub(crate) enum Deployed {
     Trigger {
         /// The name of a job.
         job: String,
-        /// Print its output until it ends, and exit with 7 unless it succeeds.
+        /// Print the run's output until it ends, and exit with 7 unless it succeeds.
         #[arg(long, short)]
         follow: bool,
         #[command(flatten)]
@@ -91,14 +91,14 @@ pub(crate) enum Deployed {
         #[command(flatten)]
         project: InProject,
     },
-    /// Let a job go on that was paused, or held as part of a loop.
+    /// Resume a job that was paused, or that was held because it is part of a loop.
     Resume {
         /// The name of a job.
         job: String,
         #[command(flatten)]
         project: InProject,
     },
-    /// End a run that waits or goes on.
+    /// End a run that is waiting or running.
     Cancel {
         /// The ID of a run.
         run: String,

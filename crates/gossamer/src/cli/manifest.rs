@@ -26,7 +26,7 @@ pub(crate) enum AtProvider {
     Register {
         /// The manifest, as for `check`.
         file: PathBuf,
-        /// nomad, kubernetes or aws-batch.
+        /// The provider: nomad, kubernetes or aws-batch.
         #[arg(long)]
         provider: Kind,
     },
@@ -36,7 +36,7 @@ pub(crate) enum AtProvider {
     Logs {
         #[command(flatten)]
         run: ProviderRun,
-        /// Go on until the run has ended.
+        /// Follow the output until the run has ended.
         #[arg(long, short)]
         follow: bool,
     },
@@ -46,9 +46,9 @@ pub(crate) enum AtProvider {
 
 #[derive(Debug, Args)]
 pub(crate) struct ProviderRun {
-    /// What `manifest run` has printed.
+    /// Name of the run, as `manifest run` has printed it.
     pub run: String,
-    /// nomad, kubernetes or aws-batch.
+    /// The provider: nomad, kubernetes or aws-batch.
     #[arg(long)]
     pub provider: Kind,
 }
@@ -69,7 +69,7 @@ pub(crate) struct ManifestRun {
     /// Working directory, kept afterwards. Default: a temporary one.
     #[arg(long)]
     pub directory: Option<PathBuf>,
-    /// Register it and run it there instead of on this machine: nomad, kubernetes or aws-batch.
+    /// Register and run the manifest at this provider instead of on this machine: nomad, kubernetes or aws-batch.
     #[arg(long, conflicts_with_all = ["driver", "directory"])]
     pub provider: Option<Kind>,
     /// Print the name of the run, and do not wait for it.

@@ -58,17 +58,18 @@ pub(crate) struct SyncOptions {
     /// Confirm that this synchronisation may delete any share of the mirror.
     #[arg(long)]
     pub allow_deletions: bool,
-    /// Go on without what the upstream does not let it read. The old copies stay.
+    /// Skip the files that cannot be read from the upstream. Their old copies stay.
     #[arg(long)]
     pub skip_unreadable: bool,
 }
 
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct SyncSafeguards {
-    /// The share of its files or refs that a synchronisation may delete without confirmation; at first 50.
+    /// The share of the mirror's files or refs that a synchronisation may delete without confirmation. A new mirror has
+    /// 50.
     #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(..=100))]
     pub max_delete_percent: Option<u8>,
-    /// Let every synchronisation go on without what it cannot read; `=false` ends that.
+    /// Let every synchronisation skip the files that it cannot read; `=false` turns this off again.
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub skip_unreadable: Option<bool>,
 }

@@ -8,17 +8,18 @@ pub(crate) enum Package {
     Search {
         /// The repository, with its format: `npm/team`.
         repository: String,
-        /// Only those that have all these words in their name or description.
+        /// Only packages that have all these words in their name or description.
         words: Vec<String>,
     },
-    /// Delete a package or one of its versions. Its names stay taken, and still hide the upstream's.
+    /// Delete a package or one of its versions. The deleted names stay taken, and still hide the same names at the
+    /// upstream.
     Delete {
         /// The repository, with its format: `npm/team`.
         repository: String,
-        /// Without a version, all versions.
+        /// The package. Without a version, all its versions are deleted.
         #[arg(value_name = "NAME[@VERSION]")]
         package: String,
-        /// Also release the names, of what was deleted before, too.
+        /// Also free the names for reuse, including those that were deleted earlier.
         #[arg(long)]
         forget: bool,
     },

@@ -42,10 +42,10 @@ pub(crate) enum Policy {
 pub(crate) struct PolicyVersion {
     /// Name of the plugin.
     pub plugin: String,
-    /// An admitted version.
+    /// A version of the plugin that the cores have admitted.
     #[arg(id = "wanted", value_name = "VERSION", required_unless_present = "off")]
     pub version: Option<String>,
-    /// Turn it off.
+    /// Turn this off again, instead of naming a version.
     #[arg(long, conflicts_with = "wanted")]
     pub off: bool,
 }
@@ -56,7 +56,7 @@ pub(crate) struct PolicyDiff {
     pub plugin: String,
     /// The version to compare with the active one.
     pub to: String,
-    /// Compare with this one instead of the active one.
+    /// Compare with this version instead of the active one.
     #[arg(long)]
     pub from: Option<String>,
 }
@@ -68,7 +68,7 @@ pub(crate) struct PolicyCanary {
     /// An admitted version that is not the active one.
     #[arg(id = "wanted", value_name = "VERSION")]
     pub version: String,
-    /// Percentage of the repositories to use it for.
+    /// Percentage of the repositories that get the canary.
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u8).range(1..=100))]
     pub percent: u8,
     /// Time window over which the two versions are compared.
@@ -89,7 +89,7 @@ pub(crate) struct PolicyCanary {
     /// bring about a rollback.
     #[arg(long)]
     pub count_anonymous: bool,
-    /// Promote it automatically after this time without a rollback. Default: never.
+    /// Promote the canary automatically after this time without a rollback. Default: never.
     #[arg(long)]
     pub promote_after_seconds: Option<u64>,
 }

@@ -31,7 +31,7 @@ pub(crate) struct PypiYank {
     /// The version: `1.0`.
     #[arg(value_name = "VERSION")]
     pub release: String,
-    /// Why, as installers show it.
+    /// The reason, which installers show.
     #[arg(long, conflicts_with = "undo")]
     pub reason: Option<String>,
     /// Let installers choose the version again.

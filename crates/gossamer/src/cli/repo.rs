@@ -6,14 +6,14 @@ use clap::{ArgGroup, Args, Subcommand};
 pub(crate) enum Repo {
     /// List the repositories that you may pull.
     List {
-        /// Only those whose names contain these words.
+        /// Only repositories whose names contain these words.
         words: Vec<String>,
     },
     /// Delete a repository with everything in it. Repositories below its name stay.
     Delete {
-        /// Its name as `repo list` shows it: `team/app`, `artifacts/yum/testing`.
+        /// The repository, as `repo list` shows it: `team/app`, `artifacts/yum/testing`.
         repository: String,
-        /// Do not ask. Needed without a terminal.
+        /// Do not ask for confirmation. Needed without a terminal.
         #[arg(long, short)]
         yes: bool,
     },
@@ -43,7 +43,7 @@ pub(crate) enum Repo {
         #[arg(long)]
         dry_run: bool,
     },
-    /// Make a repository that has what another has now, and never changes.
+    /// Make a copy of a repository as it is now. The copy never changes.
     Snapshot {
         /// The source, with its plugin: `yum/stable`.
         from: String,
@@ -59,7 +59,7 @@ pub(crate) enum Repo {
     Keep {
         /// The repository, with its plugin: `yum/nightly`.
         repository: String,
-        /// 0 for all.
+        /// How many versions to keep; 0 for all.
         versions: Option<u32>,
         /// Only list what would be deleted.
         #[arg(long, requires = "versions")]
@@ -96,7 +96,7 @@ pub(crate) struct RepoSet {
     /// One of the format's own settings. May be repeated.
     #[arg(long, value_name = "KEY=VALUE", group = "lists")]
     pub option: Vec<String>,
-    /// Take the names from their lists instead of adding them, and give `--option KEY` its default.
+    /// Remove the given names from their lists instead of adding them, and reset each `--option KEY` to its default.
     #[arg(long, requires = "lists")]
     pub remove: bool,
 }

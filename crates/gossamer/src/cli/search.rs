@@ -10,7 +10,7 @@ pub(crate) struct Search {
     /// Show only matches of this kind.
     #[arg(long, value_parser = ["repository", "package", "version", "tag", "file", "manifest"])]
     pub kind: Option<String>,
-    /// Matches of each kind, at most 500 [default: 20].
+    /// How many matches of each kind to show, at most 500 [default: 20].
     #[arg(long)]
     pub limit: Option<usize>,
 }

@@ -41,7 +41,8 @@ pub(crate) struct Init {
 pub(crate) enum Config {
     /// Read a configuration and every file that it names, without starting anything; exits with 1 if one is invalid.
     Check {
-        /// Files of cores, agents and drivers, manifests, plugins.yaml, *.env, *.rego, *.token, accounts, and files of jobs.
+        /// The files to check: those of cores, agents, drivers and jobs, manifests, `plugins.yaml`, `*.env`, `*.rego`,
+        /// `*.token`, and accounts.
         #[arg(required = true, env = "GOSSAMER_CONFIG")]
         files: Vec<PathBuf>,
     },

@@ -19,16 +19,20 @@ pub(crate) enum UserCommand {
     Add(UserAdd),
     /// Change a user's password. Tokens issued for the old one become invalid at once.
     Passwd(UserPassword),
-    /// Set a user's groups; none removes them all.
+    /// Set a user's groups. Name no group to remove them all.
     Groups(UserGroups),
     /// Remove a user. Tokens issued to the user become invalid at once.
-    Remove { name: String },
+    Remove {
+        /// Name of the user.
+        name: String,
+    },
     /// List the users and their groups.
     List,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct UserAdd {
+    /// Name of the user.
     pub name: String,
     /// Group of the user. May be repeated.
     #[arg(long = "group", value_name = "GROUP")]
@@ -39,6 +43,7 @@ pub(crate) struct UserAdd {
 
 #[derive(Debug, Args)]
 pub(crate) struct UserPassword {
+    /// Name of the user.
     pub name: String,
     #[command(flatten)]
     pub password: Password,
@@ -46,7 +51,9 @@ pub(crate) struct UserPassword {
 
 #[derive(Debug, Args)]
 pub(crate) struct UserGroups {
+    /// Name of the user.
     pub name: String,
+    /// All groups of the user from now on.
     pub groups: Vec<String>,
 }
 

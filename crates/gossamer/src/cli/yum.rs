@@ -47,8 +47,8 @@ pub(crate) struct MirrorOptions {
     /// File with armoured public keys. Packages must be signed with one of them.
     #[arg(long, value_name = "FILE")]
     pub key: Option<PathBuf>,
-    /// Whether a mirror's metadata must be signed with one of the keys, too. With `auto`, the default, it must be once
-    /// the upstream has signed it.
+    /// Whether a mirror's metadata must also be signed with one of the keys. With `auto`, the default, a signature is
+    /// required from the first time that the upstream has one.
     #[arg(long, value_enum, value_name = "WHEN")]
     pub signed_metadata: Option<SignedMetadata>,
     /// Synchronise automatically, this long after each run, such as 90s, 1h30m or 1d; `0s` for never.
@@ -56,10 +56,12 @@ pub(crate) struct MirrorOptions {
     pub every: Option<String>,
     #[command(flatten)]
     pub safeguards: SyncSafeguards,
-    /// The value of a variable in a mirror's URLs and lists: `--var releasever=9 --var basearch=x86_64`. Replaces all.
+    /// The value of a variable in a mirror's URLs and lists: `--var releasever=9 --var basearch=x86_64`. Replaces all
+    /// earlier variables.
     #[arg(long = "var", value_name = "NAME=VALUE")]
     pub variables: Vec<String>,
-    /// Another path of the upstream to mirror, such as a key that nothing links to. Replaces all; `''` for none.
+    /// Another path of the upstream to mirror, such as a key that nothing links to. Replaces all earlier paths; `''`
+    /// for none.
     #[arg(long = "extra-file", value_name = "PATH")]
     pub extra_files: Vec<String>,
 }

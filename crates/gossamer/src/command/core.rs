@@ -68,6 +68,7 @@ async fn add_paths(config: PathBuf) {
 }
 
 pub(super) fn join_token() -> Option<String> {
+    // Variable `GOSSAMER_JOIN`: The join token of an additional core, in place of a file that holds it.
     std::env::var("GOSSAMER_JOIN").ok().filter(|token| !token.is_empty())
 }
 

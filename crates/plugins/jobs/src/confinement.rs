@@ -10,8 +10,11 @@ use gossamer_goplugin::host::Launch;
 use gossamer_node::PrivatePaths;
 use gossamer_sdk::{Finding, PluginError};
 
+/// Variable `GOSSAMER_JOBS_HIDE`: Further absolute paths to hide from steps, separated by `:`.
 pub(crate) const HIDE: &str = "GOSSAMER_JOBS_HIDE";
+/// Variable `GOSSAMER_JOBS_EXPOSE`: Paths that all steps get although they are hidden.
 pub(crate) const EXPOSE: &str = "GOSSAMER_JOBS_EXPOSE";
+/// Variable `GOSSAMER_JOBS_UNCONFINED`: The drivers whose steps are not confined, separated by commas.
 pub(crate) const UNCONFINED: &str = "GOSSAMER_JOBS_UNCONFINED";
 
 /// The variables with which providers and stores of secrets are reached, besides those of AWS.
@@ -186,6 +189,8 @@ impl StepConfinement {
         let evidence: Vec<_> = self.confiner.gap().into_iter().chain(unknown).chain(allowed).collect();
         let advice = "Whoever may deploy a job can reach the keys and data of the nodes on this machine, and of other \
             projects. Allow user namespaces for the jobs plugin and exempt no driver, or let a provider run the steps.";
+        // Warning `not-confined`: The steps of jobs can reach the files of other nodes on their machine. The evidence
+        // says why.
         (!evidence.is_empty()).then(|| Finding::new("not-confined", evidence, advice))
     }
 }

@@ -21,8 +21,14 @@ const PARALLEL: u16 = 8;
 
 /// The settings. Any other with their prefix is a mistake.
 const KNOWN: [&str; 7] = [
+    // Variable `GOSSAMER_JOBS_PROVIDER`: Where the steps of jobs run: `nomad`, `kubernetes` or `aws-batch`. By default
+    // they run on the plugin's machine.
     "GOSSAMER_JOBS_PROVIDER",
+    // Variable `GOSSAMER_JOBS_ADDRESS`: The IP address at which steps reach the plugin. By default it is loopback. With
+    // a provider, you must set it.
     "GOSSAMER_JOBS_ADDRESS",
+    // Variable `GOSSAMER_JOBS_PARALLEL`: How many runs one instance of the plugin has at a time, for all its projects
+    // together. The default is 8.
     "GOSSAMER_JOBS_PARALLEL",
     confinement::HIDE,
     confinement::EXPOSE,
@@ -104,6 +110,8 @@ impl Settings {
                     .into(),
             );
         }
+        // Variable `GOSSAMER_DRIVERS`: A file like `config/drivers.toml`, with the drivers and the secrets that jobs
+        // can use.
         let config = match setting::<PathBuf>("GOSSAMER_DRIVERS")? {
             Some(file) => read(&file).map_err(|error| format!("cannot use {}: {error}", file.display()))?,
             None => Config::default(),

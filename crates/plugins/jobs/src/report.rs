@@ -76,6 +76,12 @@ impl Report {
 pub(crate) fn findings(projects: &[Arc<Project>]) -> Vec<Finding> {
     let mut report = Report::default();
     projects.iter().for_each(|project| report.add(project));
+    // Warning `project-stopped`: Some or all runs of a project do not start. The project cannot be loaded, its runs
+    // cannot be recorded, or its jobs start each other in a loop.
+    // Warning `runs-early`: Runs that are scheduled for the future have already happened, so the clock is or was wrong.
+    // Warning `runs-failed`: A job has failed runs.
+    // Warning `runs-overdue`: A job has overdue runs.
+    // Warning `notifications-failing`: A channel for a job's notifications leads nowhere or keeps failing.
     let all = [
         (
             "project-stopped",

@@ -21,6 +21,8 @@ pub(crate) fn findings(secrets: &Secrets) -> Vec<Finding> {
     }
     let advice = "Add `projects = [\"NAME\"]` to each in the file that GOSSAMER_DRIVERS names, or `projects = [\"*\"]` \
                   if it is for all, and restart the jobs plugin.";
+    // Warning `secret-unbound`: The jobs of every project can use a secret. Bind the secret to the projects that need
+    // it.
     vec![Finding::new("secret-unbound", evidence, advice)]
 }
 

@@ -5,6 +5,8 @@ use std::str::FromStr;
 
 use crate::types::ProjectName;
 
+/// Variable `GOSSAMER_JOBS_SERVICE_ACCOUNTS`: The Kubernetes service accounts that jobs may choose.
+/// `reader,sales/loader` allows `reader` to all projects, and `loader` to the project `sales`.
 pub(crate) const SETTING: &str = "GOSSAMER_JOBS_SERVICE_ACCOUNTS";
 
 /// Each with the project that may use it, or with none if all may.

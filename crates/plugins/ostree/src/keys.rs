@@ -22,9 +22,9 @@ pub(crate) struct Trusted(Vec<Keyring>);
 
 #[derive(Debug)]
 pub(crate) struct Signer {
-    keys: Option<SigningKeys>,
+    pub(crate) keys: Option<SigningKeys>,
     /// The repositories that may go without a signature, separated by commas.
-    unsigned: String,
+    pub(crate) unsigned: String,
 }
 
 // === impl Trusted ===
@@ -110,7 +110,11 @@ impl Trusted {
 
 impl Signer {
     pub(crate) fn from_env() -> Self {
+        // Variable `GOSSAMER_OSTREE_SIGNING_KEY`: A file with the OpenPGP secret key that signs the summaries of OSTree
+        // repositories, armoured and without a passphrase. It may also be a directory with a key for each repository.
         let path = std::env::var_os("GOSSAMER_OSTREE_SIGNING_KEY");
+        // Variable `GOSSAMER_OSTREE_UNSIGNED`: The OSTree repositories that may go without a signature, separated by
+        // commas.
         let unsigned = std::env::var("GOSSAMER_OSTREE_UNSIGNED").unwrap_or_default();
         Self { keys: path.map(SigningKeys::new), unsigned }
     }

@@ -52,8 +52,14 @@ impl Notices {
             }
         }
         [
+            // Fault `signed-summary-outdated`: The signed summary of an OSTree repository no longer lists its refs, and
+            // the plugin has no key to sign a new one.
             ("signed-summary-outdated", outdated, ADVICE),
+            // Fault `signing-key-missing`: The ostree plugin cannot use the signing key of a repository. It refuses the
+            // changes that need a new signature.
             ("signing-key-missing", keys, KEY_ADVICE),
+            // Warning `summary-incomplete`: The last change of an OSTree repository left its summary unsigned or
+            // unverified, or left out refs whose objects are missing.
             ("summary-incomplete", warnings, WARNING_ADVICE),
         ]
         .into_iter()

@@ -58,6 +58,8 @@ impl Mirrors {
         signer: Signer,
     ) -> Result<Self, PluginError> {
         let settings = Settings::from_env()?;
+        // Variable `GOSSAMER_YUM_NETRC`: A file with logins that the yum plugin uses in place of `GOSSAMER_NETRC`.
+        //
         // The first release started without this file.
         let settings = settings.clone().netrc_in("GOSSAMER_YUM_NETRC").unwrap_or_else(|error| {
             warn!(error = %gossamer_sdk::Chain(&error), "Cannot read the credentials for upstreams");

@@ -39,7 +39,11 @@ pub(crate) struct Signer {
 
 impl Signer {
     pub(crate) fn from_env() -> Self {
+        // Variable `GOSSAMER_YUM_UNSIGNED`: The yum repositories that may lose their signatures, separated by commas.
+        // Other signed repositories refuse changes while the key is missing.
         let unsigned = std::env::var("GOSSAMER_YUM_UNSIGNED").unwrap_or_default().into();
+        // Variable `GOSSAMER_YUM_SIGNING_KEY`: A file with the OpenPGP secret key that signs the metadata of yum
+        // repositories, armoured and without a passphrase. It may also be a directory with a key for each repository.
         let keys = std::env::var_os("GOSSAMER_YUM_SIGNING_KEY").map(SigningKeys::new);
         Self { keys, unsigned, failures: Arc::default(), tried: Arc::default() }
     }
@@ -99,6 +103,8 @@ impl Signer {
     pub(crate) fn findings(&self) -> Option<Finding> {
         let evidence: Vec<_> =
             self.failures().iter().map(|(repository, reason)| format!("{repository}: {reason}")).collect();
+        // Fault `signing-key-missing`: The yum plugin has no usable key for a signed repository. It keeps the signed
+        // metadata, and refuses changes to that repository.
         (!evidence.is_empty()).then(|| Finding::new("signing-key-missing", evidence, ADVICE))
     }
 

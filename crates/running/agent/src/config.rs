@@ -28,25 +28,31 @@ pub(crate) use origin::{Loaded, Origin};
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
-    /// The directory for everything that persists: keys, state of the processes, logs.
+    /// The directory for everything that must survive a restart: keys, logs and the state of the processes. Example:
+    /// `"/var/lib/gossamer-agent"`.
     pub data: PathBuf,
-    /// The socket for commands. Defaults to `agent.sock` in `data`.
+    /// The socket on which the agent takes commands. Only the agent's own user can connect. Without this key, it is
+    /// `agent.sock` in `data`. Example: `"/run/gossamer/agent.sock"`.
     pub control: Option<PathBuf>,
-    /// The address for Prometheus metrics of the processes' resource usage, open to anyone who can connect. Disabled if
-    /// absent.
+    /// Serves the health and resource use of each process to Prometheus on this address. Anyone who can connect can
+    /// read them. Example: `"127.0.0.1:9476"`.
     #[serde(default, deserialize_with = "resolved")]
     pub metrics_listen: Option<SocketAddr>,
-    /// The file with the agent's join token, which is needed only once.
+    /// A file with the agent's join token, which is needed once. A new token in the file is used without a restart.
+    /// Without a token or a workload identity, the agent does not join the mesh, and each of its plugins needs a token
+    /// of its own. Example: `"/etc/gossamer/agent.token"`.
     pub join_file: Option<PathBuf>,
-    /// The file that configures further drivers and the source of the secrets that manifests name.
+    /// A file like `config/drivers.toml`, with drivers besides `exec` and with the sources of the secrets that
+    /// manifests name. Example: `"drivers.toml"`.
     pub drivers: Option<PathBuf>,
-    /// The directory of the plugins that `gossamer plugin install` installed, for processes that are `installed`.
+    /// The directory into which `gossamer plugin install` puts plugins. A process with the key `installed` is found
+    /// there. Example: `"/var/lib/gossamer/plugins"`.
     pub plugins: Option<PathBuf>,
-    /// How long processes survive an agent that was killed. If no new agent has taken them over by then, they are
-    /// killed.
+    /// How long the processes keep running after the agent was killed or has detached. The next agent takes them over.
+    /// If no agent starts in time, they are stopped.
     #[serde(default = "survive_seconds")]
     pub survive_seconds: u64,
-    /// How much of each process's log is kept.
+    /// How much of each process's log is kept on disk.
     #[serde(default = "log_bytes_max")]
     pub log_bytes_max: u64,
     #[serde(default, rename = "process")]
@@ -57,33 +63,47 @@ pub struct Config {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Process {
+    /// The name of the process: 1 to 64 letters, digits, hyphens and underscores. Example: `"notes"`.
     pub name: String,
-    /// The manifest of the program, relative to the configuration, or to the files of the `installed` plugin.
+    /// The manifest that says what to run. For an `installed` plugin, the path leads from the plugin's files, and the
+    /// agent looks for `manifest.json` and then `plugin.json` without it. Example: `"notes.json"`.
     #[serde(default)]
     pub manifest: PathBuf,
-    /// The installed plugin to run.
+    /// Runs the plugin of this name that `gossamer plugin install` has installed. Example: `"bq"`.
     pub installed: Option<PluginName>,
+    /// How many instances of the process run.
     #[serde(default = "one")]
     pub instances: NonZeroU16,
-    /// The driver. Defaults to the manifest's, else to `exec`.
+    /// The driver that runs the process. Without this key it is the manifest's driver, or else `exec`. Example:
+    /// `"exec"`.
     pub driver: Option<String>,
-    /// The name of the plugin, for a program that joins the mesh itself, as those built with the SDK do.
+    /// The name of the plugin, for a program that joins the mesh itself, as those built with the SDK do. Example:
+    /// `"static"`.
     pub plugin: Option<PluginName>,
-    /// The media types that the plugin may claim. A trailing `*` matches any suffix.
+    /// The media types that this `plugin` may claim. A `*` at the end matches any rest. Bundled plugins need none.
+    /// Example: `["application/vnd.notes.*"]`.
     #[serde(default)]
     pub media_types: Vec<String>,
+    /// How the process is replaced after a change or by `gossamer agent restart`. `side_by_side` starts the new
+    /// process, waits until it is ready, and then drains the old one. `stop_first` is for programs that cannot run
+    /// twice. A process with state in its directories always stops first, one instance at a time.
     #[serde(default)]
     pub replacing: Replacing,
+    /// When the agent restarts a process that has exited. A process that exceeded its `execution_timeout` stays
+    /// stopped.
     #[serde(default)]
     pub restart: Restart,
+    /// How long the process may take to become ready.
     #[serde(default = "ready_seconds")]
     pub ready_seconds: u64,
+    /// How long the process may take to exit after SIGTERM, before it gets SIGKILL.
     #[serde(default = "stop_seconds")]
     pub stop_seconds: u64,
-    /// A plugin that does not report its health for this long is replaced.
+    /// A plugin is replaced when it has not reported itself healthy for this long.
     #[serde(default = "watchdog_seconds")]
     pub watchdog_seconds: NonZeroU32,
-    /// After this many consecutive failures, the process is given up.
+    /// After this many failures in a row, the agent gives up until someone starts the process. The manifest's
+    /// `retry_attempts` can only raise this number.
     #[serde(default = "failures_max")]
     pub failures_max: NonZeroU32,
 }

@@ -34,7 +34,11 @@ const PARTS: [&str; 6] = ["lock", "logs", "mesh", "notify", "processes", "runs"]
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Keys {
+    /// Keeps each process away from the data, keys and configuration of the agent, of its other processes, and of the
+    /// other nodes on this machine. `gossamer init` turns this on.
     confine: bool,
+    /// Further files and directories to hide from confined processes, and from the jobs on this machine. Example:
+    /// `["/srv/backups"]`.
     hide: Vec<PathBuf>,
     process: Vec<ProcessKeys>,
 }
@@ -42,7 +46,9 @@ pub(crate) struct Keys {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 struct ProcessKeys {
+    /// Overrides the agent's `confine` for this process. Example: `false`.
     confine: Option<bool>,
+    /// Files and directories that this process gets although it is confined. Example: `["/etc/gossamer/notes.key"]`.
     expose: Vec<PathBuf>,
 }
 
@@ -294,6 +300,8 @@ impl Confining {
         let evidence: Vec<_> = gap.into_iter().chain(unknown).chain(unsupported).collect();
         let advice = "Processes of this agent can reach the keys and data of the other nodes on its machine. Allow user \
             namespaces there, or accept that with `confine = false` in agent.toml.";
+        // Warning `not-confined`: The processes of an agent can reach the files of other nodes on their machine. The
+        // evidence says why.
         (!evidence.is_empty()).then(|| Finding::new("not-confined", evidence, advice)).into_iter().collect()
     }
 

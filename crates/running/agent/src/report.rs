@@ -57,29 +57,28 @@ impl Report {
     /// gone.
     pub fn metrics(&self) -> String {
         type Value = fn(&Entry) -> f64;
-        let metrics: [(&str, &str, Value); 5] = [
-            ("up", "1 while the process serves", |entry| {
+        let metrics: [(&str, Value); 5] = [
+            ("gossamer_process_up", |entry| {
                 f64::from(u8::from(matches!(
                     entry.state,
                     State::Running | State::Replacing | State::Outdated
                 )))
             }),
-            ("failures", "consecutive failures", |entry| f64::from(entry.failures)),
-            ("running_seconds", "how long the process has been serving", |entry| {
+            ("gossamer_process_failures", |entry| f64::from(entry.failures)),
+            ("gossamer_process_running_seconds", |entry| {
                 Duration::from_secs(entry.running_seconds).as_secs_f64()
             }),
-            ("memory_bytes", "memory that the process uses", |entry| whole(entry.memory_bytes)),
-            ("cpu_percent", "processor use, in percent of one processor", |entry| entry.cpu_percent),
+            ("gossamer_process_memory_bytes", |entry| whole(entry.memory_bytes)),
+            ("gossamer_process_cpu_percent", |entry| entry.cpu_percent),
         ];
         let mut text = String::new();
-        for (name, help, value) in metrics {
-            // Writing to a `String` cannot fail.
-            let _ =
-                writeln!(text, "# HELP gossamer_process_{name} {help}\n# TYPE gossamer_process_{name} gauge");
+        for (name, value) in metrics {
+            text += &gossamer_node::metric::header(name);
             for entry in &self.processes {
                 let SeatName { process, instance } = &entry.seat;
                 let labels = format!("process=\"{process}\",instance=\"{instance}\"");
-                let _ = writeln!(text, "gossamer_process_{name}{{{labels}}} {}", value(entry));
+                // Writing to a `String` cannot fail.
+                let _ = writeln!(text, "{name}{{{labels}}} {}", value(entry));
             }
         }
         text

@@ -47,6 +47,8 @@ pub(crate) fn ignored(desired: &Desired) -> Option<Finding> {
     let evidence: Vec<_> =
         ignored.map(|(name, _)| format!("the agent has {name}, and its plugins do not")).collect();
     let advice = "Set it in the `environment` of the manifest of each plugin that needs it, and run `gossamer agent upgrade`.";
+    // Warning `setting-ignored`: An agent has an environment variable that is meant for plugins, and its plugins do not
+    // get it. Set the variable in their manifests.
     (!evidence.is_empty()).then(|| Finding::new("setting-ignored", evidence, advice))
 }
 

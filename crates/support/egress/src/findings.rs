@@ -33,6 +33,12 @@ impl Client {
             .extend(settings.unbound_certificates().map(|host| format!("the client certificate for {host}")));
         let proxy =
             Settings::unusable_proxy().map(|name| format!("{name} is not the URL of an http or https proxy"));
+        // Warning `login-invalid`: The file of logins for upstreams cannot be read, or binds a login to repositories in
+        // a way that cannot be understood.
+        // Warning `login-unbound`: Every repository may use a login or a client certificate for an upstream. Bind it to
+        // the repositories that need it.
+        // Warning `proxy-invalid`: `HTTPS_PROXY` or a similar variable is not the URL of an http or https proxy.
+        // Requests go directly to their hosts, or fail.
         let all = [
             ("login-invalid", invalid, INVALID_ADVICE),
             ("login-unbound", unbound, UNBOUND_ADVICE),

@@ -86,6 +86,8 @@ impl Guard {
 
     /// With the exceptions in `GOSSAMER_EGRESS_ALLOW`, separated by commas; none by default.
     pub fn from_env() -> Result<Self, InvalidNetwork> {
+        // Variable `GOSSAMER_EGRESS_ALLOW`: The private networks that plugins and `gossamer plugin install` may reach,
+        // such as `10.1.0.0/16,fd00::/8`.
         let text = std::env::var("GOSSAMER_EGRESS_ALLOW").unwrap_or_default();
         let networks = text.split(',').map(str::trim).filter(|network| !network.is_empty());
         Ok(Self { allowed: networks.map(str::parse).collect::<Result<_, _>>()? })

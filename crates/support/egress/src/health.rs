@@ -54,6 +54,8 @@ impl Health {
             format!("{}, {kind}, {} s ago: {reason}", self.label, at.elapsed().as_secs())
         };
         let evidence: Vec<_> = self.current().iter().map(line).collect();
+        // Fault `upstream-failing`: The upstream of an image cache or of a package repository is failing. Within the
+        // last ten minutes, the latest request of some kind has failed, or its answer could not be stored.
         (!evidence.is_empty()).then(|| finding("upstream-failing", evidence, ADVICE))
     }
 

@@ -19,7 +19,11 @@ use crate::binding::{self, Binding};
 use crate::netrc::{Netrc, Withheld};
 use crate::{Trust, is_loopback};
 
+/// Variable `GOSSAMER_EGRESS_CERTS`: A directory of certificates for upstreams, laid out like Docker's `certs.d`: it
+/// has a directory for each `HOST` or `HOST:PORT`, with certificate authorities and a client certificate.
 const CERTS: &str = "GOSSAMER_EGRESS_CERTS";
+/// Variable `GOSSAMER_NETRC`: A file with the logins for upstreams, in lines such as
+/// `machine mirror.example.org login ada password secret`.
 const NETRC: &str = "GOSSAMER_NETRC";
 const PROXIES: [&str; 6] =
     ["HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy", "ALL_PROXY", "all_proxy"];

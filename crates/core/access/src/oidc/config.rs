@@ -24,37 +24,45 @@ pub enum Algorithm {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Issuer {
-    /// The name used here: principals are `oidc/<name>/<subject>`.
+    /// Your name for the issuer. Rules refer to it, as in the principal `oidc/NAME/SUBJECT`. Example: `"github"`.
     pub name: String,
-    /// The exact value of the claim `iss`.
+    /// The exact value of the claim `iss` in the issuer's tokens. Example:
+    /// `"https://token.actions.githubusercontent.com"`.
     pub issuer: String,
-    /// The claim `aud` must name at least one of these.
+    /// The claim `aud` of a token must name at least one of these. Example: `["registry.example.org"]`.
     pub audience: Vec<String>,
-    /// The `https:` or `file:` URL of the keys. If absent, it is taken from
-    /// `<issuer>/.well-known/openid-configuration`.
+    /// The `https:` or `file:` URL of the issuer's keys. Without this key, the core finds the URL by OpenID discovery.
+    /// Example: `"https://keys.example.org/jwks"`.
     #[serde(default)]
     pub jwks: Option<Url>,
-    /// PEM file of the certificate authorities for the issuer's host, instead of the system's.
+    /// A PEM file with the certificate authorities to trust for the issuer's host, in place of the system's. Example:
+    /// `"/etc/gossamer/issuer-ca.pem"`.
     #[serde(default)]
     pub ca: Option<PathBuf>,
+    /// The signature algorithms that are accepted: any of RS256, RS384, RS512, PS256, PS384, PS512, ES256, ES384 and
+    /// EdDSA.
     #[serde(default = "default_algorithms")]
     pub algorithms: Vec<Algorithm>,
-    /// The tolerated difference between clocks.
+    /// How far the clocks of the issuer and the core may differ.
     #[serde(default = "default_leeway_seconds")]
     pub leeway_seconds: u64,
-    /// The claim that identifies the subject.
+    /// The claim that says whose token it is.
     #[serde(default = "default_subject_claim")]
     pub subject_claim: String,
-    /// The claim that names the groups, a text or a list. Dots lead into nested objects.
+    /// The claim that names the groups, as a text or a list. Dots lead into nested objects. Example:
+    /// `"realm_access.roles"`.
     #[serde(default)]
     pub groups_claim: Option<String>,
-    /// Claims that must have exactly these values, by dotted path. Booleans and numbers are compared as text.
+    /// Claims that every token must have, with exactly these values. Write a nested claim as a nested table. Booleans
+    /// and numbers are compared as text. Example: `{ repository_owner = "example", ref_protected = true }`.
+    ///
+    /// After parsing, a nested claim is named by its dotted path.
     #[serde(default, deserialize_with = "super::claims::required")]
     pub require: BTreeMap<String, String>,
-    /// How long keys are used before they are fetched again.
+    /// How often the core fetches the issuer's keys.
     #[serde(default = "default_refresh_seconds")]
     pub refresh_seconds: u64,
-    /// The shortest time between two fetches, even if tokens name unknown keys.
+    /// A token with an unknown key makes the core fetch the keys early. This is the shortest time between two fetches.
     #[serde(default = "default_refresh_seconds_min")]
     pub refresh_seconds_min: u64,
 }

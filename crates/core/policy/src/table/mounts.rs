@@ -11,12 +11,16 @@ use super::Request;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Mount {
-    /// Without a port, compared case-insensitively. `None` matches any host.
+    /// The host name that leads to the plugin, without a port and in any case. Without it, every host matches. Example:
+    /// `"rpms.example.org"`.
     #[serde(default)]
     pub host: Option<String>,
-    /// For example `/rpms`, which covers `/rpms` and `/rpms/…` but not `/rpms2`. `None` matches any path.
+    /// The beginning of the paths that lead to the plugin: `/rpms` covers `/rpms/a`, but not `/rpms2`. Without it,
+    /// every path matches. Example: `"/rpms/"`.
     #[serde(default)]
     pub prefix: Option<String>,
+    /// The plugin that answers at this `host`, below this `prefix`, or both. It also still answers below
+    /// `/artifacts/PLUGIN/`. Example: `"yum"`.
     pub plugin: PluginName,
 }
 

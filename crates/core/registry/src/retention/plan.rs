@@ -27,8 +27,8 @@ const LEASE_MAX: Duration = Duration::DAY;
 #[derive(Clone, Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct CollectionPolicy {
-    /// The grace period: anything younger is kept. Must be longer than the longest pause of a push between two
-    /// requests.
+    /// Garbage collection deletes nothing that is younger than this. The value must exceed the longest pause between
+    /// two requests of one push.
     pub grace_seconds: u64,
     /// Rules for tags and manifests; the first one that matches a repository applies. Without a rule, only blobs that
     /// no manifest references are removed.
@@ -39,19 +39,21 @@ pub struct CollectionPolicy {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Rule {
-    /// A regular expression that must match the whole name.
+    /// The repositories to which this retention rule applies: a regular expression for the whole name, and not a glob.
+    /// The first rule that matches applies. A rule removes tags below `artifacts/` only if its expression has the word
+    /// `artifacts`. Example: `"ci/.*"`.
     #[serde(deserialize_with = "whole")]
     pub repositories: Regex,
-    /// Keep tags that match one of these.
+    /// Keeps the tags that match one of these regular expressions. Example: `["v.*", "latest"]`.
     #[serde(default, deserialize_with = "each_whole")]
     pub keep: Vec<Regex>,
-    /// Keep this many of the most recently pushed tags.
+    /// Keeps this many of the most recently pushed tags. Example: `10`.
     #[serde(default)]
     pub keep_newest: Option<usize>,
-    /// Keep tags pushed within this many days.
+    /// Keeps the tags that were pushed within this many days. Example: `14`.
     #[serde(default)]
     pub keep_days: Option<u32>,
-    /// Remove untagged manifests that no other manifest needs after this many days.
+    /// Removes a manifest without a tag after this many days, unless another manifest needs it. Example: `7`.
     #[serde(default)]
     pub untagged_days: Option<u32>,
 }

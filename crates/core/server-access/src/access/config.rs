@@ -18,15 +18,17 @@ pub enum Mode {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct TokensConfig {
-    /// The URL at which clients reach `/token`. Without it, clients send passwords; only Docker gets tokens, and only
-    /// where it needs them to pull public content.
+    /// The URL at which clients reach `/token` of this core, to exchange their password for a short-lived token as in
+    /// Docker's protocol. Without this key, clients send their password with each request. Only Docker then gets
+    /// tokens, and only if something is public. Example: `"https://registry.example.org/token"`.
     pub realm: Option<Url>,
-    /// The audience of the tokens; defaults to the name of the mesh. Must be the same on all cores behind one host
-    /// name.
+    /// The audience of the tokens from `/token`. Without this key it is the name of the mesh. Must be the same on all
+    /// cores behind one host name. Example: `"registry.example.org"`.
     pub service: Option<String>,
-    /// How long a token is valid.
+    /// How long a token from `/token` is valid.
     pub seconds: u64,
-    /// How long a refresh token is valid; 0 turns refresh tokens off.
+    /// How long a refresh token is valid, at most a day. With 0, the core issues none. A client that stores a refresh
+    /// token in place of the password must log in again when the token expires.
     pub refresh_seconds: u64,
 }
 

@@ -19,25 +19,30 @@ pub(super) const OWN_NAMESPACE: &str = "${user}";
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
 pub struct Settings {
-    /// Whether access is restricted at all.
+    /// With `private`, a client needs rights for what it does. With `open`, everyone may do everything, and the core
+    /// starts only if `listen` is a loopback address.
     pub mode: Mode,
-    /// Whether requests without credentials may pull in `private` mode.
+    /// Lets clients pull without credentials.
     pub anonymous_pull: bool,
-    /// The file of users and their passwords, maintained with `gossamer user`.
+    /// The file of users. Each line is `name:hash`, with a bcrypt or argon2id hash, and may have groups after a second
+    /// colon. `gossamer user` edits the file, and the core reads it again when it changes. Example:
+    /// `"/etc/gossamer/accounts"`.
     pub accounts: Option<PathBuf>,
     /// The grants that the policy reads.
     pub rules: Vec<Rule>,
-    /// A policy that replaces the one shipped with the core.
+    /// A file or a directory of Rego that replaces the built-in access policy. That policy is `policies/authz.rego`,
+    /// and documents the input. Example: `"/etc/gossamer/authz.rego"`.
     pub policy: Option<PathBuf>,
     /// External issuers whose tokens are accepted.
     pub issuers: Vec<Issuer>,
     /// The issuers at which people sign in.
     pub sso: Vec<sso::Config>,
-    /// The longest lifetime of a new access token.
+    /// The longest lifetime of a new access token. With 0, nobody can create access tokens.
     pub token_days_max: TokenDays,
     /// The core as the token server of Docker's protocol.
     pub tokens: TokensConfig,
-    /// The file with the administrator's token, instead of the one that each core creates.
+    /// A file with the administrator's token, which replaces the `admin.token` that each core creates. The core reads
+    /// the file again when it changes. Example: `"/run/secrets/admin.token"`.
     pub admin_token_file: Option<PathBuf>,
 }
 
@@ -57,12 +62,18 @@ impl Default for TokenDays {
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Rule {
-    /// Patterns for the names of principals and groups.
+    /// Who gets the rights: `user/NAME`, `robot/NAME`, `group/NAME`, `oidc/ISSUER/SUBJECT`, `group/ISSUER/GROUP`,
+    /// `certificate/NAME`, `anonymous`, or `authenticated` for every user. Names may contain `*` and `**`. Example:
+    /// `["group/dev"]`.
     pub principals: Vec<String>,
-    /// Patterns for the names of repositories.
+    /// The repositories in which the rule applies. `*` matches within one part of a name, `**` also matches slashes,
+    /// and `${user}` stands for the user's name. Example: `["team/**"]`.
     #[serde(default)]
     pub repositories: Vec<String>,
-    /// The rights that the file names, and those that they imply.
+    /// The rights that the rule gives: `pull`, `push`, `create`, `update`, `delete`, `list`, `observe`, `administer` or
+    /// `deploy`. `*` stands for all of them except the last three. Example: `["pull", "push"]`.
+    ///
+    /// After parsing, the list also has the rights that these imply.
     #[serde(deserialize_with = "with_implied_rights")]
     pub actions: Vec<Right>,
 }
@@ -100,7 +111,8 @@ pub type Issuer = Extended<oidc::Issuer, IssuerExtras>;
 #[derive(Clone, Debug, Default, Deserialize)]
 #[non_exhaustive]
 pub struct IssuerExtras {
-    /// The file with the bearer token that the issuer demands for its keys.
+    /// A file with a bearer token, if the issuer demands one for its keys. The core reads the file for every fetch.
+    /// Example: `"/run/secrets/token"`.
     pub token_file: Option<PathBuf>,
 }
 

@@ -10,26 +10,42 @@ use http::uri::Authority;
 use serde::Deserialize;
 use url::{Host, Url};
 
-/// One pull-through cache. `docs/reference/settings.md` explains the keys.
+/// One pull-through cache.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Config {
+    /// The name under which the cache appears. With the prefix `hub`, a pull of `hub/team/app` fetches `team/app` from
+    /// the upstream. Nobody can push below the prefix. Example: `"hub"`.
     pub prefix: RepositoryName,
+    /// The upstream registry, without a path. Example: `"https://registry.example.org"`.
     pub url: String,
+    /// A file with one line for the upstream: `user:password`, or a token. Everyone who may pull from the cache can
+    /// then get all that these credentials may pull. Example: `"/run/secrets/hub"`.
     pub credentials_file: Option<PathBuf>,
+    /// Is put before names without a slash, so that `hub/alpine` fetches `library/alpine`. Example: `"library"`.
     pub default_namespace: Option<RepositoryName>,
+    /// Private networks that the cache may reach. An address that is written in `url` needs no entry. Example:
+    /// `["10.1.0.0/16"]`.
     #[serde(default)]
     pub allow: Vec<Network>,
+    /// How long the cache serves a tag before it asks the upstream again. With 0, it asks at every pull.
     #[serde(default = "tag_seconds")]
     pub tag_seconds: u32,
+    /// Images that nobody has pulled for this many days are evicted; 0 for never.
     #[serde(default = "keep_days")]
     pub keep_days: u16,
+    /// When the cache grows beyond this size, the images that were pulled longest ago are evicted. Example:
+    /// `107374182400`.
     pub bytes_max: Option<u64>,
+    /// Goes on serving a stored tag, with its signatures, after the upstream has deleted it. The image can still be
+    /// evicted.
     #[serde(default)]
     pub(super) keep_deleted_tags: bool,
+    /// The registries for which containerd may use this cache as a mirror. Example: `["registry.example.org"]`.
     #[serde(default)]
     pub(super) mirror_of: Vec<String>,
+    /// Also serves names without the prefix, which dockerd's `registry-mirrors` needs. Only one cache can have this.
     #[serde(default)]
     pub(super) at_root: bool,
 }

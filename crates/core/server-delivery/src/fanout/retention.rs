@@ -23,15 +23,15 @@ const LOOK_EVERY: Duration = Duration::from_secs(10);
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
-    /// Events that are older may be dropped.
+    /// Deletes events from the log when they are older than this. Example: `2592000`.
     pub age_seconds: Option<u64>,
-    /// If payloads take more bytes than this, the oldest events may be dropped.
+    /// Deletes the oldest events when the manifests in the log take more bytes than this. Example: `1073741824`.
     pub bytes: Option<u64>,
-    /// If there are more events than this, the oldest may be dropped.
+    /// Deletes the oldest events when the log has more events than this. Example: `1000000`.
     pub events: Option<u64>,
-    /// Events that may be dropped are kept for subscribers that have yet to receive them, up to this many events in
-    /// total. Beyond that the oldest are dropped, and this is recorded for each subscriber that misses them. `None`:
-    /// they are kept for as long as that takes.
+    /// When the log has more events than this, the oldest are deleted even if a plugin or sink has not received them.
+    /// `gossamer events lanes` then shows what it missed. Without this key, such events stay until
+    /// `gossamer events forget`. Example: `10000000`.
     pub unpassed_events: Option<u64>,
 }
 

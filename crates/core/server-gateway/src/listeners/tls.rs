@@ -24,14 +24,18 @@ use super::connection::{Connection, Ended, Origin};
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Config {
-    /// The core's certificate for clients and its intermediate certificates, in PEM.
+    /// The certificate that the core shows to clients, with its intermediate certificates. Example:
+    /// `"/etc/gossamer/tls.pem"`.
     pub certificate: Option<PathBuf>,
-    /// The private key of the certificate, in PEM.
+    /// The private key of `tls.certificate`. Example: `"/etc/gossamer/tls.key"`.
     pub key: Option<PathBuf>,
-    /// The authorities that issue client certificates, in PEM. Without them, clients are not asked for a certificate.
+    /// The certificate authorities that issue client certificates. Without this key, the core asks no client for a
+    /// certificate. Example: `"/etc/gossamer/clients.pem"`.
     pub client_authorities: Option<PathBuf>,
+    /// Whether a client must have a certificate. Without `tls.certificate` this key has no effect, and the core warns.
     pub clients: Clients,
-    /// The field of a client certificate that contains the user's name.
+    /// The field of a client certificate that gives the client its name, as in `certificate/NAME`. The certificate's
+    /// organizational units become the client's groups.
     pub name_from: NameFrom,
 }
 

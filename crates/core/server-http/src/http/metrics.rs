@@ -30,7 +30,10 @@ pub fn install() {
     RECORDER.get_or_init(|| {
         let builder = PrometheusBuilder::new().set_buckets(&SECONDS);
         match builder.and_then(PrometheusBuilder::install_recorder) {
-            Ok(handle) => Some(handle),
+            Ok(handle) => {
+                gossamer_node::metric::describe_all();
+                Some(handle)
+            }
             Err(error) => {
                 warn!(%error, "Another recorder is installed in this process, so /metrics is off");
                 None

@@ -8,13 +8,13 @@ use super::log;
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Config {
-    /// How many answered requests are kept, including those that found nothing.
+    /// How many answered requests the core keeps for `gossamer explain`, including those for which nothing was found.
     pub recent_max: usize,
-    /// How many refused requests are kept, separately from all others.
+    /// How many refused requests the core keeps in addition.
     pub denied_max: usize,
-    /// How many failed requests are kept, separately from all others.
+    /// How many failed requests the core keeps in addition.
     pub failed_max: usize,
-    /// About how many bytes each of the three kinds may take; large requests leave room for fewer.
+    /// About how much memory each of these three kinds of requests may take.
     pub bytes_max: usize,
     pub log: log::Config,
 }

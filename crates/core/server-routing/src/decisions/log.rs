@@ -26,21 +26,26 @@ const FLUSH_MAX: Duration = Duration::from_secs(2);
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Config {
-    /// Write to standard output.
+    /// Writes the decision log to standard output.
     pub stdout: bool,
-    /// Append to this file. It is reopened on SIGHUP.
+    /// Appends the decision log to this file. SIGHUP makes the core open the file again. Example:
+    /// `"/var/log/gossamer/decisions.jsonl"`.
     pub file: Option<PathBuf>,
-    /// A file that grows beyond this is renamed to `<file>.1`, replacing the previous one; 0 leaves rotation to other
-    /// programs.
+    /// When the file grows beyond this size, the core renames it to `FILE.1`, which replaces the previous one. With 0,
+    /// rotation is left to other tools.
     pub file_bytes_max: u64,
-    /// How many decisions may wait to be written. More are dropped and counted.
+    /// How many decisions may wait to be written. Further decisions are dropped and counted, so that no request waits
+    /// for the log.
     pub queue_max: usize,
-    /// Request headers whose values are not written, in lower case.
+    /// The headers, in lower case, whose values are masked in the log, in `gossamer explain` and in the console.
+    /// `Authorization`, `Proxy-Authorization` and `Cookie` are never logged.
     pub mask_headers: Vec<String>,
-    /// Query parameters whose values are not written.
+    /// The query parameters whose values are masked in the log, in `gossamer explain` and in the console. The core
+    /// always masks `code`, and names that end in `token`, `secret`, `password`, `passwd`, `signature`, `sig`,
+    /// `credential`, `authorization`, `auth`, `key` or `jwt`.
     pub mask_query: Vec<String>,
-    /// Paths that are not written, and neither is what was looked up and decided for them. `*` matches anything within
-    /// one segment, `**` matches anything.
+    /// The paths that are masked in the log, together with the lookups and decisions that were made for them. `*`
+    /// matches within one segment of a path, and `**` matches anything. Example: `["/artifacts/*/private/**"]`.
     pub mask_paths: Vec<String>,
     pub rates: Rates,
 }
@@ -49,9 +54,13 @@ pub struct Config {
 #[derive(Clone, Copy, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Rates {
+    /// The share of answered requests that is logged, from 0 to 1.
     pub answered: f64,
+    /// The share that is logged of the requests for which nothing was found, from 0 to 1.
     pub not_found: f64,
+    /// The share of refused requests that is logged, from 0 to 1.
     pub denied: f64,
+    /// The share of failed requests that is logged, from 0 to 1.
     pub failed: f64,
 }
 

@@ -28,19 +28,19 @@ use window::Window;
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Config {
-    /// How many requests in a row may go unanswered before the instance is ejected.
+    /// An instance is ejected when this many requests in a row get no answer.
     pub failures_max: u32,
-    /// An instance that has requests but has answered none for this long is probed. If the probe fails, it gets further
-    /// requests only when no other instance can take them.
+    /// The core probes an instance that has requests but has answered none for this long. If the probe fails, the
+    /// instance gets only the requests that no other instance can take.
     pub stall_ms: u64,
-    /// The duration of the first ejection. Each further one takes twice as long as the one before.
+    /// How long the first ejection of an instance lasts. Each further ejection lasts twice as long.
     pub first_ms: u64,
-    /// The longest ejection.
+    /// How long an ejection lasts at most.
     pub longest_ms: u64,
-    /// The percentage of 5xx among an instance's latest answers that makes it an outlier, if its peers have less than
-    /// half of that.
+    /// An instance is ejected as an outlier when this share of its answers is 5xx, and the other instances have less
+    /// than half of that.
     pub errors_percent: u32,
-    /// An instance with fewer answers than this within ten seconds cannot be an outlier.
+    /// How many answers an instance must have given within ten seconds before it can count as an outlier.
     pub answers_min: u32,
 }
 

@@ -12,11 +12,11 @@ use serde::Deserialize;
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Config {
-    /// Retries per hundred requests.
+    /// How many retries are allowed for every hundred requests to a plugin.
     pub percent: u32,
-    /// Free retries per second, so that plugins with few requests can retry too.
+    /// How many retries a second are always allowed, so that a plugin with few requests gets retries too.
     pub per_second_min: u32,
-    /// The maximum number of instances that one request is sent to, including the first.
+    /// How many instances are tried for one request, including the first.
     pub attempts_max: u32,
 }
 

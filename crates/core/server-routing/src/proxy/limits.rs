@@ -19,19 +19,19 @@ use super::budget::{self, Budget};
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Limits {
-    /// The maximum number of concurrent requests from this core to all instances of one plugin. A request counts until
-    /// the last byte of its answer.
+    /// How many requests this core sends at once to all instances of one plugin. A request counts until the last byte
+    /// of its answer.
     pub requests_max: usize,
-    /// How many further requests may wait for one of those to end. The rest are answered 503 at once.
+    /// How many further requests may wait for a plugin. The rest get 503 at once.
     pub queue_max: usize,
-    /// How long a request may wait before it is answered 503.
+    /// How long a request may wait in that queue before it gets 503.
     pub queue_wait_ms: u64,
-    /// The time from the last transferred byte of the request to the head of the answer. After that, the request is
-    /// answered 504. Time in which the client has yet to send something does not count.
+    /// How long a plugin may take to begin its answer, counted from the last byte of the request that was passed on.
+    /// After that, the client gets 504. Time spent waiting for the client does not count.
     pub first_byte_ms: u64,
-    /// The same for calls to the plugin's management API, which may wait for a complete synchronisation.
+    /// Replaces `first_byte_ms` for calls to a plugin's management API, which may wait for a whole sync.
     pub management_first_byte_ms: u64,
-    /// The longest pause within the body of an answer.
+    /// The longest pause within the body of a plugin's answer.
     pub idle_ms: u64,
 }
 

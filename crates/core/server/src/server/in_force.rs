@@ -141,6 +141,8 @@ impl Configuration for InForce {
             lines.extend(evidence.remove(&Remedy::Reload).unwrap_or_default());
             let advice =
                 "Correct the files, and send the core SIGHUP. The earlier rules stay in force meanwhile.";
+            // Fault `reload-failed`: A core could not adopt its changed configuration after SIGHUP. The earlier rules
+            // stay in force.
             findings.push(Finding::new("reload-failed", lines, advice));
         }
         findings.extend(evidence.into_iter().map(|(remedy, lines)| remedy.finding(lines)));
@@ -305,17 +307,25 @@ fn text(path: &Path) -> Result<String, String> {
 impl Remedy {
     fn finding(self, evidence: Vec<String>) -> Finding {
         let (cause, advice) = match self {
+            // Fault `file-unusable`: A core cannot use its configuration or a file that the configuration names, such
+            // as an accounts file with a typo. What the file says is not in force.
             Self::CorrectFile => (
                 "file-unusable",
                 "Correct the file. What it says is not in force, and the core may not start again with it.",
             ),
+            // Fault `tls-unusable`: The files of `tls` were replaced with unusable ones. The core still serves the
+            // previous certificate, but would not start again.
             Self::CorrectTls => (
                 "tls-unusable",
                 "Correct the files of `tls`. The core serves the previous ones, and would not start again.",
             ),
+            // Fault `reload-needed`: A core's configuration or one of its files has changed. Send the core SIGHUP to
+            // adopt the change.
             Self::Reload => {
                 ("reload-needed", "Send the core SIGHUP. The earlier rules stay in force meanwhile.")
             }
+            // Fault `restart-needed`: A core's configuration or one of its files has changed in a way that needs a
+            // restart.
             Self::Restart => {
                 ("restart-needed", "Restart the core. The earlier settings stay in force meanwhile.")
             }

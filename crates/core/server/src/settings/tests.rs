@@ -1,7 +1,5 @@
 //! What a file may say, and what it is told if that is wrong.
 
-mod reference;
-
 use std::path::Path;
 
 use super::*;

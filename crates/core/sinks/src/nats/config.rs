@@ -20,44 +20,55 @@ use crate::webhook::manifest_bytes_max;
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NatsConfig {
-    /// Name in lanes, cursors, dead letters and metrics. A renamed receiver counts as a new one.
+    /// The receiver's name in lanes, dead letters and metrics. A renamed receiver counts as a new one. Example:
+    /// `"bus"`.
     pub name: SinkName,
-    /// Servers, separated by commas: `nats://host:4222`, or `tls://` to require TLS.
+    /// The servers of one NATS cluster, separated by commas. The scheme `tls://` makes TLS mandatory. Example:
+    /// `"nats://nats.example.org:4222"`.
     pub url: NatsUrl,
-    /// The subject of the messages.
+    /// The subject of the messages, which may contain `{mesh}`, `{action}` and `{repository}`. Each part of the
+    /// repository's name becomes one token of the subject, with its dots written as `%2E`.
     #[serde(default)]
     pub subject: Template,
-    /// The stream that must store the events. None: any that takes the subject.
+    /// The stream that must store the events. Without this key, any stream that takes the subject will do. Example:
+    /// `"GOSSAMER"`.
     #[serde(default)]
     pub stream: Option<String>,
-    /// Only events of these repositories; empty for all.
+    /// Sends only the events of these repositories, or all if the list is empty. `*` matches one part of a name, and
+    /// `**` any number of parts. Example: `["artifacts/static/**", "library/*"]`.
     #[serde(default, deserialize_with = "patterns")]
     pub repositories: Vec<RepositoryPattern>,
-    /// Only events of these media types; empty for all.
+    /// Sends only the events of these media types, or all if the list is empty. A `*` at the end matches any rest.
+    /// Example: `["application/vnd.oci.*"]`.
     #[serde(default)]
     pub media_types: Vec<MediaPattern>,
-    /// How a CloudEvent is laid out.
+    /// How a CloudEvent is sent. With `structured`, it is one JSON document. With `binary`, its attributes are in
+    /// `ce-*` headers and its data is the body.
     #[serde(default)]
     pub mode: Mode,
-    /// Larger manifests are left out of the event, in bytes; the receiver pulls them.
+    /// A manifest that is larger than this is left out of the event, and the receiver has to pull it.
     #[serde(default = "manifest_bytes_max")]
     pub manifest_bytes_max: usize,
-    /// Timeout for connecting and for the stream's acknowledgement, in milliseconds.
+    /// How long the core waits for a connection, and for the stream to acknowledge an event.
     #[serde(default = "timeout_ms")]
     pub timeout_ms: u64,
-    /// The lines `user = …` and `password = …`, or `token = …`, or the user's JWT and nkey as `nsc` writes them.
+    /// A file with the lines `user = …` and `password = …`, or with `token = …`, or with the user's JWT and nkey as
+    /// `nsc` writes them. Example: `"/run/secrets/nats.creds"`.
     #[serde(default)]
     pub credentials_file: Option<PathBuf>,
-    /// Authorities for the server's certificate, instead of the system's (PEM). This or a client certificate makes TLS
-    /// mandatory.
+    /// A PEM file with the certificate authorities to trust for the servers, in place of the system's. It makes TLS
+    /// mandatory. Example: `"/etc/gossamer/nats-ca.pem"`.
     #[serde(default)]
     pub ca_file: Option<PathBuf>,
-    /// A client certificate and its key (PEM); set both or neither.
+    /// A client certificate in PEM, which needs `key_file`. It makes TLS mandatory. Example:
+    /// `"/etc/gossamer/nats.pem"`.
     #[serde(default)]
     pub certificate_file: Option<PathBuf>,
+    /// The private key of `certificate_file`, in PEM. Example: `"/etc/gossamer/nats.key"`.
     #[serde(default)]
     pub key_file: Option<PathBuf>,
-    /// Whether a new receiver gets one event for everything that exists now, instead of the whole log.
+    /// With `true`, a new receiver first gets one event for everything that exists now. With `false`, it gets the whole
+    /// log.
     #[serde(default)]
     pub backfill: bool,
     #[serde(default)]

@@ -18,34 +18,42 @@ use crate::retry::RetryPolicy;
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WebhookConfig {
-    /// Name in lanes, cursors, dead letters and metrics. A renamed receiver counts as a new one.
+    /// The receiver's name in lanes, dead letters and metrics. A renamed receiver counts as a new one. Example: `"ci"`.
     pub name: SinkName,
-    /// Where events are posted. Use `https` unless the network is trusted.
+    /// The URL to which events are posted, without credentials. Use https unless you trust the network. Example:
+    /// `"https://ci.example.org/hooks"`.
     pub url: WebhookUrl,
-    /// The signing secret; during a rotation, one per line. Read for each delivery.
+    /// A file with the secret that signs each event: `whsec_` followed by base64, or any text of at least 24 bytes.
+    /// During a rotation, write one secret a line. The core reads the file for each delivery. Example:
+    /// `"/run/secrets/ci-webhook"`.
     pub secret_file: PathBuf,
-    /// Only events of these repositories; empty for all.
+    /// Sends only the events of these repositories, or all if the list is empty. `*` matches one part of a name, and
+    /// `**` any number of parts. Example: `["artifacts/static/**", "library/*"]`.
     #[serde(default, deserialize_with = "patterns")]
     pub repositories: Vec<RepositoryPattern>,
-    /// Only events of these media types; empty for all.
+    /// Sends only the events of these media types, or all if the list is empty. A `*` at the end matches any rest.
+    /// Example: `["application/vnd.oci.*"]`.
     #[serde(default)]
     pub media_types: Vec<MediaPattern>,
-    /// How a CloudEvent is laid out.
+    /// How a CloudEvent is sent. With `structured`, it is one JSON document. With `binary`, its attributes are in
+    /// `ce-*` headers and its data is the body.
     #[serde(default)]
     pub mode: Mode,
-    /// Larger manifests are left out of the event, in bytes; the receiver pulls them.
+    /// A manifest that is larger than this is left out of the event, and the receiver has to pull it.
     #[serde(default = "manifest_bytes_max")]
     pub manifest_bytes_max: usize,
-    /// Time from connecting to the response headers, in milliseconds.
+    /// How long one delivery may take, from connecting to the headers of the answer.
     #[serde(default = "timeout_ms")]
     pub timeout_ms: u64,
-    /// Networks that may be reached although they are not public.
+    /// Private networks that the webhook may reach. Example: `["10.1.0.0/16"]`.
     #[serde(default)]
     pub allow: Vec<Network>,
-    /// Authorities for the receiver's certificate, instead of the system's (PEM).
+    /// A PEM file with the certificate authorities to trust for the receiver, in place of the system's. Example:
+    /// `"/etc/gossamer/ci-ca.pem"`.
     #[serde(default)]
     pub ca_file: Option<PathBuf>,
-    /// Whether a new receiver gets one event for everything that exists now, instead of the whole log.
+    /// With `true`, a new receiver first gets one event for everything that exists now. With `false`, it gets the whole
+    /// log.
     #[serde(default)]
     pub backfill: bool,
     #[serde(default)]

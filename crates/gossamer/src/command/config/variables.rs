@@ -10,10 +10,11 @@ use super::{Verdict, agent};
 use crate::{logging, print};
 
 /// What follows `GOSSAMER_` in the settings. The jobs plugin judges the names that begin with `JOBS_` itself.
-const NAMES: &str = "ACCOUNTS ADDRESS ADVERTISE AGENT_CONFIG BATCH_EXECUTION_ROLE BATCH_JOB_ROLE BATCH_QUEUE BIND CONFIG \
-                     CORES DATA DRIVERS EGRESS_ALLOW EGRESS_CERTS EPHEMERAL HEALTH JOIN JOIN_FILE LISTEN LOG MESH_CA_FILE \
-                     MESH_CA_PIN NETRC OSTREE_UNSIGNED OWN_REGISTRY PLUGINS POSTGRES_PASSWORD \
-                     REGISTRY_FILE SUPERVISED TOKEN TOKEN_FILE WORKLOAD_TOKEN_FILE YUM_NETRC YUM_UNSIGNED";
+const NAMES: &str = "ACCOUNTS ADDRESS ADVERTISE AGENT_CONFIG BATCH_EXECUTION_ROLE BATCH_JOB_ROLE BATCH_PLATFORM \
+                     BATCH_PUBLIC_IP BATCH_QUEUE BIND CONFIG CORES DATA DRIVERS EGRESS_ALLOW EGRESS_CERTS EPHEMERAL \
+                     HEALTH JOIN JOIN_FILE KUBERNETES_PULL_SECRETS KUBERNETES_SERVICE_ACCOUNT LISTEN LOG MESH_CA_FILE \
+                     MESH_CA_PIN NETRC OSTREE_UNSIGNED OWN_REGISTRY PLUGINS POSTGRES_PASSWORD REGISTRY_FILE \
+                     SUPERVISED TOKEN TOKEN_FILE WORKLOAD_TOKEN_FILE YUM_NETRC YUM_UNSIGNED";
 
 pub(super) fn is_read(name: &str) -> bool {
     match name.strip_prefix("GOSSAMER_") {
@@ -81,4 +82,19 @@ fn check_signing_keys(path: &Path) -> anyhow::Result<()> {
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn every_variable_of_the_reference_is_known() {
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/settings.md");
+        let page = std::fs::read_to_string(path).unwrap();
+        let first_cells = page.lines().filter_map(|row| row.strip_prefix("| `")?.split('`').next());
+        let variables: Vec<_> = first_cells.filter(|name| name.starts_with("GOSSAMER_")).collect();
+        assert!(variables.contains(&"GOSSAMER_NETRC"));
+        for variable in variables {
+            assert!(super::is_read(variable), "`config check` calls {variable} no setting");
+        }
+    }
 }

@@ -84,6 +84,10 @@ pub(crate) fn findings<'a>(projects: impl Iterator<Item = &'a Project>) -> Vec<F
         }
         stopped.extend(view.deployer_problem().map(|problem| format!("project {name}: {problem}")));
     }
+    // Warning `deployer-unknown`: No core knows who deployed a project, so its jobs see all pushes, whatever the access
+    // rules say. Deploy the project again.
+    // Warning `pushes-not-followed`: Pushes start no job of a project, because the user who deployed it was removed, or
+    // because that user's rights cannot be checked.
     let all = [
         ("deployer-unknown", unlimited, "Upgrade the cores, then run `gossamer job deploy` for each again."),
         (

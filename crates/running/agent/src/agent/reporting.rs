@@ -56,6 +56,8 @@ impl Owner {
             .filter_map(|entry| Some(format!("{} ({}): {}", entry.seat, entry.state.as_str(), entry.reason?)))
             .collect();
         let advice = "See `gossamer agent status` and `gossamer agent logs NAME` on its machine.";
+        // Warning `process-stalled`: A process of an agent is waiting to start, was given up, or is not the version
+        // that its files name.
         let stalled = (!evidence.is_empty()).then(|| Finding::new("process-stalled", evidence, advice));
         stalled.into_iter().chain(variables::ignored(&self.loaded.desired)).collect()
     }

@@ -30,7 +30,8 @@ pub(super) const HEADER: HeaderName = HeaderName::from_static("gossamer-registry
 /// In the environment of the program: the URL with the plugin's rights.
 pub(super) const VARIABLE: &str = "GOSSAMER_REGISTRY";
 
-/// In the environment of the sidecar: the file to write that URL to, for a program that it does not start.
+/// Variable `GOSSAMER_REGISTRY_FILE`: The file to which a sidecar writes the URL of the registry, for a program that
+/// the sidecar does not start itself.
 const FILE_VARIABLE: &str = "GOSSAMER_REGISTRY_FILE";
 
 /// Listens until the last clone is dropped.

@@ -126,6 +126,7 @@ impl Monitor {
     pub(super) fn finding(&self) -> Option<Finding> {
         let advice = "See the program's log. Other instances get its requests meanwhile. If it is only slow, give its manifest \
                       a `mesh.health` path that it answers during its work, or raise `mesh.probes`.";
+        // Fault `program-silent`: The program behind a sidecar does not answer.
         let finding = |reason| Finding::new("program-silent", vec![format!("the program: {reason}")], advice);
         self.silence().map(finding)
     }

@@ -3,9 +3,16 @@
 use crate::Error;
 use crate::http::variable;
 
+/// Variable `GOSSAMER_BATCH_EXECUTION_ROLE`: The ARN of the role with which AWS Batch pulls images and reads secrets.
+/// Fargate needs it.
 pub(super) const EXECUTION_ROLE: &str = "GOSSAMER_BATCH_EXECUTION_ROLE";
+/// Variable `GOSSAMER_BATCH_PUBLIC_IP`: With `true`, jobs on Fargate get a public address. They need one to pull images
+/// in a subnet without NAT or endpoints.
 pub(super) const PUBLIC_IP: &str = "GOSSAMER_BATCH_PUBLIC_IP";
+/// Variable `GOSSAMER_BATCH_PLATFORM`: Whether AWS Batch runs jobs on `ec2` or on `fargate`. By default it is the
+/// queue's platform.
 const PLATFORM: &str = "GOSSAMER_BATCH_PLATFORM";
+/// Variable `GOSSAMER_BATCH_QUEUE`: The job queue of AWS Batch.
 const QUEUE: &str = "GOSSAMER_BATCH_QUEUE";
 
 #[derive(Default)]
@@ -32,6 +39,7 @@ impl Settings {
             queue: variable(QUEUE),
             platform: either(PLATFORM, [("ec2", Platform::Ec2), ("fargate", Platform::Fargate)])?,
             execution_role: variable(EXECUTION_ROLE),
+            // Variable `GOSSAMER_BATCH_JOB_ROLE`: The ARN of the role that the program itself has in AWS Batch.
             job_role: variable("GOSSAMER_BATCH_JOB_ROLE"),
             has_public_ip: either(PUBLIC_IP, [("true", true), ("false", false)])?.unwrap_or(false),
         })

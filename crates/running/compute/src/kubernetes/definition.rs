@@ -21,7 +21,11 @@ const KEPT_SECONDS: u32 = 7 * 24 * 3600;
 /// Where a step with a command finds the secret that it copies to its plugin's `secretpath`.
 const SECRET_DIRECTORY: &str = "/var/run/secrets/gossamer";
 
+/// Variable `GOSSAMER_KUBERNETES_SERVICE_ACCOUNT`: The service account of the pods. Without the variable, pods have the
+/// account `default`, and its token is not mounted.
 const SERVICE_ACCOUNT: &str = "GOSSAMER_KUBERNETES_SERVICE_ACCOUNT";
+/// Variable `GOSSAMER_KUBERNETES_PULL_SECRETS`: The `imagePullSecrets` of all pods, separated by commas. Without the
+/// variable, pods have those of their service account.
 const PULL_SECRETS: &str = "GOSSAMER_KUBERNETES_PULL_SECRETS";
 
 /// What the operator gives to all pods.

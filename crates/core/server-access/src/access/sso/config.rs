@@ -22,20 +22,29 @@ const RECHECK_SECONDS: u64 = 300;
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Config {
-    /// Its name in `access.issuers`.
+    /// The `name` of the entry in `access.issuers` at which people sign in. Example: `"company"`.
     pub issuer: String,
+    /// The id under which Gossamer is registered at the provider. Example: `"gossamer"`.
     pub client_id: String,
-    /// None for a public client.
+    /// A file with the client secret, which the core reads for every use. A public client has no secret. Example:
+    /// `"/run/secrets/sso"`.
     pub client_secret_file: Option<PathBuf>,
+    /// The scopes that the core asks for. Add the provider's scope for groups, and `offline_access`.
     #[serde(default = "default_scopes")]
     pub scopes: Vec<String>,
-    /// Further parameters of the address at which people sign in.
+    /// Further parameters for the provider's sign-in page. Without this key, the scope `offline_access` adds
+    /// `prompt=consent`. Set an empty table if users may not give that consent themselves. Example:
+    /// `{ access_type = "offline" }`.
     pub parameters: Option<BTreeMap<String, String>>,
+    /// How long a sign-in lasts. A session also ends when the core's certificate does, which is after half of
+    /// `certificate_seconds` at the earliest.
     #[serde(default = "default_session_seconds")]
     pub session_seconds: u32,
-    /// How often the provider is asked about each user.
+    /// How often the core asks the provider, with a refresh token, whether each user may still sign in. Without this
+    /// key, the core asks every five minutes if `scopes` has `offline_access`, or if there is a client secret and the
+    /// parameter `access_type=offline`. Otherwise it never asks. Example: `600`.
     pub recheck_seconds: Option<NonZeroU32>,
-    /// How long a user's sessions and access tokens work after the provider has last confirmed the user.
+    /// How long a user's sessions and access tokens keep working after the provider last confirmed the user.
     #[serde(default = "default_unconfirmed_seconds_max")]
     pub unconfirmed_seconds_max: u32,
 }

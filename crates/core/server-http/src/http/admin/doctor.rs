@@ -47,12 +47,16 @@ pub(super) async fn examine(
     findings.extend(of_plugins.into_iter().chain(authorities(&admin)));
     findings.extend(admin.events.sinks.outages().into_iter().map(|(sink, reason)| {
         let advice = "Check that the receiver runs, and its address and credentials. Events wait meanwhile.";
+        // Fault `sink-unavailable`: The core cannot deliver events to a webhook or to NATS. The events wait.
         finding(&admin, "sink-unavailable", &format!("{sink}: {reason}"), advice)
     }));
     findings.extend(providers.iter().map(|outage| {
         let advice = "Check the provider, and `access.sso`. Users who were disabled there keep their access meanwhile.";
+        // Fault `provider-unavailable`: The provider of single sign-on does not respond, the core's last recheck of a
+        // user has failed, or the provider gave no refresh token for that recheck.
         finding(&admin, "provider-unavailable", outage, advice)
     }));
+    // Fault `access-rule`: An access rule cannot work as it is written.
     findings.extend(admin.gateway.access.mistakes().iter().map(|mistake| {
         finding(
             &admin,
@@ -62,6 +66,8 @@ pub(super) async fn examine(
         )
     }));
     if let Some(Extension(Some(certificate))) = certificate {
+        // Fault `tls-expired`: The core's certificate for clients is not valid at this time, so clients refuse it.
+        // Warning `tls-expiring`: The certificate for clients, or a certificate in its chain, expires within 21 days.
         match certificate.expiry() {
             Some(Expiry { is_refused: true, text }) => {
                 findings.push(finding(&admin, "tls-expired", &text, ServedCertificate::ADVICE))
@@ -76,6 +82,7 @@ pub(super) async fn examine(
         let evidence = "this core does not see the one with the root key, and another shows an unknown root";
         let advice =
             "Restart it with a token from `gossamer token create --core`, and its nodes with new tokens.";
+        // Fault `rotation-missed`: This core was off while the mesh's root certificate was replaced.
         findings.push(finding(&admin, "rotation-missed", evidence, advice));
     }
     findings.extend(diagnose(&observations).iter().map(api::Finding::from));
@@ -101,6 +108,8 @@ fn authorities(admin: &Admin) -> Vec<api::Finding> {
         (_, false) => "Start the core that holds the root, which renews the authorities of the others.",
     };
     let found = |(name, end)| {
+        // Fault `authority-expiring`: The mesh's root certificate, or the certificate with which this core signs those
+        // of nodes, expires within 30 days.
         finding(admin, "authority-expiring", &format!("the {name} ends at {end}"), advice(name))
     };
     ending.map(found).collect()
@@ -110,6 +119,8 @@ fn authorities(admin: &Admin) -> Vec<api::Finding> {
 async fn storage(admin: &Admin) -> Vec<api::Finding> {
     let registry = &admin.gateway.registry;
     let (catalog, bucket) = tokio::join!(registry.probe_catalog(), registry.probe_bucket(Duration::ZERO));
+    // Fault `catalog-unavailable`: The core cannot use the database of the registry.
+    // Fault `bucket-unavailable`: The core cannot use the bucket that holds the blobs.
     let errors =
         [("catalog-unavailable", catalog.err()), ("bucket-unavailable", bucket.and_then(Result::err))];
     let findings = errors.into_iter().filter_map(|(cause, error)| {

@@ -21,11 +21,19 @@ pub struct Rule {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Written {
+    /// The `name` of the entry in `join.issuers` whose tokens this rule accepts. Example: `"nomad"`.
     issuer: String,
+    /// An audience of the issuer that the workload's token must name. Example: `"gossamer"`.
     audience: Option<String>,
+    /// The claims that the workload's token must have, with their values. Name at least one. Example:
+    /// `{ nomad_job_id = "yum" }`.
     require: Required,
+    /// The workload joins as this plugin. Example: `"yum"`.
     plugin: Option<PluginName>,
+    /// The workload joins as an agent that may run these plugins. A rule has either this key or `plugin`. Example:
+    /// `["static", "notes"]`.
     agent: Option<Vec<String>>,
+    /// The media types that the workload may claim. Example: `["application/vnd.notes.*"]`.
     #[serde(default)]
     media_types: Vec<String>,
 }

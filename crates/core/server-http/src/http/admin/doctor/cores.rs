@@ -55,6 +55,8 @@ pub(super) async fn finding(
     }
     let advice =
         "Give every core the same settings and files. Then send it SIGHUP, or restart it for `gateway`.";
+    // Fault `cores-differ`: The cores have different values of `access`, `admission`, `join`, `gateway.claims` or
+    // `gateway.conflicts` in force. Users and groups are compared too. Passwords, secrets and `access.tokens` are not.
     let mut finding = finding_of(&[], "cores-differ", &evidence, advice);
     finding.nodes = cores.into_iter().map(|core| core.node).collect();
     finding.nodes.sort();

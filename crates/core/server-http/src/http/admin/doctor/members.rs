@@ -70,6 +70,8 @@ async fn ask(cluster: &Cluster, node: NodeId, role: &Role) -> Vec<Finding> {
 /// A member that fails to answer is named, so that its silence does not pass for good health.
 fn unchecked(reason: String) -> Vec<Finding> {
     let advice = "Its own warnings are missing here. Look at its log, and ask again.";
+    // Warning `member-unchecked`: A member did not answer, is too old to report anything, or could not read its
+    // configuration in time. Its own findings are therefore missing.
     vec![Finding::new("member-unchecked", vec![reason], advice)]
 }
 

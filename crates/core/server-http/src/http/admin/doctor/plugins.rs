@@ -22,6 +22,7 @@ pub(super) async fn findings(admin: &Admin) -> Vec<api::Finding> {
             let advice = format!(
                 "Start it. If it is gone for good, run `gossamer plugin remove {name}`, or `gossamer events forget {name}` to keep its downloads."
             );
+            // Fault `plugin-absent`: A plugin has no instance, and events or requests wait for it.
             findings.push(finding_of(&[], "plugin-absent", &evidence, &advice));
         }
     }
@@ -39,6 +40,8 @@ pub(super) fn absent_versions(admin: &Admin) -> Vec<api::Finding> {
                 let evidence = format!(
                     "{name} {version} has no instance, so other versions get its requests and events"
                 );
+                // Warning `version-absent`: The pinned version or the canary of a plugin has no instance, so other
+                // versions do its work.
                 warnings.push(finding_of(&[], "version-absent", &[evidence], advice));
             }
         }
@@ -70,6 +73,7 @@ fn stuck((instance, report): &(Instance, InboxReport)) -> Option<api::Finding> {
          the first event, run `gossamer events give-up --plugin {} --repository {}`.",
         instance.plugin, oldest.repository
     );
+    // Fault `plugin-stuck`: A plugin keeps failing or crashing on an event. The later events of that repository wait.
     Some(finding_of(&[instance.node], "plugin-stuck", &evidence, &advice))
 }
 
@@ -80,6 +84,8 @@ fn unhandled(api::Unhandled { subscriber, node, first, last, replay, .. }: &api:
     let advice = format!(
         "Start it again with its data directory. If that is lost, or it was a canary that was rolled back, run `{replay}`."
     );
+    // Fault `events-unhandled`: An instance of a plugin is gone, and may not have handled all events that it had
+    // accepted.
     finding_of(node.parse().ok().as_slice(), "events-unhandled", &[evidence], &advice)
 }
 
@@ -96,6 +102,8 @@ fn refused<'a>(name: &'a PluginName, plugin: &'a Plugin) -> impl Iterator<Item =
             }
         };
         let advice = "Correct the plugin's policy or media types, or start it with a token that grants them.";
+        // Fault `plugin-refused`: A core refuses a plugin or holds it back, because of the plugin's policy or media
+        // types.
         Some(finding_of(&[hint.node], "plugin-refused", &[format!("{name}: {reason}")], advice))
     })
 }
