@@ -1,4 +1,4 @@
-//! Signed OSTree and Flatpak repositories, with their real clients.
+//! Signed OSTree and Flatpak repositories, with their real clients. The ostree plugin's own tests have its refusals.
 
 use super::World;
 
@@ -42,8 +42,11 @@ pulls() {
     c=--repo=users/$1; ostree init $c --mode=bare-user-only
     ostree remote add $c --force --gpg-import=trusted.gpg --set=gpg-verify-summary=${4:-true} depot $(url $1)
     ostree pull $c --require-static-deltas depot $2; ostree cat $c depot:$2 /usr/version | grep -x "$2 $3"
-    rm -rf copy; ostree init --repo=copy --mode=archive; ostree remote add --repo=copy --no-gpg-verify depot $(url $1)
-    ostree pull --repo=copy --mirror --depth=-1 --disable-static-deltas depot
+    copies $1
+}
+copies() {
+    rm -rf copy; ostree init --repo=copy --mode=archive; ostree remote add --repo=copy --gpg-import=trusted.gpg depot $(url $1)
+    ostree pull --repo=copy --mirror --depth=-1 --disable-static-deltas depot; ostree fsck --repo=copy
 }
 "#;
 
@@ -69,10 +72,8 @@ fn flatpak_installs_and_updates_from_mirrors_and_their_copies() {
         ostree config --repo=www/up set flatpak.summary-arches $(flatpak --default-arch); index www/up
         gossamer ostree mirror apps $UP/up --key upstream.asc; installs apps App 1
         user update --appstream depot; zgrep org.example.App users/apps/appstream/depot/*/active/appstream.xml.gz
-        user install -y --noninteractive depot org.example.Base/s390x
-        gossamer repo snapshot ostree/apps ostree/then; gossamer repo promote ostree/apps ostree/stable; installs stable App 1");
+        user install -y --noninteractive depot org.example.Base/s390x; gossamer repo promote ostree/apps ostree/stable");
     let some = "$UP/up --key upstream.asc $(ostree refs --repo=www/up | grep -v Old | sed 's/^/--ref /')";
-    world.refuses(&format!("gossamer ostree mirror some {some}"), "also lists runtime/org.example.Old");
     world.sh(&format!(
         "gossamer ostree mirror keyed {some}; installs keyed App 1; user update --appstream depot"
     ));
@@ -83,18 +84,14 @@ fn flatpak_installs_and_updates_from_mirrors_and_their_copies() {
     };
     assert_eq!(details("keyed"), details("apps"));
 
-    world.sh("app www/up 2; index www/up; gossamer ostree sync keyed; installs keyed App 2
-        gossamer ostree sync apps; gossamer repo promote ostree/apps ostree/stable; installs stable App 2
-        ostree refs --repo=www/up --delete runtime/org.example.Old; app www/up 3; index www/up; gossamer ostree sync apps; installs apps App 3
-        same www/up apps summary summary.sig summary.idx summary.idx.sig; installs then App 1");
-    assert!(!world.sh("gossamer ostree refs apps").contains("Old"));
-    let promote = "repo promote ostree/apps ostree/stable";
-    world.refuses(&format!("gossamer {promote}"), "--allow-deletions");
-    world.refuses(&format!("sam {promote} --allow-deletions"), "delete");
-    world.sh(&format!(
-        "gossamer {promote} --allow-deletions | grep Old; same www/up stable summary summary.sig summary.idx"
-    ));
-    world.refuses("cp -r www/up www/torn; rm www/torn/summaries/*.gz; gossamer ostree mirror torn $UP/torn --key upstream.asc", "--skip-unreadable");
+    world.sh("ostree refs --repo=www/up --delete runtime/org.example.Old; app www/up 2; index www/up
+        gossamer ostree sync keyed; installs keyed App 2; gossamer ostree sync apps; installs apps App 2
+        same www/up apps summary summary.sig summary.idx summary.idx.sig");
+    let refs = world.sh("gossamer ostree refs apps");
+    assert!(refs.contains("App") && !refs.contains("Old"), "{refs}");
+    let promote = "repo promote ostree/apps ostree/stable --allow-deletions";
+    world.refuses(&format!("sam {promote}"), "delete");
+    world.sh(&format!("gossamer {promote} | grep Old; installs stable App 2"));
     // `ostree summary` leaves the index as it was.
     world.sh("runtime www/up New 1 --no-update-summary; summary www/up; gossamer ostree sync apps; lacks apps summary.idx; installs apps New 1");
 }
@@ -106,98 +103,45 @@ fn flatpak_installs_what_several_builds_have_pushed_to_a_registry_without_delete
     world.sh("index www/up; for r in apps keyed; do sam push ostree --repo $r www/up; installs $r App 1; done
         app www/up 2; index www/up; sam push ostree --repo apps www/up; installs apps App 2
         ostree init --repo=more --mode=archive --collection-id=org.example.Apps; runtime more More 1 --end-of-life=retired; index more");
-    world.refuses("sam push ostree --repo apps more", "no key to sign");
-    assert!(!world.sh("gossamer ostree refs apps").contains("More"));
-    world.sh("same www/up apps summary summary.sig summary.idx
-        sam push ostree --repo keyed more; lacks keyed summary.idx; installs keyed More 1
+    world.sh("sam push ostree --repo keyed more; lacks keyed summary.idx; installs keyed More 1
         user remote-ls --all --columns=options depot | grep eol=retired
         sam repo promote ostree/apps ostree/keyed 'app/org.example.App/**'; installs keyed App 2
         user update --appstream depot; sam push ostree --repo keyed www/up; user update --appstream depot");
-    world.sh("ostree init --repo=foreign --mode=archive --collection-id=org.example.Foreign; runtime foreign Foreign 1");
-    world.refuses("sam push ostree --repo keyed foreign", "collection org.example.Foreign");
 }
 
 #[test]
-fn a_ref_is_pushed_and_promoted_with_its_objects_and_deltas_or_not_at_all() {
+fn ostree_verifies_what_was_mirrored_pushed_and_promoted() {
     let Some(world) = world("") else { return };
-    world.sh("commit build os/main 1; commit build os/next 1; sam push ostree --repo testing build; pulls testing os/main 1");
-    world.refuses("sam repo promote ostree/testing ostree/stable os/main --dry-run", "also lists os/next");
-    world.refuses("sam repo promote ostree/testing ostree/keyed os/main os/absent", "os/absent");
+    world.sh("mkdir -p tree/usr/bin tree/empty; ln -s usr/bin tree/bin; head -c 300000 /dev/urandom >tree/usr/bin/big
+        commit www/up x 1; commit www/up y 1; ostree static-delta generate --repo=www/up --empty --inline y; summary www/up");
+    world.refuses("gossamer ostree mirror os $UP/up", "--no-gpg-verify");
     world.sh(
-        "lacks keyed summary; sam repo promote ostree/testing ostree/keyed os/main; pulls keyed os/main 1
-        lacks keyed objects/$(ostree rev-parse --repo=build os/next | sed 's,..,&/,').commit
-        commit build os/main 2; sam push ostree --repo testing build; pulls testing os/main 2
-        sam repo promote ostree/testing ostree/keyed refs/heads/os/main; pulls keyed os/main 2
-        sam repo promote ostree/testing ostree/waived os/next; pulls waived os/next 1 false",
+        "gossamer ostree mirror os https://mirror.example.org/up --key upstream.asc --max-delete-percent 40
+        pulls os x 1; pulls os y 1; gossamer repo snapshot ostree/os ostree/then
+        sam push ostree --repo testing www/up; sam repo promote ostree/testing ostree/keyed x; pulls keyed x 1
+        sam repo promote ostree/testing ostree/waived y; pulls waived y 1 false",
     );
     assert!(!world.get("/artifacts/ostree/testing/repo/").contains("incoming"));
+    world.refuses("sam repo promote ostree/testing ostree/stable x --dry-run", "also lists y");
 
-    world.sh("mv keys/keyed.asc key; echo broken >keys/keyed.asc; commit old os/old 1");
-    world.refuses("sam push ostree --repo keyed old", "lacks a usable signing key");
-    assert!(world.sh("GOSSAMER_TOKEN_FILE=admin.token gossamer doctor || true").contains("keyed.asc"));
+    // The client does without a delta that an index lists and the mirror has left out.
+    world.sh("ostree config --repo=www/up set core.no-deltas-in-summary true; commit www/up x 2; part=$(echo www/up/deltas/*/*-*/0)
+        cp $part good; truncate -s -1 $part; gossamer ostree sync os >said; grep '/0 does not match its checksum' said
+        cp -r users/os early; ostree pull --repo=early depot x
+        cp good $part; gossamer ostree sync os; pulls os x 2; pulls then x 1
+        sam push ostree --repo testing www/up; sam repo promote ostree/testing ostree/keyed x; pulls keyed x 2");
 
-    // As `beskarctl` pushes: a title is only the last component of the path.
-    world.sh(r#"mv key keys/keyed.asc; cd old; v2=http://ada:a-long-password@127.0.0.1:5000/v2/artifacts/ostree/beskar/file
-        blob() { d=sha256:$(sha256sum <$1 | cut -c-64); curl -fs --data-binary @$1 "$v2/blobs/uploads/?digest=$d"; echo "\"digest\":\"$d\",\"size\":$(wc -c <$1)"; }
-        config='"config":{"mediaType":"application/vnd.ciq.ostree.file.v1.config+json",'$(blob /dev/null)}
-        for f in $(find * -type f); do
-            case $f in */*) tag=$(printf %s $f | md5sum | cut -c-32);; *) tag=$f;; esac
-            layer='"mediaType":"application/vnd.ciq.ostree.v1.file","annotations":{"org.opencontainers.image.title":"'${f##*/}'"},'$(blob $f)
-            curl -fsS -X PUT -H content-type:application/vnd.oci.image.manifest.v1+json -d "{\"schemaVersion\":2,$config,\"layers\":[{$layer}]}" $v2/manifests/$tag
-        done; cd ..
-        sam repo promote ostree/beskar ostree/keyed os/old; pulls keyed os/old 1
-        sam repo promote ostree/beskar ostree/whole; pulls whole os/old 1"#);
-    world.refuses("sam repo promote ostree/beskar ostree/keyed old", "not found");
-
-    world.sh("commit build os/main 3; cp -r build partless; find partless/deltas -name 0 -delete; find build -name '*.filez' -delete");
-    world.refuses("sam push ostree --repo fresh partless", "static delta");
-    world.refuses("sam push ostree --repo testing build", ".filez, which is missing");
-    world.sh("curl -fL $(url testing)/refs/heads/os/main | grep $(ostree rev-parse --repo=build os/main^)");
-    world.sh("c=objects/$(sed 's,..,&/,' build/refs/heads/os/main).commit; put() { curl -fu ada:a-long-password -T build/$1 $(url keyed)/$2; }
-        put $c $c; put refs/heads/os/main refs/heads/hollow
-        sam push ostree --repo keyed old 2>said; grep 'left out: hollow' said; pulls keyed os/old 1");
-    world.refuses("cp old/summary.sig stale; commit old os/old 2; cp stale old/summary.sig; sam push ostree --repo whole old", "belongs to another summary");
-}
-
-/// Serves `www`, and puts `www/next` in place of `www/up` at the first request for a directory's object.
-const CHANGING: &str = "import http.server as h, os
-class Files(h.SimpleHTTPRequestHandler):
-    def do_GET(self):
-        if self.path.endswith('.dirtree') and os.path.exists('next'): os.rename('up', 'gone'); os.rename('next', 'up')
-        super().do_GET()
-os.chdir('www'); h.HTTPServer.request_queue_size = 64; h.HTTPServer(('127.0.0.1', 8001), Files).serve_forever()";
-
-#[test]
-fn a_sync_publishes_a_verified_state_of_the_upstream_or_nothing() {
-    let Some(world) = world("") else { return };
-    world.write("changing.py", CHANGING);
-    let _upstream = world.listen("changing", 8001, "python3 changing.py");
-    world.sh("commit www/up pruned 1; for ref in x y z; do commit www/next $ref 1; done
-        gossamer ostree mirror os http://127.0.0.1:8001/up --key upstream.asc --max-delete-percent 40; pulls os x 1
-        gossamer ostree mirror part $UP/up --key upstream.asc --ref x 2>&1 | grep 'is not signed'; pulls part x 1 false
-        ostree static-delta generate --repo=www/up --empty --inline z; summary www/up; gossamer ostree sync os
-        commit own own 1; gossamer push ostree --repo keyed own; gossamer ostree mirror keyed $UP/up --key upstream.asc
-        cp -r www/up before; ostree config --repo=www/up set core.no-deltas-in-summary true; commit www/up x 2");
-    world.refuses("cp before/summary.sig www/up; gossamer ostree sync os", "summary.sig is refused");
-    world.refuses("rm www/up/summary.sig; gossamer ostree sync os", "has a signed summary");
-    world.refuses("gossamer ostree sync keyed", "no longer signed with a trusted key");
-    world.sh("same before os summary summary.sig refs/heads/x
-        cp keys/keyed.asc keys/doubt.asc; ostree summary --repo=www/up -u --gpg-sign=depot@example.org
-        gossamer ostree mirror doubt $UP/up --key upstream.asc --ref x 2>said; grep 'its summary is not' said
-        gossamer push ostree --repo doubt own 2>said; grep 'could not verify' said; lacks doubt summary.sig
-        (GOSSAMER_TOKEN_FILE=admin.token gossamer doctor || true) | grep 'ostree/part: The new summary is not signed'
-        summary www/up; truncate -s -1 www/up/deltas/*/*-*/0; gossamer ostree sync os >said; grep '/0 does not match its checksum' said
-        lacks os $(cd www/up; echo deltas/*/*-*/superblock); cp -r users/os early; ostree pull --repo=early depot x
-        ! gossamer repo promote ostree/doubt ostree/keyed x 2>said; grep 'could not verify' said
-        gossamer ostree mirror lean $UP/up --key upstream.asc --no-static-deltas
-        ostree static-delta generate --repo=www/up x; ostree static-delta generate --repo=www/up --empty --inline y; summary www/up
-        gossamer ostree sync os; pulls os x 2; pulls os y 1");
+    world.sh("gossamer ostree mirror part $UP/up --key upstream.asc --ref x --depth -1 --no-static-deltas 2>said; grep 'is not signed' said
+        lacks part $(cd www/up; echo deltas/*/*-*/superblock); copies part; ostree cat --repo=copy x^ /usr/version | grep -x 'x 1'
+        commit own own 1; gossamer push ostree --repo part own 2>said; grep 'is not signed' said
+        (GOSSAMER_TOKEN_FILE=admin.token gossamer doctor || true) | grep 'ostree/part: The new summary is not signed'");
     world.refuses(
-        "ostree refs --repo=www/up --delete y z; summary www/up; gossamer ostree sync os",
-        "refs y, z: the sync would delete 2 of 3",
+        "ostree refs --repo=www/up --delete y; summary www/up; gossamer ostree sync os",
+        "would delete 1 of 2",
     );
-    world.sh(
-        "pulls os z 1; for r in os keyed; do gossamer ostree sync $r --allow-deletions; lacks $r refs/heads/z; done
-        same www/up os summary summary.sig; pulls keyed own 1",
+    world.sh("gossamer ostree sync os --allow-deletions; lacks os refs/heads/y; same www/up os summary summary.sig");
+    world.refuses(
+        "ostree init --repo=bare --mode=bare-user-only; gossamer push ostree --repo testing bare",
+        "archive mode",
     );
 }

@@ -161,20 +161,19 @@ fn an_upstreams_signatures_count_from_the_first_pull_until_it_withdraws_them() {
         { prefix = 'prod/own', url = 'http://127.0.0.1:5000', credentials_file = 'login', tag_seconds = 0 }]";
     let Some(world) = world("admission", caches) else { return };
     let registry = world.registry("");
-    for (cache, upstream) in [("own", "$HERE"), ("hub", "$THERE")] {
-        for (tag, format) in FORMATS.iter().enumerate() {
-            let (image, pull) = (format!("{upstream}/app:{tag}"), format!("pull prod/{cache}/app:{tag}"));
-            world.sh(&format!("build {image}; signed sign release {format} {image}; {pull}"));
-            world.sh(&format!(
-                "as='-u ada -p a-long-password --plain-http={}'; subject=$(oras resolve $as {image} | tr : -)
-                signature=$(oras resolve $as {upstream}/app:$subject.sig || oras discover $as --format json {image} | jq -r '.manifests[0].digest')
-                oras manifest delete -f $as {upstream}/app@$signature",
-                cache == "own"
-            ));
-            world.refuses(&pull, UNSIGNED);
-            world.sh(&format!("signed sign release {format} {image}; {pull}"));
-        }
+    for (tag, format) in FORMATS.iter().enumerate() {
+        world.sh(&format!(
+            "build $THERE/app:{tag}; signed sign release {format} $THERE/app:{tag}; pull prod/hub/app:{tag}"
+        ));
     }
+    // The cache's own tests withdraw a signature from each place where an upstream may have it.
+    let sign_and_pull = "signed sign release $HERE/app:0; pull prod/own/app:0";
+    world.sh(&format!("build $HERE/app:0; {sign_and_pull}"));
+    world.sh("as='--plain-http -u ada -p a-long-password'
+        oras manifest delete -f $as $HERE/app@$(oras discover $as --format json $HERE/app:0 | jq -r '.manifests[0].digest')");
+    world.refuses("pull prod/own/app:0", UNSIGNED);
+    world.sh(sign_and_pull);
+
     image_layout(&world.path("platform"), 2);
     world
         .sh("podman manifest create list oci:platform:latest; podman manifest push --all list $THERE/app:all

@@ -1,4 +1,4 @@
-//! The plugins mirror and ostree, against an rsync daemon, a web server and ostree.
+//! The plugin mirror, against an rsync daemon, a web server and another mirror.
 
 use super::{CORE, World};
 
@@ -57,19 +57,6 @@ fn a_mirror_follows_an_rsync_daemon_and_keeps_the_last_good_state() {
 }
 
 #[test]
-fn a_sync_of_more_than_a_thousand_entries_leaves_nothing_staged() {
-    let Some(world) = World::new(&["rsync"]) else { return };
-    let world = world.with_rsync().with_core("", &["mirror"]);
-    world.sh("cd www; echo 1 >file; mkdir $(seq 1099)");
-    world.sh("gossamer mirror set os rsync://mirror.example.org/pub; gossamer mirror sync os");
-    assert_eq!(
-        world.get("/artifacts/mirror/api/v1/repository/file:count?repository=artifacts/mirror/os"),
-        r#"{"count":1100}"#
-    );
-    assert_eq!(world.status("", "/v2/artifacts/mirror/os/files.staged/tags/list"), "404");
-}
-
-#[test]
 fn a_mirror_follows_index_pages_another_mirror_and_rsync_with_downloads_over_http() {
     let Some(world) = World::new(&["rsync"]) else { return };
     world.sh("echo 'machine 127.0.0.1 login ada password a-long-password' >netrc; echo 'export GOSSAMER_NETRC=$HOME/netrc' >>env");
@@ -90,54 +77,9 @@ fn a_mirror_follows_index_pages_another_mirror_and_rsync_with_downloads_over_htt
         ["both/extra/Tool", "both/old", "then/9/BaseOS/Tool"].map(|path| world.get(&format!("{WEB}/{path}"))),
         ["9.4/BaseOS/Tool", "old", "9.4/BaseOS/Tool"]
     );
-}
 
-#[test]
-fn ostree_verifies_what_was_mirrored_and_a_damaged_or_unsigned_commit_moves_no_ref() {
-    let Some(world) = World::new(&["ostree", "gpg"]) else { return };
-    let world = world.with_web().with_core("", &["ostree"]);
-    world.signed_ostree();
-    world.refuses("gossamer ostree mirror os https://mirror.example.org/ostree", "--no-gpg-verify");
-    world.sh("gossamer ostree mirror os https://mirror.example.org/ostree --key upstream.asc --depth -1");
-    let pull = |repository: &str| {
-        world.sh(&format!(
-            "rm -rf client; ostree init --repo=client --mode=archive; ostree remote add --repo=client --gpg-import=upstream.asc depot {CORE}/artifacts/ostree/{repository}/repo >&2
-            ostree pull --repo=client --mirror --depth=-1 depot >&2; ostree fsck --repo=client >&2; ostree cat --repo=client linux/stable^ /version; ostree cat --repo=client linux/stable /version"
-        ))
-    };
-    assert_eq!(pull("os"), "1\n2");
-    world.sh("gossamer repo promote ostree/os ostree/stable; gossamer repo snapshot ostree/os ostree/then");
-
-    world.sh("echo 3 >os/version; ostree commit --repo=www/ostree -b linux/stable os; ostree summary --repo=www/ostree -u");
-    world.refuses("gossamer ostree sync os", "is refused");
-    world.sh("ostree gpg-sign --repo=www/ostree linux/stable os@example.org; gpgconf --kill gpg-agent");
-    let object = "www/ostree/objects/$(ostree ls -C --repo=www/ostree linux/stable /version | awk '{ print substr($5, 1, 2) \"/\" substr($5, 3) }').filez";
-    world.sh(&format!("file={object}; echo $file >object; cp $file good; truncate -s -2 $file"));
-    world.refuses("gossamer ostree sync os", "does not match its checksum");
-    assert_eq!(pull("os"), "1\n2");
-    world.sh("cp good $(cat object); gossamer ostree sync os");
-    assert_eq!(["os", "stable", "then"].map(pull), ["2\n3", "1\n2", "1\n2"]);
-
-    world.sh("ostree static-delta generate --repo=www/ostree linux/stable; ostree summary --repo=www/ostree -u; gossamer push ostree --repo pushed www/ostree");
-    assert_eq!(pull("pushed"), "2\n3");
-
-    // Neither the command nor the plugin takes the signature from a summary.
-    let push = "gossamer push ostree --repo pushed www/ostree";
-    world.sh(&format!("ostree summary --repo=www/ostree -u --gpg-sign=os@example.org; cp www/ostree/summary.sig signed; {push}"));
-    world.refuses(
-        &format!("ostree commit --repo=www/ostree -b unlisted os; cp signed www/ostree/summary.sig; {push}"),
-        "no key to sign",
-    );
-    world.refuses(&format!("rm www/ostree/summary.sig; {push}"), "has a signed summary");
-    world.sh(&format!("curl -fL {CORE}/artifacts/ostree/pushed/repo/summary.sig | cmp - signed"));
-    world.sh(&format!(
-        "curl -fT www/ostree/refs/heads/unlisted {CORE}/artifacts/ostree/pushed/repo/refs/heads/"
-    ));
-    world.refuses(push, "no key to sign");
-    world.sh("gossamer login --token-file admin.token");
-    assert!(world.sh("gossamer doctor || true").contains("signed-summary-outdated"));
-    world.refuses(
-        "ostree init --repo=bare --mode=bare-user-only; gossamer push ostree --repo pushed bare",
-        "archive mode",
-    );
+    // The web server is behind the daemon.
+    world.sh("mkdir www/now www/behind; echo 4 | tee www/now/a >www/now/c; echo 3 >www/behind/a; touch -d yesterday www/behind/a
+        gossamer mirror set ahead rsync://mirror.example.org/pub/now --http-url https://mirror.example.org/behind; gossamer mirror sync ahead");
+    assert_eq!(["a", "c"].map(|path| world.get(&format!("{WEB}/ahead/{path}"))), ["4", "4"]);
 }

@@ -1,10 +1,13 @@
 //! An HTTP server on the loopback interface that stands for a foreign repository. It keeps its files in memory, logs
 //! each request, and fails in the ways that a test switches on.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, mpsc};
+use std::time::Duration;
+use std::time::Duration;
 
 use futures::{StreamExt, stream};
 use http_body_util::combinators::UnsyncBoxBody;
@@ -18,6 +21,12 @@ use hyper_util::rt::TokioIo;
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
+
+/// How far [`Upstream::run_clock`] moves the clock at a time. A request or a write takes a few such steps.
+const CLOCK_STEP: Duration = Duration::from_millis(20);
+
+/// After this much real time a held clock is let go, so that a test which waits for a timer ends and does not hang.
+const HOLD_MAX: Duration = Duration::from_secs(120);
 
 /// A running upstream. It has a thread and a clock of its own, so a test may block or pause its time.
 pub struct Upstream {
@@ -59,6 +68,8 @@ type Handler = Box<dyn FnMut(&Asked, Reply) -> Reply + Send>;
 
 struct Shared {
     files: Mutex<BTreeMap<String, Reply>>,
+    /// The files that are to replace `files`, each set with the end of the path whose request causes that.
+    changes: Mutex<VecDeque<(String, BTreeMap<String, Reply>)>>,
     handler: Mutex<Handler>,
     log: watch::Sender<Vec<Asked>>,
     /// Each change lets the replies go on that hang or stall.
@@ -72,6 +83,7 @@ impl Upstream {
     pub fn start() -> Self {
         let shared = Arc::new(Shared {
             files: Mutex::default(),
+            changes: Mutex::default(),
             handler: Mutex::new(Box::new(|_, usual| usual)),
             log: watch::Sender::default(),
             released: watch::Sender::default(),
@@ -108,6 +120,16 @@ impl Upstream {
         self.files().insert(path.to_owned(), reply);
     }
 
+    /// Replaces all files.
+    pub fn put_all(&self, files: BTreeMap<String, Reply>) {
+        *self.files() = files;
+    }
+
+    /// Replaces all files just before the next `GET` of a path that ends with `ending`. Several such changes take turns.
+    pub fn put_all_at(&self, ending: &str, files: BTreeMap<String, Reply>) {
+        self.shared.changes.lock().unwrap().push_back((ending.to_owned(), files));
+    }
+
     /// From now on, a request for `path` gets 404.
     pub fn remove(&self, path: &str) {
         self.files().remove(path);
@@ -127,6 +149,26 @@ impl Upstream {
     pub fn fail_next(&self, count: usize, status: u16) {
         let mut failures = std::iter::repeat_n(status, count);
         self.handle(move |_, usual| failures.next().map_or(usual, Reply::status));
+    }
+
+    /// From now on, the upstream is often busy or breaks off, as `seed` decides. Every third attempt succeeds.
+    pub fn be_unreliable(&self, seed: u64) {
+        let mut attempts = BTreeMap::<_, u64>::new();
+        self.handle(move |asked, usual| {
+            let attempt = attempts.entry((asked.method.clone(), asked.path.clone())).or_default();
+            *attempt += 1;
+            let dice = BuildHasherDefault::<DefaultHasher>::default().hash_one((seed, &asked.path, *attempt));
+            let half = usual.body.len() / 2;
+            match dice % 8 {
+                _ if attempt.is_multiple_of(3) => usual,
+                0 => Reply::status(503),
+                1 => Reply::status(429),
+                2 => Reply::status(429).header("retry-after", "1"),
+                3 => usual.close(),
+                4 | 5 => usual.cut_after(half),
+                _ => usual,
+            }
+        });
     }
 
     /// Ends any fault, and lets the replies go on that hang or stall.
@@ -154,6 +196,25 @@ impl Upstream {
     pub async fn until_asked(&self, path: &str, times: usize) {
         let mut log = self.shared.log.subscribe();
         log.wait_for(|log| count(log, path) >= times).await.unwrap();
+    }
+
+    /// Lets the paused clock of the calling test run until the test ends, so that pauses and timeouts pass at once.
+    ///
+    /// The clock takes a step only after this upstream and `catch_up` have finished the work that waits for them. So a
+    /// busy machine slows the clock down, and causes no timeout. `catch_up` makes a round trip to each other thread of
+    /// the product, such as the writer of a database. Tokio itself waits for blocking tasks.
+    pub fn run_clock<F: Future<Output: Send> + Send>(&self, catch_up: impl Fn() -> F + Send + 'static) {
+        let upstream = self.runtime.as_ref().unwrap().handle().clone();
+        tokio::spawn(async move {
+            loop {
+                let held = hold_clock();
+                // A task that yields goes on after its runtime has looked at the sockets.
+                let _ended = upstream.spawn(tokio::task::yield_now()).await;
+                catch_up().await;
+                drop(held);
+                tokio::time::sleep(CLOCK_STEP).await;
+            }
+        });
     }
 
     fn files(&self) -> MutexGuard<'_, BTreeMap<String, Reply>> {
@@ -281,6 +342,11 @@ async fn answer(shared: Arc<Shared>, request: Request<Incoming>) -> io::Result<R
         body: body.collect().await.map_err(io::Error::other)?.to_bytes(),
     };
     let released = shared.released.subscribe();
+    let is_due =
+        |(ending, _): &mut (String, _)| asked.method == "GET" && asked.path.ends_with(ending.as_str());
+    if let Some((_, files)) = shared.changes.lock().unwrap().pop_front_if(is_due) {
+        *shared.files.lock().unwrap() = files;
+    }
     let file = shared.files.lock().unwrap().get(&asked.path).cloned();
     let usual = match file {
         None => Reply::status(404),
@@ -302,6 +368,6 @@ async fn answer(shared: Arc<Shared>, request: Request<Incoming>) -> io::Result<R
 #[must_use = "the clock is held only until this is dropped"]
 pub fn hold_clock() -> mpsc::Sender<()> {
     let (held, dropped) = mpsc::channel();
-    tokio::task::spawn_blocking(move || dropped.recv());
+    tokio::task::spawn_blocking(move || dropped.recv_timeout(HOLD_MAX));
     held
 }

@@ -12,6 +12,8 @@ mod manifests;
 mod miss;
 mod moves;
 mod pulls;
+#[cfg(test)]
+mod tests;
 
 use std::hash::Hash;
 use std::path::{Path, PathBuf};

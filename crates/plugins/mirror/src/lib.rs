@@ -9,6 +9,8 @@ mod plugin;
 mod rsync;
 mod settings;
 mod sync;
+#[cfg(test)]
+mod tests;
 mod web;
 
 pub use entry::Record;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::Router;
+use gossamer_egress::Client;
 use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::files::{File, FileFormat, Files};
 use gossamer_sdk::layout::{self, Layout};
@@ -62,6 +63,16 @@ impl FileFormat for Format {
     }
 }
 
+impl Mirror {
+    /// Starts without reading the environment. `client` makes the requests to upstreams.
+    pub(crate) async fn start_with(context: Context, client: Client) -> Result<Self, PluginError> {
+        let files = Files::start(&context).await?;
+        context.database.migrate(SCHEMA).await?;
+        let scheduler = Scheduler::start(&context, Syncs::new(files.clone(), client)).await?;
+        Ok(Self { lifecycle: Lifecycle::start(&context, Trees(files.clone())), files, scheduler })
+    }
+}
+
 impl Plugin for Mirror {
     const NAME: &'static str = Format::PLUGIN;
     const VERSION: &'static str = env!("CARGO_PKG_VERSION");
@@ -77,10 +88,7 @@ impl Plugin for Mirror {
     }
 
     async fn start(context: Context) -> Result<Self, PluginError> {
-        let files = Files::start(&context).await?;
-        context.database.migrate(SCHEMA).await?;
-        let scheduler = Scheduler::start(&context, Syncs::new(files.clone())?).await?;
-        Ok(Self { lifecycle: Lifecycle::start(&context, Trees(files.clone())), files, scheduler })
+        Self::start_with(context, Client::from_env()?).await
     }
 
     fn router(self: Arc<Self>) -> Router {

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use gossamer_egress::{Client, InvalidSettings};
+use gossamer_egress::Client;
 use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::files::Files;
 use gossamer_sdk::sync::{self, Progress, Publication, Safeguards, Synchroniser};
@@ -43,8 +43,8 @@ pub(crate) struct Differences {
 }
 
 impl Syncs {
-    pub(crate) fn new(files: Files<Format>) -> Result<Self, InvalidSettings> {
-        Ok(Self { files, client: Client::from_env()? })
+    pub(crate) fn new(files: Files<Format>, client: Client) -> Self {
+        Self { files, client }
     }
 
     fn context(&self) -> &Context {

@@ -20,6 +20,8 @@ mod signature;
 mod store;
 mod summaries;
 mod summary;
+#[cfg(test)]
+mod tests;
 mod upstream;
 mod variant;
 mod walk;

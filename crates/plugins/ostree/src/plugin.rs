@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::Router;
+use gossamer_egress::Client;
 use gossamer_sdk::files::{FileFormat, Files};
 use gossamer_sdk::layout::Layout;
 use gossamer_sdk::lifecycle::Lifecycle;
@@ -12,6 +13,7 @@ use gossamer_sdk::{Context, Effect, Event, Finding, Plugin, PluginError, Policy,
 use crate::api;
 use crate::format::Format;
 use crate::hosted::Copies;
+use crate::keys::Signer;
 use crate::publish::Publisher;
 use crate::pull::Pulls;
 use crate::settings::SETTINGS_TYPE;
@@ -24,6 +26,23 @@ pub struct Ostree {
     pub(crate) publisher: Arc<Publisher>,
     pub(crate) scheduler: Arc<Scheduler<Pulls>>,
     lifecycle: Arc<Lifecycle<Copies>>,
+}
+
+impl Ostree {
+    /// Starts without reading the environment. `client` makes the requests to upstreams.
+    pub(crate) async fn start_with(
+        context: Context,
+        signer: Signer,
+        client: Client,
+    ) -> Result<Self, PluginError> {
+        let files = Files::start(&context).await?;
+        let publisher = Arc::new(Publisher::new(signer));
+        let scheduler =
+            Scheduler::start(&context, Pulls::new(files.clone(), Arc::clone(&publisher), client)).await?;
+        let lifecycle =
+            Lifecycle::start(&context, Copies { files: files.clone(), publisher: Arc::clone(&publisher) });
+        Ok(Self { files, publisher, scheduler, lifecycle })
+    }
 }
 
 impl Plugin for Ostree {
@@ -41,13 +60,7 @@ impl Plugin for Ostree {
     }
 
     async fn start(context: Context) -> Result<Self, PluginError> {
-        let files = Files::start(&context).await?;
-        let publisher = Arc::new(Publisher::from_env());
-        let scheduler =
-            Scheduler::start(&context, Pulls::new(files.clone(), Arc::clone(&publisher))?).await?;
-        let lifecycle =
-            Lifecycle::start(&context, Copies { files: files.clone(), publisher: Arc::clone(&publisher) });
-        Ok(Self { files, publisher, scheduler, lifecycle })
+        Self::start_with(context, Signer::from_env(), Client::from_env()?).await
     }
 
     fn router(self: Arc<Self>) -> Router {

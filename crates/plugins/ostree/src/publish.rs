@@ -65,8 +65,8 @@ struct Plan {
 }
 
 impl Publisher {
-    pub(crate) fn from_env() -> Self {
-        Self { signer: Signer::from_env(), notices: Notices::default(), locks: Mutex::default() }
+    pub(crate) fn new(signer: Signer) -> Self {
+        Self { signer, notices: Notices::default(), locks: Mutex::default() }
     }
 
     /// Fails if the update would be refused, so that no objects are copied in vain. Returns its warning.

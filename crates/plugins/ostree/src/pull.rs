@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use gossamer_egress::{Client, InvalidSettings};
+use gossamer_egress::Client;
 use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::files::Files;
 use gossamer_sdk::sync::{self, Progress, Synchroniser, Unreadable};
@@ -49,8 +49,8 @@ struct Pull<'a> {
 }
 
 impl Pulls {
-    pub(crate) fn new(files: Files<Format>, publisher: Arc<Publisher>) -> Result<Self, InvalidSettings> {
-        Ok(Self { files, publisher, client: Client::from_env()? })
+    pub(crate) fn new(files: Files<Format>, publisher: Arc<Publisher>, client: Client) -> Self {
+        Self { files, publisher, client }
     }
 }
 

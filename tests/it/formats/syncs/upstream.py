@@ -1,5 +1,5 @@
-"""Serves `www` at port 8000. For the path /a/b, `faults/a_b` is run before each GET, and `faults/a_b.answer` replaces
-the answer: a status, perhaps a location, and from the second line a page."""
+"""Serves `www` at port 8000. For the path /a/b, `faults/a_b` is run before each GET, and `faults/a_b.answer` has a
+status that replaces the answer."""
 
 import functools
 import http.server
@@ -16,13 +16,7 @@ class Files(http.server.SimpleHTTPRequestHandler):
         answer = pathlib.Path(fault + ".answer")
         if not answer.exists():
             return super().send_head()
-        head, _, page = answer.read_text().partition("\n")
-        status, _, location = head.partition(" ")
-        self.send_response(int(status))
-        self.send_header("Content-Type", "application/json" if page.startswith("{") else "text/html")
-        self.send_header("Location", location)
-        self.end_headers()
-        self.wfile.write(page.encode() if self.command == "GET" else b"")
+        self.send_error(int(answer.read_text()))
         return None
 
 

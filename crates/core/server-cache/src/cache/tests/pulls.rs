@@ -1,0 +1,113 @@
+//! What a cache fetches, follows and evicts while its upstream answers.
+
+use gossamer_test_stores::Reply;
+
+use super::{Attached, Hub, Miss, until};
+
+#[tokio::test(start_paused = true)]
+async fn an_image_is_fetched_once_and_its_tag_follows_the_upstream() {
+    let hub = Hub::start("tag_seconds = 0").await;
+    hub.push("app:1", &["a", "b"]);
+    assert_eq!([hub.pull("app:1").await, hub.pull("app:1").await], [2, 2]);
+    hub.until_idle().await;
+    assert_eq!([hub.gets("/blobs/"), hub.gets("/manifests/")], [3, 1]);
+
+    hub.push("app:1", &["a", "b", "c"]);
+    hub.list(&["1", "unseen"]);
+    assert_eq!(hub.pull("app:1").await, 3);
+    assert_eq!(hub.tags().await.unwrap(), "1 unseen");
+    assert!(matches!(hub.manifest("app:absent").await, Err(Miss::Unknown(_))));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_image_arrives_whole_from_an_unreliable_upstream_whose_tag_moves_during_the_pull() {
+    let hub = Hub::start("").await;
+    for seed in 1..=6 {
+        let name = format!("app-{seed}:latest");
+        hub.upstream.be_unreliable(seed);
+        hub.push(&name, &[&format!("first of {seed}"), &format!("second of {seed}")]);
+        let manifest = hub.manifest(&name).await.unwrap();
+        hub.push(&name, &["another"]);
+        hub.pull_blobs(&name, manifest.blobs()).await;
+        assert_eq!(manifest.layers().len(), 2, "seed {seed}");
+    }
+    assert!(hub.gets("/blobs/") > 6 * 3, "some downloads have failed at first");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_upstream_is_not_asked_again_for_what_it_lacks_or_while_it_limits_pulls() {
+    let hub = Hub::start("tag_seconds = 3600").await;
+    hub.push("app:1", &["a"]);
+    assert_eq!(hub.inspect("app:1").await, 1);
+    for _ in 0..5 {
+        assert!(matches!(hub.manifest("app:absent").await, Err(Miss::Unknown(_))));
+    }
+    assert_eq!(hub.upstream.count("v2/app/manifests/absent"), 1);
+
+    hub.upstream.handle(|asked, usual| {
+        let is_limited = asked.method == "GET" && asked.path.contains("/manifests/");
+        if is_limited { Reply::status(429).header("retry-after", "600") } else { usual }
+    });
+    for number in 0..5 {
+        let miss = hub.manifest(&format!("app:limited-{number}")).await.unwrap_err();
+        assert!(matches!(miss, Miss::Limited(_, Some(590..=600))), "{miss:?}");
+    }
+    assert_eq!(hub.gets("limited"), 1);
+    assert_eq!(hub.pull("app:1").await, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_signature_is_stored_from_the_first_pull_until_the_upstream_withdraws_it() {
+    let hub = Hub::start("tag_seconds = 0").await;
+    let app = hub.repository("app");
+    for attached in [Attached::InReferrers, Attached::UnderTheTagForReferrers, Attached::UnderCosignsTag] {
+        let name = format!("app:{attached:?}");
+        let image = hub.push(&name, &[&name]);
+        let seen_by_admission = async || {
+            hub.inspect(&name).await;
+            app.attachments(image.digest, Box::new(|_| true)).await.unwrap();
+            let stored = app.stored_attachments(&image.digest).await.unwrap();
+            hub.until_idle().await;
+            stored
+        };
+        let signature = hub.sign(&image, attached);
+        assert_eq!(seen_by_admission().await, [signature], "{attached:?}");
+
+        let tag = format!("v2/app/manifests/sha256-{}", image.digest.hex());
+        match attached {
+            Attached::InReferrers => {
+                hub.upstream.put(&format!("v2/app/referrers/{}", image.digest), r#"{"manifests": []}"#);
+            }
+            Attached::UnderTheTagForReferrers => hub.upstream.remove(&tag),
+            Attached::UnderCosignsTag => hub.upstream.remove(&format!("{tag}.sig")),
+        }
+        assert_eq!(seen_by_admission().await, [], "{attached:?}");
+
+        hub.sign(&image, attached);
+        assert_eq!(seen_by_admission().await, [signature], "{attached:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn eviction_takes_what_was_pulled_longest_ago_and_nothing_that_was_pushed() {
+    let hub = Hub::start("tag_seconds = 0\nbytes_max = 35000").await;
+    hub.push_locally("app:own", &["own"]).await;
+    hub.push("app:own", &["a", "b"]);
+    hub.push("app:large", &[&"x".repeat(90_000)]);
+    assert_eq!(hub.pull("app:own").await, 1);
+
+    for tag in ["a", "b", "c", "a", "d"] {
+        hub.push(&format!("app:{tag}"), &[&tag.repeat(10_000)]);
+        hub.pull(&format!("app:{tag}")).await;
+        hub.inspect("app:large").await;
+        hub.until_idle().await;
+    }
+    let (app, oldest) = hub.split("app:b");
+    until(async || app.stored(&oldest).await.unwrap().is_none()).await;
+
+    hub.upstream.go_down();
+    assert!(matches!(hub.manifest("app:b").await, Err(Miss::Unavailable(_))));
+    for tag in ["a", "c", "d", "own"] {
+        assert_eq!(hub.pull(&format!("app:{tag}")).await, 1, "{tag}");
+    }
+}
