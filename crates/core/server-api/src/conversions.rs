@@ -10,24 +10,9 @@ mod registry;
 #[cfg(test)]
 mod tests;
 
-use serde::Serialize;
 use serde_json::{Map, Value};
 
-/// A value for a field whose form the API leaves open.
-pub fn json(value: &impl Serialize) -> Value {
-    // This fails only for maps whose keys are not text, and no value that is shown has one.
-    serde_json::to_value(value).unwrap_or_default()
-}
-
-/// The value as text, if there is one.
-pub fn text(value: Option<impl ToString>) -> Option<String> {
-    value.map(|value| value.to_string())
-}
-
-/// Each value as text.
-pub fn texts(values: impl IntoIterator<Item = impl ToString>) -> Vec<String> {
-    values.into_iter().map(|value| value.to_string()).collect()
-}
+use crate::values::{json, text, texts};
 
 fn each<'a, T, U: From<&'a T>>(values: &'a [T]) -> Vec<U> {
     values.iter().map(U::from).collect()

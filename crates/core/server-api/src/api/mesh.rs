@@ -83,6 +83,7 @@ answers! {
         /// Whether its policy runs in the core's process.
         trusted: bool,
         /// What in its policy has no effect.
+        #[doc(hidden)]
         #[serde(skip_serializing_if = "Option::is_none")]
         warning: Option<String>,
     }
