@@ -7,10 +7,24 @@ use std::{env, io};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 
-/// The SDK, the libraries for drivers and formats, and what they need.
-const LIBRARIES: [&str; 15] = [
-    "cluster", "disk", "drivers", "egress", "events", "failure", "format", "goplugin", "identity", "node",
-    "oci", "openpgp", "sdk", "tls", "wire",
+/// The folders below `crates` of the SDK, of the libraries for drivers and formats, and of what they need.
+const LIBRARIES: [&str; 16] = [
+    "gossamer-cluster",
+    "gossamer-disk",
+    "gossamer-drivers",
+    "gossamer-events",
+    "gossamer-failure",
+    "gossamer-format",
+    "gossamer-goplugin",
+    "gossamer-identity",
+    "gossamer-node",
+    "gossamer-oci",
+    "gossamer-sdk",
+    "gossamer-tls",
+    "gossamer-wire",
+    "support/egress",
+    "support/openpgp",
+    "support/wildcard",
 ];
 const FILES: [&str; 6] = [
     "Cargo.toml",
@@ -25,7 +39,7 @@ fn main() -> io::Result<()> {
     let output = PathBuf::from(env::var_os("OUT_DIR").unwrap_or_default()).join("libraries.tar.gz");
     let mut archive = tar::Builder::new(GzEncoder::new(File::create(output)?, Compression::default()));
     archive.mode(tar::HeaderMode::Deterministic);
-    let crates = LIBRARIES.map(|name| format!("crates/gossamer-{name}"));
+    let crates = LIBRARIES.map(|name| format!("crates/{name}"));
     for name in FILES.into_iter().chain(crates.iter().map(String::as_str)) {
         let path = Path::new("../..").join(name);
         println!("cargo::rerun-if-changed={}", path.display());

@@ -3,6 +3,8 @@
 #[doc(hidden)]
 pub mod backlog;
 pub mod delivery;
+#[doc(hidden)]
+pub mod envelope;
 mod event;
 mod lane;
 mod letter;

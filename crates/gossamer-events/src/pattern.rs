@@ -4,6 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use gossamer_oci::RepositoryName;
+use gossamer_wildcard::Syntax;
 
 /// The same as for repository names.
 const PATTERN_BYTES_MAX: usize = 255;
@@ -26,45 +27,8 @@ impl RepositoryPattern {
     }
 
     pub fn matches(&self, repository: &RepositoryName) -> bool {
-        let pattern: Vec<_> = self.0.split('/').collect();
-        let name: Vec<_> = repository.as_str().split('/').collect();
-        wild(&pattern, &name, |part| *part == "**", |part, text| wild_text(part, text))
+        Syntax::Components.matches(&self.0, repository.as_str())
     }
-}
-
-fn wild_text(pattern: &str, text: &str) -> bool {
-    wild(pattern.as_bytes(), text.as_bytes(), |part| *part == b'*', |part, byte| part == byte)
-}
-
-/// Matches with one kind of wildcard, which stands for any sequence. Backtracks to the last wildcard only, so it takes
-/// at most pattern length × text length steps.
-fn wild<P, T>(
-    pattern: &[P],
-    text: &[T],
-    is_wild: impl Fn(&P) -> bool,
-    fits: impl Fn(&P, &T) -> bool,
-) -> bool {
-    let (mut at, mut read) = (0, 0);
-    let mut back: Option<(usize, usize)> = None;
-    while let Some(item) = text.get(read) {
-        match pattern.get(at) {
-            Some(part) if is_wild(part) => {
-                back = Some((at + 1, read));
-                at += 1;
-            }
-            Some(part) if fits(part, item) => {
-                at += 1;
-                read += 1;
-            }
-            Some(_) | None => {
-                let Some((after, from)) = back else { return false };
-                at = after;
-                read = from + 1;
-                back = Some((after, from + 1));
-            }
-        }
-    }
-    pattern.get(at..).is_some_and(|rest| rest.iter().all(is_wild))
 }
 
 impl FromStr for RepositoryPattern {

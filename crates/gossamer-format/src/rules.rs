@@ -1,6 +1,6 @@
 //! Which names and versions may come from an upstream. Pure.
 
-use gossamer_sdk::matches_pattern;
+use gossamer_wildcard::Syntax;
 use time::format_description::well_known::Rfc3339;
 use time::{Duration, OffsetDateTime};
 use url::Url;
@@ -47,8 +47,7 @@ pub fn check_patterns(key: &str, patterns: &[String]) -> Result<(), String> {
 
 /// Whether a package matches a shell pattern, whose `*` also matches a slash.
 pub fn matches(pattern: &str, package: &str) -> bool {
-    let literal = pattern.split(['*', '?', '[']).next().unwrap_or_default();
-    package.starts_with(literal) && matches_pattern(&pattern.replace('*', "**"), package)
+    Syntax::Package.matches(pattern, package)
 }
 
 /// Whether a package is reserved, in any case, and with `-`, `_` or `.` for each other. `@acme` and `com.acme` also
@@ -73,16 +72,12 @@ pub fn is_reserved(patterns: &[String], package: &str) -> bool {
 
 /// Whether `PACKAGE` or `PACKAGE@VERSION`, each of which may be a pattern, names a version.
 pub fn names_version(pattern: &str, package: &str, version: &str) -> bool {
-    let (packages, versions) = split_version(pattern);
-    matches(packages, package) && versions.is_none_or(|versions| matches(versions, version))
+    Syntax::Package.names_version(pattern, package, version)
 }
 
 /// The parts of `PACKAGE@VERSION`. A package may begin with `@`.
 pub fn split_version(text: &str) -> (&str, Option<&str>) {
-    match text.rsplit_once('@') {
-        Some((package, version)) if !package.is_empty() => (package, Some(version)),
-        Some(_) | None => (text, None),
-    }
+    gossamer_wildcard::split_version(text)
 }
 
 /// When a version that is too young `now` will be old enough.

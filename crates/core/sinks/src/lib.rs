@@ -8,6 +8,8 @@ mod retry;
 pub mod signature;
 mod sink;
 mod subject;
+#[cfg(test)]
+mod testing;
 mod webhook;
 
 pub use config::{Config, InvalidSinks, SinkName};

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use gossamer_wildcard::Syntax;
 use serde::Deserialize;
 
 use super::Source;
@@ -29,7 +30,7 @@ impl Entry {
     /// Without a project, the user is a task that belongs to none.
     pub(super) fn allows(&self, project: Option<&str>) -> bool {
         let Some(patterns) = &self.projects else { return true };
-        project.is_some_and(|project| patterns.iter().any(|pattern| matches(pattern, project)))
+        project.is_some_and(|project| patterns.iter().any(|pattern| Syntax::Name.matches(pattern, project)))
     }
 }
 
@@ -65,13 +66,4 @@ impl TryFrom<Written> for Entry {
 fn is_pattern(text: &str) -> bool {
     let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"._-*".contains(&byte);
     !text.is_empty() && text.bytes().all(is_allowed)
-}
-
-/// Each `*` stands for any text.
-fn matches(pattern: &str, name: &str) -> bool {
-    let mut parts = pattern.split('*');
-    let Some(rest) = parts.next().and_then(|first| name.strip_prefix(first)) else { return false };
-    let Some(last) = parts.next_back() else { return rest.is_empty() };
-    let rest = parts.try_fold(rest, |rest, part| Some(rest.split_once(part)?.1));
-    rest.is_some_and(|rest| rest.ends_with(last))
 }

@@ -29,8 +29,8 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, Either, LocalBoxFuture, select};
 use gossamer_drivers::{Driver, Manifest, Secrets};
+use gossamer_events::envelope::Envelope;
 use gossamer_sdk::{Context, Ending, Inbox, Options, PluginError, RunError, run_declared, tell_status};
-use gossamer_sinks::envelope::Envelope;
 use tracing::warn;
 
 use crate::program::{InvalidProgram, Program};

@@ -1,5 +1,7 @@
 //! Which repositories may use a credential. Pure.
 
+use gossamer_wildcard::Syntax;
+
 /// The word that begins a binding in a netrc file, and the name of the file that binds a client certificate.
 pub(crate) const KEYWORD: &str = "repositories";
 
@@ -34,7 +36,8 @@ impl Binding {
         self.0.iter().any(|pattern| {
             // As in access rules, artifacts/yum/os/** includes the plugin's repository artifacts/yum/os itself.
             let whole = pattern.strip_suffix("/**").filter(|_| repository.starts_with("artifacts/"));
-            matches(pattern, repository) || whole.is_some_and(|whole| matches(whole, repository))
+            Syntax::Rule.matches(pattern, repository)
+                || whole.is_some_and(|whole| Syntax::Rule.matches(whole, repository))
         })
     }
 }
@@ -43,24 +46,6 @@ fn is_pattern(text: &str) -> bool {
     let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"._-*".contains(&byte);
     let is_component = |part: &str| !part.is_empty() && part.bytes().all(is_allowed) && !part.contains("***");
     text.len() <= PATTERN_BYTES_MAX && text.split('/').all(is_component)
-}
-
-/// `*` stands for any text within a component, and `**` for any text.
-fn matches(pattern: &str, name: &str) -> bool {
-    // Whether what was read of the pattern matches the first so many bytes of the name.
-    let mut reached: Vec<bool> = (0..=name.len()).map(|length| length == 0).collect();
-    let mut symbols = pattern.bytes().peekable();
-    while let Some(symbol) = symbols.next() {
-        let is_star = symbol == b'*';
-        let is_deep = is_star && symbols.next_if_eq(&b'*').is_some();
-        let mut next = vec![is_star && reached.first() == Some(&true)];
-        for ((byte, before), after) in name.bytes().zip(&reached).zip(reached.iter().skip(1)) {
-            let repeats = next.last() == Some(&true) && (is_deep || byte != b'/');
-            next.push(if is_star { *after || repeats } else { *before && byte == symbol });
-        }
-        reached = next;
-    }
-    reached.last() == Some(&true)
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use super::login::Login;
 use super::*;
-use crate::envelope::tests::event;
+use crate::testing::event;
 
 fn parse(rest: &str) -> Result<NatsConfig, String> {
     toml::from_str(&format!("name = \"bus\"\n{rest}")).map_err(|error| error.to_string())

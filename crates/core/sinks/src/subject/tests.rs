@@ -1,7 +1,7 @@
 //! Subjects are unique per repository and never contain NATS wildcards.
 
 use super::*;
-use crate::envelope::tests::event;
+use crate::testing::event;
 
 #[test]
 fn components_are_tokens_and_dots_are_not() {

@@ -1,7 +1,7 @@
 //! How answers are interpreted, and which addresses a webhook refuses to reach.
 
 use super::*;
-use crate::envelope::tests::event;
+use crate::testing::event;
 
 fn config(url: &str, directory: &tempfile::TempDir, rest: &str) -> WebhookConfig {
     let secret = directory.path().join("secret");

@@ -5,9 +5,9 @@ use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use gossamer_events::envelope::Mode;
 use gossamer_oci::PluginName;
 use gossamer_sdk::{Declaration, FailurePolicy, GivenUp, Policy};
-use gossamer_sinks::envelope::Mode;
 use http::uri::PathAndQuery;
 use semver::Version;
 use serde::Deserialize;

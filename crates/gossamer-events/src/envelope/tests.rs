@@ -1,15 +1,15 @@
 //! What a receiver gets for an event, in both modes.
 
-use gossamer_events::Sequence;
 use gossamer_oci::Digest;
 use serde_json::{Value, json};
 use time::macros::datetime;
 
 use super::*;
+use crate::Sequence;
 
 const MANIFEST: &[u8] = b"{ \"schemaVersion\":  2 }";
 
-pub(crate) fn event() -> Event {
+fn event() -> Event {
     Event {
         sequence: Sequence::new(7),
         repository: "artifacts/static/docs".parse().unwrap(),
