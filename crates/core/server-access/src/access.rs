@@ -8,7 +8,8 @@ mod authz;
 pub mod beskar;
 mod blobs;
 mod blocking;
-mod compat;
+#[doc(hidden)]
+pub mod compat;
 mod config;
 mod credentials;
 pub mod deferred;
@@ -22,6 +23,7 @@ mod missing;
 mod parts;
 mod prefixes;
 mod principal;
+mod restrictions;
 mod rules;
 mod sessions;
 pub mod settings;
@@ -30,7 +32,6 @@ mod store;
 #[cfg(test)]
 mod tests;
 mod throttle;
-mod token_scope;
 mod tokens;
 
 use std::sync::{Arc, LazyLock};
@@ -57,10 +58,11 @@ pub use delegation::{Delegation, Purpose};
 pub use last_login::LastLogin;
 pub use login::{Login, Refusal, RefusalKind};
 pub use missing::Missing;
-pub use principal::{Holder, InvalidPrincipal, Principal, Scoped, User, UserKind};
+pub use principal::{Holder, InvalidPrincipal, Principal, User, UserKind};
+#[doc(hidden)]
+pub use restrictions::Restrictions;
 pub use rules::Rules;
 pub use store::StoreError;
-pub use token_scope::TokenScope;
 pub use tokens::{IssueError, Issued, Tokens};
 
 use authz::Question;
@@ -126,7 +128,7 @@ pub enum AuthenticationError {
 /// An authenticated principal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Authenticated {
-    pub principal: Principal,
+    pub principal: compat::Principal,
     /// When the credentials expire, in seconds since 1970.
     pub until: Option<u64>,
 }
@@ -241,8 +243,8 @@ impl Access {
     /// A principal of an earlier request as they are now. None if their account or their issuer is gone.
     #[doc(hidden)]
     pub fn current(&self, principal: &Principal) -> Option<Principal> {
-        if let Some(scope) = principal.token_scope() {
-            return self.current(&principal.owner())?.restricted_to(scope.entries());
+        if let Some(restrictions) = principal.restrictions() {
+            return self.current(&principal.owner())?.restricted_to(Some(restrictions.clone()));
         }
         let Principal::User(user) = principal else { return Some(principal.clone()) };
         let has_issuer = |(issuer, _): &(&str, &str)| self.rules.load().issuers.contains(issuer);
@@ -338,11 +340,12 @@ impl Access {
     /// What the policy's decision depended on, for explanations; `None` if the policy failed.
     pub async fn trail(
         &self,
-        principal: &Principal,
+        principal: &compat::Principal,
         action: Action,
         repository: Option<&RepositoryName>,
     ) -> Option<Arc<Trail>> {
-        self.rules.load_full().authz.trail(&self.question(principal, action, repository)).await
+        let question = self.question(&principal.into(), action, repository);
+        self.rules.load_full().authz.trail(&question).await
     }
 
     /// Like [`trail`](Self::trail), for the very question that was refused.

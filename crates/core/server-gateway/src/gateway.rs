@@ -7,6 +7,8 @@ mod attribution;
 mod blob;
 mod body;
 mod canary;
+#[doc(hidden)]
+pub mod compat;
 mod decide;
 mod declared;
 mod forward;
@@ -94,7 +96,8 @@ struct Considered {
 
 impl Gateway {
     /// Answers one request, even if it fails, and records why it was answered that way.
-    pub async fn serve(&self, request: Request<Body>) -> Response<Body> {
+    #[doc(hidden)]
+    pub async fn respond(&self, request: Request<Body>) -> Response<Body> {
         let mut record = RecordBuilder::open(&request);
         let response = match self.answer(&mut record, request).await {
             Ok(response) => response,
@@ -141,7 +144,8 @@ impl Gateway {
     }
 
     /// Decides one request without answering it. Nothing is sent or recorded.
-    pub async fn dry_run(&self, request: Request<Body>) -> Record {
+    #[doc(hidden)]
+    pub async fn dry_respond(&self, request: Request<Body>) -> Record {
         let mut record = RecordBuilder::open(&request).for_dry_run();
         let status = self.answer(&mut record, request).await.map(|response| response.status());
         let status =

@@ -9,6 +9,7 @@ pub mod responses;
 #[cfg(test)]
 #[path = "../../server-access/src/testing.rs"]
 mod testing;
+#[doc(hidden)]
 pub mod withholding;
 
 // Where the shared test helpers look for it.

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use gossamer_events::{self as events, Event, Origin};
 use gossamer_oci::{Digest, Manifest, Reference, RepositoryName, Tag, media_type};
 use gossamer_registry::{Author, Condition, DigestMatch, Error, EventsFilter, PutManifest, Registry};
-use gossamer_server_access::access::{Principal, TokenScope, UserKind, deferred};
+use gossamer_server_access::access::{Principal, Restrictions, UserKind, deferred};
 use gossamer_server_base::debug;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -49,7 +49,7 @@ struct Record {
     user: String,
     /// For users of an issuer or with a certificate, whose groups a core learns only from their requests.
     groups: Vec<String>,
-    /// The scope of the access token with which the user has deployed. Jobs must not reach beyond it.
+    /// The restrictions of the access token with which the user has deployed. Jobs must not reach beyond them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     token: Vec<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -146,7 +146,7 @@ impl Deployment {
         let Deployer { user, stamp } = deployer;
         let Some((repository, tag)) = self.place() else { return Ok(()) };
         let groups = if brings_groups(user) { user.groups().to_vec() } else { Vec::new() };
-        let token = user.token_scope().into_iter().flat_map(TokenScope::entries).map(str::to_owned).collect();
+        let token = user.restrictions().map(Restrictions::entries).unwrap_or_default();
         let record = Record {
             deployment: self.clone(),
             user: user.name().into_owned(),
@@ -187,7 +187,10 @@ impl Record {
         if let Principal::User(user) = &mut named {
             Arc::make_mut(user).groups = self.groups;
         }
-        Some(Deployer { user: named.restricted_to(self.token)?, stamp: self.stamp })
+        Some(Deployer {
+            user: named.restricted_to(Restrictions::from_entries(&self.token))?,
+            stamp: self.stamp,
+        })
     }
 }
 

@@ -30,6 +30,7 @@ use gossamer_server_issuer::issuer::Issuer;
 
 pub use certificate::{Expiry, ServedCertificate};
 pub(crate) use configuration::shared_settings;
+#[doc(hidden)]
 pub use configuration::{Configuration, own_findings};
 pub use routes::Routes;
 pub use storage::Storage;
@@ -58,6 +59,7 @@ pub struct Health {
     #[doc(hidden)]
     pub certificate: Option<ServedCertificate>,
     /// For `gossamer doctor`. Readiness does not depend on it.
+    #[doc(hidden)]
     pub configuration: Arc<dyn Configuration>,
 }
 

@@ -5,6 +5,8 @@ pub mod artifacts;
 pub mod authenticate;
 mod author;
 mod challenge;
+#[doc(hidden)]
+pub mod compat;
 mod console;
 mod contents;
 mod delegated;
@@ -29,6 +31,7 @@ use axum::routing::get;
 use axum::{Extension, Router};
 
 use crate::health::Health;
+use crate::search::Search;
 use gossamer_server_cache::cache::Caches;
 use gossamer_server_gateway::admission::Admission;
 use gossamer_server_gateway::gateway::Gateway;
@@ -51,6 +54,7 @@ pub struct AppState {
 /// The routers for clients, for nodes, and for what other cores pass on; all under the admission policy if there is one.
 pub fn routers(
     state: AppState,
+    search: &Arc<Search>,
     admission: Option<&Admission>,
     caches: Option<&Caches>,
     are_metrics_public: bool,
@@ -63,12 +67,9 @@ pub fn routers(
         None => router,
     };
     let open = if are_metrics_public { monitoring(&state) } else { health::router(state.health.clone()) };
-    [for_users(state.clone()).merge(open), mesh(state.clone()), for_cores(state)].map(admitting).map(caching)
-}
-
-/// The router for clients: everything.
-pub fn public(state: AppState) -> Router {
-    for_users(state.clone()).merge(monitoring(&state))
+    let routers =
+        [for_users(state.clone(), search).merge(open), for_nodes(state.clone()), for_cores(state, search)];
+    routers.map(admitting).map(caching)
 }
 
 /// Metrics and health, which need no credentials.
@@ -78,18 +79,22 @@ pub fn monitoring(state: &AppState) -> Router {
 }
 
 /// The router for the calls that other cores pass on.
-fn for_cores(state: AppState) -> Router {
+fn for_cores(state: AppState, search: &Arc<Search>) -> Router {
     let compared = admin::doctor::cores::router(state.admin.cluster.clone(), state.health.configuration);
-    admin::router(state.admin).merge(compared)
+    admin::router(state.admin, search).merge(compared)
 }
 
-fn for_users(state: AppState) -> Router {
+fn for_users(state: AppState, search: &Arc<Search>) -> Router {
     let AppState { v2, gateway, admin, health } = state;
     let certificate = Extension(health.certificate);
     let entrance = entrance(&v2, &gateway);
     v2::router(v2)
         .layer(from_fn_with_state(Arc::clone(&gateway), artifacts::offers))
-        .merge(admin::router(admin).route_layer(certificate).route_layer(Extension(health.configuration)))
+        .merge(
+            admin::router(admin, search)
+                .route_layer(certificate)
+                .route_layer(Extension(health.configuration)),
+        )
         .layer(from_fn_with_state(Arc::clone(&entrance), artifacts::mounted))
         .merge(token::router(Arc::clone(&gateway.access)))
         .layer(from_fn_with_state(Arc::clone(&gateway), authenticate::authenticate))
@@ -97,7 +102,7 @@ fn for_users(state: AppState) -> Router {
 }
 
 /// The router for nodes of the mesh, which are identified by their certificates: the registry and the gateway.
-pub fn mesh(state: AppState) -> Router {
+fn for_nodes(state: AppState) -> Router {
     let AppState { v2, gateway, admin: _, health } = state;
     let given_up = unhandled::router(v2.registry.clone());
     let contents = contents::router(&v2);

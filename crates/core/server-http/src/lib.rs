@@ -1,9 +1,13 @@
 #![doc = include_str!("../README.md")]
 
+mod artifact;
+mod content;
 mod deployers;
 mod doctor;
 pub mod health;
 pub mod http;
+#[doc(hidden)]
+pub mod search;
 #[cfg(test)]
 #[path = "../../server-access/src/testing.rs"]
 mod testing;

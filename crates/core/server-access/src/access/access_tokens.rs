@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 pub use management::{Listed, NewToken, Owners, TokenError};
 
 use super::store::Record;
-use super::{Access, Login, Principal, Refusal, RefusalKind, StoreError, UserKind, now, token_scope};
+use super::{Access, Login, Principal, Refusal, RefusalKind, Restrictions, StoreError, UserKind, now};
 
 /// By this, scanners find tokens that have leaked.
 const PREFIX: &str = "gsat_";
@@ -126,8 +126,8 @@ impl Access {
 
     async fn token_login(&self, id: &str, token: &AccessToken) -> Result<Login, Refusal> {
         let owner = self.token_owner(token).await.map_err(|refusal| refusal.of_account(&token.owner))?;
-        let entries = token_scope::entries(id, &token.repositories, &token.rights);
-        let principal = owner.restricted_to(entries).ok_or(Refused::Revoked)?;
+        let restrictions = Restrictions::new(id, &token.repositories, &token.rights);
+        let principal = owner.restricted_to(Some(restrictions)).ok_or(Refused::Revoked)?;
         let now = now();
         if token.last_used.is_none_or(|last| now.saturating_sub(last) >= USE_SECONDS) {
             self.uses.lock().unwrap_or_else(PoisonError::into_inner).insert(id.to_owned(), now);

@@ -20,7 +20,7 @@ use super::{
 };
 
 impl Access {
-    /// The principal for the value of an `Authorization` header. This is [`Principal::Admin`] if the admin token was
+    /// The principal for the value of an `Authorization` header. This is `Principal::Admin` if the admin token was
     /// sent, either as a bearer token or as the password of any basic user.
     pub async fn authenticate(&self, authorization: &str) -> Result<Authenticated, AuthenticationError> {
         self.identify(authorization, None).await.map(Into::into).map_err(Refusal::into_released)

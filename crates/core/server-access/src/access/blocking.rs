@@ -3,12 +3,13 @@
 use gossamer_access::scope::Scope;
 use gossamer_oci::{RepositoryName, Tag};
 
-use super::{Access, Action, Principal};
+use super::compat::Principal;
+use super::{Access, Action};
 
 impl Access {
     /// Whether `principal` may perform `action` in `repository`. Blocks the thread while the policy is evaluated.
     pub fn allows(&self, principal: &Principal, action: Action, repository: &RepositoryName) -> bool {
-        wait(self.may(principal, action, repository))
+        wait(self.may(&principal.into(), action, repository))
     }
 
     /// Like [`allows`](Self::allows), for one tag.
@@ -19,17 +20,17 @@ impl Access {
         repository: &RepositoryName,
         tag: &Tag,
     ) -> bool {
-        wait(self.may_tag(principal, action, repository, tag))
+        wait(self.may_tag(&principal.into(), action, repository, tag))
     }
 
     /// Like [`allows`](Self::allows), for the mesh as a whole: the catalog and the admin API.
     pub fn allows_everywhere(&self, principal: &Principal, action: Action) -> bool {
-        wait(self.may_everywhere(principal, action))
+        wait(self.may_everywhere(&principal.into(), action))
     }
 
     /// Reduces the requested scopes to what `principal` may do. Blocks like [`allows`](Self::allows).
     pub fn granted(&self, principal: &Principal, asked: Vec<Scope>) -> Vec<Scope> {
-        wait(self.grant(principal, asked))
+        wait(self.grant(&principal.into(), asked))
     }
 }
 

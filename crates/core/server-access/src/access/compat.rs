@@ -1,4 +1,9 @@
-//! The released types of the `[access]` table. Programs construct them, so new keys and rights go into [`Settings`].
+//! The released types of the `[access]` table and of principals. Programs construct them, so they cannot change: new
+//! keys and rights go into [`Settings`], and what a token allows into the core's own [`Principal`](super::Principal).
+
+mod principal;
+#[cfg(test)]
+mod tests;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -9,6 +14,8 @@ use serde::{Deserialize, Serialize};
 use super::AccessError;
 use super::config::{Mode, TokensConfig};
 use super::settings::{self, Right, Settings};
+
+pub use principal::{Principal, Scoped, export_principal, import_principal};
 
 /// The `[access]` table of the configuration.
 #[derive(Clone, Debug, Default, Deserialize)]

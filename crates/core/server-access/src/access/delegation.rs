@@ -12,7 +12,7 @@ use http::Method;
 use url::form_urlencoded;
 
 use super::beskar::is_management;
-use super::{Access, Action, Missing, Principal, TokenScope, User};
+use super::{Access, Action, Missing, Principal, Restrictions, User};
 
 /// The longest header. Servers behind sidecars commonly accept 8 KiB for all headers together.
 const TEXT_BYTES_MAX: usize = 4 << 10;
@@ -207,7 +207,7 @@ impl Delegation {
             let mut text = form_urlencoded::Serializer::new(String::new());
             text.append_pair("repository", self.repository.as_str());
             // An older core knows no access tokens, and would allow all that their owner may do.
-            let for_older_cores = self.user.token_scope().map(|_| covered(&self.user, &self.repository));
+            let for_older_cores = self.user.restrictions().map(|_| covered(&self.user, &self.repository));
             if let Some(scope) = self.scope.as_ref().or(for_older_cores.as_ref()) {
                 text.append_pair(
                     "scope",
@@ -218,13 +218,8 @@ impl Delegation {
             text.extend_pairs(
                 (self.scope.is_none() && for_older_cores.is_some()).then_some(("unscoped", "1")),
             );
-            text.extend_pairs(
-                self.user
-                    .token_scope()
-                    .into_iter()
-                    .flat_map(TokenScope::entries)
-                    .map(|entry| ("token", entry)),
-            );
+            let entries = self.user.restrictions().map(Restrictions::entries).unwrap_or_default();
+            text.extend_pairs(entries.iter().map(|entry| ("token", entry)));
             text.extend_pairs(self.client.map(|client| ("client", client.to_string())));
             text
         };
@@ -255,7 +250,7 @@ impl Delegation {
                 "user" => user = value.parse().ok(),
                 "purpose" => purpose = Some(Purpose::from_word(&value)),
                 "group" => groups.push(value.into_owned()),
-                "token" => token.push(value),
+                "token" => token.push(value.into_owned()),
                 "client" => client = value.parse().ok(),
                 "unscoped" => is_scoped = false,
                 "large" => user = access.large_users.find(&value.parse().ok()?),
@@ -271,7 +266,8 @@ impl Delegation {
             user = Principal::User(Arc::new(User { groups, ..User::clone(named) }));
         }
         let scope = scope.filter(|_| is_scoped);
-        Some(Self { user: user.restricted_to(token)?, repository: repository?, scope, purpose, client })
+        let user = user.restricted_to(Restrictions::from_entries(&token))?;
+        Some(Self { user, repository: repository?, scope, purpose, client })
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! They are reported and not refused, because configurations that have them must keep starting.
 
-use gossamer_server_base::pattern;
+use gossamer_wildcard::Syntax;
 
 use super::settings::{OWN_NAMESPACE, Right, Rule, Settings};
 
@@ -165,7 +165,7 @@ fn shares_namespaces(settings: &Settings, accepts_certificates: bool, rule: &Rul
     let namesakes =
         issuers.chain(others.iter().filter(|(exists, _)| *exists).map(|(_, name)| (*name).to_owned()));
     let is_meant = |name: &String| {
-        rule.principals.iter().any(|meant| meant == "authenticated" || pattern::matches(meant, name))
+        rule.principals.iter().any(|meant| meant == "authenticated" || Syntax::Rule.matches(meant, name))
     };
     rule.repositories.iter().any(|pattern| pattern.contains(OWN_NAMESPACE))
         && namesakes.filter(is_meant).count() > 1

@@ -69,7 +69,7 @@ impl Login {
 
 impl From<Login> for Authenticated {
     fn from(Login { principal, until, .. }: Login) -> Self {
-        Self { principal, until }
+        Self { principal: (&principal).into(), until }
     }
 }
 

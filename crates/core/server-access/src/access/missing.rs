@@ -89,7 +89,7 @@ impl fmt::Display for Missing {
         let right = is_deploy.then_some(Right::Deploy);
         let asked =
             Question { tag: tag.as_ref(), right, ..Question::of(principal, *action, repository.as_ref()) };
-        if principal.token_scope().is_some_and(|scope| !scope.covers(&asked)) {
+        if principal.restrictions().is_some_and(|restrictions| !restrictions.covers(&asked)) {
             f.write_str(" with this access token")?;
         }
         purpose.as_ref().map_or(Ok(()), |purpose| write!(f, ", needed to {purpose}"))

@@ -7,7 +7,7 @@ impl Access {
     #[doc(hidden)]
     pub fn might_create_below(&self, principal: &Principal, prefix: &str) -> bool {
         if principal.is_anonymous()
-            || principal.token_scope().is_some_and(|scope| !scope.grants(Action::Create))
+            || principal.restrictions().is_some_and(|restrictions| !restrictions.grants(Action::Create))
         {
             return false;
         }

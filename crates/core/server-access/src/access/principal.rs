@@ -8,13 +8,15 @@ use gossamer_access::scope::{CATALOG, Kind, Scope, Verb};
 use gossamer_oci::{PluginName, RepositoryName};
 
 use super::authz::Question;
-use super::{Action, TokenScope, tokens};
+use super::{Action, Restrictions};
 
 /// Programs match on [`UserKind`], so a robot is a user with a password whose name begins so, as no account's can.
 pub(super) const ROBOT: &str = "robot/";
 
 /// The principal on whose behalf a request is made. The listener or `http::authenticate` puts it into the
 /// request's extensions; a request without one is refused.
+///
+/// Programs that embed the server see [`compat::Principal`](super::compat::Principal) instead.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Principal {
     /// The client sent no credentials.
@@ -27,8 +29,8 @@ pub enum Principal {
     Core,
     /// A named user, identified by a password, a token of a configured issuer, or a client certificate.
     User(Arc<User>),
-    /// The holder of a token that a core of this mesh issued for these scopes only.
-    Scoped(Arc<Scoped>),
+    /// The holder of a token that allows only a part of what the holder may do.
+    Scoped(Arc<TokenHolder>),
 }
 
 /// A named user.
@@ -53,11 +55,20 @@ pub enum UserKind {
     Certificate,
 }
 
-/// A principal, and the scopes of its token.
+/// A principal, and the token with which it has come.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Scoped {
-    pub holder: Holder,
-    pub access: Vec<Scope>,
+pub struct TokenHolder {
+    pub(super) holder: Holder,
+    pub(super) token: Token,
+}
+
+/// What a token allows.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Token {
+    /// An access token, or a session that was begun with one.
+    Access(Restrictions),
+    /// A token of the token server. It keeps the restrictions of the access token for which it was issued.
+    OfTokenServer { scopes: Vec<Scope>, restrictions: Option<Restrictions> },
 }
 
 /// A principal that can have a token of a core.
@@ -87,7 +98,7 @@ impl Principal {
             Self::Core => Cow::Borrowed("core"),
             Self::User(user) if user.is_robot() => Cow::Owned(user.name.clone()),
             Self::User(user) => Cow::Owned([user.kind.prefix(), "/", &user.name].concat()),
-            Self::Scoped(scoped) => scoped.holder.principal().name(),
+            Self::Scoped(scoped) => scoped.holder.owner().name(),
         }
     }
 
@@ -100,17 +111,14 @@ impl Principal {
             Self::Core => "core",
             Self::User(user) if user.is_robot() => "robot",
             Self::User(user) => user.kind.word(),
-            Self::Scoped(scoped) => scoped.holder.principal().kind(),
+            Self::Scoped(scoped) => scoped.holder.owner().kind(),
         }
     }
 
     pub fn groups(&self) -> &[String] {
         match self {
             Self::User(user) => &user.groups,
-            Self::Scoped(scoped) => match &scoped.holder {
-                Holder::User(user) => &user.groups,
-                Holder::Anonymous | Holder::Admin => &[],
-            },
+            Self::Scoped(scoped) => scoped.holder.groups(),
             Self::Anonymous | Self::Admin | Self::Plugin(_) | Self::Core => &[],
         }
     }
@@ -118,15 +126,20 @@ impl Principal {
     /// The principal without the restrictions of a token of the token server, where it could ask for another. Those of
     /// an access token stay.
     pub fn holder(&self) -> Self {
-        let restricted = self.token_scope().and_then(|scope| self.owner().restricted_to(scope.entries()));
-        restricted.unwrap_or_else(|| self.owner())
+        let Self::Scoped(scoped) = self else { return self.clone() };
+        match self.restrictions() {
+            Some(restrictions) => {
+                Self::with_token(scoped.holder.clone(), Token::Access(restrictions.clone()))
+            }
+            None => scoped.holder.owner(),
+        }
     }
 
     /// The principal without the restrictions of any token.
     #[doc(hidden)]
     pub fn owner(&self) -> Self {
         match self {
-            Self::Scoped(scoped) => scoped.holder.principal(),
+            Self::Scoped(scoped) => scoped.holder.owner(),
             Self::Anonymous | Self::Admin | Self::Plugin(_) | Self::Core | Self::User(_) => self.clone(),
         }
     }
@@ -143,40 +156,46 @@ impl Principal {
 
     pub(super) fn covers(&self, question: &Question<'_>) -> bool {
         let Self::Scoped(scoped) = self else { return true };
-        self.token_scope().is_none_or(|scope| scope.covers(question))
-            && (!self.is_of_token_server() || scoped.covers(question.action, question.repository))
+        let is_in_scopes = match &scoped.token {
+            Token::Access(_) => true,
+            Token::OfTokenServer { scopes, .. } => scopes_cover(scopes, question.action, question.repository),
+        };
+        is_in_scopes && self.restrictions().is_none_or(|restrictions| restrictions.covers(question))
     }
 
     /// Whether it has a token of the token server, with the scopes of Docker's protocol.
     #[doc(hidden)]
     pub fn is_of_token_server(&self) -> bool {
-        matches!(self, Self::Scoped(scoped) if self.token_scope().is_none() || !scoped.access.iter().any(tokens::is_session))
+        matches!(self, Self::Scoped(scoped) if matches!(scoped.token, Token::OfTokenServer { .. }))
     }
 
     /// What its access token is restricted to, if it has one.
     #[doc(hidden)]
-    pub fn token_scope(&self) -> Option<TokenScope<'_>> {
+    pub fn restrictions(&self) -> Option<&Restrictions> {
         let Self::Scoped(scoped) = self else { return None };
-        TokenScope::among(&scoped.access)
+        match &scoped.token {
+            Token::Access(restrictions) => Some(restrictions),
+            Token::OfTokenServer { restrictions, .. } => restrictions.as_ref(),
+        }
     }
 
-    /// With an access token that has these [entries](TokenScope::entries); unchanged if there are none.
+    /// The principal with an access token that has these restrictions, or unchanged if there are none. None for a node
+    /// of the mesh, which cannot have a token.
     #[doc(hidden)]
-    pub fn restricted_to(self, entries: impl IntoIterator<Item = impl Into<String>>) -> Option<Self> {
-        let mut access: Vec<_> = entries.into_iter().map(|entry| TokenScope::scope(entry.into())).collect();
-        if access.is_empty() {
-            return Some(self);
-        }
-        access.push(tokens::session());
-        Some(Self::Scoped(Arc::new(Scoped { holder: self.as_holder()?, access })))
+    pub fn restricted_to(self, restrictions: Option<Restrictions>) -> Option<Self> {
+        let Some(restrictions) = restrictions else { return Some(self) };
+        Some(Self::with_token(self.as_holder()?, Token::Access(restrictions)))
     }
 
     /// With a token of the token server that has these scopes.
     pub(super) fn scoped_to(&self, scopes: &[Scope]) -> Option<Self> {
-        let entries = self.token_scope().into_iter().flat_map(TokenScope::entries);
-        let access =
-            entries.map(|entry| TokenScope::scope(entry.to_owned())).chain(scopes.iter().cloned()).collect();
-        Some(Self::Scoped(Arc::new(Scoped { holder: self.as_holder()?, access })))
+        let token =
+            Token::OfTokenServer { scopes: scopes.to_vec(), restrictions: self.restrictions().cloned() };
+        Some(Self::with_token(self.as_holder()?, token))
+    }
+
+    pub(super) fn with_token(holder: Holder, token: Token) -> Self {
+        Self::Scoped(Arc::new(TokenHolder { holder, token }))
     }
 
     pub(super) fn as_holder(&self) -> Option<Holder> {
@@ -266,8 +285,15 @@ impl UserKind {
 // === impl Holder ===
 
 impl Holder {
+    pub(super) fn groups(&self) -> &[String] {
+        match self {
+            Self::User(user) => &user.groups,
+            Self::Anonymous | Self::Admin => &[],
+        }
+    }
+
     /// The holder as a principal, without the restrictions of a token.
-    pub fn principal(&self) -> Principal {
+    pub(super) fn owner(&self) -> Principal {
         match self {
             Self::Anonymous => Principal::Anonymous,
             Self::Admin => Principal::Admin,
@@ -276,23 +302,20 @@ impl Holder {
     }
 }
 
-// === impl Scoped ===
-
-impl Scoped {
-    fn covers(&self, action: Action, repository: Option<&RepositoryName>) -> bool {
-        let verb = match action {
-            Action::Pull if repository.is_none() => return true, // only needs a valid token
-            Action::Pull => Verb::Pull,
-            Action::Push | Action::Create | Action::Update => Verb::Push,
-            Action::Delete => Verb::Delete,
-            Action::List => Verb::All,
-            Action::Administer => return false,
-        };
-        let (kind, name) = match repository {
-            Some(repository) => (Kind::Repository, repository.as_str()),
-            None => (Kind::Registry, CATALOG),
-        };
-        let mut here = self.access.iter().filter(|scope| scope.kind == kind && scope.name == name);
-        here.any(|scope| scope.actions.contains(&verb) || scope.actions.contains(&Verb::All))
-    }
+/// Whether the scopes of a token of the token server cover the action.
+fn scopes_cover(scopes: &[Scope], action: Action, repository: Option<&RepositoryName>) -> bool {
+    let verb = match action {
+        Action::Pull if repository.is_none() => return true, // only needs a valid token
+        Action::Pull => Verb::Pull,
+        Action::Push | Action::Create | Action::Update => Verb::Push,
+        Action::Delete => Verb::Delete,
+        Action::List => Verb::All,
+        Action::Administer => return false,
+    };
+    let (kind, name) = match repository {
+        Some(repository) => (Kind::Repository, repository.as_str()),
+        None => (Kind::Registry, CATALOG),
+    };
+    let mut here = scopes.iter().filter(|scope| scope.kind == kind && scope.name == name);
+    here.any(|scope| scope.actions.contains(&verb) || scope.actions.contains(&Verb::All))
 }

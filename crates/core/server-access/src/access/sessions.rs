@@ -13,7 +13,7 @@ use super::store::Record;
 use super::tokens::{self, Bearer};
 use super::{
     Access, Action, AuthenticationError, IssueError, Issued, Login, Principal, Refusal, StoreError, User,
-    UserKind, now, user,
+    UserKind, compat, now, user,
 };
 
 /// Values of the claim `kind`. They are no principal's, so older cores, which cannot check such tokens, refuse them.
@@ -83,11 +83,11 @@ impl Access {
     /// token.
     pub fn issue(
         &self,
-        principal: &Principal,
+        principal: &compat::Principal,
         until: Option<u64>,
         wanted: (Use, Vec<Scope>),
     ) -> Result<Option<Issued>, IssueError> {
-        self.issue_to(&self.login_of(principal.clone(), until), wanted.0, wanted.1)
+        self.issue_to(&self.login_of(principal.into(), until), wanted.0, wanted.1)
     }
 
     /// Like [`issue`](Self::issue). The token ends with the login's credential and session.
@@ -138,8 +138,8 @@ fn is_account(principal: &Principal) -> bool {
 fn bearer(Login { principal, until, credential, session }: &Login) -> Option<Bearer> {
     // A token of the token server cannot be exchanged for another one, and nodes of the mesh have certificates.
     principal.as_holder().filter(|_| !principal.is_of_token_server())?;
-    let (kind, stamp, groups) = match (credential, principal.token_scope()) {
-        (_, Some(scope)) => (OF_ACCESS_TOKEN, Some(scope.id()), &[][..]),
+    let (kind, stamp, groups) = match (credential, principal.restrictions()) {
+        (_, Some(restrictions)) => (OF_ACCESS_TOKEN, Some(restrictions.id()), &[][..]),
         (Credential::SignIn(id), None) => (OF_SIGN_IN, Some(id.as_str()), &[][..]),
         (Credential::Stamped(stamp), None) if is_account(principal) => {
             (principal.kind(), Some(stamp.as_deref()?), &[][..])
@@ -183,14 +183,14 @@ impl Access {
     }
 
     /// The principal that a refresh token was issued to.
-    pub fn refresh(&self, text: &str) -> Result<Principal, AuthenticationError> {
+    pub fn refresh(&self, text: &str) -> Result<compat::Principal, AuthenticationError> {
         let checked = || {
             let claims = self.token_server().ok_or(Refused::Issuer)?.verify(text, Use::Refresh)?;
             // Whether a session has ended cannot be found out without waiting.
             let name = claims.sub.strip_prefix("user/").filter(|_| tokens::session_id(&claims).is_none());
             self.stamped_account(name.ok_or(Refused::Claim("sub"))?, claims.stamp.as_deref())
         };
-        checked().map_err(Refusal::into_released)
+        checked().map(|principal| compat::Principal::from(&principal)).map_err(Refusal::into_released)
     }
 
     /// The login to which a verified token was issued, as it is now.

@@ -3,6 +3,7 @@
 
 use std::os::unix::fs::PermissionsExt as _;
 
+use super::compat::{Principal, Scoped};
 use super::*;
 
 #[test]
@@ -153,7 +154,7 @@ async fn a_search_by_prefixes_misses_nothing_that_may_be_pulled() {
     let access = crate::testing::access(&Config { rules, ..Config::default() }).await;
     let users = (0..patterns.len()).map(|number| user(&format!("u{number}"), &[]));
     for principal in users.chain([Principal::Admin, Principal::Plugin("yum".parse().unwrap())]) {
-        let prefixes = access.pull_prefixes(&principal);
+        let prefixes = access.pull_prefixes(&(&principal).into());
         for name in names.iter().filter(|name| access.allows(&principal, Action::Pull, &repository(name))) {
             assert!(
                 prefixes.iter().any(|prefix| name.starts_with(prefix)),
@@ -166,7 +167,7 @@ async fn a_search_by_prefixes_misses_nothing_that_may_be_pulled() {
         rule(&["user/bob"], &["b/**"], &[RuleAction::Pull]),
     ];
     let access = crate::testing::access(&Config { rules, ..Config::default() }).await;
-    assert_eq!(access.pull_prefixes(&user("bob", &[])), ["b"]);
+    assert_eq!(access.pull_prefixes(&(&user("bob", &[])).into()), ["b"]);
 }
 
 #[tokio::test]
@@ -346,7 +347,8 @@ allowed("plain") := true"#;
     access.read_blobs_from(Arc::new(gossamer_policy::suite::Fixtures::parse(&fixtures).unwrap()));
     access.replace(Rules::new(crate::testing::evaluator::policies().await, &config.into(), true).unwrap());
     for (name, remembered) in [("time", None), ("blob", None), ("plain", Some(true))] {
-        let (alice, name) = (user("alice", &[]), repository(name));
+        let alice = super::Principal::from(&user("alice", &[]));
+        let name = repository(name);
         assert!(access.may(&alice, Action::Pull, &name).await, "{name}");
         assert_eq!(
             access.rules.load().memo.get(&Question::of(&alice, Action::Pull, Some(&name))),

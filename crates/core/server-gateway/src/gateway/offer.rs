@@ -65,7 +65,8 @@ impl Gateway {
     /// inspected.
     ///
     /// A digest that the registry has is also declined, because every correct answer would be the same.
-    pub async fn offer(&self, request: Request<Body>) -> Offer {
+    #[doc(hidden)]
+    pub async fn offer_read(&self, request: Request<Body>) -> Offer {
         if !matches!(*request.method(), Method::GET | Method::HEAD)
             || self.directory.snapshot().plugins().is_empty()
         {

@@ -4,7 +4,7 @@
 //! an exception counts only as the index spells it.
 
 use gossamer_oci::Descriptor;
-use gossamer_server_base::pattern;
+use gossamer_wildcard::Syntax;
 use serde::Deserialize;
 use time::{Duration, OffsetDateTime};
 
@@ -52,23 +52,9 @@ impl MinimumAge {
     ) -> bool {
         let age = Duration::seconds(self.minimum_age_seconds.into());
         let is_young = published.unwrap_or(now).saturating_add(age) > now;
-        is_young && !self.age_exceptions.iter().any(|exception| names(exception, package, version))
+        let mut exceptions = self.age_exceptions.iter();
+        is_young && !exceptions.any(|exception| Syntax::Name.names_version(exception, package, version))
     }
-}
-
-/// Whether `PACKAGE` or `PACKAGE@VERSION` names the version. A package may begin with `@`.
-fn names(exception: &str, package: &str, version: &str) -> bool {
-    match exception.rsplit_once('@') {
-        Some((packages, versions)) if !packages.is_empty() => {
-            matches(packages, package) && matches(versions, version)
-        }
-        Some(_) | None => matches(exception, package),
-    }
-}
-
-/// In an exception, `*` also matches a slash.
-fn matches(wildcards: &str, text: &str) -> bool {
-    pattern::matches(&wildcards.replace('*', "**"), text)
 }
 
 #[cfg(test)]

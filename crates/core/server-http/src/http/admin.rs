@@ -21,8 +21,7 @@ mod processes;
 mod record;
 mod repositories;
 mod routes;
-#[doc(hidden)]
-pub mod search;
+mod search;
 mod session;
 mod sso;
 mod tokens;
@@ -49,6 +48,7 @@ use percent_encoding::percent_decode_str;
 use super::handler::boxed;
 use super::problem::Problem;
 use super::v2::{Settings, V2};
+use crate::search::Search;
 
 /// What the admin API reads and changes.
 pub struct Admin {
@@ -64,7 +64,7 @@ pub struct Admin {
 }
 
 /// Serves `/api/v1`. Everything before the layer requires `administer`, or `observe` to read.
-pub fn router(admin: Arc<Admin>) -> Router {
+pub fn router(admin: Arc<Admin>, search: &Arc<Search>) -> Router {
     Router::new()
         .route("/api/v1/members", get(boxed(&admin, members::list)))
         .route("/api/v1/traffic", get(boxed(&admin, traffic::show)))
@@ -97,13 +97,13 @@ pub fn router(admin: Arc<Admin>) -> Router {
         .route("/api/v1/access-tokens/{id}", delete(boxed(&admin, access_tokens::revoke)))
         .route("/api/v1/browse", get(boxed(&admin, browse::repositories)))
         .route("/api/v1/browse/{*name}", get(boxed(&admin, browse::artifacts)))
-        .route("/api/v1/content/repositories", get(boxed(&admin, content::repositories::list)))
-        .route("/api/v1/content/repository", get(boxed(&admin, content::repositories::show)))
+        .route("/api/v1/content/repositories", get(boxed(&admin, content::repositories)))
+        .route("/api/v1/content/repository", get(boxed(&admin, content::repository)))
         .route("/api/v1/content/artifact", get(boxed(&admin, artifact::show)))
         .route("/api/v1/content/blob", get(boxed(&admin, artifact::blob)))
-        .route("/api/v1/content/entries", get(boxed(&admin, content::entries::list)))
+        .route("/api/v1/content/entries", get(boxed(&admin, content::entries)))
         .route("/api/v1/last-sync", get(boxed(&admin, last_sync::show)))
-        .route("/api/v1/search", get(boxed(&admin, search::answer)))
+        .route("/api/v1/search", get(boxed(search, search::answer)))
         .route("/api/{*rest}", any(boxed(&admin, unknown)))
         .with_state(())
 }

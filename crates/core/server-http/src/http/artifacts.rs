@@ -50,7 +50,7 @@ pub(super) fn public_router(entrance: Arc<Entrance>) -> Router {
             if is_root {
                 Either::Left(ready(root(request.method())))
             } else {
-                Either::Right(gateway.serve(entrance.equip(request)))
+                Either::Right(gateway.respond(entrance.equip(request)))
             }
         })
         .await
@@ -72,7 +72,7 @@ pub(super) async fn mounted(State(entrance): State<Arc<Entrance>>, request: Requ
 }
 
 async fn serve(State(gateway): State<Arc<Gateway>>, request: Request) -> Response {
-    if is_root(&gateway, &request) { root(request.method()) } else { gateway.serve(request).await }
+    if is_root(&gateway, &request) { root(request.method()) } else { gateway.respond(request).await }
 }
 
 /// A plugin that is mounted at the console's paths keeps them.
@@ -91,12 +91,16 @@ fn is_root(gateway: &Gateway, request: &Request) -> bool {
 
 /// On a host that is mounted to a plugin, every path is the plugin's: a repository may have a directory called `v2`.
 pub async fn mounted_hosts(State(gateway): State<Arc<Gateway>>, request: Request, next: Next) -> Response {
-    if gateway.is_on_mounted_host(&request) { gateway.serve(request).await } else { next.run(request).await }
+    if gateway.is_on_mounted_host(&request) {
+        gateway.respond(request).await
+    } else {
+        next.run(request).await
+    }
 }
 
 /// Lets a plugin answer a read of the registry if its policy decides to.
 pub async fn offers(State(gateway): State<Arc<Gateway>>, request: Request, next: Next) -> Response {
-    match gateway.offer(request).await {
+    match gateway.offer_read(request).await {
         Offer::Taken(response) => response,
         Offer::Declined(request) => next.run(request).await,
     }

@@ -38,9 +38,18 @@ pub struct Until(pub u64);
 /// principal of the client certificate, or [`Principal::Anonymous`]. Wrong credentials are refused here, whatever the
 /// request is.
 pub async fn authenticate(State(gateway): State<Arc<Gateway>>, request: Request, next: Next) -> Response {
+    authenticate_before(gateway, request, move |request| next.run(request)).await
+}
+
+/// [`authenticate`], in front of a function that can outlive the request's connection.
+pub(super) async fn authenticate_before<F: Future<Output = Response> + Send + 'static>(
+    gateway: Arc<Gateway>,
+    request: Request,
+    next: impl FnOnce(Request) -> F + Send + 'static,
+) -> Response {
     let is_detached = is_admin_change(&request) && !gateway.is_on_mounted_host(&request);
     let tasks = is_detached.then(|| request.extensions().get::<TaskTracker>().cloned().unwrap_or_default());
-    let answer = async move { authenticated(&gateway, request, |request| next.run(request)).await };
+    let answer = async move { authenticated(&gateway, request, next).await };
     let Some(tasks) = tasks else { return answer.await };
     // It must outlive its connection, to be made whole and audited.
     tasks.spawn(answer).await.unwrap_or_else(|_| StatusCode::INTERNAL_SERVER_ERROR.into_response())

@@ -8,7 +8,7 @@ use axum::extract::Request;
 use axum::response::{IntoResponse as _, Response};
 use gossamer_node::traces::without_secrets;
 use gossamer_registry::audit::Requester;
-use gossamer_server_access::access::{Delegation, Principal, TokenScope};
+use gossamer_server_access::access::{Delegation, Principal, Restrictions};
 use gossamer_server_base::extensions::ClientAddress;
 use gossamer_server_base::headers::GOSSAMER_SEQUENCE;
 use gossamer_server_base::tracing::{Level, debug, enabled, info};
@@ -54,7 +54,7 @@ pub(super) fn requester(request: &Request, delegation: Option<&Delegation>) -> O
     Some(Requester {
         principal: principal.name().into_owned(),
         user: user.name().into_owned(),
-        token: user.token_scope().map(|scope| scope.id().to_owned()),
+        token: user.restrictions().map(|restrictions| restrictions.id().to_owned()),
         client: delegation.map_or(client(request.extensions()), Delegation::client),
         method: request.method().to_string(),
         path: request.uri().path().to_owned(),
@@ -103,7 +103,7 @@ impl Entry {
         let path = without_secrets(self.uri.path());
         let status = response.status().as_u16();
         let principal = self.principal.as_ref().map_or("unknown".into(), Principal::name);
-        let token = self.principal.as_ref().and_then(Principal::token_scope).map(TokenScope::id);
+        let token = self.principal.as_ref().and_then(Principal::restrictions).map(Restrictions::id);
         let client = self.client.map(gossamer_server_base::tracing::field::display);
         let principal = principal.as_ref();
         let decision = header(DECISION);

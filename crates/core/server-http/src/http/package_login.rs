@@ -102,7 +102,7 @@ async fn token_for(
     repository: &RepositoryName,
     password: &str,
 ) -> Result<(Option<Change>, String), Problem> {
-    if login.principal.token_scope().is_some() {
+    if login.principal.restrictions().is_some() {
         return Ok((None, password.trim().to_owned()));
     }
     match gateway.access.create_login_token(login, repository).await {

@@ -1,17 +1,18 @@
 //! The released paths of the modules that are now in the crates `gossamer-server-*`.
 //!
 //! Those crates also make public what only their neighbours need, so each promised item is listed here. An item with
-//! `as` was released under another name. The `pub(crate)` lines are for the code of this crate.
+//! `as` has another name in its crate. The `pub(crate)` lines are for the code of this crate.
 
 pub use gossamer_server_api::api;
 
 /// Authentication and authorisation: who sends a request, and whether `authz.rego` allows it.
 pub mod access {
+    pub use gossamer_server_access::access::compat::{Principal, Scoped};
     pub(crate) use gossamer_server_access::access::*;
     pub use gossamer_server_access::access::{
         Access, AccessError, Action, AdminToken, AdminTokenError, Authenticated, AuthenticationError,
-        AuthzError, Config, Credentials, Holder, InvalidPrincipal, IssueError, Issued, Mode, Principal,
-        Proofs, Rule, RuleAction, Scoped, TOKEN_USER, Tokens, TokensConfig, User, UserKind,
+        AuthzError, Config, Credentials, Holder, InvalidPrincipal, IssueError, Issued, Mode, Proofs, Rule,
+        RuleAction, TOKEN_USER, Tokens, TokensConfig, User, UserKind,
     };
 }
 
@@ -73,19 +74,21 @@ pub mod gateway {
 
     /// The head of a request as policies see it.
     pub mod input {
-        pub use gossamer_server_gateway::gateway::input::input;
+        pub use gossamer_server_gateway::gateway::compat::input;
     }
 }
 
 /// The HTTP interface: one module per part of the URL space, what they share, and the routers of both listeners.
 pub mod http {
+    pub use gossamer_server_http::http::AppState;
+    pub use gossamer_server_http::http::compat::{mesh, public};
     pub(crate) use gossamer_server_http::http::*;
-    pub use gossamer_server_http::http::{AppState, mesh, public};
 
     /// `/api/v1`: the state of this core, for operators and the command line.
     pub mod admin {
+        pub use gossamer_server_http::http::admin::Admin;
         pub(crate) use gossamer_server_http::http::admin::*;
-        pub use gossamer_server_http::http::admin::{Admin, router};
+        pub use gossamer_server_http::http::compat::admin_router as router;
 
         /// `/api/v1/events`: the event log of the repositories, and its delivery to subscribers.
         pub mod events {
@@ -95,13 +98,14 @@ pub mod http {
 
     /// `/artifacts/…` and every path that no other module serves: the entrance to the gateway.
     pub mod artifacts {
-        pub use gossamer_server_http::http::artifacts::{mounted_hosts, offers, router};
+        pub use gossamer_server_http::http::compat::{artifacts_router as router, mounted_hosts, offers};
     }
 
     /// Middleware that turns credentials on the public listener into a `Principal` and challenges clients for
     /// credentials.
     pub mod authenticate {
-        pub use gossamer_server_http::http::authenticate::{Until, authenticate};
+        pub use gossamer_server_http::http::authenticate::Until;
+        pub use gossamer_server_http::http::compat::authenticate;
     }
 
     /// Serves stored content, with conditional requests, ranges and streamed bodies.
@@ -131,12 +135,13 @@ pub mod http {
 
     /// `/token`: the core as the token server of Docker's protocol.
     pub mod token {
-        pub use gossamer_server_http::http::token::router;
+        pub use gossamer_server_http::http::compat::token_router as router;
     }
 
     /// The OCI distribution API, `/v2/`: parses, authorises and answers requests.
     pub mod v2 {
-        pub use gossamer_server_http::http::v2::{Settings, V2, router};
+        pub use gossamer_server_http::http::compat::v2_router as router;
+        pub use gossamer_server_http::http::v2::{Settings, V2};
     }
 }
 

@@ -8,7 +8,7 @@ use crate::access::login::Credential;
 use crate::access::principal::ROBOT;
 use crate::access::store::{PAGE_MAX, Stored};
 use crate::access::{
-    Access, Action, Login, Missing, Principal, RefusalKind, StoreError, UserKind, now, token_scope,
+    Access, Action, Login, Missing, Principal, RefusalKind, StoreError, UserKind, now, restrictions,
 };
 
 const DEFAULT_DAYS: u64 = 90;
@@ -106,7 +106,7 @@ impl Access {
         for text in robot.iter().chain([&name]) {
             text.parse::<Name>().map_err(|error| TokenError::Invalid(format!("{text:.80}: {error}")))?;
         }
-        token_scope::check(&repositories, &rights).map_err(TokenError::Invalid)?;
+        restrictions::check(&repositories, &rights).map_err(TokenError::Invalid)?;
         let days_max = u64::from(self.rules.load().token_days_max);
         let seconds = ttl_seconds.unwrap_or(DEFAULT_DAYS.min(days_max) * DAY_SECONDS);
         if !(1..=days_max * DAY_SECONDS).contains(&seconds) {
@@ -227,7 +227,7 @@ impl Access {
     /// The access token with which `principal` has come.
     #[doc(hidden)]
     pub async fn access_token_of(&self, principal: &Principal) -> Option<Listed> {
-        let id = principal.token_scope()?.id();
+        let id = principal.restrictions()?.id();
         let token = self.store.recent::<AccessToken>(id).await.ok()??;
         Some(Listed { id: id.to_owned(), token: AccessToken::clone(&token), ended: None })
     }
@@ -246,7 +246,7 @@ impl Access {
         }
         let token = self.store.get::<AccessToken>(id).await?.ok_or(TokenError::Unknown)?.record;
         let is_itself =
-            principal.token_scope().is_some_and(|scope| scope.id() == id) && !principal.is_of_token_server();
+            principal.restrictions().is_some_and(|token| token.id() == id) && !principal.is_of_token_server();
         if is_itself
             || is_in_person(principal, &token.owner)
             || self.may_everywhere(principal, Action::Administer).await

@@ -1,7 +1,7 @@
 //! Tests of what a plugin may do for a user, and of the header that names the user.
 
 use super::*;
-use crate::access::{Config, Holder, Scoped, UserKind};
+use crate::access::{Config, UserKind};
 
 const RULES: &str = r#"rules = [
   { principals = ["group/ci"], repositories = ["artifacts/p/a/**", "artifacts/p/b/**"], actions = ["create"] },
@@ -25,7 +25,7 @@ fn about_a(principal: &Principal) -> Delegation {
 
 fn with_token(user: Arc<User>, scope: &str) -> Principal {
     let access = gossamer_access::scope::parse([scope]).unwrap();
-    Principal::Scoped(Arc::new(Scoped { holder: Holder::User(user), access }))
+    Principal::User(user).scoped_to(&access).unwrap()
 }
 
 #[tokio::test]

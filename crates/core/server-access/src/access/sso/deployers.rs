@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::access::login::{Credential, Login};
 use crate::access::store::Record;
-use crate::access::{Access, Principal, Refusal, RefusalKind, StoreError, TokenScope, UserKind, now};
+use crate::access::{Access, Principal, Refusal, RefusalKind, StoreError, UserKind, now};
 
 /// How long the provider is asked about a user after their jobs have last needed their rights.
 const ASKED_SECONDS: u64 = 30 * 24 * 60 * 60;
@@ -40,7 +40,7 @@ impl Access {
     ) -> Result<Option<String>, String> {
         let is_of_issuer = matches!(principal.owner(), Principal::User(user) if user.kind == UserKind::Oidc);
         // Only those who have signed in can have access tokens.
-        let has_signed_in = principal.token_scope().is_some()
+        let has_signed_in = principal.restrictions().is_some()
             || login.is_some_and(|login| matches!(login.credential, Credential::SignIn(_)));
         if !is_of_issuer || (login.is_some() && !has_signed_in) {
             return Ok(None);
@@ -74,7 +74,7 @@ impl Access {
             return Ok(None);
         }
         let _logged = self.note_jobs(&name).await;
-        Ok(user.principal().restricted_to(deployer.token_scope().into_iter().flat_map(TokenScope::entries)))
+        Ok(user.principal().restricted_to(deployer.restrictions().cloned()))
     }
 
     pub(super) async fn has_jobs(&self, owner: &str) -> Result<bool, StoreError> {

@@ -1,44 +1,22 @@
 //! `/api/v1/content/artifact`: one artifact with all that is known of it, and `/blob` for its attachments.
-//!
-//! Both read only what is stored: a cache fetches nothing for them, and they count as no download.
-
-mod attachments;
-mod contents;
-mod facts;
-mod reader;
-#[cfg(test)]
-mod tests;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::extract::State;
 use axum::response::Response;
 use axum::{Extension, Json};
-use gossamer_oci::files::{File, Source};
-use gossamer_oci::{Digest, Reference, Tag, media_type};
-use gossamer_registry::{Error, StoredManifest};
+use gossamer_oci::{Digest, Reference, media_type};
 use gossamer_server_access::access::Principal;
-use gossamer_server_api::{Fields, api, text, texts};
-use gossamer_server_cache::cache::Caches;
-use gossamer_server_gateway::admission::Admission;
+use gossamer_server_api::{Fields, api};
+use http::HeaderValue;
 use http::header::{CACHE_CONTROL, CONTENT_DISPOSITION};
 use http::request::Parts;
-use http::{HeaderValue, StatusCode};
-use time::OffsetDateTime;
-use tokio::time::timeout;
 
 use super::Admin;
-use super::content::{Place, failed, timestamp};
 use super::input::{QueryOf, bad, field, query};
+use crate::artifact::{self, Reader, unread};
 use crate::http::problem::Problem;
 use crate::http::{content, sandbox};
-pub(super) use contents::index_entries;
-use reader::Reader;
-
-const TIME_MAX: Duration = Duration::from_secs(30);
-const TAGS_MAX: usize = 1_000;
-const INDEXES_MAX: usize = 16;
 
 pub(super) async fn show(
     State(admin): State<Arc<Admin>>,
@@ -52,12 +30,8 @@ pub(super) async fn show(
         (None, Some(digest)) => Reference::Digest(field("digest", &digest)?),
         (Some(_), Some(_)) | (None, None) => return Err(bad("name either `tag` or `digest`")),
     };
-    let reader = Reader::open(&admin, &principal, &head, field("stored", &stored)?).await?;
-    let _turn = super::content::turn(&principal).await?;
-    let slow =
-        |_| Problem::new(StatusCode::SERVICE_UNAVAILABLE, "admission or the store is too slow; try again");
-    let described = timeout(TIME_MAX, describe(reader, reference, name.as_deref())).await.map_err(slow)?;
-    described.map(Json).map_err(|error| unread(&error))
+    let reader = Reader::open(&admin.gateway, &principal, &head, field("stored", &stored)?).await?;
+    artifact::details(reader, reference, name.as_deref()).await.map(Json)
 }
 
 /// Unlike `/v2`, it never redirects to a bucket, from which the console may load nothing.
@@ -69,11 +43,8 @@ pub(super) async fn blob(
 ) -> Result<Response, Problem> {
     let Fields::<api::ArtifactBlobQuery> { stored, digest } = query(wanted)?.into();
     let digest: Digest = field("digest", &digest)?;
-    let reader = Reader::open(&admin, &principal, &head, field("stored", &stored)?).await?;
-    // First, so that the answer does not tell what exists.
-    reader.require_old_enough(&digest).await?;
-    let blob = reader.registry.blob(reader.name(), &digest).await.map_err(|error| unread(&error))?;
-    reader.require_blob(&digest).await?;
+    let reader = Reader::open(&admin.gateway, &principal, &head, field("stored", &stored)?).await?;
+    let blob = artifact::blob(&reader, &digest).await?;
     let content_type = HeaderValue::from_static(media_type::OCTET_STREAM);
     let mut response = content::blob(&head.method, &head.headers, &blob, content_type)
         .await
@@ -82,111 +53,4 @@ pub(super) async fn blob(
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     sandbox::apply(response.headers_mut());
     Ok(response)
-}
-
-async fn describe(
-    mut reader: Reader<'_>,
-    reference: Reference,
-    name: Option<&str>,
-) -> Result<api::ArtifactDetails, Error> {
-    let registry = reader.registry;
-    let stored = registry.manifest(reader.name(), &reference).await?;
-    let tags = registry.tags_of(reader.name(), &stored.digest).await?;
-    let file = file(&reader.place, &stored, reference.tag().or(tags.first()), name)?;
-    // A file is downloaded by its name, which stands for its tag.
-    let tag = reference.tag().or(file.as_ref().filter(|file| file.naming.is_some()).map(|file| &file.tag));
-    let verdict = reader.judge(&stored, tag).await;
-    let mut content = None;
-    if verdict.allows() {
-        content = Some(contents::describe(&mut reader, &stored, file.as_ref()).await?);
-    }
-    let indexes = indexes(&mut reader, stored.digest).await?;
-    let attachments = attachments::describe(&mut reader, &stored, &indexes, verdict.allows()).await?;
-    let activity = registry.activity(reader.name(), stored.digest, file.as_ref()).await?;
-    let tagged = match tag {
-        Some(tag) => registry.tag_time(reader.name(), tag).await?,
-        None => None,
-    };
-    Ok(Fields::<api::ArtifactDetails> {
-        repository: reader.place.repository.clone(),
-        stored: reader.name().to_string(),
-        digest: stored.digest.to_string(),
-        media_type: stored.manifest.media_type().to_string(),
-        artifact_type: text(stored.manifest.event_media_type()),
-        tags: texts(reader.first(&tags, TAGS_MAX, "tags")),
-        indexes: texts(indexes),
-        file: file.map(|file| describe_file(&reader.place, &file)),
-        push: reader.push(&activity),
-        tagged: tagged.and_then(timestamp),
-        downloads: activity.downloads.map_or(0, |downloads| downloads.total),
-        last_download: activity.downloads.and_then(|downloads| timestamp(downloads.latest)),
-        admission: verdict.describe(),
-        content,
-        attachments,
-        has_keys: reader.admission().is_some_and(Admission::has_keys),
-        is_cached: reader
-            .head
-            .extensions
-            .get::<Caches>()
-            .is_some_and(|caches| caches.of(reader.name()).is_some()),
-        omissions: reader.omissions.into_iter().collect(),
-    }
-    .build())
-}
-
-/// Outside plugins, a manifest is taken for a file only if one is named.
-fn file(
-    place: &Place,
-    stored: &StoredManifest,
-    tag: Option<&Tag>,
-    name: Option<&str>,
-) -> Result<Option<File>, Error> {
-    let found = tag.filter(|_| name.is_some() || place.plugin.is_some()).and_then(|tag| {
-        let source = Source {
-            tag,
-            digest: stored.digest,
-            manifest: &stored.manifest,
-            time: OffsetDateTime::UNIX_EPOCH,
-        };
-        let has_name = |file: &File| name == Some(place.file_name(file.name.as_str()));
-        source.find(name).or_else(|| source.find(None).filter(has_name))
-    });
-    let exists = found.as_ref().map_or(name.is_none(), |file| place.shows_name(file.name.as_str()));
-    if exists { Ok(found) } else { Err(Error::ManifestUnknown(stored.digest.into())) }
-}
-
-fn describe_file(place: &Place, file: &File) -> api::ArtifactFile {
-    let presentation = place.presentation.as_ref();
-    let (package, version) = presentation
-        .and_then(|presentation| presentation.package_of(place.part(), file.name.as_str()))
-        .unzip();
-    Fields::<api::ArtifactFile> {
-        name: place.file_name(file.name.as_str()).to_owned(),
-        digest: file.digest.to_string(),
-        bytes: file.size,
-        package: package.or_else(|| text(file.package.as_ref())),
-        version: version.or_else(|| text(file.version.as_ref())),
-        is_named: file.naming.is_some() || file.tag.as_str() == file.name.as_str(),
-    }
-    .build()
-}
-
-async fn indexes(reader: &mut Reader<'_>, digest: Digest) -> Result<Vec<Digest>, Error> {
-    let parents = reader.registry.parents(reader.name(), &digest, INDEXES_MAX + 1).await?;
-    let mut indexes = Vec::new();
-    for &parent in reader.first(&parents, INDEXES_MAX, "indexes") {
-        // A manifest can also be named as a layer.
-        let found = reader.find(parent.into()).await?;
-        if found.is_some_and(|found| found.manifest.children().iter().any(|child| child.digest == digest)) {
-            indexes.push(parent);
-        }
-    }
-    Ok(indexes)
-}
-
-fn unread(error: &Error) -> Problem {
-    if matches!(error, Error::ManifestUnknown(_) | Error::BlobUnknown(_)) {
-        return Problem::new(StatusCode::NOT_FOUND, "the repository has no such artifact");
-    }
-    failed(error)
 }

@@ -9,12 +9,12 @@ use gossamer_oci::{Manifest, Reference, RepositoryName};
 use gossamer_registry::{Error, Page, Registry, TaggedManifest};
 use gossamer_server_access::access::{Action, Missing, Principal};
 use gossamer_server_api::{Fields, api, text};
-use http::StatusCode;
 use time::format_description::well_known::Rfc3339;
 use tokio::time::Instant;
 
 use super::Admin;
 use super::input::{QueryOf, field, query};
+use crate::content::failed;
 use crate::http::problem::Problem;
 
 const REPOSITORIES_MAX: usize = 100;
@@ -139,12 +139,4 @@ async fn describe(
         referrers: referrers.collect(),
     }
     .build())
-}
-
-pub(super) fn failed(error: &Error) -> Problem {
-    if matches!(error, Error::NameUnknown(_)) {
-        return Problem::new(StatusCode::NOT_FOUND, "there is no such repository");
-    }
-    gossamer_server_base::error!(error = %gossamer_node::Chain(error), "Cannot browse the registry");
-    Problem::of_registry(error, "cannot read the registry")
 }

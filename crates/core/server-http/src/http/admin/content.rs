@@ -1,17 +1,101 @@
 //! `/api/v1/content`: repositories as their users name them, for everybody within their rights.
 
-pub(super) mod entries;
-mod list;
-mod order;
-mod parts;
-mod place;
-pub(super) mod repositories;
-mod tags;
-#[cfg(test)]
-mod tests;
+use std::sync::Arc;
 
-pub(super) use list::timestamp;
-pub(super) use parts::turn;
-pub(super) use place::{Place, is_browsable, may_browse, shown_name};
+use axum::extract::State;
+use axum::{Extension, Json};
+use gossamer_oci::RepositoryName;
+use gossamer_server_access::access::Principal;
+use gossamer_server_api::{Fields, api};
 
-pub(super) use super::browse::failed;
+use super::Admin;
+use super::input::{QueryOf, bad, field, query};
+use crate::content::entries::View;
+use crate::content::{self, Filter, Grouping, Paging, REACHED_MAX, Sort};
+use crate::http::problem::Problem;
+
+pub(super) async fn repositories(
+    State(admin): State<Arc<Admin>>,
+    Extension(principal): Extension<Principal>,
+    wanted: QueryOf<api::ContentRepositoriesQuery>,
+) -> Result<Json<api::ContentRepositories>, Problem> {
+    let Fields::<api::ContentRepositoriesQuery> { filter, sort, offset } = query(wanted)?.into();
+    let paging = parse_paging(filter, sort, offset)?;
+    content::repositories::list(&admin.gateway, &principal, paging).await.map(Json)
+}
+
+pub(super) async fn repository(
+    State(admin): State<Arc<Admin>>,
+    Extension(principal): Extension<Principal>,
+    wanted: QueryOf<api::ContentRepositoryQuery>,
+) -> Result<Json<api::ContentRepository>, Problem> {
+    let repository: RepositoryName = field("repository", &query(wanted)?.repository)?;
+    content::repositories::describe(&admin.gateway, &principal, &repository, admin.deletes).await.map(Json)
+}
+
+pub(super) async fn entries(
+    State(admin): State<Arc<Admin>>,
+    Extension(principal): Extension<Principal>,
+    wanted: QueryOf<api::ContentEntriesQuery>,
+) -> Result<Json<api::ContentEntries>, Problem> {
+    let Fields::<api::ContentEntriesQuery> {
+        repository,
+        view,
+        package,
+        version,
+        directory,
+        filter,
+        sort,
+        offset,
+    } = query(wanted)?.into();
+    let view = parse_view(&view, package, version, directory)?;
+    let paging = parse_paging(filter, sort, offset)?;
+    if paging.sort == Sort::Largest && !matches!(view, View::Files(_)) {
+        return Err(bad("sort: images cannot be sorted by size"));
+    }
+    if paging.offset >= REACHED_MAX {
+        return Err(bad(format!("offset: pages reach {REACHED_MAX} entries; use a filter or another order")));
+    }
+    let repository: RepositoryName = field("repository", &repository)?;
+    content::entries::list(&admin.gateway, &principal, &repository, &view, paging).await.map(Json)
+}
+
+fn parse_paging(
+    filter: Option<String>,
+    sort: Option<String>,
+    offset: Option<usize>,
+) -> Result<Paging, Problem> {
+    Ok(Paging {
+        filter: Filter::new(filter.as_deref()),
+        sort: field::<Option<Sort>>("sort", &sort)?.unwrap_or_default(),
+        offset: offset.unwrap_or(0),
+    })
+}
+
+fn parse_view(
+    view: &str,
+    package: Option<String>,
+    version: Option<String>,
+    directory: Option<String>,
+) -> Result<View, Problem> {
+    Ok(match (view, package, version, directory) {
+        ("tags" | "attachments", None, None, None) => View::Tags { of_attachments: view == "attachments" },
+        ("untagged", None, None, None) => View::Untagged,
+        ("packages", None, None, None) => View::Files(Grouping::Packages),
+        ("packages", Some(package), None, None) => View::Files(Grouping::Versions { package }),
+        ("packages", Some(package), Some(version), None) => {
+            View::Files(Grouping::Version { package, version })
+        }
+        ("files", None, None, directory) => {
+            let components =
+                directory.iter().flat_map(|path| path.split('/')).filter(|name| !name.is_empty());
+            View::Files(Grouping::Directory(components.flat_map(|name| [name, "/"]).collect()))
+        }
+        _ => {
+            return Err(bad(
+                "view: it is `tags`, `attachments`, `untagged`, `files` with an optional `directory`, or `packages` with an \
+                 optional `package` and its `version`",
+            ));
+        }
+    })
+}

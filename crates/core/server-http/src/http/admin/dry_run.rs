@@ -17,11 +17,12 @@ use super::Admin;
 use crate::http::DryRun;
 use crate::http::denied::Denials;
 use crate::http::v2;
+use crate::search::Search;
 
 /// More than any error has.
 const ERROR_BYTES_MAX: usize = 64 << 10;
 
-/// The part of a core that answers, in the order in which `http::public` asks them.
+/// The part of a core that answers, in the order in which the router for clients asks them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Handler {
     /// Health, metrics, tokens and the bare root.
@@ -49,7 +50,7 @@ pub(super) async fn run(admin: &Arc<Admin>, mut request: Request<Body>) -> (Hand
     let path = request.uri().path();
     let is_ours = matches!(path, "/livez" | "/readyz" | "/metrics" | "/token");
     if !is_ours && gateway.is_on_mounted_host(&request) {
-        return (Handler::Gateway, gateway.dry_run(request).await);
+        return (Handler::Gateway, gateway.dry_respond(request).await);
     }
     if is_ours || (path == "/" && !gateway.directory.snapshot().is_mounted("/")) {
         (Handler::Core, begin(&request))
@@ -58,7 +59,7 @@ pub(super) async fn run(admin: &Arc<Admin>, mut request: Request<Body>) -> (Hand
     } else if path == "/v2" || path.starts_with("/v2/") {
         registry(admin, request).await
     } else {
-        (Handler::Gateway, gateway.dry_run(request).await)
+        (Handler::Gateway, gateway.dry_respond(request).await)
     }
 }
 
@@ -72,7 +73,9 @@ async fn admin_api(admin: &Arc<Admin>, mut request: Request<Body>) -> Record {
     let mut record = begin(&request);
     let method = std::mem::replace(request.method_mut(), Method::OPTIONS);
     request.extensions_mut().insert(method);
-    let response = send(super::router(Arc::clone(admin)), request).await;
+    // No handler runs, so nothing is ever read into this index.
+    let search = Search::new(Arc::clone(&admin.gateway));
+    let response = send(super::router(Arc::clone(admin), &search), request).await;
     let allowed = response.headers().get(header::ALLOW).and_then(|methods| methods.to_str().ok());
     let is_taken = response.status() == StatusCode::METHOD_NOT_ALLOWED
         && allowed.is_some_and(|methods| methods.split(',').any(|method| record.method == method.trim()));

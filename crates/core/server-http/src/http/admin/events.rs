@@ -37,8 +37,6 @@ pub struct Events {
     /// Set while the core is stopping, which ends the streams.
     leaving: Arc<AtomicBool>,
     tails: Arc<Semaphore>,
-    /// Its index follows the log. `Admin` can get no further field, since programs build it with a literal.
-    pub(super) search: Arc<super::search::Search>,
 }
 
 /// Which events are for which subscriber, at this moment.
@@ -67,7 +65,7 @@ pub(super) fn router(admin: &Arc<Admin>) -> Router {
 
 impl Events {
     pub fn new(fanout: Fanout, sinks: Sinks, leaving: Arc<AtomicBool>) -> Self {
-        Self { search: Arc::default(), fanout, sinks, leaving, tails: Arc::new(Semaphore::new(TAILS_MAX)) }
+        Self { fanout, sinks, leaving, tails: Arc::new(Semaphore::new(TAILS_MAX)) }
     }
 }
 

@@ -66,7 +66,7 @@ async fn describe(access: &Access, login: &Login) -> api::Session {
         may_administer: access.may_everywhere(principal, Action::Administer).await,
         may_observe: access.may_observe(principal).await,
         may_list: access.may_everywhere(principal, Action::List).await,
-        may_browse: super::content::is_browsable(access, principal).await,
+        may_browse: crate::content::is_browsable(access, principal).await,
         expires: login.until,
         access_token: access.access_token_of(principal).await.map(access_tokens::describe),
         sso: access.sso_issuers(),

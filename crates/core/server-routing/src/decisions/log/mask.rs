@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use gossamer_node::traces::without_secrets;
-use gossamer_server_base::pattern;
+use gossamer_wildcard::Syntax;
 use serde_json::{Value, json};
 use url::form_urlencoded;
 
@@ -65,7 +65,7 @@ impl Mask {
         let path = record
             .input()
             .map_or_else(|| record.target.split('?').next().unwrap_or_default(), |input| input.path.as_str());
-        if self.paths.iter().any(|pattern| pattern::matches(pattern, path)) {
+        if self.paths.iter().any(|pattern| Syntax::Rule.matches(pattern, path)) {
             let action = record.decision.get().and_then(|decision| serde_json::to_value(decision).ok());
             let action = action.and_then(|decision| decision.get("action").cloned());
             fields.insert(

@@ -7,7 +7,7 @@ use gossamer_oci::{Digest, Reference, RepositoryName};
 use gossamer_registry::{Error, Page, Registry, StoredManifest};
 use gossamer_server_api::{api, text};
 
-use crate::http::admin::artifact::index_entries;
+use super::platforms::index_entries;
 
 /// Of what an index lists, so much is read.
 const CHILDREN_MAX: usize = 64;

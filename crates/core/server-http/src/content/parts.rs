@@ -6,15 +6,14 @@ use gossamer_events::owner_key;
 use gossamer_oci::RepositoryName;
 use gossamer_registry::browse::{RepositoryRow, SLICE};
 use gossamer_server_access::access::{Action, Missing, Principal};
+use gossamer_server_gateway::gateway::Gateway;
+use gossamer_server_gateway::responses::problem::Problem;
 use http::StatusCode;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, timeout};
 
+use super::failed;
 use super::place::Place;
-use crate::http::admin::Admin;
-use crate::http::admin::browse::failed;
-use crate::http::admin::input::field;
-use crate::http::problem::Problem;
 
 /// The pages that are made at once. Visitors cannot take the turns of users.
 static OF_USERS: Semaphore = Semaphore::const_new(4);
@@ -25,7 +24,7 @@ const TIME_MAX: Duration = Duration::from_secs(10);
 const NAMES_MAX: usize = 200_000;
 
 pub(super) struct Reader<'a> {
-    pub(super) admin: &'a Admin,
+    pub(super) gateway: &'a Gateway,
     pub(super) principal: &'a Principal,
     /// Whether a bound has ended the reading, or the access policy has failed.
     pub(super) is_partial: bool,
@@ -42,9 +41,9 @@ pub(crate) async fn turn(principal: &Principal) -> Result<SemaphorePermit<'stati
 }
 
 impl<'a> Reader<'a> {
-    pub(super) async fn begin(admin: &'a Admin, principal: &'a Principal) -> Result<Self, Problem> {
+    pub(super) async fn begin(gateway: &'a Gateway, principal: &'a Principal) -> Result<Self, Problem> {
         let _turn = turn(principal).await?;
-        Ok(Self { admin, principal, is_partial: false, deadline: Instant::now() + TIME_MAX, _turn })
+        Ok(Self { gateway, principal, is_partial: false, deadline: Instant::now() + TIME_MAX, _turn })
     }
 
     /// To be asked only while there is more to read.
@@ -56,14 +55,15 @@ impl<'a> Reader<'a> {
 
     /// False, and the list is partial, if that cannot be decided in time.
     pub(super) async fn sees(&mut self, place: &Place) -> bool {
-        let answer = if self.may_go_on() { place.is_visible(self.admin, self.principal).await } else { None };
+        let answer =
+            if self.may_go_on() { place.is_visible(self.gateway, self.principal).await } else { None };
         self.is_partial |= answer.is_none();
         answer == Some(true)
     }
 
     /// The names that begin so, except those that the principal certainly may not pull.
     pub(super) async fn candidates(&mut self, prefix: &str) -> Result<Vec<RepositoryRow>, Problem> {
-        let gateway = &self.admin.gateway;
+        let gateway = self.gateway;
         let allowed = gateway.access.pull_prefixes(self.principal);
         let mut found = Vec::new();
         if !allowed.iter().any(|start| start.starts_with(prefix) || prefix.starts_with(start)) {
@@ -94,17 +94,16 @@ impl<'a> Reader<'a> {
     /// repository. With a package that has parts of its own, only those.
     pub(super) async fn parts(
         &mut self,
-        name: &str,
+        name: &RepositoryName,
         package: Option<&str>,
     ) -> Result<(Place, Vec<Place>), Problem> {
-        let name: RepositoryName = field("repository", &name)?;
         let rows = self.candidates(name.as_str()).await?;
-        let is_part = rows.iter().any(|row| row.name == name) && owner_key(&name) != name.as_str();
-        let may_pull = self.admin.gateway.access.may_on_whole(self.principal, Action::Pull, &name).await;
+        let is_part = rows.iter().any(|row| row.name == *name) && owner_key(name) != name.as_str();
+        let may_pull = self.gateway.access.may_on_whole(self.principal, Action::Pull, name).await;
         let mut parts = self.visible(rows, name.as_str(), package).await;
         if parts.is_empty() && is_part && may_pull {
-            let rows = self.candidates(owner_key(&name)).await?;
-            parts = self.visible(rows, owner_key(&name), package).await;
+            let rows = self.candidates(owner_key(name)).await?;
+            parts = self.visible(rows, owner_key(name), package).await;
         }
         match parts.first() {
             Some(first) => Ok((first.clone(), parts)),
@@ -117,7 +116,7 @@ impl<'a> Reader<'a> {
                 format!("there is no repository {name} with content that you may pull"),
             )),
             None => {
-                Err(Problem::lacking(self.principal, Missing::new(self.principal, Action::Pull, Some(&name))))
+                Err(Problem::lacking(self.principal, Missing::new(self.principal, Action::Pull, Some(name))))
             }
         }
     }
@@ -130,7 +129,7 @@ impl<'a> Reader<'a> {
     ) -> Vec<Place> {
         let rows = rows.into_iter().filter(|row| owner_key(&row.name) == repository);
         let (named, others): (Vec<_>, Vec<_>) = rows
-            .map(|row| Place::of(self.admin, row.name))
+            .map(|row| Place::of(self.gateway, row.name))
             .partition(|place| package.is_some_and(|package| place.is_named_after(package)));
         let mut parts = Vec::new();
         for places in [named, others] {

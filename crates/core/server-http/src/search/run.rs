@@ -9,6 +9,7 @@ use gossamer_oci::RepositoryName;
 use gossamer_registry::search::USES_MAX;
 use gossamer_registry::{Error, Registry};
 use gossamer_server_access::access::Principal;
+use gossamer_server_gateway::gateway::Gateway;
 use tokio::task::coop::consume_budget;
 use tokio::time::Instant;
 
@@ -17,8 +18,7 @@ use super::index::{Block, Index, Part};
 use super::items::{self, Item, Kind};
 use super::lines::Needle;
 use super::words::{DigestPrefix, Query, Rank};
-use crate::http::admin::Admin;
-use crate::http::admin::content::Place;
+use crate::content::Place;
 
 /// A search reads new names for this long, but at least so many blocks: a slow disk alone makes no answer incomplete.
 const CATCH_UP_MAX: Duration = Duration::from_millis(500);
@@ -34,7 +34,7 @@ const REREADS_MAX: usize = 256;
 const HOLDERS_PER_MATCH: usize = 2;
 
 struct Run<'a> {
-    admin: &'a Admin,
+    gateway: &'a Gateway,
     registry: &'a Registry,
     principal: &'a Principal,
     query: &'a Query,
@@ -55,25 +55,25 @@ struct Pass<'a> {
 }
 
 pub(super) async fn search(
-    admin: &Admin,
+    gateway: &Gateway,
     principal: &Principal,
     index: &mut Index,
     query: &Query,
     found: Found,
 ) -> Result<Found, Error> {
     let mut run = Run {
-        admin,
-        registry: &admin.gateway.registry,
+        gateway,
+        registry: &gateway.registry,
         principal,
         query,
-        prefixes: admin.gateway.access.pull_prefixes(principal),
+        prefixes: gateway.access.pull_prefixes(principal),
         rights: HashMap::new(),
         seen: BTreeSet::new(),
         rereads: 0,
         deadline: Instant::now() + TIME_MAX,
         found,
     };
-    index.refresh(admin).await?;
+    index.refresh(gateway).await?;
     run.catch_up(index).await?;
     let mut unread = BTreeSet::new();
     if let Some(digest) = &query.digest {
@@ -104,7 +104,7 @@ impl Run<'_> {
             return *known;
         }
         let has_time = Instant::now() < self.deadline;
-        let answer = if has_time { place.is_visible(self.admin, self.principal).await } else { None };
+        let answer = if has_time { place.is_visible(self.gateway, self.principal).await } else { None };
         self.found.is_incomplete |= answer.is_none();
         let is_visible = answer == Some(true);
         self.rights.insert(place.stored.clone(), is_visible);

@@ -10,7 +10,7 @@ use time::format_description::well_known::Rfc3339;
 use super::order::{Filter, PAGE, Sort};
 
 /// Pages reach so many entries.
-pub(super) const REACHED_MAX: usize = 10_000;
+pub(crate) const REACHED_MAX: usize = 10_000;
 /// The memory for groups, and what a group or one of its versions takes besides its name.
 const GROUPED_BYTES_MAX: usize = 64 << 20;
 const GROUP_BYTES: usize = 700;
@@ -18,7 +18,7 @@ const VERSION_BYTES: usize = 48;
 
 /// Which files a list has, and how it groups them.
 #[derive(Clone, Debug)]
-pub(super) enum Grouping {
+pub(crate) enum Grouping {
     /// Empty, or with a slash at its end.
     Directory(String),
     Packages,

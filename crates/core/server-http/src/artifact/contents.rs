@@ -10,6 +10,7 @@ use serde_json::Value;
 
 use super::facts::{self, Config};
 use super::reader::Reader;
+use crate::content::platforms::index_entries;
 
 const LAYERS_MAX: usize = 500;
 
@@ -66,12 +67,6 @@ pub(super) fn layer(layer: &Descriptor, created_by: Option<String>) -> api::Arti
         created_by,
     }
     .build()
-}
-
-/// The platform that an entry of an index is about, if it is one of BuildKit's attestations.
-pub(super) fn attested(entry: &Descriptor) -> Option<Digest> {
-    entry.annotations.get("vnd.docker.reference.type").filter(|kind| *kind == "attestation-manifest")?;
-    entry.annotations.get("vnd.docker.reference.digest")?.parse().ok()
 }
 
 fn bytes(manifest: &Manifest) -> u64 {
@@ -133,18 +128,4 @@ async fn platforms(
         platforms.push(described.build());
     }
     Ok(platforms)
-}
-
-/// Each with its platform. An annotation cannot hide an entry that a runtime would choose.
-pub(crate) fn index_entries(index: &StoredManifest) -> Vec<(Digest, Option<String>)> {
-    if index.manifest.children().is_empty() {
-        return Vec::new();
-    }
-    let json: Value = serde_json::from_slice(&index.content).unwrap_or_default();
-    let entries = index.manifest.children().iter().enumerate().filter_map(|(position, entry)| {
-        let platform = json.pointer(&format!("/manifests/{position}/platform")).and_then(facts::platform);
-        let is_attestation = attested(entry).is_some() && platform.as_deref() == Some("unknown/unknown");
-        (!is_attestation).then_some((entry.digest, platform))
-    });
-    entries.collect()
 }

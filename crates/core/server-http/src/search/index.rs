@@ -12,12 +12,12 @@ use gossamer_oci::RepositoryName;
 use gossamer_policy::Presentation;
 use gossamer_registry::search::{Entry, Position, SLICE_TAGS, Scope, Summary};
 use gossamer_registry::{Error, Registry};
+use gossamer_server_gateway::gateway::Gateway;
 
 use super::items::{self, Kind};
 use super::lines::Lines;
 use super::words::line;
-use crate::http::admin::Admin;
-use crate::http::admin::content::{Place, shown_name};
+use crate::content::{Place, shown_name};
 
 const BYTES_MAX: usize = 512 << 20;
 /// Beyond this, only small parts grow, so that one repository cannot take the room of all.
@@ -62,9 +62,9 @@ fn key(stored: &RepositoryName) -> Key {
 
 impl Index {
     /// Finds out which repositories there are, and which have new names.
-    pub(super) async fn refresh(&mut self, admin: &Admin) -> Result<(), Error> {
+    pub(super) async fn refresh(&mut self, gateway: &Gateway) -> Result<(), Error> {
         let wants_all = self.parts.values().any(|part| !part.summary.is_listed);
-        let changes = admin.gateway.registry.changes(self.position.clone(), wants_all).await?;
+        let changes = gateway.registry.changes(self.position.clone(), wants_all).await?;
         let mut before =
             if changes.scope == Scope::Changed { BTreeMap::new() } else { mem::take(&mut self.parts) };
         for summary in changes.repositories {
@@ -73,19 +73,19 @@ impl Index {
             if summary.has_manifests {
                 let part = match known.filter(|_| changes.scope != Scope::Anew) {
                     Some(part) => part.changed(summary),
-                    None => Part::new(self.place(admin, &summary.name), summary),
+                    None => Part::new(self.place(gateway, &summary.name), summary),
                 };
                 self.parts.insert(key, part);
             }
         }
         self.position = Some(changes.position);
-        self.follow_presentations(admin);
+        self.follow_presentations(gateway);
         self.bytes = self.parts.values().flat_map(|part| &part.blocks).map(Block::bytes).sum();
         Ok(())
     }
 
-    fn place(&mut self, admin: &Admin, stored: &RepositoryName) -> Place {
-        let mut place = Place::of(admin, stored.clone());
+    fn place(&mut self, gateway: &Gateway, stored: &RepositoryName) -> Place {
+        let mut place = Place::of(gateway, stored.clone());
         if let Some(plugin) = &place.plugin {
             place.presentation =
                 self.presentations.entry(plugin.clone()).or_insert(place.presentation).clone();
@@ -94,9 +94,9 @@ impl Index {
     }
 
     /// Another version of a plugin may show other names.
-    fn follow_presentations(&mut self, admin: &Admin) {
+    fn follow_presentations(&mut self, gateway: &Gateway) {
         for (plugin, known) in &mut self.presentations {
-            let Some(active) = admin.gateway.presentation(plugin) else { continue };
+            let Some(active) = gateway.presentation(plugin) else { continue };
             if known.as_ref() == Some(&active) {
                 continue;
             }
@@ -140,10 +140,10 @@ impl Index {
         self.bytes += part.append(range, &entries);
         if !part.has_room(self.bytes) {
             gossamer_server_base::warn!(
-                           bytes = self.bytes,
-            repository = %stored,
-                           "The search has no room for more names, so its results are incomplete"
-                       );
+                bytes = self.bytes,
+                repository = %stored,
+                "The search has no room for more names, so its results are incomplete"
+            );
         }
         Ok(true)
     }

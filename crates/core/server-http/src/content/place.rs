@@ -6,9 +6,8 @@ use gossamer_events::owner_key;
 use gossamer_oci::RepositoryName;
 use gossamer_policy::{Presentation, Shows};
 use gossamer_server_access::access::{Access, Action, Missing, Principal};
-
-use crate::http::admin::Admin;
-use crate::http::problem::Problem;
+use gossamer_server_gateway::gateway::Gateway;
+use gossamer_server_gateway::responses::problem::Problem;
 
 /// Begins the parts that the SDK keeps for any plugin, such as the marks of a snapshot.
 const OWN_PARTS: &str = "gossamer.";
@@ -25,9 +24,9 @@ pub(crate) struct Place {
 }
 
 impl Place {
-    pub(crate) fn of(admin: &Admin, stored: RepositoryName) -> Self {
+    pub(crate) fn of(gateway: &Gateway, stored: RepositoryName) -> Self {
         let plugin = stored.plugin().map(|plugin| plugin.to_string());
-        let presentation = plugin.as_deref().and_then(|plugin| admin.gateway.presentation(plugin));
+        let presentation = plugin.as_deref().and_then(|plugin| gateway.presentation(plugin));
         Self { repository: owner_key(&stored).to_owned(), stored, plugin, presentation }
     }
 
@@ -78,8 +77,8 @@ impl Place {
     }
 
     /// None if the access policy has failed.
-    pub(crate) async fn is_visible(&self, admin: &Admin, principal: &Principal) -> Option<bool> {
-        admin.gateway.access.try_may(principal, Action::Pull, &self.stored).await
+    pub(crate) async fn is_visible(&self, gateway: &Gateway, principal: &Principal) -> Option<bool> {
+        gateway.access.try_may(principal, Action::Pull, &self.stored).await
     }
 }
 
@@ -90,8 +89,8 @@ pub(crate) async fn is_browsable(access: &Access, principal: &Principal) -> bool
     admits_visitors || access.may_everywhere(principal, Action::List).await
 }
 
-pub(crate) async fn may_browse(admin: &Admin, principal: &Principal) -> Result<(), Problem> {
-    if is_browsable(&admin.gateway.access, principal).await {
+pub(crate) async fn may_browse(gateway: &Gateway, principal: &Principal) -> Result<(), Problem> {
+    if is_browsable(&gateway.access, principal).await {
         return Ok(());
     }
     Err(Problem::lacking(principal, Missing::new(principal, Action::List, None)))

@@ -6,7 +6,7 @@ use gossamer_server_api::{Fields, api};
 
 use super::items::{Item, Kind};
 use super::words::Rank;
-use crate::http::admin::content::Place;
+use crate::content::Place;
 
 /// Takes only what the user may pull, and within a kind the best first.
 pub(super) struct Found {

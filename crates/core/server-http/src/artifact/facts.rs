@@ -9,6 +9,8 @@ use flate2::bufread::GzDecoder;
 use serde::Deserialize;
 use serde_json::Value;
 
+use crate::content::platforms::platform;
+
 /// The most JSON that is read for one artifact.
 pub(super) const BYTES_MAX: u64 = 1 << 20;
 
@@ -94,12 +96,4 @@ pub(super) fn of_config(media_type: &str, config: &Value) -> Config {
         steps: steps.map(|step| Some(step.get("created_by")?.as_str()?.to_owned())).collect(),
         facts,
     }
-}
-
-/// Of a config, or of the `platform` of an index's entry.
-pub(super) fn platform(described: &Value) -> Option<String> {
-    let text = |key: &str| described.get(key)?.as_str().filter(|text| !text.is_empty());
-    let variant = text("variant").map(|variant| format!("/{variant}")).unwrap_or_default();
-    let version = text("os.version").map(|version| format!(" {version}")).unwrap_or_default();
-    Some(format!("{}/{}{variant}{version}", text("os")?, text("architecture")?))
 }

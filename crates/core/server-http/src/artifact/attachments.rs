@@ -7,8 +7,9 @@ use gossamer_registry::{Error, Page, StoredManifest};
 use gossamer_server_api::{Fields, api};
 use gossamer_server_gateway::admission::Signers;
 
-use super::contents::{attested, layer};
+use super::contents::layer;
 use super::reader::Reader;
+use crate::content::platforms::attested;
 
 const ATTACHMENTS_MAX: usize = 100;
 

@@ -10,7 +10,8 @@ use gossamer_server_gateway::admission::Signers;
 use serde_json::{Value, json};
 
 use super::attachments::classify;
-use super::{contents, facts};
+use super::facts;
+use crate::content::platforms::index_entries;
 
 const CONFIG: &str = "application/vnd.oci.image.config.v1+json";
 
@@ -80,10 +81,7 @@ fn only_an_entry_that_no_runtime_chooses_is_left_out_as_an_attestation() {
         entry
     });
     let index = json!({ "schemaVersion": 2, "mediaType": "application/vnd.oci.image.index.v1+json", "manifests": entries });
-    assert_eq!(
-        contents::index_entries(&stored(&index)),
-        [(Digest::sha256(b""), Some("linux/amd64".to_owned()))]
-    );
+    assert_eq!(index_entries(&stored(&index)), [(Digest::sha256(b""), Some("linux/amd64".to_owned()))]);
 }
 
 #[test]

@@ -4,11 +4,11 @@ use gossamer_registry::browse::is_attachment;
 use gossamer_registry::search::{Entry, FileEntry};
 
 use super::words::line;
-use crate::http::admin::content::Place;
+use crate::content::Place;
 
 /// In the order of matches that are equally good.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Kind {
+pub(crate) enum Kind {
     Repository,
     Package,
     Version,
@@ -70,7 +70,7 @@ impl Kind {
     const ALL: [Self; 6] =
         [Self::Repository, Self::Package, Self::Version, Self::Tag, Self::File, Self::Manifest];
 
-    pub(super) fn parse(text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let known = Self::ALL.into_iter().find(|kind| kind.as_str() == text);
         known.ok_or_else(|| format!("kind: it must be one of {}", Self::ALL.map(Self::as_str).join(", ")))
     }

@@ -1,25 +1,23 @@
 //! The list of repositories, and what is known of one.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
-use axum::extract::State;
-use axum::{Extension, Json};
 use gossamer_events::{owner_key, snapshot_marks};
+use gossamer_oci::RepositoryName;
 use gossamer_registry::Page;
 use gossamer_registry::browse::RepositoryRow;
 use gossamer_server_access::access::{Action, Principal};
 use gossamer_server_api::{Fields, api};
+use gossamer_server_gateway::gateway::Gateway;
+use gossamer_server_gateway::responses::problem::Problem;
+use http::StatusCode;
 use time::OffsetDateTime;
 
+use super::failed;
 use super::list::timestamp;
-use super::order::{Filter, PAGE, Sort};
+use super::order::{Filter, PAGE, Paging};
 use super::parts::Reader;
 use super::place::{Place, may_browse, shown_name};
-use crate::http::admin::Admin;
-use crate::http::admin::browse::failed;
-use crate::http::admin::input::{QueryOf, field, query};
-use crate::http::problem::Problem;
 
 const RIGHTS: [(&str, Action); 4] = [
     ("create", Action::Create),
@@ -29,16 +27,12 @@ const RIGHTS: [(&str, Action); 4] = [
 ];
 
 pub(crate) async fn list(
-    State(admin): State<Arc<Admin>>,
-    Extension(principal): Extension<Principal>,
-    wanted: QueryOf<api::ContentRepositoriesQuery>,
-) -> Result<Json<api::ContentRepositories>, Problem> {
-    let Fields::<api::ContentRepositoriesQuery> { filter, sort, offset } = query(wanted)?.into();
-    let sort = field::<Option<Sort>>("sort", &sort)?.unwrap_or_default();
-    let filter = Filter::new(filter.as_deref());
-    let offset = offset.unwrap_or(0);
-    may_browse(&admin, &principal).await?;
-    let mut reader = Reader::begin(&admin, &principal).await?;
+    gateway: &Gateway,
+    principal: &Principal,
+    Paging { filter, sort, offset }: Paging,
+) -> Result<api::ContentRepositories, Problem> {
+    may_browse(gateway, principal).await?;
+    let mut reader = Reader::begin(gateway, principal).await?;
     let mut grouped: BTreeMap<String, Vec<RepositoryRow>> = BTreeMap::new();
     for row in reader.candidates("").await? {
         grouped.entry(owner_key(&row.name).to_owned()).or_default().push(row);
@@ -59,46 +53,44 @@ pub(crate) async fn list(
     }
     let next = (found.len() > end).then_some(end);
     let repositories = found.into_iter().skip(offset).take(PAGE).collect();
-    Ok(Json(Fields::<api::ContentRepositories> { repositories, next, is_partial: reader.is_partial }.build()))
+    Ok(Fields::<api::ContentRepositories> { repositories, next, is_partial: reader.is_partial }.build())
 }
 
-pub(crate) async fn show(
-    State(admin): State<Arc<Admin>>,
-    Extension(principal): Extension<Principal>,
-    wanted: QueryOf<api::ContentRepositoryQuery>,
-) -> Result<Json<api::ContentRepository>, Problem> {
-    let mut reader = Reader::begin(&admin, &principal).await?;
-    let (place, parts) = reader.parts(&query(wanted)?.repository, None).await?;
-    let name = field("repository", &place.repository)?;
-    let access = &admin.gateway.access;
+/// `deletes` is `registry.deletes` of the configuration.
+pub(crate) async fn describe(
+    gateway: &Gateway,
+    principal: &Principal,
+    repository: &RepositoryName,
+    deletes: bool,
+) -> Result<api::ContentRepository, Problem> {
+    let mut reader = Reader::begin(gateway, principal).await?;
+    let (place, parts) = reader.parts(repository, None).await?;
+    let name = place.repository.parse::<RepositoryName>();
+    let name = name.map_err(|error| Problem::new(StatusCode::BAD_REQUEST, format!("repository: {error}")))?;
+    let access = &gateway.access;
     let mut is_public = access.may_on_whole(&Principal::Anonymous, Action::Pull, &name).await;
     for part in parts.iter().filter(|part| part.is_content()) {
         is_public = is_public
             && reader.may_go_on()
-            && part.is_visible(&admin, &Principal::Anonymous).await == Some(true);
+            && part.is_visible(gateway, &Principal::Anonymous).await == Some(true);
     }
     let mut rights = vec!["pull".to_owned()];
     for (right, action) in RIGHTS {
-        if (admin.deletes || action != Action::Delete) && access.may_on_whole(&principal, action, &name).await
-        {
+        if (deletes || action != Action::Delete) && access.may_on_whole(principal, action, &name).await {
             rights.push(right.to_owned());
         }
     }
-    if place.plugin.is_some() && access.may_deploy(&principal, &name).await {
+    if place.plugin.is_some() && access.may_deploy(principal, &name).await {
         rights.push("deploy".to_owned());
     }
     let may_copy = place.plugin.as_ref().is_some_and(|plugin| {
         rights.iter().any(|right| right == "create")
-            || access.might_create_below(&principal, &format!("artifacts/{plugin}/"))
+            || access.might_create_below(principal, &format!("artifacts/{plugin}/"))
     });
     let mut marks = Vec::new();
     if let Some(part) = snapshot_marks(&place.stored) {
-        marks = admin
-            .gateway
-            .registry
-            .tag_digests(&part, &Page::default())
-            .await
-            .map_err(|error| failed(&error))?;
+        marks =
+            gateway.registry.tag_digests(&part, &Page::default()).await.map_err(|error| failed(&error))?;
     }
     let is_snapshot = !marks.is_empty();
     let answer = Fields::<api::ContentRepository> {
@@ -112,7 +104,7 @@ pub(crate) async fn show(
         rights,
         may_copy,
     };
-    Ok(Json(answer.build()))
+    Ok(answer.build())
 }
 
 async fn summary(
@@ -120,14 +112,14 @@ async fn summary(
     filter: &Filter,
     parts: Vec<RepositoryRow>,
 ) -> Option<api::RepositorySummary> {
-    let place = Place::of(reader.admin, parts.first()?.name.clone());
+    let place = Place::of(reader.gateway, parts.first()?.name.clone());
     let label = place.label();
     if place.is_internal() || !filter.admits(&format!("{} {label}", shown_name(&place.repository))) {
         return None;
     }
     let mut visible = Vec::new();
     for part in parts {
-        if reader.sees(&Place::of(reader.admin, part.name.clone())).await {
+        if reader.sees(&Place::of(reader.gateway, part.name.clone())).await {
             visible.push(part);
         }
     }

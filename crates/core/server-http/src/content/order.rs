@@ -10,7 +10,7 @@ pub(super) const PAGE: usize = 50;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum Sort {
+pub(crate) enum Sort {
     #[default]
     Newest,
     Oldest,
@@ -21,7 +21,14 @@ pub(super) enum Sort {
 }
 
 /// Words that a name must all contain, in any case.
-pub(super) struct Filter(Vec<String>);
+pub(crate) struct Filter(Vec<String>);
+
+/// Which page of a list is wanted.
+pub(crate) struct Paging {
+    pub(crate) filter: Filter,
+    pub(crate) sort: Sort,
+    pub(crate) offset: usize,
+}
 
 impl Sort {
     /// Of what was pushed at the same time, the higher number counts as newer.
@@ -39,7 +46,7 @@ impl Sort {
 }
 
 impl Filter {
-    pub(super) fn new(words: Option<&str>) -> Self {
+    pub(crate) fn new(words: Option<&str>) -> Self {
         let mut words: Vec<_> = words.unwrap_or_default().split_whitespace().map(folded).collect();
         words.sort();
         words.dedup();

@@ -13,7 +13,7 @@ use super::index::Part;
 use super::items::{self, Kind};
 use super::lines::{Lines, Needle};
 use super::words::{Query, Rank, line};
-use crate::http::admin::content::Place;
+use crate::content::Place;
 
 fn images() -> Place {
     Place {

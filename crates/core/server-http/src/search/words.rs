@@ -3,7 +3,7 @@
 use percent_encoding::percent_decode_str;
 
 use super::lines::Needle;
-use crate::http::admin::content::shown_name;
+use crate::content::shown_name;
 
 const BYTES_MAX: usize = 2_048;
 const WORDS_MAX: usize = 16;
@@ -28,7 +28,7 @@ pub(super) struct Word {
     needles: [Needle; 5],
 }
 
-pub(super) struct Query {
+pub(crate) struct Query {
     /// Without a digest that is given with its algorithm.
     pub(super) words: Vec<Word>,
     pub(super) digest: Option<DigestPrefix>,
@@ -127,7 +127,7 @@ impl Word {
 // === impl Query ===
 
 impl Query {
-    pub(super) fn parse(typed: &str, own_host: Option<&str>) -> Result<Self, String> {
+    pub(crate) fn parse(typed: &str, own_host: Option<&str>) -> Result<Self, String> {
         if typed.len() > BYTES_MAX {
             return Err(format!("a search can have at most {BYTES_MAX} bytes"));
         }

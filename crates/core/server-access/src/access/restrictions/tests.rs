@@ -14,7 +14,7 @@ const NAMES: [&str; 7] =
     ["a", "ab/c", "a/b", "a/b/c", "artifacts/p/a", "artifacts/p/a/files", "artifacts/p/b"];
 
 fn with_token(owner: &Principal, repositories: &[String], rights: &[String]) -> Principal {
-    owner.clone().restricted_to(entries("1", repositories, rights)).unwrap()
+    owner.clone().restricted_to(Some(Restrictions::new("1", repositories, rights))).unwrap()
 }
 
 #[tokio::test]
@@ -55,6 +55,49 @@ async fn a_delegation_keeps_the_scope_and_restricts_an_older_core_to_one_reposit
     let text = delegation.encode(&access);
     assert!(text.contains("&scope=pull&"), "{text}");
     assert_eq!(Delegation::decode(&access, text.as_bytes()), Some(delegation));
+}
+
+#[tokio::test]
+async fn a_delegation_with_an_access_token_has_the_released_text() {
+    let released = "repository=artifacts%2Fp%2Fa&scope=pull+push+create&purpose=other&unscoped=1&token=id%3A1\
+                    &token=right%3Apull&token=right%3Acreate&token=in%3Aartifacts%2Fp%2Fa%2F**&user=admin";
+    let access = crate::testing::access(&Config::default()).await;
+    let token =
+        with_token(&Principal::Admin, &["artifacts/p/a/**".into()], &["pull".into(), "create".into()]);
+    let delegation = Delegation::new(&token, "artifacts/p/a".parse().unwrap());
+    assert_eq!(delegation.encode(&access), released);
+    assert_eq!(Delegation::decode(&access, released.as_bytes()), Some(delegation));
+}
+
+#[test]
+fn every_right_is_read_back_from_its_entry() {
+    for right in RIGHTS.into_iter().chain(["list", "deploy", "observe"]) {
+        let entries = ["id:1".to_owned(), format!("right:{right}"), "in:a/**".to_owned(), "in:b".to_owned()];
+        assert_eq!(Restrictions::from_entries(&entries).unwrap().entries(), entries);
+    }
+    assert_eq!(Restrictions::from_entries(&[]), None);
+}
+
+#[test]
+fn what_a_core_does_not_know_never_widens_a_token() {
+    let repository = "a".parse().unwrap();
+    for (entries, may_push) in [
+        ("id:1 right:push in:a", true),
+        ("id:1 right:push right:unknown in:a", true),
+        ("id:1 right:unknown in:a", false),
+        ("id:1 right:push in:a tag:v1", false),
+        ("id:1 right:push", false),
+        ("unknown", false),
+    ] {
+        let read = Restrictions::from_entries(&Vec::from_iter(entries.split(' ').map(str::to_owned)));
+        // This is what the next core reads.
+        let passed_on = Restrictions::from_entries(&read.as_ref().unwrap().entries());
+        for restrictions in [read, passed_on] {
+            let token = Principal::Admin.restricted_to(restrictions).unwrap();
+            assert_eq!(token.is_in_scope(Action::Push, Some(&repository)), may_push, "{entries}");
+            assert_eq!(token.holder(), token, "{entries}");
+        }
+    }
 }
 
 #[tokio::test]

@@ -9,22 +9,22 @@ use gossamer_registry::{Error, Registry, StoredManifest};
 use gossamer_server_access::access::{Access, Action, Missing, Principal};
 use gossamer_server_api::{Fields, api};
 use gossamer_server_gateway::admission::{Admission, BlobQuestion, Question};
+use gossamer_server_gateway::gateway::Gateway;
+use gossamer_server_gateway::responses::problem::Problem;
 use gossamer_server_gateway::withholding::Withholding;
 use http::request::Parts;
 use http::{Method, StatusCode};
 
-use crate::http::admin::Admin;
-use crate::http::admin::content::{Place, timestamp};
-use crate::http::problem::Problem;
+use crate::content::{Place, timestamp};
 
-pub(super) struct Reader<'a> {
+pub(crate) struct Reader<'a> {
     pub(super) registry: &'a Registry,
     pub(super) place: Place,
     pub(super) head: &'a Parts,
     /// What the answer leaves out.
     pub(super) omissions: BTreeSet<String>,
     access: &'a Access,
-    principal: &'a Principal,
+    pub(super) principal: &'a Principal,
     /// A user's name is half of their login, and often their mail address. So visitors see none.
     sees_users: bool,
 }
@@ -41,14 +41,14 @@ pub(super) enum Verdict {
 
 impl<'a> Reader<'a> {
     /// The right comes first, so that the answer does not tell what exists.
-    pub(super) async fn open(
-        admin: &'a Admin,
+    pub(crate) async fn open(
+        gateway: &'a Gateway,
         principal: &'a Principal,
         head: &'a Parts,
         stored: RepositoryName,
     ) -> Result<Self, Problem> {
-        let place = Place::of(admin, stored);
-        if place.is_visible(admin, principal).await != Some(true) {
+        let place = Place::of(gateway, stored);
+        if place.is_visible(gateway, principal).await != Some(true) {
             return Err(Problem::lacking(
                 principal,
                 Missing::new(principal, Action::Pull, Some(&place.stored)),
@@ -60,14 +60,14 @@ impl<'a> Reader<'a> {
                 "this part has a plugin's own records, and no artifacts",
             ));
         }
-        let sees_users = !principal.is_anonymous()
-            || admin.gateway.access.may_everywhere(principal, Action::Administer).await;
+        let sees_users =
+            !principal.is_anonymous() || gateway.access.may_everywhere(principal, Action::Administer).await;
         Ok(Self {
-            registry: &admin.gateway.registry,
+            registry: &gateway.registry,
             place,
             head,
             omissions: BTreeSet::new(),
-            access: &admin.gateway.access,
+            access: &gateway.access,
             principal,
             sees_users,
         })

@@ -1,69 +1,49 @@
 //! Reads what a repository has into a list.
 
-use std::sync::Arc;
-
-use axum::extract::State;
-use axum::{Extension, Json};
+use gossamer_oci::RepositoryName;
 use gossamer_registry::browse::{FileRow, FileScan, SLICE, is_attachment};
 use gossamer_registry::files::FileError;
 use gossamer_server_access::access::Principal;
-use gossamer_server_api::{Fields, api};
+use gossamer_server_api::api;
+use gossamer_server_gateway::gateway::Gateway;
+use gossamer_server_gateway::responses::problem::Problem;
 use http::StatusCode;
 
-use super::list::{Grouping, List, REACHED_MAX, subdirectory};
-use super::order::{Filter, Sort};
+use super::failed;
+use super::list::{Grouping, List, subdirectory};
+use super::order::Paging;
 use super::parts::Reader;
 use super::place::Place;
 use super::tags;
-use crate::http::admin::Admin;
-use crate::http::admin::browse::failed;
-use crate::http::admin::input::{QueryOf, bad, field, query};
-use crate::http::problem::Problem;
 
 /// After so many files, large directories are no longer counted to their end.
 const COUNTED_MAX: usize = 50_000;
 
-enum View {
+/// What a list has.
+pub(crate) enum View {
     Tags { of_attachments: bool },
     Untagged,
     Files(Grouping),
 }
 
 pub(crate) async fn list(
-    State(admin): State<Arc<Admin>>,
-    Extension(principal): Extension<Principal>,
-    wanted: QueryOf<api::ContentEntriesQuery>,
-) -> Result<Json<api::ContentEntries>, Problem> {
-    let Fields::<api::ContentEntriesQuery> {
-        repository,
-        view,
-        package,
-        version,
-        directory,
-        filter,
-        sort,
-        offset,
-    } = query(wanted)?.into();
-    let view = View::parse(&view, package, version, directory)?;
-    let sort = field::<Option<Sort>>("sort", &sort)?.unwrap_or_default();
-    if sort == Sort::Largest && !matches!(view, View::Files(_)) {
-        return Err(bad("sort: images cannot be sorted by size"));
-    }
-    let offset = offset.unwrap_or(0);
-    if offset >= REACHED_MAX {
-        return Err(bad(format!("offset: pages reach {REACHED_MAX} entries; use a filter or another order")));
-    }
-    let mut list = List::new(Filter::new(filter.as_deref()), sort, offset);
-    let mut reader = Reader::begin(&admin, &principal).await?;
-    let package = match &view {
+    gateway: &Gateway,
+    principal: &Principal,
+    repository: &RepositoryName,
+    view: &View,
+    Paging { filter, sort, offset }: Paging,
+) -> Result<api::ContentEntries, Problem> {
+    let mut list = List::new(filter, sort, offset);
+    let mut reader = Reader::begin(gateway, principal).await?;
+    let package = match view {
         View::Files(Grouping::Versions { package } | Grouping::Version { package, .. }) => {
             Some(package.as_str())
         }
         View::Files(_) | View::Tags { .. } | View::Untagged => None,
     };
-    let (_, parts) = reader.parts(&repository, package).await?;
+    let (_, parts) = reader.parts(repository, package).await?;
     for part in parts.iter().filter(|part| part.is_content()) {
-        match &view {
+        match view {
             View::Tags { of_attachments } => read_tags(&mut reader, part, *of_attachments, &mut list).await?,
             View::Untagged => read_untagged(&mut reader, part, &mut list).await?,
             View::Files(grouping) => read_files(&mut reader, part, grouping, &mut list).await?,
@@ -77,41 +57,9 @@ pub(crate) async fn list(
             page.is_partial = true;
             continue;
         }
-        tags::describe(&admin.gateway.registry, entry).await.map_err(|error| failed(&error))?;
+        tags::describe(&gateway.registry, entry).await.map_err(|error| failed(&error))?;
     }
-    Ok(Json(page))
-}
-
-impl View {
-    fn parse(
-        view: &str,
-        package: Option<String>,
-        version: Option<String>,
-        directory: Option<String>,
-    ) -> Result<Self, Problem> {
-        Ok(match (view, package, version, directory) {
-            ("tags" | "attachments", None, None, None) => {
-                Self::Tags { of_attachments: view == "attachments" }
-            }
-            ("untagged", None, None, None) => Self::Untagged,
-            ("packages", None, None, None) => Self::Files(Grouping::Packages),
-            ("packages", Some(package), None, None) => Self::Files(Grouping::Versions { package }),
-            ("packages", Some(package), Some(version), None) => {
-                Self::Files(Grouping::Version { package, version })
-            }
-            ("files", None, None, directory) => {
-                let components =
-                    directory.iter().flat_map(|path| path.split('/')).filter(|name| !name.is_empty());
-                Self::Files(Grouping::Directory(components.flat_map(|name| [name, "/"]).collect()))
-            }
-            _ => {
-                return Err(bad(
-                    "view: it is `tags`, `attachments`, `untagged`, `files` with an optional `directory`, or `packages` with an \
-                     optional `package` and its `version`",
-                ));
-            }
-        })
-    }
+    Ok(page)
 }
 
 async fn read_tags(
@@ -120,7 +68,7 @@ async fn read_tags(
     of_attachments: bool,
     list: &mut List,
 ) -> Result<(), Problem> {
-    let registry = &reader.admin.gateway.registry;
+    let registry = &reader.gateway.registry;
     let mut after = String::new();
     while reader.may_go_on() {
         let rows = registry.tag_rows(part.stored.clone(), after).await.map_err(|error| failed(&error))?;
@@ -138,7 +86,7 @@ async fn read_tags(
 }
 
 async fn read_untagged(reader: &mut Reader<'_>, part: &Place, list: &mut List) -> Result<(), Problem> {
-    let registry = &reader.admin.gateway.registry;
+    let registry = &reader.gateway.registry;
     let mut after = String::new();
     // A plugin's manifests without a tag are files that were deleted.
     while part.presentation.is_none() && reader.may_go_on() {
@@ -158,7 +106,7 @@ async fn read_files(
     grouping: &Grouping,
     list: &mut List,
 ) -> Result<(), Problem> {
-    let registry = &reader.admin.gateway.registry;
+    let registry = &reader.gateway.registry;
     let deriving = part.presentation.as_ref().filter(|presentation| presentation.derives_packages());
     let (directory, package) = match grouping {
         Grouping::Directory(directory) => (Some(directory.as_str()), None),

@@ -1,0 +1,30 @@
+//! Lists repositories as their users name them, and what they contain, for everybody within their rights.
+
+pub(crate) mod entries;
+mod list;
+mod order;
+mod parts;
+mod place;
+pub(crate) mod platforms;
+pub(crate) mod repositories;
+mod tags;
+#[cfg(test)]
+mod tests;
+
+use gossamer_registry::Error;
+use gossamer_server_gateway::responses::problem::Problem;
+use http::StatusCode;
+
+pub(crate) use list::{Grouping, REACHED_MAX, timestamp};
+pub(crate) use order::{Filter, Paging, Sort};
+pub(crate) use parts::turn;
+pub(crate) use place::{Place, is_browsable, may_browse, shown_name};
+
+/// What a client is told of an error of the registry. The cause is logged here.
+pub(crate) fn failed(error: &Error) -> Problem {
+    if matches!(error, Error::NameUnknown(_)) {
+        return Problem::new(StatusCode::NOT_FOUND, "there is no such repository");
+    }
+    gossamer_server_base::error!(error = %gossamer_node::Chain(error), "Cannot browse the registry");
+    Problem::of_registry(error, "cannot read the registry")
+}
