@@ -37,6 +37,7 @@ mod faults;
 mod files;
 mod formats;
 mod forwarding;
+mod git_dependency;
 mod goplugin;
 mod governed;
 mod identity;
