@@ -22,6 +22,7 @@ mod tree;
 use std::sync::Arc;
 
 use axum::Router;
+use gossamer_egress::Client;
 use gossamer_sdk::lifecycle::Lifecycle;
 use gossamer_sdk::{Context, Effect, Event, Finding, Handlers, LogId, PluginError, RegistryClient, Retry};
 
@@ -50,10 +51,16 @@ struct Shared {
 
 impl Host {
     pub fn start(context: &Context, format: Arc<dyn Format>) -> Result<Self, PluginError> {
+        Ok(Self::with_client(context, format, Client::from_env()?))
+    }
+
+    /// Reaches upstreams with this client, whatever the environment says.
+    #[doc(hidden)]
+    pub fn with_client(context: &Context, format: Arc<dyn Format>, client: Client) -> Self {
         let description = format.describe();
         let name = description.name.clone().leak();
         let shared = Arc::new(Shared {
-            proxy: proxy::Proxy::new(name)?,
+            proxy: proxy::Proxy::new(name, client),
             signer: signer::Signer::from_environment(name),
             name,
             format,
@@ -64,7 +71,7 @@ impl Host {
             permits: permits::Permits::default(),
             started: time::OffsetDateTime::now_utc().truncate_to_second(),
         });
-        Ok(Self { lifecycle: Lifecycle::start(context, lifecycle::Packages(Arc::clone(&shared))), shared })
+        Self { lifecycle: Lifecycle::start(context, lifecycle::Packages(Arc::clone(&shared))), shared }
     }
 }
 

@@ -41,32 +41,45 @@ fn world() -> Option<World> {
     Some(World::new(&["dnf", "createrepo_c", "zstd"])?.with_web().with_core("", &["yum"]))
 }
 
-/// What dnf knows of the packages at a URL, and what it installs.
-fn installed(world: &World, root: &str, url: &str) -> String {
-    let dnf = format!("ROOT={root} dnf -qy --repofrompath=r,{url} --nogpgcheck");
-    world.sh(&format!("{dnf} install a >&2; {dnf} install b >&2; cat {root}/opt/a {root}/opt/b; {dnf} repoquery --qf '%{{name}} %{{evr}} %{{size}} %{{provides}}'"))
+/// Installs `a` and `b` from a repository of the core, in these transactions. Returns what their files say.
+fn installed(world: &World, repository: &str, transactions: &[&str]) -> String {
+    let root = format!("through-{repository}");
+    for packages in transactions {
+        world.sh(&format!(
+            "ROOT={root} dnf -qy --repofrompath=r,{CORE}/artifacts/yum/{repository}/repo --nogpgcheck install {packages}"
+        ));
+    }
+    world.sh(&format!("cat {root}/opt/a {root}/opt/b"))
+}
+
+/// What dnf knows of the packages of every kind of upstream. It runs once for all, since it is slow to start.
+fn known(world: &World, root: &str, url: fn(&str) -> String) -> String {
+    let repositories = UPSTREAMS.iter().map(|(name, _)| format!("--repofrompath={name},{}", url(name)));
+    let repositories = Vec::from_iter(repositories).join(" ");
+    let fields = "package %{repoid} %{name} %{evr} %{size} %{provides}";
+    let known = world.sh(&format!("ROOT={root} dnf -qy {repositories} repoquery --qf '{fields}'"));
+    assert_eq!(known.matches("package ").count(), 2 * UPSTREAMS.len(), "{known}");
+    known
 }
 
 #[test]
 fn dnf_gets_the_same_from_a_mirror_as_from_every_kind_of_upstream() {
     let Some(world) = world() else { return };
-    let mut expected = Vec::new();
     for (name, script) in UPSTREAMS {
         ["a", "b"].iter().for_each(|package| world.rpm(&format!("www/{name}"), package, "1.0"));
         world.sh(&format!("{EDIT}; cd www/{name}; {script}"));
         world.sh(&format!(
             "gossamer yum mirror {name} https://mirror.example.org/{name}; gossamer yum sync {name}"
         ));
-        expected.push(installed(&world, &format!("from-{name}"), &format!("http://127.0.0.1:8000/{name}")));
     }
+    let expected = known(&world, "direct", |name| format!("http://127.0.0.1:8000/{name}"));
     // No location may lead back to the upstream.
     world.sh("mv www gone");
-    for ((name, _), expected) in UPSTREAMS.iter().zip(expected) {
-        assert_eq!(
-            installed(&world, &format!("through-{name}"), &format!("{CORE}/artifacts/yum/{name}/repo")),
-            expected,
-            "{name}"
-        );
+    assert_eq!(known(&world, "mirrored", |name| format!("{CORE}/artifacts/yum/{name}/repo")), expected);
+    for (name, _) in UPSTREAMS {
+        // In one transaction, dnf would download two files of one name to one place.
+        let transactions: &[&str] = if *name == "twice" { &["a", "b"] } else { &["a b"] };
+        assert_eq!(installed(&world, name, transactions), "a 1.0\nb 1.0", "{name}");
     }
 }
 
@@ -90,9 +103,7 @@ fn a_kickstart_tree_and_its_keys_come_along_and_a_failed_sync_changes_nothing() 
     world.sh(&format!("cd www/9/x86_64; rm a-*; echo new >images/install.img; {treeinfo}; createrepo_c .; echo damage >>c-1.0-1.noarch.rpm"));
     world.refuses("gossamer yum sync os", "c-1.0-1.noarch.rpm");
     assert_eq!(check(), good);
-    assert!(
-        installed(&world, "root", &format!("{CORE}/artifacts/yum/os/repo")).starts_with("a 1.0\nb 1.0\n")
-    );
+    assert_eq!(installed(&world, "os", &["a b"]), "a 1.0\nb 1.0");
 }
 
 #[test]

@@ -1,5 +1,6 @@
 #![doc = include_str!("../README.md")]
 
+pub mod packages;
 mod postgres;
 mod s3;
 mod s3_faults;

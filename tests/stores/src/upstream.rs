@@ -7,7 +7,6 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, mpsc};
 use std::time::Duration;
-use std::time::Duration;
 
 use futures::{StreamExt, stream};
 use http_body_util::combinators::UnsyncBoxBody;

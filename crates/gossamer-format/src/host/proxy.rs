@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use gossamer_egress::{Client, Contact, Contacts, Flight, Flights, Health, InvalidSettings};
+use gossamer_egress::{Client, Contact, Contacts, Flight, Flights, Health};
 use gossamer_sdk::{Delegation, Finding, TaskScope};
 use reqwest::Method;
 use time::OffsetDateTime;
@@ -69,15 +69,15 @@ struct Inner {
 pub(super) struct Remote(Arc<Inner>);
 
 impl Proxy {
-    pub(super) fn new(format: &str) -> Result<Self, InvalidSettings> {
-        Ok(Self {
-            client: Client::from_env()?,
+    pub(super) fn new(format: &str, client: Client) -> Self {
+        Self {
+            client,
             health: Health::new(format.to_owned()),
             contacts: Contacts::default(),
             indexes: Flights::new(FLIGHTS_MAX),
             files: Flights::new(FLIGHTS_MAX),
             generation: AtomicU64::new(0),
-        })
+        }
     }
 
     pub(super) fn findings(&self) -> Vec<Finding> {

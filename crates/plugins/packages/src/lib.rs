@@ -5,6 +5,8 @@ mod cargo;
 mod go;
 mod maven;
 mod npm;
+#[cfg(test)]
+mod tests;
 
 pub use apt::Apt;
 pub use cargo::Cargo;

@@ -7,7 +7,7 @@ const INDEX: &str = "dists/stable/main/binary-amd64";
 /// With the page's key, and one for upstreams. Also returns the page's other commands.
 fn world() -> Option<(World, String)> {
     let programs =
-        ["nginx", "apt-get", "apt-ftparchive", "dpkg-scanpackages", "reprepro", "gpg", "xz", "zstd", "ar"];
+        ["nginx", "apt-get", "apt-ftparchive", "dpkg-scanpackages", "reprepro", "gpg", "xz", "zstd"];
     let (world, page) = (World::new(&programs)?, blocks("formats/apt", "sh"));
     let (key, rest) = page.split_at(page.find("gossamer push").unwrap());
     world.write("env", world.read("env") + include_str!("apt/functions.sh"));
@@ -84,16 +84,8 @@ fn a_restored_suite_is_newer_than_the_lost_one(world: &World) {
 
 fn bad_uploads_leave_nothing(world: &World) {
     let before = world.sh("get dists/stable/InRelease");
-    world.refuses("head -c -20 $(deb bad 1) >cut.deb; push cut.deb", "cut off");
-    world.refuses(
-        "ar x bad_1_all.deb; head -c 200M /dev/zero | zstd -1 >data.tar.zst
-        ar rc endless.deb debian-binary control.tar.gz data.tar.zst; push endless.deb",
-        "inflates too much",
-    );
     world.refuses("push $(deb demo 1.1)", "other content");
-    world.refuses("push --suite 'a b' bad_1_all.deb", "\"a b\"");
-    world.refuses("get upload?distribution=a -T bad_1_all.deb", "takes suite and component");
-    world.refuses("gossamer repo set apt/team --option architectures=a/b", "amd64,arm64");
+    world.refuses("push --suite 'a b' $(deb bad 1)", "\"a b\"");
     assert_eq!(world.sh("status upload -T bad_1_all.deb -u bob:a-long-password"), "403");
     assert_eq!(world.sh("push demo_1.0_all.deb; get dists/stable/InRelease"), before);
 }

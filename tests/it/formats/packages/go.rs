@@ -22,8 +22,8 @@ fn world() -> Option<World> {
         "go telemetry off; module greet example.org/acme/greet; forget; settings --option sumdb=sum.example.org
         go env -w GOSUMDB=$(python3 {fixture} www/go example.com/Public@v1.9.0 example.com/Public@v1.10.0 \
             example.com/Public/v2@v2.0.0-RC example.com/old@v3.0.0+incompatible example.com/untagged@{PSEUDO} \
-            example.com/pinned@v1.0.0 example.com/bad@v1.0.0 example.com/forked@v1.9.0 example.org/acme/greet@v1.9.0 \
-            example.com/young@v1.0.0 example.com/young@v1.1.0 example.com/young@v1.2.0)"
+            example.com/pinned@v1.0.0 example.org/acme/greet@v1.9.0 \
+            example.com/young@v1.0.0 example.com/young@v1.1.0)"
     ));
     let said = world.sh(&blocks("formats/go", "sh"));
     assert!(said.contains("example.org/acme/greet v1.0.0\n"), "{said}");
@@ -33,8 +33,15 @@ fn world() -> Option<World> {
 }
 
 #[test]
-fn go_installs_what_is_pushed() {
+fn go_installs_and_verifies_what_an_upstream_has_and_what_is_pushed() {
     let Some(world) = world() else { return };
+    world.sh("settings --refresh 0s");
+    a_young_version_is_withheld_and_no_other_proxy_is_tried(&world);
+    world.sh("settings --minimum-age 0s");
+    an_upstream_may_compress_and_lack_a_database(&world);
+    public_modules_resolve_also_in_an_outage(&world);
+    assert!(!world.read("mirror.log").contains("acme"));
+
     world.sh("settings --no-upstream");
     every_kind_of_version_resolves(&world);
     hashes_are_those_that_go_gets_from_git(&world);
@@ -92,37 +99,10 @@ fn what_go_could_not_install_is_refused(world: &World) {
     world.refuses("push v1.0.0 bad", "collides");
     world.refuses("push v1.0.0 old", "has no go.mod");
     world.refuses("push example.org/bad@v1.0.0 greet", "names the module");
-    for (change, cause) in [
-        ("z.close(); os.truncate('bad.zip', 100)", "cut off"),
-        ("z.writestr(p + 'zeros', bytes(160 << 20))", "inflates too much"),
-        ("z.writestr(p + 'LICENSE', bytes(17 << 20))", "16 MiB"),
-        ("z.writestr(p + 'go.mod', bytes(17 << 20))", "16 MiB"),
-        ("z.writestr('example.org/', '')", "is not below"),
-        ("z.writestr(p + 'a.go', 'again')", "twice"),
-        ("z.filelist[0].external_attr = 0o120777 << 16", "symbolic link"),
-        ("z.filelist[0].file_size = 501 << 20", "500 MiB"),
-        ("z.filelist[0].file_size += 1", "400"),
-    ] {
-        let script = format!(
-            "python3 -c \"import os, zipfile; z = zipfile.ZipFile('bad.zip', 'w', zipfile.ZIP_DEFLATED); \
-                p = 'example.org/bad@v1.0.0/'; z.writestr(p + 'a.go', 'package a'); {change}; z.close()\"
-            get example.org/bad/@v/v1.0.0.zip -T bad.zip"
-        );
-        world.refuses(&script, cause);
-    }
     world.refuses("get example.org/bad/@v/list", "404");
 }
 
-#[test]
-fn go_installs_and_verifies_what_an_upstream_has() {
-    let Some(world) = world() else { return };
-    world.sh("settings --refresh 0s");
-    young_and_backdated_versions_are_withheld(&world);
-    world.sh("settings --minimum-age 0s");
-    private_names_stay_private(&world);
-    wrong_answers_are_not_kept(&world);
-    an_upstream_may_compress_and_lack_a_database(&world);
-
+fn public_modules_resolve_also_in_an_outage(world: &World) {
     let modules = "example.com/Public example.com/Public/v2 example.com/old example.com/untagged";
     world.sh(&format!("forget; go -C app get example.com/Public/sub {modules}"));
     let go_sum = world.read("app/go.sum");
@@ -143,49 +123,13 @@ fn go_installs_and_verifies_what_an_upstream_has() {
     world.refuses("get example.com/unknown/@v/list", "error: 50");
 }
 
-fn young_and_backdated_versions_are_withheld(world: &World) {
-    let list = "get example.com/young/@v/list";
-    world.sh("cd www/go/example.com/young/@v; sed -i /v1.2.0/d list; touch v1.1.0.info");
-    assert_eq!(world.sh(list), "v1.0.0");
-    world.sh("echo v1.2.0 >>www/go/example.com/young/@v/list");
-    assert_eq!(world.sh(list), "v1.0.0");
-    assert_eq!(world.sh("get example.com/young/@latest | jq -r .Version"), "v1.0.0");
+fn a_young_version_is_withheld_and_no_other_proxy_is_tried(world: &World) {
+    world.sh("touch www/go/example.com/young/@v/v1.1.0.info");
     world.refuses("go -C app get example.com/young@v1.1.0", "minimum age");
-    world.refuses("gossamer package purge go/team; get example.com/young/@v/v1.2.0.zip", "minimum age");
     let chain = "GOPROXY=$REPO,https://mirror.example.org/go go list -m";
     world.refuses(&format!("{chain} example.com/young@v1.1.0"), "minimum age");
     world.sh(&format!("REPO=${{REPO%team}}empty; {chain} example.com/young@v1.0.0"));
-    world.sh("settings --age-exception example.com/young@v1.2.0; go -C app get example.com/young@v1.2.0");
-    world.sh("settings --option time=commit");
-    assert_eq!(world.sh(list), "v1.0.0\nv1.1.0\nv1.2.0");
-    world.sh("settings --option time=first-seen");
-    world.refuses("get example.com/young/@v/v1.0.0.mod", "minimum age");
-}
-
-fn private_names_stay_private(world: &World) {
-    world.sh("module forked example.com/forked; push v1.0.0 forked");
-    assert_eq!(world.sh("get example.com/forked/@v/list"), "v1.0.0");
-    for module in ["example.com/forked", "example.com/forked/sub", "example.org/acme/planned"] {
-        world.refuses(&format!("get {module}/@v/v1.9.0.info"), "404");
-        world.refuses(&format!("get {module}/@v/main.info"), "404");
-        world.refuses(&format!("get sumdb/sum.example.org/lookup/{module}@v1.9.0"), "404");
-    }
-    world.refuses("get sumdb/mirror.example.org/supported", "404");
-    let asked = world.read("mirror.log");
-    assert!(["forked", "acme", "sumdb/mirror"].iter().all(|name| !asked.contains(name)), "{asked}");
-}
-
-fn wrong_answers_are_not_kept(world: &World) {
-    world.sh("cd www/go/example.com; cp -a bad good; for file in bad/@v/*; do echo '<html>Log in</html>' >$file; done");
-    for file in ["list", "v1.0.0.info", "v1.0.0.mod", "v1.0.0.zip"] {
-        world.refuses(&format!("get example.com/bad/@v/{file}"), "502");
-    }
-    world.sh("cd www/go/example.com; cp good/@v/* bad/@v
-        python3 -c \"import zipfile; zipfile.ZipFile('bad/@v/v1.0.0.zip', 'a').writestr('example.com/bad@v1.0.0/b.go', '')\"");
-    world.refuses("go mod download example.com/bad@v1.0.0", "but the checksum database has h1:");
-    world.sh(
-        "cp www/go/example.com/good/@v/* www/go/example.com/bad/@v; go mod download example.com/bad@v1.0.0",
-    );
+    world.sh("settings --age-exception example.com/young@v1.1.0; go -C app get example.com/young@v1.1.0");
 }
 
 fn an_upstream_may_compress_and_lack_a_database(world: &World) {

@@ -16,7 +16,7 @@ export pnpm_config_update_notifier=false pnpm_config_minimum_release_age=0 YARN_
 package() { mkdir -p $1; echo "{\"name\": \"$2\", \"version\": \"$3\"${4:+, $4}}" >$1/package.json; echo "console.log('$2 $3')" >$1/index.js; }
 ask() { path=$1; shift; curl -sS --fail-with-body -H "Authorization: Bearer $TOKEN" "$@" "$TEAM/$path"; }
 put() {
-    base64 -w0 $3 | jq -R --arg name $1 --arg version $2 "{versions: {(\$version): {\$name, \$version, dist: {$4}}}, _attachments: {tgz: {data: .}}}" |
+    base64 -w0 $3 | jq -R --arg name $1 --arg version $2 "{versions: {(\$version): {\$name, \$version, dist: {}}}, _attachments: {tgz: {data: .}}}" |
         ask $1 -X PUT --data-binary @-
 }
 "#;
@@ -70,7 +70,7 @@ pub(super) fn mirror(world: &World, name: &str) {
 }
 
 #[test]
-fn the_page_works_and_bad_uploads_and_upstreams_change_nothing() {
+fn the_page_works_and_clients_edit_unpublish_and_show_a_refusal() {
     let Some(world) = world() else { return };
     mirror(&world, "ms");
     world.sh("package ui @acme/ui 1.0.0; head -c 200000 /dev/urandom | base64 >ui/README.md");
@@ -83,11 +83,11 @@ fn the_page_works_and_bad_uploads_and_upstreams_change_nothing() {
     assert_eq!(document(&world, "-/ping"), json!({}));
     assert!(world.sh("pnpm search ui").contains("@acme/ui"));
 
-    world.sh("for n in 1 2 3 4; do package p$n @acme/ui 2.0.$n; tar czf $n.tgz p$n; put @acme/ui 2.0.$n $n.tgz & done; wait");
-    assert_eq!(world.sh("ask @acme/ui | jq '.versions | length'"), "5");
+    world.sh(
+        "for n in 1 4; do package p$n @acme/ui 2.0.$n; tar czf $n.tgz p$n; put @acme/ui 2.0.$n $n.tgz; done",
+    );
     world.sh("pnpm dist-tag rm @acme/ui stable");
     assert_eq!(document(&world, "-/package/@acme%2fui/dist-tags"), json!({"latest": "1.0.0"}));
-    world.refuses("put @acme/ui 2.0.1 1.tgz", "409");
     world.sh("npm unpublish @acme/ui@1.0.0");
     assert_eq!(document(&world, "@acme/ui")["dist-tags"], json!({"latest": "2.0.4"}));
     world.refuses("ask @acme/ui/-/ui-1.0.0.tgz", "404");
@@ -96,48 +96,14 @@ fn the_page_works_and_bad_uploads_and_upstreams_change_nothing() {
     world.refuses("ask @acme/ui", "404");
     assert!(!world.read("mirror.log").contains("acme"));
 
-    refuses_bad_tarballs(&world);
-    guards_against_the_upstream(&world);
-}
-
-fn refuses_bad_tarballs(world: &World) {
-    world.sh("package bad bad 1.0.0; tar czf bad.tgz bad; head -c -4 bad.tgz >cut.tgz; head -c 20M /dev/zero | gzip >0
-        cat bad.tgz 0 0 0 0 0 0 0 0 0 >endless.tgz");
-    world.refuses("put bad 1.0.0 cut.tgz", "cut off");
-    world.refuses("put bad 1.0.0 endless.tgz", "inflates too much");
-    world.refuses("put bad 1.0.0 bad.tgz 'integrity: \"sha512-AAAA\"'", "sha512");
     world.refuses(
-        r#"package liar good 1.0.0 '"scripts": {"postpack": "cp ../bad/package.json ."}'; npm publish ./liar"#,
+        r#"package bad bad 1.0.0; package liar good 1.0.0 '"scripts": {"postpack": "cp ../bad/package.json ."}'; npm publish ./liar"#,
         r#"the tarball's package.json names "good@1.0.0", not bad@1.0.0"#,
     );
-    world.refuses("ask bad", "404");
-}
-
-fn guards_against_the_upstream(world: &World) {
-    assert_eq!(document(world, "ms")["dist-tags"], json!({"latest": "1.0.0"}));
-    world.refuses("ask ms/-/ms-2.0.0.tgz", "minimum age");
-    world.refuses("ask ms/2.0.0", "minimum age");
-    world.sh("gossamer repo set npm/team --age-exception ms@2.0.0 --refresh 0s; cp www/ms-1.0.0.tgz www/ms-2.0.0.tgz");
-    assert_eq!(document(world, "ms/latest")["version"], "2.0.0");
+    // pnpm applies its own minimum age to the times in the packument.
+    world.sh("gossamer repo set npm/team --age-exception ms@2.0.0");
+    assert_eq!(document(&world, "ms/latest")["version"], "2.0.0");
     world.sh("package wary wary 1.0.0; cd wary; pnpm_config_minimum_release_age=1440 pnpm add ms; grep ms@1.0.0 pnpm-lock.yaml");
-    world.refuses("ask ms/-/ms-2.0.0.tgz", "502");
-
-    world.write("www/npm/-/npm/v1/keys", r#"{"keys": []}"#);
-    world.write("www/npm/-/npm/v1/attestations/@a/b@1.0.0", r#"{"attestations": []}"#);
-    assert_eq!(document(world, "-/npm/v1/keys"), json!({"keys": []}));
-    assert_eq!(document(world, "-/npm/v1/attestations/@a%2fb@1.0.0"), json!({"attestations": []}));
-
-    mirror(world, "bare");
-    mirror(world, "own");
-    world.sh("put own 1.0.0 www/own-1.0.0.tgz; sed -i s/integrity/none/g www/npm/bare
-        echo '<html>' | tee www/npm/ms www/npm/page www/bare-1.0.0.tgz");
-    world.refuses("ask own/-/own-2.0.0.tgz", "404");
-    assert!(!world.read("mirror.log").contains("/own"));
-    world.refuses("ask page", "502");
-    world.refuses("ask bare/-/bare-1.0.0.tgz", "502");
-    assert_eq!(document(world, "ms/latest")["version"], "2.0.0");
-    world.sh("touch www/down; ask ms; ask ms/-/ms-1.0.0.tgz | cmp - www/ms-1.0.0.tgz");
-    world.refuses("ask unknown", "error: 50");
 }
 
 #[test]

@@ -174,10 +174,16 @@ fn one_admission_rule_covers_own_and_fetched_packages_of_every_format() {
         ("other", "3.0.0", "was published at 20"),
     ] {
         let reason = format!("refused by the admission policy: {name} {version} {why}");
-        world.refuses(&format!("npm install --cache empty --prefix app {name}@{version}"), &reason);
-        world.refuses(&format!("pip install -i {index} {name}=={version}"), "403");
-        shows(&world, &format!("curl -s {index}/{name}/{name}-{version}-py3-none-any.whl"), &[&reason]);
+        for url in [
+            format!("$REGISTRY/{name}/-/{name}-{version}.tgz"),
+            format!("{index}/{name}/{name}-{version}-py3-none-any.whl"),
+        ] {
+            shows(&world, &format!("curl -si -u x:$TOKEN {url}"), &[" 403 ", &reason]);
+        }
     }
+    let reason = "refused by the admission policy: other 2.0.0 is blocked";
+    world.refuses("npm install --cache empty --prefix app other@2.0.0", reason);
+    world.refuses(&format!("pip install -i {index} other==2.0.0"), "403");
     // With rules, pypi itself serves what it has fetched.
     world.sh("gossamer package delete npm/team own@2.0.0; gossamer repo set pypi/team --minimum-age 1s");
     shows(&world, &format!("curl -s {index}/other/other-2.0.0-py3-none-any.whl"), &["is blocked"]);

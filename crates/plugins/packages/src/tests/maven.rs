@@ -1,0 +1,241 @@
+//! Maven on the host: checks of uploads, derived metadata, and a plain web server as the upstream.
+
+use std::time::Duration;
+
+use futures::future::join_all;
+use gossamer_test_stores::packages::{endless_zip, pom, tgz, zip};
+use gossamer_test_stores::{Reply, Upstream};
+use serde_json::json;
+
+use super::{Answer, DAY, Instance, aged, as_time_passes, assert_never_asked, checksum, grow_a_second_older};
+use crate::Maven;
+
+const OLD: Duration = Duration::from_secs(9 * DAY.as_secs());
+const TWO_VERSIONS: &str = "<metadata><versioning><release>2</release>\
+    <versions><version>1</version><version>2</version></versions></versioning></metadata>";
+
+fn jar() -> Vec<u8> {
+    zip(&[("a.class", b"a")])
+}
+
+async fn deploy(maven: &Instance, artifact: &str, version: &str) -> Answer {
+    maven
+        .put(
+            &format!("team/g/{artifact}/{version}/{artifact}-{version}.pom"),
+            pom("g", artifact, version, ""),
+        )
+        .await
+}
+
+/// The texts of all elements of this name in the metadata of a directory.
+async fn listed(maven: &Instance, directory: &str, name: &str) -> String {
+    let xml = maven.get(&format!("{directory}/maven-metadata.xml")).await.text();
+    let start = format!("<{name}>");
+    Vec::from_iter(xml.split(&start).skip(1).map(|rest| rest.split('<').next().unwrap())).join(" ")
+}
+
+async fn assert_checksum(maven: &Instance, path: &str, algorithm: &str) {
+    let stated = maven.get(&format!("{path}.{algorithm}")).await.text();
+    assert_eq!(stated, checksum(algorithm, maven.get(path).await.ok()), "{path}.{algorithm}");
+}
+
+async fn with_upstream() -> (Instance, Upstream) {
+    let maven = Instance::start::<Maven>().await;
+    let upstream = Upstream::start();
+    maven
+        .set("team", json!({ "upstream": upstream.url(""), "refresh_seconds": 0, "reserved": ["com.acme"] }))
+        .await;
+    (maven, upstream)
+}
+
+/// Gives the upstream a POM with its SHA-1, and with its time if it has an age.
+fn offer(upstream: &Upstream, artifact: &str, version: &str, age: Option<Duration>) {
+    let path = format!("g/{artifact}/{version}/{artifact}-{version}.pom");
+    let content = pom("g", artifact, version, "");
+    upstream.put(&format!("{path}.sha1"), format!("{}  {path}", checksum("sha1", &content)));
+    upstream.put_reply(&path, age.map_or(Reply::ok(&content), |age| aged(&content, age)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn metadata_and_checksums_are_derived_whatever_a_client_sends() {
+    let maven = Instance::start::<Maven>().await;
+    maven.get("team/g/a/maven-metadata.xml").await.is_refused(404, "");
+    let jars = ["a", "b", "c", "d", "e", "f"].map(|classifier| format!("team/g/a/1/a-1-{classifier}.jar"));
+    for answer in as_time_passes(join_all(jars.iter().map(|path| maven.put(path, jar())))).await {
+        answer.ok();
+    }
+    for version in ["1", "1", "2"] {
+        deploy(&maven, "a", version).await.ok();
+    }
+    let stale = "<metadata><versioning><versions><version>1</version></versions></versioning></metadata>";
+    maven.put("team/g/a/maven-metadata.xml", stale).await.ok();
+    for algorithm in ["md5", "sha1", "sha256", "sha512"] {
+        for path in [&jars[0], "team/g/a/maven-metadata.xml"] {
+            maven
+                .put(&format!("{path}.{algorithm}"), format!("{}  a.jar", checksum(algorithm, jar())))
+                .await
+                .ok();
+            assert_checksum(&maven, path, algorithm).await;
+        }
+    }
+    assert_eq!(listed(&maven, "team/g/a", "version").await, "1 2");
+
+    maven.put("team/g/b/1/b-1.pom", pom("g", "b", "${revision}", "")).await.ok();
+    for content in ["old", "new"] {
+        maven.put("team/g/b/2-SNAPSHOT/b-2-SNAPSHOT.txt", content).await.ok();
+        assert_eq!(maven.get("team/g/b/2-SNAPSHOT/b-2-SNAPSHOT.txt").await.text(), content);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_file_that_is_not_what_its_path_says_leaves_nothing() {
+    let maven = Instance::start::<Maven>().await;
+    deploy(&maven, "a", "1").await.ok();
+    let module = r#"{"component": {"group": "g", "module": "a", "version": "4"}}"#;
+    let rows: [(&str, Vec<u8>, u16, &str); 9] = [
+        ("1/a-1.pom", pom("g", "a", "1", "<name/>").into(), 409, "never changes"),
+        ("1/a-1.pom.sha1", checksum("sha1", "other").into(), 400, "has the sha1"),
+        ("3/a-3.pom.sha1", checksum("sha1", "other").into(), 400, "before its checksum"),
+        ("3/a-3.pom", pom("h", "a", "3", "").into(), 400, "describes h:a:3"),
+        ("3/a-3.module", module.into(), 400, "describes g:a:4"),
+        ("3/a-3.pom", pom("g", "a", "3", "")[..70].into(), 400, "no XML <project>"),
+        ("3/a-3.tar.gz", tgz("a", "a")[..50].into(), 400, "cut off"),
+        ("3/a-3.jar", endless_zip(""), 400, "inflates too much"),
+        ("3/b-3.jar", jar(), 400, "ARTIFACT-VERSION"),
+    ];
+    for (path, content, status, cause) in rows {
+        maven.put(&format!("team/g/a/{path}"), content).await.is_refused(status, cause);
+    }
+    maven.send("DELETE", "team/g/a/1/a-1.pom", &[], "").await.is_refused(405, "gossamer package delete");
+    assert_eq!(listed(&maven, "team/g/a", "version").await, "1");
+}
+
+#[tokio::test(start_paused = true)]
+async fn retention_keeps_a_whole_release_and_the_last_build_of_each_classifier() {
+    let maven = Instance::start::<Maven>().await;
+    for version in ["1", "2", "2.1", "3-rc1"] {
+        deploy(&maven, "a", version).await.ok();
+    }
+    let build = |build: &str| format!("team/g/a/3-SNAPSHOT/a-3-20260101.120000-{build}.jar");
+    for path in [&build("1-linux"), &build("2-mac"), &build("3-mac"), "team/g/a/2/a-2.jar"] {
+        maven.put(path, jar()).await.ok();
+    }
+    maven.put("team/g/a/2/a-2.jar.asc", "signed").await.ok();
+    maven.keep("team", 1).await;
+    assert_eq!(listed(&maven, "team/g/a", "version").await, "2 2.1 3-rc1 3-SNAPSHOT", "2.1 lacks its jar");
+    assert_eq!(maven.get("team/g/a/2/a-2.jar.asc").await.text(), "signed");
+    deploy(&maven, "a", "1.5").await.is_refused(409, "not among the 1 highest");
+    assert_eq!(
+        listed(&maven, "team/g/a/3-SNAPSHOT", "value").await,
+        "3-20260101.120000-1 3-20260101.120000-3"
+    );
+    maven.get(&build("2-mac")).await.is_refused(404, "");
+
+    let snapshot = |is_exact: bool| json!({ "package": "g:a", "version": "3-SNAPSHOT", "exact": is_exact });
+    maven.delete("team", snapshot(true)).await.is_refused(404, "g:a 3-SNAPSHOT does not exist");
+    maven.delete("team", snapshot(false)).await.ok();
+    assert_eq!(listed(&maven, "team/g/a", "latest").await, "3-rc1");
+
+    maven.promote("team", "live", &[]).await.ok();
+    maven.delete("live", json!({ "package": "g:a", "version": "2" })).await.ok();
+    maven.put("team/g/a/2/a-2-sources.jar", jar()).await.ok();
+    assert!(maven.promote("team", "live", &[]).await.text().contains("g:a@2 was deleted"));
+    assert_eq!(listed(&maven, "live/g/a", "version").await, "2.1 3-rc1");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_file_of_the_upstream_is_verified_and_no_own_or_reserved_name_is_asked_for() {
+    let (maven, upstream) = with_upstream().await;
+    maven.put("team/g/own/1/own-1.jar", jar()).await.ok();
+    for (artifact, version) in [("a", "1"), ("own", "2"), ("bad", "1"), ("bad", "2")] {
+        offer(&upstream, artifact, version, Some(OLD));
+    }
+    assert_eq!(maven.get("team/g/a/1/a-1.pom").await.text(), pom("g", "a", "1", ""));
+    upstream.put("g/bad/1/bad-1.pom", pom("g", "bad", "1", "<name/>"));
+    for path in ["2/bad-2.pom.sha1", "3/bad-3.jar", "maven-metadata.xml"] {
+        upstream.put(&format!("g/bad/{path}"), "<html>Log in</html>");
+    }
+    for path in ["1/bad-1.pom", "2/bad-2.pom", "3/bad-3.jar", "maven-metadata.xml"] {
+        maven.get(&format!("team/g/bad/{path}")).await.is_refused(502, "");
+    }
+
+    upstream.put(".meta/prefixes.txt", "/g");
+    for path in [
+        ".meta/prefixes.txt",
+        "g/a/1/a-1.jar",
+        "g/own/2/own-2.pom",
+        "g/own/2/own-2.pom.sha1",
+        "g/own/2-SNAPSHOT/maven-metadata.xml",
+        "g/own/1/maven-metadata.xml",
+        "com/acme/maven-metadata.xml",
+        "com/acme/x/maven-metadata.xml",
+        "com/acme/x/1/x-1.pom",
+    ] {
+        maven.get(&format!("team/{path}")).await.is_refused(404, "");
+    }
+    assert_never_asked(&upstream, &["/own", "acme"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn metadata_of_the_upstream_is_filtered_joined_with_ours_and_outlives_it() {
+    let (maven, upstream) = with_upstream().await;
+    let build =
+        "<snapshotVersion><extension>pom</extension><value>1-20200101.120000-4</value></snapshotVersion>";
+    let builds =
+        format!("<metadata><versioning><snapshotVersions>{build}</snapshotVersions></versioning></metadata>");
+    let plugin = "<plugin><prefix>theirs</prefix><artifactId>a</artifactId></plugin>";
+    upstream.put("g/a/maven-metadata.xml", TWO_VERSIONS);
+    upstream.put("g/s/1-SNAPSHOT/maven-metadata.xml", builds);
+    upstream.put("g/maven-metadata.xml", format!("<metadata><plugins>{plugin}</plugins></metadata>"));
+    offer(&upstream, "a", "1", Some(OLD));
+    offer(&upstream, "a", "2", Some(Duration::ZERO));
+    let snapshot = "g/s/1-SNAPSHOT/s-1-20200101.120000-4.pom";
+    upstream.put_reply(snapshot, aged(pom("g", "s", "1-SNAPSHOT", ""), OLD));
+    let ours =
+        b"<plugin><groupId>g</groupId><artifactId>own</artifactId><goalPrefix>ours</goalPrefix></plugin>";
+    maven.put("team/g/own/1/own-1.jar", zip(&[("META-INF/maven/plugin.xml", ours)])).await.ok();
+    maven.put("team/h/a/7/a-7.pom", pom("h", "a", "7", "")).await.ok();
+    assert_eq!(listed(&maven, "team/g/a", "version").await, "1 2");
+    maven.get("team/g/a/2/a-2.pom").await.ok();
+    maven.get(&format!("team/{snapshot}")).await.ok();
+
+    maven.set("team", json!({ "minimum_age_seconds": (3 * DAY).as_secs() })).await;
+    let check = async || {
+        assert_eq!(listed(&maven, "team/g/a", "version").await, "1");
+        assert_eq!(listed(&maven, "team/g/a", "release").await, "1");
+        assert_eq!(listed(&maven, "team/g", "prefix").await, "ours theirs");
+        assert_eq!(listed(&maven, "team/g/s/1-SNAPSHOT", "buildNumber").await, "4");
+        maven.get("team/g/a/2/a-2.pom").await.is_refused(403, "minimum age");
+        assert_checksum(&maven, "team/g/a/1/a-1.pom", "sha1").await;
+        assert_checksum(&maven, "team/g/a/maven-metadata.xml", "sha1").await;
+    };
+    check().await;
+    upstream.go_down();
+    as_time_passes(check()).await;
+    as_time_passes(maven.get("team/g/new/1/new-1.pom")).await.is_refused(502, "");
+    maven.set("team", json!({ "age_exceptions": ["g:a@2"] })).await;
+    maven.get("team/g/a/2/a-2.pom").await.ok();
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_upstream_may_lack_head_dates_and_sha1() {
+    let (maven, upstream) = with_upstream().await;
+    upstream.handle(|asked, usual| if asked.method == "HEAD" { Reply::status(403) } else { usual });
+    upstream.put("g/a/maven-metadata.xml", TWO_VERSIONS);
+    offer(&upstream, "a", "1", Some(OLD));
+    offer(&upstream, "a", "2", None);
+    maven.set("team", json!({ "minimum_age_seconds": (3 * DAY).as_secs() })).await;
+    assert_eq!(listed(&maven, "team/g/a", "version").await, "1");
+    grow_a_second_older();
+    maven.set("team", json!({ "minimum_age_seconds": 1 })).await;
+    maven.get("team/g/a/2/a-2.pom").await.ok();
+
+    for algorithm in ["md5", "sha256", "sha512"] {
+        let path = format!("g/a/1/a-1-{algorithm}.txt");
+        upstream.put(&path, "b");
+        upstream.put(&format!("{path}.{algorithm}"), checksum(algorithm, "a"));
+        maven.get(&format!("team/{path}")).await.is_refused(502, &format!("does not match its {algorithm}"));
+        upstream.put(&format!("{path}.{algorithm}"), checksum(algorithm, "b"));
+        assert_eq!(maven.get(&format!("team/{path}")).await.text(), "b");
+    }
+}
