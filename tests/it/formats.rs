@@ -10,6 +10,7 @@ mod lifecycle;
 mod manual;
 mod outgoing;
 mod packages;
+mod promises;
 mod restore;
 mod sessions;
 mod signatures;

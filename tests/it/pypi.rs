@@ -142,22 +142,6 @@ async fn pages_and_files_follow_the_standards() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn published_files_are_never_replaced() {
-    let mesh = core().await.plugin("pypi").await;
-    let first = Distribution::wheel("demo", "1.0", &[]);
-    publish(&mesh, &first).await;
-    publish(&mesh, &first).await;
-
-    let other = Distribution::wheel("demo", "1.0", &["another"]);
-    let refused = upload(&mesh, TEAM, &other).await;
-    assert_eq!(refused.status(), StatusCode::BAD_REQUEST);
-    assert_eq!(refused.headers()["content-type"], "application/problem+json");
-    assert!(refused.text().await.unwrap().contains("already exists"));
-    let served = mesh.get(&format!("{TEAM}simple/demo/{}", first.file)).await;
-    assert_eq!(served.bytes().await.unwrap(), first.content);
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn invalid_distributions_are_refused_with_a_clear_error() {
     let mesh = core().await.plugin("pypi").await;
     let good = Distribution::wheel("demo", "1.0", &[]);
@@ -175,6 +159,7 @@ async fn invalid_distributions_are_refused_with_a_clear_error() {
     for (bad, word) in rows {
         let refused = upload(&mesh, TEAM, &bad).await;
         assert_eq!(refused.status(), StatusCode::BAD_REQUEST, "{}", bad.file);
+        assert_eq!(refused.headers()["content-type"], "application/problem+json");
         let problem: Value = refused.json().await.unwrap();
         assert!(problem["detail"].as_str().unwrap().contains(word), "{word}: {problem}");
     }

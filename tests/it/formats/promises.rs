@@ -1,0 +1,358 @@
+//! What `docs/formats/packages.md` and `promotion.md` promise, checked for every format on a real core.
+//!
+//! A new format describes its requests in `promises/formats.rs`, and gets a line in `suite!`. Where it departs from a
+//! promise on purpose, it goes into `DIFFERENCES`, and the suite then checks that it does depart.
+
+mod formats;
+mod repository;
+
+use futures::future::join_all;
+use gossamer_tests::mesh::TestMesh;
+use gossamer_tests::wait;
+use reqwest::Method;
+use serde_json::json;
+
+use self::formats::Format;
+use self::repository::Repository;
+
+macro_rules! suite {
+    ($($test:ident: $format:ident,)*) => {$(
+        #[tokio::test]
+        async fn $test() {
+            check(&formats::$format).await;
+        }
+    )*};
+}
+
+suite! {
+    apt_keeps_its_promises: APT,
+    cargo_keeps_its_promises: CARGO,
+    go_keeps_its_promises: GO,
+    maven_keeps_its_promises: MAVEN,
+    npm_keeps_its_promises: NPM,
+    pypi_keeps_its_promises: PYPI,
+    yum_keeps_its_promises: YUM,
+}
+
+const DIFFERENCES: &[(Difference, &[&str])] = &[
+    (Difference::RefusesTheSameFileAgain, &["cargo", "npm"]),
+    (Difference::AnswersOtherContentWith400, &["pypi"]),
+    (Difference::ReplacesFiles, &["yum"]),
+    (Difference::FreesDeletedNames, &["pypi", "yum"]),
+    (Difference::AcceptsWhatRetentionDeletes, &["pypi", "yum"]),
+    (Difference::PromotesByFileName, &["pypi", "yum"]),
+    (Difference::ListsWithheldVersions, &["apt"]),
+    (Difference::HasBeskarsApi, &["yum"]),
+];
+
+#[derive(Clone, Copy, PartialEq)]
+enum Difference {
+    /// A version is published once, as its clients expect. Elsewhere the same upload can be repeated.
+    RefusesTheSameFileAgain,
+    /// It answers as PyPI does, and not with 409.
+    AnswersOtherContentWith400,
+    /// An upload replaces a file, and so does a promotion with `force`.
+    ReplacesFiles,
+    /// The name of a deleted file can be given other content.
+    FreesDeletedNames,
+    /// An upload of an old version is acknowledged, and deleted a moment later.
+    AcceptsWhatRetentionDeletes,
+    /// A promotion takes patterns of files, and not `NAME@VERSION`.
+    PromotesByFileName,
+    /// An upstream's index passes unchanged, because it is signed.
+    ListsWithheldVersions,
+    /// It has no calls for packages and settings, and mirrors whole repositories instead of fetching on demand.
+    HasBeskarsApi,
+}
+
+/// Each promise has repositories of its own on one core.
+async fn check(format: &Format) {
+    let mut mesh = crate::core().await;
+    start_instance(&mut mesh, format, "first").await;
+    let own = Repository { mesh: &mesh, format, name: "own" };
+    what_is_acknowledged_is_listed_and_served(own).await;
+    a_published_file_never_changes(own.beside("changed")).await;
+    one_of_racing_uploads_wins(own.beside("raced")).await;
+    a_damaged_upload_leaves_nothing(own.beside("damaged")).await;
+    a_deleted_name_stays_taken(own.beside("deleted")).await;
+    a_promotion_copies_what_is_named_and_replaces_nothing(own, own.beside("promoted")).await;
+    a_snapshot_never_changes(own.beside("live"), own.beside("frozen")).await;
+    retention_keeps_the_highest_versions(own.beside("trimmed")).await;
+    if own.differs(Difference::HasBeskarsApi) {
+        own.call(Method::GET, "/packages", json!({})).await.is_refused(404, "");
+        own.beside("cache").follow(own, json!({})).await.is_refused(404, "");
+    } else {
+        a_search_finds_own_packages(own).await;
+        local_and_reserved_names_hide_the_upstream(own.beside("hiding"), own).await;
+        a_young_version_is_withheld_even_if_it_was_fetched(own.beside("waiting"), own).await;
+        a_fetched_file_stays_as_it_is_until_a_purge(own.beside("cache"), own.beside("public")).await;
+    }
+    own_files_outlast_every_instance(&mut mesh, format).await;
+}
+
+/// The instance may reach the core, one of whose repositories is the upstream of another.
+async fn start_instance(mesh: &mut TestMesh, format: &Format, instance: &str) {
+    let token = mesh.token(format.name, &["*"]).await;
+    let mut command = mesh.command();
+    command.args(["plugin", "run", format.name]).env("GOSSAMER_EGRESS_ALLOW", "127.0.0.1");
+    mesh.spawn_plugin(command, instance, &token);
+    mesh.until_routed(format.name, instance).await;
+}
+
+/// Leaves the versions 1, 2, 9 and 10, which later promises read.
+async fn what_is_acknowledged_is_listed_and_served(repository: Repository<'_>) {
+    let publish = async |minor: u8| {
+        repository.upload(minor, "own").await.ok();
+        assert!(repository.listed().await.contains(&minor));
+        assert!(repository.serves(minor, "own").await);
+    };
+    join_all([1, 2, 9, 10].map(publish)).await;
+    assert_eq!(repository.listed().await, [1, 2, 9, 10]);
+
+    let head = repository.file(Method::HEAD, 1).send().await.unwrap();
+    assert_eq!(head.headers()["content-length"], repository.content(1, "own").len().to_string());
+}
+
+async fn a_published_file_never_changes(repository: Repository<'_>) {
+    repository.upload(1, "first").await.ok();
+    let again = repository.upload(1, "first").await;
+    if repository.differs(Difference::RefusesTheSameFileAgain) {
+        again.is_refused(409, "already exists");
+    } else {
+        again.ok();
+    }
+
+    let other = repository.upload(1, "other").await;
+    if repository.differs(Difference::ReplacesFiles) {
+        other.ok();
+        assert!(repository.serves(1, "other").await);
+    } else {
+        other.is_refused(conflict(repository), "already exists");
+        assert!(repository.serves(1, "first").await);
+    }
+    assert_eq!(repository.listed().await, [1]);
+}
+
+fn conflict(repository: Repository<'_>) -> u16 {
+    if repository.differs(Difference::AnswersOtherContentWith400) { 400 } else { 409 }
+}
+
+async fn one_of_racing_uploads_wins(repository: Repository<'_>) {
+    let notes = ["a", "b", "c", "d"];
+    let answers = join_all(notes.map(|note| repository.upload(1, note))).await;
+    let mut accepted = Vec::new();
+    for (note, answer) in notes.into_iter().zip(answers) {
+        if answer.status.is_success() {
+            accepted.push(repository.content(1, note));
+        } else {
+            answer.is_refused(conflict(repository), "");
+        }
+    }
+    assert_eq!(accepted.len(), if repository.differs(Difference::ReplacesFiles) { notes.len() } else { 1 });
+    assert!(accepted.contains(&repository.download(1).await.body));
+}
+
+async fn a_damaged_upload_leaves_nothing(repository: Repository<'_>) {
+    let mut content = repository.content(1, "whole");
+    content.truncate(content.len() - 20);
+    repository.upload_content(1, content).await.is_refused(400, "");
+    assert!(repository.listed().await.is_empty());
+    repository.download(1).await.is_refused(404, "");
+    repository.upload(1, "whole").await.ok();
+}
+
+async fn a_deleted_name_stays_taken(repository: Repository<'_>) {
+    for minor in [1, 2] {
+        repository.upload(minor, "first").await.ok();
+    }
+    repository.delete(1).await.ok();
+    assert_eq!(repository.listed().await, [2]);
+    repository.download(1).await.is_refused(404, "");
+
+    if !repository.differs(Difference::FreesDeletedNames) {
+        repository.upload(1, "other").await.is_refused(409, "was published and deleted");
+        let forget =
+            json!({ "package": repository.format.package, "version": repository.version(1), "forget": true });
+        repository.call(Method::DELETE, "/packages", forget).await.ok();
+    }
+    repository.upload(1, "other").await.ok();
+    assert!(repository.serves(1, "other").await);
+
+    repository.delete_whole().await.ok();
+    assert!(repository.listed().await.is_empty());
+    repository.download(2).await.is_refused(404, "");
+}
+
+async fn a_promotion_copies_what_is_named_and_replaces_nothing(
+    source: Repository<'_>,
+    target: Repository<'_>,
+) {
+    let promote = async |names: &[String], force: bool| {
+        target
+            .call(
+                Method::POST,
+                "/promote",
+                json!({ "from": source.full_name(), "names": names, "force": force }),
+            )
+            .await
+    };
+    let mut ninth = format!("{}@{}", source.format.package, source.version(9));
+    if source.differs(Difference::PromotesByFileName) {
+        promote(&[ninth], false).await.is_refused(404, "");
+        ninth = "demo-1.9*".to_owned();
+    }
+    promote(&[ninth], false).await.ok();
+    assert_eq!(target.listed().await, [9]);
+    assert!(target.serves(9, "own").await);
+
+    target.upload(1, "other").await.ok();
+    promote(&[], false).await.is_refused(409, "");
+    assert_eq!(target.listed().await, [1, 9]);
+    let forced = promote(&[], true).await;
+    if target.differs(Difference::ReplacesFiles) {
+        forced.ok();
+        assert!(target.serves(1, "own").await);
+    } else {
+        forced.is_refused(409, "");
+        assert!(target.serves(1, "other").await);
+    }
+}
+
+async fn a_snapshot_never_changes(source: Repository<'_>, snapshot: Repository<'_>) {
+    let from = json!({ "from": source.full_name() });
+    for minor in [1, 2] {
+        source.upload(minor, "own").await.ok();
+    }
+    snapshot.call(Method::POST, "/snapshot", from.clone()).await.ok();
+    source.upload(3, "own").await.ok();
+    source.keep(1).await.ok();
+
+    snapshot.upload(3, "own").await.is_refused(409, "is a snapshot");
+    snapshot.delete(1).await.is_refused(409, "is a snapshot");
+    snapshot.call(Method::POST, "/promote", from).await.is_refused(409, "is a snapshot");
+    snapshot.keep(1).await.is_refused(400, "is a snapshot");
+    if !snapshot.differs(Difference::HasBeskarsApi) {
+        snapshot.follow(source, json!({})).await.is_refused(409, "is a snapshot");
+    }
+    assert_eq!(snapshot.listed().await, [1, 2]);
+    assert!(snapshot.serves(1, "own").await);
+}
+
+async fn retention_keeps_the_highest_versions(repository: Repository<'_>) {
+    let kept =
+        async || repository.call(Method::GET, "/retention", json!({})).await.json()["keep_versions"].take();
+    assert_eq!(kept().await, 0);
+    let warning = repository.keep(3).await.json()["warning"].to_string();
+    assert!(warning.contains("has nothing yet"), "{warning}");
+    assert_eq!(kept().await, 3);
+
+    for minor in [9, 8, 7] {
+        repository.upload(minor, "first").await.ok();
+    }
+    repository.keep(2).await.ok();
+    assert_eq!(repository.listed().await, [8, 9]);
+    repository.upload(10, "first").await.ok();
+    let old = repository.upload(1, "first").await;
+    if repository.differs(Difference::AcceptsWhatRetentionDeletes) {
+        old.ok();
+    } else {
+        old.is_refused(409, "not among the 2 highest");
+    }
+    let trimmed = async || wait::equal(repository.listed().await, vec![9, 10]);
+    repository.mesh.until("only the two highest versions are left", trimmed).await;
+    repository.download(8).await.is_refused(404, "");
+
+    repository.keep(0).await.ok();
+    let reused = repository.upload(7, "other").await;
+    if repository.differs(Difference::FreesDeletedNames) {
+        reused.ok();
+    } else {
+        reused.is_refused(409, "was published and deleted");
+    }
+}
+
+async fn a_search_finds_own_packages(repository: Repository<'_>) {
+    let search =
+        async |words: &str| repository.call(Method::GET, "/packages", json!({ "words": words })).await.json();
+    let found = search("dem").await;
+    assert_eq!(found["total"], 1);
+    assert_eq!(found["packages"][0]["name"], repository.format.package);
+    assert_eq!(found["packages"][0]["versions"], json!([1, 2, 9, 10].map(|minor| repository.version(minor))));
+    assert_eq!(search("absent").await["total"], 0);
+}
+
+async fn local_and_reserved_names_hide_the_upstream(repository: Repository<'_>, upstream: Repository<'_>) {
+    repository.follow(upstream, json!({})).await.ok();
+    assert_eq!(repository.listed().await, [1, 2, 9, 10]);
+    assert!(repository.serves(1, "own").await);
+
+    let assert_hidden = async || {
+        // The first was fetched before, and the second never was.
+        for minor in [1, 2] {
+            repository.download(minor).await.is_refused(404, "");
+        }
+    };
+    repository.follow(upstream, json!({ "reserved": [repository.format.package] })).await.ok();
+    assert_hidden().await;
+    repository.follow(upstream, json!({})).await.ok();
+    assert!(repository.serves(1, "own").await);
+
+    repository.upload(5, "local").await.ok();
+    assert_eq!(repository.listed().await, [5]);
+    assert_hidden().await;
+    repository.delete(5).await.ok();
+    assert_hidden().await;
+}
+
+async fn a_young_version_is_withheld_even_if_it_was_fetched(
+    repository: Repository<'_>,
+    upstream: Repository<'_>,
+) {
+    repository.follow(upstream, json!({})).await.ok();
+    assert_eq!(repository.listed().await, [1, 2, 9, 10]);
+    assert!(repository.serves(1, "own").await);
+
+    let exception = format!("{}@{}", repository.format.package, repository.version(9));
+    repository
+        .follow(upstream, json!({ "minimum_age_seconds": 3600, "age_exceptions": [exception] }))
+        .await
+        .ok();
+    let is_listed = repository.differs(Difference::ListsWithheldVersions);
+    assert_eq!(repository.listed().await, if is_listed { vec![1, 2, 9, 10] } else { vec![9] });
+    for minor in [1, 2] {
+        repository.download(minor).await.is_refused(403, "minimum age");
+    }
+    assert!(repository.serves(9, "own").await);
+}
+
+async fn a_fetched_file_stays_as_it_is_until_a_purge(repository: Repository<'_>, upstream: Repository<'_>) {
+    upstream.upload(1, "first").await.ok();
+    repository.follow(upstream, json!({})).await.ok();
+    assert_eq!(repository.listed().await, [1]);
+    // pypi sends a file while it stores it, and only a stored file has an entity tag.
+    let is_stored =
+        async || repository.file(Method::GET, 1).send().await.unwrap().headers().contains_key("etag");
+    repository.mesh.until("the file is stored", is_stored).await;
+
+    upstream.delete_whole().await.ok();
+    assert_eq!(repository.listed().await, [1]);
+    assert!(repository.serves(1, "first").await);
+    upstream.upload(1, "changed").await.ok();
+    assert_eq!(repository.listed().await, [1]);
+    assert!(repository.serves(1, "first").await);
+
+    repository.call(Method::DELETE, "/fetched", json!({})).await.ok();
+    assert_eq!(repository.listed().await, [1]);
+    assert!(repository.serves(1, "changed").await);
+}
+
+async fn own_files_outlast_every_instance(mesh: &mut TestMesh, format: &Format) {
+    mesh.process("first").stop();
+    assert!(Repository { mesh, format, name: "own" }.serves(1, "own").await);
+
+    start_instance(mesh, format, "empty").await;
+    let repository = Repository { mesh, format, name: "own" };
+    assert_eq!(repository.listed().await, [1, 2, 9, 10]);
+    repository.upload(3, "own").await.ok();
+    assert_eq!(repository.listed().await, [1, 2, 3, 9, 10]);
+}

@@ -1,0 +1,158 @@
+//! One repository of any format, as a client sees it through a core.
+
+use std::io::Read as _;
+
+use flate2::read::GzDecoder;
+use gossamer_tests::mesh::TestMesh;
+use reqwest::{Method, RequestBuilder, StatusCode};
+use serde_json::{Value, json};
+
+use super::formats::{Format, Upload};
+use super::{DIFFERENCES, Difference};
+
+/// The suite uses the versions 1.1.0 to 1.10.0, and names each by its middle number.
+const MINOR_MAX: u8 = 10;
+
+#[derive(Clone, Copy)]
+pub(super) struct Repository<'a> {
+    pub(super) mesh: &'a TestMesh,
+    pub(super) format: &'a Format,
+    pub(super) name: &'a str,
+}
+
+#[must_use]
+pub(super) struct Answer {
+    pub(super) status: StatusCode,
+    pub(super) body: Vec<u8>,
+}
+
+// === impl Repository ===
+
+impl<'a> Repository<'a> {
+    /// Another repository of the same format.
+    pub(super) fn beside(self, name: &'a str) -> Self {
+        Self { name, ..self }
+    }
+
+    pub(super) fn differs(self, difference: Difference) -> bool {
+        DIFFERENCES.iter().any(|(known, formats)| *known == difference && formats.contains(&self.format.name))
+    }
+
+    pub(super) fn full_name(self) -> String {
+        format!("artifacts/{}/{}", self.format.name, self.name)
+    }
+
+    pub(super) fn version(self, minor: u8) -> String {
+        format!("{}1.{minor}.0", self.format.version_prefix)
+    }
+
+    pub(super) fn content(self, minor: u8, note: &str) -> Vec<u8> {
+        (self.format.content)(&self.version(minor), note)
+    }
+
+    pub(super) async fn upload(self, minor: u8, note: &str) -> Answer {
+        self.upload_content(minor, self.content(minor, note)).await
+    }
+
+    pub(super) async fn upload_content(self, minor: u8, content: Vec<u8>) -> Answer {
+        let Upload { method, path, content_type, body } = (self.format.upload)(&self.version(minor), content);
+        Answer::to(self.request(method, &path).header("content-type", content_type).body(body)).await
+    }
+
+    /// A request for the file of a version.
+    pub(super) fn file(self, method: Method, minor: u8) -> RequestBuilder {
+        self.request(method, &(self.format.file)(&self.version(minor)))
+    }
+
+    pub(super) async fn download(self, minor: u8) -> Answer {
+        Answer::to(self.file(Method::GET, minor)).await
+    }
+
+    /// Whether a download brings the content that has this note.
+    pub(super) async fn serves(self, minor: u8, note: &str) -> bool {
+        self.download(minor).await.ok() == self.content(minor, note)
+    }
+
+    /// The versions in the index. An index may be missing if it has none, or refused if all are withheld.
+    pub(super) async fn listed(self) -> Vec<u8> {
+        let index = Answer::to(self.request(Method::GET, self.format.index)).await;
+        if matches!(index.status, StatusCode::NOT_FOUND | StatusCode::FORBIDDEN) {
+            return Vec::new();
+        }
+        let mut text = String::from_utf8(index.ok().to_vec()).unwrap();
+        if let Some(path) = (self.format.list_in_index)(&text) {
+            text.clear();
+            let list = Answer::to(self.request(Method::GET, &path)).await;
+            GzDecoder::new(list.ok()).read_to_string(&mut text).unwrap();
+        }
+        (1..=MINOR_MAX).filter(|minor| text.contains(&self.version(*minor))).collect()
+    }
+
+    /// A call of the management API. `call` is what follows `repository` in its path.
+    pub(super) async fn call(self, method: Method, call: &str, mut fields: Value) -> Answer {
+        fields["repository"] = json!(self.full_name());
+        let path = format!("/artifacts/{}/api/v1/repository{call}", self.format.name);
+        Answer::to(self.mesh.request(method, &path).json(&fields)).await
+    }
+
+    pub(super) async fn delete(self, minor: u8) -> Answer {
+        if self.differs(Difference::HasBeskarsApi) {
+            return Answer::to(self.file(Method::DELETE, minor)).await;
+        }
+        let version = json!({ "package": self.format.package, "version": self.version(minor) });
+        self.call(Method::DELETE, "/packages", version).await
+    }
+
+    pub(super) async fn delete_whole(self) -> Answer {
+        let is_beskars = self.differs(Difference::HasBeskarsApi);
+        self.call(Method::DELETE, "", if is_beskars { json!({ "delete_packages": true }) } else { json!({}) })
+            .await
+    }
+
+    pub(super) async fn keep(self, versions: u8) -> Answer {
+        self.call(Method::PUT, "/retention", json!({ "keep_versions": versions })).await
+    }
+
+    /// Replaces the settings with these, an upstream, and no time for which the upstream's indexes are cached.
+    pub(super) async fn follow(self, upstream: Self, mut settings: Value) -> Answer {
+        let url = format!("{}/{}/{}", self.mesh.base(), upstream.full_name(), self.format.root);
+        settings["upstream"] = json!(url);
+        settings["refresh_seconds"] = json!(0);
+        self.call(Method::PUT, "/settings", json!({ "settings": settings })).await
+    }
+
+    fn request(self, method: Method, path: &str) -> RequestBuilder {
+        self.mesh.request(method, &format!("/{}/{path}", self.full_name()))
+    }
+}
+
+// === impl Answer ===
+
+impl Answer {
+    async fn to(request: RequestBuilder) -> Self {
+        let response = request.send().await.unwrap();
+        Self { status: response.status(), body: response.bytes().await.unwrap().into() }
+    }
+
+    /// The body of an answer that must be a success.
+    #[track_caller]
+    pub(super) fn ok(&self) -> &[u8] {
+        assert!(self.status.is_success(), "{} {}", self.status, String::from_utf8_lossy(&self.body));
+        &self.body
+    }
+
+    #[track_caller]
+    pub(super) fn json(&self) -> Value {
+        serde_json::from_slice(self.ok()).unwrap()
+    }
+
+    #[track_caller]
+    pub(super) fn is_refused(&self, status: u16, cause: &str) {
+        let said = String::from_utf8_lossy(&self.body);
+        assert!(
+            self.status == status && said.contains(cause),
+            "{} {said}, not {status} {cause}",
+            self.status
+        );
+    }
+}
