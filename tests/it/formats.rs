@@ -90,22 +90,6 @@ impl World {
         Some(self)
     }
 
-    #[track_caller]
-    fn sh(&self, script: &str) -> String {
-        self.run(HOST, &format!(". ./env\n{script}"))
-    }
-
-    #[track_caller]
-    fn refuses(&self, script: &str, cause: &str) {
-        let said = self.fails(HOST, &format!(". ./env\n{script}"));
-        assert!(said.contains(cause), "{script}: expected {cause:?} in: {said}");
-    }
-
-    #[track_caller]
-    fn eventually(&self, script: &str) {
-        self.until(HOST, &format!(". ./env\n{script}"));
-    }
-
     /// Starts a server, and waits until it listens.
     fn listen(&self, name: &str, port: u16, command: &str) -> Process {
         let process = self.start(HOST, &format!("{name}.log"), &format!(". ./env\nexec {command}"));

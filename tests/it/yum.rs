@@ -46,8 +46,7 @@ async fn start_with(mesh: &mut TestMesh, instance: &str, variables: &[(&str, &st
     let mut command = mesh.command();
     command.args(["plugin", "run", "yum"]).envs(variables.iter().copied());
     mesh.spawn_plugin(command, instance, &token);
-    let node = mesh.node_of(instance).await;
-    mesh.until("the plugin is routed to", async || mesh.instances("yum").await.contains(&node)).await;
+    mesh.until_routed("yum", instance).await;
 }
 
 /// Sends a request about `epel/9` to the management API.

@@ -11,7 +11,6 @@ pub mod nginx;
 pub mod oci;
 pub mod pgbouncer;
 pub mod ports;
-pub mod private_core;
 pub mod process;
 pub mod python;
 pub mod raw;

@@ -27,7 +27,7 @@ async fn mesh() -> TestMesh {
     let mut command = mesh.command();
     command.args(["plugin", "run", "pypi"]).env("GOSSAMER_EGRESS_ALLOW", "127.0.0.1");
     mesh.spawn_plugin(command, "pypi-1", &token);
-    mesh.until("the plugin is routed to", async || !mesh.instances("pypi").await.is_empty()).await;
+    mesh.until_routed("pypi", "pypi-1").await;
     mesh
 }
 

@@ -20,7 +20,7 @@ async fn repositories_stay_complete_with_another_instance() {
     assert_eq!(files(&mesh).await, ["goodbye-1.0", "hello-1.0", "hello-2.0"]);
     mesh.restart_plugin("yum", "yum-1").await;
     mesh.process("yum-2").kill();
-    mesh.until("one is left", async || mesh.instances("yum").await.len() == 1).await;
+    mesh.until_instances("yum", 1).await;
     put(&mesh, &Rpm::new("hello", "3.0")).await;
 
     assert_eq!(files(&mesh).await, ["goodbye-1.0", "hello-1.0", "hello-2.0", "hello-3.0"]);
