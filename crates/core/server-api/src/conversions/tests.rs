@@ -10,6 +10,7 @@ use gossamer_policy::{
     RuleDifference, RuleOutcome, Side, Trail, Witness,
 };
 use gossamer_registry::{Collection, Item, Removal, UndoReport};
+use serde::Serialize;
 use serde_json::json;
 
 use super::*;
