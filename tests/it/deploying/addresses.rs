@@ -18,7 +18,9 @@ fn plugin(site: &Site, environment: &str) -> Process {
 
 /// Returns how long it took until an upload through the plugin succeeded.
 fn works(site: &Site) -> std::time::Duration {
-    site.until("core", &format!("{CURL} -m 2 -X PUT -d text 127.0.0.1:5000/artifacts/static/docs/file/a"))
+    let began = std::time::Instant::now();
+    site.until("core", &format!("{CURL} -m 2 -X PUT -d text 127.0.0.1:5000/artifacts/static/docs/file/a"));
+    began.elapsed()
 }
 
 fn readdress(site: &Site, host: &str, address: &str) {

@@ -232,7 +232,7 @@ fn each_slot_has_one_run_across_restarts_and_changes_of_owner() {
     one.kill();
     goes_on();
     core.kill();
-    core = site.start(HOST, "again.log", &format!("exec gossamer core --config {HOST}.toml"));
+    let _core = site.start(HOST, "again.log", &format!("exec gossamer core --config {HOST}.toml"));
     goes_on();
     let _three = plugin(&site, "jobs", "three", "");
     site.eventually("grep -q Ready three.log");

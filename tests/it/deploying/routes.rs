@@ -198,7 +198,7 @@ fn an_upload_outlives_its_instance_and_one_without_the_route_gets_the_body() {
     site.sh("gossamer policy pin notes 1.0.0");
     assert!(plugin.stop().success());
     site.write("notes.yaml", MANIFEST.replace("1.0.0", "0.9.0").replace(", policy: notes.rego", ""));
-    plugin = sidecar(&site, "notes.yaml", "");
+    let _plugin = sidecar(&site, "notes.yaml", "");
     assert_eq!(put(&site, ADMIN, "docs/checked/b", "note", ""), (200, "4 bytes, None".into()));
     assert_eq!(explanation(&site)["rules"][0]["value"]["action"], "store");
 }

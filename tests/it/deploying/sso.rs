@@ -6,7 +6,7 @@ use gossamer_tests::tool;
 use serde_json::json;
 
 use super::browser::Browser;
-use super::jobs::{plugin, project, push, shown_after};
+use super::jobs::{self, plugin, project, shown_after};
 use super::{LOOPBACK, core, plain_proxy, site};
 
 const HOST: &str = "host";
@@ -208,7 +208,7 @@ fn jobs_follow_the_provider_within_the_scope_of_the_token_that_deployed_them() {
     site.eventually(
         "GOSSAMER_TOKEN_FILE=admin.token gossamer job status | grep 'pushes wait.*ann must sign in again'",
     );
-    site.sh(&[push(&site, "team/inner", 1), push(&site, "users/ann/held", 1)].join("\n"));
+    site.sh(&[jobs::push(&site, "team/inner", 1), jobs::push(&site, "users/ann/held", 1)].join("\n"));
     site.write("users.json", r#"{"ann": []}"#);
     site.sh(SIGN_IN);
     assert_eq!(shown_after(&site, &["users/ann/last"]), ["team/inside", "users/ann/held", "users/ann/last"]);
