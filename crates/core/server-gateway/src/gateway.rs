@@ -34,7 +34,7 @@ use gossamer_registry::Registry;
 use gossamer_server_access::access::{Access, Principal};
 use gossamer_server_base::warn;
 use gossamer_server_routing::decisions::{Decisions, Record, Verdict};
-use gossamer_server_routing::directory::{Directory, Instance, Snapshot};
+use gossamer_server_routing::directory::{Directory, Instance};
 use gossamer_server_routing::proxy::Pool;
 use gossamer_server_routing::trials::Trials;
 use http::header::{self, HeaderMap, HeaderValue};
@@ -221,7 +221,7 @@ impl Gateway {
         mut request: Request<Body>,
     ) -> Result<(Parts, Considered), Problem> {
         rewrite::drop_single_dots(self, &mut request)?;
-        let snapshot = self.directory.snapshot();
+        let mut snapshot = self.directory.snapshot();
         let (mut head, body) = request.into_parts();
         let mut body = RequestBody::new(body);
         let principal = head.extensions.get::<Principal>().unwrap_or(&Principal::Anonymous);
@@ -260,7 +260,12 @@ impl Gateway {
         let Ruling { route, decision, trail, forwarding } = settled;
         admitted::check_age(self, &head, &plugin, &trail).await?;
         admitted::check_blob(self, record, &head, &trail).await?;
-        let snapshot = self.with_instance(snapshot, &plugin, &decision).await;
+        let upload = forwarding.and_then(|forwarding| forwarding.upload);
+        let is_committed_here = upload.as_ref().is_some_and(|upload| upload.commit.is_some());
+        let needs_instance = matches!(decision, Decision::Forward { .. }) && !is_committed_here;
+        if needs_instance && !record.is_dry_run() && snapshot.instances(&plugin).is_empty() {
+            snapshot = Box::pin(self.directory.await_instance(&plugin)).await;
+        }
         let instances = match &decision {
             Decision::Forward { key } => replicas::ranked(&snapshot, &route, key.as_deref(), record.id()),
             Decision::Blob { .. }
@@ -268,25 +273,11 @@ impl Gateway {
             | Decision::Deny { .. }
             | Decision::NotFound { .. } => Vec::new(),
         };
-        let upload = forwarding
-            .and_then(|forwarding| forwarding.upload)
+        let upload = upload
             .map(|upload| Box::new(Storing { upload, route: route.clone(), input: Arc::clone(&trail.input) }))
             .filter(|storing| storing.suits(&snapshot, &instances));
         let modified = Modified::of(&self.registry, &head, &trail).await;
         Ok((head, Considered { plugin: route.plugin, decision, instances, body, upload, modified, trail }))
-    }
-
-    /// Returns `snapshot`, or a later one if the request needs an instance and one is about to be admitted.
-    async fn with_instance(
-        &self,
-        snapshot: Arc<Snapshot>,
-        plugin: &PluginName,
-        decision: &Decision,
-    ) -> Arc<Snapshot> {
-        if matches!(decision, Decision::Forward { .. }) && snapshot.instances(plugin).is_empty() {
-            return Box::pin(self.directory.await_instance(plugin)).await;
-        }
-        snapshot
     }
 }
 

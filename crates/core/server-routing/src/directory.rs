@@ -90,6 +90,7 @@ pub struct Directory {
     plans: watch::Receiver<Arc<PlanTable>>,
     pins: Arc<BTreeMap<PluginName, Version>>,
     view: watch::Receiver<Arc<View>>,
+    waiters: Arc<Semaphore>,
 }
 
 /// The cores that route differently from this one, and since when.
@@ -149,7 +150,8 @@ impl Config {
         let overlaps = watch::Sender::default();
         let (plans, pins) = (follower.plans.clone(), Arc::new(follower.config.pins.clone()));
         let view = follower.view.clone();
-        Ok((Directory { snapshot, dissent: dissenting, overlaps, plans, pins, view }, follower))
+        let waiters = Arc::new(Semaphore::new(arrival::WAITERS_MAX));
+        Ok((Directory { snapshot, dissent: dissenting, overlaps, plans, pins, view, waiters }, follower))
     }
 }
 

@@ -12,6 +12,9 @@ use super::{AnnouncementState, Directory, Hint, Snapshot};
 /// How long one request waits. A busy core needs seconds to meet all instances after its start.
 const WAITING_MAX: Duration = Duration::from_secs(10);
 
+/// How many requests wait at once. Each holds a connection, so further ones are refused at once.
+pub(super) const WAITERS_MAX: usize = 256;
+
 /// An instance that could not be asked this often is not waited for: it may never be reached.
 const ATTEMPTS_MAX: u32 = 3;
 
@@ -19,7 +22,9 @@ impl Directory {
     /// Returns the plugins once `plugin` has an instance, or none is about to be admitted.
     #[doc(hidden)]
     pub async fn await_instance(&self, plugin: &PluginName) -> Arc<Snapshot> {
-        let _elapsed = timeout(WAITING_MAX, self.follow_arrivals(plugin)).await;
+        if let Ok(_permit) = self.waiters.try_acquire() {
+            let _elapsed = timeout(WAITING_MAX, self.follow_arrivals(plugin)).await;
+        }
         self.snapshot()
     }
 
