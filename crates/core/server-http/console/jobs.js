@@ -9,17 +9,32 @@ import { Output } from "./output.js";
 /** The words that find the repositories in which projects are deployed. */
 const PROJECTS = "artifacts/jobs/ /project";
 
-/** By user. The core reads all names of repositories for each answer, so a tab asks only once. @type {Map<string, boolean>} */
+/** The core reads all names of repositories for each answer, so a tab asks only this often. */
+const ASK_AGAIN_MS = 60_000;
+
+/** By user. @type {Map<string, boolean>} */
 const seesProjects = new Map();
+
+/** The users for whom the core was asked recently. @type {Set<string>} */
+const asked = new Set();
 
 /** Whether the page has anything to show to this user. After an error it may have, so the menu keeps it. @param {Json} session */
 export async function hasProjects({ principal, may_list: mayList }) {
   if (!mayList) return false;
-  if (!seesProjects.has(principal)) {
-    const page = await repositories(PROJECTS).catch(() => null);
-    if (page) seesProjects.set(principal, page.repositories.length > 0);
+  if (!asked.has(principal)) {
+    const asking = ask(principal);
+    // Only the first page waits for the answer.
+    if (!seesProjects.has(principal)) await asking;
   }
   return seesProjects.get(principal) ?? true;
+}
+
+/** @param {string} principal */
+async function ask(principal) {
+  asked.add(principal);
+  setTimeout(() => asked.delete(principal), ASK_AGAIN_MS);
+  const page = await repositories(PROJECTS).catch(() => null);
+  seesProjects.set(principal, !page || page.repositories.length > 0);
 }
 
 /** @param {View} view */
