@@ -1,6 +1,6 @@
 # An example for [admission] in core.toml: below prod/, only artifacts with a source can be pushed, and only those
 # can be pulled that the key `release` of [admission.keys] has signed.
-# docs/admission.md describes the input.
+# docs/operating/admission.md describes the input.
 package admission
 
 import rego.v1
