@@ -50,7 +50,7 @@ async fn content(mesh: &TestMesh, repository: &str, name: &str) -> Option<String
     Some(answer.text().await.unwrap())
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread")]
 async fn retention_can_be_set_before_the_first_upload() {
     let mesh = with_static("").await;
     assert!(run(&mesh, "repo keep static/nightly").ends_with("keeps all versions."));
@@ -65,7 +65,7 @@ async fn retention_can_be_set_before_the_first_upload() {
     assert!(content(&mesh, "nightly", "app-1.3").await.is_some());
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread")]
 async fn nobody_changes_a_snapshot_and_a_refused_promotion_changes_nothing() {
     let mesh = with_static("").await;
     for (repository, name, content) in [("new", "a", "1"), ("new", "b", "2"), ("old", "b", "0")] {
@@ -103,7 +103,7 @@ async fn nobody_changes_a_snapshot_and_a_refused_promotion_changes_nothing() {
     assert_eq!(content(&mesh, "then", "b").await, None);
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread")]
 async fn a_full_quota_is_named_to_who_uploads_or_promotes() {
     let quotas = "registry.quotas = [{ below = 'artifacts/static/full', tags = 1 }, { below = 'artifacts/yum/full', tags = 1 }]";
     let mesh = with_static(quotas).await.plugin("yum").await;
@@ -126,7 +126,7 @@ async fn a_full_quota_is_named_to_who_uploads_or_promotes() {
     refuses(&mesh, "repo snapshot yum/full yum/then", "does not show its files");
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread")]
 async fn a_copy_that_takes_several_commits_is_checked_as_a_whole() {
     // The last tag belongs to the last commit.
     let last = (1..=260).max_by_key(|number: &u32| Naming::Md5.tag(&number.to_string())).unwrap();
@@ -150,9 +150,11 @@ async fn a_copy_that_takes_several_commits_is_checked_as_a_whole() {
         ]"
     );
     let mesh = with_static(&settings).await;
+    fs::create_dir(mesh.path("new")).unwrap();
     for number in 1..=260 {
-        mesh.put(&file("new", &number.to_string()), vec![0; 100_000]).await;
+        fs::write(mesh.path(format!("new/{number}")), vec![0; 100_000]).unwrap();
     }
+    run(&mesh, "push static --repo new new");
     let refused = format!("\"{last}\": refused by the admission policy: not this one");
     for (target, cause) in
         [("guarded", &*refused), ("few", "quota of 259 tags"), ("small", "quota of 200000 bytes")]
@@ -169,7 +171,7 @@ async fn a_copy_that_takes_several_commits_is_checked_as_a_whole() {
     assert!(content(&mesh, "exact", &last.to_string()).await.is_some());
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread")]
 async fn a_retention_rule_of_the_registry_spares_a_snapshot() {
     let mesh =
         with_static("registry.collection.rules = [{ repositories = 'artifacts/.*', keep_newest = 1 }]").await;

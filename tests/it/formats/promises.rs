@@ -17,7 +17,7 @@ use self::repository::Repository;
 
 macro_rules! suite {
     ($($test:ident: $format:ident,)*) => {$(
-        #[tokio::test]
+        #[tokio::test(flavor = "multi_thread")]
         async fn $test() {
             check(&formats::$format).await;
         }
@@ -42,6 +42,7 @@ const DIFFERENCES: &[(Difference, &[&str])] = &[
     (Difference::AcceptsWhatRetentionDeletes, &["pypi", "yum"]),
     (Difference::PromotesByFileName, &["pypi", "yum"]),
     (Difference::ListsWithheldVersions, &["apt"]),
+    (Difference::KeepsOnlySignedIndexes, &["apt"]),
     (Difference::HasBeskarsApi, &["yum"]),
 ];
 
@@ -61,6 +62,8 @@ enum Difference {
     PromotesByFileName,
     /// An upstream's index passes unchanged, because it is signed.
     ListsWithheldVersions,
+    /// The index of an upstream without a signature, as the suite's is, does not outlast that upstream.
+    KeepsOnlySignedIndexes,
     /// It has no calls for packages and settings, and mirrors whole repositories instead of fetching on demand.
     HasBeskarsApi,
 }
@@ -335,7 +338,8 @@ async fn a_fetched_file_stays_as_it_is_until_a_purge(repository: Repository<'_>,
     repository.mesh.until("the file is stored", is_stored).await;
 
     upstream.delete_whole().await.ok();
-    assert_eq!(repository.listed().await, [1]);
+    let is_lost = repository.differs(Difference::KeepsOnlySignedIndexes);
+    assert_eq!(repository.listed().await, if is_lost { vec![] } else { vec![1] });
     assert!(repository.serves(1, "first").await);
     upstream.upload(1, "changed").await.ok();
     assert_eq!(repository.listed().await, [1]);

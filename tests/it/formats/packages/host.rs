@@ -87,7 +87,7 @@ fn a_repository_is_promoted_and_restored(world: &World) {
     assert_eq!(world.sh("versions stable/app"), "1.0.0");
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread")]
 async fn only_the_upstream_gets_its_login_and_doctor_reports_its_failures() {
     let mut mesh = crate::core().await;
     let netrc = mesh.path("netrc");

@@ -2,7 +2,7 @@
 
 use std::io::Read as _;
 
-use flate2::read::GzDecoder;
+use flate2::read::MultiGzDecoder;
 use gossamer_tests::mesh::TestMesh;
 use reqwest::{Method, RequestBuilder, StatusCode};
 use serde_json::{Value, json};
@@ -83,7 +83,7 @@ impl<'a> Repository<'a> {
         if let Some(path) = (self.format.list_in_index)(&text) {
             text.clear();
             let list = Answer::to(self.request(Method::GET, &path)).await;
-            GzDecoder::new(list.ok()).read_to_string(&mut text).unwrap();
+            MultiGzDecoder::new(list.ok()).read_to_string(&mut text).unwrap();
         }
         (1..=MINOR_MAX).filter(|minor| text.contains(&self.version(*minor))).collect()
     }

@@ -1,5 +1,7 @@
 //! What the host does with a repository's own packages: concurrent uploads, promotion, retention and settings.
 
+use std::time::Duration;
+
 use futures::future::join_all;
 use gossamer_sdk::Digest;
 use gossamer_test_stores::packages::npm_tarball;
@@ -87,16 +89,17 @@ async fn retention_spares_a_tagged_version_and_follows_each_upload() {
     assert_eq!(versions(&npm, "test/app").await, ["1.2.0", "1.9.0", "1.10.0"]);
     publish_as(&npm, "test/app", "1.8.0", "other", "old").await.is_refused(409, "cannot be used again");
 
+    assert_eq!(npm.plugin.own("artifacts/npm/test", 1).await, 200);
     npm.registry.tell(npm.plugin.service());
     publish(&npm, "test/app", "1.11.0", "Pears").await.ok();
     npm.plugin.handled(npm.registry.head()).await.unwrap();
     assert_eq!(versions(&npm, "test/app").await, ["1.2.0", "1.9.0", "1.10.0", "1.11.0"]);
     let trimmed = async {
         while versions(&npm, "test/app").await != ["1.2.0", "1.10.0", "1.11.0"] {
-            tokio::time::sleep(std::time::Duration::from_millis(500)).await;
+            tokio::time::sleep(Duration::from_millis(500)).await;
         }
     };
-    as_time_passes(tokio::time::timeout(std::time::Duration::from_secs(300), trimmed)).await.unwrap();
+    as_time_passes(tokio::time::timeout(Duration::from_secs(120), trimmed)).await.unwrap();
 
     let found = npm.call("GET", "packages", "test", json!({ "words": "pears" })).await.json();
     assert_eq!(found["total"], 1);
