@@ -30,9 +30,10 @@ fn the_table_has_exactly_the_metrics_that_the_code_counts() {
 
 #[test]
 fn the_code_counts_each_metric_with_the_type_and_the_labels_of_the_table() {
+    let counting_code: Vec<_> = counting_code().collect();
     for metric in METRICS {
         let name = metric.name;
-        let sources: Vec<_> = counting_code().filter(|source| source.has_string(name)).collect();
+        let sources: Vec<_> = counting_code.iter().filter(|source| source.has_string(name)).collect();
         for kind in [Kind::Counter, Kind::Gauge, Kind::Histogram] {
             let call = format!("{}!(\"{name}\"", kind.as_str());
             let is_called = sources.iter().any(|source| source.text.contains(&call));
@@ -73,7 +74,7 @@ fn described() -> BTreeSet<&'static str> {
 }
 
 fn counting_code() -> impl Iterator<Item = &'static Source> {
-    SOURCES.iter().filter(|source| source.path != TABLE)
+    SOURCES.iter().filter(|source| source.path != TABLE && source.text.contains("\"gossamer_"))
 }
 
 /// Whether this looks like the name of a metric: `gossamer_`, and at least two more words.

@@ -12,7 +12,6 @@ pub(super) type Struct = (&'static str, &'static str, &'static str);
 type Read = fn(Table) -> Result<String, String>;
 
 pub(super) struct File {
-    structs: &'static [Struct],
     read: Read,
     /// One for each field, including the fields that are tables.
     entries: Vec<Setting>,
@@ -25,6 +24,7 @@ pub(super) struct Setting {
     pub(super) example: Option<String>,
     /// The key of the same table without which this one is required.
     pub(super) replaced_by: Option<&'static str>,
+    is_table: bool,
     field: Field,
 }
 
@@ -32,22 +32,23 @@ pub(super) struct Setting {
 
 impl File {
     /// A table has exactly one of the two keys in `either`, which no type can show. The second is given without its table.
-    pub(super) fn new(structs: &'static [Struct], read: Read, either: (&str, &'static str)) -> Self {
+    pub(super) fn new(structs: &[Struct], read: Read, either: (&str, &'static str)) -> Self {
         let mut entries = Vec::new();
         for (table, path, name) in structs {
             for field in source::fields(path, name) {
                 let key = format!("{table}{}", field.key);
                 let (meaning, example) = split_example(&field.doc);
                 let replaced_by = (key == either.0).then_some(either.1);
-                entries.push(Setting { key, meaning, example, replaced_by, field });
+                let is_table = structs.iter().any(|(prefix, ..)| key_of(prefix) == key);
+                entries.push(Setting { key, meaning, example, replaced_by, is_table, field });
             }
         }
-        Self { structs, read, entries }
+        Self { read, entries }
     }
 
     /// The keys that take a value, and are no table of further keys.
     pub(super) fn settings(&self) -> impl Iterator<Item = &Setting> {
-        self.entries.iter().filter(|entry| !self.structs.iter().any(|(table, ..)| key_of(table) == entry.key))
+        self.entries.iter().filter(|entry| !entry.is_table)
     }
 
     /// Parses the smallest file with the table of `setting`, in which the setting has this value or is omitted.
