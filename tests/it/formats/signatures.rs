@@ -13,6 +13,7 @@ const UNSIGNED: &str = "not signed with the key release";
 const FORMATS: [&str; 2] = ["", "--new-bundle-format=false"];
 
 /// `build NAME` pushes a new image, `signed VERB KEY …` runs cosign as a signer, and `pull NAME` podman as a reader.
+/// `inspect NAME` asks only for the manifest, which gets the same verdict and costs much less.
 const COMMANDS: &str = r#"
 export COSIGN_PASSWORD= HERE=127.0.0.1:5000 THERE=registry.example.org ADA=ada:a-long-password
 build() {
@@ -25,6 +26,7 @@ signed() {
     cosign $verb --yes --key $key.key --use-signing-config=false --tlog-upload=false --registry-username sam --registry-password a-long-password "$@"
 }
 pull() { podman rmi -af; podman pull -q --tls-verify=false --creds bob:a-long-password $HERE/$1; }
+inspect() { skopeo inspect --raw --tls-verify=false --creds bob:a-long-password docker://$HERE/$1; }
 "#;
 
 fn world(policy: &str, settings: &str) -> Option<World> {
@@ -116,12 +118,15 @@ fn each_kind_of_key_signs_in_both_formats() {
         world.sh(&format!("openssl genpkey -algorithm {kind} >pem; cosign import-key-pair --key pem --output-key-prefix {key}; cat {key}.pub >>release.pub"));
     }
     world.processes[0].signal(Signal::HUP);
+    world.sh("build $HERE/team/app:1; oras login --plain-http -u ada -p a-long-password $HERE");
     for key in 0..kinds.len() {
-        for (tag, format) in FORMATS.iter().enumerate() {
-            world.sh(&format!(
-                "build $HERE/prod/{key}:{tag}; signed sign {key} {format} $HERE/prod/{key}:{tag}"
-            ));
-            world.eventually(&format!("pull prod/{key}:{tag}"));
+        for (number, format) in FORMATS.iter().enumerate() {
+            // A signature counts only in its own repository.
+            let name = format!("prod/{key}-{number}:1");
+            world.sh(&format!("oras cp --from-plain-http --to-plain-http $HERE/team/app:1 $HERE/{name}"));
+            world.refuses(&format!("inspect {name}"), UNSIGNED);
+            world.sh(&format!("signed sign {key} {format} $HERE/{name}"));
+            world.eventually(&format!("inspect {name}"));
         }
     }
 }
@@ -143,10 +148,7 @@ fn who_may_not_pull_an_image_still_pushes_tags_attaches_and_deletes() {
     world.refuses(&format!("{copy} docker://$HERE/prod/app:1 docker://$HERE/team/app:1"), "reading blob");
     world.refuses("oras cp --from-plain-http --to-plain-http $HERE/prod/app:1 $HERE/team/app:1", UNSIGNED);
     world.refuses("podman pull --tls-verify=false --creds $ADA $HERE/prod/app:1", UNSIGNED);
-    world.refuses(
-        "skopeo inspect --raw --tls-verify=false --creds bob:a-long-password docker://$HERE/prod/app:1",
-        UNSIGNED,
-    );
+    world.refuses("inspect prod/app:1", UNSIGNED);
     world.sh(&format!("skopeo delete --tls-verify=false --creds $ADA docker://$HERE/prod/app:1; oras manifest delete -f {login} $HERE/prod/app:2"));
     let helm = "--plain-http --username ada --password a-long-password";
     world.sh(&format!("helm create chart; echo 'sources: [https://example.org]' >>chart/Chart.yaml; helm package chart; helm push {helm} chart-*.tgz oci://$HERE/prod"));
@@ -192,8 +194,8 @@ fn the_newest_attested_scan_decides_by_its_age_and_its_findings() {
     let caches = "caches = [{ prefix = 'hub', url = 'https://registry.example.org', allow = ['127.0.0.1'], tag_seconds = 0 }]";
     let Some(world) = world("scans", caches) else { return };
     let _registry = world.registry("");
-    for (image, pull, format) in
-        [("$HERE/app:1", "pull app:1", FORMATS[0]), ("$THERE/app:1", "pull hub/app:1", FORMATS[1])]
+    for (image, name, format) in
+        [("$HERE/app:1", "app:1", FORMATS[0]), ("$THERE/app:1", "hub/app:1", FORMATS[1])]
     {
         world.sh(&format!("build {image}"));
         for (key, days, severity, refusal) in [
@@ -210,8 +212,8 @@ fn the_newest_attested_scan_decides_by_its_age_and_its_findings() {
             world.write("scan.json", scan.to_string());
             world.sh(&format!("signed attest {key} {format} --type vuln --predicate scan.json {image}"));
             match refusal {
-                Some(reason) => world.refuses(pull, reason),
-                None => drop(world.sh(pull)),
+                Some(reason) => world.refuses(&format!("inspect {name}"), reason),
+                None => drop(world.sh(&format!("pull {name}"))),
             }
         }
     }
