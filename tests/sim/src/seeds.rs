@@ -13,6 +13,10 @@ pub struct Seeds(Vec<u64>);
 // === impl Seeds ===
 
 impl Seeds {
+    pub fn of(seeds: Vec<u64>) -> Self {
+        Self(seeds)
+    }
+
     /// The given seeds or, if `GOSSAMER_SEED` is set, that one.
     pub fn from_env(usual: Range<u64>) -> Self {
         Self(match std::env::var(VARIABLE) {

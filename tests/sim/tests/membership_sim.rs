@@ -1,12 +1,17 @@
 //! Membership in virtual time: after any loss, partition or restart, the survivors agree again.
 
+#[path = "../../seeds.rs"]
+mod seeds;
+
 use std::time::Duration;
 
 use gossamer_cluster::membership::{Fault, Input};
 use gossamer_test_sim::{Network, Seeds, Sim};
 
-/// The seeds that each test runs with.
-const SEEDS: std::ops::Range<u64> = 0..256;
+use self::seeds::seeds;
+
+/// The number of seeds for small clusters.
+const SEEDS: u64 = 256;
 
 /// Number of faults in each run before the survivors are left alone.
 const TROUBLES: usize = 16;
@@ -119,7 +124,7 @@ fn idle_plugins_of_an_agent_send_little_and_notice_the_death_of_others_as_soon()
 
 #[test]
 fn idle_plugins_pass_on_news_and_agree_after_a_split_or_the_loss_of_most() {
-    Seeds::from_env(0..8).each(|seed| {
+    Seeds::of(seeds(8)).each(|seed| {
         let mut sim = Sim::new(seed, noisy(26)).supervised();
         sim.join_all();
         sim.run_for(secs(40));
@@ -141,7 +146,7 @@ fn idle_plugins_pass_on_news_and_agree_after_a_split_or_the_loss_of_most() {
 /// If only chance decided who is probed, several of these would take longer.
 #[test]
 fn every_one_of_many_deaths_among_thirty_is_noticed_within_four_seconds() {
-    Seeds::from_env(0..2).each(|seed| {
+    Seeds::of(seeds(2)).each(|seed| {
         let mut sim = Sim::new(seed, noisy(30));
         sim.join_all();
         for host in (1..30).chain(1..30) {
@@ -220,7 +225,7 @@ fn lossy(nodes: usize) -> Network {
 
 /// With a tenth of all packets lost, no living node is declared dead, and a dead one is.
 fn bears_loss(nodes: usize, within: Duration) {
-    Seeds::from_env(0..6).each(|seed| {
+    Seeds::of(seeds(6)).each(|seed| {
         let mut sim = Sim::new(seed, lossy(nodes));
         sim.join_all();
         sim.run_for(secs(180));
@@ -346,7 +351,7 @@ fn two_nodes_that_lost_each_other_reconnect() {
 
 #[test]
 fn both_halves_agree_again_after_a_partition() {
-    Seeds::from_env(0..16).each(|seed| {
+    Seeds::of(seeds(16)).each(|seed| {
         let mut sim = Sim::new(seed, noisy(7));
         sim.join_all();
         agreed(&mut sim, secs(10));
@@ -362,7 +367,7 @@ fn both_halves_agree_again_after_a_partition() {
 
 #[test]
 fn survivors_always_agree_again() {
-    Seeds::from_env(SEEDS).each(|seed| {
+    Seeds::of(seeds(SEEDS)).each(|seed| {
         let mut sim = troubled(seed, [2, 3, 5, 7][usize::try_from(seed % 4).unwrap()]);
         agreed(&mut sim, AGREEMENT);
         in_order(&sim);
@@ -372,7 +377,7 @@ fn survivors_always_agree_again() {
 /// Beyond 32 others, a member compares digests of buckets before it lists anything.
 #[test]
 fn forty_survivors_always_agree_again() {
-    Seeds::from_env(0..12).each(|seed| {
+    Seeds::of(seeds(12)).each(|seed| {
         let mut sim = troubled(seed, 40);
         agreed(&mut sim, AGREEMENT);
         in_order(&sim);

@@ -1,6 +1,8 @@
 //! Tests of single delivery rules, and simulations with random failures from a seed.
 
 mod runs;
+#[path = "../../../../tests/seeds.rs"]
+mod seeds;
 mod sim;
 
 use std::num::NonZeroU32;
@@ -14,7 +16,7 @@ use self::sim::{Faults, Sim};
 use super::{Config, Delivery, Failure, FailurePolicy, GivenUp, Input, Output, Parking, RoutedHead};
 use crate::{Cursors, Lane, Sequence, SubscriberName};
 
-/// Enough seeds to meet what happens once in a thousand steps; GOSSAMER_SEED=n replays one.
+/// Enough seeds to meet what happens once in a thousand steps, if all of them run.
 const SEEDS: u64 = 1_000;
 
 /// For simulations in which less can go wrong.
@@ -426,11 +428,8 @@ fn letters_that_become_due_during_or_after_a_read_are_found() {
 
 // === Simulations ===
 
-fn each_seed(seeds: u64, run: impl Fn(u64)) {
-    let replay = std::env::var("GOSSAMER_SEED").ok();
-    let replay = replay.map(|text| text.parse().expect("GOSSAMER_SEED is a number"));
-    let seeds = replay.map_or(0..seeds, |seed| seed..seed + 1);
-    for seed in seeds {
+fn each_seed(count: u64, run: impl Fn(u64)) {
+    for seed in seeds::seeds(count) {
         let _named = Named(seed);
         run(seed);
     }

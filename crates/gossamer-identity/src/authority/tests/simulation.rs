@@ -1,5 +1,8 @@
 //! Renewal and rotation in a simulation: real certificates, virtual time, wrong clocks, and cores that are away.
 
+#[path = "../../../../../tests/seeds.rs"]
+mod seeds;
+
 use time::Duration as Span;
 
 use super::*;
@@ -241,20 +244,12 @@ fn validity_of(credentials: &Credentials) -> Validity {
     Certificate::parse(&credentials.chain[0]).unwrap().validity()
 }
 
-/// `GOSSAMER_SEED=17` replays a single seed.
-fn seeds(count: u64) -> Vec<u64> {
-    match std::env::var("GOSSAMER_SEED") {
-        Ok(seed) => vec![seed.parse().unwrap()],
-        Err(_) => (0..count).collect(),
-    }
-}
-
 #[test]
 fn through_a_rotation_no_two_honest_nodes_refuse_each_other_though_their_clocks_differ() {
     let minutes = Span::minutes;
     let day = std::time::Duration::from_secs(24 * 60 * 60);
     for (lifetime, skew) in [(day, minutes(5)), (day / 24, minutes(3)), (day / 1440, Span::seconds(3))] {
-        for seed in seeds(4) {
+        for seed in seeds::seeds(4) {
             let mut sim = Sim::new(seed, lifetime, skew);
             sim.run(6, lifetime * 2);
             assert!(sim.refusals.is_empty(), "{lifetime:?}: {:#?}", &sim.refusals[..1]);

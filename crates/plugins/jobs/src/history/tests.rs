@@ -2,6 +2,8 @@
 
 mod loops;
 mod replays;
+#[path = "../../../../../tests/seeds.rs"]
+mod seeds;
 mod simulation;
 mod situations;
 

@@ -1,6 +1,9 @@
 //! Seeded histories of commits, pushes, an older core, collections, restarts, restores and kills. After each, the table
 //! equals the manifests.
 
+#[path = "../../../../../../tests/seeds.rs"]
+mod seeds;
+
 use std::collections::{BTreeMap, HashMap};
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
@@ -172,7 +175,7 @@ async fn restore(backups: &std::path::Path) -> Fixture {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn after_any_history_the_table_equals_the_manifests() {
     let quiet: ProgressCallback = Arc::new(|_| {});
-    for seed in 0..if is_shared() { 2 } else { 8 } {
+    for seed in seeds::seeds(if is_shared() { 2 } else { 12 }) {
         println!("seed {seed}");
         let mut fixture = Fixture::with(configure).await;
         let mut model = Model::new();

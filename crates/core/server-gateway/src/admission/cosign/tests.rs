@@ -1,5 +1,8 @@
 //! Signatures and attestations in each format, made with keys from fixed seeds.
 
+#[path = "../../../../../../tests/seeds.rs"]
+mod seeds;
+
 use aws_lc_rs::encoding::AsDer as _;
 use aws_lc_rs::signature::{Ed25519KeyPair, KeyPair as _};
 use rand::rngs::StdRng;
@@ -89,7 +92,7 @@ fn no_changed_byte_verifies() {
     let (mut random, keys) = (StdRng::seed_from_u64(1), keys());
     for format in FORMATS {
         let (layer, content) = layer(format, 1, SIGNED, "clean");
-        for _ in 0..500 {
+        for _ in seeds::seeds(500) {
             let mut changed = content.clone();
             changed[random.random_range(0..content.len())] ^= 1 << random.random_range(0..8);
             // The two alphabets of base64 spell the same bytes.

@@ -82,7 +82,7 @@ fn loops_are_held_until_they_are_resumed() {
 
 #[test]
 fn users_who_keep_a_job_busy_are_no_loop() {
-    for seed in 0..15 {
+    for seed in super::seeds::seeds(15) {
         let mut random = StdRng::seed_from_u64(seed);
         let length = random.random_range(2..30);
         let rate = (random.random_range(0.2..4.0) / f64::from(length)).min(1.0);

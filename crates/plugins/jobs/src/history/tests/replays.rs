@@ -35,7 +35,7 @@ fn the_replay_of_a_run_covers_its_window_after_an_edit_has_split_it() {
 fn no_kind_of_replay_loses_a_failed_window_to_an_edit() {
     const SCHEDULES: [(&str, &str); 4] =
         [("0 2 * * *", "24h"), ("0 9 * * *", "72h"), ("0 */6 * * *", "6h"), ("@hourly", "1h")];
-    for seed in 0..36 {
+    for seed in super::seeds::seeds(36) {
         let mut random = StdRng::seed_from_u64(seed);
         let mut edit = || {
             let (interval, size) = SCHEDULES[random.random_range(0..SCHEDULES.len())];

@@ -96,7 +96,7 @@ impl World {
 #[test]
 fn every_window_succeeds_once_and_after_all_that_it_needs() {
     let end = START + Duration::days(DAYS) - Duration::SECOND;
-    for seed in 0..40 {
+    for seed in super::seeds::seeds(40) {
         let mut world = World {
             seed,
             random: StdRng::seed_from_u64(seed),

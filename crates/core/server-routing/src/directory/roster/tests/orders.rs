@@ -5,6 +5,9 @@
 //! remembers. Their clocks differ by minutes. Where their tables differ, they tell each other what they remember and
 //! which media types they route by; plugins often claim the same ones.
 
+#[path = "../../../../../../../tests/seeds.rs"]
+mod seeds;
+
 use gossamer_policy::{Conflict, Mount, RouteTable};
 use rand::rngs::SmallRng;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
@@ -228,12 +231,15 @@ fn live(seed: u64, begin: Instant) -> Result<(), String> {
 }
 
 #[test]
-fn ten_thousand_orders_of_events_end_in_one_table() {
+fn all_orders_of_events_end_in_one_table() {
     let begin = start();
     std::thread::scope(|scope| {
         let share = |thread| {
             move || {
-                (0..LIVES).filter(|seed| seed % THREADS == thread).find_map(|seed| live(seed, begin).err())
+                seeds::seeds(LIVES)
+                    .into_iter()
+                    .filter(|seed| seed % THREADS == thread)
+                    .find_map(|seed| live(seed, begin).err())
             }
         };
         let threads: Vec<_> = (0..THREADS).map(|thread| scope.spawn(share(thread))).collect();
