@@ -4,15 +4,12 @@ use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
 
 use crate::running::Account;
-use crate::usage;
-
-/// How long a process may take to stop before the test calls it hung.
-const STOP_PATIENCE: Duration = Duration::from_secs(90);
+use crate::{usage, wait};
 
 /// A running child process. Killed when dropped.
 #[derive(Debug)]
@@ -85,14 +82,7 @@ impl Process {
 
     /// Waits for the process to exit by itself.
     pub fn wait(&mut self) -> ExitStatus {
-        let deadline = Instant::now() + STOP_PATIENCE;
-        loop {
-            if let Some(status) = self.poll() {
-                return status;
-            }
-            assert!(Instant::now() < deadline, "the process has not exited: {}", self.logged());
-            std::thread::sleep(Duration::from_millis(20));
-        }
+        wait::blocking("the process exits", || self.poll())
     }
 
     pub fn is_running(&mut self) -> bool {
