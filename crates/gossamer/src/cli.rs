@@ -373,7 +373,7 @@ pub(crate) struct PluginNew {
     #[arg(long)]
     pub path: Option<PathBuf>,
     /// Directory of the crate `gossamer-sdk`. Default: the one in the clone around this program or directory, or else
-    /// the published repository.
+    /// a copy that is written to `vendor/gossamer`.
     #[arg(long)]
     pub sdk: Option<PathBuf>,
 }

@@ -102,8 +102,8 @@ pub(crate) struct PolicyTest {
     /// The data document. Default: `<policy>.json` or `data.json` beside the policy.
     #[arg(long)]
     pub data: Option<PathBuf>,
-    /// Answers of the registry: `{"manifests": {"<repository>:<tag>": {…}}, "body": …}`. Default: `fixtures.json`
-    /// beside the policy.
+    /// Answers of the registry: `{"manifests": {"<repository>:<tag>": {…}}, "blobs": …, "body": …, "now": …}`.
+    /// Default: `fixtures.json` beside the policy.
     #[arg(long)]
     pub fixtures: Option<PathBuf>,
     /// Evaluate this request instead of running tests, such as `GET /artifacts/static/docs/file/a`.
