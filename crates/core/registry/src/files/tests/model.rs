@@ -181,7 +181,7 @@ async fn after_any_history_the_table_equals_the_manifests() {
         let mut model = Model::new();
         let mut revisions = HashMap::new();
         let mut backup = None;
-        for (repository, step) in steps(seed, 80) {
+        for (repository, step) in steps(seed.try_into().unwrap(), 80) {
             if let Step::Check = step {
                 check(&fixture, &model, &mut revisions).await;
             } else if let Step::Restart = step {
