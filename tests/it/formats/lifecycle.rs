@@ -128,47 +128,51 @@ async fn a_full_quota_is_named_to_who_uploads_or_promotes() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_copy_that_takes_several_commits_is_checked_as_a_whole() {
+    // All files have the same 100 kB, which count once. Their manifests have between 100 and 200 kB together.
+    let quotas = "registry.quotas = [
+        { below = 'artifacts/static/few', tags = 259 },
+        { below = 'artifacts/static/small', bytes = 200_000 },
+        { below = 'artifacts/static/exact', tags = 260, manifests = 260, bytes = 300_000 },
+    ]";
+    let mut mesh = with_static(quotas).await;
+    fs::create_dir(mesh.path("new")).unwrap();
+    for number in 1..=260 {
+        fs::write(mesh.path(format!("new/{number}")), vec![0; 100_000]).unwrap();
+    }
+    run(&mesh, "push static --repo new new");
+    assert_nothing_is_copied(&mesh, "few", "quota of 259 tags").await;
+    assert_nothing_is_copied(&mesh, "small", "quota of 200000 bytes").await;
+    // Its marks are tags, too.
+    refuses(&mesh, "repo snapshot static/new static/exact", "quota of 260");
+    run(&mesh, "repo promote static/new static/exact 1");
+    run(&mesh, "repo promote static/new static/exact");
     // The last tag belongs to the last commit.
     let last = (1..=260).max_by_key(|number: &u32| Naming::Md5.tag(&number.to_string())).unwrap();
-    let directory = tempfile::tempdir().unwrap();
-    let policy = directory.path().join("admission.rego");
-    let rule = format!(
+    assert!(content(&mesh, "exact", &last.to_string()).await.is_some());
+
+    // The policy comes only now, because it makes each check ten times as slow.
+    let policy = format!(
         r#"package admission
         output := {{"action": "deny", "reason": "not this one"}} if {{
             contains(input.access.repository, "/guarded/")
             input.access.artifact.layers[0].annotations["org.opencontainers.image.title"] == "{last}"
         }} else := {{"action": "forward"}}"#
     );
-    fs::write(&policy, rule).unwrap();
-    // All files have the same 100 kB, which count once. Their manifests have between 100 and 200 kB together.
-    let settings = format!(
-        "admission.policy = {policy:?}
-        registry.quotas = [
-            {{ below = 'artifacts/static/few', tags = 259 }},
-            {{ below = 'artifacts/static/small', bytes = 200_000 }},
-            {{ below = 'artifacts/static/exact', tags = 260, manifests = 260, bytes = 300_000 }},
-        ]"
-    );
-    let mesh = with_static(&settings).await;
-    fs::create_dir(mesh.path("new")).unwrap();
-    for number in 1..=260 {
-        fs::write(mesh.path(format!("new/{number}")), vec![0; 100_000]).unwrap();
+    fs::write(mesh.path("admission.rego"), policy).unwrap();
+    mesh.set_settings(&format!("admission.policy = {:?}\n", mesh.path("admission.rego")));
+    mesh.core().stop();
+    mesh.start_core();
+    mesh.until_instances("static", 1).await;
+    let cause = format!("\"{last}\": refused by the admission policy: not this one");
+    assert_nothing_is_copied(&mesh, "guarded", &cause).await;
+    run(&mesh, "repo promote static/new static/guarded 1");
+}
+
+async fn assert_nothing_is_copied(mesh: &TestMesh, target: &str, cause: &str) {
+    for command in ["promote --dry-run", "promote", "snapshot"] {
+        refuses(mesh, &format!("repo {command} static/new static/{target}"), cause);
     }
-    run(&mesh, "push static --repo new new");
-    let refused = format!("\"{last}\": refused by the admission policy: not this one");
-    for (target, cause) in
-        [("guarded", &*refused), ("few", "quota of 259 tags"), ("small", "quota of 200000 bytes")]
-    {
-        for command in ["promote --dry-run", "promote", "snapshot"] {
-            refuses(&mesh, &format!("repo {command} static/new static/{target}"), cause);
-        }
-        assert!(!mesh.api("/v2/_catalog").await.to_string().contains(target), "{target}");
-    }
-    // Its marks are tags, too.
-    refuses(&mesh, "repo snapshot static/new static/exact", "quota of 260");
-    run(&mesh, "repo promote static/new static/exact 1");
-    run(&mesh, "repo promote static/new static/exact");
-    assert!(content(&mesh, "exact", &last.to_string()).await.is_some());
+    assert!(!mesh.api("/v2/_catalog").await.to_string().contains(target), "{target}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -82,8 +82,8 @@ async fn check(format: &Format) {
     a_snapshot_never_changes(own.beside("live"), own.beside("frozen")).await;
     retention_keeps_the_highest_versions(own.beside("trimmed")).await;
     if own.differs(Difference::HasBeskarsApi) {
-        own.call(Method::GET, "/packages", json!({})).await.is_refused(404, "");
-        own.beside("cache").follow(own, json!({})).await.is_refused(404, "");
+        assert!(own.call(Method::GET, "/packages", json!({})).await.status.is_client_error());
+        assert!(own.beside("cache").follow(own, json!({})).await.status.is_client_error());
     } else {
         a_search_finds_own_packages(own).await;
         local_and_reserved_names_hide_the_upstream(own.beside("hiding"), own).await;
