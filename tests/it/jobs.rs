@@ -190,7 +190,8 @@ fn a_job_is_created_at_a_terminal() {
     let mut command = Command::new(script);
     command.current_dir(&project.0).args(["-qec", &format!("{} job create", PROGRAMS.gossamer), "/dev/null"]);
     command.env("HOME", project.0.path());
-    let created = tool::output_for(&mut command, std::fs::File::open(project.0.path().join("answers")).unwrap());
+    let created =
+        tool::output_for(&mut command, std::fs::File::open(project.0.path().join("answers")).unwrap());
     let said = String::from_utf8_lossy(&created.stdout);
     assert!(created.status.success(), "{created:?}");
     assert!(said.contains("? What is the job name?") && said.contains("1) neo"), "{said}");

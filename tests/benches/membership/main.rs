@@ -120,16 +120,10 @@ async fn measure(members: usize) {
         let all = count(&mesh, &bases).await[0];
         mesh.process(plugin).kill();
         let killed = Instant::now();
-        let missing = async |counts: &[usize]| counts.iter().filter(|count| **count < all).count();
-        wait::closely("a core has noticed the death", async || {
-            missing(&count(&mesh, &bases).await).await > 0
-        })
-        .await;
+        let noticed = async || count(&mesh, &bases).await.iter().filter(|count| **count < all).count();
+        wait::closely("a core has noticed the death", async || noticed().await > 0).await;
         first.push(killed.elapsed());
-        wait::closely("all cores have noticed the death", async || {
-            missing(&count(&mesh, &bases).await).await == cores
-        })
-        .await;
+        wait::closely("all cores have noticed the death", async || noticed().await == cores).await;
         last.push(killed.elapsed());
     }
 
