@@ -12,6 +12,7 @@ mod takeover;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -82,6 +83,8 @@ struct Worker {
     share: Share,
     notifier: Notifier,
     executions: JoinSet<Conclusion>,
+    /// The executions that have given up their permits, but still count as running in the history.
+    ending: Arc<AtomicUsize>,
     checkpoints: mpsc::Receiver<Checkpoint>,
     checkpoint_sender: mpsc::Sender<Checkpoint>,
     /// An ended run with its log while that is being written, in case the worker is stopped meanwhile.
@@ -150,6 +153,7 @@ impl Worker {
             share: host.permits.join(),
             notifier: Notifier::of(std::iter::empty()),
             executions: JoinSet::new(),
+            ending: Arc::default(),
             checkpoints,
             checkpoint_sender,
             unrecorded: None,

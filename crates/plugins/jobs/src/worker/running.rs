@@ -1,6 +1,7 @@
 //! Begins and continues runs, and records what their attempts report.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -94,8 +95,10 @@ impl Worker {
             attempt: Attempt::new(&run, signals, live, self.checkpoint_sender.clone()),
             run,
         };
+        let ending = Arc::clone(&self.ending);
         self.executions.spawn(async move {
             let conclusion = Box::pin(execution.execute()).await;
+            ending.fetch_add(1, Ordering::SeqCst);
             drop(permit);
             conclusion
         });
@@ -160,6 +163,7 @@ impl Worker {
     }
 
     pub(super) async fn record_end(&mut self, Conclusion { snapshot, end }: Conclusion) -> Result<(), Error> {
+        self.ending.fetch_sub(1, Ordering::SeqCst);
         let (run, log) = self.updated(snapshot)?;
         match end {
             Some((state, reason)) => {

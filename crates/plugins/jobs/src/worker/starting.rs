@@ -1,5 +1,7 @@
 //! Records the slots that are due, and starts the runs whose turn it is.
 
+use std::sync::atomic::Ordering;
+
 use time::OffsetDateTime;
 use tokio::time::Instant;
 
@@ -101,7 +103,10 @@ impl Worker {
         }
         let leaves_room =
             !run.is_interrupted() && self.project.view.borrow().history.must_leave_room(&run.job, jobs);
-        self.share.ask(leaves_room)
+        let permit = self.share.ask(leaves_room)?;
+        // A run may have ended just now. Its job is then idle, so this permit may be the room that is left for it.
+        // The worker decides again once it has recorded that end.
+        (self.ending.load(Ordering::SeqCst) == 0).then_some(permit)
     }
 }
 
