@@ -27,18 +27,28 @@ need() {
     done
 }
 
+# export_release DIRECTORY: writes the release's source with this tree's profiles, which end both manifests. They optimise
+# far less, and let the release use the dependencies that this tree has compiled.
+export_release() {
+    rm -rf "$1"
+    mkdir -p "$1"
+    # With the times of the commit, cargo would take the crates of another release for fresh ones of this.
+    git -C "$repository" archive "$commit" | tar -x --touch -C "$1"
+    sed -i '/^\[profile/,$d' "$1/Cargo.toml"
+    sed -n '/^\[profile/,$p' "$repository/Cargo.toml" >>"$1/Cargo.toml"
+}
+
 # Prints the path of the released program, which is built once unless GOSSAMER_RELEASED names it.
 released_program() {
-    local source=$target/released-$commit
-    if [ -z "${GOSSAMER_RELEASED:-}" ] && [ ! -x "$source/target/debug/gossamer" ]; then
-        mkdir -p "$source"
-        git -C "$repository" archive "$commit" | tar -xC "$source"
-        # This tree's profiles, which end both manifests, optimise far less and so build faster.
-        sed -i '/^\[profile/,$d' "$source/Cargo.toml"
-        sed -n '/^\[profile/,$p' "$repository/Cargo.toml" >>"$source/Cargo.toml"
-        cargo build --locked --manifest-path "$source/Cargo.toml" --target-dir "$source/target" >&2
+    local releases_target=$target/released
+    local program=${GOSSAMER_RELEASED:-$releases_target/$commit/gossamer}
+    if [ -z "${GOSSAMER_RELEASED:-}" ] && [ ! -x "$program" ]; then
+        export_release "$releases_target/source"
+        CARGO_TARGET_DIR=$releases_target "$repository/.ci/dependencies" restore
+        cargo build --locked --manifest-path "$releases_target/source/Cargo.toml" --target-dir "$releases_target" >&2
+        install -D "$releases_target/debug/gossamer" "$program"
     fi
-    realpath -e "${GOSSAMER_RELEASED:-$source/target/debug/gossamer}"
+    realpath -e "$program"
 }
 
 # Prints the path of this tree's program, which is built unless GOSSAMER_CURRENT names it.
