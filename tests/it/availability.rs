@@ -157,7 +157,13 @@ async fn a_request_waits_for_an_instance_that_is_being_admitted_and_for_no_other
 
     // The core needs a moment to check so many rules, during which the instance is known and not admitted.
     let rules: String = (0..300).map(|number| format!("rule_{number} := {number}\n")).collect();
-    mesh.start_guest("guest-2", "guest", &format!("{forward}{rules}")).await;
-    mesh.until("the core knows of the instance", async || announced(&mesh).await == 1).await;
-    assert_eq!(mesh.get("/artifacts/guest/r").await.status(), 200);
+    for (number, path) in [(2, "/artifacts/guest/r"), (3, "/v2/team/app/manifests/absent")] {
+        let instance = format!("guest-{number}");
+        mesh.start_guest(&instance, "guest", &format!("{forward}{rules}number := {number}\n")).await;
+        mesh.until("the core knows of the instance", async || announced(&mesh).await == 1).await;
+        let asked = mesh.request(Method::GET, path).header("accept", crate::mounts::GUEST_TYPE);
+        assert_eq!(asked.send().await.unwrap().status(), 200, "{path}");
+        mesh.process(&instance).stop();
+        mesh.until("the guest has left", async || announced(&mesh).await == 0).await;
+    }
 }

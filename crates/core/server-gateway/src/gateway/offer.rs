@@ -135,7 +135,7 @@ impl Gateway {
     ) -> Result<Wanted, Declined> {
         let principal = head.extensions.get::<Principal>().ok_or(NO_RIGHT)?;
         let claimed = self.offered(head, principal).await?;
-        let snapshot = self.directory.snapshot();
+        let mut snapshot = self.directory.snapshot();
         let mut record = mode(RecordBuilder::open(&Request::from_parts(head.clone(), Body::empty())));
         let input = input::input(head.method.as_str(), &head.uri, &head.headers, principal);
         let mut input = input.map_err(|_| "its path is not valid")?;
@@ -157,6 +157,10 @@ impl Gateway {
         };
         access::check_decision(&self.access, head, &route.plugin, &trail).await.map_err(|_| NO_RIGHT)?;
         self.admits(head, principal).await?;
+        // What the registry has never waits for a plugin. For the rest, it could only answer 404.
+        if claimed.is_none() && !record.is_dry_run() && snapshot.instances(&route.plugin).is_empty() {
+            snapshot = Box::pin(self.directory.await_instance(&route.plugin)).await;
+        }
         let instances = replicas::ranked(&snapshot, &route, key.as_deref(), record.id());
         Ok(Wanted { plugin: route.plugin, key: key.clone(), instances, record, is_known: claimed.is_some() })
     }

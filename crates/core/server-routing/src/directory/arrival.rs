@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use gossamer_cluster::Member;
+use gossamer_cluster::{Member, State};
 use gossamer_oci::PluginName;
 use tokio::time::timeout;
 
@@ -64,7 +64,7 @@ fn is_arriving(
         return false;
     }
     // A core that has just started knows members before it knows what they say of themselves.
-    let Some(record) = &member.record else { return true };
+    let Some(record) = &member.record else { return member.state == State::Alive };
     let Some(announcement) = record.announcement else { return false };
     match state_of(&Hint { node: member.node, plugin: plugin.clone(), announcement }) {
         None | Some(AnnouncementState::Pulling | AnnouncementState::Judging) => true,
