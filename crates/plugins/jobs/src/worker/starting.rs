@@ -103,10 +103,15 @@ impl Worker {
         }
         let leaves_room =
             !run.is_interrupted() && self.project.view.borrow().history.must_leave_room(&run.job, jobs);
+        // A run may have ended just now. Its job is then idle, so the permit may be the room that is left for it.
+        // The worker decides again once it has recorded that end. It looks before it asks, too, since a permit that it
+        // gives back has used up the project's turn.
+        let is_settled = || self.ending.load(Ordering::SeqCst) == 0;
+        if !is_settled() {
+            return None;
+        }
         let permit = self.share.ask(leaves_room)?;
-        // A run may have ended just now. Its job is then idle, so this permit may be the room that is left for it.
-        // The worker decides again once it has recorded that end.
-        (self.ending.load(Ordering::SeqCst) == 0).then_some(permit)
+        is_settled().then_some(permit)
     }
 }
 
