@@ -12,6 +12,9 @@ const PROJECTS = "artifacts/jobs/ /project";
 /** The core reads all names of repositories for each answer, so a tab asks only this often. */
 const ASK_AGAIN_MS = 60_000;
 
+/** How long the first page waits for that answer. Until it comes, the menu has the entry. */
+const WAIT_MS = 1000;
+
 /** By user. @type {Map<string, boolean>} */
 const seesProjects = new Map();
 
@@ -23,8 +26,7 @@ export async function hasProjects({ principal, may_list: mayList }) {
   if (!mayList) return false;
   if (!asked.has(principal)) {
     const asking = ask(principal);
-    // Only the first page waits for the answer.
-    if (!seesProjects.has(principal)) await asking;
+    if (!seesProjects.has(principal)) await Promise.race([asking, new Promise((resolve) => setTimeout(resolve, WAIT_MS))]);
   }
   return seesProjects.get(principal) ?? true;
 }
