@@ -22,7 +22,7 @@ use super::v2::V2;
 use super::{AppState, admin, artifacts, token, v2};
 use crate::search::Search;
 
-/// The router for clients: everything.
+/// The router for clients: everything. It has its own index for searches, so build it once and clone it.
 pub fn public(state: AppState) -> Router {
     let search = Search::new(Arc::clone(&state.admin.gateway));
     importing(super::for_users(state.clone(), &search).merge(super::monitoring(&state)))
@@ -33,7 +33,7 @@ pub fn mesh(state: AppState) -> Router {
     importing(super::for_nodes(state))
 }
 
-/// Serves `/api/v1`.
+/// Serves `/api/v1`. It has its own index for searches, so build it once and clone it.
 pub fn admin_router(admin: Arc<Admin>) -> Router {
     let search = Search::new(Arc::clone(&admin.gateway));
     importing(admin::router(admin, &search))
