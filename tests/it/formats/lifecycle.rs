@@ -192,7 +192,7 @@ async fn a_retention_rule_of_the_registry_spares_a_snapshot() {
 }
 
 #[test]
-fn dnf_and_pip_install_from_a_snapshot_and_a_promotion_needs_the_right_to_upload() {
+fn dnf_and_pip_install_from_snapshots_promotions_and_what_retention_leaves() {
     let Some(world) = World::new(&["dnf"]).and_then(World::with_python) else { return };
     let world = world.with_core("", &["yum", "pypi"]);
     for version in ["1.8", "2.0"] {
@@ -210,4 +210,18 @@ fn dnf_and_pip_install_from_a_snapshot_and_a_promotion_needs_the_right_to_upload
     world
         .sh(&format!("dnf -y --nogpgcheck --repofrompath=r,{CORE}/artifacts/yum/then/repo install demo-1.8"));
     world.sh(&format!("pip install --index-url {CORE}/artifacts/pypi/then/simple/ demo==1.8"));
+
+    world.sh(&format!("gossamer push yum --repo new 2.0; {twine}/new/ 2.0/*.whl"));
+    for plugin in ["yum", "pypi"] {
+        world.sh(&format!("gossamer repo promote {plugin}/new {plugin}/stable 'demo-1.8*'"));
+        world.sh(&format!("gossamer repo keep {plugin}/new 1"));
+    }
+    let versions = |name: &str| {
+        let dnf = format!(
+            "dnf -q --refresh --repofrompath=r,{CORE}/artifacts/yum/{name}/repo repoquery --qf '%{{version}}'"
+        );
+        let pip = format!("pip index versions demo --index-url {CORE}/artifacts/pypi/{name}/simple/");
+        world.sh(&format!("echo $({dnf}) / $({pip} | sed -n 's/Available versions: //p')"))
+    };
+    assert_eq!(["new", "stable"].map(versions), ["2.0 / 2.0", "1.8 / 1.8"]);
 }

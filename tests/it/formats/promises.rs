@@ -91,6 +91,12 @@ async fn check(format: &Format) {
         a_fetched_file_stays_as_it_is_until_a_purge(own.beside("cache"), own.beside("public")).await;
     }
     own_files_outlast_every_instance(&mut mesh, format).await;
+
+    start_instance(&mut mesh, format, "second").await;
+    mesh.until_instances(format.name, 2).await;
+    let shared = Repository { mesh: &mesh, format, name: "shared" };
+    what_is_acknowledged_is_listed_and_served(shared).await;
+    one_of_racing_uploads_wins(shared.beside("raced-by-two")).await;
 }
 
 /// The instance may reach the core, one of whose repositories is the upstream of another.

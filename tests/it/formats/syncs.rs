@@ -120,9 +120,13 @@ fn a_sync_from_a_busy_daemon_skips_and_deletes_only_what_it_is_told_to() {
     assert_eq!(contents(&world, "a z d/a many/120"), "1 1 1 120");
     assert_eq!(world.sh(&format!("{SYNC} --allow-deletions --output json | jq .skipped_count")), "4");
     assert_eq!(contents(&world, "a b.iso z d/a many/120"), "2 - 1 1 -");
-    let said = world.sh("gossamer mirror status os");
-    assert!(said.contains("Skipped 4 ") && said.contains("\n  d: "), "{said}");
+    for command in [SYNC, "gossamer mirror status os"] {
+        let said = world.sh(command);
+        assert!(said.contains("Skipped 4 ") && said.contains("\n  d: "), "{said}");
+    }
     doctor_says(&world, "sync-skipped-files");
+    let said = world.sh(&format!("(cd www/os; rm bad*; chmod 755 d z); {SYNC}"));
+    assert!(!said.contains("Skipped"), "{said}");
 }
 
 #[test]

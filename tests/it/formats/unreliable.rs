@@ -27,10 +27,10 @@ fn import_the_installer_yum_and_pypi_get_one_state_of_the_upstream() {
     let world = world.with_core("", &["yum", "pypi"]);
     import(&world);
     sync_rpms(&world);
-    let log = world.read("unreliable.log");
-    assert!(["cut", "503", "closed"].iter().all(|fault| log.contains(&format!(" {fault}\n"))), "{log}");
     install_plugin(&world);
     install_wheels(&world);
+    let log = world.read("unreliable.log");
+    assert!(["cut", "503", "closed"].iter().all(|fault| log.contains(&format!(" {fault}\n"))), "{log}");
 }
 
 fn import(world: &World) {

@@ -50,6 +50,8 @@ fn the_page_and_the_commands_work_and_rights_and_quotas_hold() {
     world.sh(&blocks("formats/packages", "sh"));
     assert_eq!(world.sh("versions team/left-pad"), "1.1.0 1.3.0");
     world.refuses("get team/@acme/ui", "local or reserved");
+    world.sh("offer fork 1.0.0:9; publish team fork 1.5.0; gossamer repo set npm/team --merge fork");
+    assert_eq!(world.sh("versions team/fork"), "1.0.0 1.5.0");
 
     rights_and_quotas_hold(&world);
     a_repository_is_promoted_and_restored(&world);

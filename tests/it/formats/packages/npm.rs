@@ -100,6 +100,7 @@ fn the_page_works_and_clients_edit_unpublish_and_show_a_refusal() {
         r#"package bad bad 1.0.0; package liar good 1.0.0 '"scripts": {"postpack": "cp ../bad/package.json ."}'; npm publish ./liar"#,
         r#"the tarball's package.json names "good@1.0.0", not bad@1.0.0"#,
     );
+    world.refuses("ask bad", "404");
     // pnpm applies its own minimum age to the times in the packument.
     world.sh("gossamer repo set npm/team --age-exception ms@2.0.0");
     assert_eq!(document(&world, "ms/latest")["version"], "2.0.0");

@@ -64,3 +64,9 @@ async fn a_plugin_may_have_limits_of_its_own() {
     assert_eq!(gates.enter(&yum()).await.unwrap_err(), Rejected::QueueFull);
     gates.enter(&"static".parse().unwrap()).await.unwrap();
 }
+
+/// The host of package formats, also of released ones, answers for a slow upstream after 27 seconds.
+#[test]
+fn by_default_a_core_waits_longer_than_a_package_format_does() {
+    assert!(Limits::default().first_byte() >= Duration::from_secs(30));
+}
