@@ -179,7 +179,8 @@ async fn children(harness: &Harness<'_>) -> Result<(), Failure> {
 }
 
 async fn timeout(harness: &Harness<'_>) -> Result<(), Failure> {
-    let limited = serde_json::json!({ "execution_timeout": 1 });
+    // The shell must have set its trap by then, and a busy or emulated machine takes over a second to start it.
+    let limited = serde_json::json!({ "execution_timeout": 5 });
     let exit =
         harness.run(harness.shell_with("trap 'exit 3' TERM; while :; do sleep 0.1; done", limited)?).await?;
     holds(exit.timed_out, format!("it {exit}"))?;
