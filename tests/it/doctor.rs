@@ -115,6 +115,30 @@ async fn a_seed_that_belongs_to_another_mesh_has_the_wrong_ca() {
     assert_eq!(output.status.code(), Some(6));
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_route_that_never_matches_is_a_warning_and_its_plugin_is_admitted() {
+    let policy = r#"package router
+gossamer_routes := [
+    {"path": "/{repository}/{name+}", "action": "file"},
+    {"path": "/{repository}/index.json", "action": "forward", "methods": ["GET"], "right": "pull"},
+]
+output := {"action": "not_found"}
+"#;
+    let mut mesh = core().await.plugin("static").await;
+    mesh.start_guest("guest-1", "guest", policy).await;
+    mesh.until_instances("guest", 1).await;
+
+    let answer = mesh.api("/api/v1/doctor").await;
+    let warnings = answer["warnings"].as_array().unwrap();
+    let found: Vec<_> = warnings.iter().filter(|warning| warning["cause"] == "route-unreachable").collect();
+    assert_eq!(found.len(), 1, "{answer:#}");
+    let evidence = found[0]["evidence"][0].as_str().unwrap();
+    for part in ["guest ", "gossamer_routes[1] (GET /{repository}/index.json)", "earlier gossamer_routes[0]"]
+    {
+        assert!(evidence.contains(part), "{evidence}");
+    }
+}
+
 /// Far more than clocks may differ, far less than certificates tolerate.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_process_whose_clock_is_ahead_has_a_skewed_clock() {

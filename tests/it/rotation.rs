@@ -2,10 +2,12 @@
 
 use std::time::{Duration, Instant};
 
-use gossamer_identity::{Authority, Grant, Identity, NodeKey};
+use gossamer_identity::{Authority, Grant, Identity, JoinToken, NodeKey};
 use gossamer_tests::load::{Counts, Load};
 use gossamer_tests::mesh::TestMesh;
+use gossamer_tests::tool;
 use reqwest::{Client, Method, StatusCode};
+use serde_json::{Value, json};
 
 use crate::PROGRAMS;
 use crate::attacks::request;
@@ -152,6 +154,64 @@ async fn an_old_root_is_retired_and_only_its_certificates_are_refused() {
     assert_eq!(failed, Vec::<String>::new(), "beside {good} good requests");
     mesh.start_plugin("static", "static-2").await;
     assert_eq!(mesh.instances("static").await.len(), 2);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn join_tokens_that_end_with_the_old_root_are_named_until_they_are_revoked() {
+    let mut mesh =
+        TestMesh::start_with(PROGRAMS, "certificate_seconds = 6\nroot_overlap_seconds = 12\n").await;
+    mesh.start_further_core("second").await;
+    let second = mesh.further_core("second").base();
+    let lasting = mesh.create_token(json!({ "plugin": "static", "uses": "unlimited" })).await;
+    let of_agent = Client::new().post(format!("{second}/api/v1/tokens")).json(&json!({ "agent": ["yum"] }));
+    let of_agent: Value = of_agent.send().await.unwrap().json().await.unwrap();
+    let ids = [id_of(&lasting), of_agent["id"].as_str().unwrap().to_owned()];
+    mesh.until("each core lists the tokens of both", async || {
+        let there: Value =
+            reqwest::get(format!("{second}/api/v1/tokens")).await.unwrap().json().await.unwrap();
+        let here = mesh.api("/api/v1/tokens").await;
+        ids.iter().all(|id| here.to_string().contains(id) && there.to_string().contains(id))
+    })
+    .await;
+
+    let said = tool::run(mesh.command().args(["ca", "rotate"]));
+    assert!(ids.iter().all(|id| said.contains(id)) && said.contains("token create"), "{said}");
+    let during = id_of(&mesh.token("static", &["*"]).await);
+    let warned = token_warnings(&mesh.base()).await;
+    assert!(ids.iter().all(|id| warned.contains(id)) && !warned.contains(&during), "{warned}");
+
+    mesh.until("the other core says that both have ended", async || {
+        let warned = token_warnings(&second).await;
+        warned.contains("token-ended") && ids.iter().all(|id| warned.contains(id))
+    })
+    .await;
+    let listed = tool::run(mesh.command().args(["token", "list"]));
+    assert_eq!(listed.matches("no longer works").count(), 2, "{listed}");
+    let mut command = mesh.command();
+    command.args(["plugin", "run", "static"]);
+    mesh.spawn_plugin(command, "late", &lasting);
+    let log = mesh.path("late.log");
+    mesh.until("the node names the cause", async || {
+        std::fs::read_to_string(&log).unwrap().contains("before a rotation of the root")
+    })
+    .await;
+
+    for id in &ids {
+        tool::run(mesh.command().args(["token", "revoke", id.as_str()]));
+    }
+    assert_eq!(token_warnings(&mesh.base()).await, "");
+}
+
+fn id_of(token: &str) -> String {
+    token.parse::<JoinToken>().unwrap().id().to_string()
+}
+
+/// What the doctor of the core at `base` says about join tokens, as JSON.
+async fn token_warnings(base: &str) -> String {
+    let answer: Value = reqwest::get(format!("{base}/api/v1/doctor")).await.unwrap().json().await.unwrap();
+    let warnings = answer["warnings"].as_array().unwrap().iter();
+    let of_tokens = warnings.filter(|warning| warning["cause"].as_str().unwrap().starts_with("token-"));
+    of_tokens.map(Value::to_string).collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]

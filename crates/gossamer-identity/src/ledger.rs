@@ -9,17 +9,20 @@ use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 
 use crate::join_token::SecretHash;
-use crate::{Grant, JoinToken, Secret, TokenId};
+use crate::{Grant, JoinToken, Pin, Secret, TokenId};
 
 pub use file::{LedgerFile, LedgerFileError};
 
-/// Tokens that may be open at once. Each takes about 300 bytes in a file that is rewritten at every change.
+/// Tokens that may be open at once. Each takes about 500 bytes in a file that is rewritten at every change.
 const TOKENS_MAX: usize = 1024;
 
 /// The tokens of a mesh until they expire. Holds hashes instead of secrets; reads no clock and does no I/O.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Ledger {
     tokens: BTreeMap<TokenId, Entry>,
+    /// The roots that each token pins. Older releases ignore this key, but would refuse a new one in an entry.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pins: BTreeMap<TokenId, Vec<Pin>>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -74,6 +77,9 @@ pub struct OpenToken {
     pub expires: OffsetDateTime,
     pub uses: Uses,
     pub used: u64,
+    /// The token works only while the mesh trusts one of these roots. Empty if they are unknown.
+    #[doc(hidden)]
+    pub pins: Vec<Pin>,
 }
 
 /// Too many tokens are open. Nothing was added.
@@ -140,7 +146,17 @@ impl Ledger {
         };
         let entry = Entry { secret, grant: token.grant().clone(), expires, state };
         self.tokens.insert(token.id(), entry);
+        self.pins.retain(|id, _| self.tokens.contains_key(id));
+        self.pins.insert(token.id(), token.pins());
         Ok(())
+    }
+
+    /// Records `pins` for the tokens whose pins are unknown, because an older release has written the ledger.
+    #[doc(hidden)]
+    pub fn assume_pins(&mut self, pins: &[Pin]) {
+        for id in self.tokens.keys() {
+            self.pins.entry(*id).or_insert_with(|| pins.to_vec());
+        }
     }
 
     /// Ties the token to the key with this digest and returns what the token grants. The same key may come again, for
@@ -211,7 +227,8 @@ impl Ledger {
                 State::Unlimited { uses } => (Uses::Unlimited, *uses),
                 State::Burnt { .. } | State::Limited { .. } | State::Revoked => return None,
             };
-            Some(OpenToken { id: *id, grant: entry.grant.clone(), expires: entry.expires, uses, used })
+            let pins = self.pins.get(id).cloned().unwrap_or_default();
+            Some(OpenToken { id: *id, grant: entry.grant.clone(), expires: entry.expires, uses, used, pins })
         });
         open.collect()
     }

@@ -18,6 +18,7 @@ pub struct Policy {
     source: Arc<PolicySource>,
     facts: Facts,
     parts: Option<Arc<Parts>>,
+    dead_routes: Vec<String>,
     place: Place,
     quarantines: Mutex<Quarantines>,
     scan_strikes: Mutex<Strikes>,
@@ -55,13 +56,15 @@ impl Policy {
             let Presentation { label, ignored, .. } = &**read;
             tracing::warn!(%label, ?ignored, "gossamer_presentation has keys that this release does not know");
         }
-        if let Some(warning) = &facts.warning {
+        let dead_routes = facts.routes.dead_routes();
+        for warning in facts.warning.iter().chain(&dead_routes) {
             tracing::warn!(policy = %source.digest(), warning, "A part of a policy has no effect");
         }
         Ok(Arc::new(Self {
             source: Arc::new(source),
             facts,
             parts: parts.map(Arc::new),
+            dead_routes,
             place,
             quarantines: Mutex::new(Quarantines::none()),
             scan_strikes: Mutex::new(Strikes::none()),
@@ -118,8 +121,15 @@ impl Policy {
 
     /// What the policy's author should know, although the policy is admitted.
     #[doc(hidden)]
-    pub fn warning(&self) -> Option<&str> {
-        self.facts.warning.as_deref()
+    pub fn warning(&self) -> Option<String> {
+        let warnings: Vec<_> = self.facts.warning.iter().chain(&self.dead_routes).cloned().collect();
+        (!warnings.is_empty()).then(|| warnings.join("; "))
+    }
+
+    /// A sentence for each route that never matches, with the cause.
+    #[doc(hidden)]
+    pub fn dead_routes(&self) -> &[String] {
+        &self.dead_routes
     }
 
     /// The routes as the policy has written them.

@@ -1,5 +1,6 @@
 //! A router's list of routes: evaluated once, and matched against each request without the interpreter. Pure.
 
+mod dead;
 mod read;
 mod refusals;
 mod template;
@@ -185,9 +186,8 @@ impl Routes {
     }
 
     pub(crate) fn token_call(&self, input: &Input) -> Option<TokenCall> {
-        if input.method == "POST" && input.path.ends_with("/-/v1/login") {
-            let has_login = self.routes.iter().any(|route| route.action == Action::Login);
-            return has_login.then_some(TokenCall::WebLogin);
+        if is_web_login(&input.method, &input.path) {
+            return self.has_login().then_some(TokenCall::WebLogin);
         }
         let Matched { route, key, .. } = self.find(input)?;
         match route.action {
@@ -195,6 +195,10 @@ impl Routes {
             Action::Logout => Some(TokenCall::Logout),
             Action::File { .. } | Action::Store { .. } | Action::Forward | Action::Output => None,
         }
+    }
+
+    fn has_login(&self) -> bool {
+        self.routes.iter().any(|route| route.action == Action::Login)
     }
 
     pub(crate) fn refusals(&self) -> Option<&Refusals> {
@@ -240,6 +244,11 @@ impl Routes {
         };
         self.routes.iter().flat_map(of_route).collect()
     }
+}
+
+/// The core answers such a request before any route is tried, if the policy has a route `login`.
+fn is_web_login(method: &str, path: &str) -> bool {
+    method == "POST" && path.ends_with("/-/v1/login")
 }
 
 impl From<Routes> for Written {

@@ -103,10 +103,16 @@ impl Suite {
         with_stack(|| self.tests(self.policy()).map(|(text, tests)| unknown_keys(&text, &tests)))
     }
 
-    /// What a core would warn of when it admits the policy.
+    /// Why a core would ignore the rule of the refusals or of the presentation.
     #[doc(hidden)]
     pub fn warning(&self) -> Result<Option<String>, SuiteError> {
         with_stack(|| Ok(self.prepare()?.facts().warning.clone()))
+    }
+
+    /// A sentence for each route that never matches, with the cause.
+    #[doc(hidden)]
+    pub fn dead_routes(&self) -> Result<Vec<String>, SuiteError> {
+        with_stack(|| Ok(self.prepare()?.facts().routes.dead_routes()))
     }
 
     /// Decides one request. If the input has no body, the fixtures provide it.

@@ -9,7 +9,9 @@ export async function certificates() {
   const [authority, { tokens, unheard }] = await Promise.all([get("ca"), get("tokens")]);
   const days = Math.floor((authority.not_after - Date.now() / 1000) / 86400);
   /** @param {Json} token */
-  const token = (token) => [code(token.id), token.role, `${token.used} of ${token.uses}`, when(token.expires)];
+  const end = (token) => token.ended ? "ended with the old root" : token.ends ? [when(token.ends), ", with the old root"] : when(token.expires);
+  /** @param {Json} token */
+  const token = (token) => [code(token.id), token.role, `${token.used} of ${token.uses}`, end(token)];
   return [
     h("h1", {}, "Certificates"),
     card(days < 30 ? "bad" : "good",
@@ -20,6 +22,7 @@ export async function certificates() {
     authority.retires && card("warn", "The old root is trusted until ", when(authority.retires), "."),
     h("h2", {}, "Tokens that still let a node join"),
     table(["ID", "Role", "Used", "Expires"], tokens.map(token), empty("There is none. ", code("gossamer token create"), " makes one.")),
+    tokens.some((/** @type {Json} */ one) => one.ended || one.ends) && card("warn", "A token stops working with the root that it was made under. Replace it with one from ", code("gossamer token create"), ", and then revoke it."),
     unheard.map((/** @type {string} */ core) => card("warn", "The core ", short(core), " did not answer, so its tokens are missing.")),
     h("h2", {}, "Evicted nodes"),
     table(["Node", "Until"], authority.evicted.map((/** @type {Json} */ one) => [short(one.node), when(one.until)]), empty("No node is evicted.")),

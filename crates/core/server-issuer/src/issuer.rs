@@ -131,6 +131,7 @@ impl Issuer {
             settings,
             workloads: ArcSwap::default(),
         };
+        state.complete_pins();
         Ok(Self { state: Arc::new(state) })
     }
 

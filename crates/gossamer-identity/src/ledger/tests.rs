@@ -181,3 +181,30 @@ fn a_damaged_file_is_an_error_not_an_empty_ledger() {
     files::replace(&path, b"{", Readers::Owner).unwrap();
     assert!(matches!(LedgerFile::open(&path), Err(LedgerFileError::Damaged { .. })));
 }
+
+#[test]
+fn the_pins_of_a_token_are_stored_where_older_releases_ignore_them() {
+    let token = token();
+    let mut stored = serde_json::to_value(ledger_with(&token)).unwrap();
+    let entry = stored["tokens"][token.id().to_string()].as_object().unwrap();
+    assert_eq!(entry.len(), 4, "older releases refuse any key but secret, grant, expires and state");
+
+    let other: Pin = "11".repeat(32).parse().unwrap();
+    let mut ledger: Ledger = serde_json::from_value(stored.clone()).unwrap();
+    ledger.assume_pins(&[other]);
+    assert_eq!(ledger.list(NOON)[0].pins, token.pins());
+
+    stored.as_object_mut().unwrap().remove("pins");
+    let mut of_older_release: Ledger = serde_json::from_value(stored).unwrap();
+    assert!(of_older_release.list(NOON)[0].pins.is_empty());
+    of_older_release.assume_pins(&[other]);
+    assert_eq!(of_older_release.list(NOON)[0].pins, [other]);
+}
+
+#[test]
+fn the_pins_of_a_token_are_forgotten_with_it() {
+    let mut ledger = ledger_with(&token());
+    let next = token();
+    ledger.create(&next, NOON + TTL * 2, NOON + TTL).unwrap();
+    assert_eq!(ledger.pins, BTreeMap::from([(next.id(), next.pins())]));
+}

@@ -42,7 +42,7 @@ pub fn after_expiry(error: JoinError, ended: OffsetDateTime, grant: &Grant) -> J
 }
 
 /// Adds what helps to the refusal of a node's first token.
-pub(super) fn at_first_start(error: JoinError, grant: &Grant) -> JoinError {
+pub fn at_first_start(error: JoinError, grant: &Grant) -> JoinError {
     let JoinError::Refused(Refusal { kind, reason }) = error else { return error };
     JoinError::Refused(Refusal::new(kind, format!("{reason}. {}", new_token(grant))))
 }

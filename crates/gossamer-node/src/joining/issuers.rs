@@ -23,6 +23,9 @@ const PAUSE_LAST: Duration = Duration::from_secs(3);
 const UNKNOWN_ROOT: &str =
     "its root is unknown to this node, which has missed a rotation or belongs to another mesh";
 
+const ENDED_TOKEN: &str = "it does not have the root that the join token pins, so the token was created before a \
+                           rotation of the root (`gossamer ca rotate`), or for another mesh";
+
 /// Cores that answer nodes without a valid certificate.
 #[derive(Clone, Debug)]
 pub struct Issuers {
@@ -30,6 +33,8 @@ pub struct Issuers {
     pins: Vec<Pin>,
     avoided: BTreeSet<NodeId>,
     is_returning: bool,
+    /// Whether the pins are those of a join token.
+    is_of_token: bool,
 }
 
 impl Issuers {
@@ -37,15 +42,16 @@ impl Issuers {
     pub fn at(mut addresses: Vec<Address>, pins: Vec<Pin>) -> Self {
         // An address may be that of a core that is long gone, and costs seconds then.
         addresses.sort_by_key(|address| !address.is_name());
-        Self { addresses, pins, avoided: BTreeSet::new(), is_returning: false }
+        Self { addresses, pins, avoided: BTreeSet::new(), is_returning: false, is_of_token: false }
     }
 
-    /// The cores that a token names, and those at `more`.
+    /// The cores that a token names, and those at `more`. If all of them show another root than the token pins, that
+    /// counts as a refusal, because a retired root does not come back.
     pub fn of(token: &JoinToken, more: &[Address]) -> Self {
         let names = token.names().iter().filter_map(|name| name.parse().ok());
         let addresses =
             names.chain(token.cores().iter().copied().map(Address::Ip)).chain(more.iter().cloned());
-        Self::at(addresses.collect(), token.pins())
+        Self { is_of_token: true, ..Self::at(addresses.collect(), token.pins()) }
     }
 
     /// Refuses these cores, and the nodes that they have certified.
@@ -144,15 +150,16 @@ impl Issuers {
             let strangers = Strangers::avoiding(addresses, self.pins.clone(), &self.avoided)?;
             let mut foreign = Vec::new();
             let round = strangers.round_noting(method, request, &mut foreign).await;
-            if self.is_returning && foreign.len() == asked {
-                return Ok(Round::Refused(Refusal::new(RefusalKind::Forbidden, UNKNOWN_ROOT)));
+            let reason = if self.is_of_token && !self.is_returning { ENDED_TOKEN } else { UNKNOWN_ROOT };
+            if (self.is_returning || self.is_of_token) && foreign.len() == asked {
+                return Ok(Round::Refused(Refusal::new(RefusalKind::Forbidden, reason)));
             }
             // A node with little patience only tries out a token that may be old, and can do without it.
             let is_stuck = matches!(round, Round::Unanswered)
                 && (self.is_returning || matches!(patience, Patience::Endless));
             if let Some(core) = foreign.first().filter(|_| is_stuck) {
                 let advice = "Give the node a new token from `gossamer token create`, or a workload the pin from `gossamer ca show`";
-                warn!(%core, reason = UNKNOWN_ROOT, advice, "Cannot trust a core");
+                warn!(%core, reason, advice, "Cannot trust a core");
             }
             Ok(round)
         })

@@ -45,6 +45,26 @@ async fn a_used_token_is_refused_at_once() {
 }
 
 #[tokio::test]
+async fn a_token_whose_root_no_core_has_is_refused_with_the_cause() {
+    let issuer = TestIssuer::start().await;
+    let retired = "11".repeat(32).parse().unwrap();
+    let maker = gossamer_wire::NodeId::random();
+    let ended =
+        JoinToken::new(maker, vec![issuer.address()], "dev".parse().unwrap(), retired, yum()).unwrap();
+    let home = tempfile::tempdir().unwrap();
+
+    let Err(JoinError::Refused(refusal)) = join(home.path(), Some(&ended)).await else {
+        panic!("a token of another root was not refused");
+    };
+    assert!(refusal.reason.contains("before a rotation of the root"), "{refusal}");
+    assert!(refusal.reason.contains("`gossamer token create --plugin yum"), "{refusal}");
+
+    let joined = join(home.path(), Some(&issuer.token(yum()))).await.unwrap();
+    let restarted = join(home.path(), Some(&ended)).await.unwrap();
+    assert_eq!(restarted.peer(), joined.peer(), "a node that has joined starts with such a token");
+}
+
+#[tokio::test]
 async fn a_node_that_crashed_before_it_confirmed_does_so_at_its_next_start() {
     let issuer = TestIssuer::start().await;
     let token = issuer.token(yum());

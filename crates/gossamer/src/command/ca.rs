@@ -4,6 +4,7 @@ use gossamer_server::api::Authority;
 use reqwest::Method;
 
 use super::answer::date;
+use super::token::print_endings;
 use crate::api::Api;
 use crate::cli::{Ca, Output};
 
@@ -28,4 +29,5 @@ fn show(authority: &Authority) {
         .evicted
         .iter()
         .for_each(|evicted| println!("evicted      {} until {}", evicted.node, date(evicted.until)));
+    print_endings(&authority.ending_tokens, &authority.unheard);
 }

@@ -52,14 +52,18 @@ fn check(file: &Path, output: Output) -> anyhow::Result<ExitCode> {
 /// Like [`read`], with the `mesh` section and the files that it names.
 pub(super) fn read_whole(file: &Path) -> anyhow::Result<Result<Checked, InvalidManifest>> {
     let text = text(file)?;
-    Ok(parse(file, &text).and_then(|checked| match check_mesh(file, text) {
-        Ok(()) => Ok(checked),
+    Ok(parse(file, &text).and_then(|mut checked| match check_mesh(file, text) {
+        Ok(warnings) => {
+            checked.warnings.extend(warnings);
+            Ok(checked)
+        }
         Err(problem) => Err(InvalidManifest { problems: vec![problem] }),
     }))
 }
 
-/// Refuses what a sidecar would in the `mesh` section, and a policy that a core would.
-fn check_mesh(file: &Path, text: String) -> Result<(), Problem> {
+/// Refuses what a sidecar would in the `mesh` section, and a policy that a core would. Returns a warning for each part
+/// of the policy that has no effect.
+fn check_mesh(file: &Path, text: String) -> Result<Vec<Problem>, Problem> {
     let problem = |path: &str, reason: String| Problem { path: path.to_owned(), reason };
     let program = Program::parse(file, text).map_err(|error| {
         let cause =
@@ -69,14 +73,14 @@ fn check_mesh(file: &Path, text: String) -> Result<(), Problem> {
             None => problem("mesh", cause),
         }
     })?;
-    let Some(policy) = program.mesh_config.map(|mesh| mesh.declaration.policy) else { return Ok(()) };
+    let Some(policy) = program.mesh_config.map(|mesh| mesh.declaration.policy) else { return Ok(Vec::new()) };
     let data =
         serde_json::from_str(&policy.data).map_err(|error| problem("mesh.policy_data", error.to_string()))?;
     let suite =
         Suite { modules: vec![("policy".to_owned(), policy.module)], data, fixtures: Fixtures::default() };
-    super::policy::check_router(&suite)
-        .map(drop)
-        .map_err(|error| problem("mesh.policy", Chain(&error).to_string()))
+    let warnings = super::policy::check_router(&suite)
+        .map_err(|error| problem("mesh.policy", Chain(&error).to_string()))?;
+    Ok(warnings.into_iter().map(|warning| problem("mesh.policy", warning)).collect())
 }
 
 pub(super) fn read(file: &Path) -> anyhow::Result<Result<Checked, InvalidManifest>> {
@@ -103,4 +107,46 @@ fn text(file: &Path) -> anyhow::Result<String> {
 fn parse(file: &Path, text: &str) -> Result<Checked, InvalidManifest> {
     let yaml = file.extension().is_some_and(|extension| extension == "yaml" || extension == "yml");
     if yaml { Manifest::from_yaml(text) } else { Manifest::from_json(text) }
+}
+
+#[cfg(test)]
+mod tests {
+    use gossamer_format::Format as _;
+    use gossamer_plugin_packages::{Apt, Cargo, Go, Maven, Npm};
+
+    use super::*;
+
+    /// The warnings about a plugin with a policy of these routes.
+    fn warnings(routes: &serde_json::Value) -> Vec<Problem> {
+        let directory = tempfile::tempdir().unwrap();
+        let policy = format!("package router\ngossamer_routes := {routes}\noutput := {{\"found\": false}}\n");
+        std::fs::write(directory.path().join("policy.rego"), policy).unwrap();
+        let mesh = json!({"version": "1.0.0", "media_types": [], "policy": "policy.rego"});
+        let manifest = json!({"name": "notes", "command": ["/bin/true"], "mesh": mesh});
+        let file = directory.path().join("plugin.json");
+        std::fs::write(&file, manifest.to_string()).unwrap();
+        read_whole(&file).unwrap().unwrap().warnings
+    }
+
+    #[test]
+    fn a_route_that_never_matches_is_a_warning() {
+        let wide = json!({"path": "/{repository}/{name+}", "action": "file"});
+        let narrow = json!({"path": "/{repository}/docs/{name}", "action": "file"});
+        assert!(warnings(&json!([narrow, wide])).is_empty());
+        let found = warnings(&json!([wide, narrow]));
+        assert_eq!(found.len(), 1, "{found:?}");
+        assert_eq!(found[0].path, "mesh.policy");
+        assert!(found[0].reason.starts_with("gossamer_routes[1] "), "{found:?}");
+    }
+
+    #[test]
+    fn the_policies_of_the_bundled_formats_have_no_route_that_never_matches() {
+        for format in [Apt.describe(), Cargo.describe(), Go.describe(), Maven.describe(), Npm.describe()] {
+            let policy = format.policy();
+            let data = serde_json::from_str(&policy.data).unwrap();
+            let modules = vec![("policy".to_owned(), policy.module)];
+            let suite = Suite { modules, data, fixtures: Fixtures::default() };
+            assert_eq!(suite.dead_routes().unwrap(), Vec::<String>::new(), "{}", format.name);
+        }
+    }
 }

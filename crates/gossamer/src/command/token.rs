@@ -40,10 +40,33 @@ async fn list(api: &Api, output: Output) -> anyhow::Result<()> {
             ["ID", "ROLE", "USED", "OF", "EXPIRES", "GRANTS"],
             &tokens.iter().map(row).collect::<Vec<_>>(),
         );
-        unheard
-            .iter()
-            .for_each(|core| println!("The core {core} did not answer, so its tokens are missing."));
+        print_endings(tokens, unheard);
     })
+}
+
+/// Names those of the tokens that a rotation of the root ends, and the cores whose tokens are unknown.
+pub(super) fn print_endings(tokens: &[api::Token], unheard: &[String]) {
+    let endings: Vec<_> = tokens.iter().filter_map(ending).collect();
+    if !endings.is_empty() {
+        println!("\n{}", endings.join("\n"));
+        println!(
+            "Create new tokens with `gossamer token create`, put them wherever these are stored, and then revoke these. \
+             Nodes that have joined stay."
+        );
+    }
+    for core in unheard {
+        println!("The core {core} did not answer, so its tokens are missing.");
+    }
+}
+
+fn ending(api::Token { id, role, ends, ended, .. }: &api::Token) -> Option<String> {
+    if *ended {
+        return Some(format!(
+            "The join token {id} for {role} no longer works, because the root was rotated."
+        ));
+    }
+    let ends = date((*ends)?);
+    Some(format!("The join token {id} for {role} stops working at {ends}, with the old root."))
 }
 
 async fn revoke(id: &str, api: &Api, output: Output) -> anyhow::Result<()> {

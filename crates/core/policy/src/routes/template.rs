@@ -1,5 +1,7 @@
 //! The templates of a route: its path, which binds variables, and texts that use them. Pure.
 
+mod examples;
+
 use std::ops::Range;
 
 /// More than any format's URL has.
@@ -144,6 +146,16 @@ impl PathTemplate {
 
     fn long_variables(&self) -> usize {
         self.segments.iter().filter(|segment| matches!(segment, Segment::Several | Segment::Rest)).count()
+    }
+
+    /// The number of segments.
+    pub(super) fn length(&self) -> usize {
+        self.segments.len()
+    }
+
+    /// In how many ways [`Self::values`] may divide the path among the variables.
+    pub(super) fn tries(&self, path: &RequestPath<'_>) -> usize {
+        if self.long_variables() < 2 { 1 } else { path.segments.len().min(TRIES_MAX) }
     }
 
     /// The values, if the path matches. Of two long variables, the first gets as few segments as let the rest match.

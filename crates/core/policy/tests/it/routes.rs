@@ -144,6 +144,35 @@ const BUNDLED: [(&str, &str, &str, &[&str]); 6] = [
     ("notes", bundled!("sidecar.rego"), "", &[]),
 ];
 
+#[tokio::test]
+async fn no_bundled_policy_has_a_route_that_never_matches() {
+    let policies = policies().await;
+    let others = [
+        ("jobs", bundled!("jobs.rego"), ""),
+        ("sdk", include_str!("../../../../gossamer-sdk/src/routing.rego"), ""),
+        ("template", include_str!("../../../../gossamer/templates/policy.rego"), ""),
+    ];
+    let routers = BUNDLED.map(|(plugin, module, data, _)| (plugin, module, data));
+    for (plugin, module, data) in routers.into_iter().chain(others) {
+        let policy = policies.trust(&source(module, data)).unwrap();
+        assert!(!policy.written_routes().is_empty(), "{plugin}");
+        assert!(policy.dead_routes().is_empty(), "{plugin}: {:?}", policy.dead_routes());
+    }
+}
+
+#[tokio::test]
+async fn a_policy_with_a_route_that_never_matches_is_admitted_with_a_warning() {
+    let policies = policies().await;
+    let module = NOTES.replace("\n]", "\n\t{\"path\": \"/{repository}/a/{name}\", \"action\": \"file\"},\n]");
+    for place in PLACES {
+        let policy = place.take(&policies, &source(&module, r#"{"right": "pull"}"#)).await.unwrap();
+        let warning = policy.warning().unwrap();
+        assert!(warning.starts_with("gossamer_routes[2] "), "{warning}");
+        assert!(warning.contains("the earlier gossamer_routes[1] "), "{warning}");
+        assert_eq!(policy.dead_routes(), [warning]);
+    }
+}
+
 /// A registry that has every second file.
 struct HalfFull;
 

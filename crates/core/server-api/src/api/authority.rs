@@ -10,6 +10,12 @@ answers! {
         /// When the root before a rotation is no longer trusted.
         retires: Option<i64>,
         evicted: Vec<Eviction>,
+        /// Only in the answer to a rotation: the join tokens that stop working before they expire.
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        ending_tokens: Vec<Token>,
+        /// Only in the answer to a rotation: the cores whose tokens are missing.
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        unheard: Vec<String>,
     }
 
     struct Eviction {
@@ -45,6 +51,12 @@ answers! {
         used: u64,
         /// In seconds since 1970.
         expires: i64,
+        /// The token works while the mesh trusts one of these roots. Empty if an older core keeps the token.
+        pins: Vec<String>,
+        /// When a rotation of the root will end the token, if that is before it expires. In seconds since 1970.
+        ends: Option<i64>,
+        /// Whether a rotation of the root has ended the token.
+        ended: bool,
     }
 
     struct Revoked {

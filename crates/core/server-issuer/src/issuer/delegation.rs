@@ -71,6 +71,14 @@ impl Issuer {
         [("authority", authority.validity().ok()), ("root", authority.root_validity().ok())]
     }
 
+    /// When the root before the newest one is retired, if the core that holds the root has the overlap of this one.
+    #[doc(hidden)]
+    pub fn expected_retirement(&self) -> Option<OffsetDateTime> {
+        let rotated = self.state.authority.load().root_validity().ok()?.issued();
+        let overlap = time::Duration::try_from(self.state.lifetimes.overlap).ok()?;
+        Some(rotated.saturating_add(overlap))
+    }
+
     /// Returns how long certificates from this core are valid.
     pub fn lifetimes(&self) -> Lifetimes {
         self.state.lifetimes

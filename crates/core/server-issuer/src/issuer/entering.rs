@@ -134,7 +134,7 @@ pub async fn enter_at(
             return Ok(());
         }
         (Err(error), Some(ended)) => return Err(failed(advice::after_expiry(error, ended, token.grant()))),
-        (Err(error), None) => return Err(failed(error)),
+        (Err(error), None) => return Err(failed(advice::at_first_start(error, token.grant()))),
     };
     Notes::new(directory).note_names(token.names()).map_err(failed)?;
     let certificates = response.authority.iter().map(|der| der.to_vec().into()).collect();

@@ -119,6 +119,28 @@ async fn a_token_needs_an_address_a_bounded_life_and_a_bounded_grant() {
 }
 
 #[tokio::test]
+async fn the_roots_that_tokens_pin_are_known_after_an_upgrade_a_rotation_and_a_restart() {
+    let directory = tempfile::tempdir().unwrap();
+    let of_older_release = issuer(&directory).create_token(yum(), HOUR).await.unwrap();
+    let path = directory.path().join(LEDGER_FILE);
+    let mut stored: serde_json::Value = serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
+    stored.as_object_mut().unwrap().remove("pins").unwrap();
+    std::fs::write(&path, stored.to_string()).unwrap();
+
+    let upgraded = issuer(&directory);
+    let before = upgraded.create_token(yum(), HOUR).await.unwrap();
+    upgraded.rotate().await.unwrap();
+    let during = upgraded.create_token(yum(), HOUR).await.unwrap();
+    assert_eq!(during.pins(), [upgraded.standing().unwrap().pin, before.pin()]);
+
+    let listed = issuer(&directory).tokens().await;
+    for token in [of_older_release, before, during] {
+        let open = listed.iter().find(|open| open.id == token.id()).unwrap();
+        assert_eq!(open.pins, token.pins());
+    }
+}
+
+#[tokio::test]
 async fn a_member_renews_with_the_grant_it_has() {
     let directory = tempfile::tempdir().unwrap();
     let issuer = issuer(&directory);

@@ -30,7 +30,8 @@ struct Shown<'a> {
 pub(in crate::command) fn run(options: PolicyTest, output: Output) -> anyhow::Result<ExitCode> {
     let PolicyTest { paths, data, fixtures, request } = options;
     let suite = read(&paths, data, fixtures)?;
-    if let Ok(Some(warning)) = suite.warning() {
+    // The run below reports why a policy is refused.
+    for warning in warnings(&suite).unwrap_or_default() {
         eprintln!("warning: {warning}");
     }
     match request {
@@ -61,10 +62,19 @@ pub(in crate::command) fn check_router(suite: &Suite) -> Result<Vec<String>, Sui
     // A dry run prepares the policy as a core does. What it decides for this request does not matter.
     match suite.dry_run(Input::new("GET", "/")) {
         Ok(_) | Err(SuiteError::Undecided(_)) => {
-            Ok(unknown.iter().map(line).chain(suite.warning()?).collect())
+            Ok(unknown.iter().map(line).chain(warnings(suite)?).collect())
         }
         Err(error) => Err(error),
     }
+}
+
+/// What a core would warn of when it admits the policy.
+fn warnings(suite: &Suite) -> Result<Vec<String>, SuiteError> {
+    let mut warnings = Vec::from_iter(suite.warning()?);
+    for route in suite.dead_routes()? {
+        warnings.push(format!("{route}. Move, correct or remove it"));
+    }
+    Ok(warnings)
 }
 
 fn report(outcomes: &[TestOutcome], output: Output) -> anyhow::Result<ExitCode> {

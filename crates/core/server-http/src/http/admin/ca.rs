@@ -13,7 +13,7 @@ use gossamer_server_issuer::issuer::evicting::EvictError;
 use gossamer_wire::{Eviction, NodeId};
 use http::StatusCode;
 
-use super::Admin;
+use super::{Admin, tokens};
 use crate::http::problem::Problem;
 
 /// `GET /api/v1/ca`: this core's role as a certificate authority, the roots that it trusts, and the evicted nodes.
@@ -21,7 +21,7 @@ pub(super) async fn show(State(admin): State<Arc<Admin>>) -> Result<Json<api::Au
     shown(&admin).map(Json)
 }
 
-/// `POST /api/v1/ca/rotate`: creates the next root.
+/// `POST /api/v1/ca/rotate`: creates the next root, and names the join tokens that end with the old one.
 pub(super) async fn rotate(State(admin): State<Arc<Admin>>) -> Result<Json<api::Authority>, Problem> {
     if admin.issuer.has_supplied_root() {
         return Err(Problem::new(
@@ -30,7 +30,11 @@ pub(super) async fn rotate(State(admin): State<Arc<Admin>>) -> Result<Json<api::
         ));
     }
     admin.issuer.rotate().await.map_err(|error| not_rotated(&error))?;
-    shown(&admin).map(Json)
+    let mut authority = shown(&admin)?;
+    let listed = tokens::of_all_cores(&admin).await;
+    authority.ending_tokens = listed.tokens.into_iter().filter(|token| token.ends.is_some()).collect();
+    authority.unheard = listed.unheard;
+    Ok(Json(authority))
 }
 
 /// `POST /api/v1/members/{node}/evict`: removes a node from the mesh.
@@ -55,6 +59,8 @@ fn shown(admin: &Admin) -> Result<api::Authority, Problem> {
         roots: texts(&standing.roots),
         retires: standing.retires.map(time::OffsetDateTime::unix_timestamp),
         evicted: admin.issuer.evictions().into_iter().map(eviction).collect(),
+        ending_tokens: Vec::new(),
+        unheard: Vec::new(),
     }
     .build())
 }

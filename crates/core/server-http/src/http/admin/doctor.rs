@@ -3,6 +3,7 @@
 pub(in crate::http) mod cores;
 mod members;
 mod plugins;
+mod tokens;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,17 +34,20 @@ pub(super) async fn examine(
         Problem::new(StatusCode::SERVICE_UNAVAILABLE, "this core has not joined the cluster yet")
     })?;
     let configuration = configuration.map(|Extension(configuration)| configuration);
-    let (observations, mut findings, of_plugins, providers, mut warnings, of_cores) = tokio::join!(
+    let (observations, mut findings, of_plugins, providers, mut warnings, of_tokens, of_cores) = tokio::join!(
         consult(&admin.cluster, examiner),
         storage(&admin),
         plugins::findings(&admin),
         admin.gateway.access.provider_outages(),
         members::warnings(&admin.cluster, caches.as_deref(), configuration.clone()),
+        tokens::warnings(&admin),
         async { cores::finding(&admin.cluster, configuration.clone()?).await }
     );
     findings.extend(warnings.extract_if(.., |warning| plugins::is_fault(warning)));
     findings.extend(of_cores);
     warnings.extend(plugins::absent_versions(&admin));
+    warnings.extend(plugins::dead_routes(&admin));
+    warnings.extend(of_tokens);
     findings.extend(of_plugins.into_iter().chain(authorities(&admin)));
     findings.extend(admin.events.sinks.outages().into_iter().map(|(sink, reason)| {
         let advice = "Check that the receiver runs, and its address and credentials. Events wait meanwhile.";

@@ -11,7 +11,7 @@ use gossamer_cluster::{Cluster, Refusal, RefusalKind};
 use gossamer_server_access::access::Principal;
 use gossamer_wire::{AdminRequest, AdminResponse, NodeId, Role, method};
 use http::request::Parts;
-use http::{Request, StatusCode};
+use http::{Request, StatusCode, Uri};
 use serde::de::DeserializeOwned;
 use tokio::time::timeout;
 use tower::ServiceExt as _;
@@ -45,7 +45,14 @@ pub(super) async fn ask<T: DeserializeOwned>(cluster: &Cluster, head: &Parts) ->
     answers
 }
 
-/// The same for a change that all must make. Returns those that have not, such as older ones without that route.
+/// Reads `path` at every other core, for a call of this core that has another path and was not passed on to it.
+pub(super) async fn read<T: DeserializeOwned>(cluster: &Cluster, path: &'static str) -> Answers<T> {
+    let (mut head, ()) = Request::new(()).into_parts();
+    head.uri = Uri::from_static(path);
+    ask(cluster, &head).await
+}
+
+/// Like [`ask`], for a change that all must make. Returns those that have not, such as older ones without that route.
 pub(super) async fn tell(cluster: &Cluster, head: &Parts) -> Vec<NodeId> {
     let answers = relay(cluster, head).await.into_iter();
     answers

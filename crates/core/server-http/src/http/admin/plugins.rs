@@ -29,7 +29,7 @@ fn show(name: &str, plugin: &Plugin) -> api::Plugin {
             media_types: texts(&active.announcement.media_types),
             kinds: active.announcement.kinds.clone(),
             trusted: active.policy.is_trusted(),
-            warning: active.policy.warning().map(str::to_owned),
+            warning: active.policy.warning(),
         }
         .build()
     });

@@ -1,5 +1,7 @@
 //! `/api/v1/tokens`: creates, lists and revokes the tokens with which nodes join.
 
+mod rotation;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,6 +24,7 @@ use super::input::field;
 use super::other_cores::{self, Answers};
 use crate::http::logs::Change;
 use crate::http::problem::Problem;
+use rotation::Roots;
 
 /// The ledger keeps the key of each use.
 const USES_MAX: u16 = 1_000;
@@ -78,12 +81,29 @@ pub(super) async fn create(
     ))
 }
 
-/// The tokens of all cores that still let a node in, without their secrets.
+/// The tokens of all cores that are not used up, revoked or expired, without their secrets.
 pub(super) async fn list(State(admin): State<Arc<Admin>>, head: Parts) -> Json<api::Tokens> {
-    let Answers { found, unheard } = other_cores::ask::<api::Tokens>(&admin.cluster, &head).await;
-    let own = admin.issuer.tokens().await;
-    let tokens = own.iter().map(show).chain(found.into_iter().flat_map(|answer| answer.tokens)).collect();
-    Json(Fields::<api::Tokens> { tokens, unheard: texts(unheard) }.build())
+    if other_cores::is_relayed(&head) {
+        // The core that asks finds out which of them a rotation ends.
+        let tokens = admin.issuer.tokens().await.iter().map(show).collect();
+        return Json(Fields::<api::Tokens> { tokens, unheard: Vec::new() }.build());
+    }
+    Json(of_all_cores(&admin).await)
+}
+
+/// The tokens of all cores, each with what a rotation of the root does to it.
+pub(super) async fn of_all_cores(admin: &Admin) -> api::Tokens {
+    let (own, Answers { found, unheard }, roots) = tokio::join!(
+        admin.issuer.tokens(),
+        other_cores::read::<api::Tokens>(&admin.cluster, "/api/v1/tokens"),
+        Roots::of_mesh(admin)
+    );
+    let mut tokens: Vec<_> = own.iter().map(show).collect();
+    tokens.extend(found.into_iter().flat_map(|answer| answer.tokens));
+    for token in &mut tokens {
+        roots.mark(token);
+    }
+    Fields::<api::Tokens> { tokens, unheard: texts(unheard) }.build()
 }
 
 pub(super) async fn revoke(
@@ -122,6 +142,9 @@ fn show(token: &OpenToken) -> api::Token {
         uses: Some(write_uses(token.uses)),
         used: token.used,
         expires: token.expires.unix_timestamp(),
+        pins: texts(&token.pins),
+        ends: None,
+        ended: false,
     }
     .build()
 }

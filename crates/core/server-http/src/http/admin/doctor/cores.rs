@@ -8,7 +8,6 @@ use axum::{Json, Router};
 use gossamer_cluster::Cluster;
 use gossamer_oci::Digest;
 use gossamer_server_api::api;
-use http::{Request, Uri};
 use serde::{Deserialize, Serialize};
 
 use super::finding_of;
@@ -44,9 +43,7 @@ pub(super) async fn finding(
     cluster: &Cluster,
     configuration: Arc<dyn Configuration>,
 ) -> Option<api::Finding> {
-    let (mut head, ()) = Request::new(()).into_parts();
-    head.uri = Uri::from_static(PATH);
-    let (own, others) = tokio::join!(own(cluster, configuration), other_cores::ask::<Shared>(cluster, &head));
+    let (own, others) = tokio::join!(own(cluster, configuration), other_cores::read::<Shared>(cluster, PATH));
     let mut cores = others.found;
     cores.push(own);
     let evidence = differences(&cores);

@@ -1,4 +1,4 @@
-//! Findings about plugins: those that are stuck, refused or absent, or cannot sign.
+//! Findings about plugins: those that are stuck, refused or absent, cannot sign, or have routes that never match.
 
 use gossamer_oci::PluginName;
 use gossamer_server_api::api;
@@ -43,6 +43,26 @@ pub(super) fn absent_versions(admin: &Admin) -> Vec<api::Finding> {
                 // Warning `version-absent`: The pinned version or the canary of a plugin has no instance, so other
                 // versions do its work.
                 warnings.push(finding_of(&[], "version-absent", &[evidence], advice));
+            }
+        }
+    }
+    warnings
+}
+
+/// A warning for each admitted version whose policy has routes that never match.
+pub(super) fn dead_routes(admin: &Admin) -> Vec<api::Finding> {
+    let advice = "Move the route before the one that takes its requests, or correct or remove it. \
+                  `gossamer manifest check` shows the same without a core.";
+    let snapshot = admin.gateway.directory.snapshot();
+    let mut warnings = Vec::new();
+    for (name, plugin) in snapshot.plugins() {
+        for (version, admitted) in &plugin.versions {
+            let routes = admitted.policy.dead_routes();
+            let evidence: Vec<_> = routes.iter().map(|route| format!("{name} {version}: {route}")).collect();
+            if !evidence.is_empty() {
+                // Warning `route-unreachable`: A route of a plugin's policy never matches, usually because an earlier
+                // route takes its requests.
+                warnings.push(finding_of(&[], "route-unreachable", &evidence, advice));
             }
         }
     }
