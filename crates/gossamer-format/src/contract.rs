@@ -12,6 +12,8 @@ mod versions;
 use std::collections::BTreeMap;
 use std::fs;
 
+use axum::http::request::Parts;
+use axum::response::Response;
 use serde_json::Value;
 use time::OffsetDateTime;
 
@@ -41,6 +43,10 @@ pub trait Format: Send + Sync + 'static {
     fn streams_uploads(&self) -> bool {
         false
     }
+
+    /// Changes the host's answer to a request that has failed with 503. A sidecar knows when it is worth repeating.
+    #[doc(hidden)]
+    fn amend_unavailable(&self, _request: &Parts, _answer: &mut Response) {}
 
     /// One document for a [`Lookup`] or a [`Search`], or all of a [`Tree`].
     fn render(&self, index: &Index) -> Result<Vec<Document>>;

@@ -9,6 +9,7 @@ mod content;
 mod functions;
 mod index;
 mod lifecycle;
+mod origin;
 mod permits;
 mod proxy;
 mod publish;
@@ -27,6 +28,7 @@ use gossamer_sdk::lifecycle::Lifecycle;
 use gossamer_sdk::{Context, Effect, Event, Finding, Handlers, LogId, PluginError, RegistryClient, Retry};
 
 use crate::{Description, Format};
+pub use origin::CallOrigin;
 
 /// The plugin that runs a format.
 pub struct Host {

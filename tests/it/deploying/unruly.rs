@@ -1,5 +1,6 @@
 //! Programs that crash, hang, flood or lose their disks harm no other, and no event disappears unseen.
 
+mod crashes;
 mod lifecycle;
 
 use gossamer_tests::process::Process;

@@ -106,7 +106,7 @@ async fn set(State(host): Host, Parameters(call, _): Parameters<NewSettings>) ->
     let settings = call.settings.checked(&host.description).map_err(Error::invalid)?;
     host.remote(&repository, settings.clone())?.map(|remote| remote.check_address()).transpose()?;
     let options = host.options(&settings);
-    host.call(move |format| format.check_options(&options)).await?;
+    host.call_in(&repository, move |format| format.check_options(&options)).await?;
     let expected = match call.revision.as_deref() {
         Some("") => Some(Expected::Absent),
         Some(revision) => Some(Expected::Manifest(revision.parse().map_err(Error::invalid)?)),

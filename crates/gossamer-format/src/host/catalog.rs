@@ -48,7 +48,7 @@ impl Shared {
         };
         self.each_row(repository.content(), query("", "")?, &mut visit).await?;
         let bytes = descriptions.values().map(|versions| 512 + 64 * versions.len()).sum();
-        let packages = self.call(move |format| packages(format, &descriptions)).await?;
+        let packages = self.call_in(repository, move |format| packages(format, &descriptions)).await?;
         Ok(self.cache.put(repository.as_str(), bytes, Catalog { revision, packages }))
     }
 }

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use tokio::sync::oneshot;
 
 use super::Shared;
+use super::origin::{self, CallOrigin};
+use super::store::Repository;
 use crate::{Error, File, Format, Result};
 
 /// Every closure has the same type for tokio, so that its tasks are compiled once.
@@ -24,7 +26,19 @@ impl Shared {
         function: impl FnOnce(&dyn Format) -> Result<T> + Send + 'static,
     ) -> Result<T> {
         let format = Arc::clone(&self.format);
-        blocking(move || function(&*format)).await
+        let called_for = CallOrigin::current();
+        blocking(move || origin::sync_scope(called_for, || function(&*format))).await
+    }
+
+    /// Like [`call`](Self::call), for work that is not always part of a client's request.
+    pub(super) async fn call_in<T: Send + 'static>(
+        &self,
+        repository: &Repository,
+        function: impl FnOnce(&dyn Format) -> Result<T> + Send + 'static,
+    ) -> Result<T> {
+        let called_for =
+            CallOrigin::current().unwrap_or_else(|| CallOrigin::Repository(repository.to_string()));
+        origin::scope(Some(called_for), self.call(function)).await
     }
 
     /// A package as the format writes it, from what a user has typed.

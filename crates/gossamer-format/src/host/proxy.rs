@@ -23,6 +23,7 @@ use tracing::warn;
 use url::Url;
 
 use super::Shared;
+use super::origin::{self, CallOrigin};
 use super::settings::Settings;
 use super::store::{Repository, hashed, part, query};
 use crate::{Error, File, Kind, Result, rules};
@@ -163,6 +164,7 @@ impl Remote {
         let refresh = self.refresh();
         let flight = flights.join(self.flight_key(what), |reporter| {
             let work = TaskScope::current().run(Delegation::default().scope(work(self.clone())));
+            let work = origin::scope(CallOrigin::current(), work);
             self.0.host.context.spawn(async move {
                 let result = work.await;
                 let validity = match &result {

@@ -14,6 +14,7 @@ use percent_encoding::percent_decode_str;
 use tracing::warn;
 
 use super::answer::{self, Blob, Rendered};
+use super::origin::{self, CallOrigin};
 use super::row::Row;
 use super::store::Repository;
 use super::{Shared, content};
@@ -31,11 +32,17 @@ const WAITS_MAX: u32 = 9;
 pub(super) async fn serve(State(shared): State<Arc<Shared>>, request: axum::extract::Request) -> Response {
     let (head, body) = request.into_parts();
     let head = Arc::new(head);
-    shared.answer(Arc::clone(&head), body).await.unwrap_or_else(|error| {
+    let called_for = Some(CallOrigin::Request(Arc::clone(&head)));
+    let answered = origin::scope(called_for, shared.answer(Arc::clone(&head), body)).await;
+    answered.unwrap_or_else(|error| {
         if error.status() >= 500 {
             warn!(method = %head.method, path = head.uri.path(), status = error.status(), %error, "A request failed");
         }
-        answer::refusal(&error, shared.description.error.as_ref())
+        let mut refusal = answer::refusal(&error, shared.description.error.as_ref());
+        if error.status() == 503 {
+            shared.format.amend_unavailable(&head, &mut refusal);
+        }
+        refusal
     })
 }
 
@@ -59,7 +66,7 @@ impl Shared {
         let may_wait = is_rendered && again.query.keys().all(|key| key == "waited");
         if is_rendered {
             let reading = TaskScope::current().run(tokio::time::timeout(RENDERING_MAX, reading));
-            self.context.spawn(reading.map(drop));
+            self.context.spawn(origin::scope(CallOrigin::current(), reading).map(drop));
         }
         if may_wait { wait_again(&again) } else { Err(late()) }
     }

@@ -11,6 +11,7 @@ use std::process::ExitCode;
 use anyhow::Context;
 use gossamer_agent::{Config, Tools};
 use gossamer_sdk::return_freed_memory;
+use reqwest::Response;
 use serde_json::{Value, json};
 use tracing::{info, warn};
 
@@ -97,10 +98,30 @@ async fn detach(client: &AgentClient, output: Output) -> anyhow::Result<()> {
 /// Streams a log to standard output, either as it is or as JSON lines with offsets.
 async fn logs(client: &AgentClient, options: AgentLogs, output: Output) -> anyhow::Result<()> {
     let AgentLogs { name, follow, from, tail } = options;
+    let tail = tail.map(|tail| format!("tail={tail}"));
     let mut query = vec![format!("follow={follow}&lines={}", output == Output::Json)];
     query.extend(from.map(|from| format!("from={from}")));
-    query.extend(tail.map(|tail| format!("tail={tail}")));
-    let mut answer = client.get(&format!("{}?{}", process(&name, "log"), query.join("&"))).await?;
+    query.extend(tail.clone());
+    let answer = client.get(&format!("{}?{}", process(&name, "log"), query.join("&"))).await?;
+    let others = header_text(&answer, "gossamer-log-others");
+    // Offsets are those of one log.
+    if !others.is_empty() && from.is_none() && output == Output::Text {
+        let query = tail.unwrap_or_default();
+        for other in others.split(' ') {
+            eprintln!("==> {other} <==");
+            print_log(client.get(&format!("{}?{query}", process(other, "log"))).await?).await?;
+        }
+        eprintln!("==> {} <==", header_text(&answer, "gossamer-log-instance"));
+    }
+    print_log(answer).await
+}
+
+/// Empty if the header is missing, as in the answer of an older agent.
+fn header_text(answer: &Response, name: &str) -> String {
+    answer.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or_default().to_owned()
+}
+
+async fn print_log(mut answer: Response) -> anyhow::Result<()> {
     let mut to = std::io::stdout();
     while let Some(piece) = answer.chunk().await.context("the log broke off")? {
         to.write_all(&piece).and_then(|()| to.flush()).context("cannot write what the process says")?;

@@ -61,6 +61,8 @@ pub struct Tools {
 pub struct Agent {
     commands: mpsc::Sender<Command>,
     config: PathBuf,
+    /// The directory of the logs.
+    pub(crate) logs: PathBuf,
     drivers: Drivers,
     mesh: Mesh,
     ended: TaskTracker,
@@ -236,6 +238,7 @@ impl Agent {
         let agent = Self {
             commands: commands.clone(),
             config: path,
+            logs: config.data.join("logs"),
             drivers: tools.drivers,
             mesh: mesh.clone(),
             ended: TaskTracker::new(),
@@ -566,6 +569,7 @@ impl Owner {
         let log = self.log(&record.seat);
         let serving = self.supervisor.homes().get(&record.seat).filter(|serving| **serving != home);
         let beside = serving.map(|serving| home_path(&self.data, &record.seat, *serving));
+        let restart = self.seats.wanted.get(&record.seat).map(|wanted| wanted.restart);
         let confinement = self.confining.of(&record.seat.process, rules);
         if confinement.is_some() {
             let notify = self.notify(run);
@@ -576,6 +580,7 @@ impl Owner {
         let mut run = self.begin(record, driver, directory).map_err(|error| error.to_string())?;
         run.beside = beside;
         run.confinement = confinement;
+        run.restart = restart.unwrap_or_default();
         self.tasks.spawn(run.launch(workload, log));
         Ok(())
     }
@@ -629,11 +634,13 @@ impl Owner {
     }
 
     fn log(&self, seat: &SeatName) -> PathBuf {
-        self.data.join("logs").join(format!("{seat}.log"))
+        logs::choice::path(&self.data.join("logs"), seat)
     }
 
     fn bound_logs(&self) {
-        let logs: Vec<_> = self.seats.wanted.keys().map(|seat| self.log(seat)).collect();
+        // A run still writes while it is stopped, and its log stays.
+        let running = self.runs.values().map(|live| &live.record.seat);
+        let logs: BTreeSet<_> = self.seats.wanted.keys().chain(running).map(|seat| self.log(seat)).collect();
         let bytes_max = self.loaded.desired.log_bytes_max;
         self.tasks.spawn_blocking(move || {
             for log in logs {

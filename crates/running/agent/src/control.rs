@@ -5,7 +5,7 @@
 //! | `GET /v1/processes` | the [`Report`](crate::Report) |
 //! | `POST /v1/processes/{target}/{start,stop,restart}` | the affected seats; 404 if there are none |
 //! | `POST /v1/processes/{seat}/exec?command=["sh","-c","…"]&tty=true` | the output of an additional command [beside the process](crate::exec_stream), whose input is the request's body; it is killed if the client goes away |
-//! | `GET /v1/processes/{seat}/log?from=OFFSET&tail=BYTES&follow=true` | the log from the offset in `Gossamer-Log-Offset`; with `lines=true`, one JSON object for each line: `{"offset": 7, "line": "…"}` |
+//! | `GET /v1/processes/{seat}/log?from=OFFSET&tail=BYTES&follow=true` | the log from the offset in `Gossamer-Log-Offset`; with `lines=true`, one JSON object for each line: `{"offset": 7, "line": "…"}`; `Gossamer-Log-Instance` names the instance, and `Gossamer-Log-Others` the process's trial and former instances |
 //! | `POST /v1/reload?dry_run=true` | what changes |
 //! | `POST /v1/detach` | the agent exits, its processes keep running |
 //! | `GET /metrics` | metrics for Prometheus; also at the configuration's `metrics_listen`, for anyone who can connect |
@@ -37,6 +37,7 @@ use tokio_util::task::TaskTracker;
 
 use crate::agent::{Agent, ExecError, ReloadError, Target, Verb};
 use crate::exec_stream;
+use crate::logs::choice::{Choice, choose};
 use crate::logs::{From, Line, Lines, Reader};
 use crate::serve::serve;
 
@@ -48,6 +49,10 @@ const TAIL_BYTES: u64 = 16 * 1024;
 
 /// The offset in the log at which the response begins.
 const OFFSET: HeaderName = HeaderName::from_static("gossamer-log-offset");
+
+/// The instance whose log the response has, and the further instances whose logs belong with it, separated by spaces.
+const INSTANCE: HeaderName = HeaderName::from_static("gossamer-log-instance");
+const OTHERS: HeaderName = HeaderName::from_static("gossamer-log-others");
 
 /// A bound socket that is not served yet.
 pub(crate) struct Control {
@@ -267,25 +272,32 @@ async fn log(
         Ok(report) => report,
         Err(error) => return refusal(StatusCode::SERVICE_UNAVAILABLE, &error),
     };
-    let wanted = Target::of(&target);
-    let Some(entry) = report.processes.into_iter().find(|entry| wanted.names(&entry.seat)) else {
-        return unknown(&target);
+    let current: Vec<_> = report.processes.into_iter().map(|entry| entry.seat).collect();
+    let Choice { seat, log, others } = match choose(&agent.logs, &Target::of(&target), &current) {
+        Ok(Some(choice)) => choice,
+        Ok(None) => return unknown(&target),
+        Err(error) => return refusal(StatusCode::INTERNAL_SERVER_ERROR, &error),
     };
     let LogQuery { from, tail, follow, lines } = query;
     let from = from.map_or(From::End(tail.unwrap_or(TAIL_BYTES)), From::Offset);
-    match Reader::open(&entry.log, from) {
+    match Reader::open(&log, from) {
         Ok(reader) => {
-            let offset = [(OFFSET, reader.offset().to_string())];
+            let others: Vec<String> = others.iter().map(ToString::to_string).collect();
+            let headers = [
+                (OFFSET, reader.offset().to_string()),
+                (INSTANCE, seat.to_string()),
+                (OTHERS, others.join(" ")),
+            ];
             let pieces = pieces(reader, follow);
             let body = if lines {
                 Body::from_stream(in_lines(pieces))
             } else {
                 Body::from_stream(pieces.map_ok(|(_, piece)| Bytes::from(piece)))
             };
-            (offset, body).into_response()
+            (headers, body).into_response()
         }
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            problem(StatusCode::NOT_FOUND, format!("{} has no output yet", entry.seat))
+            problem(StatusCode::NOT_FOUND, format!("{seat} has no output yet"))
         }
         Err(error) => refusal(StatusCode::INTERNAL_SERVER_ERROR, &error),
     }

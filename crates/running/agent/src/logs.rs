@@ -2,6 +2,8 @@
 //!
 //! Writers need not know about this, and offsets stay valid forever: the removed part is a hole, not a shift.
 
+pub(crate) mod choice;
+
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::os::unix::fs::MetadataExt as _;

@@ -25,6 +25,8 @@ pub(crate) enum Notification {
     Watchdog,
     /// The previous run has crashed while it handled an event, which the plugin has counted against that event.
     CrashedByEvent,
+    /// Whether the program of a sidecar is down, while the sidecar itself runs.
+    ProgramDown(bool),
     /// A status line for people.
     Status(String),
 }
@@ -84,6 +86,7 @@ fn read(datagram: &[u8]) -> Vec<Notification> {
         ("READY", "1") => Some(Notification::Ready),
         ("WATCHDOG", "1") => Some(Notification::Watchdog),
         ("X_CRASHED_BY_EVENT", "1") => Some(Notification::CrashedByEvent),
+        ("X_PROGRAM_DOWN", is_down) => Some(Notification::ProgramDown(is_down == "1")),
         ("STATUS", status) => Some(Notification::Status(status.to_owned())),
         _ => None,
     };
@@ -99,5 +102,6 @@ mod tests {
         let notifications = read(b"READY=1\nSTATUS=serving\nMAINPID=7\nnonsense");
         assert_eq!(notifications, [Notification::Ready, Notification::Status("serving".to_owned())]);
         assert_eq!(read(b"WATCHDOG=1"), [Notification::Watchdog]);
+        assert_eq!(read(b"X_PROGRAM_DOWN=1\nX_PROGRAM_DOWN=0"), [true, false].map(Notification::ProgramDown));
     }
 }

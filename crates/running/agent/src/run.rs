@@ -20,8 +20,8 @@ use crate::ledger::{Ledger, Record};
 use crate::mesh::Mesh;
 use crate::notify::{Notification, NotifySocket};
 use crate::places;
-use crate::sidecar::EXIT_NO_RESTART;
-use crate::supervision::{End, EndKind, Input, RunId, StopMode};
+use crate::sidecar::{EXIT_NO_RESTART, restart_variable};
+use crate::supervision::{End, EndKind, Input, Restart, RunId, StopMode};
 use crate::variables;
 use crate::workload::{RunParameters, Workload};
 
@@ -62,6 +62,8 @@ pub(crate) struct Facts {
     pub(crate) pid: Option<i32>,
     /// The status that the run reports.
     pub(crate) status: Option<String>,
+    /// Whether the run is a sidecar that is restarting its program.
+    pub(crate) is_program_down: bool,
     pub(crate) memory_bytes: u64,
     pub(crate) cpu_percent: f64,
 }
@@ -82,6 +84,8 @@ pub(crate) struct Run {
     /// The home of the run that serves while this one starts.
     pub(crate) beside: Option<PathBuf>,
     pub(crate) confinement: Option<RunConfinement>,
+    /// When the seat is restarted. A sidecar keeps to this when it restarts its program itself.
+    pub(crate) restart: Restart,
     pub(crate) notify: NotifySocket,
     context: RunContext,
     stop: watch::Receiver<Option<StopMode>>,
@@ -105,6 +109,7 @@ impl Run {
             home,
             beside: None,
             confinement: None,
+            restart: Restart::default(),
             notify,
             context,
             stop: stopped,
@@ -163,6 +168,10 @@ impl Run {
         }
         if workload.claim.is_some() {
             variables::pass_on(&mut task, self.context.mesh.is_wanted());
+        }
+        if workload.sidecar.is_some() {
+            let (name, value) = restart_variable(self.restart);
+            task.environment.insert(name, value);
         }
         if let Some(confinement) = &self.confinement {
             let confined = confinement.apply(task, &self.home, self.notify.directory());
@@ -307,7 +316,14 @@ impl Run {
 
     async fn handle_notification(&mut self, notification: Notification) {
         match notification {
-            Notification::Ready => self.get_ready().await,
+            Notification::Ready => {
+                // A sidecar says this again when it is back in the mesh.
+                self.facts.send_modify(|facts| facts.is_program_down = false);
+                self.get_ready().await;
+            }
+            Notification::ProgramDown(is_down) => {
+                self.facts.send_modify(|facts| facts.is_program_down = is_down)
+            }
             Notification::Watchdog => {}
             // Forgets the failures of the seat.
             Notification::CrashedByEvent => self.tell(Input::Start(self.record.seat.clone())).await,

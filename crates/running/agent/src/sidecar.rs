@@ -9,44 +9,48 @@
 //! For a package format the sidecar answers requests and events itself, and calls the program's functions (`format`).
 //!
 //! The plugin is visible in the mesh only while the program is healthy: the sidecar joins when it becomes healthy, and
-//! says goodbye as soon as it no longer is. Each time is another life of the same node, with the same inbox.
+//! says goodbye as soon as it no longer is. Each time is another life of the same node, with the same inbox. The
+//! exception is a program that a call has crashed: the plugin stays, and calls wait for the restart (`keeper`, `gate`).
 
 mod address;
 mod client;
+mod crashes;
 mod endpoint;
 mod format;
+mod gate;
 mod health;
+mod keeper;
 mod mesh_config;
 mod monitor;
 mod output;
 mod proxy;
+mod refusal;
 mod running;
+mod source;
+mod works;
 
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 
 use futures::FutureExt as _;
-use futures::future::{BoxFuture, Either, LocalBoxFuture, select};
+use futures::future::{BoxFuture, LocalBoxFuture};
 use gossamer_drivers::{Driver, Manifest, Secrets};
-use gossamer_events::envelope::Envelope;
-use gossamer_sdk::{Context, Ending, Inbox, Options, PluginError, RunError, run_declared, tell_status};
+use gossamer_sdk::{Options, RunError, tell_status};
 use tracing::warn;
 
 use crate::program::{InvalidProgram, Program};
-use crate::restarts::{GivenUp, RETRY_POLICY, RunOutcome, Stop, now, run_with_restarts};
-use crate::supervision::{End, EndKind, RetryPolicy, RunId};
+use crate::restarts::{GivenUp, RETRY_POLICY, RunOutcome, Stop, run_with_restarts};
+use crate::supervision::{End, EndKind, Restart, RetryPolicy};
 pub use address::{Address, InvalidAddress};
 use endpoint::Endpoint;
-use format::FormatPlugin;
 pub(crate) use format::{FormatConfig, is_host_variable};
-use gossamer_node::Health;
+use gate::Gate;
+use gossamer_node::{Health, Notifier};
 pub(crate) use health::Probes;
+use keeper::Keeper;
 pub use mesh_config::{EventsAt, InvalidMeshConfig, MeshConfig, MeshDocument, default_policy};
-use monitor::Monitor;
-use proxy::PluginProxy;
 pub(crate) use running::passed_as;
-use running::{Launch, Running};
 
 /// A manifest whose program is to be a plugin.
 #[derive(Clone, Debug)]
@@ -64,11 +68,9 @@ pub struct Sidecar {
 /// The exit code of a sidecar whose program should not be started again. (`EX_CONFIG` of sysexits.h)
 pub const EXIT_NO_RESTART: u8 = 78;
 
-/// Maximum length of the program's name in its task IDs, whose length is limited.
-const NAME_MAX: usize = 96;
-
-/// How long a start may continue after the sidecar was told to stop.
-const START_GRACE: Duration = Duration::from_secs(1);
+/// Variable `GOSSAMER_SIDECAR_RESTART`: With `always` or `on_failure`, a sidecar with `--once` does not exit if a
+/// request or an event has crashed its program, but restarts the program. An agent sets it to the process's `restart`.
+const RESTART_VARIABLE: &str = "GOSSAMER_SIDECAR_RESTART";
 
 /// Why the plugin did not start, or why it ended.
 #[derive(Debug, thiserror::Error)]
@@ -90,17 +92,6 @@ pub struct Tools {
     pub driver: Arc<dyn Driver>,
     /// The source of the secrets that the manifest names.
     pub secrets: Secrets,
-}
-
-/// What all runs of the program share, and the number of this one.
-struct Attempt<'a> {
-    options: &'a Options,
-    tools: &'a Tools,
-    endpoint: &'a Endpoint,
-    health: &'a Health,
-    /// Random, to make task IDs unique on this machine: containers and control groups are named after them.
-    mark: u32,
-    run: RunId,
 }
 
 // === impl Sidecar ===
@@ -147,35 +138,42 @@ impl Sidecar {
         };
         let this = Self { mesh_config, ..self };
         let options = Options { data: Some(data), ..options };
-        let (name, mark) = (this.manifest.name.to_string(), rand::random());
         let unbound = |address, error| RunError::Listen(address, error);
         let endpoint = Endpoint::open(this.mesh_config.declaration.media_types.first().cloned()).await;
         let endpoint = endpoint.map_err(|error| unbound(([127, 0, 0, 1], 0).into(), error))?;
         // Open between the runs, too: while the program starts or is down, the sidecar is alive and not ready.
         let health = Health::hold(options.health).await.map_err(RunError::Runtime)?;
-        run_with_restarts(&name, this.retry_policy(), stop.clone(), async |run| {
-            let outcome = this
-                .run_once(
-                    &Attempt {
-                        options: &options,
-                        tools: &tools,
-                        endpoint: &endpoint,
-                        health: &health,
-                        mark,
-                        run,
-                    },
-                    stop.clone(),
-                )
-                .await?;
+        let name = this.manifest.name.to_string();
+        let retry_policy = this.retry_policy();
+        let is_supervised = this.is_supervised;
+        let keeper = Keeper {
+            sidecar: this,
+            options,
+            tools,
+            endpoint,
+            health,
+            gate: Arc::new(Gate::new()),
+            restart: if is_supervised { supervisors_restart() } else { Restart::Always },
+            supervisor: if is_supervised { Notifier::from_environment() } else { Notifier::default() },
+            mark: rand::random(),
+            starts: AtomicU64::new(0),
+        };
+        let running = run_with_restarts(&name, retry_policy, stop.clone(), async |_| {
+            let outcome = keeper.run_once(&stop).await.map_err(SidecarError::Run)?;
             match outcome {
-                RunOutcome::Ended { end, .. } if this.is_supervised => {
+                // The supervisor counts the program's own failures.
+                RunOutcome::Ended { end, .. } if is_supervised && end.kind != EndKind::NotYet => {
                     tell_status(&format!("the program {}", end.reason));
                     Err(SidecarError::Ended(end))
                 }
                 RunOutcome::Ended { .. } | RunOutcome::Stopped => Ok(outcome),
             }
-        })
-        .await
+        });
+        tokio::select! {
+            ended = running => ended,
+            // This never ends. Between two lives of the plugin, nothing else tells the supervisor that the sidecar works.
+            () = keeper.supervisor.feed_watchdog() => Ok(()),
+        }
     }
 
     /// Only an agent gives a format's sidecar the host's settings from the manifest.
@@ -195,97 +193,22 @@ impl Sidecar {
         let runs = self.manifest.retry_attempts.saturating_add(1);
         RetryPolicy { failures_max: failures_max.max(runs), ..RETRY_POLICY }
     }
-
-    /// Runs the program once, in the only valid order.
-    async fn run_once(&self, attempt: &Attempt<'_>, stop: Stop) -> Result<RunOutcome, SidecarError> {
-        // 1. Start the program, and wait until it is healthy.
-        attempt.health.not_serving("waits for the program to be healthy");
-        let started =
-            Running::start(self.launch(attempt), &self.mesh_config, self.probes, &*attempt.tools.driver);
-        // A driver that is interrupted while it creates something may leave it behind.
-        let given_up = async { stop.clone().then(|_| tokio::time::sleep(START_GRACE)).await };
-        let program = match select(std::pin::pin!(started), std::pin::pin!(given_up)).await {
-            Either::Left((Ok(program), _)) => program,
-            Either::Left((Err(error), _)) => return Ok(RunOutcome::Ended { end: error.into(), ready: None }),
-            Either::Right(_) => return Ok(RunOutcome::Stopped),
-        };
-        let well = program.until_well(self.mesh_config.ready_max);
-        let outcome = match select(std::pin::pin!(well), stop.clone()).await {
-            Either::Left((Ok(()), _)) => self.run_plugin(&program, attempt, stop).await,
-            Either::Left((Err(error), _)) => Ok(RunOutcome::Ended { end: error.into(), ready: None }),
-            Either::Right(_) => Ok(RunOutcome::Stopped),
-        };
-        // 3. Stop the program, which gets no more requests.
-        program.stop().await;
-        outcome
-    }
-
-    /// 2. Runs the plugin for as long as the program is healthy.
-    async fn run_plugin(
-        &self,
-        program: &Running<'_>,
-        attempt: &Attempt<'_>,
-        stop: Stop,
-    ) -> Result<RunOutcome, SidecarError> {
-        let ready = now();
-        let mut outcome = RunOutcome::Stopped;
-        let ending = async {
-            match select(std::pin::pin!(program.over()), stop).await {
-                Either::Left((end, _)) => {
-                    outcome = RunOutcome::Ended { end, ready: Some(ready) };
-                    Ending::AtOnce
-                }
-                Either::Right(_) => Ending::Drained,
-            }
-        };
-        let (monitor, inbox) = (Arc::clone(&program.monitor), OnceLock::new());
-        let (declaration, options) = (&self.mesh_config.declaration, attempt.options.clone());
-        if let Some(format) = &self.format {
-            let make = |context| FormatPlugin::start(format, declaration, monitor, context);
-            run_declared(declaration.clone(), options, make, ending).await?;
-        } else {
-            let make = async |context: Context| {
-                inbox.get_or_init(|| context.inbox.clone());
-                plugin_proxy((monitor, attempt.endpoint.clone()), &self.mesh_config, &context)
-            };
-            run_declared(declaration.clone(), options, make, ending).await?;
-        }
-        attempt.endpoint.connect(None);
-        // It counts against the event. An agent learns that from the next run.
-        if let RunOutcome::Ended { end, .. } = &mut outcome
-            && end.kind != EndKind::ForGood
-            && !self.is_supervised
-            && inbox.get().is_some_and(Inbox::has_crashed)
-        {
-            end.kind = EndKind::NotYet;
-        }
-        Ok(outcome)
-    }
-
-    fn launch<'a>(&'a self, attempt: &Attempt<'a>) -> Option<Launch<'a>> {
-        let name = self.manifest.name.to_string();
-        let id = format!("{name:.NAME_MAX$}.{:08x}.{}", attempt.mark, attempt.run).parse().ok()?;
-        let directory = attempt.options.data.clone()?.join("program");
-        (!self.is_attached).then_some(Launch {
-            manifest: &self.manifest,
-            secrets: &attempt.tools.secrets,
-            id,
-            directory,
-            registry: self.format.is_none().then(|| attempt.endpoint.url()),
-        })
-    }
 }
 
-fn plugin_proxy(
-    (monitor, endpoint): (Arc<Monitor>, Endpoint),
-    mesh_config: &MeshConfig,
-    context: &Context,
-) -> Result<PluginProxy, PluginError> {
-    let mesh = context.mesh.to_string();
-    let events = mesh_config.events.clone().map(|at| {
-        let envelope = Envelope { mesh, mode: at.mode, manifest_bytes_max: at.manifest_bytes_max };
-        (at, envelope)
-    });
-    endpoint.connect(Some(context.registry.clone()));
-    Ok(PluginProxy { endpoint, monitor, inbox: context.inbox.clone(), events })
+/// The variable, with its value, by which a sidecar with `--once` learns when its supervisor would restart the program.
+pub(crate) fn restart_variable(restart: Restart) -> (String, String) {
+    let value = match restart {
+        Restart::Always => "always",
+        Restart::OnFailure => "on_failure",
+        Restart::Never => "never",
+    };
+    (RESTART_VARIABLE.to_owned(), value.to_owned())
+}
+
+fn supervisors_restart() -> Restart {
+    match std::env::var(RESTART_VARIABLE).as_deref() {
+        Ok("always") => Restart::Always,
+        Ok("on_failure") => Restart::OnFailure,
+        Ok(_) | Err(_) => Restart::Never,
+    }
 }

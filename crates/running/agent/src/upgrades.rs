@@ -19,7 +19,7 @@ use crate::config::Origin;
 use crate::supervision::{Replacing, SeatName, State, Wanted};
 
 /// Further seats are numbered from a multiple of this, so that no change of `instances` gives them the home of another.
-const FURTHER_FROM: u16 = 1000;
+pub(crate) const FURTHER_FROM: u16 = 1000;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Upgrades {

@@ -11,7 +11,7 @@ use gossamer_server_base::headers::{
 use gossamer_server_routing::decisions::{Replica, Verdict};
 use gossamer_server_routing::directory::Instance;
 use gossamer_server_routing::proxy::headers::{
-    ClientSide, RETRY, USER, add_forwarded, ensure_traceparent, lists, strip_client_only,
+    ClientSide, REFUSED_CALL, RETRY, USER, add_forwarded, ensure_traceparent, lists, strip_client_only,
     strip_keeping_trailers,
 };
 use gossamer_server_routing::proxy::{Failed, InstanceHealth, Pass, Pool, Reached, SendError};
@@ -284,6 +284,10 @@ fn for_plugin(
 fn for_client(response: Response<Body>) -> Response<Body> {
     let (mut head, body) = response.into_parts();
     strip_keeping_trailers(&mut head.headers);
+    // This is the plugin's failure, which counts against a canary. It arrives as 429 so that the instance is not ejected.
+    if head.status == StatusCode::TOO_MANY_REQUESTS && head.headers.remove(REFUSED_CALL).is_some() {
+        head.status = StatusCode::SERVICE_UNAVAILABLE;
+    }
     head.version = Version::HTTP_11;
     head.extensions.clear();
     if !head.headers.contains_key(header::CONTENT_LENGTH) {
@@ -312,6 +316,15 @@ fn unanswered(error: &SendError) -> Problem {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_call_that_a_sidecar_refuses_is_unavailable_for_the_client() {
+        let limited = || Response::builder().status(StatusCode::TOO_MANY_REQUESTS);
+        assert_eq!(for_client(limited().body(Body::empty()).unwrap()).status(), 429);
+        let refused = for_client(limited().header(REFUSED_CALL, "1").body(Body::empty()).unwrap());
+        assert_eq!(refused.status(), 503);
+        assert!(!refused.headers().contains_key(REFUSED_CALL));
+    }
 
     #[test]
     fn only_what_may_be_processed_twice_is_repeated() {

@@ -40,6 +40,10 @@ pub const USER: HeaderName = HeaderName::from_static("gossamer-user");
 /// From the gateway to a plugin: another instance may have processed this request.
 pub const RETRY: HeaderName = HeaderName::from_static("gossamer-retry");
 
+/// From a sidecar to the gateway, with 429: the call is refused because it has crashed the program.
+#[doc(hidden)]
+pub const REFUSED_CALL: HeaderName = HeaderName::from_static("gossamer-refused-call");
+
 const FORWARDED: HeaderName = header::FORWARDED;
 const X_FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 const X_FORWARDED_HOST: HeaderName = HeaderName::from_static("x-forwarded-host");

@@ -71,7 +71,7 @@ impl Shared {
         for (name, package) in packages {
             let present = self.rows(target.content(), &name, "").await?;
             let package = self
-                .call(move |format| {
+                .call_in(target, move |format| {
                     package
                         .forwards(format, &present)?
                         .compared(format, &present.all)?

@@ -25,7 +25,7 @@ impl Shared {
         for package in catalog.packages.values().filter(|package| package.versions.len() > keep) {
             let rows = self.rows(repository.content(), &package.name, "").await?;
             let files = rows.files().cloned().collect();
-            let names = self.call(move |format| surplus(format, keep, files, &[])).await?;
+            let names = self.call_in(repository, move |format| surplus(format, keep, files, &[])).await?;
             for Row { file, manifest, .. } in
                 rows.all.iter().filter(|row| !row.is_deleted && names.contains(&row.file.name))
             {
@@ -106,7 +106,7 @@ impl Shared {
         let _lock = self.permits.acquire(format!("package {repository} {package}"), 1).await;
         let rows = self.rows(repository.content(), package, "").await?;
         let (keep, files) = (self.kept_versions(repository).await?, rows.files().cloned().collect());
-        let names = self.call(move |format| surplus(format, keep, files, &[])).await?;
+        let names = self.call_in(repository, move |format| surplus(format, keep, files, &[])).await?;
         let old: Vec<_> =
             rows.all.iter().filter(|row| is_old(row) && names.contains(&row.file.name)).collect();
         let mut plan = Plan::default();

@@ -20,10 +20,13 @@ impl Owner {
             let coming =
                 condition.coming.and_then(|run| self.runs.get(&run)?.handle.facts.borrow().status.clone());
             let refusal = coming.filter(|status| status.starts_with("refused: "));
+            // The supervision knows only that the sidecar runs.
+            let is_down = facts.is_program_down && condition.state == State::Running;
+            let why_down = facts.status.clone().filter(|_| facts.is_program_down);
             Entry {
                 seat: seat.clone(),
-                state: condition.state,
-                reason: refusal.or(condition.reason),
+                state: if is_down { State::Starting } else { condition.state },
+                reason: refusal.or(why_down).or(condition.reason),
                 status: facts.status.or_else(|| self.last_words.get(seat).cloned().flatten()),
                 failures: condition.failures,
                 revision: condition

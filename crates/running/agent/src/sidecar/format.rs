@@ -13,7 +13,7 @@ use gossamer_events::{Event, LogId};
 use gossamer_format::Host;
 use gossamer_sdk::{Context, Declaration, Effect, Finding, Handlers, PluginError, Retry};
 
-use super::monitor::Monitor;
+use super::gate::Gate;
 use bodies::Bodies;
 use calls::Caller;
 pub(crate) use config::{FormatConfig, is_host_variable};
@@ -22,23 +22,23 @@ use functions::ProgramFormat;
 /// The host, with the program's health.
 pub(super) struct FormatPlugin {
     host: Arc<Host>,
-    monitor: Arc<Monitor>,
+    gate: Arc<Gate>,
 }
 
 impl FormatPlugin {
     pub(super) async fn start(
         config: &FormatConfig,
         declaration: &Declaration,
-        monitor: Arc<Monitor>,
+        gate: Arc<Gate>,
         context: Context,
     ) -> Result<Self, PluginError> {
         let format = ProgramFormat {
             description: config.description(declaration),
             unpack: config.unpack.clone(),
-            caller: Caller::new(Arc::clone(&monitor), config.answer_max),
+            caller: Caller::new(Arc::clone(&gate), config.answer_max),
             bodies: Bodies::listen().await?,
         };
-        Ok(Self { host: Arc::new(Host::start(&context, Arc::new(format))?), monitor })
+        Ok(Self { host: Arc::new(Host::start(&context, Arc::new(format))?), gate })
     }
 }
 
@@ -62,10 +62,10 @@ impl Handlers for FormatPlugin {
     }
 
     fn findings(&self) -> Vec<Finding> {
-        self.host.findings().into_iter().chain(self.monitor.finding()).collect()
+        self.host.findings().into_iter().chain(self.gate.findings()).collect()
     }
 
     fn is_program_silent(&self) -> bool {
-        self.monitor.silence().is_some()
+        self.gate.silence().is_some()
     }
 }

@@ -1,17 +1,14 @@
-//! Sends the program its requests, events and probes, and tells [`Health`] what became of them.
+//! Sends one run of the program its calls, events and probes, and tells [`Health`] what became of them.
 
-use std::pin::{Pin, pin};
+mod bodies;
+
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
-use axum::body::{Body, HttpBody};
-use bytes::Bytes;
-use gossamer_sdk::{Chain, Finding, tell_status};
+use axum::body::{Body, HttpBody as _};
+use gossamer_sdk::{Chain, tell_status};
 use http::uri::PathAndQuery;
 use http::{Request, Response, Uri};
-use http_body_util::BodyExt as _;
-use hyper::body::{Frame, SizeHint};
 use hyper_util::client::legacy::Error;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
@@ -19,8 +16,13 @@ use tokio_util::sync::CancellationToken;
 
 use super::address::Address;
 use super::client::ProgramClient;
+use super::crashes::UnderWay;
 use super::health::{Health, Probed, Probes};
+use super::source::Source;
+use super::works::{Turn, Work, Works};
 use crate::restarts::now;
+pub(super) use bodies::Answer;
+use bodies::WatchedBody;
 
 /// After this long without an answer, the program is probed.
 const DOUBT_AFTER: Duration = Duration::from_secs(2);
@@ -28,7 +30,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 
 /// A process that dies closes its connections a moment before its listener, and its exit is known later still.
 const CLOSING_MAX: Duration = Duration::from_millis(200);
-const EXITING_MAX: Duration = Duration::from_secs(1);
+pub(super) const EXITING_MAX: Duration = Duration::from_secs(1);
 
 /// One run of a program.
 pub(super) struct Monitor {
@@ -36,136 +38,208 @@ pub(super) struct Monitor {
     address: Address,
     path: Option<PathAndQuery>,
     probes: Probes,
-    health: Mutex<Health>,
+    state: Mutex<State>,
     doubted: Notify,
-    crashed: CancellationToken,
+    /// Notified when work begins after a time without any.
+    busy: Notify,
+    /// Cancelled when the program has closed its port during a call or an event.
+    closed: CancellationToken,
+    /// Cancelled once the run has ended, and it is decided what that counts against.
+    ended: CancellationToken,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kind {
-    Request,
-    Event,
+#[derive(Default)]
+struct State {
+    health: Health,
+    works: Works,
+    /// Whether [`Monitor::look_at_works`] looks again without being notified.
+    is_looked_at: bool,
 }
 
-/// A request or an event, until its answer has been read or nobody waits for it.
-struct Work {
+/// A call or an event has got no answer.
+pub(super) struct Unanswered {
+    pub(super) error: Error,
+    /// Whether that is because this run of the program is over.
+    pub(super) has_ended: bool,
+}
+
+/// Keeps a call or an event among the [`Works`].
+struct WorkGuard {
     monitor: Arc<Monitor>,
     id: u64,
-    has_doubted: bool,
-    /// Since when it is the program's turn. None while the client's body is awaited, and once the answer has begun.
-    turn: Arc<Mutex<Option<Instant>>>,
+    /// Whether the program may have got it, and has not answered it or has broken off the answer.
+    is_unfinished: bool,
 }
 
-struct WatchedBody {
-    body: Body,
-    turn: Arc<Mutex<Option<Instant>>>,
-}
+// === impl Monitor ===
 
 impl Monitor {
     pub(super) fn new(address: Address, path: Option<PathAndQuery>, probes: Probes) -> Self {
-        let (health, doubted, crashed) = Default::default();
-        Self { client: ProgramClient::to(&address), address, path, probes, health, doubted, crashed }
+        Self {
+            client: ProgramClient::to(&address),
+            address,
+            path,
+            probes,
+            state: Mutex::default(),
+            doubted: Notify::new(),
+            busy: Notify::new(),
+            closed: CancellationToken::new(),
+            ended: CancellationToken::new(),
+        }
     }
 
+    /// Sends a call or, without a `source`, an event.
     pub(super) async fn send(
-        self: &Arc<Self>,
-        kind: Kind,
-        request: Request<Body>,
-    ) -> Result<Response<Body>, Error> {
-        let turn = Arc::new(Mutex::new(Some(now())));
-        let mut work = Work {
-            monitor: Arc::clone(self),
-            id: lock(&self.health).begin(),
-            has_doubted: false,
-            turn: Arc::clone(&turn),
-        };
-        let mut sending = pin!(self.client.send(request.map(|body| Body::new(WatchedBody { body, turn }))));
-        let answer = loop {
-            if let Ok(answer) = timeout(LOOK_EVERY, &mut sending).await {
-                break answer?;
-            }
-            work.doubt_after(DOUBT_AFTER);
-            if let Some(since) = work.waits_for(self.probes.silence_max())
-                && kind == Kind::Request
-                && self.path.is_none()
-            {
-                lock(&self.health).overdue(since, now());
-            }
-        };
-        work.turn = Arc::default();
-        let mut health = lock(&self.health);
-        health.answered();
-        if kind == Kind::Request {
-            health.answered_request(now());
+        self: Arc<Self>,
+        source: Option<Arc<Source>>,
+        mut request: Request<Body>,
+    ) -> Result<Response<Answer>, Unanswered> {
+        let is_call = source.is_some();
+        let is_forwarded = matches!(source.as_deref(), Some(Source::Request { .. }));
+        let mut work = WorkGuard { monitor: Arc::clone(&self), id: self.begin(source), is_unfinished: true };
+        if is_forwarded && !request.body().is_end_stream() {
+            let monitor = Arc::clone(&self);
+            let id = work.id;
+            request = request.map(|body| Body::new(WatchedBody { body, monitor, id }));
         }
-        drop(health);
-        // A program with one thread answers nothing else while it sends a large file.
-        Ok(answer.map(|body| {
-            Body::new(body.map_frame(move |frame| {
-                lock(work.health()).answered();
-                frame
-            }))
-        }))
+        match self.client.send(request).await {
+            Ok(answer) => {
+                work.is_unfinished = false;
+                self.answered(work.id, is_call);
+                Ok(answer.map(|body| Answer::new(body, work)))
+            }
+            // Boxed, or every request would have room for this.
+            Err(error) => Err(Box::pin(self.explain(work, error)).await),
+        }
     }
 
-    /// For an event that got no answer. If the program has crashed, the run ends meanwhile, and counts that for the event.
-    pub(super) async fn await_crash(&self, error: &Error) {
-        sleep(CLOSING_MAX).await;
-        if !error.is_connect() && !self.has_port().await {
-            self.crashed.cancel();
-            sleep(3 * EXITING_MAX).await;
+    fn begin(&self, source: Option<Arc<Source>>) -> u64 {
+        let mut state = self.state();
+        let id = state.health.begin();
+        state.works.begin(id, source, now());
+        if !std::mem::replace(&mut state.is_looked_at, true) {
+            self.busy.notify_one();
         }
+        id
+    }
+
+    fn answered(&self, id: u64, is_call: bool) {
+        let mut state = self.state();
+        state.works.pass_turn(id, Turn::Answering);
+        state.health.answered();
+        if is_call {
+            state.health.answered_request(now());
+        }
+    }
+
+    /// Finds out whether the program has crashed. The work stays under way meanwhile, so that the crash counts against it.
+    async fn explain(&self, mut work: WorkGuard, error: Error) -> Unanswered {
+        let has_arrived = !error.is_connect();
+        work.is_unfinished = has_arrived;
+        let _under_way = has_arrived.then_some(work);
+        if timeout(CLOSING_MAX, self.ended.cancelled()).await.is_err() {
+            if has_arrived && !self.has_port().await {
+                self.closed.cancel();
+            }
+            if self.closed.is_cancelled() {
+                let _ = timeout(3 * EXITING_MAX, self.ended.cancelled()).await;
+            }
+        }
+        Unanswered { error, has_ended: self.ended.is_cancelled() }
+    }
+
+    pub(super) fn under_way(&self) -> UnderWay {
+        self.state().works.under_way(now())
+    }
+
+    /// Tells the calls and events that have got no answer that this run is over.
+    pub(super) fn end(&self) {
+        self.ended.cancel();
     }
 
     /// Why the program is silent, if it is.
     pub(super) fn silence(&self) -> Option<String> {
-        lock(&self.health).silence(now()).map(str::to_owned)
+        self.state().health.silence(now()).map(str::to_owned)
     }
 
-    /// What `doctor` reports of a silent program.
-    pub(super) fn finding(&self) -> Option<Finding> {
-        let advice = "See the program's log. Other instances get its requests meanwhile. If it is only slow, give its manifest \
-                      a `mesh.health` path that it answers during its work, or raise `mesh.probes`.";
-        // Fault `program-silent`: The program behind a sidecar does not answer.
-        let finding = |reason| Finding::new("program-silent", vec![format!("the program: {reason}")], advice);
-        self.silence().map(finding)
+    /// Completes when the program has closed its port during a call or an event.
+    pub(super) async fn until_closed(&self) {
+        self.closed.cancelled().await;
     }
 
-    /// Probes the program until it is unwell, and returns why.
+    /// Watches the program until it is unwell, and returns why.
     pub(super) async fn until_unwell(&self) -> String {
-        let probing = async {
-            let mut was_silent = false;
-            loop {
-                let _ = timeout(self.probes.every(), self.doubted.notified()).await;
-                let probed = self.probe().await;
-                let mut health = lock(&self.health);
-                health.probed(probed);
-                let silence = health.silence(now());
-                if std::mem::replace(&mut was_silent, silence.is_some()) != silence.is_some() {
-                    tell_status(silence.unwrap_or("serving"));
-                }
-                if let Some(reason) = health.unwell(self.probes) {
-                    return reason.to_owned();
-                }
-            }
-        };
-        if let Some(reason) = self.crashed.run_until_cancelled(probing).await {
-            return reason;
+        tokio::select! {
+            reason = self.probe_until_unwell() => reason,
+            never = self.look_at_works() => never,
         }
-        // Its exit code says more, if the sidecar has started it.
-        sleep(EXITING_MAX).await;
-        "it has closed its port during an event".to_owned()
+    }
+
+    async fn probe_until_unwell(&self) -> String {
+        let mut was_silent = false;
+        loop {
+            let _ = timeout(self.probes.every(), self.doubted.notified()).await;
+            let probed = self.probe().await;
+            let mut state = self.state();
+            state.health.probed(probed);
+            let silence = state.health.silence(now());
+            if std::mem::replace(&mut was_silent, silence.is_some()) != silence.is_some() {
+                tell_status(silence.unwrap_or("serving"));
+            }
+            if let Some(reason) = state.health.unwell(self.probes) {
+                return reason.to_owned();
+            }
+        }
+    }
+
+    /// Never returns. One timer serves all works, so that a request sets none, and it runs only while there are any.
+    async fn look_at_works(&self) -> String {
+        loop {
+            self.busy.notified().await;
+            sleep(LOOK_EVERY).await;
+            while self.note_delays(now()) {
+                sleep(LOOK_EVERY).await;
+            }
+        }
+    }
+
+    /// Tells [`Health`] of the works that have waited for long. Returns whether there are any works.
+    fn note_delays(&self, now: Instant) -> bool {
+        let mut state = self.state();
+        let State { health, works, is_looked_at } = &mut *state;
+        for work in works.running() {
+            if work.waits_for(DOUBT_AFTER, now).is_some() {
+                self.doubt(health, work, now);
+            }
+            if let Some(since) = work.waits_for(self.probes.silence_max(), now)
+                && !work.is_event()
+                && self.path.is_none()
+            {
+                health.overdue(since, now);
+            }
+        }
+        *is_looked_at = !works.is_idle();
+        *is_looked_at
+    }
+
+    /// Only the first time brings the next probe forward, and not while probes fail: those keep their pace.
+    fn doubt(&self, health: &mut Health, work: &mut Work, now: Instant) {
+        let is_first = !std::mem::replace(&mut work.has_doubted, true);
+        let was_doubted = std::mem::replace(&mut health.is_doubted, true);
+        if is_first && !was_doubted && health.silence(now).is_none() {
+            self.doubted.notify_one();
+        }
     }
 
     pub(super) async fn probe(&self) -> Probed {
-        let is_doubted = lock(&self.health).is_doubted;
+        let is_doubted = self.state().health.is_doubted;
         let probed = match &self.path {
             Some(path) => self.ask(path).await,
             None if is_doubted => self.judge(self.address.accepts()).await,
             None => return self.judge(self.address.listens()).await,
         };
         if probed == Probed::Well {
-            lock(&self.health).is_doubted = false;
+            self.state().health.is_doubted = false;
         }
         probed
     }
@@ -201,61 +275,27 @@ impl Monitor {
             Ok(Err(_)) | Err(_) => Probed::Unanswered("it accepts no connection".to_owned()),
         }
     }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
-impl Work {
-    fn health(&self) -> &Mutex<Health> {
-        &self.monitor.health
-    }
+// === impl WorkGuard ===
 
-    /// Since when it has been the program's turn, if that is at least so long.
-    fn waits_for(&self, time: Duration) -> Option<Instant> {
-        lock(&self.turn).filter(|since| now() >= *since + time)
-    }
-
-    /// Only the first time brings the next probe forward, and not while probes fail: those keep their pace.
-    fn doubt_after(&mut self, time: Duration) {
-        if self.waits_for(time).is_some() {
-            let is_first = !std::mem::replace(&mut self.has_doubted, true);
-            let mut health = lock(self.health());
-            if !std::mem::replace(&mut health.is_doubted, true) && is_first && health.silence(now()).is_none()
-            {
-                self.monitor.doubted.notify_one();
-            }
+impl Drop for WorkGuard {
+    fn drop(&mut self) {
+        let mut state = self.monitor.state();
+        let State { health, works, .. } = &mut *state;
+        health.end(self.id);
+        let Some(mut work) = works.end(self.id) else { return };
+        let now = now();
+        // Impatient clients leave before anything else shows that the program hangs.
+        if work.waits_for(LOOK_EVERY, now).is_some() {
+            self.monitor.doubt(health, &mut work, now);
+        }
+        if self.is_unfinished {
+            works.keep_unfinished(work, now);
         }
     }
-}
-
-impl Drop for Work {
-    fn drop(&mut self) {
-        // Impatient clients leave before anything else shows that the program hangs.
-        self.doubt_after(LOOK_EVERY);
-        lock(self.health()).end(self.id);
-    }
-}
-
-impl HttpBody for WatchedBody {
-    type Data = Bytes;
-    type Error = axum::Error;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        let polled = Pin::new(&mut self.body).poll_frame(context);
-        *lock(&self.turn) = polled.is_ready().then(now);
-        polled
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
-    }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

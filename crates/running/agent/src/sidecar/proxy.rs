@@ -13,12 +13,13 @@ use gossamer_events::{Event, LogId, Position};
 use gossamer_sdk::{Chain, Effect, Finding, Handlers, Inbox, Retry};
 use http::{Request, StatusCode, header};
 use http_body_util::BodyExt as _;
-use hyper_util::client::legacy;
 use tracing::warn;
 
 use super::endpoint::Endpoint;
+use super::gate::{Failure, Gate};
 use super::mesh_config::EventsAt;
-use super::monitor::{Kind, Monitor};
+use super::monitor::{EXITING_MAX, Unanswered};
+use super::source::Source;
 
 /// Maximum length of the program's reason for refusing an event, in bytes.
 const REASON_BYTES_MAX: usize = 400;
@@ -29,7 +30,7 @@ const RETRY_AFTER_SECONDS: &str = "1";
 /// The program as a plugin.
 pub(super) struct PluginProxy {
     pub(super) endpoint: Endpoint,
-    pub(super) monitor: Arc<Monitor>,
+    pub(super) gate: Arc<Gate>,
     pub(super) inbox: Inbox,
     /// `None` if the program wants no events. Each then counts as accepted.
     pub(super) events: Option<(EventsAt, Envelope)>,
@@ -41,11 +42,11 @@ impl Handlers for PluginProxy {
     }
 
     fn is_program_silent(&self) -> bool {
-        self.monitor.silence().is_some()
+        self.gate.silence().is_some()
     }
 
     fn findings(&self) -> Vec<Finding> {
-        self.monitor.finding().into_iter().collect()
+        self.gate.findings()
     }
 
     async fn on_event(&self, log: LogId, event: &Event) -> Result<Effect, Retry> {
@@ -61,11 +62,20 @@ impl Handlers for PluginProxy {
         let mut request = request.body(Body::from(message.body)).map_err(Retry::never)?;
         let url = self.endpoint.scoped();
         url.tell(request.headers_mut());
-        let asking = async { Ok(judge(self.monitor.send(Kind::Event, request).await?).await) };
+        let Some((monitor, _turn)) = self.gate.admit_event().await else {
+            return Err(Retry::later("the program does not run"));
+        };
+        let asking = async {
+            let answer = monitor.send(None, request).await?.map(Body::new);
+            Ok::<_, Unanswered>(judge(answer).await)
+        };
         match tokio::time::timeout(at.answer_max, asking).await {
             Ok(Ok(judged)) => judged,
-            Ok(Err(error)) => {
-                self.monitor.await_crash(&error).await;
+            Ok(Err(Unanswered { error, has_ended })) => {
+                // The plugin ends meanwhile, and counts the crash against the handlers that still run.
+                if has_ended && !error.is_connect() {
+                    tokio::time::sleep(3 * EXITING_MAX).await;
+                }
                 Err(Retry::later(Chain(&error).to_string()))
             }
             Err(_) => Err(Retry::later(format_args!("no response within {} s", at.answer_max.as_secs()))),
@@ -107,11 +117,12 @@ async fn beginning(body: Body) -> String {
 }
 
 /// Forwards a request and streams the response back.
-async fn forward(State(proxy): State<Arc<PluginProxy>>, mut request: Request<Body>) -> Response {
-    let (method, path) = (request.method().clone(), request.uri().path().to_owned());
+async fn forward(State(proxy): State<Arc<PluginProxy>>, request: Request<Body>) -> Response {
+    let (mut head, body) = request.into_parts();
+    let source = Arc::new(Source::request(&head));
     let url = proxy.endpoint.scoped();
-    url.tell(request.headers_mut());
-    match proxy.monitor.send(Kind::Request, request).await {
+    url.tell(&mut head.headers);
+    match proxy.gate.send_call(Arc::clone(&source), Request::from_parts(head, body)).await {
         // Connection headers are not forwarded: HTTP/2, which cores use, does not have them.
         Ok(answer) => answer.map(|body| {
             Body::new(body.map_err(move |error| {
@@ -119,17 +130,37 @@ async fn forward(State(proxy): State<Arc<PluginProxy>>, mut request: Request<Bod
                 error
             }))
         }),
-        Err(error) => {
-            warn!(%method, path, error = %Chain(&error), "The program did not respond");
-            refusal(&error)
+        Err(failure) => failed(&source, failure),
+    }
+}
+
+/// The sidecar answers even if the program has crashed. Otherwise the core would take the request to the next instance.
+fn failed(source: &Source, failure: Failure) -> Response {
+    match failure {
+        Failure::Refused(refusal) => {
+            let mut answer = format!("{refusal}\n").into_response();
+            refusal.mark(&mut answer);
+            answer
+        }
+        Failure::Down => unavailable(),
+        Failure::Unanswered(Unanswered { error, has_ended }) => {
+            if let Source::Request { method, uri, .. } = source {
+                warn!(%method, path = uri.path(), error = %Chain(&error), "The program did not respond");
+            }
+            if error.is_connect() {
+                unavailable()
+            } else if has_ended {
+                let reason = "the plugin's program has crashed during this request; see the program's log\n";
+                (StatusCode::BAD_GATEWAY, reason).into_response()
+            } else {
+                StatusCode::BAD_GATEWAY.into_response()
+            }
         }
     }
 }
 
-fn refusal(error: &legacy::Error) -> Response {
-    if error.is_connect() {
-        let retry_after = [(header::RETRY_AFTER, RETRY_AFTER_SECONDS)];
-        return (StatusCode::SERVICE_UNAVAILABLE, retry_after).into_response();
-    }
-    StatusCode::BAD_GATEWAY.into_response()
+fn unavailable() -> Response {
+    let retry_after = [(header::RETRY_AFTER, RETRY_AFTER_SECONDS)];
+    (StatusCode::SERVICE_UNAVAILABLE, retry_after, "the plugin's program does not listen; try again\n")
+        .into_response()
 }

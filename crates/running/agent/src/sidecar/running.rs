@@ -14,7 +14,7 @@ use tokio::time::{sleep, timeout};
 use super::address::Address;
 use super::health::{Probed, Probes};
 use super::mesh_config::MeshConfig;
-use super::monitor::Monitor;
+use super::monitor::{EXITING_MAX, Monitor};
 use super::output::Output;
 use crate::places;
 use crate::supervision::{End, EndKind};
@@ -31,6 +31,13 @@ pub(super) struct Running<'a> {
     /// `None` for a program that something else looks after.
     task: Option<(TaskId, Output)>,
     pub(super) monitor: Arc<Monitor>,
+}
+
+/// How a program that was healthy has ended.
+pub(super) struct Over {
+    pub(super) end: End,
+    /// Whether it has exited or closed its port, and has not merely failed its probes.
+    pub(super) is_crash: bool,
 }
 
 /// What to start, and where its state is kept.
@@ -101,10 +108,21 @@ impl<'a> Running<'a> {
     }
 
     /// Waits until the program has exited or no longer responds.
-    pub(super) async fn over(&self) -> End {
+    pub(super) async fn over(&self) -> Over {
+        let unresponsive =
+            |reason: &str| End { reason: format!("does not respond: {reason}"), kind: EndKind::Failed };
         tokio::select! {
-            exit = self.exited() => RunningError::Exited(exit).into(),
-            reason = self.monitor.until_unwell() => End { reason: format!("does not respond: {reason}"), kind: EndKind::Failed },
+            exit = self.exited() => Over { end: exit.into(), is_crash: true },
+            () = self.closed() => Over { end: unresponsive("it has closed its port during a call or an event"), is_crash: true },
+            reason = self.monitor.until_unwell() => Over { end: unresponsive(&reason), is_crash: false },
+        }
+    }
+
+    async fn closed(&self) {
+        self.monitor.until_closed().await;
+        // The exit code says more, if the sidecar has started the program.
+        if self.task.is_some() {
+            sleep(EXITING_MAX).await;
         }
     }
 

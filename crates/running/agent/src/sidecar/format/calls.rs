@@ -7,25 +7,33 @@ use std::time::Duration;
 
 use axum::body::Body;
 use bytes::Bytes;
-use gossamer_format::{Error, Need, Result};
+use gossamer_format::{CallOrigin, Error, Need, Result};
 use gossamer_sdk::Chain;
-use http::{Request, StatusCode, header};
+use http::request::Parts;
+use http::{Request, Response, StatusCode, header};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 use tokio::runtime::Handle;
 use tracing::warn;
 
-use crate::sidecar::monitor::{Kind, Monitor};
+use crate::sidecar::gate::{Failure, Gate};
+use crate::sidecar::monitor::{Answer, Unanswered};
+use crate::sidecar::refusal::Refusal;
+use crate::sidecar::source::Source;
 
 const ANSWER_BYTES_MAX: usize = 256 << 20;
 const REASON_LENGTH_MAX: usize = 1000;
+
+/// How often a call is sent if the program crashes each time. A caller is refused after three crashes at most, so that
+/// the calls of others get through at the fourth attempt.
+const ATTEMPTS_MAX: u32 = 4;
 
 /// As JSON text, in which facts stay as they were written.
 pub(super) type Argument = (&'static str, Box<RawValue>);
 
 pub(super) struct Caller {
-    monitor: Arc<Monitor>,
+    gate: Arc<Gate>,
     runtime: Handle,
     answer_max: Duration,
 }
@@ -51,28 +59,37 @@ pub(super) fn failure(status: u16, function: &str, cause: impl Display) -> Error
 }
 
 impl Caller {
-    pub(super) fn new(monitor: Arc<Monitor>, answer_max: Duration) -> Self {
-        Self { monitor, runtime: Handle::current(), answer_max }
+    pub(super) fn new(gate: Arc<Gate>, answer_max: Duration) -> Self {
+        Self { gate, runtime: Handle::current(), answer_max }
+    }
+
+    /// Whether the functions for this request are refused, because one has crashed the program.
+    pub(super) fn refusal(&self, request: &Parts) -> Option<Refusal> {
+        self.gate.refusal(&Source::request(request))
     }
 
     /// Calls a function that has no default.
-    pub(super) fn required<T: DeserializeOwned>(&self, function: &str, arguments: &[Argument]) -> Result<T> {
+    pub(super) fn required<T: DeserializeOwned>(
+        &self,
+        function: &'static str,
+        arguments: &[Argument],
+    ) -> Result<T> {
         self.optional(function, arguments)?.ok_or_else(|| Error::unsupported(function))
     }
 
     /// None if the program lacks the function.
     pub(super) fn optional<T: DeserializeOwned>(
         &self,
-        function: &str,
+        function: &'static str,
         arguments: &[Argument],
     ) -> Result<Option<T>> {
         self.call(function, arguments)?.map(|result| parse(function, &result)).transpose()
     }
 
     /// Blocks, which the host allows a format's functions.
-    fn call(&self, function: &str, arguments: &[Argument]) -> Result<Option<Bytes>> {
+    fn call(&self, function: &'static str, arguments: &[Argument]) -> Result<Option<Bytes>> {
         let arguments: BTreeMap<_, _> = arguments.iter().map(|(name, value)| (name, value)).collect();
-        let exchange = self.exchange(function, serde_json::to_vec(&arguments)?);
+        let exchange = self.exchange(function, Bytes::from(serde_json::to_vec(&arguments)?));
         let answer = self.runtime.block_on(async { tokio::time::timeout(self.answer_max, exchange).await });
         let late =
             |_| failure(504, function, format!("did not answer within {} s", self.answer_max.as_secs()));
@@ -80,18 +97,40 @@ impl Caller {
         result_of(function, status, body)
     }
 
-    async fn exchange(&self, function: &str, arguments: Vec<u8>) -> Result<(StatusCode, Bytes)> {
-        let request = Request::post(format!("/{function}")).header(header::CONTENT_TYPE, "application/json");
-        let request = request.body(Body::from(arguments)).map_err(|error| Error::new(500, error))?;
-        let answer = self.monitor.send(Kind::Request, request).await.map_err(|error| {
-            let status = if error.is_connect() { 503 } else { 502 };
-            failure(status, function, format!("gave no answer; see the program's log: {}", Chain(&error)))
-        })?;
+    async fn exchange(&self, function: &'static str, arguments: Bytes) -> Result<(StatusCode, Bytes)> {
+        let answer = self.send(function, arguments).await?;
         let status = answer.status();
-        let body = axum::body::to_bytes(answer.into_body(), ANSWER_BYTES_MAX).await.map_err(|error| {
+        let body = Body::new(answer.into_body());
+        let body = axum::body::to_bytes(body, ANSWER_BYTES_MAX).await.map_err(|error| {
             failure(502, function, format!("broke off its answer, or exceeded 256 MiB: {error}"))
         })?;
         Ok((status, body))
+    }
+
+    /// Repeats the call after a crash that does not count against it. Functions have no state, so that is harmless.
+    async fn send(&self, function: &'static str, arguments: Bytes) -> Result<Response<Answer>> {
+        let source = Arc::new(Source::Function { name: function, origin: CallOrigin::current() });
+        for _ in 0..ATTEMPTS_MAX {
+            let request =
+                Request::post(format!("/{function}")).header(header::CONTENT_TYPE, "application/json");
+            let request =
+                request.body(Body::from(arguments.clone())).map_err(|error| Error::new(500, error))?;
+            match self.gate.send_call(Arc::clone(&source), request).await {
+                Ok(answer) => return Ok(answer),
+                Err(Failure::Refused(refusal)) => return Err(Error::new(503, refusal)),
+                Err(Failure::Down) => {
+                    return Err(failure(503, function, "was not called: the program does not run"));
+                }
+                Err(Failure::Unanswered(Unanswered { error, has_ended: false })) => {
+                    let status = if error.is_connect() { 503 } else { 502 };
+                    let cause = format!("gave no answer; see the program's log: {}", Chain(&error));
+                    return Err(failure(status, function, cause));
+                }
+                Err(Failure::Unanswered(_)) if self.gate.refusal(&source).is_some() => break,
+                Err(Failure::Unanswered(_)) => {}
+            }
+        }
+        Err(failure(502, function, "gave no answer, because the program has crashed; see the program's log"))
     }
 }
 

@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 use std::fs;
 
+use axum::response::Response;
 use gossamer_format::{
     Changes, Description, Document, File, Format, Index, Listing, Request, Result, Target, Upload, Upstream,
     sort_semver,
 };
+use http::request::Parts;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use time::OffsetDateTime;
@@ -41,6 +43,12 @@ impl ProgramFormat {
 impl Format for ProgramFormat {
     fn describe(&self) -> Description {
         self.description.clone()
+    }
+
+    fn amend_unavailable(&self, request: &Parts, answer: &mut Response) {
+        if let Some(refusal) = self.caller.refusal(request) {
+            refusal.mark(answer);
+        }
     }
 
     fn route(&self, request: &Request) -> Result<Target> {

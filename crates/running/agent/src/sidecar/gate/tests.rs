@@ -1,0 +1,66 @@
+//! Tests of what becomes of calls when the program crashes, with a server in this process as the program.
+
+use axum::Router;
+use axum::routing::get;
+use http::StatusCode;
+use tokio::net::TcpListener;
+use tokio::sync::mpsc;
+use tokio_util::sync::{CancellationToken, DropGuard};
+use tokio_util::task::TaskTracker;
+
+use super::*;
+use crate::sidecar::address::Address;
+use crate::sidecar::health::Probes;
+
+/// A program that never answers `/hang`, and reports each such request.
+async fn program() -> (Arc<Monitor>, mpsc::UnboundedReceiver<()>, DropGuard) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = Address::Loopback(listener.local_addr().unwrap());
+    let (report, reports) = mpsc::unbounded_channel();
+    let hang = move || {
+        report.send(()).unwrap();
+        std::future::pending::<StatusCode>()
+    };
+    let router = Router::new().route("/hang", get(hang)).fallback(|| async { "ok" });
+    let stop = CancellationToken::new();
+    TaskTracker::new().spawn(crate::serve::serve(listener, router, stop.clone()));
+    (Arc::new(Monitor::new(address, None, Probes::default())), reports, stop.drop_guard())
+}
+
+async fn ask(gate: &Gate, path: &str) -> Result<StatusCode, Failure> {
+    let (head, body) = Request::get(path).body(Body::empty()).unwrap().into_parts();
+    let source = Arc::new(Source::request(&head));
+    Ok(gate.send_call(source, Request::from_parts(head, body)).await?.status())
+}
+
+#[tokio::test]
+async fn a_call_whose_client_has_left_is_refused_and_others_wait_for_the_restart() {
+    let (monitor, mut reports, _serving) = program().await;
+    let gate = Gate::new();
+    gate.open(Arc::clone(&monitor));
+    tokio::select! {
+        _ = ask(&gate, "/hang") => panic!("the program has answered"),
+        _ = reports.recv() => {}
+    }
+    assert!(gate.count_crash(&monitor));
+    assert!(matches!(ask(&gate, "/hang").await, Err(Failure::Refused(_))));
+    let findings = gate.findings();
+    assert_eq!(findings.iter().map(Finding::cause).collect::<Vec<_>>(), ["program-silent", "call-refused"]);
+
+    let mut waiting = std::pin::pin!(ask(&gate, "/other"));
+    assert!(futures::poll!(waiting.as_mut()).is_pending());
+    let (next, _reports, _serving) = program().await;
+    gate.open(next);
+    assert!(matches!(waiting.await, Ok(StatusCode::OK)));
+    assert_eq!(gate.silence(), None);
+}
+
+#[tokio::test]
+async fn a_crash_without_a_call_counts_against_nobody() {
+    let (monitor, _reports, _serving) = program().await;
+    let gate = Gate::new();
+    gate.open(Arc::clone(&monitor));
+    assert!(matches!(ask(&gate, "/other").await, Ok(StatusCode::OK)));
+    assert!(!gate.count_crash(&monitor));
+    assert!(matches!(ask(&gate, "/other").await, Err(Failure::Down)));
+}
