@@ -4,6 +4,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use gossamer_tests::netns::{Direction, Impairment, NetMesh};
+use gossamer_tests::tool;
 use serde_json::Value;
 
 use crate::PROGRAMS;
@@ -122,4 +123,47 @@ fn a_disconnected_host_is_declared_dead_within_five_seconds_and_returns() {
     assert!(took < Duration::from_secs(10), "{took:?}"); // five on a machine that has nothing else to do
     mesh.net.heal();
     mesh.until("it is a member again", NetMesh::agrees);
+}
+
+/// Limits the TCP that leaves the core's host to 2 Mbit/s. Gossip is not affected.
+fn slow_down_tcp_from_core(mesh: &NetMesh) -> Option<()> {
+    let tc = tool::find("tc")?;
+    for step in [
+        "qdisc add dev eth0 root handle 1: htb",
+        "class add dev eth0 parent 1: classid 1:1 htb rate 2mbit",
+        "qdisc add dev eth0 parent 1:1 bfifo limit 80k",
+        "filter add dev eth0 parent 1: protocol ip u32 match ip protocol 6 0xff flowid 1:1",
+    ] {
+        if !tool::output(mesh.net.command("core", &tc).args(step.split(' '))).status.success() {
+            return tool::skip("the kernel cannot limit a rate with htb");
+        }
+    }
+    Some(())
+}
+
+#[test]
+fn an_upload_over_a_slow_link_arrives() {
+    let Some(curl) = tool::find("curl") else { return };
+    let Some(mesh) = NetMesh::start(PROGRAMS, &["one"]) else { return };
+    let command = mesh.command();
+    let (_, address) = command.get_envs().find(|(name, _)| *name == "GOSSAMER_ADDRESS").unwrap();
+    let address = address.unwrap().to_str().unwrap();
+    let request = |name: &str| {
+        let mut command = mesh.net.command("core", &curl);
+        command.args(["--silent", "--show-error", "--fail", "--max-time", "60", "--noproxy", "*"]);
+        command.arg(format!("{address}/artifacts/static/docs/file/{name}"));
+        command
+    };
+    let content = "0123456789".repeat(200_000); // eight seconds on the slow link
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(file.path(), &content).unwrap();
+
+    // The buffers of both connections grow on the fast link, so that they hold many seconds of the slow one.
+    for name in ["first", "second"] {
+        tool::run(request(name).arg("--upload-file").arg(file.path()));
+    }
+    let Some(()) = slow_down_tcp_from_core(&mesh) else { return };
+    tool::run(request("slow").arg("--upload-file").arg(file.path()));
+    let is_intact = tool::run(&mut request("slow")) == content;
+    assert!(is_intact, "the stored file differs from the upload");
 }

@@ -12,6 +12,8 @@ mod health;
 mod home;
 pub mod joining;
 #[doc(hidden)]
+pub mod link;
+#[doc(hidden)]
 pub mod log;
 pub mod member;
 mod memory;

@@ -8,6 +8,8 @@ use std::time::Duration;
 use axum::Router;
 use gossamer_cluster::{until_stale, until_unwelcome};
 use gossamer_identity::{ClientAuth, Identity, Peer};
+use gossamer_node::link::{Link, Pings};
+use gossamer_node::serve::{self, Accepted};
 use gossamer_wire::Role;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use hyper_util::server::conn::auto;
@@ -33,8 +35,8 @@ const HANDSHAKE_MAX: Duration = Duration::from_secs(5);
 /// How long a peer may take to send the head of a request.
 const HEADER_MAX: Duration = Duration::from_secs(10);
 
-/// A core that is silent for this long is pinged, and has as long again to respond.
-const PING_AFTER: Duration = Duration::from_secs(20);
+/// A core that is silent for this long is pinged, and has as long again to make progress.
+const PINGS: Pings = Pings { after: Duration::from_secs(20), answer_max: Duration::from_secs(20) };
 
 /// Bytes in flight per stream and per connection: an upload through a core should not be slowed down here.
 const STREAM_WINDOW: u32 = 1024 * 1024;
@@ -168,6 +170,7 @@ async fn serve_while_trusted(
 }
 
 async fn serve_connection(stream: TlsStream<TcpStream>, router: Router, shutdown: CancellationToken) {
+    let Accepted { stream, ping_timeout } = serve::watch(stream, PINGS, Link::default());
     let mut server = auto::Builder::new(TokioExecutor::new());
     server.http1().timer(TokioTimer::new()).header_read_timeout(HEADER_MAX);
     server
@@ -177,9 +180,9 @@ async fn serve_connection(stream: TlsStream<TcpStream>, router: Router, shutdown
         .initial_connection_window_size(CONNECTION_WINDOW)
         .max_frame_size(FRAME_BYTES)
         .max_concurrent_streams(STREAMS_MAX)
-        .keep_alive_interval(PING_AFTER)
-        .keep_alive_timeout(PING_AFTER);
-    if let Err(error) = gossamer_node::serve::connection(server, Box::new(stream), router, shutdown).await {
+        .keep_alive_interval(PINGS.after)
+        .keep_alive_timeout(ping_timeout);
+    if let Err(error) = serve::connection(server, stream, router, shutdown).await {
         debug!(%error, "A connection failed");
     }
 }

@@ -32,7 +32,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use connection::{Connection, Origin};
+use connection::{Connection, Origin, PING_TIMEOUT};
 use pace::Patience;
 use proxies::Proxies;
 
@@ -128,6 +128,11 @@ impl Config {
         Duration::from_millis(self.idle_timeout_ms)
     }
 
+    /// A client that is there answers the ping, and so is never idle.
+    fn ping_after(&self) -> Duration {
+        self.idle_timeout() / 2
+    }
+
     fn patience(&self) -> Patience {
         Patience {
             grace: Duration::from_millis(self.body_grace_ms),
@@ -187,6 +192,8 @@ impl Listener {
                 app: app.clone(),
                 config: Arc::clone(&config),
                 closing: closing.clone(),
+                link: None,
+                ping_timeout: PING_TIMEOUT,
             };
             spawn(&connections, kind.clone(), stream, connection, permit);
         }

@@ -9,19 +9,21 @@ use axum::body::Body;
 use futures::future::BoxFuture;
 use gossamer_cluster::{Cluster, View, fresh_for, until_unwelcome};
 use gossamer_identity::Identity;
-use gossamer_node::connect::{ConnectError, connect, drive};
+use gossamer_node::connect::{ConnectError, open};
+use gossamer_node::link::Link;
 use gossamer_wire::{NodeId, Role};
 use http::uri::{Authority, PathAndQuery, Scheme};
 use http::{Request, Response, Uri, Version};
 use hyper::client::conn::http2::SendRequest;
-use tokio::time::Instant;
+use tokio::net::TcpStream;
+use tokio::time::{Instant, timeout};
 use tokio_util::task::TaskTracker;
 use tracing::debug;
 
 use super::transport::{Transport, TransportError};
 use crate::forwarding::forwarding_core;
 
-/// How long connecting to a core may take, including handshakes.
+/// How long each of the two handshakes with a core may take, that of TCP and that of TLS.
 const CONNECT_MAX: Duration = Duration::from_secs(5);
 
 /// How long a request waits for the first core to appear in the view, after a start or a network split.
@@ -88,7 +90,7 @@ impl Mesh {
         }
         let mut views = self.cluster.watch();
         let seen = views.wait_for(|view| !serving(view).is_empty());
-        let mut cores = match tokio::time::timeout(CORE_WAIT_MAX, seen).await {
+        let mut cores = match timeout(CORE_WAIT_MAX, seen).await {
             Ok(Ok(view)) => serving(&view),
             Ok(Err(_)) | Err(_) => Vec::new(),
         };
@@ -133,8 +135,7 @@ impl Mesh {
         let known = serving(&self.cluster.view()).into_iter().find(|(node, _)| *node == core);
         let (_, address) = known.ok_or(TransportError::Gone)?;
         let ends = Some((self.cluster.local_addr(), address));
-        let dialled = tokio::time::timeout(CONNECT_MAX, self.dial(core, address)).await;
-        let (sender, fresh_until) = dialled.map_err(|_| TransportError::Slow)??;
+        let (sender, fresh_until) = self.dial(core, address).await?;
         let mut connections = self.connections.lock().unwrap_or_else(PoisonError::into_inner);
         connections.retain(|_, connection| !connection.sender.is_closed()); // cores come and go
         connections.insert(core, Connection { sender: sender.clone(), fresh_until, ends });
@@ -146,7 +147,12 @@ impl Mesh {
         core: NodeId,
         address: SocketAddr,
     ) -> Result<(SendRequest<Body>, Instant), TransportError> {
-        let connected = connect(&self.identity, address, (core, &Role::Core)).await;
+        let stream =
+            timeout(CONNECT_MAX, TcpStream::connect(address)).await.map_err(|_| TransportError::Slow)?;
+        let stream = stream.map_err(TransportError::Connect)?;
+        let role = Role::Core;
+        let opening = open(&self.identity, stream, (core, &role), Link::default());
+        let connected = timeout(CONNECT_MAX, opening).await.map_err(|_| TransportError::Slow)?;
         let (sender, driver, peer) = connected.map_err(|error| match error {
             ConnectError::Io(error) => TransportError::Connect(error),
             ConnectError::WrongPeer => TransportError::Stranger,
@@ -155,7 +161,7 @@ impl Mesh {
         let (identity, fresh_for) = (self.identity.clone(), fresh_for(&self.identity, &peer));
         self.tasks.spawn(async move {
             tokio::select! {
-                ended = drive(driver) => if let Err(error) = ended {
+                ended = driver => if let Err(error) = ended {
                     debug!(%core, %error, "The connection to a core closed");
                 },
                 reason = until_unwelcome(&identity, &peer) => debug!(%core, ?reason, "Closed a connection to a core"),

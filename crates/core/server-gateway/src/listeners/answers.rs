@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use axum::body::Body;
 use bytes::Bytes;
+use gossamer_node::link::Link;
 use http_body::{Body as HttpBody, Frame, SizeHint};
 use tokio::time::{Instant, sleep};
 
@@ -32,6 +33,7 @@ pub(super) struct Answers(Arc<Shared>);
 struct Shared {
     /// How long a client may go without reading any of an answer.
     timeout: Duration,
+    link: Option<Link>,
     /// Requests whose answer has not started.
     awaited: AtomicUsize,
     bodies: Mutex<Bodies>,
@@ -80,8 +82,8 @@ struct Stalled;
 // === impl Answers ===
 
 impl Answers {
-    pub(super) fn new(timeout: Duration) -> Self {
-        Self(Arc::new(Shared { timeout, awaited: AtomicUsize::new(0), bodies: Mutex::default() }))
+    pub(super) fn new(timeout: Duration, link: Option<Link>) -> Self {
+        Self(Arc::new(Shared { timeout, link, awaited: AtomicUsize::new(0), bodies: Mutex::default() }))
     }
 
     /// Counts a request until the returned value is dropped.
@@ -124,6 +126,10 @@ impl Answers {
 
     async fn check(&self) -> Reading {
         sleep(self.0.timeout / CHECKS_PER_TIMEOUT).await;
+        // On a slow link, an answer may be waiting behind others to the same node.
+        if self.0.link.as_ref().is_some_and(|link| link.was_delayed_within(self.0.timeout)) {
+            return Reading::All;
+        }
         self.drop_stalled(Instant::now())
     }
 

@@ -9,6 +9,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::Body;
 use axum::response::IntoResponse;
+use gossamer_node::link::Link;
 use gossamer_node::serve::Stream;
 use gossamer_server_access::access::{LastLogin, Principal, compat};
 use gossamer_server_base::extensions::ClientAddress;
@@ -45,7 +46,7 @@ const FRAME_BYTES: u32 = 64 << 10;
 const HEADER_OVERHEAD_BYTES: usize = 32;
 
 /// How long an HTTP/2 client may leave a ping unanswered.
-const PING_TIMEOUT: Duration = Duration::from_secs(10);
+pub(super) const PING_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Why a connection ended prematurely.
 pub(super) type Ended = Box<dyn std::error::Error + Send + Sync>;
@@ -68,6 +69,9 @@ pub(super) struct Connection {
     pub(super) app: Router,
     pub(super) config: Arc<Config>,
     pub(super) closing: CancellationToken,
+    /// Only for a node of the mesh. It is not taken for a slow client while its link is delayed.
+    pub(super) link: Option<Link>,
+    pub(super) ping_timeout: Duration,
 }
 
 // === impl Origin ===
@@ -103,7 +107,7 @@ impl Connection {
     /// Serves requests until the client disconnects, idles or stops reading for too long, or until `closing` is cancelled
     /// and the last request is answered.
     pub(super) async fn serve(self, stream: Box<dyn Stream>) -> Result<(), Ended> {
-        let Self { origin, app, config, closing } = self;
+        let Self { origin, app, config, closing, link, ping_timeout } = self;
         let (screen, verdict, comes_back) = screen(stream);
         let has_refused_upload = Arc::<AtomicBool>::default();
         let state = ConnectionState {
@@ -114,10 +118,11 @@ impl Connection {
             requests: Arc::default(),
             header_bytes_max: config.header_bytes_max,
             patience: config.patience(),
-            answers: Answers::new(config.idle_timeout()),
+            answers: Answers::new(config.idle_timeout(), link.clone()),
+            link,
         };
         let stream = TokioIo::new(Idle::new(screen, config.idle_timeout(), state.answers.clone()));
-        let ended = converse(&builder(&config), stream, state, app, closing.clone()).await;
+        let ended = converse(&builder(&config, ping_timeout), stream, state, app, closing.clone()).await;
         if !closing.is_cancelled() {
             if has_refused_upload.load(Ordering::Relaxed) {
                 closing.run_until_cancelled(comes_back.discard_upload()).await;
@@ -144,6 +149,7 @@ async fn converse(
         state.origin.describe(&mut request);
         request.extensions_mut().insert(state.login.clone());
         let patience = state.patience;
+        let link = state.link.clone();
         let answers = state.answers.clone();
         let awaited = state.answers.begin();
         let has_refused_upload =
@@ -151,7 +157,7 @@ async fn converse(
         let mut app = app.clone();
         async move {
             let is_http2 = request.version() == Version::HTTP_2;
-            let mut request = request.map(|body| paced(body, patience));
+            let mut request = request.map(|body| paced(body, patience, link));
             let unread = refusal.is_none().then(|| Unread::watch(&mut request)).flatten();
             let Ok(mut response) = match refusal {
                 Some(refusal) => Ok(refusal),
@@ -181,8 +187,8 @@ async fn converse(
     }
 }
 
-fn paced(body: Incoming, patience: Patience) -> Body {
-    if body.is_end_stream() { Body::empty() } else { Body::new(Paced::new(body, patience)) }
+fn paced(body: Incoming, patience: Patience, link: Option<Link>) -> Body {
+    if body.is_end_stream() { Body::empty() } else { Body::new(Paced::new(body, patience, link)) }
 }
 
 /// What applies to every request of a connection.
@@ -196,6 +202,7 @@ struct ConnectionState {
     header_bytes_max: u32,
     patience: Patience,
     answers: Answers,
+    link: Option<Link>,
 }
 
 // === impl ConnectionState ===
@@ -228,14 +235,14 @@ fn closing(problem: Problem) -> Response<Body> {
     response
 }
 
-fn builder(config: &Config) -> Builder<TokioExecutor> {
+fn builder(config: &Config, ping_timeout: Duration) -> Builder<TokioExecutor> {
     let mut builder = Builder::new(TokioExecutor::new());
     builder.http1().timer(TokioTimer::new()).header_read_timeout(config.header_timeout());
     builder
         .http2()
         .timer(TokioTimer::new())
-        .keep_alive_interval(config.idle_timeout() / 2)
-        .keep_alive_timeout(PING_TIMEOUT)
+        .keep_alive_interval(config.ping_after())
+        .keep_alive_timeout(ping_timeout)
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .max_frame_size(FRAME_BYTES)

@@ -4,6 +4,8 @@ use std::sync::Arc;
 
 use gossamer_cluster::{until_stale, until_unwelcome};
 use gossamer_identity::{ClientAuth, Identity, Peer};
+use gossamer_node::link::{Link, Pings};
+use gossamer_node::serve::{Accepted, watch};
 use gossamer_server_access::access::Principal;
 use gossamer_wire::Role;
 use tokio::net::TcpStream;
@@ -25,7 +27,7 @@ pub(super) async fn serve(
     connection: Connection,
     identity: &Identity,
 ) -> Result<(), Ended> {
-    let Connection { origin, app, config, closing } = connection;
+    let Connection { origin, app, config, closing, link: _, ping_timeout } = connection;
     let acceptor = TlsAcceptor::from(identity.server_config(&[H2], ClientAuth::Required));
     let stream = timeout(config.header_timeout(), acceptor.accept(stream)).await??;
     let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
@@ -36,7 +38,12 @@ pub(super) async fn serve(
     let origin = Origin { principal, is_secured: true, ..origin };
     let config =
         Arc::new(Config { streams_max: config.streams_max.max(STREAMS_MIN), ..Config::clone(&config) });
-    let serving = Connection { origin, app, config, closing: closing.clone() }.serve(Box::new(stream));
+    let link = Link::default();
+    let pings = Pings { after: config.ping_after(), answer_max: ping_timeout };
+    let Accepted { stream, ping_timeout } = watch(stream, pings, link.clone());
+    let connection =
+        Connection { origin, app, config, closing: closing.clone(), link: Some(link), ping_timeout };
+    let serving = connection.serve(stream);
     tokio::pin!(serving);
     let stale = async {
         until_stale(identity, &peer).await;

@@ -4,10 +4,11 @@
 mod tests;
 
 use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
+use gossamer_node::link::Link;
 use http_body::{Body, Frame, SizeHint};
 use hyper::body::Incoming;
 use tokio::time::{Instant, Sleep};
@@ -34,6 +35,7 @@ struct Pace {
 pub(super) struct Paced {
     body: Incoming,
     pace: Pace,
+    link: Option<Link>,
     waiting: Option<(Instant, Pin<Box<Sleep>>)>,
 }
 
@@ -64,14 +66,24 @@ impl Pace {
 // === impl Paced ===
 
 impl Paced {
-    pub(super) fn new(body: Incoming, patience: Patience) -> Self {
-        Self { body, pace: Pace::new(patience), waiting: None }
+    pub(super) fn new(body: Incoming, patience: Patience, link: Option<Link>) -> Self {
+        Self { body, pace: Pace::new(patience), link, waiting: None }
     }
 
     fn poll_patience(&mut self, context: &mut Context<'_>) -> Poll<()> {
         let left = self.pace.left();
-        let begin = || (Instant::now(), Box::pin(tokio::time::sleep(left)));
-        self.waiting.get_or_insert_with(begin).1.as_mut().poll(context)
+        loop {
+            let begin = || (Instant::now(), Box::pin(tokio::time::sleep(left)));
+            let (since, deadline) = self.waiting.get_or_insert_with(begin);
+            ready!(deadline.as_mut().poll(context));
+            let waited = since.elapsed();
+            // On a slow link, the body may be waiting behind others of the same node.
+            let is_excused = self.link.as_ref().is_some_and(|link| link.was_delayed_within(waited));
+            if !is_excused || left.is_zero() {
+                return Poll::Ready(());
+            }
+            self.waiting = None;
+        }
     }
 }
 

@@ -1,10 +1,11 @@
 //! The body of a plugin's answer on its way through the gateway: watched for pauses, never buffered.
 
 use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
+use gossamer_node::link::Link;
 use http_body::{Body as HttpBody, Frame, SizeHint};
 use hyper::body::Incoming;
 use tokio::sync::OwnedSemaphorePermit;
@@ -16,6 +17,7 @@ use super::limits::Pass;
 pub(super) struct ResponseBody {
     body: Incoming,
     idle: Duration,
+    link: Link,
     deadline: Pin<Box<Sleep>>,
     _permits: Permits,
 }
@@ -35,8 +37,13 @@ pub(super) enum ResponseBodyError {
 // === impl ResponseBody ===
 
 impl ResponseBody {
-    pub(super) fn new(body: Incoming, idle: Duration, permits: Permits) -> Self {
-        Self { body, idle, deadline: Box::pin(tokio::time::sleep(idle)), _permits: permits }
+    pub(super) fn new(body: Incoming, idle: Duration, link: Link, permits: Permits) -> Self {
+        Self { body, idle, link, deadline: Box::pin(tokio::time::sleep(idle)), _permits: permits }
+    }
+
+    fn restart_deadline(&mut self) {
+        let deadline = Instant::now() + self.idle;
+        self.deadline.as_mut().reset(deadline);
     }
 }
 
@@ -49,11 +56,17 @@ impl HttpBody for ResponseBody {
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, ResponseBodyError>>> {
         if let Poll::Ready(frame) = Pin::new(&mut self.body).poll_frame(context) {
-            let deadline = Instant::now() + self.idle;
-            self.deadline.as_mut().reset(deadline);
+            self.restart_deadline();
             return Poll::Ready(frame.map(|frame| frame.map_err(ResponseBodyError::BrokenOff)));
         }
-        self.deadline.as_mut().poll(context).map(|()| Some(Err(ResponseBodyError::Idle)))
+        loop {
+            ready!(self.deadline.as_mut().poll(context));
+            // On a slow link, the rest of this answer may be waiting behind other answers.
+            if !self.link.was_delayed_within(self.idle) {
+                return Poll::Ready(Some(Err(ResponseBodyError::Idle)));
+            }
+            self.restart_deadline();
+        }
     }
 
     fn is_end_stream(&self) -> bool {

@@ -11,14 +11,16 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use gossamer_cluster::{Cluster, fresh_for, until_unwelcome};
 use gossamer_identity::{Identity, Peer as CertifiedPeer};
-use gossamer_node::connect::connect;
+use gossamer_node::connect;
+use gossamer_node::link::Link;
 use gossamer_oci::PluginName;
 use gossamer_server_base::debug;
 use gossamer_wire::NodeId;
 use http::uri::{Authority, Scheme};
-use http::{Request, Response, Uri};
+use http::{Request, Response, StatusCode, Uri};
 use http_body_util::{BodyExt as _, Limited};
 use hyper::client::conn::http2::SendRequest;
+use tokio::net::TcpStream;
 use tokio::sync::{Mutex as AsyncMutex, Semaphore};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
@@ -45,6 +47,9 @@ const UNREACHABLE_FOR: Duration = Duration::from_millis(500);
 const LIVENESS: &str = "/livez";
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// How long [`Pool::reaches`] waits. It leaves time for both handshakes of a new connection.
+const REACH_TIMEOUT: Duration = Duration::from_secs(3);
+
 /// Answers to [`Pool::send`] are small by contract: event acknowledgements and health checks.
 const ANSWER_BYTES_MAX: usize = 1 << 20;
 
@@ -68,7 +73,8 @@ struct Shared {
 
 /// What is known about the node of an instance.
 struct Peer {
-    slots: [AsyncMutex<Slot>; CONNECTIONS_PER_INSTANCE],
+    slots: [Slot; CONNECTIONS_PER_INSTANCE],
+    link: Link,
     turn: AtomicUsize,
     permits: Arc<Semaphore>,
 }
@@ -76,8 +82,16 @@ struct Peer {
 /// An open connection, with the identity of its peer.
 type Connected = (SendRequest<Body>, Arc<CertifiedPeer>);
 
+/// The place of one connection.
 #[derive(Default)]
-enum Slot {
+struct Slot {
+    /// Held during a handshake. The state can be read meanwhile.
+    opening: AsyncMutex<()>,
+    state: Mutex<SlotState>,
+}
+
+#[derive(Default)]
+enum SlotState {
     #[default]
     Empty,
     Open {
@@ -90,6 +104,15 @@ enum Slot {
         address: SocketAddr,
         until: Instant,
     },
+}
+
+/// What a request for [`LIVENESS`] has shown.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Liveness {
+    Answered(StatusCode),
+    /// The instance is at its limit of requests, or is transferring data behind which the request or its answer waits.
+    Occupied,
+    Missing,
 }
 
 // === impl Pool ===
@@ -153,6 +176,34 @@ impl Pool {
             Ok(body) => Ok(Response::from_parts(head, body.to_bytes())),
             Err(source) => Err(SendError::Answer { node, source }),
         }
+    }
+
+    /// Like [`Pool::send`], but returns `None` once it has waited for `limit` while the link was not delayed.
+    #[doc(hidden)]
+    pub async fn send_within(
+        &self,
+        instance: &Instance,
+        request: Request<Bytes>,
+        limit: Duration,
+    ) -> Option<Result<Response<Bytes>, SendError>> {
+        let peer = self.peer_of(instance.node);
+        let sending = self.send(instance, request);
+        tokio::pin!(sending);
+        loop {
+            if let Ok(answered) = timeout(limit, &mut sending).await {
+                return Some(answered);
+            }
+            if !peer.link.was_delayed_within(limit) {
+                return None;
+            }
+        }
+    }
+
+    /// Whether the instance answers `/livez` with any status within a few seconds, is at its limit of requests, or makes
+    /// progress on a connection meanwhile. Does not change its standing.
+    #[doc(hidden)]
+    pub async fn reaches(&self, instance: &Instance) -> bool {
+        self.liveness(instance, REACH_TIMEOUT).await != Liveness::Missing
     }
 
     /// Sends a request and records its outcome. The bodies of the request and the answer are streamed with
@@ -228,7 +279,9 @@ impl Pool {
             return Err(Failed::unsent(SendError::Busy { node }, request));
         };
         match self.connected(peer, instance).await {
-            Ok((sender, _)) => self.exchange(node, sender, request, (permit, pass.cloned())).await,
+            Ok((sender, _)) => {
+                self.exchange(node, (sender, &peer.link), request, (permit, pass.cloned())).await
+            }
             Err(source) => Err(Failed::unsent(SendError::Connect { node, source }, request)),
         }
     }
@@ -236,7 +289,7 @@ impl Pool {
     async fn exchange(
         &self,
         node: NodeId,
-        mut sender: SendRequest<Body>,
+        (mut sender, link): (SendRequest<Body>, &Link),
         request: Request<Body>,
         permits: Permits,
     ) -> Result<Response<Body>, Failed> {
@@ -254,7 +307,8 @@ impl Pool {
                 answer = &mut answer => return match answer {
                     Ok(response) => {
                         replay.settle();
-                        Ok(response.map(|body| Body::new(ResponseBody::new(body, idle, permits))))
+                        let link = link.clone();
+                        Ok(response.map(|body| Body::new(ResponseBody::new(body, idle, link, permits))))
                     }
                     Err(mut failure) => {
                         let is_unsent = failure.take_message().is_some();
@@ -269,7 +323,9 @@ impl Pool {
                     }
                 },
                 () = sleep(first_byte) => {
-                    if replay.frames() == frames && !replay.is_awaited() {
+                    // A body that has been read to its end may still be on its way, and so may the answer.
+                    let is_delayed = link.was_delayed_within(first_byte);
+                    if replay.frames() == frames && !replay.is_awaited() && !is_delayed {
                         let error = SendError::TimedOut { node };
                         return Err(Failed { error, reached: Reached::Perhaps, request: again(head) });
                     }
@@ -280,53 +336,72 @@ impl Pool {
 
     /// Requests the liveness of an ejected or silent instance. Any answer shows that it is alive.
     async fn probe(&self, instance: &Instance) {
-        let mut request = Request::new(Bytes::new());
-        *request.uri_mut() = Uri::from_static(LIVENESS);
-        let answered = timeout(PROBE_TIMEOUT, self.send(instance, request)).await;
-        // An instance at its limit of requests cannot be probed, but this does not mean that it is dead.
-        let is_alive = matches!(answered, Ok(Ok(_) | Err(SendError::Busy { .. })));
-        let is_silent =
-            matches!(answered, Ok(Ok(answer)) if answer.status() == http::StatusCode::SERVICE_UNAVAILABLE);
+        let liveness = self.liveness(instance, PROBE_TIMEOUT).await;
+        let is_alive = liveness != Liveness::Missing;
+        let is_silent = liveness == Liveness::Answered(StatusCode::SERVICE_UNAVAILABLE);
         self.shared.breakers.probed(instance, is_alive, is_silent);
     }
 
-    /// Returns a sender on an open connection, opening one if necessary. Requests that need the same connection share
-    /// one handshake.
-    async fn connected(&self, peer: &Peer, instance: &Instance) -> Result<Connected, ConnectError> {
-        let mut slot = peer.slot().lock().await;
-        match &*slot {
-            Slot::Open { address, sender, peer, fresh_until }
-                if *address == instance.service && !sender.is_closed() && Instant::now() < *fresh_until =>
-            {
-                return Ok((sender.clone(), Arc::clone(peer)));
-            }
-            Slot::Unreachable { address, until }
-                if *address == instance.service && *until > Instant::now() =>
-            {
-                return Err(ConnectError::UnreachableLately);
-            }
-            Slot::Empty | Slot::Open { .. } | Slot::Unreachable { .. } => {}
+    async fn liveness(&self, instance: &Instance, limit: Duration) -> Liveness {
+        let peer = self.peer_of(instance.node);
+        let mut request = Request::new(Bytes::new());
+        *request.uri_mut() = Uri::from_static(LIVENESS);
+        let began = Instant::now();
+        match timeout(limit, self.send(instance, request)).await {
+            Ok(Ok(answer)) => Liveness::Answered(answer.status()),
+            Ok(Err(SendError::Busy { .. })) => Liveness::Occupied,
+            Ok(Err(SendError::Connect { source: ConnectError::Io(_), .. })) => Liveness::Missing,
+            Ok(Err(_)) | Err(_) if peer.link.was_active_within(began.elapsed()) => Liveness::Occupied,
+            Ok(Err(_)) | Err(_) => Liveness::Missing,
         }
+    }
+
+    /// Returns a sender on an open connection, opening one if necessary.
+    async fn connected(&self, peer: &Peer, instance: &Instance) -> Result<Connected, ConnectError> {
+        match self.connected_in(peer.slot(), &peer.link, instance).await {
+            Ok(connected) => Ok(connected),
+            // One connection can fill a slow link so that the handshakes of the next take too long.
+            Err(error @ (ConnectError::TimedOut | ConnectError::UnreachableLately)) => {
+                peer.any_open(instance.service).ok_or(error)
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Requests that need the same connection share one handshake.
+    async fn connected_in(
+        &self,
+        slot: &Slot,
+        link: &Link,
+        instance: &Instance,
+    ) -> Result<Connected, ConnectError> {
         let address = instance.service;
-        match self.open(instance).await {
+        let _opening = slot.opening.lock().await;
+        if let Some(known) = slot.known(address) {
+            return known;
+        }
+        match self.open(instance, link).await {
             Ok((sender, peer)) => {
                 let fresh_until = Instant::now() + fresh_for(&self.shared.identity, &peer);
-                *slot = Slot::Open { address, sender: sender.clone(), peer: Arc::clone(&peer), fresh_until };
+                *slot.state() =
+                    SlotState::Open { address, sender: sender.clone(), peer: Arc::clone(&peer), fresh_until };
                 Ok((sender, peer))
             }
             Err(error) => {
-                *slot = Slot::Unreachable { address, until: Instant::now() + UNREACHABLE_FOR };
+                *slot.state() = SlotState::Unreachable { address, until: Instant::now() + UNREACHABLE_FOR };
                 Err(error)
             }
         }
     }
 
-    async fn open(&self, instance: &Instance) -> Result<Connected, ConnectError> {
+    async fn open(&self, instance: &Instance, link: &Link) -> Result<Connected, ConnectError> {
         let role = gossamer_wire::Role::Plugin(instance.plugin.clone());
-        let opening = connect(&self.shared.identity, instance.service, (instance.node, &role));
-        let (sender, driver, peer) = timeout(self.shared.config.connect_timeout(), opening)
-            .await
-            .map_err(|_| ConnectError::TimedOut)??;
+        // An instance that has completed the handshake of TCP has made progress, so that of TLS gets the time anew.
+        let limit = self.shared.config.connect_timeout();
+        let connecting = TcpStream::connect(instance.service);
+        let stream = timeout(limit, connecting).await.map_err(|_| ConnectError::TimedOut)??;
+        let opening = connect::open(&self.shared.identity, stream, (instance.node, &role), link.clone());
+        let (sender, driver, peer) = timeout(limit, opening).await.map_err(|_| ConnectError::TimedOut)??;
         let node = instance.node;
         let closing = self.shared.closing.clone();
         let identity = self.shared.identity.clone();
@@ -335,7 +410,7 @@ impl Pool {
         self.shared.tasks.spawn(async move {
             tokio::select! {
                 () = closing.cancelled() => {}
-                ended = gossamer_node::connect::drive(driver) => if let Err(error) = ended {
+                ended = driver => if let Err(error) = ended {
                     debug!(%node, %error, "Connection to a plugin ended");
                 },
                 reason = until_unwelcome(&identity, &certified) => {
@@ -377,15 +452,46 @@ fn name_authority(uri: &mut Uri) {
 
 impl Peer {
     fn new(permits: usize) -> Self {
-        let slots = std::array::from_fn(|_| AsyncMutex::default());
-        Self { slots, turn: AtomicUsize::default(), permits: Arc::new(Semaphore::new(permits)) }
+        Self {
+            slots: std::array::from_fn(|_| Slot::default()),
+            link: Link::default(),
+            turn: AtomicUsize::default(),
+            permits: Arc::new(Semaphore::new(permits)),
+        }
     }
 
     /// Returns the connections in turn.
-    fn slot(&self) -> &AsyncMutex<Slot> {
+    fn slot(&self) -> &Slot {
         let turn = self.turn.fetch_add(1, Ordering::Relaxed) % CONNECTIONS_PER_INSTANCE;
         let [first, ..] = &self.slots;
         self.slots.get(turn).unwrap_or(first)
+    }
+
+    fn any_open(&self, service: SocketAddr) -> Option<Connected> {
+        self.slots.iter().find_map(|slot| slot.known(service)?.ok())
+    }
+}
+
+// === impl Slot ===
+
+impl Slot {
+    /// The open connection to `service`, or the recent failure to open one. `None` if one is to be opened.
+    fn known(&self, service: SocketAddr) -> Option<Result<Connected, ConnectError>> {
+        match &*self.state() {
+            SlotState::Open { address, sender, peer, fresh_until }
+                if *address == service && !sender.is_closed() && Instant::now() < *fresh_until =>
+            {
+                Some(Ok((sender.clone(), Arc::clone(peer))))
+            }
+            SlotState::Unreachable { address, until } if *address == service && *until > Instant::now() => {
+                Some(Err(ConnectError::UnreachableLately))
+            }
+            SlotState::Empty | SlotState::Open { .. } | SlotState::Unreachable { .. } => None,
+        }
+    }
+
+    fn state(&self) -> std::sync::MutexGuard<'_, SlotState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -12,6 +12,7 @@ use h2::Reason;
 use h2::server::SendResponse;
 use http::StatusCode;
 use time::OffsetDateTime;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpSocket};
 use tokio_rustls::TlsAcceptor;
 
@@ -75,6 +76,16 @@ impl Room {
         let pass = self.pool.enter(&self.instance.plugin).await.unwrap();
         self.pool.stream(&self.instance, request, &pass).await
     }
+
+    /// Puts a slow link before the instance. It carries one connection; the handshake of any other gets no answer.
+    fn slow_down(&mut self) {
+        let socket = TcpSocket::new_v4().unwrap();
+        socket.set_recv_buffer_size(4096).unwrap(); // so that the queue forms at the sender
+        socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+        let listener = socket.listen(8).unwrap();
+        let service = std::mem::replace(&mut self.instance.service, listener.local_addr().unwrap());
+        self.pool.shared.tasks.spawn(relay_slowly(listener, service));
+    }
 }
 
 /// What to do with the connection after a stream.
@@ -112,6 +123,39 @@ where
             }
         });
     }
+}
+
+/// Passes 10 kB/s on to `service`, once the handshake is over.
+async fn relay_slowly(listener: TcpListener, service: SocketAddr) {
+    let (mut core, _) = listener.accept().await.unwrap();
+    let mut instance = TcpStream::connect(service).await.unwrap();
+    let (mut from_core, mut to_core) = core.split();
+    let (mut from_instance, mut to_instance) = instance.split();
+    let forth = async {
+        let mut piece = vec![0; 1000];
+        let mut relayed = 0;
+        while let Ok(length @ 1..) = from_core.read(&mut piece).await {
+            to_instance.write_all(&piece[..length]).await.unwrap();
+            relayed += length;
+            if relayed > 4000 {
+                sleep(Duration::from_micros(100 * length as u64)).await;
+            }
+        }
+    };
+    let _ended = tokio::join!(forth, tokio::io::copy(&mut from_instance, &mut to_core));
+}
+
+/// Takes six seconds on the slow link, and fits into the first window of HTTP/2.
+fn large() -> Request<Bytes> {
+    Request::put("/artifacts/yum/x").body(Bytes::from(vec![7_u8; 64_000])).unwrap()
+}
+
+async fn answer_after_body(request: Request<h2::RecvStream>, mut respond: SendResponse<Bytes>) -> Then {
+    let mut body = request.into_body();
+    while let Some(Ok(_)) = body.data().await {}
+    // A probe that has waited behind an upload has been cancelled by now.
+    let _sent = respond.send_response(Response::new(()), true);
+    Then::GoOn
 }
 
 fn answer(mut respond: SendResponse<Bytes>) -> Then {
@@ -204,4 +248,76 @@ async fn another_node_at_the_address_is_sent_nothing() {
     room.instance.node = Room::identity(&room.authority, Role::Core).id().node;
     let failed = room.send(put("whole")).await.unwrap_err();
     assert!(matches!(failed.error, SendError::Connect { source: ConnectError::WrongPeer, .. }));
+}
+
+#[tokio::test]
+async fn a_request_that_is_still_on_its_way_neither_times_out_nor_stalls_its_instance() {
+    let limits = Limits { first_byte_ms: 2_500, ..Limits::default() };
+    let mut room = Room::limited(limits, |_, request, respond| answer_after_body(request, respond)).await;
+    room.slow_down();
+    let meanwhile = async {
+        sleep(Duration::from_secs(1)).await;
+        assert!(room.pool.reaches(&room.instance).await);
+        assert_eq!(room.pool.standing(&room.instance), InstanceHealth::Well);
+    };
+    let (answered, ()) = tokio::join!(room.send(large().map(Body::from)), meanwhile);
+    assert_eq!(answered.unwrap().status(), StatusCode::OK);
+}
+
+#[tokio::test]
+async fn the_limit_of_a_small_request_starts_again_on_a_slow_link() {
+    let mut room = Room::with(|_, request, respond| answer_after_body(request, respond)).await;
+    room.slow_down();
+    let answered = room.pool.send_within(&room.instance, large(), Duration::from_secs(3)).await;
+    assert_eq!(answered.unwrap().unwrap().status(), StatusCode::OK);
+}
+
+#[tokio::test]
+async fn the_limit_of_a_small_request_holds_for_an_instance_that_hangs() {
+    let room = Room::with(async |_, _request, _respond| std::future::pending::<Then>().await).await;
+    let answered = room.pool.send_within(&room.instance, large(), Duration::from_millis(200)).await;
+    assert!(answered.is_none(), "{answered:?}");
+}
+
+#[tokio::test]
+async fn the_open_connection_is_used_when_a_second_one_takes_too_long() {
+    let mut room = Room::with(|_, request, respond| answer_after_body(request, respond)).await;
+    room.slow_down();
+    for _ in 0..2 * CONNECTIONS_PER_INSTANCE {
+        assert_eq!(room.send(put("whole")).await.unwrap().status(), StatusCode::OK);
+    }
+}
+
+#[tokio::test]
+async fn an_instance_is_reached_whatever_it_answers() {
+    let room = Room::with(async |_, request: Request<h2::RecvStream>, mut respond: SendResponse<Bytes>| {
+        assert_eq!(request.uri().path(), "/livez");
+        let response = Response::builder().status(StatusCode::SERVICE_UNAVAILABLE).body(()).unwrap();
+        respond.send_response(response, true).unwrap();
+        Then::GoOn
+    })
+    .await;
+    assert!(room.pool.reaches(&room.instance).await);
+}
+
+#[tokio::test]
+async fn a_silent_instance_is_reached_only_at_its_limit_and_keeps_its_standing() {
+    let room = Room::with(async |_, _request, _respond| std::future::pending::<Then>().await).await;
+    assert!(!room.pool.reaches(&room.instance).await);
+    assert_eq!(room.pool.standing(&room.instance), InstanceHealth::Well);
+    room.pool.peer_of(room.instance.node).permits.forget_permits(usize::MAX);
+    assert!(room.pool.reaches(&room.instance).await);
+}
+
+#[tokio::test]
+async fn an_address_without_a_listener_is_not_reached_and_ejects_nobody() {
+    let mut room = Room::with(async |_, _, respond| answer(respond)).await;
+    assert_eq!(room.send(put("whole")).await.unwrap().status(), StatusCode::OK);
+    let taken = TcpSocket::new_v4().unwrap(); // nobody else gets its port, and it does not listen
+    taken.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    room.instance.service = taken.local_addr().unwrap();
+    for _ in 0..10 {
+        assert!(!room.pool.reaches(&room.instance).await);
+    }
+    assert_eq!(room.pool.standing(&room.instance), InstanceHealth::Well);
 }
