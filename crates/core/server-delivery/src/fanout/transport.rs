@@ -16,13 +16,13 @@ use gossamer_wire::batch::{self, Delivery, HandedBack, OwnershipChange, Verdict}
 use gossamer_wire::handshake::{self, Answer, Step};
 use http::header::CONTENT_TYPE;
 use http::{HeaderValue, Method, Request, StatusCode, Uri};
-use tokio::time::timeout;
 
 /// Where plugins that do not accept batches receive events.
 const PATH: &str = "/gossamer/v1/events";
 const CONTENT: &str = "application/x-protobuf";
 
-/// A plugin answers after one fsync. If it takes longer than this, it hangs, and the stream is better freed.
+/// A plugin answers after one fsync. If it takes longer than this, it hangs, and the stream is better freed. The
+/// time starts again if the events were waiting on a slow link.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How much is kept of a plugin's own explanation of why it does not accept an event.
@@ -124,10 +124,10 @@ async fn ask(pool: &Pool, to: &Instance, path: &'static str, content: Bytes) -> 
     *request.method_mut() = Method::POST;
     *request.uri_mut() = Uri::from_static(path);
     request.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(CONTENT));
-    match timeout(ANSWER_TIMEOUT, pool.send(to, request)).await {
-        Ok(Ok(answer)) => judge(answer.status(), answer.body()).map(|()| answer.into_body()),
-        Ok(Err(error)) => Err(failure(&error)),
-        Err(_) => Err(Failure::Retry { reason: "no answer in time".into() }),
+    match pool.send_within(to, request, ANSWER_TIMEOUT).await {
+        Some(Ok(answer)) => judge(answer.status(), answer.body()).map(|()| answer.into_body()),
+        Some(Err(error)) => Err(failure(&error)),
+        None => Err(Failure::Retry { reason: "no answer in time".into() }),
     }
 }
 
