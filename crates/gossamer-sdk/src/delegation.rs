@@ -1,15 +1,17 @@
 //! The user for whom a plugin acts. Cores limit what the registry client does in a request to that user's rights.
 
+use std::convert::Infallible;
 use std::pin::Pin;
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
 
+use axum::Router;
 use axum::body::{Body, Bytes};
 use axum::extract::Request;
-use axum::middleware::Next;
 use axum::response::Response;
 use http::{HeaderMap, HeaderName, HeaderValue};
 use hyper::body::{Frame, SizeHint};
+use tower::ServiceExt as _;
 
 /// Names the user and the repository that the core has authorised. Only cores read its value.
 const DELEGATION: HeaderName = HeaderName::from_static("gossamer-delegation");
@@ -68,27 +70,29 @@ impl Delegation {
     }
 }
 
-/// Middleware that answers a request for its user. If it fails after the registry has refused the user, the core is told,
+/// Lets `plugin` answer a request for its user. If it fails after the registry has refused the user, the core is told,
 /// and answers with the missing right.
-pub(crate) async fn serve(mut request: Request, next: Next) -> Response {
+pub(crate) async fn serve(plugin: Router, mut request: Request) -> Result<Response, Infallible> {
     let Some(span) = gossamer_node::traces::Span::of_request(&mut request, "/artifacts") else {
-        return delegated(request, next).await;
+        return delegated(plugin, request).await;
     };
-    let response = span.scope(delegated(request, next)).await;
+    let response = span.scope(delegated(plugin, request)).await?;
     span.answered(response.status());
-    response
+    Ok(response)
 }
 
-async fn delegated(mut request: Request, next: Next) -> Response {
-    let Some(delegation) = request.headers_mut().remove(DELEGATION) else { return next.run(request).await };
+async fn delegated(plugin: Router, mut request: Request) -> Result<Response, Infallible> {
+    let Some(delegation) = request.headers_mut().remove(DELEGATION) else {
+        return plugin.oneshot(request).await;
+    };
     let headers = Arc::new(Headers { delegation, refusal: OnceLock::new() });
     let delegation = Delegation(Some(Arc::clone(&headers)));
-    let mut response = delegation.clone().scope(next.run(request)).await;
+    let mut response = delegation.clone().scope(plugin.oneshot(request)).await?;
     let has_failed = response.status().is_client_error() || response.status().is_server_error();
     if let Some(refusal) = headers.refusal.get().filter(|_| has_failed) {
         response.headers_mut().insert(REFUSAL, refusal.clone());
     }
-    response.map(|body| Body::new(DelegatedBody { body, delegation }))
+    Ok(response.map(|body| Body::new(DelegatedBody { body, delegation })))
 }
 
 // === impl DelegatedBody ===

@@ -6,10 +6,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use axum::Router;
-use axum::extract::{Request, State};
-use axum::middleware::{Next, from_fn_with_state};
-use axum::response::Response;
+use axum::extract::Request;
 use tokio::time::{Instant, sleep};
+use tower::util::MapRequestLayer;
 
 /// The least time for the news of leaving to spread: a few rounds of gossip.
 const HEARD_AFTER: Duration = Duration::from_millis(300);
@@ -36,7 +35,12 @@ pub(crate) struct RequestCounter(Arc<AtomicU64>);
 impl RequestCounter {
     /// Wraps `router` to count its requests.
     pub(crate) fn counting(&self, router: Router) -> Router {
-        router.layer(from_fn_with_state(self.clone(), count))
+        let arrived = Arc::clone(&self.0);
+        // Axum's `from_fn` would copy and box the layers below it once more for each request.
+        router.layer(MapRequestLayer::new(move |request: Request| {
+            arrived.fetch_add(1, Ordering::Relaxed);
+            request
+        }))
     }
 
     /// Completes when requests have stopped and nothing is being handed over, or when time is up.
@@ -61,11 +65,6 @@ impl RequestCounter {
     fn get(&self) -> u64 {
         self.0.load(Ordering::Relaxed)
     }
-}
-
-async fn count(State(counter): State<RequestCounter>, request: Request, next: Next) -> Response {
-    counter.0.fetch_add(1, Ordering::Relaxed);
-    next.run(request).await
 }
 
 #[cfg(test)]

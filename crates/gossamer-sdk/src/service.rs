@@ -5,9 +5,8 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::body::Body;
-use axum::extract::State;
+use axum::extract::{Request, State};
 use axum::http::{StatusCode, header};
-use axum::middleware::from_fn;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{get, post};
 use bytes::Bytes;
@@ -19,6 +18,8 @@ use gossamer_wire::batch::{
     self, BATCH_PATH, Delivery, HandedBack, OWNERSHIP_PATH, OwnershipChange, Verdict,
 };
 use gossamer_wire::handshake::{Answer, Step, with_receipt};
+use gossamer_wire::summary;
+use tower::service_fn;
 use tracing::{info, warn};
 
 use crate::inbox::{EnqueueError, Incoming};
@@ -50,7 +51,8 @@ pub(crate) fn router(
     let owned = Router::new().route(OWNERSHIP_PATH, post(change)).with_state((inbox.clone(), on_change));
     let events = Router::new().route(EVENTS_PATH, post(receive)).route(BATCH_PATH, post(receive_batch));
     let events = events.with_state(inbox).merge(owned);
-    let plugin = plugin.layer(from_fn(delegation::serve));
+    // A layer would be copied for each request, with all that is below it. A router's clone only counts a reference.
+    let plugin = service_fn(move |request: Request| delegation::serve(plugin.clone(), request));
     Router::new().route("/livez", get(live)).merge(events).fallback_service(plugin)
 }
 
@@ -88,17 +90,20 @@ async fn receive_batch(State(inbox): State<Inbox>, body: Body) -> Response {
     let Ok(encoded) = axum::body::to_bytes(body, batch::ENCODED_BYTES_MAX).await else {
         return (StatusCode::PAYLOAD_TOO_LARGE, "the batch is too large or was cut off\n").into_response();
     };
-    let deliveries = match batch::decode(&encoded) {
-        Ok(deliveries) => deliveries,
-        Err(error) => return (StatusCode::BAD_REQUEST, format!("{error}\n")).into_response(),
+    let (deliveries, mut summaries) = match (batch::decode(&encoded), summary::of_batch(&encoded)) {
+        (Ok(deliveries), Ok(summaries)) => (deliveries, summaries.into_iter()),
+        (Err(error), _) | (_, Err(error)) => {
+            return (StatusCode::BAD_REQUEST, format!("{error}\n")).into_response();
+        }
     };
     let mut verdicts = vec![None; deliveries.len()];
     let mut incoming = Vec::with_capacity(deliveries.len());
     for (place, Delivery { event: encoded, fence }) in verdicts.iter_mut().zip(deliveries) {
+        let summary = summaries.next().unwrap_or_default();
         match gossamer_wire::event::decode(&encoded) {
             Ok((log, event)) => {
                 let position = Position { log, sequence: event.sequence };
-                incoming.push(Incoming { position, repository: event.repository, fence, encoded });
+                incoming.push(Incoming { position, repository: event.repository, fence, encoded, summary });
             }
             Err(error) => *place = Some(Verdict::Refused { reason: error.to_string() }),
         }

@@ -1,10 +1,7 @@
 //! Tests of which requests to the registry carry the user.
 
-use axum::Router;
-use axum::middleware::from_fn;
 use axum::routing::get;
 use http::StatusCode;
-use tower::ServiceExt as _;
 
 use super::*;
 use crate::RegistryClient;
@@ -38,8 +35,7 @@ async fn the_user_goes_along_unless_the_plugin_acts_for_itself() {
         .route("/task", get(in_other_task))
         .route("/body", get(async move || Body::from_stream(streamed())))
         .route("/optional", get(async || user(registry()).await.unwrap_or_default()))
-        .route("/header", get(async |headers: HeaderMap| headers.contains_key(DELEGATION).to_string()))
-        .layer(from_fn(serve));
+        .route("/header", get(async |headers: HeaderMap| headers.contains_key(DELEGATION).to_string()));
     let rows = [
         ("/handler", Some("alice"), "alice", None),
         ("/handler", None, "plugin", None),
@@ -53,8 +49,8 @@ async fn the_user_goes_along_unless_the_plugin_acts_for_itself() {
     ];
     for (path, sender, expected, refusal) in rows {
         let request = sender.into_iter().fold(Request::get(path), |get, user| get.header(DELEGATION, user));
-        let (head, body) =
-            router.clone().oneshot(request.body(Body::empty()).unwrap()).await.unwrap().into_parts();
+        let request = request.body(Body::empty()).unwrap();
+        let (head, body) = serve(router.clone(), request).await.unwrap().into_parts();
         assert_eq!(axum::body::to_bytes(body, 100).await.unwrap(), expected, "{path} {sender:?}");
         assert_eq!(
             head.headers.get(REFUSAL).map(|value| value.to_str().unwrap()),

@@ -1,9 +1,24 @@
 //! How long a plugin keeps serving after it has announced that it leaves.
 
+use axum::body::Body;
+use axum::routing::get;
+use tower::ServiceExt as _;
+
 use super::*;
 
 async fn nothing_to_hand_over() -> bool {
     false
+}
+
+#[tokio::test]
+async fn each_request_counts_once_with_or_without_a_route() {
+    let counter = RequestCounter::default();
+    let router = counter.counting(Router::new().route("/known", get(async || "known")));
+    for path in ["/known", "/other"] {
+        let request = Request::get(path).body(Body::empty()).unwrap();
+        router.clone().oneshot(request).await.unwrap();
+    }
+    assert_eq!(counter.get(), 2);
 }
 
 #[tokio::test(start_paused = true)]
