@@ -1,4 +1,4 @@
-//! Clients that push manifests as fast as they are acknowledged.
+//! Clients that push manifests, as fast as they are acknowledged or when they are told to.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -6,8 +6,11 @@ use std::time::{Duration, Instant};
 
 use gossamer_tests::mesh::TestMesh;
 use gossamer_tests::oci::{self, Artifact, digest};
-use reqwest::Client;
+use reqwest::{Client, RequestBuilder};
 use serde_json::Value;
+
+/// A push at a steady rate fails after this time, so that a core that hangs ends the measurement.
+const ANSWER_MAX: Duration = Duration::from_secs(30);
 
 /// Clients, each with its own repository and connection.
 pub struct Load {
@@ -65,18 +68,21 @@ impl Load {
         all.millis.sort_by(f64::total_cmp);
         all
     }
+
+    /// One push, with the digest of its manifest. The clients take turns by `number`.
+    pub fn request(&self, number: usize) -> (String, RequestBuilder) {
+        let turn = number % self.clients.len();
+        let url = format!("{}/v2/{}/manifests", self.base, self.repositories[turn]);
+        let (digest, request) = put(&self.clients[turn], &url, &mut self.artifact.manifest(), number as u64);
+        (digest, request.timeout(ANSWER_MAX))
+    }
 }
 
 async fn push(client: &Client, url: &str, mut manifest: Value, next: &AtomicU64, until: Instant) -> Pushed {
     let mut pushed = Pushed { millis: Vec::new(), failed: 0 };
     while Instant::now() < until {
         let number = next.fetch_add(1, Ordering::Relaxed);
-        manifest["annotations"] = serde_json::json!({ "bench": number.to_string() });
-        let body = manifest.to_string();
-        let request = client
-            .put(format!("{url}/{}", digest(body.as_bytes())))
-            .header("content-type", "application/vnd.oci.image.manifest.v1+json")
-            .body(body);
+        let (_, request) = put(client, url, &mut manifest, number);
         let began = Instant::now();
         match request.send().await {
             Ok(answer) if answer.status().is_success() => {
@@ -86,6 +92,18 @@ async fn push(client: &Client, url: &str, mut manifest: Value, next: &AtomicU64,
         }
     }
     pushed
+}
+
+/// The digest of a manifest that `number` makes unique, and the request that pushes it.
+fn put(client: &Client, url: &str, manifest: &mut Value, number: u64) -> (String, RequestBuilder) {
+    manifest["annotations"] = serde_json::json!({ "bench": number.to_string() });
+    let body = manifest.to_string();
+    let digest = digest(body.as_bytes());
+    let request = client
+        .put(format!("{url}/{digest}"))
+        .header("content-type", "application/vnd.oci.image.manifest.v1+json")
+        .body(body);
+    (digest, request)
 }
 
 // === impl Pushed ===

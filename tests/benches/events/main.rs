@@ -1,10 +1,12 @@
-//! Events compared with JetStream, and pushes with and without a backlog.
+//! Events compared with JetStream, pushes with and without a backlog, and pushes with many subscribers.
 //!
 //! Started by `run` in this folder. Prints tables, and a JSON document as the last line.
 
 mod backlog;
+mod fan_out;
 mod jetstream;
 mod load;
+mod steady;
 
 use std::time::{Duration, Instant};
 
@@ -25,12 +27,19 @@ const PUSHERS: usize = 64;
 
 #[tokio::main]
 async fn main() {
+    if let Ok(part) = std::env::var("EVENTS_ONLY") {
+        assert_eq!(part, "fan-out", "EVENTS_ONLY names no part that runs alone");
+        let fan_out = fan_out::measure().await;
+        println!("{}", json!({ "fan_out": fan_out }));
+        return;
+    }
     let seconds = Duration::from_secs(number("EVENTS_SECONDS", 10));
     let durable = durable(seconds).await;
     let peer = jetstream::measure(PUSHERS, seconds).await;
     print(&durable, peer.as_ref());
     let backlog = backlog::measure(seconds).await;
-    println!("{}", json!({ "durable": durable, "jetstream": peer, "backlog": backlog }));
+    let fan_out = fan_out::measure().await;
+    println!("{}", json!({ "durable": durable, "jetstream": peer, "backlog": backlog, "fan_out": fan_out }));
 }
 
 /// A number from an environment variable.

@@ -1,7 +1,8 @@
 //! A plugin for the tests. Its policy comes from the file in `GUEST_POLICY`. It echoes requests, or misbehaves as the
 //! last segment of the path says. Below `measured/` it answers only with the length of a request's body. With
 //! `GUEST_TWIN` it is another plugin, `twin`, that claims the same media type; with `GUEST_VERSION=2.0.0` it is a later
-//! version of itself. With `?do=` it passes the request on to the registry, and checks nothing.
+//! version of itself. With `?do=` it passes the request on to the registry, and checks nothing. With
+//! `GUEST_SUBSCRIBER` it is a plugin of that name that only subscribes, and lists its events in the file `GUEST_EVENTS`.
 
 #![expect(
     clippy::unwrap_used,
@@ -10,21 +11,29 @@
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
+use std::fs::File;
+use std::io::Write as _;
 use std::process::ExitCode;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use axum::Router;
 use axum::body::{Body, Bytes};
 use axum::extract::{Query, Request, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use gossamer_sdk::{Artifact, Context, Plugin, PluginError, RegistryClient, RepositoryName, Tag};
+use gossamer_sdk::{
+    Artifact, Context, Declaration, Effect, Event, Plugin, PluginError, RegistryClient, RepositoryName,
+    Retry, Subscribe, Tag,
+};
 use gossamer_wire::Policy;
 use serde::Deserialize;
 use serde_json::json;
 
 struct Guest<const TWIN: bool, const LATER: bool>(Context);
+
+/// Writes one line for each event: its digest, and when it was handled, in seconds since 1970.
+struct Subscriber(File);
 
 /// What to ask of the registry.
 #[derive(Deserialize)]
@@ -145,7 +154,47 @@ async fn echo(request: Request) -> impl IntoResponse {
     }))
 }
 
+impl Subscriber {
+    /// A plugin's name is a constant, so a name from the environment needs a declaration.
+    fn run_as(name: &str) -> ExitCode {
+        let mut declaration = Declaration::of::<Self>().unwrap();
+        declaration.name = name.parse().unwrap();
+        gossamer_sdk::main_declared(declaration, None, |_| Self::open())
+    }
+
+    fn open() -> Result<Self, PluginError> {
+        let path = std::env::var("GUEST_EVENTS")?;
+        Ok(Self(File::options().append(true).create(true).open(path)?))
+    }
+}
+
+impl Plugin for Subscriber {
+    const NAME: &'static str = "subscriber";
+    const VERSION: &'static str = "1.0.0";
+    const SUBSCRIBE: Option<Subscribe> = Some(Subscribe::ALL);
+
+    async fn start(_: Context) -> Result<Self, PluginError> {
+        Self::open()
+    }
+
+    fn router(self: Arc<Self>) -> Router {
+        Router::new()
+    }
+
+    async fn on_event(&self, event: &Event) -> Result<Effect, Retry> {
+        let now = UNIX_EPOCH.elapsed().map_err(Retry::later)?;
+        // One write, so that the lines of concurrent handlers are not interleaved.
+        let line = format!("{} {}\n", event.digest, now.as_secs_f64());
+        let mut file = &self.0;
+        file.write_all(line.as_bytes()).map_err(Retry::later)?;
+        Ok(Effect::none())
+    }
+}
+
 fn main() -> ExitCode {
+    if let Ok(name) = std::env::var("GUEST_SUBSCRIBER") {
+        return Subscriber::run_as(&name);
+    }
     let is_later = std::env::var("GUEST_VERSION").is_ok_and(|version| version == "2.0.0");
     match (std::env::var_os("GUEST_TWIN").is_some(), is_later) {
         (true, _) => gossamer_sdk::main::<Guest<true, false>>(),
