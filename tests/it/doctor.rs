@@ -7,10 +7,11 @@ use std::time::Duration;
 
 use gossamer_tests::mesh::TestMesh;
 use gossamer_tests::netns::NetMesh;
+use gossamer_tests::oci::Artifact;
 use gossamer_tests::process::Process;
 use gossamer_tests::{running, tool};
 use rustix::process::Signal;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::{PROGRAMS, core};
 
@@ -137,6 +138,62 @@ output := {"action": "not_found"}
     {
         assert!(evidence.contains(part), "{evidence}");
     }
+}
+
+/// Starts a sidecar whose `mesh` section has these keys, and whose program fails at every event.
+async fn start_sidecar(mesh: &mut TestMesh, name: &str, mut keys: Value) {
+    keys["version"] = json!("1.0.0");
+    keys["events"] = json!("/events");
+    let program = ["sh", "-c", "exec python3 -m http.server -b 127.0.0.1 $PORT"];
+    let manifest = mesh.path(format!("{name}.json"));
+    fs::write(&manifest, json!({ "name": name, "command": program, "mesh": keys }).to_string()).unwrap();
+    let token = mesh.token(name, &["text/*"]).await;
+    let mut command = mesh.command();
+    command.args(["sidecar", "--manifest"]).arg(&manifest);
+    mesh.spawn_plugin(command, name, &token);
+    mesh.until_instances(name, 1).await;
+}
+
+/// The evidence of all warnings with this cause.
+async fn warned(mesh: &TestMesh, cause: &str) -> String {
+    let answer = mesh.api("/api/v1/doctor").await;
+    let warnings = answer["warnings"].as_array().unwrap().iter().filter(|warning| warning["cause"] == cause);
+    warnings.map(|warning| warning["evidence"].to_string()).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn plugins_that_ask_for_events_and_get_none_are_warnings() {
+    if tool::find("python3").is_none() {
+        return;
+    }
+    let limit = "gateway.subscriptions.scan.repositories = [\"team/allowed\"]\n";
+    let mut mesh = TestMesh::start_with(PROGRAMS, limit).await;
+    start_sidecar(&mut mesh, "scan", json!({ "subscribe": { "repositories": ["team/*"] } })).await;
+    start_sidecar(&mut mesh, "idle", json!({ "repositories": ["team/*"] })).await;
+    let artifact = Artifact::file("a", "a");
+
+    let idle = warned(&mesh, "plugin-unsubscribed").await;
+    assert!(idle.contains("idle names `repositories`") && !idle.contains("scan"), "{idle}");
+    mesh.push("other/app", "1", &artifact).await;
+    let unmatched = warned(&mesh, "subscription-unmatched").await;
+    assert!(unmatched.contains("scan subscribes") && !unmatched.contains("limit"), "{unmatched}");
+    mesh.push("team/app", "1", &artifact).await;
+    let limited = warned(&mesh, "subscription-unmatched").await;
+    assert!(limited.contains("the operator's limit"), "{limited}");
+    mesh.push("team/allowed", "1", &artifact).await;
+    assert_eq!(warned(&mesh, "subscription-unmatched").await, "");
+
+    let sentence = "scan subscribes to every media type in team/*. \
+                    The operator allows every media type in team/allowed.";
+    for command in [["events", "lanes"], ["mesh", "plugins"], ["mesh", "routes"]] {
+        let output = tool::output(mesh.command().args(command));
+        assert!(String::from_utf8_lossy(&output.stdout).contains(sentence), "{output:?}");
+    }
+    let listed = mesh.api("/api/v1/events?subscriber=scan").await;
+    assert_eq!(listed["events"].as_array().unwrap().len(), 1, "{listed}");
+    let shown = mesh.api("/api/v1/events/3").await;
+    assert_eq!(shown["subscribers"][0]["subscriber"], "scan");
+    assert_ne!(shown["subscribers"][0]["handled"], true, "{shown}");
 }
 
 /// Far more than clocks may differ, far less than certificates tolerate.

@@ -4,6 +4,7 @@ use std::io::{BufRead, BufReader};
 use std::process::{Command, Output, Stdio};
 use std::sync::mpsc;
 
+use gossamer_oci::files::Naming;
 use gossamer_tests::mesh::TestMesh;
 use gossamer_tests::oci::Artifact;
 use gossamer_tests::receiver::Receiver;
@@ -77,6 +78,52 @@ async fn events_can_be_filtered() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn events_are_found_and_shown_by_the_names_that_users_write() {
+    let mesh = TestMesh::start(PROGRAMS).await.plugin("static").await;
+    let tag = Naming::Md5.tag("a.txt");
+    // The plugin presents only the part `files`, so its `index` is derived.
+    for repository in [
+        "artifacts/static/docs/files",
+        "static/docs",
+        "artifacts/static/docs/index",
+        "artifacts/static/docs/old/files",
+        "artifacts/static/docs-2/files",
+    ] {
+        mesh.push(repository, tag.as_str(), &Artifact::file("a.txt", repository)).await;
+    }
+
+    let found = |repository: &str, more: &[&str]| {
+        let arguments = [&["list", "--repository", repository][..], more].concat();
+        sequences(&json(&mesh, &arguments))
+    };
+    assert_eq!(found("static/docs", &[]), [1, 2, 3]);
+    assert_eq!(found("static/docs", &["--no-derived"]), [1, 2]);
+    assert_eq!(found("static/docs", &["--newest", "--limit", "2"]), [3, 2]);
+    assert_eq!(found("static/docs/**", &[]), [1, 2, 3, 4]);
+    assert_eq!(found("artifacts/static/docs/files", &[]), [1]);
+    assert!(found("artifacts/static/docs", &[]).is_empty());
+
+    let listed = json(&mesh, &["list"]);
+    let first = &listed["events"][0];
+    assert_eq!(first["repository_name"], "static/docs");
+    assert_eq!(first["kind"], "published");
+    assert_eq!(first["file"], "a.txt");
+    assert_eq!(first["user"], first["origin"]["principal"]);
+    assert_eq!(listed["events"][2]["kind"], "derived");
+    let what = format!("static/docs a.txt by {}\n", first["user"].as_str().unwrap());
+    for command in [&["list"][..], &["show", "1"], &["tail", "--after", "0", "--count", "1"]] {
+        let said = text(&mesh, command);
+        assert!(said.contains(&what), "{said}");
+    }
+
+    assert!(text(&mesh, &["lanes"]).contains("static claims application/vnd.ciq.static"));
+    mesh.until("the plugin has handled the file", async || {
+        mesh.api("/api/v1/events/1").await["subscribers"][0]["handled"] == true
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_unknown_name_is_refused_and_a_closed_pipe_is_no_error() {
     let (mesh, _receiver, _kept) = with_receiver("").await;
     let nobody = ["--plugin", "nobody"];
@@ -104,7 +151,8 @@ async fn one_event_is_shown_in_full() {
     assert_eq!(shown["manifest"]["schemaVersion"], 2);
     assert_eq!(shown["subscribers"][0]["subscriber"], "sink:ci");
     assert_eq!(shown["subscribers"][0]["state"], "delivered");
-    assert!(text(&mesh, &["show", "1"]).contains("sink:ci"));
+    assert_eq!(shown["subscribers"][0]["handled"], true);
+    assert!(text(&mesh, &["show", "1"]).contains("sink:ci  delivered  yes"));
 
     let missing = events(&mesh, &["show", "99"]);
     assert_eq!(missing.status.code(), Some(3));
@@ -248,6 +296,7 @@ async fn lanes_show_who_is_behind() {
     mesh.until("the sink is behind", async || lane(&mesh, "sink:ci").await["lag"] == 1).await;
     let table = text(&mesh, &["lanes"]);
     assert!(table.contains("sink:ci") && table.contains("The log ends at event 1"), "{table}");
+    assert_eq!(json(&mesh, &["show", "1"])["subscribers"][0]["handled"], false);
 
     receiver.resume().await;
     mesh.until("the sink has everything", async || lane(&mesh, "sink:ci").await["lag"] == 0).await;
@@ -272,6 +321,7 @@ async fn bit_rot_in_the_log_is_reported() {
     let damaged: Vec<_> = found["damaged"].as_array().unwrap().iter().map(|one| &one["sequence"]).collect();
     assert_eq!(damaged, [2, 3], "{found}");
     assert!(text(&mesh, &["list"]).contains("DAMAGED"));
+    assert_eq!(sequences(&json(&mesh, &["list", "--no-derived"])), [1, 2, 3]);
     assert!(text(&mesh, &["lanes"]).contains("damaged"));
 }
 

@@ -162,7 +162,14 @@ fn changing_things(browser: &Browser<'_>) {
         browser.find("div", &format!("pinned to {active}"));
     }
     browser.click("a", "Events");
-    browser.shows("events", "td", "sink:ci");
+    let page = browser.shows("events", "td", "sink:ci");
+    assert!(page.contains("Who gets what") && page.contains("application/vnd.ciq.static"), "{page}");
+    assert!(page.contains("Newest events"), "{page}");
+    // The first such link is that of a dead letter.
+    browser.script("location.hash = document.querySelector(`a[href^='#/events/']`).hash");
+    let page = browser.shows("event", "span", "not handled");
+    assert!(page.contains("sink:ci") && page.contains("parked"), "{page}");
+    browser.click("a", "Events");
     browser.confirm("Redrive all");
     browser.site.until(HOST, "[ $(grep -c POST hook.log) -ge 6 ]");
     browser.click("a", "Jobs");

@@ -3,6 +3,7 @@
 import { get } from "./api.js";
 import { badge, card, code, empty, h, link, live, short, table } from "./dom.js";
 import { Load, picture } from "./picture.js";
+import { subscribed } from "./subscriptions.js";
 
 /** @import { Json, View } from "./dom.js" */
 
@@ -31,7 +32,10 @@ export async function mesh(view) {
 export async function routes(view) {
   /** @param {Json} route */
   const row = (route) => [
-    [`/artifacts/${route.plugin}/`, ...route.media_types].map((way) => h("div", {}, code(way))),
+    [
+      [`/artifacts/${route.plugin}/`, ...route.media_types].map((way) => h("div", {}, code(way))),
+      route.subscription && [h("div", { class: "faint" }, "Subscribes to the events of"), subscribed(route.subscription)],
+    ],
     [link(`rollouts/${route.plugin}`, route.plugin), ` ${route.version}`],
     route.instances.length || h("span", { class: "badge warn" }, "none; files are still served"),
   ];

@@ -6,7 +6,7 @@ use clap::{Args, Subcommand};
 pub(crate) enum Events {
     /// List committed events, oldest first.
     List(EventsList),
-    /// Show one event with its manifest and its delivery to each plugin and sink.
+    /// Show one event with its manifest, and which plugins and sinks have received and handled it.
     Show {
         /// Sequence number of the event.
         sequence: u64,
@@ -15,7 +15,7 @@ pub(crate) enum Events {
     Tail(EventsTail),
     /// Deliver events again to a plugin or sink that already had them.
     Replay(EventsReplay),
-    /// Show the backlog of each plugin and sink.
+    /// Show the backlog of each plugin and sink, and what each plugin claims and subscribes to.
     Lanes {
         /// Show only this plugin or sink, with the backlog of each repository.
         #[arg(long, alias = "subscriber", value_name = "NAME")]
@@ -54,9 +54,12 @@ pub(crate) struct Which {
     /// Only events for this plugin, or for a sink: `sink:NAME`.
     #[arg(long, alias = "subscriber", value_name = "NAME")]
     pub plugin: Option<String>,
-    /// Only events of this repository; with `/**` at the end, also of those below it.
+    /// Only events of this repository, such as `npm/shop`; with `/**` at the end, also of those below it.
     #[arg(long, value_name = "NAME")]
     pub repository: Option<String>,
+    /// Leave out what formats keep for themselves, such as indexes and settings.
+    #[arg(long)]
+    pub no_derived: bool,
 }
 
 #[derive(Clone, Debug, Args)]
@@ -101,7 +104,7 @@ pub(crate) struct EventsReplay {
     /// The plugin, or `sink:NAME`.
     #[arg(long, alias = "subscriber", value_name = "NAME")]
     pub plugin: String,
-    /// Only events of this repository; with `/**` at the end, also of those below it.
+    /// Only events of this repository, such as `npm/shop`; with `/**` at the end, also of those below it.
     #[arg(long, value_name = "NAME")]
     pub repository: Option<String>,
     /// First sequence to deliver.
@@ -119,8 +122,12 @@ pub(crate) struct EventsReplay {
 pub(crate) enum Dead {
     /// List dead letters.
     List {
-        #[command(flatten)]
-        which: Which,
+        /// Only dead letters of this plugin, or of `sink:NAME`.
+        #[arg(long, alias = "subscriber", value_name = "NAME")]
+        plugin: Option<String>,
+        /// Only dead letters of this repository, as the list shows it.
+        #[arg(long, value_name = "NAME")]
+        repository: Option<String>,
         /// Maximum number of results.
         #[arg(long, default_value_t = 100)]
         limit: usize,

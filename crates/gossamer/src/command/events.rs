@@ -1,8 +1,10 @@
 //! `gossamer events`: shows repository events and their delivery, and delivers them again.
 
 mod dead;
+pub(super) mod subscription;
 mod tail;
 mod verify;
+mod what;
 
 use gossamer_server::api::{
     self, Event, EventDetails, EventsQuery, Forgotten, GivenUp, Lane, Lanes, LanesQuery, ReplayEvents,
@@ -40,6 +42,7 @@ async fn list(options: EventsList, api: &Api, output: Output) -> anyhow::Result<
     let mut query = EventsQuery::default();
     query.subscriber = which.plugin;
     query.repository = which.repository;
+    query.derived = which.no_derived.then_some(false);
     query.since = since.map(moment);
     query.until = until.map(moment);
     query.order = newest.then(|| "newest".to_owned());
@@ -62,10 +65,10 @@ async fn list(options: EventsList, api: &Api, output: Output) -> anyhow::Result<
     Ok(())
 }
 
-const HEAD: [&str; 6] = ["SEQUENCE", "TIME", "ACTION", "REPOSITORY", "TAG", "DIGEST"];
+const HEAD: [&str; 7] = ["SEQUENCE", "TIME", "ACTION", "REPOSITORY", "TAG", "DIGEST", "WHAT"];
 
 /// The row of an event in a table. For a damaged event, the action is replaced by the reason.
-fn row(event: &Event) -> [String; 6] {
+fn row(event: &Event) -> [String; 7] {
     let action =
         event.damage.as_ref().map_or_else(|| cell(&event.action), |damage| format!("DAMAGED: {damage}"));
     [
@@ -73,46 +76,61 @@ fn row(event: &Event) -> [String; 6] {
         second(&cell(&event.time)),
         action,
         cell(&event.repository),
-        cell(&event.tag),
+        what::tag(event),
         short(&cell(&event.digest)),
+        what::describe(event),
     ]
 }
 
 // === show ===
 
 async fn show(sequence: u64, api: &Api, output: Output) -> anyhow::Result<()> {
-    api.read(&format!("/api/v1/events/{sequence}")).await?.print(
-        output,
-        |EventDetails { log, event, manifest, subscribers, .. }| {
-            let by = event.origin.clone().and_then(|origin| {
-                origin.plugin.map(|plugin| format!("plugin {plugin}")).or(origin.principal)
-            });
-            let (sequence, bytes, log) =
-                (Some(event.sequence.to_string()), Some(event.bytes.to_string()), Some(log.clone()));
-            for (key, value) in [
-                ("sequence", &sequence),
-                ("time", &event.time),
-                ("action", &event.action),
-                ("repository", &event.repository),
-                ("tag", &event.tag),
-                ("digest", &event.digest),
-                ("media_type", &event.media_type),
-                ("bytes", &bytes),
-                ("traceparent", &event.traceparent),
-                ("damage", &event.damage),
-                ("by", &by),
-                ("log", &log),
-            ] {
-                value.iter().for_each(|value| println!("{key:<12}{value}"));
-            }
-            let rows = subscribers.iter().map(|one| {
-                [one.subscriber.clone(), one.state.clone(), cell(&one.attempts), cell(&one.reason)]
-            });
-            println!();
-            print::table(["FOR", "STATE", "ATTEMPTS", "REASON"], &rows.collect::<Vec<_>>());
-            manifest.iter().for_each(|manifest| println!("\n{manifest:#}"));
-        },
-    )
+    api.read(&format!("/api/v1/events/{sequence}")).await?.print(output, show_details)
+}
+
+fn show_details(EventDetails { log, event, manifest, subscribers, .. }: &EventDetails) {
+    let origin = event.origin.clone();
+    let by =
+        origin.and_then(|origin| origin.plugin.map(|plugin| format!("plugin {plugin}")).or(origin.principal));
+    let what = Some(what::describe(event)).filter(|what| !what.is_empty());
+    let sequence = Some(event.sequence.to_string());
+    let bytes = Some(event.bytes.to_string());
+    let log = Some(log.clone());
+    for (key, value) in [
+        ("sequence", &sequence),
+        ("time", &event.time),
+        ("action", &event.action),
+        ("what", &what),
+        ("kind", &event.kind),
+        ("package", &event.package),
+        ("version", &event.version),
+        ("file", &event.file),
+        ("user", &event.user),
+        ("repository", &event.repository),
+        ("tag", &event.tag),
+        ("digest", &event.digest),
+        ("media_type", &event.media_type),
+        ("bytes", &bytes),
+        ("traceparent", &event.traceparent),
+        ("damage", &event.damage),
+        ("by", &by),
+        ("log", &log),
+    ] {
+        value.iter().for_each(|value| println!("{key:<12}{}", print::visible(value)));
+    }
+    let rows: Vec<_> = subscribers.iter().map(delivery).collect();
+    println!();
+    print::table(["FOR", "STATE", "HANDLED", "ATTEMPTS", "REASON"], &rows);
+    manifest.iter().for_each(|manifest| println!("\n{manifest:#}"));
+}
+
+fn delivery(one: &api::Delivery) -> [String; 5] {
+    let handled = match one.handled {
+        Some(true) => "yes",
+        Some(false) => "no",
+        None => "not confirmed",
+    };
+    [one.subscriber.clone(), one.state.clone(), handled.to_owned(), cell(&one.attempts), cell(&one.reason)]
 }
 
 // === replay ===
@@ -184,13 +202,20 @@ fn show_lanes(Lanes { log, subscribers, gaps, damaged, unhandled, .. }: &Lanes) 
             print::table(["REPOSITORY", "RECEIVED UP TO"], &rows);
         }
     }
+    let interests: Vec<_> = subscribers.iter().flat_map(subscription::of_subscriber).collect();
+    if !interests.is_empty() {
+        println!("\n{}", interests.join("\n"));
+    }
     println!("\nThe log ends at event {} and contains {} events.", log.head, log.events);
     gaps.iter().for_each(|gap| {
         println!("Events {} to {} were dropped before {} received them.", gap.first, gap.last, gap.subscriber)
     });
-    for api::Unhandled { subscriber, node, first, last, replay, .. } in unhandled {
+    for api::Unhandled { subscriber, node, first, last, replay, advice, .. } in unhandled {
+        // An older core gives no advice, and its instances take over nothing by themselves.
+        let advice =
+            if advice.is_empty() { format!("If its disk is lost: {replay}") } else { advice.clone() };
         println!(
-            "{subscriber} on {node} is away, and may not have handled events {first} to {last}. If its disk is lost: {replay}"
+            "{subscriber} on {node} is away, and may not have handled events {first} to {last}. {advice}"
         );
     }
     if !damaged.is_empty() {

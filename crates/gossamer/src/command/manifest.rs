@@ -6,12 +6,16 @@ use std::process::ExitCode;
 
 use anyhow::Context as _;
 use gossamer_agent::Program;
+use gossamer_agent::sidecar::MeshConfig;
 use gossamer_drivers::Manifest;
 use gossamer_drivers::manifest::{Checked, InvalidManifest, Problem, SCHEMA};
+use gossamer_events::subscription::Subscription;
 use gossamer_node::Chain;
 use gossamer_policy::suite::{Fixtures, Suite};
+use gossamer_server::api;
 use serde_json::json;
 
+use super::events::subscription;
 use crate::cli::{self, Output};
 use crate::print;
 
@@ -26,45 +30,75 @@ pub(super) fn run(command: cli::Manifest, output: Output) -> anyhow::Result<Exit
     }
 }
 
+/// What the `mesh` section of a valid manifest has besides its problems.
+#[derive(Default)]
+struct CheckedMesh {
+    warnings: Vec<Problem>,
+    subscription: Option<Subscription>,
+}
+
 fn check(file: &Path, output: Output) -> anyhow::Result<ExitCode> {
-    let read = read_whole(file)?;
+    let read = read_with_subscription(file)?;
     let (problems, warnings) = match &read {
-        Ok(checked) => (&[][..], &checked.warnings[..]),
+        Ok((checked, _)) => (&[][..], &checked.warnings[..]),
         Err(invalid) => (&invalid.problems[..], &[][..]),
     };
+    let manifest = read.as_ref().ok().map(|(checked, _)| &checked.manifest);
+    let subscribed = read.as_ref().ok().and_then(|(_, subscribed)| subscribed.as_ref());
     match output {
-        Output::Json => {
-            let manifest = read.as_ref().ok().map(|checked| &checked.manifest);
-            print::json(&json!({ "problems": problems, "warnings": warnings, "manifest": manifest }))?;
-        }
+        Output::Json => print::json(&json!({
+            "problems": problems,
+            "warnings": warnings,
+            "manifest": manifest,
+            "subscription": subscribed,
+        }))?,
         Output::Text => {
             let file = file.display();
             problems.iter().for_each(|problem| println!("{file}: {problem}"));
             warnings.iter().for_each(|warning| println!("{file}: warning: {warning}"));
-            if let Ok(Checked { manifest, .. }) = &read {
-                println!("{file}: {} is valid", manifest.name);
+            if let Some(manifest) = manifest {
+                let name = manifest.name.to_string();
+                subscribed.iter().for_each(|one| println!("{file}: {}", describe_subscription(&name, one)));
+                println!("{file}: {name} is valid");
             }
         }
     }
     Ok(if read.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
+fn describe_subscription(
+    plugin: &str,
+    Subscription { media_types, repositories, derived }: &Subscription,
+) -> String {
+    let mut shown = api::Subscription::default();
+    shown.media_types = media_types.iter().map(|pattern| pattern.as_str().to_owned()).collect();
+    shown.repositories = repositories.iter().map(ToString::to_string).collect();
+    shown.derived = *derived;
+    subscription::describe(plugin, &shown)
+}
+
 /// Like [`read`], with the `mesh` section and the files that it names.
 pub(super) fn read_whole(file: &Path) -> anyhow::Result<Result<Checked, InvalidManifest>> {
+    Ok(read_with_subscription(file)?.map(|(checked, _)| checked))
+}
+
+/// A valid manifest, and what its plugin subscribes to.
+type Whole = (Checked, Option<Subscription>);
+
+fn read_with_subscription(file: &Path) -> anyhow::Result<Result<Whole, InvalidManifest>> {
     let text = text(file)?;
     Ok(parse(file, &text).and_then(|mut checked| match check_mesh(file, text) {
-        Ok(warnings) => {
+        Ok(CheckedMesh { warnings, subscription }) => {
             checked.warnings.extend(warnings);
-            Ok(checked)
+            Ok((checked, subscription))
         }
         Err(problem) => Err(InvalidManifest { problems: vec![problem] }),
     }))
 }
 
-/// Refuses what a sidecar would in the `mesh` section, and a policy that a core would. Returns a warning for each part
+/// Refuses what a sidecar would in the `mesh` section, and a policy that a core would. Warns of each key and each part
 /// of the policy that has no effect.
-fn check_mesh(file: &Path, text: String) -> Result<Vec<Problem>, Problem> {
-    let problem = |path: &str, reason: String| Problem { path: path.to_owned(), reason };
+fn check_mesh(file: &Path, text: String) -> Result<CheckedMesh, Problem> {
     let program = Program::parse(file, text).map_err(|error| {
         let cause =
             std::error::Error::source(&error).map(|cause| Chain(cause).to_string()).unwrap_or_default();
@@ -73,14 +107,45 @@ fn check_mesh(file: &Path, text: String) -> Result<Vec<Problem>, Problem> {
             None => problem("mesh", cause),
         }
     })?;
-    let Some(policy) = program.mesh_config.map(|mesh| mesh.declaration.policy) else { return Ok(Vec::new()) };
+    let Some(mesh) = program.mesh_config else { return Ok(CheckedMesh::default()) };
+    let policy = &mesh.declaration.policy;
     let data =
         serde_json::from_str(&policy.data).map_err(|error| problem("mesh.policy_data", error.to_string()))?;
-    let suite =
-        Suite { modules: vec![("policy".to_owned(), policy.module)], data, fixtures: Fixtures::default() };
-    let warnings = super::policy::check_router(&suite)
+    let subscription =
+        Subscription::of_data(&policy.data).map_err(|reason| problem("mesh.policy_data", reason))?;
+    let modules = vec![("policy".to_owned(), policy.module.clone())];
+    let suite = Suite { modules, data, fixtures: Fixtures::default() };
+    let of_policy = super::policy::check_router(&suite)
         .map_err(|error| problem("mesh.policy", Chain(&error).to_string()))?;
-    Ok(warnings.into_iter().map(|warning| problem("mesh.policy", warning)).collect())
+    let mut warnings = idle_keys(&mesh, subscription.is_some());
+    warnings.extend(of_policy.into_iter().map(|warning| problem("mesh.policy", warning)));
+    Ok(CheckedMesh { warnings, subscription })
+}
+
+/// Warns of the keys about events that have no effect because the plugin claims no media type.
+fn idle_keys(mesh: &MeshConfig, subscribes: bool) -> Vec<Problem> {
+    let declaration = &mesh.declaration;
+    if !declaration.media_types.is_empty() {
+        return Vec::new();
+    }
+    let has_repositories = !declaration.repositories.is_empty();
+    if subscribes {
+        let reason =
+            "has no effect, because it only narrows `mesh.media_types`; use `mesh.subscribe.repositories`";
+        return Vec::from_iter(has_repositories.then(|| problem("mesh.repositories", reason.to_owned())));
+    }
+    let reason =
+        "has no effect, because a plugin without `mesh.media_types` or `mesh.subscribe` gets no events";
+    let keys = [
+        ("mesh.events", mesh.events.is_some()),
+        ("mesh.repositories", has_repositories),
+        ("mesh.backfill", declaration.backfill),
+    ];
+    keys.into_iter().filter(|(_, is_set)| *is_set).map(|(key, _)| problem(key, reason.to_owned())).collect()
+}
+
+fn problem(path: &str, reason: String) -> Problem {
+    Problem { path: path.to_owned(), reason }
 }
 
 pub(super) fn read(file: &Path) -> anyhow::Result<Result<Checked, InvalidManifest>> {
@@ -137,6 +202,42 @@ mod tests {
         assert_eq!(found.len(), 1, "{found:?}");
         assert_eq!(found[0].path, "mesh.policy");
         assert!(found[0].reason.starts_with("gossamer_routes[1] "), "{found:?}");
+    }
+
+    /// A manifest whose `mesh` section has these keys and a version.
+    fn checked(mut mesh: serde_json::Value) -> Whole {
+        mesh["version"] = json!("1.0.0");
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("plugin.json");
+        let manifest = json!({"name": "scan", "command": ["/bin/true"], "mesh": mesh});
+        std::fs::write(&file, manifest.to_string()).unwrap();
+        read_with_subscription(&file).unwrap().unwrap()
+    }
+
+    #[test]
+    fn keys_about_events_need_a_claim_or_a_subscription() {
+        for (mesh, expected) in [
+            (json!({}), ""),
+            (json!({"events": "/events"}), "mesh.events"),
+            (json!({"repositories": ["a/*"], "backfill": true}), "mesh.repositories mesh.backfill"),
+            (json!({"events": "/events", "repositories": ["a/*"], "media_types": ["text/plain"]}), ""),
+            (json!({"events": "/events", "backfill": true, "subscribe": {}}), ""),
+            (json!({"events": "/events", "repositories": ["a/*"], "subscribe": {}}), "mesh.repositories"),
+        ] {
+            let (found, _) = checked(mesh.clone());
+            let paths: Vec<_> = found.warnings.into_iter().map(|warning| warning.path).collect();
+            assert_eq!(paths.join(" "), expected, "{mesh}");
+        }
+    }
+
+    #[test]
+    fn a_subscription_is_shown() {
+        let subscribe = json!({"media_types": ["text/*"], "repositories": ["npm/*"], "derived": false});
+        let (_, subscribed) = checked(json!({"events": "/events", "subscribe": subscribe}));
+        assert_eq!(
+            describe_subscription("scan", &subscribed.unwrap()),
+            "scan subscribes to text/* in npm/*, without derived events."
+        );
     }
 
     #[test]

@@ -7,6 +7,7 @@ use reqwest::Method;
 
 use super::answer::{cell, short};
 use super::conflicts;
+use super::events::subscription;
 use crate::api::Api;
 use crate::cli::{Mesh, Output};
 use crate::print;
@@ -58,6 +59,11 @@ fn plugins(answer: &Plugins) {
     for (name, one) in instances() {
         one.reason.iter().for_each(|reason| println!("{name} on {} is {}: {reason}", one.node, one.state));
     }
+    for plugin in &answer.plugins {
+        if let Some(subscribed) = plugin.active.as_ref().and_then(|active| active.subscription.as_ref()) {
+            println!("{}", subscription::describe(&plugin.name, subscribed));
+        }
+    }
     print!("{}", conflicts::describe(&answer.conflicts));
 }
 
@@ -108,6 +114,11 @@ fn routes(answer: &Routes) {
         ["PLUGIN", "VERSION", "POLICY", "INSTANCES", "MEDIA TYPES"],
         &answer.routes.iter().map(row).collect::<Vec<_>>(),
     );
+    for route in &answer.routes {
+        if let Some(subscribed) = &route.subscription {
+            println!("{}", subscription::describe(&route.plugin, subscribed));
+        }
+    }
     println!();
     print::table(
         ["CORE", "ROUTE TABLE", "AGREES", "DIFFERS FOR"],

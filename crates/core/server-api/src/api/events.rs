@@ -1,5 +1,6 @@
 //! The event log and its delivery. Times are in RFC 3339; `since` and `until` may also be an age, such as `15m`. A
-//! repository that ends in `/**` stands for all below it. A subscriber is a plugin, or `sink:` and a sink.
+//! repository that ends in `/**` stands for all below it, and a name such as `npm/shop` for its parts. A subscriber is
+//! a plugin, or `sink:` and a sink.
 
 use serde_json::Value;
 
@@ -27,6 +28,21 @@ answers! {
         traceparent: Option<String>,
         bytes: u64,
         damage: Option<String>,
+        /// The repository as users name it: `npm/shop` for an event of `artifacts/npm/shop/files`.
+        #[doc(hidden)]
+        repository_name: Option<String>,
+        /// `published`, `fetched`, `attached` or `derived`.
+        #[doc(hidden)]
+        kind: Option<String>,
+        #[doc(hidden)]
+        package: Option<String>,
+        #[doc(hidden)]
+        version: Option<String>,
+        #[doc(hidden)]
+        file: Option<String>,
+        /// Who made the change, or for whom a plugin made it.
+        #[doc(hidden)]
+        user: Option<String>,
     }
 
     struct Origin {
@@ -48,6 +64,9 @@ answers! {
         state: String,
         attempts: Option<u32>,
         reason: Option<String>,
+        /// Whether the subscriber has handled the event. Null if that is not confirmed.
+        #[doc(hidden)]
+        handled: Option<bool>,
     }
 
     struct Lanes {
@@ -66,6 +85,9 @@ answers! {
         last: u64,
         /// The command that delivers them again.
         replay: String,
+        /// What an operator should do.
+        #[doc(hidden)]
+        advice: String,
     }
 
     struct Log {
@@ -97,6 +119,32 @@ answers! {
         /// Only if the request names the subscriber.
         lanes: Option<Vec<Cursor>>,
         inboxes: Vec<Inbox>,
+        /// The media types that a plugin claims.
+        #[doc(hidden)]
+        claims: Vec<String>,
+        /// Its claims bring only the events of these repositories. Empty for all.
+        #[doc(hidden)]
+        claimed_repositories: Vec<String>,
+        #[doc(hidden)]
+        subscription: Option<Subscription>,
+    }
+
+    /// The events that a plugin gets besides those that it claims. An event must match both lists, and an empty list
+    /// matches everything.
+    #[doc(hidden)]
+    struct Subscription {
+        media_types: Vec<String>,
+        repositories: Vec<String>,
+        /// Whether it includes what formats keep for themselves, such as indexes.
+        derived: bool,
+        limit: SubscriptionLimit,
+    }
+
+    /// What the operator allows of a subscription. Null allows everything, and an empty list nothing.
+    #[doc(hidden)]
+    struct SubscriptionLimit {
+        media_types: Option<Vec<String>>,
+        repositories: Option<Vec<String>>,
     }
 
     struct HeldLane {
@@ -215,6 +263,10 @@ requests! {
         order: Option<String>,
         #[serde(skip_serializing_if = "Option::is_none")]
         limit: Option<usize>,
+        /// With `false`, leaves out what formats keep for themselves, such as indexes.
+        #[doc(hidden)]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        derived: Option<bool>,
     }
 
     struct TailQuery {
@@ -226,6 +278,10 @@ requests! {
         after: Option<u64>,
         #[serde(skip_serializing_if = "Option::is_none")]
         since: Option<String>,
+        /// With `false`, leaves out what formats keep for themselves, such as indexes.
+        #[doc(hidden)]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        derived: Option<bool>,
     }
 
     struct LanesQuery {

@@ -86,6 +86,8 @@ answers! {
         #[doc(hidden)]
         #[serde(skip_serializing_if = "Option::is_none")]
         warning: Option<String>,
+        #[doc(hidden)]
+        subscription: Option<super::Subscription>,
     }
 
     /// A version that is not used for routing.
@@ -157,6 +159,8 @@ answers! {
         instances: Vec<Instance>,
         /// A plugin without instances keeps its last route, and its blobs are still served.
         since_ms: Option<u64>,
+        #[doc(hidden)]
+        subscription: Option<super::Subscription>,
     }
 
     struct Instance {

@@ -24,6 +24,7 @@ mod routes;
 mod search;
 mod session;
 mod sso;
+mod subscription;
 mod tokens;
 mod traffic;
 mod why_not;

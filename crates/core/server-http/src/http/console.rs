@@ -44,6 +44,8 @@ const FILES: &[(&str, &str)] = &files![
     "rollouts.js",
     "routes.js",
     "events.js",
+    "event.js",
+    "subscriptions.js",
     "jobs.js",
     "health.js",
     "login.js",

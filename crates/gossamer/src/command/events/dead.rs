@@ -10,9 +10,11 @@ use crate::print;
 
 pub(super) async fn run(command: Dead, api: &Api, output: Output) -> anyhow::Result<()> {
     match command {
-        Dead::List { which, limit } => {
+        Dead::List { plugin, repository, limit } => {
             let mut query = LettersQuery::default();
-            (query.subscriber, query.repository, query.limit) = (which.plugin, which.repository, Some(limit));
+            query.subscriber = plugin;
+            query.repository = repository;
+            query.limit = Some(limit);
             api.call(api.request(Method::GET, "/api/v1/events/dead").query(&query)).await?.print(output, list)
         }
         Dead::Redrive(letters) => api

@@ -12,6 +12,7 @@ use crate::api::Api;
 use crate::cli::{EventsTail, Output};
 use crate::duration::moment;
 use crate::exit::{Class, Failure};
+use crate::print::visible;
 
 /// The core sends an empty line at least every ten seconds; a connection without one is dead.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
@@ -83,6 +84,7 @@ impl Tail {
     async fn open(&mut self, api: &Api) -> anyhow::Result<Response> {
         let (mut query, which) = (TailQuery::default(), &self.options.which);
         (query.subscriber, query.repository) = (which.plugin.clone(), which.repository.clone());
+        query.derived = which.no_derived.then_some(false);
         query.after = self.after;
         query.since = self.options.since.clone().filter(|_| self.after.is_none()).map(moment);
         let request = api.request(Method::GET, "/api/v1/events/tail").query(&query);
@@ -142,8 +144,10 @@ impl Tail {
         let line = match self.output {
             Output::Json => serde_json::to_string(event)?,
             Output::Text => {
-                let [sequence, time, action, repository, tag, digest] = row(event);
-                format!("{time}  {sequence:>8}  {action:<17}  {repository}  {tag}  {digest}")
+                let [sequence, time, action, repository, tag, digest, what] = row(event);
+                let line =
+                    format!("{time}  {sequence:>8}  {action:<17}  {repository}  {tag}  {digest}  {what}");
+                visible(line.trim_end()).into_owned()
             }
         };
         let mut out = io::stdout().lock();

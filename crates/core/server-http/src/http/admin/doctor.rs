@@ -3,6 +3,8 @@
 pub(in crate::http) mod cores;
 mod members;
 mod plugins;
+mod reach;
+mod subscriptions;
 mod tokens;
 
 use std::sync::Arc;
@@ -47,6 +49,7 @@ pub(super) async fn examine(
     findings.extend(of_cores);
     warnings.extend(plugins::absent_versions(&admin));
     warnings.extend(plugins::dead_routes(&admin));
+    warnings.extend(subscriptions::warnings(&admin).await);
     warnings.extend(of_tokens);
     findings.extend(of_plugins.into_iter().chain(authorities(&admin)));
     findings.extend(admin.events.sinks.outages().into_iter().map(|(sink, reason)| {
@@ -90,6 +93,7 @@ pub(super) async fn examine(
         findings.push(finding(&admin, "rotation-missed", evidence, advice));
     }
     findings.extend(diagnose(&observations).iter().map(api::Finding::from));
+    reach::add_unreachable(&admin, &observations.unheard, &mut findings);
     let heard = observations.reports.len();
     let unheard = texts(&observations.unheard);
     Ok(Json(

@@ -1,8 +1,11 @@
 //! `/api/v1/events`: the event log of the repositories, and its delivery to subscribers.
 
 mod dead;
+mod deliveries;
+mod described;
 mod lanes;
 mod listing;
+mod pages;
 mod replay;
 mod subscribers;
 mod tail;
@@ -23,6 +26,7 @@ use gossamer_server_routing::directory::Snapshot;
 use http::StatusCode;
 use tokio::sync::Semaphore;
 
+use self::described::Described;
 use super::Admin;
 use crate::http::handler::boxed;
 use crate::http::problem::Problem;
@@ -87,10 +91,21 @@ impl Interests {
         Self { snapshot, sinks: admin.events.sinks.clone() }
     }
 
+    /// Whether the event is for the subscriber, as far as its head tells.
     fn is_for(&self, subscriber: &SubscriberName, head: &Head) -> bool {
         match subscriber.plugin() {
-            Some(plugin) => self.snapshot.plugin_of(head) == Some(plugin),
+            Some(plugin) => self.snapshot.is_for(&plugin, head),
             None => self.sinks.wants(subscriber, head),
+        }
+    }
+
+    /// Whether an event that [is for](Self::is_for) the subscriber is sent to it. That cannot be ruled out for an event
+    /// whose manifest cannot be read.
+    fn takes(&self, subscriber: &SubscriberName, described: &Described) -> bool {
+        let Some((event, summary)) = described.whole() else { return true };
+        match subscriber.plugin() {
+            Some(plugin) => self.snapshot.takes(&plugin, event, summary),
+            None => self.sinks.takes(subscriber, summary),
         }
     }
 

@@ -5,8 +5,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::join_all;
 use gossamer_cluster::{CallError, Refusal, RefusalKind};
-use gossamer_events::Lane;
 use gossamer_events::backlog::Backlog;
+use gossamer_events::{Lane, Owner};
 use gossamer_node::Chain;
 use gossamer_server_api::{Fields, api};
 use gossamer_server_routing::directory::Instance;
@@ -19,11 +19,10 @@ use crate::http::problem::Problem;
 
 const ANSWER_MAX: Duration = Duration::from_secs(2);
 
-/// The reports of the instances that answer; those of 0.1.0 do not.
+/// The reports of the instances that answer; those of 0.1.0 do not. The call needs no TCP, so it also goes to those
+/// that get no events because they cannot be reached.
 pub(super) async fn ask(admin: &Admin) -> Vec<(Instance, InboxReport)> {
-    let snapshot = admin.gateway.directory.snapshot();
-    let instances: Vec<Instance> =
-        snapshot.plugins().values().flat_map(|plugin| plugin.instances.clone()).collect();
+    let instances = admin.gateway.directory.snapshot().admitted().to_vec();
     let reports = instances.into_iter().map(|instance| async move {
         let answer =
             timeout(ANSWER_MAX, admin.cluster.call(instance.node, method::INBOX, Bytes::new())).await;
@@ -34,9 +33,9 @@ pub(super) async fn ask(admin: &Admin) -> Vec<(Instance, InboxReport)> {
 
 /// Has every instance give up the event that holds up the lane there: a former owner may still have one. Returns the oldest.
 pub(super) async fn give_up(admin: &Admin, lane: &Lane) -> Result<Option<u64>, Problem> {
-    let snapshot = admin.gateway.directory.snapshot();
-    let instances =
-        lane.subscriber.plugin().map(|plugin| snapshot.instances(&plugin).to_vec()).unwrap_or_default();
+    let plugin = lane.subscriber.plugin();
+    let mut instances = admin.gateway.directory.snapshot().admitted().to_vec();
+    instances.retain(|instance| plugin.as_ref() == Some(&instance.plugin));
     let calls = instances.iter().map(|instance| {
         admin.cluster.call(instance.node, method::GIVE_UP, lane.repository.to_string().into())
     });
@@ -64,21 +63,45 @@ pub(super) async fn give_up(admin: &Admin, lane: &Lane) -> Result<Option<u64>, P
 /// The backlogs of the instances that are not in the mesh.
 pub(super) async fn unhandled(admin: &Admin) -> Result<Vec<api::Unhandled>, gossamer_registry::Error> {
     let backlogs = admin.gateway.registry.backlogs().await?;
-    let view = admin.cluster.view();
-    let absent =
-        backlogs.into_iter().filter(|one| view.get(NodeId::from_bytes(*one.instance.as_bytes())).is_none());
-    let show = |Backlog { subscriber, instance, range }| {
-        let (first, last) = (range.first.get(), range.last.get());
-        Fields::<api::Unhandled> {
-            replay: format!("gossamer events replay --plugin {subscriber} --from {first} --through {last}"),
-            subscriber: subscriber.to_string(),
-            node: instance.to_string(),
-            first,
-            last,
-        }
-        .build()
+    let snapshot = admin.gateway.directory.snapshot();
+    let mut unhandled = Vec::new();
+    for backlog in backlogs.iter().filter(|backlog| is_away(admin, backlog.instance)) {
+        let plugin = backlog.subscriber.plugin();
+        let has_successor = plugin.is_some_and(|plugin| !snapshot.instances(&plugin).is_empty());
+        unhandled.push(show_unhandled(backlog, has_successor));
+    }
+    Ok(unhandled)
+}
+
+pub(super) fn is_away(admin: &Admin, instance: Owner) -> bool {
+    admin.cluster.view().get(NodeId::from_bytes(*instance.as_bytes())).is_none()
+}
+
+/// A successor begins with the backlog by itself, so a replay is advised only for what it has left.
+fn show_unhandled(Backlog { subscriber, instance, range }: &Backlog, has_successor: bool) -> api::Unhandled {
+    let first = range.first.get();
+    let last = range.last.get();
+    let replay = format!("gossamer events replay --plugin {subscriber} --from {first} --through {last}");
+    let advice = if has_successor {
+        format!(
+            "Another instance normally takes these events over by itself. If they stay listed, start the instance \
+             again with its data directory. If that is lost, or it was a canary that was rolled back, run `{replay}`."
+        )
+    } else {
+        format!(
+            "Start an instance of {subscriber}, with the old data directory if it still exists. The instance begins \
+             with these events by itself."
+        )
     };
-    Ok(absent.map(show).collect())
+    Fields::<api::Unhandled> {
+        subscriber: subscriber.to_string(),
+        node: instance.to_string(),
+        first,
+        last,
+        replay,
+        advice,
+    }
+    .build()
 }
 
 pub(super) fn show((instance, report): &(Instance, InboxReport)) -> api::Inbox {
@@ -95,4 +118,30 @@ pub(super) fn show((instance, report): &(Instance, InboxReport)) -> api::Inbox {
         });
     Fields::<api::Inbox> { node: instance.node.to_string(), pending: report.pending, stuck: stuck.collect() }
         .build()
+}
+
+#[cfg(test)]
+mod tests {
+    use gossamer_events::Sequence;
+    use gossamer_events::backlog::Range;
+
+    use super::*;
+
+    #[test]
+    fn a_replay_is_advised_only_while_another_instance_runs() {
+        let backlog = Backlog {
+            subscriber: "notes".parse().unwrap(),
+            instance: Owner::from_bytes([7; 16]),
+            range: Range { first: Sequence::new(3), last: Sequence::new(9) },
+        };
+        let replay = "gossamer events replay --plugin notes --from 3 --through 9";
+
+        let alone = show_unhandled(&backlog, false);
+        assert_eq!(alone.replay, replay);
+        assert!(alone.advice.starts_with("Start an instance of notes"), "{}", alone.advice);
+        assert!(!alone.advice.contains("replay"), "{}", alone.advice);
+
+        let advice = show_unhandled(&backlog, true).advice;
+        assert!(advice.ends_with(&format!("run `{replay}`.")), "{advice}");
+    }
 }

@@ -4,16 +4,19 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
+use gossamer_oci::PluginName;
 use gossamer_server_api::{Fields, api, text, texts};
-use gossamer_server_routing::directory::{Announced, AnnouncementState, Hint, Plugin, UnroutedVersion};
+use gossamer_server_routing::directory::{
+    Announced, AnnouncementState, Hint, Plugin, Snapshot, UnroutedVersion,
+};
 
-use super::Admin;
+use super::{Admin, subscription};
 
 pub(super) async fn list(State(admin): State<Arc<Admin>>) -> Json<api::Plugins> {
     let snapshot = admin.gateway.directory.snapshot();
     Json(
         Fields::<api::Plugins> {
-            plugins: snapshot.plugins().iter().map(|(name, plugin)| show(name.as_str(), plugin)).collect(),
+            plugins: snapshot.plugins().iter().map(|(name, plugin)| show(&snapshot, name, plugin)).collect(),
             conflicts: snapshot.conflicts().iter().map(Into::into).collect(),
             route_table: snapshot.digest().to_string(),
         }
@@ -21,7 +24,7 @@ pub(super) async fn list(State(admin): State<Arc<Admin>>) -> Json<api::Plugins> 
     )
 }
 
-fn show(name: &str, plugin: &Plugin) -> api::Plugin {
+fn show(snapshot: &Snapshot, name: &PluginName, plugin: &Plugin) -> api::Plugin {
     let active = plugin.active.as_ref().map(|active| {
         Fields::<api::ActiveVersion> {
             version: active.announcement.version.to_string(),
@@ -30,12 +33,13 @@ fn show(name: &str, plugin: &Plugin) -> api::Plugin {
             kinds: active.announcement.kinds.clone(),
             trusted: active.policy.is_trusted(),
             warning: active.policy.warning(),
+            subscription: snapshot.subscribed(name).map(subscription::show),
         }
         .build()
     });
     let instances = plugin.announced.iter().map(|(hint, announced)| instance(hint, announced)).collect();
     Fields::<api::Plugin> {
-        name: name.to_owned(),
+        name: name.to_string(),
         active,
         instances,
         held_back: plugin.shelved.iter().map(held_back).collect(),

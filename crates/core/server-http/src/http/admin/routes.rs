@@ -12,7 +12,7 @@ use gossamer_server_api::{Fields, api, text, texts};
 use gossamer_server_routing::directory::{self, Difference, Instance, Snapshot, Way, differences};
 use gossamer_wire::{PluginRoute, Role};
 
-use super::Admin;
+use super::{Admin, subscription};
 
 /// Only cores whose tables differ are asked.
 const ASKED_AT_ONCE: usize = 32;
@@ -45,6 +45,7 @@ fn show(snapshot: &Snapshot, route: &PluginRoute) -> api::Route {
         media_types: texts(media_types),
         instances: snapshot.instances(plugin).iter().map(instance).collect(),
         since_ms: since.map(|(_, kept)| kept.since.as_millis()),
+        subscription: snapshot.subscribed(plugin).map(subscription::show),
     }
     .build()
 }

@@ -168,7 +168,8 @@ impl std::fmt::Display for Obstacle {
         let Self { media_type, holder } = self;
         write!(
             f,
-            "{holder} was given {media_type} first; any previous version stays active. Set `gateway.claims` \
+            "{holder} was given {media_type} first; any previous version stays active. To get only its \
+             events, subscribe to the type with `mesh.subscribe` instead of claiming it. Set `gateway.claims` \
              in the configuration of the cores to give the type to another plugin"
         )
     }

@@ -8,6 +8,12 @@ use gossamer_wire::{InboxReport, StuckEvent};
 use super::finding_of;
 use crate::http::admin::{Admin, inboxes};
 
+const IF_REFUSED: &str =
+    "Correct the plugin's policy or media types, or start it with a token that grants them.";
+
+const IF_HELD_BACK: &str = "If the plugin only needs the events of that media type, move the type from \
+                            `mesh.media_types` to `mesh.subscribe`, or from `MEDIA_TYPES` to `SUBSCRIBE` in the SDK.";
+
 pub(super) async fn findings(admin: &Admin) -> Vec<api::Finding> {
     let inboxes = inboxes::ask(admin).await;
     let mut findings: Vec<_> = inboxes.iter().filter_map(stuck).collect();
@@ -97,23 +103,20 @@ fn stuck((instance, report): &(Instance, InboxReport)) -> Option<api::Finding> {
     Some(finding_of(&[instance.node], "plugin-stuck", &evidence, &advice))
 }
 
-fn unhandled(api::Unhandled { subscriber, node, first, last, replay, .. }: &api::Unhandled) -> api::Finding {
+fn unhandled(api::Unhandled { subscriber, node, first, last, advice, .. }: &api::Unhandled) -> api::Finding {
     let evidence = format!(
         "an instance of {subscriber} is away, and may not have handled its events from {first} to {last}"
     );
-    let advice = format!(
-        "Start it again with its data directory. If that is lost, or it was a canary that was rolled back, run `{replay}`."
-    );
     // Fault `events-unhandled`: An instance of a plugin is gone, and may not have handled all events that it had
-    // accepted.
-    finding_of(node.parse().ok().as_slice(), "events-unhandled", &[evidence], &advice)
+    // accepted. No other instance has taken them over yet.
+    finding_of(node.parse().ok().as_slice(), "events-unhandled", &[evidence], advice)
 }
 
 fn refused<'a>(name: &'a PluginName, plugin: &'a Plugin) -> impl Iterator<Item = api::Finding> + 'a {
     plugin.announced.iter().filter_map(move |(hint, announced)| {
-        let reason = match &announced.standing {
-            AnnouncementState::Refused { reason } => reason.clone(),
-            AnnouncementState::HeldBack(obstacle) => obstacle.to_string(),
+        let (reason, advice) = match &announced.standing {
+            AnnouncementState::Refused { reason } => (reason.clone(), IF_REFUSED),
+            AnnouncementState::HeldBack(obstacle) => (obstacle.to_string(), IF_HELD_BACK),
             AnnouncementState::Pulling
             | AnnouncementState::Retrying { .. }
             | AnnouncementState::Judging
@@ -121,7 +124,6 @@ fn refused<'a>(name: &'a PluginName, plugin: &'a Plugin) -> impl Iterator<Item =
                 return None;
             }
         };
-        let advice = "Correct the plugin's policy or media types, or start it with a token that grants them.";
         // Fault `plugin-refused`: A core refuses a plugin or holds it back, because of the plugin's policy or media
         // types.
         Some(finding_of(&[hint.node], "plugin-refused", &[format!("{name}: {reason}")], advice))

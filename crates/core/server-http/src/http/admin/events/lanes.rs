@@ -7,9 +7,9 @@ use axum::{Extension, Json};
 use gossamer_events::delivery::Parking;
 use gossamer_events::{EventLog, Lane, Sequence, SubscriberName};
 use gossamer_registry::{EventsFilter, Extent, LetterCount, Registry};
-use gossamer_server_api::{Fields, api};
+use gossamer_server_api::{Fields, api, texts};
 use gossamer_server_delivery::fanout;
-use gossamer_server_routing::directory::Instance;
+use gossamer_server_routing::directory::{Instance, Snapshot};
 use gossamer_wire::InboxReport;
 use http::StatusCode;
 use time::OffsetDateTime;
@@ -17,7 +17,7 @@ use time::OffsetDateTime;
 use super::types::{damage, gap, number, rfc3339};
 use super::{Interests, failed};
 use crate::http::admin::input::{BodyOf, QueryOf, body, field, query};
-use crate::http::admin::{Admin, inboxes};
+use crate::http::admin::{Admin, inboxes, subscription};
 use crate::http::logs::Change;
 use crate::http::problem::Problem;
 
@@ -28,6 +28,7 @@ struct Known {
     state: fanout::State,
     extent: Extent,
     inboxes: Vec<(Instance, InboxReport)>,
+    snapshot: Arc<Snapshot>,
 }
 
 pub(super) async fn list(
@@ -42,6 +43,7 @@ pub(super) async fn list(
         state: admin.events.fanout.state_of_all(&admin.cluster).await,
         extent: registry.log_extent().await.map_err(|error| failed(&error))?,
         inboxes: inboxes::ask(&admin).await,
+        snapshot: admin.gateway.directory.snapshot(),
     };
     let mut names = Interests::now(&admin).names();
     names.extend(known.marks.iter().map(|(name, _)| name.clone()));
@@ -99,6 +101,10 @@ async fn one(
     let lanes = if with_lanes { Some(lanes(registry, name).await?) } else { None };
     let inboxes =
         known.inboxes.iter().filter(|(instance, _)| name.plugin().as_ref() == Some(&instance.plugin));
+    let plugin = name.plugin();
+    let active = plugin.as_ref().and_then(|plugin| known.snapshot.plugins().get(plugin)?.active.as_ref());
+    let announcement = active.map(|active| &active.announcement);
+    let subscribed = plugin.as_ref().and_then(|plugin| known.snapshot.subscribed(plugin));
     Ok(Fields::<api::Subscriber> {
         subscriber: name.to_string(),
         attached: progress.map(|progress| progress.attached),
@@ -113,6 +119,9 @@ async fn one(
         due: letters.map_or(0, |count| count.due),
         lanes,
         inboxes: inboxes.map(inboxes::show).collect(),
+        claims: announcement.map(|own| texts(&own.media_types)).unwrap_or_default(),
+        claimed_repositories: announcement.map(|own| texts(&own.events.repositories)).unwrap_or_default(),
+        subscription: subscribed.map(subscription::show),
     }
     .build())
 }

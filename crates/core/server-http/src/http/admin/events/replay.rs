@@ -10,8 +10,9 @@ use gossamer_registry::{EventsFilter, Gap, Registry};
 use gossamer_server_api::{Fields, api};
 use time::OffsetDateTime;
 
+use super::pages::Selection;
 use super::types::{Moment, Repositories, number};
-use super::{failed, listing, somebody};
+use super::{failed, somebody};
 use crate::http::admin::Admin;
 use crate::http::admin::input::{BodyOf, bad, body, field};
 use crate::http::logs::Change;
@@ -38,18 +39,25 @@ pub(super) async fn replay(
     let head = *registry.events_head().borrow();
     let through = through.map_or(head, |through| head.min(Sequence::new(through)));
     let all_after = after.filter(|_| repository.is_none() && since.is_none()).map(Sequence::new);
-    let mut filter = EventsFilter {
+    let filter = EventsFilter {
         from: after.map(Sequence::new),
         since: since.map(|moment| moment.resolve(OffsetDateTime::now_utc())),
         ..EventsFilter::default()
     };
-    if let Some(repository) = repository {
-        repository.narrow(&mut filter);
-    }
-    let page = listing::page(&admin, filter, Some(&subscriber), REPLAYED_MAX).await?;
-    let next = page.next.filter(|next| *next < through);
-    let wanted = page.events.into_iter().filter(|item| item.sequence <= through);
-    let events: Vec<_> = wanted.filter_map(|item| Some((item.event?.repository, item.sequence))).collect();
+    let selection = Selection {
+        filter,
+        repositories: repository,
+        subscriber: Some(subscriber.clone()),
+        has_derived: true,
+    };
+    let page = selection.page(&admin, REPLAYED_MAX).await.map_err(|error| failed(&error))?;
+    let next = page.next().filter(|next| *next < through);
+    let events: Vec<_> = page
+        .events
+        .into_iter()
+        .filter_map(|item| Some((item.listed.event?.repository, item.listed.sequence)))
+        .filter(|(_, sequence)| *sequence <= through)
+        .collect();
     let replayed = registry.make_due(&subscriber, events, LetterCause::Replay).await;
     let replayed = replayed.map_err(|error| failed(&error))?;
     if let Some(after) = all_after {

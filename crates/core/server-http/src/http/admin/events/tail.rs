@@ -9,7 +9,7 @@ use axum::body::{Body, Bytes};
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use futures::stream::unfold;
-use gossamer_events::{EventId, EventLog as _, History, Sequence, Span, SubscriberName};
+use gossamer_events::{EventId, EventLog as _, History, Sequence, Span};
 use gossamer_registry::EventsFilter;
 use gossamer_server_access::access::Login;
 use gossamer_server_api::{Fields, api};
@@ -22,8 +22,9 @@ use time::OffsetDateTime;
 use tokio::sync::{OwnedSemaphorePermit, watch};
 use tokio::time::{Instant, timeout};
 
+use super::failed;
+use super::pages::{Page, Selection};
 use super::types::{Moment, Repositories, listed};
-use super::{failed, listing};
 use crate::http::admin::Admin;
 use crate::http::admin::input::{QueryOf, bad, field, query};
 use crate::http::authenticate::who;
@@ -54,10 +55,9 @@ const READ_MAX: usize = 256;
 /// One stream. It ends when the core stops or the reader disconnects.
 struct Tail {
     admin: Arc<Admin>,
-    filter: EventsFilter,
+    selection: Selection,
     /// What the stream has passed.
     seen: History,
-    subscriber: Option<SubscriberName>,
     head: watch::Receiver<Sequence>,
     leaving: Arc<AtomicBool>,
     spoken: Instant,
@@ -75,8 +75,8 @@ pub(super) async fn tail(
     request: Parts,
     wanted: QueryOf<api::TailQuery>,
 ) -> Result<Response, Problem> {
-    let Fields::<api::TailQuery> { subscriber, repository, after, since } = query(wanted)?.into();
-    let (repository, since): (Option<Repositories>, Option<Moment>) =
+    let Fields::<api::TailQuery> { subscriber, repository, after, since, derived } = query(wanted)?.into();
+    let (repositories, since): (Option<Repositories>, Option<Moment>) =
         (field("repository", &repository)?, field("since", &since)?);
     let subscriber = field("subscriber", &subscriber)?;
     let open = Open::take(&admin)?;
@@ -90,18 +90,15 @@ pub(super) async fn tail(
     let after = history.resume_after(&seen(&request.headers)?).unwrap_or(after);
     let seen = history.through(after, SEEN_MAX);
     let ends: Vec<_> = seen.spans().iter().map(|span| span.end().to_string()).collect();
-    let mut filter = EventsFilter { from: Some(after), ..EventsFilter::default() };
-    if let Some(repository) = repository {
-        repository.narrow(&mut filter);
-    }
+    let filter = EventsFilter { from: Some(after), ..EventsFilter::default() };
+    let selection = Selection { filter, repositories, subscriber, has_derived: derived.unwrap_or(true) };
     let leaving = Arc::clone(&admin.events.leaving);
     let wants_text = request.headers.get(header::ACCEPT).is_some_and(|accept| accept == "text/plain");
     let media_type = if wants_text { "text/plain; charset=utf-8" } else { "application/x-ndjson" };
     let tail = Tail {
         admin,
-        filter,
+        selection,
         seen,
-        subscriber,
         head,
         leaving,
         spoken: Instant::now(),
@@ -162,26 +159,24 @@ impl Tail {
     async fn next(&mut self) -> Option<Bytes> {
         while !self.leaving.load(Ordering::Relaxed) && self.is_still_allowed().await {
             self.head.mark_unchanged();
-            let before = self.filter.from;
-            let read =
-                listing::page(&self.admin, self.filter.clone(), self.subscriber.as_ref(), READ_MAX).await;
+            let read = self.selection.page(&self.admin, READ_MAX).await;
             let (Ok(page), Ok(history)) = (read, history(&self.admin).await) else {
                 warn!("Ended an event stream: cannot read the log");
                 return None;
             };
             if let Some(after) = history.resume_after(&self.seen) {
-                (self.filter.from, self.seen) = (Some(after), history.through(after, SEEN_MAX));
+                self.selection.filter.from = Some(after);
+                self.seen = history.through(after, SEEN_MAX);
                 continue;
             }
-            let last = page.events.last().map(|event| event.sequence);
             // Skipping events that are not for this reader is progress too.
-            self.filter.from = page.next.or(last).or(before);
-            self.seen = history.through(self.filter.from.unwrap_or_default(), SEEN_MAX);
+            self.selection.filter.from = page.reached;
+            self.seen = history.through(page.reached.unwrap_or_default(), SEEN_MAX);
             if !page.events.is_empty() {
                 self.spoken = Instant::now();
                 return Some(lines(&page, &history));
             }
-            if page.next.is_some() {
+            if page.next().is_some() {
                 continue;
             }
             if self.spoken.elapsed() >= HEARTBEAT {
@@ -196,11 +191,11 @@ impl Tail {
     }
 }
 
-fn lines(page: &listing::Page, history: &History) -> Bytes {
+fn lines(page: &Page, history: &History) -> Bytes {
     let mut text = String::new();
     for event in &page.events {
         let mut line = listed(event);
-        line.id = gossamer_server_api::text(history.event(event.sequence));
+        line.id = gossamer_server_api::text(history.event(event.listed.sequence));
         text.push_str(&serde_json::to_string(&line).unwrap_or_default());
         text.push('\n');
     }

@@ -10,7 +10,10 @@ use serde::Deserialize;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-/// One repository, or, with `/**` at the end, a repository and all below it.
+use super::described::Described;
+
+/// One repository, or, with `/**` at the end, a repository and all below it. The name is the one under which it is
+/// stored, or the one that users write, such as `npm/shop`.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "String")]
 pub(super) enum Repositories {
@@ -29,11 +32,26 @@ pub(super) enum Moment {
 // === impl Repositories ===
 
 impl Repositories {
-    pub(super) fn narrow(self, filter: &mut EventsFilter) {
+    /// The filter, for the repositories that are stored under this name.
+    pub(super) fn narrow(&self, filter: &EventsFilter) -> EventsFilter {
         match self {
-            Self::One(repository) => filter.repository = Some(repository),
-            Self::Below(repository) => filter.below = Some(repository),
+            Self::One(name) => EventsFilter { repository: Some(name.clone()), ..filter.clone() },
+            Self::Below(name) => EventsFilter { below: Some(name.clone()), ..filter.clone() },
         }
+    }
+
+    /// Where the parts are stored if this is the name of a plugin's repository. The result can include other
+    /// repositories, such as `npm/shop/old` for `npm/shop`.
+    pub(super) fn of_plugin(&self) -> Option<Self> {
+        let (Self::One(name) | Self::Below(name)) = self;
+        let stored: RepositoryName = format!("artifacts/{name}").parse().ok()?;
+        let plugin = stored.plugin()?;
+        if plugin.as_str() == "artifacts" {
+            return None;
+        }
+        // The name of a plugin alone has no parts, and must not cost a search through all that the plugin stores.
+        let has_no_parts = matches!(self, Self::One(_)) && name.as_str() == plugin.as_str();
+        Some(if has_no_parts { Self::One(stored) } else { Self::Below(stored) })
     }
 }
 
@@ -79,9 +97,10 @@ impl TryFrom<String> for Moment {
 
 // === answers ===
 
-pub(super) fn listed(listed: &ListedEvent) -> api::Event {
-    let ListedEvent { event, sequence, bytes, damage } = listed;
+pub(super) fn listed(described: &Described) -> api::Event {
+    let ListedEvent { event, sequence, bytes, damage } = &described.listed;
     let event = event.as_ref();
+    let summary = described.summary.as_ref();
     let origin = event.map(|event| match &event.origin {
         Origin::External { principal } => {
             Fields::<api::Origin> { principal: Some(principal.clone()), plugin: None }.build()
@@ -103,6 +122,12 @@ pub(super) fn listed(listed: &ListedEvent) -> api::Event {
         traceparent: event.and_then(|event| event.traceparent.clone()),
         bytes: *bytes,
         damage: damage.clone(),
+        repository_name: summary.map(|summary| summary.repository.clone()),
+        kind: text(summary.map(|summary| summary.kind.as_str())),
+        package: summary.and_then(|summary| summary.package.clone()),
+        version: summary.and_then(|summary| summary.version.clone()),
+        file: summary.and_then(|summary| summary.file.clone()),
+        user: summary.and_then(|summary| summary.user.clone()),
     }
     .build()
 }
@@ -164,6 +189,20 @@ mod tests {
         assert_eq!(parse("1970-01-01T00:00:10Z").unwrap().resolve(now).unix_timestamp(), 10);
         for text in ["", "m", "15", "15w", "-1s", "yesterday", "99999999999999999999s", "é"] {
             assert!(parse(text).is_err(), "{text:?}");
+        }
+    }
+
+    #[test]
+    fn a_name_as_users_write_it_leads_below_the_path_of_its_plugin() {
+        let parse = |text: &str| Repositories::try_from(text.to_owned()).unwrap();
+        for (name, stored) in [
+            ("npm/shop", Some("artifacts/npm/shop/**")),
+            ("npm/**", Some("artifacts/npm/**")),
+            ("npm", Some("artifacts/npm")),
+            ("artifacts/npm/shop", None),
+            ("artifacts/**", None),
+        ] {
+            assert_eq!(parse(name).of_plugin(), stored.map(parse), "{name}");
         }
     }
 

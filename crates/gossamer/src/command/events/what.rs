@@ -1,0 +1,78 @@
+//! What an event is about, in the words of users. The console's `event.js` has the same rules.
+
+use gossamer_server::api::Event;
+
+use crate::command::answer::{cell, short};
+
+/// The lengths of an MD5 and of a SHA-256 in hex. Formats tag a file with such a hash of its name.
+const HASH_DIGITS: [usize; 2] = [32, 64];
+
+/// Such as `npm/shop left 1.2.0 by user/dev`. Empty if the event cannot be read, or comes from an older core.
+pub(super) fn describe(event: &Event) -> String {
+    let Some(repository) = &event.repository_name else { return String::new() };
+    let mut words = vec![match &event.tag {
+        Some(tag) if !has_hashed_tag(event) => format!("{repository}:{tag}"),
+        Some(_) | None => repository.clone(),
+    }];
+    match &event.package {
+        Some(package) => {
+            words.push(package.clone());
+            words.extend(event.version.clone());
+        }
+        None => words.extend(event.file.clone()),
+    }
+    let plugin = event.origin.as_ref().and_then(|origin| origin.plugin.as_ref());
+    let author = event.user.clone().or_else(|| plugin.map(|plugin| format!("plugin/{plugin}")));
+    words.extend(author.map(|author| format!("by {author}")));
+    let kind = event.kind.as_ref().filter(|kind| kind.as_str() != "published");
+    words.extend(kind.map(|kind| format!("({kind})")));
+    words.join(" ")
+}
+
+/// The tag for a table. The hash of a file's name is shortened as digests are, since [`describe`] names the file.
+pub(super) fn tag(event: &Event) -> String {
+    let tag = cell(&event.tag);
+    if has_hashed_tag(event) { short(&tag) } else { tag }
+}
+
+fn has_hashed_tag(event: &Event) -> bool {
+    let is_hash =
+        |tag: &str| HASH_DIGITS.contains(&tag.len()) && tag.bytes().all(|byte| byte.is_ascii_hexdigit());
+    event.file.is_some() && event.tag.as_deref().is_some_and(is_hash)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn event(fields: &Value) -> Event {
+        serde_json::from_value(fields.clone()).unwrap()
+    }
+
+    #[test]
+    fn an_event_is_described_in_the_words_of_users() {
+        let hash = "ab".repeat(32);
+        let version = json!({ "repository_name": "npm/shop", "tag": hash, "kind": "published", "package": "left",
+            "version": "1.2.0", "file": "left-1.2.0.tgz", "user": "user/dev", "origin": { "plugin": "npm" } });
+        let index = json!({ "repository_name": "yum/epel", "tag": hash, "kind": "derived", "file": "repomd.xml",
+            "origin": { "plugin": "yum" } });
+        let image =
+            json!({ "repository_name": "team/app", "tag": "v1", "kind": "published", "user": "robot/ci" });
+
+        assert_eq!(describe(&event(&version)), "npm/shop left 1.2.0 by user/dev");
+        assert_eq!(describe(&event(&index)), "yum/epel repomd.xml by plugin/yum (derived)");
+        assert_eq!(describe(&event(&image)), "team/app:v1 by robot/ci");
+        assert_eq!(tag(&event(&version)), hash[..19]);
+        assert_eq!(tag(&event(&image)), "v1");
+    }
+
+    #[test]
+    fn an_event_of_an_older_core_keeps_its_tag() {
+        let hash = "ab".repeat(32);
+        let older = event(&json!({ "repository": "artifacts/npm/shop/files", "tag": hash }));
+        assert_eq!(describe(&older), "");
+        assert_eq!(tag(&older), hash);
+    }
+}
