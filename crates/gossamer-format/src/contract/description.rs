@@ -8,6 +8,10 @@ use serde_json::{Map, Value, json};
 
 const CHECKSUMS: [&str; 4] = ["md5", "sha1", "sha256", "sha512"];
 
+/// The right that these methods need on a path for which the format has no route.
+const FALLBACKS: [(&[&str], &str); 3] =
+    [(&["GET", "HEAD"], "pull"), (&["PUT", "POST"], "push"), (&["DELETE"], "delete")];
+
 /// What the host keeps in each part of a repository, so that cores protect it on `/v2`.
 const PARTS: &str = include_str!("../../../../policies/format.parts.json");
 
@@ -80,12 +84,13 @@ impl Description {
 
     #[doc(hidden)]
     pub fn policy(&self) -> Policy {
-        let rest = [
-            Route::forward(&["GET", "HEAD"], "/{rest*}", "pull"),
-            Route::forward(&["PUT", "POST"], "/{rest*}", "push"),
-            Route::forward(&["DELETE"], "/{rest*}", "delete"),
-        ];
-        let routes: Vec<_> = self.routes.iter().chain(&rest).map(Route::in_policy).collect();
+        let mut routes: Vec<_> = self.routes.iter().map(Route::in_policy).collect();
+        for (methods, right) in FALLBACKS {
+            // Cores warn of a route that never matches, and the format's author could not remove this one.
+            if !methods.iter().all(|method| self.routes.iter().any(|route| route.takes_every_path(method))) {
+                routes.push(Route::forward(methods, "/{rest*}", right).in_policy());
+            }
+        }
         let Self { name, label, commands, error, challenge, .. } = self;
         let label = if label.is_empty() { name } else { label };
         let data = json!({
@@ -173,11 +178,51 @@ impl Route {
         self
     }
 
+    /// Whether no request with this method gets past the route. Those with invalid names get past `file` and `store`.
+    fn takes_every_path(&self, method: &str) -> bool {
+        let variable = self.path.strip_prefix("/{").and_then(|path| path.strip_suffix("*}"));
+        let has_every_path = variable.is_some_and(|name| !name.contains(['/', '{', '}']));
+        let action = self.rest.get("action").and_then(Value::as_str);
+        let methods = self.rest.get("methods").and_then(Value::as_array);
+        let has_method = methods.is_none_or(|methods| methods.iter().any(|own| own.as_str() == Some(method)));
+        has_every_path && has_method && matches!(action, Some("forward" | "output"))
+    }
+
     fn in_policy(&self) -> Self {
         let mut rest = self.rest.clone();
         if rest.get("action").is_some_and(|action| action == "file") {
             rest.entry("else").or_insert("forward".into());
         }
         Self { path: format!("/{{repository}}{}", self.path), rest }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The rights of the routes that the policy has after the format's own.
+    fn fallbacks(routes: &[Route]) -> Vec<String> {
+        let description = Description { routes: routes.to_vec(), ..Description::new("notes", "1.0.0", "") };
+        let data: Value = serde_json::from_str(&description.policy().data).unwrap();
+        let appended = data["routes"].as_array().unwrap().iter().skip(routes.len());
+        appended.map(|route| route["right"].as_str().unwrap().to_owned()).collect()
+    }
+
+    #[test]
+    fn a_fallback_is_left_out_only_if_the_format_takes_all_its_requests() {
+        let put = Route::forward(&["PUT"], "/{rest*}", "create");
+        let post = Route::forward(&["POST", "DELETE"], "/{path*}", "update");
+        assert_eq!(fallbacks(&[put.clone(), post]), ["pull"]);
+        assert!(fallbacks(&[Route::new("/{rest*}", "output")]).is_empty());
+
+        for narrower in [
+            put,
+            Route::file("/{rest*}", "{rest}"),
+            Route::forward(&["DELETE"], "/{name+}", "update"),
+            Route::forward(&["DELETE"], "/{name}/{rest*}", "update"),
+        ] {
+            assert_eq!(fallbacks(&[narrower]), ["pull", "push", "delete"]);
+        }
     }
 }
