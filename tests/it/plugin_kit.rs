@@ -9,9 +9,10 @@ use serde_json::Value;
 
 use crate::PROGRAMS;
 
-/// The SDK's examples, one stateless and one with state.
+/// The SDK's examples: one stateless, one with state, and one that subscribes.
 const GREETER: &str = env!("CARGO_BIN_EXE_greeter-plugin");
 const LEDGER: &str = env!("CARGO_BIN_EXE_ledger-plugin");
+const WATCHER: &str = env!("CARGO_BIN_EXE_watcher-plugin");
 
 /// Runs `gossamer plugin test`. Returns the verdict of each check, and whether all have passed.
 fn check(arguments: &[&str]) -> (Vec<(String, String)>, bool) {
@@ -40,6 +41,7 @@ fn the_examples_and_the_bundled_plugins_keep_the_contract() {
     for (plugin, events) in [
         (GREETER, "skipped"),
         (LEDGER, "passed"),
+        (WATCHER, "passed"),
         ("mirror", "passed"),
         ("ostree", "passed"),
         ("pypi", "passed"),
@@ -50,6 +52,8 @@ fn the_examples_and_the_bundled_plugins_keep_the_contract() {
         assert!(is_well, "{plugin}: {verdicts:?}");
         assert_eq!(verdict(&verdicts, "events"), events, "{plugin}");
         assert_eq!(verdict(&verdicts, "drain"), "passed", "{plugin}");
+        let subscribes = verdicts.iter().any(|(check, _)| check == "subscription");
+        assert_eq!(subscribes, plugin == WATCHER, "{plugin}");
     }
 }
 
@@ -60,6 +64,23 @@ fn a_program_in_python_keeps_the_contract_behind_a_sidecar() {
     let sidecar = [PROGRAMS.gossamer, "sidecar", "--manifest", manifest.to_str().unwrap()];
     let (verdicts, is_well) = check(&[&["--name", "notes"], &sidecar[..]].concat());
     assert!(is_well && verdicts.iter().all(|(_, verdict)| verdict == "passed"), "{verdicts:?}");
+}
+
+#[test]
+fn a_new_subscriber_in_each_language_handles_an_event() {
+    for (language, program) in [("python", "python3"), ("node", "node"), ("go", "go")] {
+        let Some(_) = tool::find(program) else { continue };
+        let directory = tempfile::tempdir().unwrap();
+        let mut new = Command::new(PROGRAMS.gossamer);
+        new.current_dir(&directory).args(["plugin", "new", "audit", "--subscriber", "--language", language]);
+        tool::run(&mut new);
+
+        let mut gossamer = Command::new(PROGRAMS.gossamer);
+        gossamer.current_dir(&directory).env("GOTOOLCHAIN", "local");
+        gossamer.env("GOCACHE", std::env::temp_dir().join("gossamer-test-go-cache"));
+        let said = tool::run(gossamer.args(["plugin", "test", "audit"]));
+        assert!(said.contains("it handled the event of a push") && !said.contains("skipped"), "{said}");
+    }
 }
 
 #[test]
@@ -137,6 +158,7 @@ fn a_new_plugin_is_an_example_under_another_name() {
         (&["my-notes"][..], "already exists"),
         (&["My_Notes"], "is not a valid name"),
         (&["other", "--media-type", "notes"], "is not a media type"),
+        (&["other", "--subscriber", "--format"], "cannot be used with"),
     ] {
         let refused = new(arguments);
         assert!(!refused.status.success());
@@ -153,6 +175,7 @@ fn a_new_plugin_builds_and_keeps_the_contract() {
         &["first"][..],
         &["second", "--media-type", "application/vnd.second.v1+json"],
         &["third", "--format"],
+        &["fourth", "--subscriber"],
     ] {
         let gossamer = || {
             let mut command = Command::new(PROGRAMS.gossamer);

@@ -366,6 +366,9 @@ pub(crate) struct PluginNew {
     /// Create a package format instead of a general plugin. The code starts as a Helm chart repository.
     #[arg(long, conflicts_with = "media_types")]
     pub format: bool,
+    /// Create a plugin that subscribes to events and claims nothing. The code starts by printing each event.
+    #[arg(long, conflicts_with_all = ["media_types", "format"])]
+    pub subscriber: bool,
     /// Language of the plugin. Rust uses the SDK; the others run behind a sidecar, and need no library.
     #[arg(long, value_enum, default_value_t = Language::Rust)]
     pub language: Language,

@@ -5,6 +5,7 @@ mod format;
 mod repository;
 mod rig;
 mod samples;
+mod subscription;
 
 use std::future::ready;
 use std::path::PathBuf;
@@ -68,6 +69,9 @@ async fn all(rig: &mut Rig, report: &mut Report, given: Option<Samples>, beside:
     report.check("strangers", checks::strangers(rig)).await;
     report.check("odd requests", checks::odd_requests(rig)).await;
     Box::pin(of_format(rig, report, given, beside)).await;
+    if let Some(artifact) = subscription::artifact(rig).await.transpose() {
+        report.check("subscription", subscription::check(rig, artifact)).await;
+    }
     report.check("events", checks::events(rig)).await;
     report.check("redelivery", checks::redelivery(rig)).await;
     report.check("bad events", checks::bad_events(rig)).await;

@@ -6,8 +6,8 @@ use gossamer_server::api;
 use reqwest::{Method, StatusCode};
 use serde_json::json;
 
-use super::Verdict;
-use super::rig::Rig;
+use super::rig::{Artifact, Rig};
+use super::{Verdict, subscription};
 
 /// Malformed or unusual paths below the plugin's path.
 pub(super) const ODD: [&str; 8] =
@@ -72,15 +72,12 @@ pub(super) async fn odd_requests(rig: &Rig) -> anyhow::Result<Verdict> {
     Ok(Verdict::Passed("malformed requests are rejected".to_owned()))
 }
 
-/// An event of a claimed media type is acknowledged.
+/// An event that the plugin asks for is acknowledged.
 pub(super) async fn events(rig: &Rig) -> anyhow::Result<Verdict> {
-    let Some(media_type) = media_type(rig).await? else { return Ok(no_events()) };
-    let event = rig.push(&media_type, "first").await?;
+    let Some(artifact) = artifact(rig).await? else { return Ok(no_events()) };
+    let event = rig.push(&artifact, "first").await?;
     if rig.delivery(event).await?.is_none() {
-        return Ok(Verdict::Skipped(format!(
-            "it does not subscribe to events of artifacts/{}/contract/files",
-            rig.plugin
-        )));
+        return Ok(Verdict::Skipped(format!("it does not ask for events of {}", artifact.repository)));
     }
     delivered(rig, event).await?;
     Ok(Verdict::Passed("the event of a push was acknowledged".to_owned()))
@@ -88,8 +85,8 @@ pub(super) async fn events(rig: &Rig) -> anyhow::Result<Verdict> {
 
 /// A redelivered event is acknowledged again.
 pub(super) async fn redelivery(rig: &Rig) -> anyhow::Result<Verdict> {
-    let Some(media_type) = media_type(rig).await? else { return Ok(no_events()) };
-    let event = rig.push(&media_type, "again").await?;
+    let Some(artifact) = artifact(rig).await? else { return Ok(no_events()) };
+    let event = rig.push(&artifact, "again").await?;
     if rig.delivery(event).await?.is_none() {
         return Ok(no_events());
     }
@@ -127,10 +124,10 @@ pub(super) async fn crash(rig: &mut Rig) -> anyhow::Result<Verdict> {
     if !rig.is_ours() {
         return Ok(not_ours());
     }
-    let media_type = media_type(rig).await?;
+    let artifact = artifact(rig).await?;
     rig.kill().await?;
-    let event = match &media_type {
-        Some(media_type) => Some(rig.push(media_type, "meanwhile").await?),
+    let event = match &artifact {
+        Some(artifact) => Some(rig.push(artifact, "meanwhile").await?),
         None => None,
     };
     rig.start_again()?;
@@ -161,13 +158,16 @@ pub(super) async fn drain(rig: &mut Rig) -> anyhow::Result<Verdict> {
     Ok(Verdict::Passed("after SIGTERM it left the mesh and exited successfully".to_owned()))
 }
 
-/// The first media type that the plugin claims.
-async fn media_type(rig: &Rig) -> anyhow::Result<Option<String>> {
+/// An artifact of the first media type that the plugin claims, or else one that it subscribes to.
+async fn artifact(rig: &Rig) -> anyhow::Result<Option<Artifact>> {
     let plugin = rig.described().await?;
-    Ok(plugin.active.and_then(|active| active.media_types.into_iter().next()))
+    let Some(media_type) = plugin.active.and_then(|active| active.media_types.into_iter().next()) else {
+        return subscription::artifact(rig).await;
+    };
+    Ok(Some(Artifact { repository: format!("artifacts/{}/contract/files", rig.plugin), media_type }))
 }
 
-async fn delivered(rig: &Rig, event: u64) -> anyhow::Result<()> {
+pub(super) async fn delivered(rig: &Rig, event: u64) -> anyhow::Result<()> {
     let delivered = async || {
         // An event counts as acknowledged even if its handler rejects it later.
         let state = rig.delivery(event).await?;
@@ -177,7 +177,7 @@ async fn delivered(rig: &Rig, event: u64) -> anyhow::Result<()> {
 }
 
 fn no_events() -> Verdict {
-    Verdict::Skipped("it claims no media type, so it receives no events".to_owned())
+    Verdict::Skipped("it neither claims nor subscribes, so it receives no events".to_owned())
 }
 
 pub(super) fn not_ours() -> Verdict {

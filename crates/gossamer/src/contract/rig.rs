@@ -50,6 +50,12 @@ pub(super) struct Rig {
     _data: TempDir,
 }
 
+/// Where a check pushes to cause an event, and with which type.
+pub(super) struct Artifact {
+    pub(super) repository: String,
+    pub(super) media_type: String,
+}
+
 struct StartedPlugin {
     instance: Instance,
     process: Child,
@@ -191,9 +197,9 @@ impl Rig {
 
     // === events ===
 
-    /// Pushes a small artifact of this media type below the plugin's path. Returns the sequence of its event.
-    pub(super) async fn push(&self, media_type: &str, tag: &str) -> anyhow::Result<u64> {
-        let repository = format!("artifacts/{}/contract/files", self.plugin);
+    /// Pushes a small artifact. Returns the sequence of its event.
+    pub(super) async fn push(&self, artifact: &Artifact, tag: &str) -> anyhow::Result<u64> {
+        let Artifact { repository, media_type } = artifact;
         let config = b"{}";
         let layer = b"a test of the contract\n";
         let describe = |blob: &[u8]| json!({ "mediaType": media_type, "digest": Digest::sha256(blob), "size": blob.len() });
@@ -202,7 +208,7 @@ impl Rig {
             "annotations": { "org.opencontainers.image.title": tag },
         });
         let blobs = vec![config.to_vec(), layer.to_vec()];
-        let answer = self.api.push_image(&repository, tag, blobs, manifest.to_string().into()).await?;
+        let answer = self.api.push_image(repository, tag, blobs, manifest.to_string().into()).await?;
         let sequence =
             answer.headers().get("gossamer-sequence").and_then(|value| value.to_str().ok()?.parse().ok());
         sequence.context("the core did not report the event of the push")

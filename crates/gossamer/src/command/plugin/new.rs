@@ -15,6 +15,14 @@ use crate::command::new_crate;
 use crate::exit::{Class, Failure};
 use crate::{dev, print};
 
+/// What a new plugin is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Kind {
+    General,
+    Format,
+    Subscriber,
+}
+
 /// An example to start from. The SDK builds and tests it unchanged.
 struct Template {
     /// The name of the plugin in the example, which is replaced.
@@ -26,6 +34,8 @@ const WITHOUT_STATE: Template =
     Template { name: "greeter", source: include_str!("../../../../gossamer-sdk/examples/greeter.rs") };
 const WITH_STATE: Template =
     Template { name: "ledger", source: include_str!("../../../../gossamer-sdk/examples/ledger.rs") };
+const SUBSCRIBER: Template =
+    Template { name: "watcher", source: include_str!("../../../../gossamer-sdk/examples/watcher.rs") };
 
 /// The media type that the example with state claims.
 const MEDIA_TYPE: &str = "\"application/vnd.ledger.v1+json\"";
@@ -43,7 +53,12 @@ serde-saphyr = { version = "3.1", default-features = false, features = ["deseria
 serde_json = "1""#;
 
 pub(super) fn run(options: PluginNew, output: Output) -> anyhow::Result<()> {
-    let PluginNew { name, media_types, format: is_format, language, path, sdk } = options;
+    let PluginNew { name, media_types, format: is_format, subscriber, language, path, sdk } = options;
+    let kind = match (is_format, subscriber) {
+        (true, _) => Kind::Format,
+        (false, true) => Kind::Subscriber,
+        (false, false) => Kind::General,
+    };
     let is_name = name.starts_with(|first: char| first.is_ascii_lowercase())
         && !name.ends_with('-')
         && name.chars().all(|one| one.is_ascii_lowercase() || one.is_ascii_digit() || one == '-');
@@ -62,7 +77,7 @@ pub(super) fn run(options: PluginNew, output: Output) -> anyhow::Result<()> {
     }
     let directory = path.unwrap_or_else(|| PathBuf::from(&name));
     ensure!(!directory.exists(), "{} already exists", directory.display());
-    if let Some(template) = sidecar::Template::of(language, is_format) {
+    if let Some(template) = sidecar::Template::of(language, kind) {
         ensure!(sdk.is_none(), "--sdk is for plugins in Rust");
         return template.create(&directory, &name, media_types, output);
     }
@@ -70,42 +85,52 @@ pub(super) fn run(options: PluginNew, output: Output) -> anyhow::Result<()> {
         Some(sdk) => Some(sdk.canonicalize().with_context(|| format!("cannot find {}", sdk.display()))?),
         None => new_crate::find(SDK),
     };
-    let written = if is_format {
-        write_format(&directory, &name, sdk.as_deref())
-    } else {
-        write(&directory, &name, &media_types, sdk.as_deref())
+    let written = match kind {
+        Kind::General => write(&directory, &name, &source(&name, &media_types), sdk.as_deref()),
+        Kind::Format => write_format(&directory, &name, sdk.as_deref()),
+        Kind::Subscriber => write(&directory, &name, &renamed(SUBSCRIBER, &name, &[]), sdk.as_deref()),
     };
     written.with_context(|| format!("cannot write {}", directory.display()))?;
-    match output {
-        Output::Json => print::json(&json!({ "plugin": name, "path": directory, "sdk": sdk })),
-        Output::Text if is_format => {
-            format::print_next_steps(&directory, &name, "src/main.rs");
-            Ok(())
-        }
-        Output::Text => {
-            let (place, gossamer) = (directory.display(), dev::this_program());
-            println!("Created {place}. The plugin is in src/main.rs.\n");
-            println!("Run it:    {gossamer} dev --plugin {place}");
-            match media_types.first() {
-                Some(media_type) => {
-                    let push = format!("oras push --plain-http --artifact-type {media_type}");
-                    println!("Try it:    {push} 127.0.0.1:5000/artifacts/{name}/docs:v1 README.md");
-                    println!("           curl http://127.0.0.1:5000/artifacts/{name}/docs");
-                }
-                None => println!("Try it:    curl http://127.0.0.1:5000/artifacts/{name}/world"),
-            }
-            println!("Test it:   {gossamer} plugin test {place}");
-            Ok(())
-        }
+    if output == Output::Json {
+        return print::json(&json!({ "plugin": name, "path": directory, "sdk": sdk }));
     }
+    match kind {
+        Kind::General => print_next_steps(&directory, &name, &media_types),
+        Kind::Format => format::print_next_steps(&directory, &name, "src/main.rs"),
+        Kind::Subscriber => print_subscriber_steps(&directory, &name, "src/main.rs", "its SUBSCRIBE"),
+    }
+    Ok(())
 }
 
-fn write(directory: &Path, name: &str, media_types: &[String], sdk: Option<&Path>) -> anyhow::Result<()> {
-    write_crate(
-        directory,
-        &manifest(name, &new_crate::depend_on(SDK, sdk, directory)?),
-        &source(name, media_types),
-    )
+fn print_next_steps(directory: &Path, name: &str, media_types: &[String]) {
+    let place = directory.display();
+    let gossamer = dev::this_program();
+    println!("Created {place}. The plugin is in src/main.rs.\n");
+    println!("Run it:    {gossamer} dev --plugin {place}");
+    match media_types.first() {
+        Some(media_type) => {
+            let push = format!("oras push --plain-http --artifact-type {media_type}");
+            println!("Try it:    {push} 127.0.0.1:5000/artifacts/{name}/docs:v1 README.md");
+            println!("           curl http://127.0.0.1:5000/artifacts/{name}/docs");
+        }
+        None => println!("Try it:    curl http://127.0.0.1:5000/artifacts/{name}/world"),
+    }
+    println!("Test it:   {gossamer} plugin test {place}");
+}
+
+/// `subscription` names the place at which the author chooses the events.
+fn print_subscriber_steps(directory: &Path, name: &str, file: &str, subscription: &str) {
+    let place = directory.display();
+    let gossamer = dev::this_program();
+    println!("Created {place}. The plugin is in {file}, and {subscription} says which events it gets.\n");
+    println!("Run it:    {gossamer} dev --instances 1 --plugin {place}");
+    println!("Try it:    curl -T README.md http://127.0.0.1:5000/artifacts/static/docs/file/README.md");
+    println!("           and read the log that `dev` names for {name}-1");
+    println!("Test it:   {gossamer} plugin test {place}");
+}
+
+fn write(directory: &Path, name: &str, source: &str, sdk: Option<&Path>) -> anyhow::Result<()> {
+    write_crate(directory, &manifest(name, &new_crate::depend_on(SDK, sdk, directory)?), source)
 }
 
 fn write_format(directory: &Path, name: &str, sdk: Option<&Path>) -> anyhow::Result<()> {
@@ -139,15 +164,20 @@ fn manifest(name: &str, dependencies: &str) -> String {
 
 /// The source code. Without media types there are no events, so the plugin needs no state.
 fn source(name: &str, media_types: &[String]) -> String {
-    let Template { name: template, source } = if media_types.is_empty() { WITHOUT_STATE } else { WITH_STATE };
+    let template = if media_types.is_empty() { WITHOUT_STATE } else { WITH_STATE };
+    renamed(template, name, media_types)
+}
+
+/// The example with this name and these media types in place of its own.
+fn renamed(Template { name: template, source }: Template, name: &str, media_types: &[String]) -> String {
     let claimed: Vec<_> = media_types.iter().map(|media_type| format!("{media_type:?}")).collect();
     let (old, mut new) = (type_name(template), type_name(name));
     // The source uses types such as `Event` and `Context`.
     if new != old && source.split(|letter: char| !letter.is_alphanumeric()).any(|word| word == new) {
         new.push_str("Plugin");
     }
-    let renamed = |text: &str| text.replace(template, name).replace(&old, &new);
-    source.split(MEDIA_TYPE).map(renamed).collect::<Vec<_>>().join(&claimed.join(", "))
+    let rename = |text: &str| text.replace(template, name).replace(&old, &new);
+    source.split(MEDIA_TYPE).map(rename).collect::<Vec<_>>().join(&claimed.join(", "))
 }
 
 /// `my-plugin` as `MyPlugin`.
@@ -161,7 +191,7 @@ fn type_name(name: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::source;
+    use super::{SUBSCRIBER, renamed, source};
 
     #[test]
     fn the_examples_become_plugins_of_any_name() {
@@ -174,5 +204,12 @@ mod tests {
         let ledger = source("notes", &types);
         assert!(ledger.contains("&[\"application/vnd.a.v1+json\", \"application/vnd.ledgers\"]"), "{ledger}");
         assert_eq!(ledger.to_lowercase().matches("ledger").count(), 1, "{ledger}");
+    }
+
+    #[test]
+    fn a_subscriber_of_any_name_keeps_the_types_that_it_uses() {
+        let summary = renamed(SUBSCRIBER, "summary", &[]);
+        assert!(summary.contains("struct SummaryPlugin;") && summary.contains("let Summary {"), "{summary}");
+        assert!(!summary.to_lowercase().contains("watcher"), "{summary}");
     }
 }

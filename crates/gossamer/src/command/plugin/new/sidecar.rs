@@ -6,12 +6,13 @@ use std::path::Path;
 use anyhow::Context as _;
 use serde_json::json;
 
-use super::format;
+use super::{Kind, format, print_subscriber_steps};
 use crate::cli::{Language, Output};
 use crate::program::MANIFEST;
 use crate::{dev, print};
 
 const POLICY: &str = include_str!("../../../../templates/policy.rego");
+const SUBSCRIBER_POLICY: &str = include_str!("../../../../templates/subscriber/policy.rego");
 
 /// Where the driver `exec` looks for programs.
 const SYSTEM: [&str; 3] = ["/usr/local/bin", "/usr/bin", "/bin"];
@@ -22,33 +23,41 @@ pub(super) struct Template {
     source: &'static str,
     /// None for a program that is compiled.
     interpreter: Option<&'static str>,
-    is_format: bool,
+    kind: Kind,
 }
 
 impl Template {
-    pub(super) fn of(language: Language, is_format: bool) -> Option<Self> {
-        let (file, interpreter, plugin, format) = match language {
+    pub(super) fn of(language: Language, kind: Kind) -> Option<Self> {
+        let (file, interpreter, general, format, subscriber) = match language {
             Language::Rust => return None,
             Language::Python => (
                 "plugin.py",
                 Some("python3"),
                 include_str!("../../../../templates/plugin.py"),
                 include_str!("../../../../templates/format/plugin.py"),
+                include_str!("../../../../templates/subscriber/plugin.py"),
             ),
             Language::Node => (
                 "plugin.mjs",
                 Some("node"),
                 include_str!("../../../../templates/plugin.mjs"),
                 include_str!("../../../../templates/format/plugin.mjs"),
+                include_str!("../../../../templates/subscriber/plugin.mjs"),
             ),
             Language::Go => (
                 "plugin.go",
                 None,
                 include_str!("../../../../templates/plugin.go"),
                 include_str!("../../../../templates/format/plugin.go"),
+                include_str!("../../../../templates/subscriber/plugin.go"),
             ),
         };
-        Some(Self { file, source: if is_format { format } else { plugin }, interpreter, is_format })
+        let source = match kind {
+            Kind::General => general,
+            Kind::Format => format,
+            Kind::Subscriber => subscriber,
+        };
+        Some(Self { file, source, interpreter, kind })
     }
 
     pub(super) fn create(
@@ -65,17 +74,22 @@ impl Template {
         if output == Output::Json {
             return print::json(&json!({ "plugin": name, "path": directory, "sdk": null }));
         }
-        if self.is_format {
-            format::print_next_steps(directory, name, self.file);
-            return Ok(());
+        match self.kind {
+            Kind::General => self.print_next_steps(directory, name),
+            Kind::Format => format::print_next_steps(directory, name, self.file),
+            Kind::Subscriber => print_subscriber_steps(directory, name, self.file, MANIFEST),
         }
-        let (place, gossamer) = (directory.display(), dev::this_program());
+        Ok(())
+    }
+
+    fn print_next_steps(&self, directory: &Path, name: &str) {
+        let place = directory.display();
+        let gossamer = dev::this_program();
         let url = format!("http://127.0.0.1:5000/artifacts/{name}/docs/README.md");
         println!("Created {place}. The plugin is in {}, and its routes in policy.rego.\n", self.file);
         println!("Run it:    {gossamer} dev --plugin {place}");
         println!("Try it:    curl -T README.md {url}\n           curl {url}");
         println!("Test it:   {gossamer} plugin test {place}");
-        Ok(())
     }
 
     fn write(&self, directory: &Path, name: &str, media_types: &[String]) -> std::io::Result<()> {
@@ -84,19 +98,27 @@ impl Template {
             None => vec!["./plugin".to_owned()],
         };
         fs::create_dir_all(directory)?;
-        let mesh = if self.is_format {
-            format::write_samples(directory)?;
-            json!({ "version": "0.1.0", "format": format::description() })
-        } else {
-            fs::write(directory.join("policy.rego"), POLICY)?;
-            json!({ "version": "0.1.0", "media_types": media_types, "policy": "policy.rego", "events": "/events", "backfill": true })
+        let mesh = match self.kind {
+            Kind::General => {
+                fs::write(directory.join("policy.rego"), POLICY)?;
+                json!({ "version": "0.1.0", "media_types": media_types, "policy": "policy.rego", "events": "/events", "backfill": true })
+            }
+            Kind::Format => {
+                format::write_samples(directory)?;
+                json!({ "version": "0.1.0", "format": format::description() })
+            }
+            Kind::Subscriber => {
+                fs::write(directory.join("policy.rego"), SUBSCRIBER_POLICY)?;
+                let subscribe = json!({ "repositories": ["**"], "derived": false });
+                json!({ "version": "0.1.0", "subscribe": subscribe, "policy": "policy.rego", "events": "/events" })
+            }
         };
         fs::write(
             directory.join(MANIFEST),
             format!("{:#}\n", json!({ "name": name, "command": command, "mesh": mesh })),
         )?;
         if self.interpreter.is_none() {
-            let go = if self.is_format { "1.23" } else { "1.22" };
+            let go = if self.kind == Kind::Format { "1.23" } else { "1.22" };
             fs::write(directory.join("go.mod"), format!("module local/plugin\n\ngo {go}\n"))?;
             fs::write(directory.join(".gitignore"), "/plugin\n")?;
         }
