@@ -26,6 +26,8 @@ export REGISTRY_AUTH_FILE=$HOME/auth.json COSIGN_PASSWORD=secret
 /// Goes on in the terminal of the CI job.
 const IN_JOB: &str = ". ./caching-for-ci.terminal";
 
+const AGENT_LOGS: &str = "gossamer agent --config depot/agent.toml logs";
+
 #[test]
 fn a_first_registry_caches_packages_demands_signatures_and_is_restored() {
     let world = World::new(&["cosign", "docker-registry", "nginx", "podman", "skopeo"]);
@@ -60,6 +62,66 @@ fn a_format_is_generated_changed_tested_and_used() {
     world.until_instances(HOST, "charts", 1);
     guide.finish();
     world.sh("cmp hello-0.9.0.tgz charts/samples/hello-0.9.0.tgz");
+}
+
+#[test]
+fn one_push_reaches_three_subscribers_and_one_of_them_attaches_reports() {
+    let Some(world) = World::new(&["skopeo"]).and_then(npm::with_clients) else { return };
+    let mut guide = Reader::open(&world, "subscribing-to-events");
+    guide.paste();
+    let _core = guide.start("core.log", "");
+    world.eventually("curl -fsS http://127.0.0.1:5000/readyz");
+    guide.paste();
+    let _agent = guide.start("agent.log", WITH_CHILDREN);
+    world.until_instances(HOST, "npm", 1);
+
+    guide.paste();
+    let releases = guide.take("python");
+    assert!(releases.lines().count() <= 20, "{releases}");
+    world.write("releases/plugin.py", releases);
+    guide.paste_one();
+    guide.paste_one();
+    until_logged(&world, "releases", "ui@1.0.0");
+
+    guide.paste();
+    world.write("report/plugin.py", guide.take("python"));
+    guide.paste_one();
+    until_logged(&world, "releases", "ui@1.1.0");
+    until_logged(&world, "report", "ui-1.1.0.tgz");
+    assert!(!world.sh(&format!("{AGENT_LOGS} audit")).contains("ui-1.1.0.tgz"), "it is stopped");
+    guide.paste_one();
+    guide.paste_one();
+    world.eventually(&format!("{AGENT_LOGS} audit | sed -n '/ui-1.1.0.tgz/,$p' | grep '(attached)'"));
+    guide.finish();
+
+    only_new_versions_are_told(&world);
+    an_image_gets_a_report(&world);
+}
+
+/// Events come in order, so the earlier ones are handled once that of 1.2.0 is.
+fn only_new_versions_are_told(world: &World) {
+    world.sh(". ./subscribing-to-events.terminal; cd ui
+        npm deprecate ui@1.0.0 old; npm dist-tag add ui@1.0.0 stable
+        npm version 1.2.0 --no-git-tag-version; npm publish");
+    until_logged(world, "releases", "ui@1.2.0");
+    until_logged(world, "report", "ui-1.2.0.tgz");
+    let told = world.sh(&format!("{AGENT_LOGS} releases"));
+    assert_eq!(told.matches("has published").count(), 3, "{told}");
+    let handled = world.sh(&format!("{AGENT_LOGS} report"));
+    assert!(!handled.contains("(attached)") && !handled.contains("/tags/"), "{handled}");
+}
+
+fn an_image_gets_a_report(world: &World) {
+    image_layout(&world.path("image"), 1);
+    let login = "ada:$(cat ada.password)";
+    let options = format!("--dest-tls-verify=false --dest-creds {login} --digestfile image.digest");
+    world.sh(&format!("skopeo copy {options} oci:image:latest docker://127.0.0.1:5000/team/app:1"));
+    let referrers = "http://127.0.0.1:5000/v2/team/app/referrers/$(cat image.digest)";
+    world.eventually(&format!("curl -fsS -u {login} {referrers} | grep vnd.example.report"));
+}
+
+fn until_logged(world: &World, process: &str, text: &str) {
+    world.eventually(&format!("{AGENT_LOGS} {process} | grep -F '{text}'"));
 }
 
 fn caching_for_ci(world: &World, core: &mut Process) {
