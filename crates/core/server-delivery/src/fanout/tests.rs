@@ -1,6 +1,14 @@
 //! The dispatcher with a log in memory, scripted plugins and time that only runs while nothing else does.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod directory;
+mod inboxes;
+mod log;
+mod seeded;
+mod subscriptions;
+mod successions;
+mod world;
+
+use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -9,8 +17,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use gossamer_events::delivery::{self, Failure, FailurePolicy};
 use gossamer_events::{
-    Action, Backfill, Cursors, DeadLetter, Event, EventLog, Found, Head, Holding, Lane, LeaseRequest,
-    LetterCause, LetterState, LogId, Occasion, Origin, Owner, Ownership, Sequence, SubscriberName,
+    Action, Event, Head, LetterCause, LetterState, LogId, Occasion, Origin, Sequence, SubscriberName,
 };
 use gossamer_oci::{Digest, PluginName, RepositoryName};
 use gossamer_server_routing::directory::Instance;
@@ -19,9 +26,10 @@ use gossamer_wire::{EventProtocol, EventsWanted, Generation, NodeId};
 use http::StatusCode;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
+use self::log::Log;
 use super::transport::judge;
 use super::{Config, Destinations, Fanout, Subscriber, Transport};
 
@@ -29,234 +37,6 @@ const STATIC: &str = "static";
 const YUM: &str = "yum";
 /// Wants a backfill.
 const FRESH: &str = "fresh";
-
-// === A log in memory ===
-
-/// The second field is the number of the core that reads it, if there are several.
-#[derive(Clone, Default)]
-struct Log(Arc<Mutex<Kept>>, Option<u8>);
-
-#[derive(Default)]
-struct Kept {
-    events: Vec<Event>,
-    cursors: BTreeMap<SubscriberName, Cursors>,
-    letters: Vec<DeadLetter>,
-    owners: BTreeMap<Holding, Ownership>,
-    /// The core whose turn it is, and until when.
-    turns: BTreeMap<SubscriberName, (u8, Instant)>,
-    broken: bool,
-}
-
-#[derive(Debug, thiserror::Error)]
-#[error("the disk is gone")]
-struct Broken;
-
-impl Log {
-    fn ask<T>(&self, question: impl FnOnce(&mut Kept) -> T) -> Result<T, Broken> {
-        let mut kept = self.0.lock().unwrap();
-        if kept.broken { Err(Broken) } else { Ok(question(&mut kept)) }
-    }
-
-    fn events(
-        &self,
-        repository: Option<&RepositoryName>,
-        after: Sequence,
-        limit: usize,
-    ) -> Result<Vec<Event>, Broken> {
-        self.ask(|kept| {
-            let events = kept.events.iter().filter(|event| event.sequence > after);
-            let events = events.filter(|event| repository.is_none_or(|name| event.repository == *name));
-            events.take(limit).cloned().collect()
-        })
-    }
-
-    fn low(&self, plugin: &str) -> u64 {
-        let kept = self.0.lock().unwrap();
-        kept.cursors.get(&name(plugin).into()).map_or(0, |cursors| cursors.low.get())
-    }
-}
-
-impl EventLog for Log {
-    type Error = Broken;
-
-    fn id(&self) -> LogId {
-        LogId::UNNAMED
-    }
-
-    async fn heads(&self, after: Sequence, limit: usize) -> Result<Vec<Head>, Broken> {
-        Ok(self.events(None, after, limit)?.iter().map(Event::head).collect())
-    }
-
-    async fn lane_heads(
-        &self,
-        repository: &RepositoryName,
-        after: Sequence,
-        limit: usize,
-    ) -> Result<Vec<Head>, Broken> {
-        Ok(self.events(Some(repository), after, limit)?.iter().map(Event::head).collect())
-    }
-
-    async fn event(&self, _: &RepositoryName, sequence: Sequence) -> Result<Found, Broken> {
-        let found = self.ask(|kept| kept.events.iter().find(|event| event.sequence == sequence).cloned())?;
-        Ok(found.map_or(Found::Gone, |event| Found::Whole(Box::new(event))))
-    }
-
-    async fn cursors(&self, subscriber: &SubscriberName) -> Result<Option<Cursors>, Broken> {
-        self.ask(|kept| kept.cursors.get(subscriber).cloned())
-    }
-
-    async fn commit(&self, lane: &Lane, cursor: Sequence) -> Result<(), Broken> {
-        self.ask(|kept| {
-            let cursors = kept.cursors.entry(lane.subscriber.clone()).or_default();
-            cursors.lanes.retain(|(repository, _)| *repository != lane.repository);
-            cursors.lanes.push((lane.repository.clone(), cursor));
-        })
-    }
-
-    async fn commit_low(&self, subscriber: &SubscriberName, low: Sequence) -> Result<(), Broken> {
-        self.ask(|kept| {
-            let cursors = kept.cursors.entry(subscriber.clone()).or_default();
-            cursors.low = low;
-            cursors.lanes.retain(|(_, cursor)| *cursor > low);
-        })
-    }
-
-    fn is_shared(&self) -> bool {
-        self.1.is_some()
-    }
-
-    async fn take_turns(
-        &self,
-        requests: Vec<LeaseRequest>,
-        lasts: Duration,
-    ) -> Result<Vec<SubscriberName>, Broken> {
-        let core = self.1.unwrap_or_default();
-        let now = Instant::now();
-        self.ask(|kept| {
-            let mut given = Vec::new();
-            for LeaseRequest { subscriber, in_reach } in requests {
-                let (until, over) = if in_reach { (now + lasts, now) } else { (now, now - lasts) };
-                let turn = kept.turns.entry(subscriber.clone()).or_insert((core, until));
-                if turn.0 == core || turn.1 < over {
-                    *turn = (core, until);
-                    given.push(subscriber);
-                }
-            }
-            given
-        })
-    }
-
-    async fn park(&self, letter: &DeadLetter) -> Result<(), Broken> {
-        self.commit(&letter.lane, letter.sequence).await?;
-        self.ask(|kept| kept.letters.push(letter.clone()))
-    }
-
-    async fn due_lanes(
-        &self,
-        subscriber: &SubscriberName,
-        after: Option<&RepositoryName>,
-        limit: usize,
-    ) -> Result<Vec<RepositoryName>, Broken> {
-        self.ask(|kept| {
-            let due = kept.letters.iter().filter(|letter| letter.state == LetterState::Due);
-            let due = due.filter(|letter| letter.lane.subscriber == *subscriber);
-            let names: BTreeSet<_> = due.map(|letter| letter.lane.repository.clone()).collect();
-            names.into_iter().filter(|name| after.is_none_or(|after| name > after)).take(limit).collect()
-        })
-    }
-
-    async fn due(&self, lane: &Lane, after: Sequence, limit: usize) -> Result<Vec<DeadLetter>, Broken> {
-        self.ask(|kept| {
-            let due = kept.letters.iter().filter(|letter| letter.state == LetterState::Due);
-            let due = due.filter(|letter| letter.lane == *lane && letter.sequence > after);
-            due.take(limit).cloned().collect()
-        })
-    }
-
-    async fn settle(&self, lane: &Lane, sequence: Sequence) -> Result<(), Broken> {
-        let is_settled = |letter: &DeadLetter| {
-            letter.lane == *lane && letter.sequence == sequence && letter.state == LetterState::Due
-        };
-        self.ask(|kept| kept.letters.retain(|letter| !is_settled(letter)))
-    }
-
-    async fn hand_back(
-        &self,
-        subscriber: &SubscriberName,
-        events: Vec<(RepositoryName, Sequence)>,
-    ) -> Result<(), Broken> {
-        self.ask(|kept| kept.make_due(subscriber, events, LetterCause::HandedBack))
-    }
-
-    async fn begin_backfill(&self, subscriber: &SubscriberName) -> Result<Option<Backfill>, Broken> {
-        self.ask(|kept| {
-            let through = kept.events.last().map_or(Sequence::ZERO, |event| event.sequence);
-            let is_new = !kept.cursors.contains_key(subscriber);
-            kept.cursors.entry(subscriber.clone()).or_insert(Cursors { low: through, lanes: Vec::new() });
-            is_new.then_some(Backfill { through, reached: None })
-        })
-    }
-
-    async fn backfill_heads(&self, after: &Backfill, _: usize) -> Result<Vec<Head>, Broken> {
-        Ok(self.events(None, Sequence::ZERO, after.through.get() as usize)?.iter().map(Event::head).collect())
-    }
-
-    async fn advance_backfill(
-        &self,
-        subscriber: &SubscriberName,
-        due: Vec<(RepositoryName, Sequence)>,
-        _: Option<&Backfill>,
-    ) -> Result<(), Broken> {
-        self.ask(|kept| kept.make_due(subscriber, due, LetterCause::Backfill))
-    }
-
-    async fn owner(&self, holding: &Holding) -> Result<Option<Ownership>, Broken> {
-        self.ask(|kept| kept.owners.get(holding).cloned())
-    }
-
-    async fn owners(
-        &self,
-        subscriber: &SubscriberName,
-        after: &str,
-        limit: usize,
-    ) -> Result<Vec<Ownership>, Broken> {
-        self.ask(|kept| {
-            let owners = kept.owners.values().filter(|one| one.holding.subscriber == *subscriber);
-            owners.filter(|one| one.holding.key.as_str() > after).take(limit).cloned().collect()
-        })
-    }
-
-    async fn claim(&self, holding: &Holding, owner: Owner, fence: u64) -> Result<Ownership, Broken> {
-        self.ask(|kept| {
-            let present = kept.owners.get(holding).cloned();
-            present.filter(|present| present.fence != fence).unwrap_or_else(|| {
-                let ownership = Ownership { holding: holding.clone(), owner, fence: fence + 1 };
-                kept.owners.insert(holding.clone(), ownership.clone());
-                ownership
-            })
-        })
-    }
-}
-
-impl Kept {
-    fn make_due(
-        &mut self,
-        subscriber: &SubscriberName,
-        events: Vec<(RepositoryName, Sequence)>,
-        cause: LetterCause,
-    ) {
-        let letter = |(repository, sequence)| DeadLetter {
-            lane: Lane { subscriber: subscriber.clone(), repository },
-            sequence,
-            state: LetterState::Due,
-            cause,
-            attempts: 0,
-            reason: String::new(),
-            since: time::OffsetDateTime::UNIX_EPOCH,
-        };
-        self.letters.extend(events.into_iter().map(letter));
-    }
-}
 
 // === Scripted plugins ===
 
@@ -433,12 +213,7 @@ impl Bench {
             delivery: self.delivery.clone(),
             grace: Duration::from_secs(10),
         };
-        let (fanout, dispatcher) = config.open();
-        let closing = CancellationToken::new();
-        let run = dispatcher.run(closing.clone());
-        #[expect(clippy::disallowed_methods, reason = "the test waits for it by its handle")]
-        let task = tokio::spawn(run);
-        Running { fanout, closing, task }
+        Running::start(config)
     }
 
     fn join(&self, plugin: &str) {
@@ -469,6 +244,15 @@ impl Bench {
 }
 
 impl Running {
+    fn start<D: Destinations, T: Transport>(config: Config<Log, D, T>) -> Self {
+        let (fanout, dispatcher) = config.open();
+        let closing = CancellationToken::new();
+        let run = dispatcher.run(closing.clone());
+        #[expect(clippy::disallowed_methods, reason = "the test waits for it by its handle")]
+        let task = tokio::spawn(run);
+        Self { fanout, closing, task }
+    }
+
     async fn stop(self) {
         self.closing.cancel();
         self.task.await.unwrap();
@@ -502,6 +286,13 @@ fn busy() -> Said {
 /// Longer than the pauses after a few failures, shorter than the longest.
 async fn a_while() {
     sleep(Duration::from_secs(20)).await;
+}
+
+/// Unlike `sleep`, it does not wait for the timer's next millisecond if there is no latency.
+async fn delay(latency: Duration) {
+    if !latency.is_zero() {
+        sleep(latency).await;
+    }
 }
 
 // === Tests ===
