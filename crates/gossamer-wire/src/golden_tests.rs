@@ -341,6 +341,32 @@ fn backlogs_and_attempts_keep_their_bytes() {
 }
 
 #[test]
+fn what_subscriptions_need_keeps_its_bytes() {
+    use gossamer_events::{ContentKind, Summary};
+    GOLDEN.bytes("methods.unreachable", method::UNREACHABLE);
+    GOLDEN.bytes("CoreAbilities", AdmissionStatus::Admitted.encode_with_subscriptions());
+    let mut fetched = Summary::default();
+    fetched.repository = "npm/shop".into();
+    fetched.kind = ContentKind::Fetched;
+    fetched.package = Some("left".into());
+    fetched.version = Some("1.2.0".into());
+    fetched.file = Some("left.tgz".into());
+    fetched.user = Some("user/ann".into());
+    GOLDEN.message(
+        "EventSummary",
+        summary::Received { summary: fetched, is_subscribed: true },
+        |received| summary::encode(&received.summary, received.is_subscribed),
+        |bytes| summary::decode(bytes).unwrap().unwrap(),
+    );
+    GOLDEN.message(
+        "Summaries",
+        vec![bytes::Bytes::from_static(b"one"), bytes::Bytes::from_static(b"two")],
+        |all| summary::with_summaries(&[], all.clone()),
+        |encoded| summary::of_batch(encoded).unwrap(),
+    );
+}
+
+#[test]
 fn rollouts_keep_their_bytes() {
     use rollout::{EventTally, Rollout, Rollouts};
     GOLDEN.bytes("methods.rollouts", method::ROLLOUTS);

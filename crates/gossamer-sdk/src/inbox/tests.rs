@@ -1,5 +1,7 @@
 //! What the inbox guarantees: order within a lane, nothing lost, nothing done twice.
 
+mod subscriber;
+
 use std::path::Path;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};

@@ -1,5 +1,8 @@
 //! Tests of the event log: no gaps, in order, and read concurrently.
 
+mod backlogs;
+mod users;
+
 use gossamer_events::{
     Action, Backfill, Cursors, DeadLetter, EventLog, Found, Head, Holding, Lane, LetterCause, LetterState,
     Origin, Owner, Sequence, SubscriberName,

@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use serde_json::json;
+
 use super::*;
 use crate::access::settings::Right;
 
@@ -78,4 +80,51 @@ fn a_path_that_leads_nowhere_leads_from_the_file() {
     assert_eq!(settings.join.workloads().token_files["a"], token);
     assert_eq!(settings.join_file.as_deref(), Some(Path::new("absent")));
     assert!(settings.private_paths().hidden.is_superset(&[file, token].into()));
+}
+
+#[test]
+fn a_plugin_has_its_own_limit_of_subscriptions_or_else_that_of_all_others() {
+    let limit_of = |keys: &str, plugin: &str| {
+        let limits = with(keys).unwrap().gateway.subscriptions;
+        serde_json::to_value(limits.of(&plugin.parse().unwrap())).unwrap()
+    };
+    let keys = "gateway.subscriptions = { scan = { media_types = ['text/*'] }, '*' = { repositories = [] } }";
+    assert_eq!(limit_of(keys, "scan"), json!({ "media_types": ["text/*"], "repositories": null }));
+    assert_eq!(limit_of(keys, "other"), json!({ "media_types": null, "repositories": [] }));
+    assert_eq!(limit_of("", "other"), json!({ "media_types": null, "repositories": null }));
+}
+
+#[test]
+fn a_wrong_limit_of_subscriptions_is_refused() {
+    for (limits, says) in [
+        ("{ Scan = {} }", "\"Scan\" is neither the name of a plugin nor \"*\""),
+        ("{ scan = { repositories = ['Team'] } }", "\"Team\": a pattern is a repository name"),
+        ("{ scan = { media_types = ['text'] } }", "\"text\": a media type must have"),
+        ("{ scan = { derived = false } }", "unknown field `derived`"),
+    ] {
+        let error = with(&format!("gateway.subscriptions = {limits}")).unwrap_err();
+        assert!(error.contains("line 3") && error.contains(says), "{error}");
+    }
+}
+
+#[test]
+fn a_sink_gets_derived_content_unless_it_says_otherwise() {
+    let webhook = "[[webhooks]]\nurl = 'https://a.test'\nsecret_file = 'secret'";
+    let nats = "[[nats]]\nurl = 'nats://a.test'";
+    let keys = [
+        format!("{webhook}\nname = 'all'"),
+        format!("{webhook}\nname = 'chat'\nderived = false"),
+        format!("{nats}\nname = 'audit'\nderived = true"),
+        format!("{nats}\nname = 'bus'\nderived = false"),
+    ];
+    let settings = with(&keys.join("\n")).unwrap();
+    let without: Vec<_> = settings.sinks_without_derived().iter().map(ToString::to_string).collect();
+    assert_eq!(without, ["sink:bus", "sink:chat"]);
+    let sinks = settings.sink_config();
+    assert_eq!([sinks.webhooks.len(), sinks.nats.len()], [2, 2]);
+
+    for (key, says) in [("derived = 'no'", "expected a boolean"), ("derive = false", "`derived`")] {
+        let error = with(&format!("{webhook}\nname = 'chat'\n{key}")).unwrap_err();
+        assert!(error.contains("line 7") && error.contains(says), "{error}");
+    }
 }

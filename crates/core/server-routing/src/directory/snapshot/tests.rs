@@ -1,5 +1,7 @@
 //! Tests of which plugin a request is for, with the bundled router as the policy of every plugin.
 
+mod events;
+
 use gossamer_policy::rollout::{Command, Guard, Versions};
 use gossamer_policy::{Policies, PolicySource};
 use gossamer_wire::{Announcement, Generation, Policy as PolicyText};

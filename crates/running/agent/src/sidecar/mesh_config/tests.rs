@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use gossamer_events::subscription::Subscription;
 use serde_json::{Value, json};
 
 use super::{MeshConfig, MeshDocument};
@@ -81,4 +82,55 @@ fn a_format_decides_media_types_and_policy() {
         let error = with("format", format).unwrap_err();
         assert!(error.contains(says), "{error}");
     }
+}
+
+#[test]
+fn a_subscription_joins_the_data_of_the_policy_and_claims_nothing() {
+    let home = tempfile::tempdir().unwrap();
+    std::fs::write(home.path().join("data.json"), r#"{"own": 1}"#).unwrap();
+    let document = json!({
+        "version": "1.0.0", "events": "/events", "policy_data": "data.json",
+        "subscribe": {"repositories": ["npm/**"], "derived": false},
+    });
+    let declaration = read(document, home.path()).unwrap().declaration;
+    assert!(declaration.media_types.is_empty() && declaration.repositories.is_empty());
+    let subscription = json!({"media_types": [], "repositories": ["npm/**"], "derived": false});
+    let data: Value = serde_json::from_str(&declaration.policy.data).unwrap();
+    assert_eq!(data, json!({"own": 1, "dev.gossamer.subscribe": subscription}));
+}
+
+#[test]
+fn an_empty_subscription_is_for_everything_and_a_missing_one_for_nothing() {
+    let subscription = |document: Value| {
+        let declaration = read(document, Path::new("/nowhere")).unwrap().declaration;
+        Subscription::of_data(&declaration.policy.data).unwrap()
+    };
+    let empty = json!({"version": "1.0.0", "events": "/events", "subscribe": {}});
+    assert_eq!(subscription(empty), Some(Subscription::default()));
+    assert_eq!(subscription(json!({"version": "1.0.0", "events": "/events"})), None);
+}
+
+#[test]
+fn a_subscription_that_cannot_work_is_refused_with_a_reason() {
+    let home = tempfile::tempdir().unwrap();
+    std::fs::write(home.path().join("list.json"), "[]").unwrap();
+    std::fs::write(home.path().join("twice.json"), r#"{"dev.gossamer.subscribe": {}}"#).unwrap();
+    let too_many = vec!["team/a"; 65];
+    for (key, value, says) in [
+        ("events", Value::Null, "mesh.subscribe: set `mesh.events`"),
+        ("subscribe", json!({"repositories": ["Team"]}), "\"Team\": a pattern is a repository name"),
+        ("subscribe", json!({"media_types": ["text"]}), "\"text\": a media type must have"),
+        ("subscribe", json!({"repositoris": []}), "unknown field `repositoris`"),
+        ("subscribe", json!(true), "a table with media_types, repositories or derived"),
+        ("subscribe", json!({"repositories": too_many}), "mesh.subscribe: a subscription has at most 64"),
+        ("policy_data", json!("list.json"), "mesh.subscribe: the policy's data must be a JSON object"),
+        ("policy_data", json!("twice.json"), "keep only one of the two"),
+    ] {
+        let mut document = json!({"version": "1.0.0", "events": "/events", "subscribe": {}});
+        document[key] = value;
+        let error = read(document, home.path()).unwrap_err();
+        assert!(error.contains(says), "{error}");
+    }
+    let error = read(json!({"version": "1.0.0", "format": {}, "subscribe": {}}), home.path()).unwrap_err();
+    assert!(error.starts_with("mesh.subscribe: with `format`"), "{error}");
 }
