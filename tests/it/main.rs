@@ -63,6 +63,7 @@ mod services;
 mod sidecar;
 mod sinks;
 mod stores;
+mod subscribers;
 mod tidy;
 mod units;
 mod upkeep;

@@ -13,6 +13,9 @@ use super::{CURL, LOOPBACK, NO_FINDINGS, core, site};
 
 const HOST: &str = "host";
 
+/// Succeeds if no instance that is gone has events left that nobody has taken over.
+const NOTHING_UNHANDLED: &str = "gossamer events lanes --output json | jq -ne 'input | .unhandled == []'";
+
 /// A site with the program `unruly.py`, and its core.
 fn mesh(programs: &[&str]) -> Option<(Site, Process)> {
     let site = site(&[HOST], &[programs, &["python3"]].concat())?;
@@ -140,7 +143,7 @@ fn attempts_outlast_a_restart_and_go_to_the_next_owner() {
 }
 
 #[test]
-fn an_instance_that_returns_with_an_older_disk_loses_no_event() {
+fn the_next_owner_begins_with_what_a_killed_one_has_left_and_an_older_disk_changes_nothing() {
     let Some((site, _core)) = mesh(&[]) else { return };
     write_program(&site, "notes", "", &json!({}));
     let mut first = start_sidecar(&site, "notes", "first");
@@ -153,10 +156,21 @@ fn an_instance_that_returns_with_an_older_disk_loses_no_event() {
     until_stored(&site, "notes", 4);
     first.kill();
     let _second = start_sidecar(&site, "notes", "second");
-    ["a", "b", "c", "d"].into_iter().for_each(|name| push(&site, "notes", name, "later"));
-    site.eventually("[ $(grep -c later notes.handled) = 4 ]");
+    let push_to_each = |suffix: &str| {
+        for name in ["a", "b", "c", "d"] {
+            push(&site, "notes", name, &format!("{name}-{suffix}"));
+        }
+        site.eventually(&format!("[ $(sort -u notes.handled | grep -c {suffix}) = 4 ]"));
+    };
+    push_to_each("later");
+    for name in ["a", "b", "c", "d"] {
+        assert_eq!(site.sh(&format!("grep ^{name} notes.handled | xargs")), format!("{name} {name}-later"));
+    }
+    site.eventually(NOTHING_UNHANDLED);
+
     let _restored = start_sidecar(&site, "notes", "copy");
-    site.eventually("[ \"$(sort -u notes.handled | xargs)\" = 'a b c d later' ]");
+    site.until_instances(HOST, "notes", 2);
+    push_to_each("last");
 }
 
 #[test]
@@ -240,14 +254,15 @@ fn among_failing_plugins_the_others_serve_and_each_event_is_handled_or_shown() {
     assert!(client.wait().success(), "{}", client.logged());
     victims.clear();
 
-    // What is known of lost events is in the catalog.
+    // The events on a lost disk go to the next instance without an operator, whichever run of the core sends them.
     assert!(first_core.stop().success());
     let _core = core(&site, HOST, LOOPBACK);
-    for name in of_kind("lost") {
-        follow_advice(&site, "events-unhandled", name);
-    }
     for (_, name) in &plugins {
         site.eventually(&format!("[ \"$(sort -u {name}.handled | xargs)\" = 'a b c d' ]"));
     }
-    site.eventually("gossamer events lanes --output json | jq -ne 'input | .unhandled == []'");
+    for name in of_kind("lost") {
+        let first_handlings = format!("awk '!seen[$0]++' {name}.handled | grep -vx d | xargs");
+        assert_eq!(site.sh(&first_handlings), "a b c", "{name}");
+    }
+    site.eventually(NOTHING_UNHANDLED);
 }
