@@ -2,13 +2,14 @@
 
 use std::error::Error;
 
-const FILES: [&str; 6] = [
+const FILES: [&str; 7] = [
     "proto/mesh.proto",
     "proto/join.proto",
     "proto/event.proto",
     "proto/handshake.proto",
     "proto/backlog.proto",
     "proto/rollout.proto",
+    "proto/summary.proto",
 ];
 
 fn main() -> Result<(), Box<dyn Error>> {

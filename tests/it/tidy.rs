@@ -206,6 +206,10 @@ const WALLS: &[(&str, &[&str])] = &[
 const PURE: &[&str] = &[
     "crates/running/agent/src/supervision",
     "crates/running/agent/src/supervision.rs",
+    "crates/running/agent/src/sidecar/crashes.rs",
+    "crates/running/agent/src/sidecar/works.rs",
+    "crates/gossamer-node/src/link/frames.rs",
+    "crates/gossamer-node/src/link/progress.rs",
     "crates/gossamer-cluster/src/diagnosis",
     "crates/gossamer-cluster/src/diagnosis.rs",
     "crates/gossamer-cluster/src/membership",

@@ -29,6 +29,7 @@ mod due;
 mod lane;
 mod low_water;
 mod messages;
+mod passed;
 mod policy;
 mod scanner;
 mod subscriber;
@@ -41,6 +42,8 @@ use rand::Rng;
 
 pub use self::config::Config;
 pub use self::messages::{Failure, Input, Output, Parking, Progress, RoutedHead};
+#[doc(hidden)]
+pub use self::passed::Passed;
 pub use self::policy::{FailurePolicy, GivenUp};
 use self::scanner::Scanner;
 use self::subscriber::{FailedAttempt, Subscriber};
@@ -119,6 +122,19 @@ impl<R: Rng> Delivery<R> {
         self.subscribers
             .get_mut(&lane.subscriber)
             .map_or(sequence, |one| one.passed_on(lane, sequence, following))
+    }
+
+    /// How far each lane of the subscriber has come, which the cursors in the log may not show yet.
+    #[doc(hidden)]
+    pub fn passed(&self, subscriber: &SubscriberName) -> Passed {
+        self.subscribers.get(subscriber).map(Subscriber::lanes_passed).unwrap_or_default()
+    }
+
+    /// Whether the lane has used half of [`Config::ahead_max`], and would soon wait for its cursor to be written.
+    #[doc(hidden)]
+    pub fn needs_cursor(&self, lane: &Lane) -> bool {
+        let ahead = self.subscribers.get(&lane.subscriber).map_or(0, |one| one.ahead(&lane.repository));
+        ahead >= self.context.config.ahead_max.div_ceil(2)
     }
 
     /// The progress of each plugin, for metrics and operators.

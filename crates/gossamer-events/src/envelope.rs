@@ -2,7 +2,7 @@
 //!
 //! | attribute | value |
 //! |---|---|
-//! | `id` | `<log>-<sequence>`: unique, and the same for every delivery; with `-again-<order>` if an operator requested another delivery |
+//! | `id` | `<timeline>-<sequence>`: unique, and the same for every delivery; with `-again-<order>` if an operator requested another delivery |
 //! | `source` | `gossamer://<mesh>/<repository>` |
 //! | `type` | `io.github.gossamer-mesh.` and the action: `manifest-put`, `manifest-delete`, `tag-put`, `tag-delete`, `repository-delete` |
 //! | `subject` | `<tag>` for a tag, `<digest>` for a manifest; missing for a repository |
@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use time::format_description::well_known::Rfc3339;
 
-use crate::{Action, Event, EventId, LogId, Occasion, Origin, TimelineId};
+use crate::{Action, Event, EventId, LogId, Occasion, Origin, Summary, TimelineId};
 
 /// How a CloudEvent is laid out.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -92,6 +92,13 @@ struct Data<'a> {
     manifest_omitted: bool,
     /// Why the event is delivered now: `live`, `backfill` or `again`.
     occasion: &'static str,
+    repository_name: &'a str,
+    kind: &'static str,
+    package: Option<&'a str>,
+    version: Option<&'a str>,
+    file: Option<&'a str>,
+    user: Option<&'a str>,
+    replaces: bool,
 }
 
 #[derive(Serialize)]
@@ -134,8 +141,20 @@ impl Envelope {
         timeline: TimelineId,
         event: &Event,
     ) -> Result<Message, serde_json::Error> {
+        self.wrap_summarised(log, timeline, event, &Summary::of(event))
+    }
+
+    /// Like [`wrap_in`](Self::wrap_in), with the summary that a core has made.
+    #[doc(hidden)]
+    pub fn wrap_summarised(
+        &self,
+        log: LogId,
+        timeline: TimelineId,
+        event: &Event,
+        summary: &Summary,
+    ) -> Result<Message, serde_json::Error> {
         let attributes = self.attributes(timeline, event);
-        let data = self.data(log, event, &attributes)?;
+        let data = self.data(log, event, summary, &attributes)?;
         let id = attributes.id.clone();
         Ok(match self.mode {
             Mode::Structured => {
@@ -173,6 +192,7 @@ impl Envelope {
         &self,
         log: LogId,
         event: &Event,
+        summary: &Summary,
         attributes: &Attributes,
     ) -> Result<Box<RawValue>, serde_json::Error> {
         let payload = &event.payload;
@@ -200,6 +220,13 @@ impl Envelope {
                 Occasion::Backfill => "backfill",
                 Occasion::Again { .. } => "again",
             },
+            repository_name: &summary.repository,
+            kind: summary.kind.as_str(),
+            package: summary.package.as_deref(),
+            version: summary.version.as_deref(),
+            file: summary.file.as_deref(),
+            user: summary.user.as_deref(),
+            replaces: summary.replaces,
         };
         serde_json::value::to_raw_value(&data)
     }

@@ -8,6 +8,9 @@ use time::OffsetDateTime;
 
 use crate::Sequence;
 
+/// The principal of a trimmed event that was rebuilt from what it put.
+pub const UNKNOWN_AUTHOR: &str = "unknown";
+
 /// One committed change of a repository. A change that alters nothing produces no event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Event {

@@ -16,11 +16,18 @@ mod position;
 pub mod recovery;
 mod sequence;
 mod subscriber_name;
+#[doc(hidden)]
+pub mod subscription;
+mod summary;
 mod timeline;
 
+#[doc(hidden)]
+pub use event::UNKNOWN_AUTHOR;
 pub use event::{Action, Event, Head, Occasion, Origin};
 pub use lane::Lane;
 pub use letter::{DeadLetter, InvalidLetterText, LetterCause, LetterState};
+#[doc(hidden)]
+pub use log::Details;
 /// The released name of [`LeaseRequest`].
 pub use log::LeaseRequest as Wish;
 pub use log::{Backfill, Cursors, EventLog, Found, LeaseRequest};
@@ -29,4 +36,7 @@ pub use pattern::{InvalidRepositoryPattern, RepositoryPattern};
 pub use position::{InvalidLogId, LogId, Position};
 pub use sequence::Sequence;
 pub use subscriber_name::{InvalidSubscriberName, SubscriberName};
+#[doc(hidden)]
+pub use summary::repository_name;
+pub use summary::{ContentKind, Summary};
 pub use timeline::{EventId, History, InvalidEventId, Span, TimelineId};

@@ -48,6 +48,12 @@ pub trait EventLog: Send + Sync + 'static {
         sequence: Sequence,
     ) -> impl Future<Output = Result<Found, Self::Error>> + Send;
 
+    /// What the log knows of the event besides its fields.
+    #[doc(hidden)]
+    fn details(&self, _event: &Event) -> impl Future<Output = Result<Details, Self::Error>> + Send {
+        async { Ok(Details::default()) }
+    }
+
     /// How far `subscriber` has come; `None` if it is unknown.
     fn cursors(
         &self,
@@ -237,6 +243,17 @@ pub trait EventLog: Send + Sync + 'static {
         async { Ok(None) }
     }
 
+    /// Empties the instance's backlog, unless it has grown beyond this range.
+    #[doc(hidden)]
+    fn clear_backlog(
+        &self,
+        _subscriber: &SubscriberName,
+        _instance: Owner,
+        _range: Range,
+    ) -> impl Future<Output = Result<(), Self::Error>> + Send {
+        async { Ok(()) }
+    }
+
     /// Like [`EventLog::keep_receipt`], and adds what was delivered since the last call to the instance's backlog.
     #[doc(hidden)]
     fn keep_receipt_for(
@@ -271,6 +288,15 @@ pub enum Found {
     },
     /// It was trimmed, and what it put no longer exists.
     Gone,
+}
+
+/// What a log knows of an event besides its fields.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Details {
+    /// For whom a plugin made the change, or who pushed what a trimmed event put.
+    pub user: Option<String>,
+    /// Whether the event's tag pointed at another manifest before.
+    pub replaces: bool,
 }
 
 /// A core's request for the turn with a subscriber: the lease on delivering to it.

@@ -5,13 +5,15 @@ use std::str::FromStr;
 
 use gossamer_oci::RepositoryName;
 use gossamer_wildcard::Syntax;
+use serde::{Deserialize, Serialize};
 
 /// The same as for repository names.
 const PATTERN_BYTES_MAX: usize = 255;
 
 /// A repository name in which `*` matches any text within one component and `**` matches any number of components,
 /// including none: `artifacts/*/docs`, `teams/**`.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(try_from = "String")]
 pub struct RepositoryPattern(String);
 
 /// The text is not a valid pattern of repositories.
@@ -27,7 +29,19 @@ impl RepositoryPattern {
     }
 
     pub fn matches(&self, repository: &RepositoryName) -> bool {
-        Syntax::Components.matches(&self.0, repository.as_str())
+        self.matches_name(repository.as_str())
+    }
+
+    pub(crate) fn matches_name(&self, name: &str) -> bool {
+        Syntax::Components.matches(&self.0, name)
+    }
+}
+
+impl TryFrom<String> for RepositoryPattern {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        text.parse().map_err(|error: InvalidRepositoryPattern| format!("{text:?}: {error}"))
     }
 }
 

@@ -7,9 +7,11 @@ use gossamer_cluster::{Refusal, RefusalKind};
 use gossamer_identity::Peer;
 use gossamer_node::member::Answers;
 use gossamer_wire::{Finding, Findings, Role, method};
+use tokio::sync::watch;
 
 use crate::Inbox;
 use crate::plugin::AnyHandlers;
+use crate::standing::{self, Statuses};
 
 type Examine = Arc<dyn Fn() -> Vec<Finding> + Send + Sync>;
 
@@ -18,6 +20,8 @@ type Examine = Arc<dyn Fn() -> Vec<Finding> + Send + Sync>;
 pub(crate) struct Calls {
     pub(crate) inbox: Arc<OnceLock<Inbox>>,
     examine: Arc<OnceLock<Examine>>,
+    /// The answers of the cores, if the plugin subscribes.
+    statuses: Arc<OnceLock<watch::Receiver<Statuses>>>,
 }
 
 impl Calls {
@@ -27,6 +31,11 @@ impl Calls {
         let plugin = Arc::downgrade(plugin);
         let examine = move || plugin.upgrade().map(|plugin| plugin.findings()).unwrap_or_default();
         self.examine.get_or_init(|| Arc::new(examine));
+    }
+
+    /// From now on, cores learn which of them do not deliver the plugin's subscription.
+    pub(crate) fn report_older_cores(&self, statuses: watch::Receiver<Statuses>) {
+        self.statuses.get_or_init(|| statuses);
     }
 
     async fn give_up(&self, request: &[u8]) -> Result<Bytes, Refusal> {
@@ -41,6 +50,7 @@ impl Calls {
 
     async fn findings(&self) -> Result<Findings, Refusal> {
         let mut findings = gossamer_node::log::findings();
+        findings.extend(self.statuses.get().and_then(|statuses| standing::finding(&statuses.borrow())));
         if let Some(examine) = self.examine.get().cloned() {
             let found = tokio::task::spawn_blocking(move || examine()).await;
             findings

@@ -510,8 +510,16 @@ impl RegistryClient {
         core: NodeId,
         request: Request<Body>,
     ) -> Result<Response<Body>, TransportError> {
-        let answer = tokio::time::timeout(ANSWER_MAX, self.send(core, request)).await;
-        answer.unwrap_or(Err(TransportError::Silent))
+        let mut sending = std::pin::pin!(self.send(core, request));
+        loop {
+            if let Ok(answer) = tokio::time::timeout(ANSWER_MAX, sending.as_mut()).await {
+                return answer;
+            }
+            // On a slow link, the request or its answer may be waiting behind a blob.
+            if !self.transport.was_delayed_within(core, ANSWER_MAX) {
+                return Err(TransportError::Silent);
+            }
+        }
     }
 }
 

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 
 use gossamer_events::RepositoryPattern;
 use gossamer_events::delivery::FailurePolicy;
+use gossamer_events::subscription::Subscription;
 use gossamer_oci::{MediaType, PluginName};
 use gossamer_wire::Policy;
 use gossamer_wire::{Announcement, EventProtocol, EventsWanted, Generation, NodeId};
@@ -37,10 +38,16 @@ pub enum InvalidDeclaration {
     Name(&'static str),
     #[error("VERSION {0:?} is not a semantic version")]
     Version(&'static str, #[source] semver::Error),
-    #[error("{0:?} in MEDIA_TYPES is not a media type")]
+    #[error("{0:?} in MEDIA_TYPES or SUBSCRIBE is not a media type")]
     MediaType(&'static str),
-    #[error("{0:?} in REPOSITORIES is not a repository pattern")]
+    #[error("{0:?} in REPOSITORIES or SUBSCRIBE is not a repository pattern")]
     Repository(&'static str),
+}
+
+/// [`InvalidDeclaration`] cannot gain a variant, so the cause goes to the log.
+fn unsubscribable(cause: String) -> InvalidDeclaration {
+    tracing::error!(cause, "SUBSCRIBE cannot be announced");
+    InvalidDeclaration::Repository("the whole subscription")
 }
 
 // === impl Declaration ===
@@ -64,6 +71,18 @@ impl Declaration {
         Announcement { node, generation, plugin: name, version, media_types, kinds, service, policy, events }
     }
 
+    pub(crate) fn subscribes(&self) -> bool {
+        Subscription::of_data(&self.policy.data).is_ok_and(|subscription| subscription.is_some())
+    }
+
+    /// Whether the plugin is the owner of a key whose events it gets, and not only a subscriber.
+    pub(crate) fn owned_keys(&self) -> impl Fn(&str) -> bool + Send + Sync + use<> {
+        let subscribes = self.subscribes();
+        let claims = !self.media_types.is_empty();
+        let own_path = format!("artifacts/{}/", self.name);
+        move |key| !subscribes || (claims && (key.starts_with(&own_path) || !key.starts_with("artifacts/")))
+    }
+
     /// The declaration in the constants of `P`.
     pub fn of<P: Plugin>() -> Result<Self, InvalidDeclaration> {
         let media_types = P::MEDIA_TYPES.iter();
@@ -72,6 +91,10 @@ impl Declaration {
         let repositories = P::REPOSITORIES.iter();
         let repositories =
             repositories.map(|text| text.parse().map_err(|_| InvalidDeclaration::Repository(text)));
+        let mut policy = P::policy();
+        if let Some(subscribe) = P::SUBSCRIBE {
+            policy.data = subscribe.parse()?.add_to(&policy.data).map_err(unsubscribable)?;
+        }
         Ok(Self {
             name: P::NAME.parse().map_err(|_| InvalidDeclaration::Name(P::NAME))?,
             version: P::VERSION.parse().map_err(|error| InvalidDeclaration::Version(P::VERSION, error))?,
@@ -80,7 +103,7 @@ impl Declaration {
             repositories: repositories.collect::<Result<_, _>>()?,
             backfill: P::BACKFILL,
             failures: P::failures(),
-            policy: P::policy(),
+            policy,
         })
     }
 }

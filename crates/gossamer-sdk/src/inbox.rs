@@ -79,6 +79,8 @@ pub(crate) struct Incoming {
     pub(crate) repository: RepositoryName,
     pub(crate) fence: u64,
     pub(crate) encoded: Bytes,
+    /// Encoded; empty if the core has sent none.
+    pub(crate) summary: Bytes,
 }
 
 /// An event whose outcome and effect are not committed yet.
@@ -121,7 +123,7 @@ impl Incoming {
         connection: &Connection,
         handshakes: &Handshakes,
     ) -> rusqlite::Result<Option<table::Stored>> {
-        let Self { position, repository, fence, encoded } = self;
+        let Self { position, repository, fence, encoded, summary } = self;
         if !owned::is_owned(connection, position.log, owner_key(repository), *fence)? {
             return Ok(None);
         }
@@ -134,7 +136,9 @@ impl Incoming {
             seen::add(connection, position.log, EventId::new(timeline, position.sequence).into())?;
         }
         let (event, attempted) = split_attempts(event).unwrap_or((event, Vec::new()));
-        let stored = table::insert(connection, *position, repository, &Digest::sha256(event), encoded)?;
+        // The summary is no part of the fingerprint: it changes with the core, and with what other plugins declare.
+        let with_summary = [&summary[..], encoded].concat().into();
+        let stored = table::insert(connection, *position, repository, &Digest::sha256(event), &with_summary)?;
         for one in attempted {
             table::note_failed(connection, *position, &Failed::inherited(one.attempts, one.reason))?;
         }

@@ -34,6 +34,7 @@ mod seen;
 mod service;
 mod standing;
 mod stored;
+mod subscribe;
 pub mod sync;
 pub mod testing;
 
@@ -70,6 +71,7 @@ pub use runner::{Ending, RunError, main, main_declared, main_with, run, run_decl
 pub use schema::{Migration, Schema};
 pub use scope::TaskScope;
 pub use stored::StoredBody;
+pub use subscribe::{Subscribe, summary_of};
 
 pub use gossamer_failure::backoff;
 #[doc(hidden)]
@@ -82,7 +84,9 @@ pub use gossamer_node::{
 // The types in the trait's signatures: plugin authors need them and depend on this crate alone.
 pub use gossamer_disk::{Format, NewerFormat, text};
 pub use gossamer_events::delivery::{FailurePolicy, GivenUp};
-pub use gossamer_events::{Action, Event, LogId, Occasion, Origin, Position, Sequence, TimelineId};
+pub use gossamer_events::{
+    Action, ContentKind, Event, LogId, Occasion, Origin, Position, Sequence, Summary, TimelineId,
+};
 pub use gossamer_oci::{
     Descriptor, Digest, InvalidManifest, InvalidMediaType, Manifest, MediaType, Reference, RepositoryName,
     Tag,

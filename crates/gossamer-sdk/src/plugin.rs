@@ -12,7 +12,7 @@ use gossamer_events::{Event, LogId};
 use gossamer_wire::{Finding, Policy};
 use rusqlite::Connection;
 
-use crate::{Context, routing};
+use crate::{Context, Subscribe, routing};
 
 /// Any error of the plugin's own; it is logged with its whole chain.
 pub type PluginError = Box<dyn std::error::Error + Send + Sync>;
@@ -26,12 +26,16 @@ pub trait Plugin: Send + Sync + Sized + 'static {
     const NAME: &'static str;
     /// The version of the plugin, in semantic versioning.
     const VERSION: &'static str;
-    /// The media types (config or artifactType) whose events the plugin wants. None by default.
+    /// The media types (config or artifactType) that the plugin claims: it gets their requests and events, and no other
+    /// plugin may claim them. None by default.
     const MEDIA_TYPES: &'static [&'static str] = &[];
 
-    /// Restricts events to repositories that match one of these patterns, such as `artifacts/*/docs` or `teams/**`. By
-    /// default there is no restriction beyond the media types.
+    /// Restricts the events of [`MEDIA_TYPES`](Self::MEDIA_TYPES) to repositories that match one of these patterns, such
+    /// as `artifacts/*/docs` or `teams/**`. By default there is no restriction.
     const REPOSITORIES: &'static [&'static str] = &[];
+    /// Further events that the plugin gets, whichever plugin claims them. Any number of plugins may subscribe to an
+    /// event. A subscriber gets no events of its own changes, and does not become the owner of a repository.
+    const SUBSCRIBE: Option<Subscribe> = None;
     /// Whether a new plugin receives existing content as events of [`Occasion::Backfill`]. Otherwise it receives the
     /// log from its beginning.
     ///

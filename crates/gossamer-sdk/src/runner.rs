@@ -96,6 +96,12 @@ struct Program {
 
 type Run = dyn FnOnce(Options) -> LocalBoxFuture<'static, Result<(), RunError>>;
 
+/// Who learns what the cores say of the plugin: its supervisor, and the cores that ask for findings.
+struct Watchers {
+    notifier: Notifier,
+    calls: Calls,
+}
+
 /// A plugin that is a member, serves and handles events.
 struct Running {
     member: Arc<Member>,
@@ -265,7 +271,7 @@ async fn serve(
     requests.spawn(lanes.with_group_commit(plugin.allows_group_commit()).run(handling.clone()));
     let request_counter = RequestCounter::default();
     let bound = listener.address();
-    let router = request_counter.counting(router(&member, inbox.clone(), Arc::clone(&plugin)));
+    let router = request_counter.counting(router(&member, declaration, inbox.clone(), Arc::clone(&plugin)));
     let reporter =
         Reporter { inbox: inbox.clone(), registry, instance: Owner::from_bytes(*id.node.as_bytes()) };
     requests.spawn(handling.clone().run_until_cancelled_owned(reporter.clone().follow()));
@@ -277,7 +283,7 @@ async fn serve(
         declaration.clone(),
         bound,
         checks(inbox.clone(), &plugin),
-        notifier.clone(),
+        Watchers { notifier: notifier.clone(), calls },
     )?;
     announcing.spawn(handling.clone().run_until_cancelled_owned(announced));
     Ok(Running {
@@ -295,9 +301,13 @@ async fn serve(
     })
 }
 
-fn router(member: &Member, inbox: Inbox, plugin: Arc<dyn AnyHandlers>) -> Router {
+fn router(member: &Member, declaration: &Declaration, inbox: Inbox, plugin: Arc<dyn AnyHandlers>) -> Router {
     let health = member.health.clone();
-    let (on_change, own) = (on_change(Arc::clone(&plugin)), Arc::clone(&plugin).router());
+    let is_owned = declaration.owned_keys();
+    let tell_plugin = on_change(Arc::clone(&plugin));
+    let on_change: OnChange =
+        Arc::new(move |key, starts| if is_owned(&key) { tell_plugin(key, starts) } else { async {}.boxed() });
+    let own = Arc::clone(&plugin).router();
     service::router(inbox, on_change, own, move || plugin.is_program_silent())
         .route("/readyz", get(async move |uri: Uri| health.answer(&uri)))
 }
@@ -327,11 +337,15 @@ fn announce(
     declaration: Declaration,
     bound: SocketAddr,
     checks: impl Fn() -> [Check; 2] + Send + Sync + 'static,
-    notifier: Notifier,
+    Watchers { notifier, calls }: Watchers,
 ) -> Result<impl Future<Output = ()>, RunError> {
     let cluster = member.cluster().clone();
     let announced = member.announced();
     let (statuses, known) = watch::channel(standing::Statuses::new());
+    let subscribes = declaration.subscribes();
+    if subscribes {
+        calls.report_older_cores(known.clone());
+    }
     let views = cluster.watch();
     let mut moves = cluster.watch_address();
     let health = member.health.clone();
@@ -345,14 +359,16 @@ fn announce(
     publish(*moves.borrow_and_update())?;
     health.report(move || {
         let [serving, inbox] = checks();
-        vec![serving, standing::check(&known.borrow(), &views.borrow()), inbox]
+        let mut all = vec![serving, standing::check(&known.borrow(), &views.borrow()), inbox];
+        all.extend(subscribes.then(|| standing::check_subscription(&known.borrow())));
+        all
     });
     Ok(async move {
         let moved =
             async { while moves.changed().await.is_ok() && publish(*moves.borrow_and_update()).is_ok() {} };
         tokio::join!(
             moved,
-            standing::follow(cluster, announced, statuses, notifier.clone()),
+            standing::follow(cluster, announced, statuses, notifier.clone(), subscribes),
             notifier.feed_watchdog()
         );
     })

@@ -138,7 +138,7 @@ async fn acknowledged(
 
 /// Handles START, STOP and the handshake. The answer to a STOP means that none of its events is still being handled.
 async fn change(State((inbox, on_change)): State<(Inbox, OnChange)>, body: Bytes) -> Response {
-    // An event that may have crashed the program stays here, so that the other instances keep serving.
+    // This run has ended without finishing its handlers, so it cannot say what is left of them.
     if inbox.has_crashed() {
         return StatusCode::SERVICE_UNAVAILABLE.into_response();
     }

@@ -33,6 +33,8 @@ mod role;
 #[doc(hidden)]
 pub mod rollout;
 mod routes;
+#[doc(hidden)]
+pub mod summary;
 mod trust;
 mod workload;
 

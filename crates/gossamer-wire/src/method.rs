@@ -64,3 +64,8 @@ pub const GIVE_UP: &str = "give-up";
 /// An empty request to [`crate::rollout::Rollouts`], from agents to cores.
 #[doc(hidden)]
 pub const ROLLOUTS: &str = "rollouts";
+
+/// An empty request to the instances that a core cannot reach, between cores. The answer has the digest of each one's
+/// announcement on a line.
+#[doc(hidden)]
+pub const UNREACHABLE: &str = "unreachable";

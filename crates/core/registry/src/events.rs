@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use gossamer_events::backlog::{Attempted, Backlog, BacklogReport, Range};
 use gossamer_events::{
-    Backfill, Cursors, DeadLetter, EventId, EventLog, Found, Head, History, Holding, Lane, LeaseRequest,
-    LetterCause, LetterState, LogId, Owner, Ownership, Sequence, SubscriberName, TimelineId,
+    Backfill, Cursors, DeadLetter, Details, Event, EventId, EventLog, Found, Head, History, Holding, Lane,
+    LeaseRequest, LetterCause, LetterState, LogId, Owner, Ownership, Sequence, SubscriberName, TimelineId,
 };
 use gossamer_oci::RepositoryName;
 use metrics::counter;
@@ -58,6 +58,11 @@ impl EventLog for Registry {
             self.report_damage(sequence, reason).await;
         }
         Ok(found)
+    }
+
+    async fn details(&self, event: &Event) -> Result<Details, Error> {
+        let event = event.clone();
+        self.query(move |catalog| catalog.event_details(&event)).await
     }
 
     async fn cursors(&self, subscriber: &SubscriberName) -> Result<Option<Cursors>, Error> {
@@ -217,6 +222,17 @@ impl EventLog for Registry {
     async fn backlog(&self, subscriber: &SubscriberName, instance: Owner) -> Result<Option<Range>, Error> {
         let mut all = self.backlogs().await?.into_iter();
         Ok(all.find(|one| one.subscriber == *subscriber && one.instance == instance).map(|one| one.range))
+    }
+
+    async fn clear_backlog(
+        &self,
+        subscriber: &SubscriberName,
+        instance: Owner,
+        range: Range,
+    ) -> Result<(), Error> {
+        self.change(EventChange::ClearBacklog { subscriber: subscriber.clone(), instance, range })
+            .await
+            .map(drop)
     }
 
     async fn keep_receipt_for(

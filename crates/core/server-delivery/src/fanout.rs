@@ -14,8 +14,11 @@ mod job;
 mod metrics;
 mod other_cores;
 mod receipts;
+mod recent;
 pub mod retention;
+mod sending;
 mod subscriber;
+mod succession;
 mod transport;
 mod turns;
 
@@ -24,7 +27,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use gossamer_events::delivery::{self, Parking, Progress};
-use gossamer_events::{EventLog, Lane, LogId, Sequence, SubscriberName};
+use gossamer_events::{Event, EventLog, Lane, LogId, Sequence, SubscriberName, Summary};
 use gossamer_registry::Registry;
 use gossamer_server_routing::directory::Snapshot;
 use gossamer_server_routing::proxy::Pool;
@@ -107,6 +110,20 @@ pub fn start(
 ) -> (Fanout, BoxFuture<'static, ()>) {
     let (fanout, dispatcher) = config.open();
     (fanout, Box::pin(dispatcher.run(closing)))
+}
+
+/// What the event, read with its manifest, means to users.
+#[doc(hidden)]
+pub async fn summarise<L: EventLog>(
+    log: &L,
+    destinations: &impl Destinations,
+    event: &Event,
+) -> Result<Summary, L::Error> {
+    let mut summary = destinations.summary(event);
+    let details = log.details(event).await?;
+    summary.user = summary.user.or(details.user);
+    summary.replaces = details.replaces;
+    Ok(summary)
 }
 
 // === impl Fanout ===

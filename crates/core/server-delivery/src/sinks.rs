@@ -1,12 +1,12 @@
 //! Sinks outside the mesh as subscribers: which events they receive, and how.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use gossamer_events::delivery::{Failure, FailurePolicy};
-use gossamer_events::{Event, Head, LogId, SubscriberName, TimelineId};
+use gossamer_events::{ContentKind, Event, Head, LogId, SubscriberName, Summary, TimelineId};
 use gossamer_server_base::debug;
 use gossamer_sinks::{DeliveryError, Filter, OpenError, Sink};
 use gossamer_wire::MeshName;
@@ -30,6 +30,7 @@ struct SinkSubscriber<S> {
     filter: Filter,
     policy: FailurePolicy,
     backfill: bool,
+    takes_derived: bool,
     sink: Arc<S>,
     outages: Outages,
 }
@@ -39,6 +40,16 @@ struct SinkSubscriber<S> {
 impl Sinks {
     /// Checks what can be checked without a connection. Blocks while it reads the files that sinks need.
     pub fn open(config: gossamer_sinks::Config, mesh: &MeshName) -> Result<Self, OpenError> {
+        Self::open_with(config, mesh, &BTreeSet::new())
+    }
+
+    /// Like [`Self::open`]. The sinks in `without_derived` get nothing that formats keep for themselves.
+    #[doc(hidden)]
+    pub fn open_with(
+        config: gossamer_sinks::Config,
+        mesh: &MeshName,
+        without_derived: &BTreeSet<SubscriberName>,
+    ) -> Result<Self, OpenError> {
         let mesh = mesh.to_string();
         let outages = Outages::default();
         let mut subscribers: Vec<Arc<dyn Subscriber>> = Vec::new();
@@ -49,6 +60,7 @@ impl Sinks {
             let backfill = webhook.backfill;
             let sink = Arc::new(webhook.open(&mesh)?);
             subscribers.push(Arc::new(SinkSubscriber {
+                takes_derived: !without_derived.contains(&name),
                 name,
                 filter,
                 policy,
@@ -64,6 +76,7 @@ impl Sinks {
             let backfill = nats.backfill;
             let sink = Arc::new(nats.open(&mesh)?);
             subscribers.push(Arc::new(SinkSubscriber {
+                takes_derived: !without_derived.contains(&name),
                 name,
                 filter,
                 policy,
@@ -92,6 +105,12 @@ impl Sinks {
     /// Whether this sink exists and the event is for it.
     pub fn wants(&self, name: &SubscriberName, head: &Head) -> bool {
         self.subscribers.iter().any(|subscriber| subscriber.name() == *name && subscriber.wants(head))
+    }
+
+    /// Whether this sink exists and is sent an event that it [wants](Self::wants).
+    #[doc(hidden)]
+    pub fn takes(&self, name: &SubscriberName, summary: &Summary) -> bool {
+        self.subscribers.iter().any(|subscriber| subscriber.name() == *name && subscriber.takes(summary))
     }
 }
 
@@ -124,11 +143,26 @@ impl<S: Sink> Subscriber for SinkSubscriber<S> {
         timeline: TimelineId,
         event: Arc<Event>,
     ) -> BoxFuture<'static, Result<(), Failure>> {
+        let summary = Arc::new(Summary::of(&event));
+        self.deliver_summarised(log, timeline, event, summary)
+    }
+
+    fn takes(&self, summary: &Summary) -> bool {
+        self.takes_derived || summary.kind != ContentKind::Derived
+    }
+
+    fn deliver_summarised(
+        &self,
+        log: LogId,
+        timeline: TimelineId,
+        event: Arc<Event>,
+        summary: Arc<Summary>,
+    ) -> BoxFuture<'static, Result<(), Failure>> {
         let sink = Arc::clone(&self.sink);
         let name = self.name.clone();
         let outages = Arc::clone(&self.outages);
         async move {
-            let delivered = sink.deliver_in(log, timeline, &event).await;
+            let delivered = sink.deliver_summarised(log, timeline, &event, &summary).await;
             let mut outages = outages.lock().unwrap_or_else(PoisonError::into_inner);
             match &delivered {
                 Ok(()) | Err(DeliveryError::Refused { .. }) => outages.remove(&name),

@@ -7,8 +7,10 @@ mod cache;
 mod canary_events;
 mod catalog;
 mod comparing;
+mod interests;
 mod parts;
 mod pull;
+mod reach;
 mod record;
 mod roster;
 mod snapshot;
@@ -21,6 +23,7 @@ use std::time::{Instant as StdInstant, SystemTime, UNIX_EPOCH};
 
 use futures::FutureExt as _;
 use gossamer_cluster::View;
+use gossamer_events::subscription::Limits;
 use gossamer_node::Chain;
 use gossamer_node::Presence;
 use gossamer_oci::{Digest, PluginName};
@@ -43,6 +46,7 @@ use agreement::Agreement;
 use allowance::Allowances;
 use cache::{Cache, Writer};
 use comparing::CoreReport;
+use reach::Unreachable;
 use record::{Existing, Record, Records};
 use roster::{Clock, Input, JudgeFailure, Output, Preferences, PullFailure, Roster};
 
@@ -52,6 +56,8 @@ pub use cache::Seal;
 #[doc(hidden)]
 pub use catalog::{Recorder, record_plan};
 pub use comparing::ask;
+#[doc(hidden)]
+pub use interests::is_index;
 pub use roster::{
     Announced, AnnouncementState, Claim, Conflicts, Hint, Kept, Obstacle, Part, Rules, Since, UnroutedVersion,
 };
@@ -117,6 +123,8 @@ pub struct Follower {
     view: watch::Receiver<Arc<View>>,
     snapshots: watch::Sender<Arc<Snapshot>>,
     pulls: Arc<Semaphore>,
+    unreachable: watch::Sender<Unreachable>,
+    subscription_limits: Limits,
     work: JoinSet<Input<Arc<Policy>>>,
 }
 
@@ -144,6 +152,8 @@ impl Config {
             view: self.presence.cluster().watch(),
             snapshots,
             pulls: Arc::new(Semaphore::new(PULLS_MAX)),
+            unreachable: watch::Sender::default(),
+            subscription_limits: Limits::default(),
             work: JoinSet::new(),
             config: self,
         };
@@ -217,6 +227,12 @@ impl Directory {
 // === impl Follower ===
 
 impl Follower {
+    /// Sets what plugins may subscribe to. Without it, they may subscribe to everything.
+    #[doc(hidden)]
+    pub fn limit_subscriptions(&mut self, limits: Limits) {
+        self.subscription_limits = limits;
+    }
+
     /// Admits what this core knew in its last run, so that blobs are served before any plugin is discovered. Returns
     /// once every remembered policy has been judged.
     pub async fn remember(&mut self) {
@@ -260,6 +276,11 @@ impl Follower {
     pub async fn run(mut self, closing: CancellationToken) {
         self.view.mark_changed();
         let cluster = self.config.presence.cluster().clone();
+        let mut unreachable = self.unreachable.subscribe();
+        let proxy = self.config.proxy.clone();
+        let probing =
+            reach::follow(cluster.clone(), proxy, self.snapshots.subscribe(), self.unreachable.clone());
+        self.spawn(probing.map(|()| Input::Tick));
         let counting = canary_events::count(cluster, self.snapshots.subscribe(), self.config.plans.clone());
         self.spawn(counting.map(|()| Input::Tick));
         loop {
@@ -272,6 +293,10 @@ impl Follower {
                     self.plans.mark_unchanged();
                     self.publish();
                     self.compare();
+                    continue;
+                }
+                Ok(()) = unreachable.changed() => {
+                    self.publish();
                     continue;
                 }
                 Ok(()) = self.view.changed() => Input::Hints(hints(&self.view.borrow_and_update())),
@@ -389,6 +414,8 @@ impl Follower {
         self.record(self.existing.records(&kept, &plans));
         let snapshot = Snapshot::new(self.roster.plugins(), &self.config.mounts, &preferences.pins);
         let snapshot = snapshot.expecting(self.existing.expected(&plans));
+        let snapshot = snapshot.subscribing(&self.subscription_limits);
+        let snapshot = snapshot.avoiding(self.unreachable.borrow().clone());
         let snapshot = Arc::new(snapshot.planned(plans).claimed(self.roster.claims()));
         self.config.proxy.retain(&snapshot.nodes());
         self.allowances.retain(&snapshot.nodes(), Instant::now().into_std());
@@ -396,8 +423,7 @@ impl Follower {
         let before = self.snapshots.send_replace(Arc::clone(&snapshot));
         // Not for an instance that was there before: this core may only be late to see it leave.
         for (plugin, retirement) in &preferences.retired {
-            if snapshot.instances(plugin).iter().any(|instance| !before.instances(plugin).contains(instance))
-            {
+            if snapshot.instances(plugin).iter().any(|instance| !before.admitted().contains(instance)) {
                 self.config.plans.set_retirement(plugin, None);
             } else if *retirement == Retirement::Forgotten
                 && before.plugins().contains_key(plugin)

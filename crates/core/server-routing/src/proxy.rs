@@ -28,7 +28,7 @@ pub use replay::ResumedBody;
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Config {
-    /// How long the TCP and TLS handshakes with one instance may take together.
+    /// How long each of the two handshakes with an instance may take, that of TCP and that of TLS.
     pub connect_timeout_ms: u64,
     /// How many requests one instance gets at once. Further requests go to the next instance, or get 503.
     pub requests_per_instance_max: usize,

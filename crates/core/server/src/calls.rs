@@ -52,6 +52,7 @@ impl Calls for CoreCalls {
             method::DELEGATE => self.issuer.delegate(peer, request).await,
             method::TRUST => self.issuer.compare(peer, request).await,
             method::ROUTES => Ok(told(&peer, &self.directory)?.snapshot().routes().encode()),
+            method::UNREACHABLE => Ok(told(&peer, &self.directory)?.snapshot().unreachable_report()),
             method::DELIVERY => told(&peer, &self.fanout)?.answer(&request).await,
             method::DIAGNOSE => self.examiner_slot.answer(&peer).await,
             method::PULL => pull(told(&peer, &self.directory)?, &request),
@@ -97,7 +98,7 @@ fn standing(peer: &Peer, directory: &Directory, request: &[u8]) -> Result<Bytes,
         return Err(Refusal::new(RefusalKind::Forbidden, "only plugins may ask this"));
     };
     let hint = Hint { node: peer.id.node, plugin, announcement: digest };
-    Ok(directory.snapshot().standing(&hint).encode())
+    Ok(directory.snapshot().standing(&hint).encode_with_subscriptions())
 }
 
 /// Returns the announcement that a plugin was last routed by here.

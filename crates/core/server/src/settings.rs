@@ -13,11 +13,14 @@ pub(crate) mod sections;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use gossamer_disk::Extended;
+use gossamer_events::SubscriberName;
+use gossamer_events::subscription::Limits as SubscriptionLimits;
 use gossamer_node::Address;
 use gossamer_oci::{Digest, MediaType, PluginName};
 use gossamer_policy::Mount;
@@ -125,10 +128,10 @@ pub struct Settings {
     pub(crate) connections: listeners::Config,
     /// Webhooks that receive events, outside the mesh.
     #[serde(default)]
-    pub(crate) webhooks: Vec<gossamer_sinks::WebhookConfig>,
+    pub(crate) webhooks: Vec<Webhook>,
     /// NATS servers that receive events.
     #[serde(default)]
-    pub(crate) nats: Vec<gossamer_sinks::NatsConfig>,
+    pub(crate) nats: Vec<Nats>,
     /// How long the core may take to stop. A value below five seconds counts as five. Running requests may use all of
     /// this time except the last five seconds, and always at least half of it.
     #[serde(default = "default_grace_ms")]
@@ -197,6 +200,25 @@ pub(crate) struct Gateway {
     /// Gives these media types to these plugins, no matter which plugin claimed them first. Must be the same on all
     /// cores. Example: `{ "application/vnd.ciq.rpm.package.v1.config+json" = "yum" }`.
     pub(crate) claims: BTreeMap<MediaType, PluginName>,
+    /// Limits what plugins get by subscribing, to these patterns of `repositories` and `media_types`. An empty list
+    /// allows nothing. The entry `"*"` is for all plugins that have none of their own. Without one, such a plugin may
+    /// subscribe to everything, just as it may pull everything. Must be the same on all cores. Example:
+    /// `{ scan = { repositories = ["team/**"] }, "*" = { repositories = [] } }`.
+    pub(crate) subscriptions: SubscriptionLimits,
+}
+
+/// An entry of `[[webhooks]]`.
+pub(crate) type Webhook = Extended<gossamer_sinks::WebhookConfig, SinkExtras>;
+
+/// An entry of `[[nats]]`.
+pub(crate) type Nats = Extended<gossamer_sinks::NatsConfig, SinkExtras>;
+
+/// The keys of a sink that its released struct lacks.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(default)]
+pub(crate) struct SinkExtras {
+    /// With `false`, no events are sent for what formats keep for themselves, such as indexes.
+    pub(crate) derived: bool,
 }
 
 /// The `[policies]` table: how the policies of plugins are evaluated.
@@ -293,6 +315,21 @@ impl Settings {
         Proxies { public_url: self.public_url.clone(), trusted: self.trusted_proxies.clone(), realm }
     }
 
+    /// The webhooks and NATS servers, as they are opened.
+    pub(crate) fn sink_config(&self) -> gossamer_sinks::Config {
+        gossamer_sinks::Config {
+            webhooks: self.webhooks.iter().map(|webhook| webhook.base.clone()).collect(),
+            nats: self.nats.iter().map(|nats| nats.base.clone()).collect(),
+        }
+    }
+
+    /// The sinks that leave out what formats keep for themselves.
+    pub(crate) fn sinks_without_derived(&self) -> BTreeSet<SubscriberName> {
+        let webhooks = self.webhooks.iter().map(|webhook| (&webhook.base.name, &webhook.extra));
+        let nats = self.nats.iter().map(|nats| (&nats.base.name, &nats.extra));
+        webhooks.chain(nats).filter(|(_, extra)| !extra.derived).map(|(name, _)| name.subscriber()).collect()
+    }
+
     /// How long the certificates of this core are valid, and how long two roots are trusted side by side.
     pub(crate) fn lifetimes(&self) -> Result<Lifetimes, OverlapTooShort> {
         let lifetimes = Lifetimes::of(Duration::from_secs(self.certificate_seconds));
@@ -360,7 +397,14 @@ impl Default for Gateway {
             pins: BTreeMap::new(),
             conflicts: Conflicts::Hold,
             claims: BTreeMap::new(),
+            subscriptions: SubscriptionLimits::default(),
         }
+    }
+}
+
+impl Default for SinkExtras {
+    fn default() -> Self {
+        Self { derived: true }
     }
 }
 

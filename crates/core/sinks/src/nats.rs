@@ -12,7 +12,7 @@ use async_nats::connection::State;
 use async_nats::jetstream::context::{Context, PublishError, PublishErrorKind};
 use async_nats::jetstream::{self, ErrorCode, message::PublishMessage};
 use async_nats::{Client, ConnectOptions};
-use gossamer_events::{Event, LogId, TimelineId};
+use gossamer_events::{Event, LogId, Summary, TimelineId};
 use tokio::sync::OnceCell;
 use tracing::{info, warn};
 
@@ -156,12 +156,22 @@ impl Sink for Nats {
     }
 
     async fn deliver_in(&self, log: LogId, timeline: TimelineId, event: &Event) -> Result<(), DeliveryError> {
+        self.deliver_summarised(log, timeline, event, &Summary::of(event)).await
+    }
+
+    async fn deliver_summarised(
+        &self,
+        log: LogId,
+        timeline: TimelineId,
+        event: &Event,
+        summary: &Summary,
+    ) -> Result<(), DeliveryError> {
         let Connection { client, context } =
             self.connection.get_or_try_init(|| self.config.connect()).await?;
         if client.connection_state() != State::Connected {
             return Err(DeliveryError::Unreachable { reason: "not connected to any NATS server".to_owned() });
         }
-        let message = self.envelope.wrap_in(log, timeline, event).map_err(|error| {
+        let message = self.envelope.wrap_summarised(log, timeline, event, summary).map_err(|error| {
             DeliveryError::Refused { reason: format!("cannot write the event as JSON: {error}") }
         })?;
         let subject = self.config.subject.subject(&self.envelope.mesh, event);

@@ -4,7 +4,7 @@ use std::future::Future;
 use std::path::PathBuf;
 
 use gossamer_egress::Forbidden;
-use gossamer_events::{Event, LogId, TimelineId};
+use gossamer_events::{Event, LogId, Summary, TimelineId};
 
 use crate::SinkName;
 
@@ -24,6 +24,18 @@ pub trait Sink: Send + Sync + 'static {
         event: &Event,
     ) -> impl Future<Output = Result<(), DeliveryError>> + Send {
         self.deliver(log, event)
+    }
+
+    /// Like [`deliver_in`](Self::deliver_in), with the summary that a core has made.
+    #[doc(hidden)]
+    fn deliver_summarised(
+        &self,
+        log: LogId,
+        timeline: TimelineId,
+        event: &Event,
+        _summary: &Summary,
+    ) -> impl Future<Output = Result<(), DeliveryError>> + Send {
+        self.deliver_in(log, timeline, event)
     }
 }
 

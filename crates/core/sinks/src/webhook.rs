@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use gossamer_egress::{Forbidden, Guard, InvalidTrust, Routes, Settings, Trust};
-use gossamer_events::{Event, LogId, TimelineId};
+use gossamer_events::{Event, LogId, Summary, TimelineId};
 use http::StatusCode;
 use reqwest::{Client, Response};
 use time::OffsetDateTime;
@@ -132,9 +132,19 @@ impl Sink for Webhook {
     }
 
     async fn deliver_in(&self, log: LogId, timeline: TimelineId, event: &Event) -> Result<(), DeliveryError> {
+        self.deliver_summarised(log, timeline, event, &Summary::of(event)).await
+    }
+
+    async fn deliver_summarised(
+        &self,
+        log: LogId,
+        timeline: TimelineId,
+        event: &Event,
+        summary: &Summary,
+    ) -> Result<(), DeliveryError> {
         let checked = self.routes.check(self.config.url.as_url()).await;
         checked.map_err(|error| DeliveryError::Unreachable { reason: error.to_string() })?;
-        let message = self.envelope.wrap_in(log, timeline, event).map_err(|error| {
+        let message = self.envelope.wrap_summarised(log, timeline, event, summary).map_err(|error| {
             DeliveryError::Refused { reason: format!("cannot write the event as JSON: {error}") }
         })?;
         let timestamp = OffsetDateTime::now_utc().unix_timestamp();

@@ -10,8 +10,8 @@ use super::due::Search;
 use super::lane::{LaneState, Offer, Phase};
 use super::low_water::LowWater;
 use super::{
-    Config, Context, Failure, FailurePolicy, GivenUp, Output, Parking, Progress, RoutedHead, Stopping, Timer,
-    backoff,
+    Config, Context, Failure, FailurePolicy, GivenUp, Output, Parking, Passed, Progress, RoutedHead,
+    Stopping, Timer, backoff,
 };
 use crate::{Cursors, Lane, LetterCause, Sequence, SubscriberName};
 
@@ -84,6 +84,19 @@ impl Subscriber {
     fn low(&self) -> Sequence {
         let lanes = self.lanes.values().filter_map(LaneState::done_through);
         lanes.min().unwrap_or(self.position)
+    }
+
+    pub(super) fn lanes_passed(&self) -> Passed {
+        let mut lanes = self.delivered.clone();
+        lanes.retain(|_, cursor| *cursor > self.position);
+        for (repository, state) in &self.lanes {
+            lanes.extend(state.done_through().map(|through| (repository.clone(), through)));
+        }
+        Passed { low: self.low(), others: self.position, lanes }
+    }
+
+    pub(super) fn ahead(&self, repository: &RepositoryName) -> u32 {
+        self.lanes.get(repository).map_or(0, |state| state.cursor.ahead())
     }
 
     pub(super) fn progress(&self, head: Sequence) -> Progress {

@@ -48,6 +48,7 @@ pub(super) struct Mesh {
 
 struct Connection {
     sender: SendRequest<Body>,
+    link: Link,
     /// When it is to be replaced.
     fresh_until: Instant,
     /// This node's address and the core's. After one has changed, the connection seems open for long, but is dead.
@@ -119,7 +120,7 @@ impl Mesh {
 
     fn open_connection(&self, core: NodeId) -> Option<SendRequest<Body>> {
         let mut connections = self.connections.lock().unwrap_or_else(PoisonError::into_inner);
-        let Connection { sender, fresh_until, ends } = connections.get(&core)?;
+        let Connection { sender, link: _, fresh_until, ends } = connections.get(&core)?;
         if sender.is_closed() || *fresh_until <= Instant::now() || *ends != self.ends(core) {
             connections.remove(&core);
             return None;
@@ -135,10 +136,11 @@ impl Mesh {
         let known = serving(&self.cluster.view()).into_iter().find(|(node, _)| *node == core);
         let (_, address) = known.ok_or(TransportError::Gone)?;
         let ends = Some((self.cluster.local_addr(), address));
-        let (sender, fresh_until) = self.dial(core, address).await?;
+        let link = Link::default();
+        let (sender, fresh_until) = self.dial(core, address, link.clone()).await?;
         let mut connections = self.connections.lock().unwrap_or_else(PoisonError::into_inner);
         connections.retain(|_, connection| !connection.sender.is_closed()); // cores come and go
-        connections.insert(core, Connection { sender: sender.clone(), fresh_until, ends });
+        connections.insert(core, Connection { sender: sender.clone(), link, fresh_until, ends });
         Ok(sender)
     }
 
@@ -146,12 +148,13 @@ impl Mesh {
         &self,
         core: NodeId,
         address: SocketAddr,
+        link: Link,
     ) -> Result<(SendRequest<Body>, Instant), TransportError> {
         let stream =
             timeout(CONNECT_MAX, TcpStream::connect(address)).await.map_err(|_| TransportError::Slow)?;
         let stream = stream.map_err(TransportError::Connect)?;
         let role = Role::Core;
-        let opening = open(&self.identity, stream, (core, &role), Link::default());
+        let opening = open(&self.identity, stream, (core, &role), link);
         let connected = timeout(CONNECT_MAX, opening).await.map_err(|_| TransportError::Slow)?;
         let (sender, driver, peer) = connected.map_err(|error| match error {
             ConnectError::Io(error) => TransportError::Connect(error),
@@ -182,6 +185,11 @@ impl Transport for Mesh {
         request: Request<Body>,
     ) -> BoxFuture<'_, Result<Response<Body>, TransportError>> {
         Box::pin(self.send_to(core, request))
+    }
+
+    fn was_delayed_within(&self, core: NodeId, span: Duration) -> bool {
+        let connections = self.connections.lock().unwrap_or_else(PoisonError::into_inner);
+        connections.get(&core).is_some_and(|connection| connection.link.was_delayed_within(span))
     }
 }
 

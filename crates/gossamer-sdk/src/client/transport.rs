@@ -1,5 +1,7 @@
 //! How a request reaches a core: over the mesh, or through a router in this process.
 
+use std::time::Duration;
+
 use axum::Router;
 use axum::body::Body;
 use futures::future::BoxFuture;
@@ -38,6 +40,11 @@ pub(super) trait Transport: Send + Sync + 'static {
         core: NodeId,
         request: Request<Body>,
     ) -> BoxFuture<'_, Result<Response<Body>, TransportError>>;
+
+    /// Whether data has been queued on a slow link to that core within the last `span`.
+    fn was_delayed_within(&self, _core: NodeId, _span: Duration) -> bool {
+        false
+    }
 }
 
 /// A router in the place of the only core.

@@ -14,7 +14,7 @@ use std::ops::RangeInclusive;
 use futures::future::BoxFuture;
 use gossamer_events::backlog::{Backlog, BacklogReport, Range};
 use gossamer_events::{
-    Backfill, Cursors, DeadLetter, Event, Found, Head, History, Holding, Lane, LeaseRequest, Owner,
+    Backfill, Cursors, DeadLetter, Details, Event, Found, Head, History, Holding, Lane, LeaseRequest, Owner,
     Ownership, Sequence, SubscriberName, TimelineId,
 };
 use gossamer_oci::RepositoryName;
@@ -29,6 +29,9 @@ pub(crate) trait EventCatalog: Send + Sync + 'static {
 
     /// See [`EventLog::event`](gossamer_events::EventLog::event).
     fn event(&self, repository: &RepositoryName, sequence: Sequence) -> Result<Found, Error>;
+
+    /// See [`EventLog::details`](gossamer_events::EventLog::details).
+    fn event_details(&self, event: &Event) -> Result<Details, Error>;
 
     /// Without payloads; each with any damage found.
     fn list_events(&self, filter: &EventsFilter, limit: usize) -> Result<Vec<ListedEvent>, Error>;
@@ -179,6 +182,12 @@ pub(crate) enum EventChange {
         subscriber: SubscriberName,
         report: BacklogReport,
         at: OffsetDateTime,
+    },
+    /// Empties the backlog of the instance if it lies within this range.
+    ClearBacklog {
+        subscriber: SubscriberName,
+        instance: Owner,
+        range: Range,
     },
     /// Shortens the backlogs that begin in this range.
     Replayed {

@@ -22,7 +22,7 @@ struct Table {
 /// Each table follows those that it refers to. Omitted on purpose: `blobs`, which records where this store has its
 /// content; `uploads` with their parts, which have to start again; `removals` and `leases`, which belong to the store
 /// and its cores, as do `orphans`, `collected` and `confirmations`; and `totals`, which are summed again.
-const TABLES: [Table; 23] = [
+const TABLES: [Table; 24] = [
     Table {
         name: "repositories",
         columns: &["id", "name", "active", "bytes", "manifests", "tags"],
@@ -85,6 +85,7 @@ const TABLES: [Table; 23] = [
         ],
         key: "sequence",
     },
+    Table { name: "event_details", columns: &["sequence", "principal", "replaces"], key: "sequence" },
     Table { name: "low_water_marks", columns: &["plugin", "sequence", "selection"], key: "plugin" },
     Table { name: "lane_cursors", columns: &["plugin", "repository", "sequence"], key: "plugin, repository" },
     Table {

@@ -43,6 +43,9 @@ answers! {
         /// Who made the change, or for whom a plugin made it.
         #[doc(hidden)]
         user: Option<String>,
+        /// Whether the file or tag existed before.
+        #[doc(hidden)]
+        replaces: Option<bool>,
     }
 
     struct Origin {

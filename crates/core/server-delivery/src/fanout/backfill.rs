@@ -3,41 +3,58 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use gossamer_events::subscription::Subscribed;
 use gossamer_events::{Backfill, Cursors, EventLog, Head, RepositoryPattern, SubscriberName};
 use gossamer_oci::{MediaType, PluginName};
 use gossamer_server_base::info;
+use gossamer_server_routing::directory::is_index;
 
-use super::destinations::{Destinations, is_index};
+use super::destinations::Destinations;
 
 /// How many events one step makes due: one transaction of some milliseconds.
 const STEP: usize = 256;
 
-/// The events that a plugin asks for. It is stored as two lines of words.
+/// The events that a plugin asks for. It is stored as two lines of words and, if it subscribes, a line of JSON.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Selection {
     media_types: BTreeSet<MediaType>,
     repositories: Vec<RepositoryPattern>,
+    subscribed: Option<Subscribed>,
 }
 
 impl Selection {
-    /// None while the plugin claims nothing.
+    /// None while the plugin neither claims nor subscribes to anything.
     pub(super) fn of(destinations: &impl Destinations, plugin: &PluginName) -> Option<Self> {
-        let media_types = Some(destinations.media_types(plugin)).filter(|types| !types.is_empty())?;
-        Some(Self { media_types, repositories: destinations.wanted(plugin).repositories })
+        let media_types = destinations.media_types(plugin);
+        let subscribed = destinations.subscribed(plugin).cloned();
+        if media_types.is_empty() && subscribed.is_none() {
+            return None;
+        }
+        Some(Self { media_types, repositories: destinations.wanted(plugin).repositories, subscribed })
     }
 
     fn parse(text: &str) -> Self {
-        let (media_types, repositories) = text.split_once('\n').unwrap_or_default();
+        let mut lines = text.split('\n');
+        let media_types = lines.next().unwrap_or_default();
+        let repositories = lines.next().unwrap_or_default();
         Self {
             media_types: media_types.split_whitespace().flat_map(str::parse).collect(),
             repositories: repositories.split_whitespace().flat_map(str::parse).collect(),
+            subscribed: lines.next().and_then(|line| serde_json::from_str(line).ok()),
         }
     }
 
-    fn covers(&self, Head { repository, media_type, .. }: &Head) -> bool {
-        let is_claimed =
-            |own| self.media_types.contains(own) || (is_index(own) && repository.plugin().is_some());
-        media_type.as_ref().is_none_or(is_claimed)
+    fn covers(&self, plugin: Option<&PluginName>, head: &Head, destinations: &impl Destinations) -> bool {
+        let is_subscribed = |subscribed| destinations.selects(subscribed, head);
+        self.claims(plugin, head) || self.subscribed.as_ref().is_some_and(is_subscribed)
+    }
+
+    fn claims(&self, plugin: Option<&PluginName>, Head { repository, media_type, .. }: &Head) -> bool {
+        let of_path = repository.plugin();
+        let is_claimed = |own| self.media_types.contains(own) || (is_index(own) && of_path.is_some());
+        !self.media_types.is_empty()
+            && of_path.as_ref().is_none_or(|of_path| Some(of_path) == plugin)
+            && media_type.as_ref().is_none_or(is_claimed)
             && (self.repositories.is_empty()
                 || self.repositories.iter().any(|pattern| pattern.matches(repository)))
     }
@@ -47,7 +64,9 @@ impl fmt::Display for Selection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.media_types.iter().try_for_each(|media_type| write!(f, "{media_type} "))?;
         writeln!(f)?;
-        self.repositories.iter().try_for_each(|pattern| write!(f, "{pattern} "))
+        self.repositories.iter().try_for_each(|pattern| write!(f, "{pattern} "))?;
+        let Some(subscribed) = &self.subscribed else { return Ok(()) };
+        write!(f, "\n{}", serde_json::to_string(subscribed).map_err(|_| fmt::Error)?)
     }
 }
 
@@ -77,6 +96,7 @@ pub(super) async fn extend<L: EventLog>(
     (subscriber, cursors): (&SubscriberName, &Cursors),
     selection: &Selection,
     wants: Option<&(impl Fn(&Head) -> bool + Sync)>,
+    destinations: &impl Destinations,
 ) -> Result<(), L::Error> {
     if let Some(mut earlier) = log.selection(subscriber).await?.as_deref().map(Selection::parse) {
         if earlier == *selection {
@@ -87,13 +107,17 @@ pub(super) async fn extend<L: EventLog>(
             if earlier.repositories.is_empty() {
                 earlier.repositories.clone_from(&selection.repositories);
             }
+            earlier.subscribed.take_if(|earlier| Some(&*earlier) != selection.subscribed.as_ref());
             return log.keep_selection(subscriber, earlier.to_string()).await;
         };
         let lanes: BTreeMap<_, _> = cursors.lanes.iter().cloned().collect();
         let through = lanes.values().copied().fold(cursors.low, Ord::max);
         let is_passed =
             |head: &Head| head.sequence <= cursors.low || Some(&head.sequence) <= lanes.get(&head.repository);
-        let is_missed = |head: &Head| is_passed(head) && wants(head) && !earlier.covers(head);
+        let plugin = subscriber.plugin();
+        let is_missed = |head: &Head| {
+            is_passed(head) && wants(head) && !earlier.covers(plugin.as_ref(), head, destinations)
+        };
         run(log, subscriber, Some(Backfill { through, reached: None }), &is_missed).await?;
     }
     log.keep_selection(subscriber, selection.to_string()).await

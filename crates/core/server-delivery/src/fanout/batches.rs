@@ -2,7 +2,9 @@
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
+use bytes::Bytes;
 use gossamer_events::backlog::Range;
 use gossamer_events::delivery::Failure;
 use gossamer_server_routing::directory::Instance;
@@ -18,6 +20,12 @@ use super::transport::Transport;
 
 /// How many requests to one instance are in flight: while it syncs one batch, the next one is on its way.
 const REQUESTS_MAX: usize = 2;
+
+/// How long events that nobody waits for may linger, so that more of them share a request and the inbox's fsync.
+const LINGER: Duration = Duration::from_millis(25);
+
+/// This many events are worth a request at once.
+const LINGERING_MAX: usize = 16;
 
 /// Collects deliveries by instance. Cheap to clone; all clones share it.
 ///
@@ -37,10 +45,26 @@ struct Queue {
 }
 
 /// Successive events of one lane. They stay in one request, because requests can overtake each other.
+pub(super) struct Run {
+    pub(super) deliveries: Vec<Delivery>,
+    /// An encoded summary for each delivery.
+    pub(super) summaries: Vec<Bytes>,
+    pub(super) range: Range,
+    pub(super) may_linger: bool,
+}
+
 struct Waiting {
-    run: Vec<Delivery>,
-    range: Range,
+    run: Run,
     answer: oneshot::Sender<Result<Vec<Verdict>, Failure>>,
+}
+
+// === impl Queue ===
+
+impl Queue {
+    fn may_linger(&self) -> bool {
+        let events: usize = self.waiting.iter().map(|waiting| waiting.run.deliveries.len()).sum();
+        (1..LINGERING_MAX).contains(&events) && self.waiting.iter().all(|waiting| waiting.run.may_linger)
+    }
 }
 
 // === impl Batches ===
@@ -63,18 +87,13 @@ impl<T: Transport> Batches<T> {
     }
 
     /// Sends the run together with others that are ready. Returns a verdict for each of its events.
-    pub(super) async fn deliver(
-        &self,
-        to: &Instance,
-        run: Vec<Delivery>,
-        range: Range,
-    ) -> Result<Vec<Verdict>, Failure> {
+    pub(super) async fn deliver(&self, to: &Instance, run: Run) -> Result<Vec<Verdict>, Failure> {
         let (answer, answered) = oneshot::channel();
         let begins = {
             let mut queues = self.queues.lock().unwrap_or_else(PoisonError::into_inner);
             let queue = queues.entry(to.node).or_default();
-            queue.waiting.push_back(Waiting { run, range, answer });
-            let begins = queue.requests < REQUESTS_MAX;
+            queue.waiting.push_back(Waiting { run, answer });
+            let begins = queue.requests < if queue.may_linger() { 1 } else { REQUESTS_MAX };
             queue.requests += usize::from(begins);
             begins
         };
@@ -87,18 +106,24 @@ impl<T: Transport> Batches<T> {
     /// Sends batches until nothing waits.
     async fn work(self, to: Instance) {
         loop {
-            // Includes whatever becomes ready in this round of the runtime.
-            tokio::task::yield_now().await;
+            if self.may_linger(to.node) {
+                tokio::time::sleep(LINGER).await;
+            } else {
+                // Includes whatever becomes ready in this round of the runtime.
+                tokio::task::yield_now().await;
+            }
             let Some(batch) = self.take(to.node) else { return };
             let mut deliveries = Vec::new();
+            let mut summaries = Vec::new();
             let mut answers = Vec::new();
-            let range = batch.iter().map(|waiting| waiting.range).reduce(Range::union);
-            for Waiting { run, answer, range: _ } in batch {
-                answers.push((answer, run.len()));
-                deliveries.extend(run);
+            let range = batch.iter().map(|waiting| waiting.run.range).reduce(Range::union);
+            for Waiting { run, answer } in batch {
+                answers.push((answer, run.deliveries.len()));
+                deliveries.extend(run.deliveries);
+                summaries.extend(run.summaries);
             }
             metrics::batch(&to.plugin, deliveries.len());
-            match self.transport.post_batch_for_receipt(&to, deliveries).await {
+            match self.transport.post_summarised(&to, deliveries, summaries).await {
                 Ok((verdicts, receipt)) => {
                     self.receipts.received((&to.plugin).into(), seat(&to).owner, receipt, range);
                     let mut verdicts = verdicts.into_iter();
@@ -115,6 +140,10 @@ impl<T: Transport> Batches<T> {
         }
     }
 
+    fn may_linger(&self, node: NodeId) -> bool {
+        self.queues.lock().unwrap_or_else(PoisonError::into_inner).get(&node).is_some_and(Queue::may_linger)
+    }
+
     /// Returns the next batch. If there is none, one request fewer is in flight.
     fn take(&self, node: NodeId) -> Option<Vec<Waiting>> {
         let mut queues = self.queues.lock().unwrap_or_else(PoisonError::into_inner);
@@ -123,8 +152,8 @@ impl<T: Transport> Batches<T> {
         let mut events = 0;
         let mut bytes = 0;
         while let Some(next) = queue.waiting.front() {
-            events += next.run.len();
-            bytes += next.run.iter().map(|delivery| delivery.event.len()).sum::<usize>();
+            events += next.run.deliveries.len();
+            bytes += next.run.deliveries.iter().map(|delivery| delivery.event.len()).sum::<usize>();
             let fits = batch.is_empty() || (bytes <= BATCH_BYTES_MAX && events <= BATCH_EVENTS_MAX);
             if !fits {
                 break;

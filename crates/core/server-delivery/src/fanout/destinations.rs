@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use gossamer_events::owners::{Seat, Seats};
-use gossamer_events::{Head, Holding, Owner};
-use gossamer_oci::{MediaType, PluginName, media_type};
+use gossamer_events::subscription::Subscribed;
+use gossamer_events::{Event, Head, Holding, Owner, SubscriberName, Summary};
+use gossamer_oci::{MediaType, PluginName};
 use gossamer_server_routing::directory::{Instance, Snapshot};
 use gossamer_server_routing::trials::owner;
 use gossamer_wire::{EventProtocol, EventsWanted};
@@ -12,7 +13,7 @@ use gossamer_wire::{EventProtocol, EventsWanted};
 /// Which plugins events are for, and which instances receive them. An immutable snapshot, so its answers are
 /// consistent.
 pub trait Destinations: Send + Sync + 'static {
-    /// Returns every plugin that claims media types, whether or not an instance of it is alive. Events for other
+    /// Returns every plugin that claims media types or subscribes, whether or not an instance of it is alive. Events for other
     /// plugins wait in the log.
     fn plugins(&self) -> Vec<PluginName>;
 
@@ -31,10 +32,46 @@ pub trait Destinations: Send + Sync + 'static {
     /// Returns the event protocol that this instance understands.
     fn protocol(&self, instance: &Instance) -> EventProtocol;
 
-    /// Returns the one plugin that the event is for: the plugin of the path, if it claims the media type; outside
+    /// Returns the one plugin that claims the event: the plugin of the path, if it claims the media type; outside
     /// `artifacts/` the plugin that claims the type. `None` if several do, or if the plugin does not want the
     /// repository.
     fn plugin_of(&self, head: &Head) -> Option<PluginName>;
+
+    /// Whether the event is for the plugin, as far as its head tells.
+    #[doc(hidden)]
+    fn is_for(&self, plugin: &PluginName, head: &Head) -> bool {
+        self.is_claimed_by(plugin, head)
+    }
+
+    /// Whether the plugin gets the event by a claim.
+    #[doc(hidden)]
+    fn is_claimed_by(&self, plugin: &PluginName, head: &Head) -> bool {
+        self.plugin_of(head).as_ref() == Some(plugin)
+    }
+
+    /// Returns what the plugin subscribes to.
+    #[doc(hidden)]
+    fn subscribed(&self, _plugin: &PluginName) -> Option<&Subscribed> {
+        None
+    }
+
+    /// Whether the subscription asks for the event, as far as its head tells.
+    #[doc(hidden)]
+    fn selects(&self, _subscribed: &Subscribed, _head: &Head) -> bool {
+        false
+    }
+
+    /// Whether an event that is for the plugin is sent to it, now that all of it is read.
+    #[doc(hidden)]
+    fn takes(&self, _plugin: &PluginName, _event: &Event, _summary: &Summary) -> bool {
+        true
+    }
+
+    /// What the event means to users, without the user behind a plugin.
+    #[doc(hidden)]
+    fn summary(&self, event: &Event) -> Summary {
+        Summary::of(event)
+    }
 
     /// Returns the live instance that is responsible for this key. It is the same on every core.
     fn owner(&self, plugin: &PluginName, key: &str) -> Option<Instance>;
@@ -51,12 +88,19 @@ pub(super) struct Present<'a, D> {
 impl Destinations for Snapshot {
     fn plugins(&self) -> Vec<PluginName> {
         let routes = self.table();
-        let claiming = routes.routes().filter(|route| !route.media_types.is_empty());
-        claiming.map(|route| route.plugin.clone()).collect()
+        let receiving = routes.routes().filter(|route| {
+            !route.media_types.is_empty() || Snapshot::subscribed(self, &route.plugin).is_some()
+        });
+        receiving.map(|route| route.plugin.clone()).collect()
     }
 
     fn instances(&self, plugin: &PluginName) -> Vec<Instance> {
-        Snapshot::instances(self, plugin).to_vec()
+        // A core that reaches none lets another core deliver.
+        Snapshot::instances(self, plugin)
+            .iter()
+            .filter(|instance| !self.is_unreachable(instance))
+            .cloned()
+            .collect()
     }
 
     fn wanted(&self, plugin: &PluginName) -> EventsWanted {
@@ -81,33 +125,49 @@ impl Destinations for Snapshot {
     }
 
     fn plugin_of(&self, head: &Head) -> Option<PluginName> {
-        let media_type = head.media_type.as_ref();
-        let plugin = match head.repository.plugin() {
-            // Events without a media type of their own, such as the deletion of a repository or an index that does not
-            // name the type of what it lists, belong to the plugin of the path.
-            Some(plugin) => media_type
-                .is_none_or(|claimed| is_index(claimed) || self.claims(&plugin, claimed))
-                .then_some(plugin),
-            None => self.claimant(media_type?).cloned(),
-        };
-        plugin.filter(|plugin| {
-            let active = Snapshot::plugins(self).get(plugin).and_then(|plugin| plugin.active.as_ref());
-            let patterns = active.map(|active| active.announcement.events.repositories.as_slice());
-            let patterns = patterns.unwrap_or_default();
-            patterns.is_empty() || patterns.iter().any(|pattern| pattern.matches(&head.repository))
-        })
+        let plugin = head.repository.plugin().or_else(|| self.claimant(head.media_type.as_ref()?).cloned());
+        plugin.filter(|plugin| Snapshot::is_claimed_by(self, plugin, head))
+    }
+
+    fn is_for(&self, plugin: &PluginName, head: &Head) -> bool {
+        Snapshot::is_for(self, plugin, head)
+    }
+
+    fn is_claimed_by(&self, plugin: &PluginName, head: &Head) -> bool {
+        Snapshot::is_claimed_by(self, plugin, head)
+    }
+
+    fn subscribed(&self, plugin: &PluginName) -> Option<&Subscribed> {
+        Snapshot::subscribed(self, plugin)
+    }
+
+    fn selects(&self, subscribed: &Subscribed, head: &Head) -> bool {
+        Snapshot::selects(self, subscribed, head)
+    }
+
+    fn takes(&self, plugin: &PluginName, event: &Event, summary: &Summary) -> bool {
+        Snapshot::takes(self, plugin, event, summary)
+    }
+
+    fn summary(&self, event: &Event) -> Summary {
+        Snapshot::summary(self, event)
     }
 
     fn owner(&self, plugin: &PluginName, key: &str) -> Option<Instance> {
-        owner(self, plugin, key)
+        owner(self, plugin, key).filter(|instance| !self.is_unreachable(instance))
     }
 }
 
-pub(super) fn is_index(media_type: &MediaType) -> bool {
-    [media_type::IMAGE_INDEX, media_type::DOCKER_MANIFEST_LIST].contains(&media_type.as_str())
-}
-
 // === impl Present ===
+
+impl<D: Destinations> Present<'_, D> {
+    /// The run of an instance that can be told to stop; `None` if it is gone.
+    pub(super) fn running(&self, subscriber: &SubscriberName, owner: Owner) -> Option<Seat> {
+        let plugin = subscriber.plugin()?;
+        let present = self.destinations.instances(&plugin).iter().map(seat).find(|seat| seat.owner == owner);
+        present.or_else(|| self.departed.get(&owner).map(seat))
+    }
+}
 
 impl<D: Destinations> Seats for Present<'_, D> {
     fn wanted(&self, holding: &Holding) -> Option<Seat> {
@@ -115,10 +175,9 @@ impl<D: Destinations> Seats for Present<'_, D> {
         self.destinations.owner(&plugin, &holding.key).map(|instance| seat(&instance))
     }
 
+    /// An owner that is gone is stopped too: the dispatcher hands back its events for it.
     fn seat(&self, holding: &Holding, owner: Owner) -> Option<Seat> {
-        let plugin = holding.subscriber.plugin()?;
-        let present = self.destinations.instances(&plugin).iter().map(seat).find(|seat| seat.owner == owner);
-        present.or_else(|| self.departed.get(&owner).map(seat))
+        Some(self.running(&holding.subscriber, owner).unwrap_or(Seat { owner, life: 0 }))
     }
 }
 

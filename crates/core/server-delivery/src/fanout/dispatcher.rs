@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use gossamer_events::delivery::{self, Delivery, Failure, FailurePolicy, Input, Output, Parking, RoutedHead};
-use gossamer_events::owners::{self, Owners, Seats as _};
+use gossamer_events::owners::{self, Owners};
 use gossamer_events::{EventLog, Head, Holding, Lane, Owner, Sequence, SubscriberName};
 use gossamer_server_base::{error, warn};
 use gossamer_server_routing::directory::Instance;
@@ -24,14 +24,17 @@ use super::transport::Transport;
 use super::turns::{self, Turns};
 use super::{Config, Order, State, Subscriber, metrics};
 
+mod cursors;
 mod handshakes;
 mod subscribers;
+mod successions;
 
 /// How often the state of delivery is published, which walks over every lane.
 const REPORT_PERIOD: Duration = Duration::from_secs(5);
 
-/// How many holdings have their owner remembered although they are idle: some 300 bytes each.
-const HOLDINGS_KEPT: usize = 4_096;
+/// How many holdings have their owner remembered although they are idle: some 300 bytes each. Each subscriber has
+/// its own.
+const HOLDINGS_KEPT: usize = 32_768;
 
 /// How many holdings change owners at the same time. More wait, because each change takes a request to two instances.
 const MOVING_MAX: usize = 256;
@@ -70,6 +73,12 @@ pub struct Dispatcher<L, D, T> {
     held: BTreeMap<Lane, Parking>,
     /// Instances that have left, until they cannot be reached. They are told what they no longer own.
     departed: BTreeMap<Owner, Instance>,
+    /// The instance that each released delivery goes to, until it has ended.
+    released: HashMap<Lane, Owner>,
+    successions: BTreeMap<(SubscriberName, Owner), successions::Succession>,
+    /// Cursors that wait to be written, and when they are.
+    cursors: BTreeMap<SubscriberName, HashMap<Lane, Sequence>>,
+    cursors_due: Option<Instant>,
     /// Subscribers whose owners are to be surveyed, and the key to start after.
     surveys: VecDeque<(SubscriberName, String)>,
     is_surveying: bool,
@@ -135,6 +144,7 @@ enum Trigger {
     Done(Result<(Id, JobResult), JoinError>),
     Wake,
     Remind,
+    CursorsDue,
     Ask,
     Report,
     GraceOver,
@@ -171,6 +181,10 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
             unsettled: HashSet::new(),
             held: BTreeMap::new(),
             departed: BTreeMap::new(),
+            released: HashMap::new(),
+            successions: BTreeMap::new(),
+            cursors: BTreeMap::new(),
+            cursors_due: None,
             surveys: VecDeque::new(),
             is_surveying: false,
             inputs: VecDeque::new(),
@@ -211,6 +225,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
                 Some(done) = self.jobs.join_next_with_id() => Trigger::Done(done),
                 () = until(self.wake) => Trigger::Wake,
                 () = until(self.remind) => Trigger::Remind,
+                () = until(self.cursors_due) => Trigger::CursorsDue,
                 _ = self.ask.tick(), if self.turns.is_some() => Trigger::Ask,
                 _ = self.report.tick() => Trigger::Report,
             };
@@ -235,6 +250,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
         match trigger {
             Trigger::Closing => {
                 self.stopping = Stopping::By(Instant::now() + self.grace);
+                self.commit_delayed();
                 // Deliveries that wait for their owner are not in flight: no instance has them.
                 let waiting: Vec<_> = self.asked.drain().collect();
                 self.enqueue(Input::Stop);
@@ -268,6 +284,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
                 subscribers.iter().for_each(|subscriber| self.begin_handshakes(subscriber));
                 self.inputs.push_back(CoreInput::Owners(owners::Input::Changed));
             }
+            Trigger::CursorsDue => self.commit_delayed(),
             Trigger::Ask => self.ask_for_turns(),
             Trigger::Report => self.publish(),
             Trigger::GraceOver => {
@@ -288,15 +305,24 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
         while let Some(input) = self.inputs.pop_front() {
             match input {
                 CoreInput::Delivery(input) => {
+                    let acknowledged =
+                        if let Input::Acknowledged { lane, .. } = &input { Some(lane.clone()) } else { None };
                     let outputs: Vec<_> = self.core.handle(input, Instant::now().into_std()).collect();
                     outputs.into_iter().for_each(|output| self.perform(output));
+                    acknowledged.iter().for_each(|lane| self.hurry_cursor(lane));
                 }
                 CoreInput::Owners(input) => {
+                    if let owners::Input::Done { lane } = &input {
+                        self.released.remove(lane);
+                    }
                     let current = Arc::clone(&self.current);
                     let present = Present { destinations: &*current, departed: &self.departed };
                     let outputs: Vec<_> = self.owners.handle(input, &present).collect();
                     outputs.into_iter().for_each(|output| self.perform_ownership(output));
                 }
+            }
+            if self.inputs.is_empty() {
+                self.begin_successions();
             }
         }
         self.survey_on();
@@ -338,10 +364,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
                 self.held.remove(&lane);
                 self.send(JobResult::Input(Input::ParkFailed { lane, sequence }), context.park(parking));
             }
-            Output::Commit { lane, cursor } => {
-                let broken_off = Input::CommitFailed { lane: lane.clone() };
-                self.send(JobResult::Input(broken_off), context.commit(lane, cursor));
-            }
+            Output::Commit { lane, cursor } => self.commit(lane, cursor),
             Output::CommitLow { subscriber, low } => {
                 let broken_off = Input::CommitLowFailed { subscriber: subscriber.clone() };
                 self.send(JobResult::Input(broken_off), context.commit_low(subscriber, low));
@@ -358,7 +381,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
         if let Some(sink) = self.sinks.get(&lane.subscriber).cloned() {
             let broken_off = JobResult::Input(Input::Failed { lane, sequence, failure: broken_off() });
             let context = self.context.clone();
-            return self.send(broken_off, context.hand_to(delivery, sink));
+            return self.send(broken_off, context.hand_to(delivery, sink, Arc::clone(&self.current)));
         }
         self.asked.insert(lane.clone(), delivery);
         self.inputs.push_back(CoreInput::Owners(owners::Input::Asked { lane, sequence }));
@@ -376,6 +399,9 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
         };
         match output {
             owners::Output::Find { holding } => self.send(failed(&holding), context.find_owner(holding)),
+            owners::Output::Stop { holding, seat, .. } if self.is_gone(&holding.subscriber, seat.owner) => {
+                self.stop_gone(holding, seat.owner);
+            }
             owners::Output::Stop { holding, seat, fence } => {
                 let departed = self.departed.get(&seat.owner).cloned();
                 self.send(
@@ -399,6 +425,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
                     self.inputs.push_back(CoreInput::Owners(owners::Input::Done { lane }));
                     return;
                 };
+                self.note_release(&lane, seat.owner);
                 let delivery = PendingDelivery { following: self.core.following(&lane), ..delivery };
                 let result = Err(broken_off());
                 let is_letter = delivery.is_letter;
@@ -428,6 +455,12 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
                 self.remind.get_or_insert_with(|| Instant::now() + REMIND_AFTER);
             }
         }
+    }
+
+    fn is_gone(&self, subscriber: &SubscriberName, owner: Owner) -> bool {
+        Present { destinations: &*self.current, departed: &self.departed }
+            .running(subscriber, owner)
+            .is_none()
     }
 
     fn send(&mut self, broken_off: JobResult, job: impl Future<Output = JobResult> + Send + 'static) {
@@ -481,6 +514,10 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
                 lanes.into_iter().for_each(|lane| self.enqueue(Input::RedrivenIn { lane }));
                 self.stopped(holding, end);
             }
+            JobResult::Succeeded { subscriber, gone, lanes, is_complete } => {
+                self.succeeded(subscriber, gone, lanes, is_complete);
+            }
+            JobResult::Covered { lanes, is_written, .. } => self.covered(lanes, is_written),
             JobResult::Surveyed { subscriber, found, next } => {
                 self.surveyed(subscriber, found, next);
             }
@@ -513,12 +550,11 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
             StopOutcome::Unreachable(seat) => {
                 // An instance that is absent and cannot be told is gone. Otherwise the STOP is repeated.
                 self.departed.remove(&seat.owner);
-                let present = Present { destinations: &*self.current, departed: &self.departed };
-                let is_gone = present.seat(&holding, seat.owner).is_none();
-                self.inputs.push_back(CoreInput::Owners(owners::Input::Failed { holding, failure }));
-                if is_gone {
-                    self.inputs.push_back(CoreInput::Owners(owners::Input::Changed));
+                if self.is_gone(&holding.subscriber, seat.owner) {
+                    self.stop_gone(holding, seat.owner);
+                    return self.begin_successions();
                 }
+                self.inputs.push_back(CoreInput::Owners(owners::Input::Failed { holding, failure }));
             }
         }
     }
@@ -549,9 +585,11 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
     }
 
     fn route(&self, heads: Vec<Head>) -> Vec<RoutedHead> {
+        let plugins: Vec<_> =
+            self.subscribers.keys().filter_map(|name| Some((name, name.plugin()?))).collect();
         let route = |head: Head| {
-            let mut to: Vec<SubscriberName> =
-                self.current.plugin_of(&head).into_iter().map(SubscriberName::from).collect();
+            let wanting = plugins.iter().filter(|(_, plugin)| self.current.is_for(plugin, &head));
+            let mut to: Vec<SubscriberName> = wanting.map(|(name, _)| (*name).clone()).collect();
             to.extend(self.sinks.values().filter(|sink| sink.wants(&head)).map(|sink| sink.name()));
             let Head { sequence, repository, media_type: _ } = head;
             RoutedHead { sequence, repository, to }

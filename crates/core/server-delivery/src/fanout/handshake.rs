@@ -109,8 +109,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Handshake<'_, L, D, T> {
             let mut heads = log.heads(after, OFFERED_MAX).await.map_err(failed)?;
             after = heads.last().map_or(range.last, |head| head.sequence);
             heads.retain(|head| {
-                head.sequence <= range.last
-                    && self.destinations.plugin_of(head).as_ref() == Some(&self.instance.plugin)
+                head.sequence <= range.last && self.destinations.is_for(&self.instance.plugin, head)
             });
             let mut due = Vec::new();
             for Head { repository, sequence, .. } in heads {
@@ -158,7 +157,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Handshake<'_, L, D, T> {
         let was_delivered = |head: &Head| {
             (head.sequence <= low || lanes.get(&head.repository) >= Some(&head.sequence))
                 && owned.contains_key(owner_key(&head.repository))
-                && self.destinations.plugin_of(head).as_ref() == Some(&self.instance.plugin)
+                && self.destinations.is_for(&self.instance.plugin, head)
         };
         let mut events = 0;
         let mut after = Sequence::ZERO;

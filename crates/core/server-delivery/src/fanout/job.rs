@@ -5,38 +5,31 @@ use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
-use gossamer_events::backlog::{Attempted, Range};
 use gossamer_events::delivery::{Failure, Input, Parking};
 use gossamer_events::owners::{self, Seat};
 use gossamer_events::{
-    Cursors, DeadLetter, Event, EventLog, Found, Head, Holding, Lane, LeaseRequest, LetterCause, LetterState,
-    Occasion, Owner, Ownership, Sequence, SubscriberName, TimelineId,
+    Cursors, DeadLetter, Event, EventLog, Found, Head, Holding, Lane, LeaseRequest, LetterState, Owner,
+    Ownership, Sequence, SubscriberName,
 };
 use gossamer_node::Chain;
 use gossamer_oci::RepositoryName;
 use gossamer_server_base::{debug, info, warn};
-use gossamer_wire::EventProtocol;
-use gossamer_wire::backlog::with_attempts;
-use gossamer_wire::batch::{BATCH_EVENTS_MAX, Delivery, Verdict};
-use gossamer_wire::handshake::with_timeline;
 use time::OffsetDateTime;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 
 use super::backfill::{self, Selection};
 use super::batches::Batches;
 use super::destinations::Destinations;
 use super::receipts::Receipts;
+use super::recent::Recent;
 use super::transport::Transport;
-use super::{Subscriber, handover, handshake, metrics, turns};
+use super::{handshake, metrics, turns};
 
 /// The pause before a subscriber's cursors are read again.
 const CURSORS_RETRY: Duration = Duration::from_secs(1);
 
 /// How long a stopping core may take to end its turns. Otherwise other cores take over some seconds later.
 const ENDING_MAX: Duration = Duration::from_secs(1);
-
-/// Bytes of manifests in a run of several events.
-const RUN_BYTES_MAX: usize = 256 << 10;
 
 /// The result of a job.
 #[derive(Debug)]
@@ -77,6 +70,19 @@ pub(super) enum JobResult {
         holding: Holding,
         lanes: Vec<Lane>,
         end: StopOutcome,
+    },
+    /// What an instance that is gone had not handled is due again in these lanes.
+    Succeeded {
+        subscriber: SubscriberName,
+        gone: Owner,
+        lanes: Vec<Lane>,
+        is_complete: bool,
+    },
+    /// The low-water mark was written in place of the cursors of these lanes.
+    Covered {
+        subscriber: SubscriberName,
+        lanes: Vec<Lane>,
+        is_written: bool,
     },
     /// The subscribers for which it is this core's turn; `None` if the log did not answer.
     Turns {
@@ -123,12 +129,21 @@ pub(super) enum StopOutcome {
     NotStored,
 }
 
+/// The events that a subscriber wants when it is started.
+pub(super) struct Wanted<B, D> {
+    /// Selects the existing events that a new subscriber receives first.
+    pub(super) backfill: Option<B>,
+    pub(super) selection: Option<Selection>,
+    pub(super) destinations: Arc<D>,
+}
+
 /// What every job needs. Cheap to clone.
 pub(super) struct JobContext<L, T> {
     pub(super) log: Arc<L>,
     pub(super) transport: T,
     pub(super) batches: Batches<T>,
     pub(super) receipts: Arc<Receipts>,
+    pub(super) recent: Arc<Recent>,
 }
 
 /// One delivery, as the core wants it.
@@ -154,6 +169,8 @@ impl JobResult {
             | Self::NotStarted { subscriber }
             | Self::Unknown { subscriber }
             | Self::Handshake { subscriber, .. }
+            | Self::Succeeded { subscriber, .. }
+            | Self::Covered { subscriber, .. }
             | Self::Surveyed { subscriber, .. } => Some(subscriber),
             Self::Loaded { lane, .. } | Self::Delivered(EndedDelivery { lane, .. }) => Some(&lane.subscriber),
             Self::Stopped { holding, .. } => Some(&holding.subscriber),
@@ -166,12 +183,13 @@ impl JobResult {
 
 impl<L, T: Clone> Clone for JobContext<L, T> {
     fn clone(&self) -> Self {
-        let Self { log, transport, batches, receipts } = self;
+        let Self { log, transport, batches, receipts, recent } = self;
         Self {
             log: Arc::clone(log),
             transport: transport.clone(),
             batches: batches.clone(),
             receipts: Arc::clone(receipts),
+            recent: Arc::clone(recent),
         }
     }
 }
@@ -179,20 +197,20 @@ impl<L, T: Clone> Clone for JobContext<L, T> {
 impl<L: EventLog, T: Transport> JobContext<L, T> {
     pub(super) fn new(log: Arc<L>, transport: T) -> Self {
         let receipts = Arc::<Receipts>::default();
-        Self { log, batches: Batches::new(transport.clone(), Arc::clone(&receipts)), transport, receipts }
+        let batches = Batches::new(transport.clone(), Arc::clone(&receipts));
+        Self { log, batches, transport, receipts, recent: Arc::default() }
     }
 
-    /// Reads how far the subscriber has come, and retries until the log answers. With `backfill`, a new subscriber
-    /// first receives those existing events that it selects. A new subscriber without an instance is not started.
+    /// Reads how far the subscriber has come, and retries until the log answers. A new subscriber without an instance
+    /// is not started.
     pub(super) async fn start(
         self,
         subscriber: SubscriberName,
         is_there: bool,
-        backfill: Option<impl Fn(&Head) -> bool + Send + Sync>,
-        selection: Option<Selection>,
+        wanted: Wanted<impl Fn(&Head) -> bool + Send + Sync, impl Destinations>,
     ) -> JobResult {
         loop {
-            match self.cursors(&subscriber, is_there, backfill.as_ref(), selection.as_ref()).await {
+            match self.cursors(&subscriber, is_there, &wanted).await {
                 Ok(None) => return JobResult::Unknown { subscriber },
                 Ok(Some(cursors)) => {
                     info!(%subscriber, low = %cursors.low, "Starting to deliver events");
@@ -208,9 +226,9 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
         &self,
         subscriber: &SubscriberName,
         is_there: bool,
-        backfill: Option<&(impl Fn(&Head) -> bool + Send + Sync)>,
-        selection: Option<&Selection>,
+        wanted: &Wanted<impl Fn(&Head) -> bool + Send + Sync, impl Destinations>,
     ) -> Result<Option<Cursors>, L::Error> {
+        let Wanted { backfill, selection, destinations } = wanted;
         if !is_there && self.log.cursors(subscriber).await?.is_none() {
             return Ok(None);
         }
@@ -223,7 +241,14 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
             None => self.log.commit_low(subscriber, Sequence::ZERO).await.map(|()| Cursors::default())?,
         };
         if let Some(selection) = selection {
-            backfill::extend(&*self.log, (subscriber, &cursors), selection, backfill).await?;
+            backfill::extend(
+                &*self.log,
+                (subscriber, &cursors),
+                selection,
+                backfill.as_ref(),
+                &**destinations,
+            )
+            .await?;
         }
         Ok(Some(cursors))
     }
@@ -313,150 +338,6 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
         })
     }
 
-    /// Posts one event, or a run that begins with it, to the owner of its lane, and to no other instance.
-    pub(super) async fn deliver(
-        self,
-        delivery: PendingDelivery,
-        owner: FencedOwner,
-        knows_timelines: bool,
-        destinations: Arc<impl Destinations>,
-    ) -> JobResult {
-        let began = Instant::now();
-        let mut disowned_by = None;
-        let posted = self.post(&delivery, owner, knows_timelines, &*destinations).await;
-        let result = posted.and_then(|(verdict, following)| match verdict {
-            Verdict::Stored => Ok(following),
-            Verdict::Retry { reason } => Err(Failure::Retry { reason }),
-            Verdict::Refused { reason } => Err(Failure::Refused { reason }),
-            Verdict::Disowned => {
-                disowned_by = Some(owner.seat.owner);
-                Err(Failure::Unreachable)
-            }
-        });
-        let PendingDelivery { lane, sequence, attempt, is_letter, following: _ } = delivery;
-        for _ in 0..=result.as_ref().map_or(0, Vec::len) {
-            ended(&lane, (sequence, attempt), began, &result);
-        }
-        JobResult::Delivered(EndedDelivery { lane, sequence, is_letter, result, disowned_by })
-    }
-
-    /// Returns the verdict on the first event, and the following ones that are stored without a gap.
-    async fn post(
-        &self,
-        delivery: &PendingDelivery,
-        FencedOwner { seat, fence }: FencedOwner,
-        knows_timelines: bool,
-        destinations: &impl Destinations,
-    ) -> Result<(Verdict, Vec<Sequence>), Failure> {
-        let lane = &delivery.lane;
-        let holding = Holding::of(lane.subscriber.clone(), &lane.repository);
-        let owner = handover::instance(&holding, seat, destinations).ok_or(Failure::Unreachable)?;
-        let (first, timeline, attempted) = self.read(delivery).await?;
-        let encode = |(event, timeline): &(Event, TimelineId)| {
-            let encoded = gossamer_wire::event::encode(self.log.id(), event);
-            // Other inboxes would not recognise an event that they have received without its timeline.
-            match &attempted {
-                _ if !knows_timelines => encoded,
-                Some(one) if one.sequence == event.sequence => {
-                    with_timeline(&with_attempts(&encoded, attempted.as_slice()), *timeline)
-                }
-                Some(_) | None => with_timeline(&encoded, *timeline),
-            }
-        };
-        let mut events = vec![(first, timeline)];
-        let verdicts = match (destinations.protocol(&owner), events.first()) {
-            (EventProtocol::Single, Some(event)) => {
-                self.transport.post(&owner, encode(event)).await.map(|()| vec![Verdict::Stored])?
-            }
-            (EventProtocol::Single | EventProtocol::Batches, _) => {
-                // An instance without the handshake was promised one event per lane.
-                if knows_timelines {
-                    self.read_following(delivery, &mut events).await;
-                }
-                let run = events.iter().map(|event| Delivery { event: encode(event), fence });
-                let last = events.last().map_or(delivery.sequence, |(event, _)| event.sequence);
-                self.batches.deliver(&owner, run.collect(), Range { first: delivery.sequence, last }).await?
-            }
-        };
-        let stored = verdicts.iter().take_while(|verdict| **verdict == Verdict::Stored).count();
-        for (event, _) in events.iter().take(stored) {
-            self.receipts.delivered(lane.subscriber.clone(), event.sequence);
-            metrics::arrived(&lane.subscriber, event);
-        }
-        let following = delivery.following.iter().copied().take(stored.saturating_sub(1)).collect();
-        Ok((verdicts.into_iter().next().ok_or(Failure::Unreachable)?, following))
-    }
-
-    /// Adds following events to `run` while they fit. One that cannot be read fails when its own turn comes.
-    async fn read_following(&self, delivery: &PendingDelivery, run: &mut Vec<(Event, TimelineId)>) {
-        let repository = &delivery.lane.repository;
-        let mut bytes: usize = run.iter().map(|(event, _)| event.payload.len()).sum();
-        for sequence in delivery.following.iter().take(BATCH_EVENTS_MAX - 1) {
-            let Ok((Found::Whole(event), timeline)) =
-                self.log.event_with_timeline(repository, *sequence).await
-            else {
-                return;
-            };
-            bytes += event.payload.len();
-            if bytes > RUN_BYTES_MAX || event.repository != *repository {
-                return;
-            }
-            run.push((*event, timeline));
-        }
-    }
-
-    /// Hands one event to a sink.
-    pub(super) async fn hand_to(self, delivery: PendingDelivery, sink: Arc<dyn Subscriber>) -> JobResult {
-        let began = Instant::now();
-        let result = match self.read(&delivery).await {
-            Ok((event, timeline, _)) => {
-                let event = Arc::new(event);
-                let result = sink.deliver_in(self.log.id(), timeline, Arc::clone(&event)).await;
-                if result.is_ok() {
-                    metrics::arrived(&delivery.lane.subscriber, &event);
-                }
-                result
-            }
-            Err(failure) => Err(failure),
-        };
-        let PendingDelivery { lane, sequence, attempt, .. } = delivery;
-        ended(&lane, (sequence, attempt), began, &result);
-        JobResult::Input(match result {
-            Ok(()) => Input::Acknowledged { lane, sequence },
-            Err(failure) => Input::Failed { lane, sequence, failure },
-        })
-    }
-
-    async fn read(
-        &self,
-        delivery: &PendingDelivery,
-    ) -> Result<(Event, TimelineId, Option<Attempted>), Failure> {
-        let PendingDelivery { lane, sequence, is_letter, .. } = delivery;
-        let failed = |error: &L::Error| {
-            warn_log(error, format_args!("read event {sequence} of {lane}"));
-            Failure::Unreachable
-        };
-        let read = self.log.event_with_timeline(&lane.repository, *sequence).await;
-        let (found, timeline) = read.map_err(|error| failed(&error))?;
-        let mut event = match found {
-            // The letter is about an event that the log has lost.
-            Found::Whole(event) if event.repository != lane.repository => return Err(Failure::Gone),
-            Found::Whole(event) => *event,
-            Found::Damaged { reason } => return Err(Failure::Damaged { reason }),
-            Found::Gone => return Err(Failure::Gone),
-        };
-        let mut attempted = None;
-        if *is_letter {
-            let due = self.log.due(lane, sequence.previous(), 1).await.map_err(|error| failed(&error))?;
-            let letter = due.into_iter().find(|letter| letter.sequence == *sequence).ok_or(Failure::Gone)?;
-            event.occasion = occasion(&letter);
-            let DeadLetter { sequence, cause, attempts, reason, .. } = letter;
-            let was_attempted = cause == LetterCause::HandedBack && (attempts > 0 || !reason.is_empty());
-            attempted = was_attempted.then_some(Attempted { sequence, attempts, reason });
-        }
-        Ok((event, timeline, attempted))
-    }
-
     /// Records that events were delivered, after the receipts for them.
     async fn record<F>(&self, subscriber: &SubscriberName, write: impl FnOnce() -> F) -> Result<(), L::Error>
     where
@@ -507,6 +388,18 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
         })
     }
 
+    /// Writes a low-water mark that has passed the cursors of these lanes.
+    pub(super) async fn cover(
+        self,
+        subscriber: SubscriberName,
+        low: Sequence,
+        lanes: Vec<Lane>,
+    ) -> JobResult {
+        let written = self.commit_low(subscriber.clone(), low).await;
+        let is_written = matches!(written, JobResult::Input(Input::CommittedLow { .. }));
+        JobResult::Covered { subscriber, lanes, is_written }
+    }
+
     pub(super) async fn commit_low(self, subscriber: SubscriberName, low: Sequence) -> JobResult {
         JobResult::Input(match self.record(&subscriber, || self.log.commit_low(&subscriber, low)).await {
             Ok(()) => Input::CommittedLow { subscriber },
@@ -518,41 +411,6 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
     }
 }
 
-/// Returns why a letter's event is delivered now. One that was never handled still counts as live.
-fn occasion(letter: &DeadLetter) -> Occasion {
-    match letter.cause {
-        LetterCause::Backfill => Occasion::Backfill,
-        LetterCause::Delivery | LetterCause::HandedBack => Occasion::Live,
-        LetterCause::Handler | LetterCause::Damaged | LetterCause::Replay => {
-            let micros = letter.since.unix_timestamp_nanos() / 1_000;
-            Occasion::Again { order: u64::try_from(micros).unwrap_or_default() }
-        }
-    }
-}
-
-fn ended<T>(lane: &Lane, (sequence, attempt): (Sequence, u32), began: Instant, result: &Result<T, Failure>) {
-    metrics::attempt(&lane.subscriber, began.elapsed(), attempt, result);
-    if let Err(failure) = result {
-        warn_delivery(lane, sequence, attempt, failure);
-    }
-}
-
 pub(super) fn warn_log(error: &(dyn Error + 'static), doing: impl Display) {
     warn!(error = %Chain(error), "Cannot {doing}, will try again");
-}
-
-/// The first failure of an event is logged as a warning, further ones only for debugging; the metrics count them all.
-fn warn_delivery(lane: &Lane, sequence: Sequence, attempt: u32, failure: &Failure) {
-    let subscriber = &lane.subscriber;
-    let repository = &lane.repository;
-    let reason = match failure {
-        Failure::Unreachable => "no instance could be reached, or none had room for it",
-        Failure::Gone => "the log no longer has it",
-        Failure::Retry { reason } | Failure::Refused { reason } | Failure::Damaged { reason } => reason,
-    };
-    if attempt == 1 {
-        warn!(%subscriber, %repository, %sequence, reason, "Event was not delivered at the first attempt");
-    } else {
-        debug!(%subscriber, %repository, %sequence, attempt, reason, "Event was still not delivered");
-    }
 }

@@ -1,7 +1,7 @@
 //! The [receipts](gossamer_events::recovery) of plugin instances, until the log has them.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use gossamer_events::backlog::Range;
 use gossamer_events::{EventLog, Owner, Sequence, SubscriberName};
@@ -10,8 +10,6 @@ use gossamer_events::{EventLog, Owner, Sequence, SubscriberName};
 #[derive(Default)]
 pub(super) struct Receipts {
     subscribers: Mutex<BTreeMap<SubscriberName, OfSubscriber>>,
-    /// Cursors that are written together wait for one write of a receipt.
-    writing: tokio::sync::Mutex<()>,
 }
 
 #[derive(Default)]
@@ -19,6 +17,8 @@ struct OfSubscriber {
     instances: BTreeMap<Owner, Receipt>,
     /// The highest sequence that was delivered, which the cursors may not show yet.
     delivered: Sequence,
+    /// Cursors that are written together wait for one write of a receipt.
+    writing: Arc<tokio::sync::Mutex<()>>,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -84,7 +84,8 @@ impl Receipts {
     ) -> Result<(), L::Error> {
         let unkept = self.of(subscriber).into_iter().filter(|(_, receipt)| receipt.kept < receipt.received);
         for (instance, needed) in unkept.collect::<Vec<_>>() {
-            let _writing = self.writing.lock().await;
+            let writing = Arc::clone(&self.lock().entry(subscriber.clone()).or_default().writing);
+            let _writing = writing.lock().await;
             let latest = self.lock().get_mut(subscriber).and_then(|known| {
                 let known = known.instances.get_mut(&instance)?;
                 known.meanwhile = None;
@@ -105,8 +106,8 @@ impl Receipts {
 
     /// Drops the receipts that the log has, so that those of former instances do not add up.
     pub(super) fn trim(&self) {
-        let Ok(_no_write) = self.writing.try_lock() else { return };
         for known in self.lock().values_mut() {
+            let Ok(_no_write) = known.writing.try_lock() else { continue };
             known.instances.retain(|_, receipt| receipt.kept < receipt.received);
         }
     }

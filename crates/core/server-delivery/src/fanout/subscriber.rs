@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use gossamer_events::delivery::{Failure, FailurePolicy};
-use gossamer_events::{Event, Head, LogId, SubscriberName, TimelineId};
+use gossamer_events::{Event, Head, LogId, SubscriberName, Summary, TimelineId};
 
 /// A receiver of events that is not a plugin. Its lanes, cursors, letters and backoff work as for plugins, but it has
 /// neither owner nor instances, and is always available.
@@ -36,5 +36,23 @@ pub trait Subscriber: Send + Sync + 'static {
         event: Arc<Event>,
     ) -> BoxFuture<'static, Result<(), Failure>> {
         self.deliver(log, event)
+    }
+
+    /// Whether an event that it [wants](Self::wants) is sent to it, now that all of it is read.
+    #[doc(hidden)]
+    fn takes(&self, _summary: &Summary) -> bool {
+        true
+    }
+
+    /// Like [`deliver_in`](Self::deliver_in), with what the event means to users.
+    #[doc(hidden)]
+    fn deliver_summarised(
+        &self,
+        log: LogId,
+        timeline: TimelineId,
+        event: Arc<Event>,
+        _summary: Arc<Summary>,
+    ) -> BoxFuture<'static, Result<(), Failure>> {
+        self.deliver_in(log, timeline, event)
     }
 }

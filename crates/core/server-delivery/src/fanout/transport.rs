@@ -14,6 +14,7 @@ use gossamer_wire::InvalidMessage;
 use gossamer_wire::backlog::split_attempts;
 use gossamer_wire::batch::{self, Delivery, HandedBack, OwnershipChange, Verdict};
 use gossamer_wire::handshake::{self, Answer, Step};
+use gossamer_wire::summary::with_summaries;
 use http::header::CONTENT_TYPE;
 use http::{HeaderValue, Method, Request, StatusCode, Uri};
 
@@ -66,6 +67,17 @@ pub trait Transport: Clone + Send + Sync + 'static {
         async move { Ok((self.post_batch(to, deliveries).await?, 0)) }
     }
 
+    /// As [`post_batch_for_receipt`](Self::post_batch_for_receipt), with an encoded summary for each delivery.
+    #[doc(hidden)]
+    fn post_summarised(
+        &self,
+        to: &Instance,
+        deliveries: Vec<Delivery>,
+        _summaries: Vec<Bytes>,
+    ) -> impl Future<Output = Result<(Vec<Verdict>, u64), Failure>> + Send {
+        self.post_batch_for_receipt(to, deliveries)
+    }
+
     /// Sends one step of the handshake. `None` if the instance knows no handshake.
     fn handshake(
         &self,
@@ -91,7 +103,17 @@ impl Transport for Pool {
         to: &Instance,
         deliveries: Vec<Delivery>,
     ) -> Result<(Vec<Verdict>, u64), Failure> {
-        let answer = ask(self, to, batch::BATCH_PATH, batch::encode(&deliveries)).await?;
+        self.post_summarised(to, deliveries, Vec::new()).await
+    }
+
+    async fn post_summarised(
+        &self,
+        to: &Instance,
+        deliveries: Vec<Delivery>,
+        summaries: Vec<Bytes>,
+    ) -> Result<(Vec<Verdict>, u64), Failure> {
+        let content = with_summaries(&batch::encode(&deliveries), summaries);
+        let answer = ask(self, to, batch::BATCH_PATH, content).await?;
         let verdicts = batch::decode_verdicts(&answer).map_err(nonsense)?;
         if verdicts.len() == deliveries.len() {
             Ok((verdicts, handshake::receipt(&answer).map_err(nonsense)?))

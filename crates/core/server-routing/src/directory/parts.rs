@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, LazyLock};
 
-use gossamer_events::owner_key;
+use gossamer_events::{ContentKind, Event, Summary, owner_key, repository_name};
 use gossamer_oci::RepositoryName;
 use gossamer_policy::parts::{Part, Parts};
 use gossamer_policy::{Policy, Shows};
@@ -51,10 +51,56 @@ impl Snapshot {
     /// Whether `stored` is a part that has packages, settings or indexes, by what its plugin declares or presents.
     #[doc(hidden)]
     pub fn keeps_tags(&self, stored: &RepositoryName) -> bool {
+        self.is_hidden(stored) || self.part(stored).is_some_and(|part| part.is_declared())
+    }
+
+    /// What the event means to users, by what the plugin of its repository declares and presents.
+    #[doc(hidden)]
+    pub fn summary(&self, event: &Event) -> Summary {
+        let stored = &event.repository;
+        let mut summary = Summary::of(event);
+        self.repository_name(stored).clone_into(&mut summary.repository);
+        if summary.kind == ContentKind::Attached {
+            return summary;
+        }
+        summary.kind = self.kind_of_part(stored);
+        let presentation = self.declaring(stored).and_then(|active| active.policy.presentation());
+        let (Some(presentation), Some((_, part)), Some(file)) = (presentation, split(stored), &summary.file)
+        else {
+            return summary;
+        };
+        if !presentation.shows_name(file) {
+            summary.kind = ContentKind::Derived;
+        } else if summary.package.is_none() {
+            (summary.package, summary.version) = presentation.package_of(part, file).unzip();
+        }
+        summary
+    }
+
+    /// The repository that `stored` is a part of, as users name it.
+    pub(super) fn repository_name<'a>(&self, stored: &'a RepositoryName) -> &'a str {
+        let placed = stored.plugin().map(|plugin| self.placement_key(&plugin, owner_key(stored)));
+        placed.and_then(|key| key.strip_prefix("artifacts/")).unwrap_or_else(|| repository_name(stored))
+    }
+
+    /// What `stored` holds.
+    pub(super) fn kind_of_part(&self, stored: &RepositoryName) -> ContentKind {
+        let part = self.part(stored);
+        let is_settings = |part: &Part| part.is_declared() && !part.is_immutable();
+        if self.is_hidden(stored) || part.as_ref().is_some_and(|part| part.is_index() || is_settings(part)) {
+            ContentKind::Derived
+        } else if part.is_some_and(|part| part.is_fetched()) {
+            ContentKind::Fetched
+        } else {
+            ContentKind::Published
+        }
+    }
+
+    /// Whether `stored` is a part that its plugin does not present as content.
+    fn is_hidden(&self, stored: &RepositoryName) -> bool {
         let Some((_, name)) = split(stored) else { return false };
         let presentation = self.declaring(stored).and_then(|active| active.policy.presentation());
-        let is_hidden = presentation.is_some_and(|it| it.shows != Shows::Nothing && !it.shows_part(name));
-        is_hidden || self.part(stored).is_some_and(|part| part.is_declared())
+        presentation.is_some_and(|it| it.shows != Shows::Nothing && !it.shows_part(name))
     }
 
     /// A plugin that a conflict keeps from being routed has still stored its parts.

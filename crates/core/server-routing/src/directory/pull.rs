@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use gossamer_cluster::Cluster;
+use gossamer_events::subscription::Subscription;
 use gossamer_identity::Peer;
 use gossamer_node::Chain;
 use gossamer_oci::Digest;
@@ -49,6 +50,7 @@ pub(super) fn read(hint: &Hint, content: &[u8]) -> Result<Announcement, String> 
     if announcement.plugin != hint.plugin {
         return Err(format!("its announcement is for the plugin {}", announcement.plugin));
     }
+    Subscription::of_data(&announcement.policy.data)?;
     Ok(announcement)
 }
 

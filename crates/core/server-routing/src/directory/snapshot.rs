@@ -6,6 +6,8 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use bytes::Bytes;
+use gossamer_events::subscription::{Limits, Subscribed, Subscription};
 use gossamer_oci::{Digest, MediaType, PluginName};
 use gossamer_policy::rollout::Canary;
 use gossamer_policy::{Claim, Conflict, Input, Mount, Policy, Request, RouteTable, Selected, Selection};
@@ -13,6 +15,7 @@ use gossamer_wire::{Announcement, LastGood, MediaTypeClaim, NodeId, PluginRoute,
 use http::StatusCode;
 use semver::Version;
 
+use super::reach::{PROBES_TO_CHANGE, Unreachable};
 use super::roster::{
     self, Announced, AnnouncementState, Claim as Claimed, Hint, Kept, Since, UnroutedVersion,
 };
@@ -56,6 +59,11 @@ pub struct Snapshot {
     claimed: Vec<Claimed>,
     /// The plugins that exist, whether or not they have a route here, with the media types that they last had.
     expected: BTreeMap<PluginName, Vec<MediaType>>,
+    /// What the active versions subscribe to.
+    subscribed: BTreeMap<PluginName, Subscribed>,
+    /// The instances of all plugins, including those that cannot be reached.
+    admitted: Vec<Instance>,
+    unreachable: Unreachable,
 }
 
 /// The plugin that handles a request, and the policy that decides how.
@@ -96,10 +104,79 @@ impl Snapshot {
             let plugin = Plugin::new(&table, &name, plugin);
             (name, plugin)
         });
-        let plans = Arc::default();
-        let claimed = Vec::new();
-        let expected = BTreeMap::new();
-        Self { plugins: plugins.collect(), table, mounts: mounts.to_vec(), plans, claimed, expected }
+        let plugins: BTreeMap<_, _> = plugins.collect();
+        Self {
+            admitted: plugins.values().flat_map(|plugin| plugin.instances.clone()).collect(),
+            plugins,
+            table,
+            mounts: mounts.to_vec(),
+            plans: Arc::default(),
+            claimed: Vec::new(),
+            expected: BTreeMap::new(),
+            subscribed: BTreeMap::new(),
+            unreachable: Unreachable::default(),
+        }
+    }
+
+    /// Adds what the active versions subscribe to.
+    pub(super) fn subscribing(mut self, limits: &Limits) -> Self {
+        for (name, plugin) in &self.plugins {
+            let Some(active) = &plugin.active else { continue };
+            // An announcement with an invalid subscription was refused when it was pulled.
+            if let Ok(Some(subscription)) = Subscription::of_data(&active.announcement.policy.data) {
+                self.subscribed.insert(name.clone(), Subscribed { subscription, limit: limits.of(name) });
+            }
+        }
+        self
+    }
+
+    /// Returns what the active version of the plugin subscribes to.
+    #[doc(hidden)]
+    pub fn subscribed(&self, plugin: &PluginName) -> Option<&Subscribed> {
+        self.subscribed.get(plugin)
+    }
+
+    /// Takes the instances that cannot be reached out of those that receive requests and events.
+    pub(super) fn avoiding(mut self, unreachable: Unreachable) -> Self {
+        for plugin in self.plugins.values_mut() {
+            plugin.instances = unreachable.usable(&plugin.instances);
+            for (hint, announced) in &mut plugin.announced {
+                if unreachable.from_here.contains(&hint.announcement)
+                    && let Some(announcement) = &announced.announcement
+                {
+                    let reason = format!(
+                        "it gossips, but this core cannot reach it at {} over TCP; check firewalls and that address",
+                        announcement.service
+                    );
+                    announced.standing = AnnouncementState::Retrying { attempts: PROBES_TO_CHANGE, reason };
+                }
+            }
+        }
+        Self { unreachable, ..self }
+    }
+
+    /// Returns the admitted instances of all plugins, whether or not they can be reached.
+    #[doc(hidden)]
+    pub fn admitted(&self) -> &[Instance] {
+        &self.admitted
+    }
+
+    /// Whether this core has found that it cannot reach the instance.
+    #[doc(hidden)]
+    pub fn is_unreachable(&self, instance: &Instance) -> bool {
+        self.unreachable.from_here.contains(&instance.announcement)
+    }
+
+    /// Whether another core has found that it cannot reach the instance.
+    #[doc(hidden)]
+    pub fn is_unreachable_elsewhere(&self, instance: &Instance) -> bool {
+        self.unreachable.from_elsewhere.contains(&instance.announcement)
+    }
+
+    /// Returns what this core tells other cores of the instances that it cannot reach.
+    #[doc(hidden)]
+    pub fn unreachable_report(&self) -> Bytes {
+        self.unreachable.report()
     }
 
     /// Adds the plugins that exist. Those of which nothing else is known are listed without a version.
@@ -121,15 +198,14 @@ impl Snapshot {
     /// Adds what operators are trying out. The digest covers which canaries decide for which requests, and which plans
     /// are known, so that cores also tell each other of plans that change no route.
     pub(super) fn planned(self, plans: Arc<PlanTable>) -> Self {
-        let Self { table, plugins, mounts, plans: _, claimed, expected } = self;
         let canaries = plans.iter().filter_map(|(name, plan)| {
             let canary = plan.canary.as_ref()?;
-            let policy = plugins.get(name)?.versions.get(&canary.version)?.policy_digest;
+            let policy = self.plugins.get(name)?.versions.get(&canary.version)?.policy_digest;
             Some((name.clone(), (canary.percent, policy)))
         });
-        let table = RouteTable::clone(&table).with_canaries(&canaries.collect());
+        let table = RouteTable::clone(&self.table).with_canaries(&canaries.collect());
         let table = Arc::new(if plans.stamps().is_empty() { table } else { table.with(plans.stamps()) });
-        Self { table, plugins, mounts, plans, claimed, expected }
+        Self { table, plans, ..self }
     }
 
     /// Adds since when plugins are routed by media types, for other cores.
@@ -275,6 +351,11 @@ impl Snapshot {
         match announced.map(|announced| &announced.standing) {
             Some(AnnouncementState::Admitted) => gossamer_wire::AdmissionStatus::Admitted,
             Some(AnnouncementState::Refused { reason }) => {
+                gossamer_wire::AdmissionStatus::Refused { reason: reason.clone() }
+            }
+            Some(AnnouncementState::Retrying { reason, .. })
+                if self.unreachable.from_here.contains(&hint.announcement) =>
+            {
                 gossamer_wire::AdmissionStatus::Refused { reason: reason.clone() }
             }
             Some(AnnouncementState::HeldBack(obstacle)) => {

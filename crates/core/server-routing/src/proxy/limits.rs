@@ -27,11 +27,11 @@ pub struct Limits {
     /// How long a request may wait in that queue before it gets 503.
     pub queue_wait_ms: u64,
     /// How long a plugin may take to begin its answer, counted from the last byte of the request that was passed on.
-    /// After that, the client gets 504. Time spent waiting for the client does not count.
+    /// After that, the client gets 504. Time spent waiting for the client, or for a slow link, does not count.
     pub first_byte_ms: u64,
     /// Replaces `first_byte_ms` for calls to a plugin's management API, which may wait for a whole sync.
     pub management_first_byte_ms: u64,
-    /// The longest pause within the body of a plugin's answer.
+    /// The longest pause within the body of a plugin's answer. Time spent waiting for a slow link does not count.
     pub idle_ms: u64,
 }
 

@@ -153,10 +153,11 @@ impl Settings {
 
     /// Opens the sinks. This reads their files but makes no connections.
     pub(super) async fn sinks(&self) -> Result<Sinks, StartError> {
-        let config = gossamer_sinks::Config { webhooks: self.webhooks.clone(), nats: self.nats.clone() };
+        let config = self.sink_config();
         config.check()?;
         let mesh = self.mesh.clone();
-        let opened = spawn_blocking(move || Sinks::open(config, &mesh));
+        let without_derived = self.sinks_without_derived();
+        let opened = spawn_blocking(move || Sinks::open_with(config, &mesh, &without_derived));
         Ok(opened.await.map_err(|_| StartError::BrokenOff)??)
     }
 

@@ -25,7 +25,7 @@ impl Setup {
         mistakes.extend(self.tls_expiry(true));
         mistakes.extend(self.check_membership(token).err());
         mistakes.extend(self.check_decision_log().err());
-        for nats in &self.settings.nats {
+        for nats in self.settings.sink_config().nats {
             let own = tls::Config {
                 certificate: nats.certificate_file.clone(),
                 key: nats.key_file.clone(),

@@ -142,6 +142,7 @@ impl Routing {
         };
         let (directory, mut follower) =
             config.open().map_err(|source| StartError::Data { path: cache, source })?;
+        follower.limit_subscriptions(settings.gateway.subscriptions.clone());
         let recorder = follower.remember_with(&local.registry).await?;
         background.tasks().spawn(recorder.run(background.closing()));
         drop(local.directory.set(directory.clone())); // set only here

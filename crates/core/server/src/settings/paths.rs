@@ -38,8 +38,9 @@ impl Settings {
         let mut certificates = vec![&self.tls.certificate, &self.tls.client_authorities];
         certificates.extend(issuers().map(|issuer| &issuer.ca));
         certificates.extend(self.registry.postgres.iter().map(|postgres| &postgres.ca));
-        certificates.extend(self.nats.iter().flat_map(|nats| [&nats.ca_file, &nats.certificate_file]));
-        certificates.extend(self.webhooks.iter().map(|webhook| &webhook.ca_file));
+        certificates
+            .extend(self.nats.iter().flat_map(|nats| [&nats.base.ca_file, &nats.base.certificate_file]));
+        certificates.extend(self.webhooks.iter().map(|webhook| &webhook.base.ca_file));
         let certificates = certificates.into_iter().flatten().chain(self.ca.iter().map(|ca| &ca.certificate));
         let mut hidden: Vec<_> = self.clone().files().into_iter().map(|file| file.clone()).collect();
         let mut paths = PrivatePaths::of_process();
@@ -132,11 +133,11 @@ impl Settings {
         for cache in &mut self.caches {
             files.push(("caches.credentials_file", cache.credentials_file.as_mut()));
         }
-        for webhook in &mut self.webhooks {
+        for webhook in self.webhooks.iter_mut().map(|webhook| &mut webhook.base) {
             files.push(("webhooks.secret_file", Some(&mut webhook.secret_file)));
             files.push(("webhooks.ca_file", webhook.ca_file.as_mut()));
         }
-        for nats in &mut self.nats {
+        for nats in self.nats.iter_mut().map(|nats| &mut nats.base) {
             files.push(("nats.credentials_file", nats.credentials_file.as_mut()));
             files.push(("nats.ca_file", nats.ca_file.as_mut()));
             files.push(("nats.certificate_file", nats.certificate_file.as_mut()));

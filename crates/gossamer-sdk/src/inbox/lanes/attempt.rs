@@ -11,13 +11,14 @@ use gossamer_oci::RepositoryName;
 use gossamer_wire::backlog::split_attempts;
 use gossamer_wire::batch::GivenUpEvent;
 use gossamer_wire::handshake::split_timeline;
+use gossamer_wire::summary;
 use metrics::counter;
 use tracing::warn;
 
 use super::{Work, now};
 use crate::inbox::failed::{Failed, Next};
 use crate::inbox::table::{self, Outcome, Pending};
-use crate::{Effect, Retry, client};
+use crate::{Effect, Retry, client, subscribe};
 
 /// How soon a lane notices that the event which it holds was handed back.
 const LOOK_AGAIN: Duration = Duration::from_secs(2);
@@ -94,8 +95,14 @@ impl Work {
         let Pending { position, encoded, fences, .. } = pending;
         let (log, event) =
             gossamer_wire::event::decode(encoded).map_err(|error| Halt::Failed(Retry::never(error)))?;
+        let received = summary::decode(encoded).unwrap_or_default();
+        // A subscriber does not own the repository, and its writes go to others as well.
+        let is_subscribed = received.as_ref().is_some_and(|received| received.is_subscribed);
+        let fences = if is_subscribed { String::new() } else { fences.clone() };
         let _running = self.inbox.crashes.begin(*position);
-        let handling = client::fenced(fences.clone(), async { (self.handler)(log, Arc::new(event)).await });
+        let sequence = event.sequence;
+        let handling = client::fenced(fences, async { (self.handler)(log, Arc::new(event)).await });
+        let handling = subscribe::summarised(sequence, received.map(|received| received.summary), handling);
         let effect = AssertUnwindSafe(handling).catch_unwind().await;
         Ok(effect.unwrap_or_else(|_| Err(Retry::later(format_args!("handling {position} panicked")))))
     }

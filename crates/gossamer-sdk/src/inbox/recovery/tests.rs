@@ -56,7 +56,13 @@ async fn deliver(inbox: &Inbox, timeline: TimelineId, sequence: u64) -> Verdict 
         occasion: Occasion::Live,
     };
     let encoded = with_timeline(&gossamer_wire::event::encode(LOG, &event), timeline);
-    let incoming = Incoming { position: at(sequence), repository: name(), fence: 1, encoded };
+    let incoming = Incoming {
+        position: at(sequence),
+        repository: name(),
+        fence: 1,
+        encoded,
+        summary: bytes::Bytes::new(),
+    };
     inbox.enqueue_batch(vec![incoming]).await.unwrap().0.remove(0)
 }
 

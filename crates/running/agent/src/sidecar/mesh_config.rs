@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use gossamer_events::envelope::Mode;
+use gossamer_events::subscription::Subscription;
 use gossamer_oci::PluginName;
 use gossamer_sdk::{Declaration, FailurePolicy, GivenUp, Policy};
 use http::uri::PathAndQuery;
@@ -54,6 +55,7 @@ pub struct MeshDocument {
     kinds: Vec<String>,
     #[serde(default)]
     repositories: Vec<String>,
+    subscribe: Option<Subscription>,
     #[serde(default)]
     backfill: bool,
     policy: Option<PathBuf>,
@@ -139,6 +141,7 @@ impl MeshDocument {
             ("policy_data", self.policy_data.is_some()),
             ("events", self.events.is_some()),
             ("repositories", !self.repositories.is_empty()),
+            ("subscribe", self.subscribe.is_some()),
             ("backfill", self.backfill),
             ("kinds", !self.kinds.is_empty()),
         ];
@@ -177,6 +180,7 @@ impl MeshConfig {
             media_types,
             kinds,
             repositories,
+            subscribe,
             backfill,
             policy,
             policy_data,
@@ -189,6 +193,10 @@ impl MeshConfig {
         } = document;
         let name = plugin.unwrap_or_else(|| program.to_owned());
         let failures = events.as_ref().map(EventsDocument::failures).unwrap_or_default();
+        let mut policy = read_policy(policy, policy_data, directory)?;
+        if let Some(subscription) = subscribe {
+            policy.data = subscribed(&subscription, &policy.data, events.is_some())?;
+        }
         let declaration = Declaration {
             name: parse::<PluginName>("plugin", &name)?,
             version: parse::<Version>("version", &version)?,
@@ -197,7 +205,7 @@ impl MeshConfig {
             repositories: each("repositories", &repositories)?,
             backfill,
             failures,
-            policy: read_policy(policy, policy_data, directory)?,
+            policy,
         };
         let invalid = |reason| InvalidMeshConfig::Value { key: "format", reason };
         let declaration = match format {
@@ -209,6 +217,21 @@ impl MeshConfig {
         let events = events.map(EventsDocument::read).transpose()?;
         Ok(Self { declaration, address, health, events, ready_max })
     }
+}
+
+/// Returns the policy's data with the subscription in them.
+fn subscribed(
+    subscription: &Subscription,
+    data: &str,
+    has_events: bool,
+) -> Result<String, InvalidMeshConfig> {
+    let invalid = |reason| InvalidMeshConfig::Value { key: "subscribe", reason };
+    if !has_events {
+        return Err(invalid(
+            "set `mesh.events` to the path at which the program takes its events".to_owned(),
+        ));
+    }
+    subscription.add_to(data).map_err(invalid)
 }
 
 fn read_policy(

@@ -10,7 +10,7 @@ use axum::response::{IntoResponse as _, Response};
 use futures::StreamExt as _;
 use gossamer_events::envelope::Envelope;
 use gossamer_events::{Event, LogId, Position};
-use gossamer_sdk::{Chain, Effect, Finding, Handlers, Inbox, Retry};
+use gossamer_sdk::{Chain, Effect, Finding, Handlers, Inbox, Retry, summary_of};
 use http::{Request, StatusCode, header};
 use http_body_util::BodyExt as _;
 use tracing::warn;
@@ -54,7 +54,8 @@ impl Handlers for PluginProxy {
         let timeline = self.inbox.timeline(Position { log, sequence: event.sequence }).await;
         let timeline =
             timeline.map_err(Retry::later)?.ok_or_else(|| Retry::later("the log has lost the event"))?;
-        let message = envelope.wrap_in(log, timeline, event).map_err(Retry::never)?;
+        let message = envelope.wrap_summarised(log, timeline, event, &summary_of(event));
+        let message = message.map_err(Retry::never)?;
         let mut request = Request::post(at.path.as_str());
         for (name, value) in message.headers {
             request = request.header(name, value);

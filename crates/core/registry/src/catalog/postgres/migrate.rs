@@ -6,7 +6,7 @@ use crate::catalog::binding;
 use crate::catalog::fault::Fault;
 
 /// The migration from each version to the next. Append only; never edit a released one.
-const STEPS: [&str; 11] = [
+const STEPS: [&str; 12] = [
     include_str!("schema.sql"),
     include_str!("../residence.sql"),
     include_str!("usage.sql"),
@@ -18,6 +18,7 @@ const STEPS: [&str; 11] = [
     include_str!("credentials.sql"),
     include_str!("backlogs.sql"),
     include_str!("activity.sql"),
+    include_str!("event_details.sql"),
 ];
 
 /// The version that this program requires.

@@ -5,8 +5,8 @@ use std::ops::RangeInclusive;
 use futures::future::BoxFuture;
 use gossamer_events::backlog::Backlog;
 use gossamer_events::{
-    Backfill, Cursors, DeadLetter, Found, Head, History, Holding, Lane, Owner, Ownership, Sequence,
-    SubscriberName, TimelineId,
+    Backfill, Cursors, DeadLetter, Details, Event, Found, Head, History, Holding, Lane, Owner, Ownership,
+    Sequence, SubscriberName, TimelineId,
 };
 use gossamer_oci::RepositoryName;
 
@@ -128,6 +128,10 @@ impl EventCatalog for SqlCatalog {
 
     fn selection(&self, subscriber: &SubscriberName) -> Result<Option<String>, Error> {
         self.readers.with(|connection| read::selection(connection, subscriber))
+    }
+
+    fn event_details(&self, event: &Event) -> Result<Details, Error> {
+        self.readers.with(|connection| read::details(connection, event))
     }
 
     fn backlogs(&self, limit: usize) -> Result<Vec<Backlog>, Error> {

@@ -24,7 +24,7 @@ pub(super) use collect::{
     UNREFERENCED, expiry, fingerprint, inventory, inventory_of_blobs, is_needed, unlinked_blobs,
     unreferenced_contents,
 };
-pub(super) use events::{NO_LETTERS, damages, extent, gaps, heads, list, one, trimmable};
+pub(super) use events::{NO_LETTERS, damages, details, extent, gaps, heads, list, one, trimmable};
 pub(super) use letters::{
     backfill, backfill_heads, cursors, due, due_lanes, letter_counts, letters, low_water_marks, owner,
     owners, selection,

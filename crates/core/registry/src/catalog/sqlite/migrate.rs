@@ -9,7 +9,7 @@ use crate::catalog::fault::Fault;
 use crate::catalog::{binding, sql};
 
 /// The migration from each version to the next. Append only; never edit a released one.
-const STEPS: [&str; 14] = [
+const STEPS: [&str; 15] = [
     include_str!("schema.sql"),
     include_str!("log_id.sql"),
     include_str!("events.sql"),
@@ -24,6 +24,7 @@ const STEPS: [&str; 14] = [
     include_str!("credentials.sql"),
     include_str!("backlogs.sql"),
     include_str!("activity.sql"),
+    include_str!("event_details.sql"),
 ];
 
 /// The version that this program requires.

@@ -38,7 +38,7 @@ async fn store(fixture: &Fixture, user: &str, tag: &str) -> Digest {
 async fn read(fixture: &Fixture, repository: &str, sequence: u64) -> (Action, Option<String>) {
     let found = fixture.registry.event(&name(repository), Sequence::new(sequence)).await.unwrap();
     let Found::Whole(event) = &found else { panic!("{found:?}") };
-    (event.action, fixture.registry.user(event).await.unwrap())
+    (event.action, fixture.registry.details(event).await.unwrap().user)
 }
 
 #[tokio::test]
@@ -62,7 +62,7 @@ async fn a_trimmed_put_still_has_its_user_and_leaves_no_row() {
     store(&fixture, "user/bob", "a").await;
     store(&fixture, ITSELF, "index").await;
     fixture.image("team/app", "v1", b"layer").await;
-    let rows = || fixture.database().integer("SELECT count(*) FROM event_users").unwrap();
+    let rows = || fixture.database().integer("SELECT count(*) FROM event_details").unwrap();
     assert_eq!(rows(), 1, "the other two events say by themselves who caused them");
 
     assert_eq!(fixture.registry.trim(Sequence::new(3), Vec::new()).await.unwrap(), 3);
@@ -70,4 +70,19 @@ async fn a_trimmed_put_still_has_its_user_and_leaves_no_row() {
     assert_eq!(read(&fixture, PART, 1).await, (Action::ManifestPut, Some("user/bob".to_owned())));
     assert_eq!(read(&fixture, PART, 2).await, (Action::ManifestPut, None));
     assert_eq!(read(&fixture, "team/app", 3).await, (Action::ManifestPut, Some("ann".to_owned())));
+}
+
+#[tokio::test]
+async fn an_event_says_whether_its_tag_existed() {
+    let fixture = Fixture::new().await;
+    fixture.image("team/app", "v1", b"first").await;
+    fixture.image("team/app", "v1", b"second").await;
+    fixture.image("team/app", "v2", b"second").await;
+    let mut replaces = Vec::new();
+    for sequence in 1..=3 {
+        let found = fixture.registry.event(&name("team/app"), Sequence::new(sequence)).await.unwrap();
+        let Found::Whole(event) = &found else { panic!("{found:?}") };
+        replaces.push(fixture.registry.details(event).await.unwrap().replaces);
+    }
+    assert_eq!(replaces, [false, true, false]);
 }

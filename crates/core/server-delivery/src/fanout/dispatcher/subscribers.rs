@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use super::{CoreInput, Dispatcher, Known, MOVING_MAX, Stopping};
 use crate::fanout::backfill::Selection;
 use crate::fanout::destinations::{Destinations, seat};
-use crate::fanout::job::JobResult;
+use crate::fanout::job::{JobResult, Wanted};
 use crate::fanout::metrics;
 use crate::fanout::transport::Transport;
 use crate::fanout::turns::Changes;
@@ -26,12 +26,12 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
         self.current = self.destinations.borrow_and_update().clone();
         let current = self.current.clone();
         self.inputs.push_back(CoreInput::Owners(owners::Input::Changed));
-        let claiming: BTreeMap<SubscriberName, _> =
+        let receiving: BTreeMap<SubscriberName, _> =
             current.plugins().into_iter().map(|plugin| ((&plugin).into(), plugin)).collect();
         let known: Vec<_> =
             self.subscribers.keys().filter(|name| !self.sinks.contains_key(name)).cloned().collect();
         for name in known {
-            let plugin = claiming.get(&name);
+            let plugin = receiving.get(&name);
             let instances = plugin.map(|plugin| current.instances(plugin)).unwrap_or_default();
             let policy = plugin.and_then(|plugin| current.wanted(plugin).failure);
             self.change(name.clone(), instances, policy);
@@ -41,7 +41,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
                 self.start_again(name);
             }
         }
-        for (name, plugin) in claiming {
+        for (name, plugin) in receiving {
             if !self.subscribers.contains_key(&name) {
                 let policy = current.wanted(&plugin).failure.unwrap_or(self.policy);
                 self.introduce(name, current.instances(&plugin), policy);
@@ -172,7 +172,8 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
         let broken_off = JobResult::NotStarted { subscriber: subscriber.clone() };
         if let Some(sink) = self.sinks.get(&subscriber).cloned() {
             let backfill = sink.wants_backfill().then_some(move |head: &Head| sink.wants(head));
-            return self.send(broken_off, context.start(subscriber, is_there, backfill, None));
+            let wanted = Wanted { backfill, selection: None, destinations: self.current.clone() };
+            return self.send(broken_off, context.start(subscriber, is_there, wanted));
         }
         let Some(plugin) = subscriber.plugin() else { return };
         let current = self.current.clone();
@@ -181,9 +182,9 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
         if let Some(known) = self.subscribers.get_mut(&subscriber) {
             known.selected = selection.clone().zip(Some(wants_backfill));
         }
-        let backfill =
-            wants_backfill.then_some(move |head: &Head| current.plugin_of(head).as_ref() == Some(&plugin));
-        self.send(broken_off, context.start(subscriber, is_there, backfill, selection));
+        let backfill = wants_backfill.then_some(move |head: &Head| current.is_for(&plugin, head));
+        let wanted = Wanted { backfill, selection, destinations: self.current.clone() };
+        self.send(broken_off, context.start(subscriber, is_there, wanted));
     }
 
     /// Whether a plugin selects other events than when it was started.
@@ -260,12 +261,18 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
         self.unsettled.retain(|lane| lane.subscriber != subscriber);
         self.held.retain(|lane, _| lane.subscriber != subscriber);
         self.surveys.retain(|(name, _)| *name != subscriber);
+        self.released.retain(|lane, _| lane.subscriber != subscriber);
+        self.successions.retain(|(name, _), _| *name != subscriber);
+        self.cursors.remove(&subscriber);
         let mut is_surveying = self.is_surveying;
         self.awaited.retain(|_, job| {
             if job.broken_off.subscriber() != Some(&subscriber) {
                 return true;
             }
-            if matches!(job.broken_off, JobResult::NotStarted { .. } | JobResult::Handshake { .. }) {
+            if matches!(
+                job.broken_off,
+                JobResult::NotStarted { .. } | JobResult::Handshake { .. } | JobResult::Succeeded { .. }
+            ) {
                 job.handle.abort(); // it could go on for long
             }
             is_surveying &= !matches!(job.broken_off, JobResult::Surveyed { .. });

@@ -43,8 +43,7 @@ fn issuers(settings: &Settings, _: &Path) -> Result<(), String> {
 }
 
 fn sinks(settings: &Settings, _: &Path) -> Result<(), String> {
-    let config = gossamer_sinks::Config { webhooks: settings.webhooks.clone(), nats: settings.nats.clone() };
-    outcome(Sinks::open(config, &settings.mesh))
+    outcome(Sinks::open(settings.sink_config(), &settings.mesh))
 }
 
 fn secret(_: &Settings, path: &Path) -> Result<(), String> {

@@ -42,6 +42,20 @@ pub(super) fn replace(
         .map(drop)
 }
 
+pub(super) fn clear(
+    connection: &Connection,
+    (subscriber, instance): (&SubscriberName, Owner),
+    Range { first, last }: Range,
+) -> sql::Result<()> {
+    let sql = "UPDATE receipts SET first = NULL, last = NULL
+        WHERE subscriber = ?1 AND instance = ?2 AND first >= ?3 AND last <= ?4";
+    let [first, last] = [first.get(), last.get()].map(signed);
+    connection
+        .prepare_cached(sql)?
+        .execute(params![subscriber.as_str(), instance.to_string(), first, last])
+        .map(drop)
+}
+
 pub(super) fn shorten(
     connection: &Connection,
     subscriber: &SubscriberName,

@@ -107,6 +107,7 @@ impl<'a> Edit<'a> {
             tag: None,
             media_type: stored.routed_by(),
             bytes: stored.content.len() as u64,
+            replaces: false,
             stamp: self.stamp,
         };
         if self.store(stored)? {
@@ -116,12 +117,13 @@ impl<'a> Edit<'a> {
         self.listed.begin_push(tags.len() * stored.manifest.layers().len());
         // The first tag is part of the manifest's event; further tags have their own events.
         for tag in tags {
+            let replaces = self.known.tags.contains_key(tag);
             if self.move_tag(stored, tag) {
                 self.effects.insert(Key::tag(self.repository, tag), Some(value.clone()));
                 let source =
                     Source { tag, digest: stored.digest, manifest: &stored.manifest, time: self.stamp.at };
                 let file = source.find(None).map(|file| file.name.as_str().to_owned());
-                self.append(&NewEvent { tag: Some(tag), ..event }, file);
+                self.append(&NewEvent { tag: Some(tag), replaces, ..event }, file);
                 event.action = Action::TagPut;
             }
         }
@@ -230,6 +232,7 @@ impl<'a> Edit<'a> {
             tag: Some(tag),
             media_type: manifest.routed_by.as_ref(),
             bytes: manifest.size,
+            replaces: false,
             stamp: self.stamp,
         };
         let file = self.known.files.remove(tag);

@@ -58,6 +58,9 @@ pub(super) fn apply(connection: &Connection, change: &EventChange) -> Result<App
             owners::keep_receipt(connection, (subscriber, report.instance), report.receipt, *at)?;
             backlogs::replace(connection, subscriber, report)?;
         }
+        EventChange::ClearBacklog { subscriber, instance, range } => {
+            backlogs::clear(connection, (subscriber, *instance), *range)?;
+        }
         EventChange::Replayed { subscriber, range } => backlogs::shorten(connection, subscriber, *range)?,
         EventChange::Resume => {}
     }

@@ -64,7 +64,7 @@ pub(super) fn discard(connection: &Connection, filter: &LettersFilter) -> sql::R
     connection.prepare_cached(&sql)?.execute(parameters(filter))
 }
 
-/// Letters that are already due are left unchanged.
+/// Letters that are already due are left unchanged. A change of owner does not undo that an event was given up.
 pub(super) fn make_due(connection: &Connection, letters: &[DeadLetter]) -> sql::Result<usize> {
     let mut rows = 0;
     for letter in letters {
@@ -72,7 +72,7 @@ pub(super) fn make_due(connection: &Connection, letters: &[DeadLetter]) -> sql::
             connection,
             letter,
             "ON CONFLICT (subscriber, sequence) DO UPDATE SET state = excluded.state, cause = excluded.cause,
-            since = excluded.since WHERE letters.state = 'parked'",
+            since = excluded.since WHERE letters.state = 'parked' AND excluded.cause <> 'handed-back'",
         )?;
     }
     Ok(rows)

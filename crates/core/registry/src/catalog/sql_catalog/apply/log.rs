@@ -19,6 +19,8 @@ pub(super) struct NewEvent<'a> {
     pub(super) media_type: Option<&'a MediaType>,
     /// Size of the payload.
     pub(super) bytes: u64,
+    /// Whether the tag pointed at another manifest before.
+    pub(super) replaces: bool,
     pub(super) stamp: &'a Stamp,
 }
 
@@ -82,7 +84,7 @@ pub(super) fn append(connection: &Connection, new: &NewEvent<'_>) -> sql::Result
 }
 
 fn insert(writes: &mut Batch<'_>, sequence: Sequence, new: &NewEvent<'_>) {
-    let NewEvent { repository, action, digest, tag, media_type, bytes, stamp } = new;
+    let NewEvent { repository, action, digest, tag, media_type, bytes, replaces, stamp } = new;
     let event = Event {
         sequence,
         repository: (*repository).clone(),
@@ -120,4 +122,10 @@ fn insert(writes: &mut Batch<'_>, sequence: Sequence, new: &NewEvent<'_>) {
             signed(*bytes),
         ],
     );
+    let delegating = stamp.pusher.as_ref().filter(|pusher| pusher.plugin.is_some());
+    let user = delegating.map(|pusher| pusher.principal.as_str());
+    if user.is_some() || *replaces {
+        let sql = "INSERT INTO event_details (sequence, principal, replaces) VALUES (?1, ?2, ?3)";
+        writes.execute(sql, params![signed(sequence.get()), user, i64::from(*replaces)]);
+    }
 }

@@ -103,7 +103,7 @@ pub(super) fn delete(
     effects.insert(Key::manifest(repository, digest), None);
     let action = Action::ManifestDelete;
     let media_type = media_type.as_ref();
-    let event = NewEvent { repository, action, digest, tag: None, media_type, bytes, stamp };
+    let event = NewEvent { repository, action, digest, tag: None, media_type, bytes, replaces: false, stamp };
     let sequence = append(connection, &event)?;
     if tags.is_empty() {
         effects.audit.push(event.entry(sequence, None));

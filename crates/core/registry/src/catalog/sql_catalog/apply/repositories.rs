@@ -49,7 +49,8 @@ pub(super) fn delete(
     let digest = &Digest::sha256(&[]);
     let mut applied = Applied { count: is_large.into(), ..Applied::default() };
     for media_type in media_types.iter().map(Option::as_ref) {
-        let event = NewEvent { repository, action, digest, tag: None, media_type, bytes: 0, stamp };
+        let event =
+            NewEvent { repository, action, digest, tag: None, media_type, bytes: 0, replaces: false, stamp };
         let sequence = append(connection, &event)?;
         if applied.sequence.replace(sequence).is_none() {
             effects.audit.push(event.entry(sequence, None));

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
-use gossamer_events::{Action, Event, Found, Head, Occasion, Origin, Sequence};
+use gossamer_events::{Action, Details, Event, Found, Head, Occasion, Origin, Sequence, UNKNOWN_AUTHOR};
 use gossamer_oci::{Digest, RepositoryName};
 
 use crate::catalog::column::{invalid, limit, maybe_parsed, microseconds, parsed, signed, time, unsigned};
@@ -14,9 +14,6 @@ use crate::catalog::{Damage, EventsFilter, EventsQuery, Extent, Gap, Heads, List
 /// still exists, and a backfill consists of these; deletions cannot.
 pub(in crate::catalog::sql_catalog) const NO_LETTERS: &str =
     "NOT EXISTS (SELECT 1 FROM letters l WHERE l.sequence = e.sequence AND l.cause <> 'backfill')";
-
-/// The author of backfilled events, if it is no longer known.
-const UNKNOWN: &str = "unknown";
 
 pub(in crate::catalog::sql_catalog) fn heads(
     connection: &Connection,
@@ -82,6 +79,40 @@ pub(in crate::catalog::sql_catalog) fn one(
     }
 }
 
+pub(in crate::catalog::sql_catalog) fn details(
+    connection: &Connection,
+    event: &Event,
+) -> sql::Result<Details> {
+    let recorded = |row: &Row<'_>| {
+        Ok(Details { user: row.get("principal")?, replaces: row.get::<i64>("replaces")? != 0 })
+    };
+    let details = connection
+        .prepare_cached("SELECT principal, replaces FROM event_details WHERE sequence = ?1")?
+        .query_row([signed(event.sequence.get())], recorded)
+        .optional()?;
+    match details {
+        Some(details) => Ok(details),
+        None => Ok(Details { user: pusher(connection, event)?, replaces: false }),
+    }
+}
+
+/// Who pushed the manifest of an event that does not name its user: one that is trimmed, or that a plugin caused at an
+/// older core.
+fn pusher(connection: &Connection, event: &Event) -> sql::Result<Option<String>> {
+    let is_rebuilt = matches!(&event.origin, Origin::External { principal } if principal == UNKNOWN_AUTHOR);
+    let is_by_plugin = matches!(event.origin, Origin::Plugin { .. });
+    if event.action != Action::ManifestPut || !(is_rebuilt || is_by_plugin) {
+        return Ok(None);
+    }
+    let sql = "SELECT p.principal, p.at FROM repositories r JOIN pushes p ON p.repository = r.id AND p.manifest = ?2
+        WHERE r.name = ?1 AND p.principal NOT LIKE 'plugin/%'";
+    let read = |row: &Row<'_>| Ok((row.get("principal")?, time(row, "at")?));
+    let manifest = params![event.repository.as_str(), event.digest.to_string()];
+    let push = connection.prepare_cached(sql)?.query_row(manifest, read).optional()?;
+    // A file whose facts have changed keeps the record of its first push, which is not this change.
+    Ok(push.filter(|(_, at)| is_rebuilt || *at == event.time).map(|(principal, _)| principal))
+}
+
 /// The event, if its payload matches its digest.
 fn whole(event: Event) -> Found {
     let digest = event.digest;
@@ -109,7 +140,7 @@ fn reconstruct(
         WHERE r.name = ?1 LIMIT 1";
     let found = connection
         .prepare_cached(sql)?
-        .query_row(params![repository.as_str(), signed(sequence.get()), UNKNOWN], |row| {
+        .query_row(params![repository.as_str(), signed(sequence.get()), UNKNOWN_AUTHOR], |row| {
             Ok(whole(event(row, sequence, payload(row)?)?))
         })
         .optional()?;

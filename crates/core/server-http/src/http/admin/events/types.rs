@@ -128,6 +128,7 @@ pub(super) fn listed(described: &Described) -> api::Event {
         version: summary.and_then(|summary| summary.version.clone()),
         file: summary.and_then(|summary| summary.file.clone()),
         user: summary.and_then(|summary| summary.user.clone()),
+        replaces: summary.map(|summary| summary.replaces),
     }
     .build()
 }

@@ -8,8 +8,8 @@ use gossamer_events::{EventLog, Found, Sequence};
 use gossamer_registry::{EventsFilter, ListedEvent, Registry};
 use gossamer_server_api::{Fields, api};
 
+use super::failed;
 use super::types::{gap, number};
-use super::{failed, listing};
 use crate::http::admin::Admin;
 use crate::http::admin::input::{BodyOf, body};
 use crate::http::problem::Problem;
@@ -24,9 +24,10 @@ pub(super) async fn verify(
     let Fields::<api::VerifyEvents> { after } = body(wanted)?.into();
     let registry = &admin.gateway.registry;
     let filter = EventsFilter { from: Some(Sequence::new(after)), ..EventsFilter::default() };
-    let page = listing::page(&admin, filter, None, VERIFIED_MAX).await?;
+    let page = registry.list_events(&filter, VERIFIED_MAX).await.map_err(|error| failed(&error))?;
+    let next = page.items.last().filter(|_| page.more).map(|item| item.sequence);
     let mut damaged = Vec::new();
-    for item in &page.events {
+    for item in &page.items {
         if let Some(reason) = wrong(registry, item).await? {
             damaged
                 .push(Fields::<api::Damage> { sequence: item.sequence.get(), reason, found: None }.build());
@@ -35,10 +36,10 @@ pub(super) async fn verify(
     let gaps = registry.gaps().await.map_err(|error| failed(&error))?;
     Ok(Json(
         Fields::<api::Verified> {
-            checked: page.events.len(),
+            checked: page.items.len(),
             damaged,
             gaps: gaps.iter().map(gap).collect(),
-            next: number(page.next),
+            next: number(next),
         }
         .build(),
     ))

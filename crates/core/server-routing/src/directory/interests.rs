@@ -1,0 +1,64 @@
+//! Which plugins an event is for: those that claim it, and those that subscribe to it.
+
+use gossamer_events::subscription::Subscribed;
+use gossamer_events::{ContentKind, Event, Head, Origin, Summary};
+use gossamer_oci::{MediaType, PluginName, media_type};
+
+use super::Snapshot;
+
+/// Whether this is the media type of an index that does not name the type of what it lists.
+#[doc(hidden)]
+pub fn is_index(media_type: &MediaType) -> bool {
+    [media_type::IMAGE_INDEX, media_type::DOCKER_MANIFEST_LIST].contains(&media_type.as_str())
+}
+
+impl Snapshot {
+    /// Whether the plugin gets the event by a claim. If several plugins claim a media type, each of them does.
+    #[doc(hidden)]
+    pub fn is_claimed_by(&self, plugin: &PluginName, head: &Head) -> bool {
+        let media_type = head.media_type.as_ref();
+        let is_claimed = match head.repository.plugin() {
+            // Events without a media type of their own, such as the deletion of a repository, belong to the plugin of
+            // the path.
+            Some(of_path) => {
+                of_path == *plugin && media_type.is_none_or(|own| is_index(own) || self.claims(plugin, own))
+            }
+            None => media_type.is_some_and(|own| self.claims(plugin, own)),
+        };
+        if !is_claimed {
+            return false;
+        }
+        let Some(active) = self.plugins().get(plugin).and_then(|plugin| plugin.active.as_ref()) else {
+            return true;
+        };
+        let patterns = &active.announcement.events.repositories;
+        let only_subscribes = active.announcement.media_types.is_empty() && self.subscribed(plugin).is_some();
+        !only_subscribes
+            && (patterns.is_empty() || patterns.iter().any(|pattern| pattern.matches(&head.repository)))
+    }
+
+    /// Whether the event is for the plugin, as far as its head tells. [`Self::takes`] has the last word.
+    #[doc(hidden)]
+    pub fn is_for(&self, plugin: &PluginName, head: &Head) -> bool {
+        self.is_claimed_by(plugin, head)
+            || self.subscribed(plugin).is_some_and(|subscribed| self.selects(subscribed, head))
+    }
+
+    /// Whether the subscription asks for the event, as far as its head tells.
+    #[doc(hidden)]
+    pub fn selects(&self, subscribed: &Subscribed, head: &Head) -> bool {
+        subscribed.matches(head, self.repository_name(&head.repository))
+            && (subscribed.subscription.derived
+                || self.kind_of_part(&head.repository) != ContentKind::Derived)
+    }
+
+    /// Whether an event that [is for](Self::is_for) the plugin is delivered to it.
+    #[doc(hidden)]
+    pub fn takes(&self, plugin: &PluginName, event: &Event, summary: &Summary) -> bool {
+        let Some(subscribed) = self.subscribed(plugin) else { return true };
+        // A subscriber that attaches a report to each artifact would otherwise report on its own reports for ever.
+        let is_own = matches!(&event.origin, Origin::Plugin { name } if name == plugin);
+        let is_left_out = summary.kind == ContentKind::Derived && !subscribed.subscription.derived;
+        !(is_own || is_left_out) || self.is_claimed_by(plugin, &event.head())
+    }
+}

@@ -1,0 +1,199 @@
+//! What an event means to users: which repository, package, version and file it is about, and who caused it.
+
+use gossamer_oci::files::Source;
+use gossamer_oci::{Manifest, MediaType, RepositoryName, Tag, media_type};
+
+use crate::{Event, Origin, UNKNOWN_AUTHOR, owner_key};
+
+/// What an event is about, in the words of users.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Summary {
+    /// The repository as users name it: `npm/shop` for an event of `artifacts/npm/shop/files`.
+    pub repository: String,
+    pub kind: ContentKind,
+    pub package: Option<String>,
+    pub version: Option<String>,
+    /// The name of the file in its repository.
+    pub file: Option<String>,
+    /// Who made the change, or for whom a plugin made it. `None` if a plugin acted for itself, or if it is not known.
+    pub user: Option<String>,
+    /// Whether the file or tag existed before: the event is a change to it, such as a deprecation, and not its creation.
+    pub replaces: bool,
+}
+
+/// How the content of an event came into its repository.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ContentKind {
+    /// It was pushed or uploaded.
+    #[default]
+    Published,
+    /// It is the stored copy of an upstream's file.
+    Fetched,
+    /// It is about another artifact, as a signature or a report is.
+    Attached,
+    /// A format keeps it for itself: an index, settings, or the marker of a deleted file.
+    Derived,
+}
+
+/// How cosign's tags begin, which name the digest of the artifact that they are about.
+const ATTACHED_TAG: &str = "sha256-";
+
+/// The repository that `stored` is a part of, as users name it.
+pub fn repository_name(stored: &RepositoryName) -> &str {
+    let key = owner_key(stored);
+    key.strip_prefix("artifacts/").filter(|_| stored.plugin().is_some()).unwrap_or(key)
+}
+
+// === impl Summary ===
+
+impl Summary {
+    /// What the event says by itself. A core adds what the repository's plugin declares, and the user behind a plugin.
+    #[doc(hidden)]
+    pub fn of(event: &Event) -> Self {
+        let mut summary =
+            Self { repository: repository_name(&event.repository).to_owned(), ..Self::default() };
+        if let Origin::External { principal } = &event.origin
+            && principal != UNKNOWN_AUTHOR
+        {
+            summary.user = Some(principal.clone());
+        }
+        let Some(manifest) = manifest(&event.payload) else { return summary };
+        let has_attached_tag = event.tag.as_ref().is_some_and(|tag| tag.as_str().starts_with(ATTACHED_TAG));
+        if manifest.subject().is_some() || has_attached_tag {
+            summary.kind = ContentKind::Attached;
+        }
+        // Without a tag, a file is named by its title alone.
+        let Some(tag) = event.tag.clone().or_else(|| "untagged".parse::<Tag>().ok()) else { return summary };
+        let source = Source { tag: &tag, digest: event.digest, manifest: &manifest, time: event.time };
+        if let Some(file) = source.find(None) {
+            summary.file = Some(file.name.as_str().to_owned());
+            // Whoever may push the image `npm/shop` must not pass for a publisher of that npm repository.
+            if event.repository.plugin().is_some() {
+                summary.package = file.package.map(|package| package.as_str().to_owned());
+                summary.version = file.version.map(|version| version.as_str().to_owned());
+            }
+        }
+        summary
+    }
+}
+
+/// An event does not have the content type with which its manifest was pushed.
+fn manifest(payload: &[u8]) -> Option<Manifest> {
+    let forms = [media_type::IMAGE_MANIFEST, media_type::DOCKER_MANIFEST, media_type::IMAGE_INDEX];
+    forms.into_iter().find_map(|form| {
+        let form: MediaType = form.parse().ok()?;
+        Manifest::parse(payload, Some(&form)).ok()
+    })
+}
+
+// === impl ContentKind ===
+
+impl ContentKind {
+    const ALL: [Self; 4] = [Self::Published, Self::Fetched, Self::Attached, Self::Derived];
+
+    /// The name in JSON.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Published => "published",
+            Self::Fetched => "fetched",
+            Self::Attached => "attached",
+            Self::Derived => "derived",
+        }
+    }
+
+    /// Reverses [`Self::as_str`].
+    #[doc(hidden)]
+    pub fn named(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|kind| kind.as_str() == name)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use gossamer_oci::Digest;
+    use gossamer_oci::files::Naming;
+    use serde_json::{Value, json};
+    use time::OffsetDateTime;
+
+    use super::*;
+    use crate::{Action, Occasion, Sequence};
+
+    fn event(repository: &str, tag: Option<Tag>, manifest: &Value) -> Event {
+        let payload = Bytes::from(manifest.to_string());
+        Event {
+            sequence: Sequence::new(1),
+            repository: repository.parse().unwrap(),
+            digest: Digest::sha256(&payload),
+            tag,
+            media_type: None,
+            payload,
+            action: Action::ManifestPut,
+            origin: Origin::External { principal: "user/dev".to_owned() },
+            time: OffsetDateTime::UNIX_EPOCH,
+            traceparent: None,
+            occasion: Occasion::Live,
+        }
+    }
+
+    fn manifest_with(annotations: &Value) -> Value {
+        let digest = Digest::sha256(b"{}").to_string();
+        json!({
+            "schemaVersion": 2,
+            "config": { "mediaType": "application/vnd.example.v1+json", "digest": digest, "size": 2 },
+            "layers": [{ "mediaType": "text/plain", "digest": digest, "size": 2, "annotations": annotations }],
+        })
+    }
+
+    #[test]
+    fn a_file_of_a_format_has_its_repository_package_and_version() {
+        let manifest = manifest_with(&json!({
+            "org.opencontainers.image.title": "left/-/left-1.2.0.tgz",
+            "dev.gossamer.file.package": "left",
+            "dev.gossamer.file.version": "1.2.0",
+        }));
+        let expected = Summary {
+            repository: "npm/shop".to_owned(),
+            kind: ContentKind::Published,
+            package: Some("left".to_owned()),
+            version: Some("1.2.0".to_owned()),
+            file: Some("left/-/left-1.2.0.tgz".to_owned()),
+            user: Some("user/dev".to_owned()),
+            replaces: false,
+        };
+        let image = Summary::of(&event("npm/shop", None, &manifest));
+        assert_eq!((image.package, image.version), (None, None));
+        for tag in [Some(Naming::Sha256.tag("left/-/left-1.2.0.tgz")), None] {
+            assert_eq!(Summary::of(&event("artifacts/npm/shop/files", tag, &manifest)), expected);
+        }
+    }
+
+    #[test]
+    fn an_image_keeps_its_name_and_what_refers_to_it_is_attached() {
+        let mut manifest = manifest_with(&json!({}));
+        let image = Summary::of(&event("team/app", "v1".parse().ok(), &manifest));
+        assert_eq!(
+            (image.repository.as_str(), image.kind, image.file),
+            ("team/app", ContentKind::Published, None)
+        );
+
+        let signature = Summary::of(&event("team/app", "sha256-abc.sig".parse().ok(), &manifest));
+        assert_eq!(signature.kind, ContentKind::Attached);
+        manifest["subject"] = manifest["config"].clone();
+        assert_eq!(Summary::of(&event("team/app", None, &manifest)).kind, ContentKind::Attached);
+    }
+
+    #[test]
+    fn a_plugin_and_an_unknown_author_are_no_user() {
+        let origins = [
+            Origin::Plugin { name: "npm".parse().unwrap() },
+            Origin::External { principal: UNKNOWN_AUTHOR.to_owned() },
+        ];
+        for origin in origins {
+            let event = Event { origin, ..event("team/app", None, &json!("no manifest")) };
+            assert_eq!(Summary::of(&event).user, None);
+        }
+    }
+}
