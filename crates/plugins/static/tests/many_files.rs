@@ -45,6 +45,9 @@ async fn a_repository_of_any_size_is_listed_in_pages_at_constant_memory() {
     for number in 0..files {
         registry.keep_untold("artifacts/static/many/files", &format!("{number:08}"), manifest(number));
     }
+    // The registry is in this process too, and keeps its last list. That memory is not the plugin's.
+    let list = Request::get("/v2/_gossamer/files/artifacts/static/many/files").body(Body::empty()).unwrap();
+    assert_eq!(registry.router().oneshot(list).await.unwrap().status(), StatusCode::OK);
     let plugin = InProcess::start::<Static>(directory.path(), registry.router()).await.unwrap();
 
     let (before, mut most) = (resident().unwrap(), 0);
