@@ -174,6 +174,7 @@ async fn plugins_that_ask_for_events_and_get_none_are_warnings() {
 
     let idle = warned(&mesh, "plugin-unsubscribed").await;
     assert!(idle.contains("idle names `repositories`") && !idle.contains("scan"), "{idle}");
+    assert_eq!(warned(&mesh, "subscription-unmatched").await, "", "an empty registry is not judged");
     mesh.push("other/app", "1", &artifact).await;
     let unmatched = warned(&mesh, "subscription-unmatched").await;
     assert!(unmatched.contains("scan subscribes") && !unmatched.contains("limit"), "{unmatched}");
@@ -194,6 +195,12 @@ async fn plugins_that_ask_for_events_and_get_none_are_warnings() {
     let shown = mesh.api("/api/v1/events/3").await;
     assert_eq!(shown["subscribers"][0]["subscriber"], "scan");
     assert_ne!(shown["subscribers"][0]["handled"], true, "{shown}");
+
+    start_sidecar(&mut mesh, "typed", json!({ "subscribe": { "media_types": ["application/*"] } })).await;
+    start_sidecar(&mut mesh, "typo", json!({ "subscribe": { "media_types": ["aplication/*"] } })).await;
+    let mistyped = warned(&mesh, "subscription-unmatched").await;
+    assert!(mistyped.contains("typo subscribes") && mistyped.contains("no media type"), "{mistyped}");
+    assert!(!mistyped.contains("typed subscribes"), "{mistyped}");
 }
 
 /// Far more than clocks may differ, far less than certificates tolerate.

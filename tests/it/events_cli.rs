@@ -92,8 +92,8 @@ async fn events_are_found_and_shown_by_the_names_that_users_write() {
         mesh.push(repository, tag.as_str(), &Artifact::file("a.txt", repository)).await;
     }
 
-    let found = |repository: &str, more: &[&str]| {
-        let arguments = [&["list", "--repository", repository][..], more].concat();
+    let found = |name: &str, more: &[&str]| {
+        let arguments = [&["list", "--name", name][..], more].concat();
         sequences(&json(&mesh, &arguments))
     };
     assert_eq!(found("static/docs", &[]), [1, 2, 3]);
@@ -102,6 +102,21 @@ async fn events_are_found_and_shown_by_the_names_that_users_write() {
     assert_eq!(found("static/docs/**", &[]), [1, 2, 3, 4]);
     assert_eq!(found("artifacts/static/docs/files", &[]), [1]);
     assert!(found("artifacts/static/docs", &[]).is_empty());
+    assert_eq!(
+        json(&mesh, &["tail", "--name", "static/docs-2", "--after", "0", "--count", "1"])["sequence"],
+        5
+    );
+
+    // The filter `repository` knows only the names under which repositories are stored.
+    assert_eq!(sequences(&json(&mesh, &["list", "--repository", "static/docs"])), [2]);
+    assert_eq!(sequences(&json(&mesh, &["list", "--repository", "static/**"])), [2]);
+    assert_eq!(
+        json(&mesh, &["tail", "--repository", "static/**", "--after", "0", "--count", "1"])["sequence"],
+        2
+    );
+    let hinted = events(&mesh, &["list", "--repository", "static/docs-2"]);
+    assert!(String::from_utf8_lossy(&hinted.stderr).contains("--name 'static/docs-2'"), "{hinted:?}");
+    assert!(!events(&mesh, &["list", "--repository", "a", "--name", "a"]).status.success());
 
     let listed = json(&mesh, &["list"]);
     let first = &listed["events"][0];
@@ -114,6 +129,7 @@ async fn events_are_found_and_shown_by_the_names_that_users_write() {
     for command in [&["list"][..], &["show", "1"], &["tail", "--after", "0", "--count", "1"]] {
         let said = text(&mesh, command);
         assert!(said.contains(&what), "{said}");
+        assert!(said.contains(tag.as_str()), "{said}");
     }
 
     assert!(text(&mesh, &["lanes"]).contains("static claims application/vnd.ciq.static"));
@@ -121,6 +137,22 @@ async fn events_are_found_and_shown_by_the_names_that_users_write() {
         mesh.api("/api/v1/events/1").await["subscribers"][0]["handled"] == true
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replay_includes_the_parts_of_a_plugin_only_by_name() {
+    let (mesh, _receiver, _kept) = with_receiver("").await;
+    let mesh = mesh.plugin("static").await;
+    for repository in ["static/app", "artifacts/static/app/files", "artifacts/static/other/files"] {
+        push(&mesh, repository, "1").await;
+    }
+    mesh.until("the sink has everything", async || lane(&mesh, "sink:ci").await["lag"] == 0).await;
+
+    let replay = ["replay", "--plugin", "sink:ci", "--from", "1"];
+    let by_repository = [&replay[..], &["--repository", "static/**"]].concat();
+    assert_eq!(json(&mesh, &by_repository)["replayed"], 1);
+    let by_name = [&replay[..], &["--name", "static/other"]].concat();
+    assert_eq!(json(&mesh, &by_name)["replayed"], 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -152,7 +184,9 @@ async fn one_event_is_shown_in_full() {
     assert_eq!(shown["subscribers"][0]["subscriber"], "sink:ci");
     assert_eq!(shown["subscribers"][0]["state"], "delivered");
     assert_eq!(shown["subscribers"][0]["handled"], true);
-    assert!(text(&mesh, &["show", "1"]).contains("sink:ci  delivered  yes"));
+    let said = text(&mesh, &["show", "1"]);
+    let table = "FOR      STATE      ATTEMPTS  REASON  HANDLED\nsink:ci  delivered                    yes\n";
+    assert!(said.contains(table), "{said}");
 
     let missing = events(&mesh, &["show", "99"]);
     assert_eq!(missing.status.code(), Some(3));

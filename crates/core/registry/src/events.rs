@@ -8,7 +8,7 @@ use gossamer_events::{
     Backfill, Cursors, DeadLetter, Details, Event, EventId, EventLog, Found, Head, History, Holding, Lane,
     LeaseRequest, LetterCause, LetterState, LogId, Owner, Ownership, Sequence, SubscriberName, TimelineId,
 };
-use gossamer_oci::RepositoryName;
+use gossamer_oci::{MediaType, RepositoryName};
 use metrics::counter;
 use time::OffsetDateTime;
 use tracing::error;
@@ -320,6 +320,25 @@ impl Registry {
     #[doc(hidden)]
     pub async fn backlogs(&self) -> Result<Vec<Backlog>, Error> {
         self.query(|catalog| catalog.backlogs(BACKLOGS_MAX)).await
+    }
+
+    /// Whether the instance has reported that it has no backlog, and has stored nothing since. [`Self::backlogs`] does
+    /// not tell such an instance from one that makes no reports.
+    #[doc(hidden)]
+    pub async fn has_reported_no_backlog(
+        &self,
+        subscriber: &SubscriberName,
+        instance: Owner,
+    ) -> Result<bool, Error> {
+        let subscriber = subscriber.clone();
+        self.query(move |catalog| catalog.has_reported_no_backlog(&subscriber, instance)).await
+    }
+
+    /// The media types that the events of the stored manifests have, each once. No index has them, so this reads the
+    /// row of each manifest. `None` if there are more than `manifests_max` manifests, or too many types.
+    #[doc(hidden)]
+    pub async fn stored_media_types(&self, manifests_max: usize) -> Result<Option<Vec<MediaType>>, Error> {
+        self.query(move |catalog| catalog.stored_media_types(manifests_max)).await
     }
 
     #[doc(hidden)]

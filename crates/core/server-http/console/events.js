@@ -1,7 +1,7 @@
 // How far the subscribers are behind, what they have given up, and the newest events.
 
 import { get, post } from "./api.js";
-import { action, badge, card, code, empty, h, link, live, omitted, short, svg, table, when } from "./dom.js";
+import { action, badge, card, code, empty, failure, field, form, h, link, live, omitted, short, svg, table, when } from "./dom.js";
 import { eventPage, what } from "./event.js";
 import { subscriptions } from "./subscriptions.js";
 
@@ -40,15 +40,50 @@ function plot(samples) {
     svg("line", { x1: 0, x2: WIDTH - 60, y1: 3, y2: 3 }), svg("polyline", { points: points.join(" ") }), svg("text", { x: WIDTH - 54, y: 13 }, top));
 }
 
-/** @param {boolean} hasDerived */
-async function newest(hasDerived) {
-  const { events: listed } = await get(`events?order=newest&limit=${NEWEST_MAX}&derived=${hasDerived}`);
+/** The place of this page with one parameter changed, or removed. @param {URLSearchParams} query @param {string} key @param {string | null} value */
+function changed(query, key, value) {
+  const fresh = new URLSearchParams(query);
+  fresh.delete("before");
+  if (value === null) fresh.delete(key);
+  else fresh.set(key, value);
+  return `events?${fresh}`;
+}
+
+/** The core may read many events for one page of them, so it is asked again only when the log has changed. @param {URLSearchParams} query */
+function newestReader(query) {
+  const wanted = new URLSearchParams({ order: "newest", limit: String(NEWEST_MAX), derived: String(query.has("derived")) });
+  const name = query.get("name");
+  const before = query.get("before");
+  if (name) wanted.set("name", name);
+  if (before) wanted.set("after", before);
+  /** @type {{ head: number, page: Json } | undefined} */
+  let known;
+  return async (/** @type {number} */ head) => {
+    if (!known || known.head !== head) known = { head, page: await get(`events?${wanted}`) };
+    return known.page;
+  };
+}
+
+/** A page can be empty although older events follow, because the core bounds its search. @param {Json} page @param {URLSearchParams} query */
+function newestTable({ events: listed, next }, query) {
   /** @param {Json} one */
   const row = (one) => [one.sequence, when(one.time), one.damage ? badge("damaged") : one.action, link(`events/${one.sequence}`, what(one) || "cannot be read")];
   return [
+    table(["Event", "Time", "Action", "What"], listed.map(row), empty(next ? `There is no such event back to event ${next}.` : "There is no such event.")),
+    h("p", { class: "row" }, query.has("before") && link(changed(query, "before", null), "Back to the newest"), next && link(changed(query, "before", String(next)), "Older events")),
+  ];
+}
+
+/** @param {URLSearchParams} query @param {Content} listing */
+function newest(query, listing) {
+  /** @param {URLSearchParams} values */
+  const narrow = (values) => (location.hash = `#/${changed(query, "name", values.get("name"))}`);
+  const derived = query.has("derived") ? link(changed(query, "derived", null), "Leave out derived events") : link(changed(query, "derived", ""), "Show derived events too");
+  return [
     h("h2", {}, "Newest events"),
-    table(["Event", "Time", "Action", "What"], listed.map(row), empty("There is no recent event.")),
-    h("p", {}, hasDerived ? link("events", "Leave out derived events") : link("events?derived", "Show derived events too"), ", such as indexes."),
+    form({}, narrow, field("Repository", { name: "name", value: query.get("name"), placeholder: "npm/shop" }), h("button", {}, "Filter")),
+    listing,
+    h("p", {}, derived, ", such as indexes."),
   ];
 }
 
@@ -80,9 +115,12 @@ export async function events(view) {
   ];
   const after = view.query.get("after");
   const page = after ? `?${new URLSearchParams({ after })}` : "";
+  const readNewest = newestReader(view.query);
   const render = async () => {
-    const [lanes, { letters, next }, recent] = await Promise.all([get("events/lanes"), get(`events/dead${page}`), newest(view.query.has("derived"))]);
+    const [lanes, { letters, next }] = await Promise.all([get("events/lanes"), get(`events/dead${page}`)]);
     const { log, subscribers, gaps, damaged, unhandled } = lanes;
+    // A mistyped name must not take away the form in which it can be corrected.
+    const recent = await readNewest(log.head).then((found) => newestTable(found, view.query), failure);
     return [
       h("p", { class: "faint" }, `The log ends at event ${log.head}.`),
       table(["Subscriber", "State", "Lag", "Lag over up to 5 minutes", "Oldest", "Dead"], subscribers.map(subscriber), empty("No plugin or sink takes events.")),
@@ -95,7 +133,7 @@ export async function events(view) {
       table(["For", "Event", "Repository", "Since", "Reason", "Again"], letters.map(letter), empty(after ? "There are no more." : "No event was given up.")),
       letters.length > 1 && action("Redrive all", "Deliver all dead letters again?", () => post("events/dead/redrive", { all: true })),
       h("p", { class: "row" }, after && link("events", "First page"), next && link(`events?${new URLSearchParams({ after: next })}`, "More dead letters")),
-      recent,
+      newest(view.query, recent),
     ];
   };
   return [h("h1", {}, "Events"), await live(view, render)];

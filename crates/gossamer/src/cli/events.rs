@@ -54,9 +54,12 @@ pub(crate) struct Which {
     /// Only events for this plugin, or for a sink: `sink:NAME`.
     #[arg(long, alias = "subscriber", value_name = "NAME")]
     pub plugin: Option<String>,
-    /// Only events of this repository, such as `npm/shop`; with `/**` at the end, also of those below it.
+    /// Only events of this repository; with `/**` at the end, also of those below it.
     #[arg(long, value_name = "NAME")]
     pub repository: Option<String>,
+    /// Like --repository, but by the name that users write: `npm/shop` includes all parts of `artifacts/npm/shop`.
+    #[arg(long, value_name = "NAME", conflicts_with = "repository")]
+    pub name: Option<String>,
     /// Leave out what formats keep for themselves, such as indexes and settings.
     #[arg(long)]
     pub no_derived: bool,
@@ -104,9 +107,12 @@ pub(crate) struct EventsReplay {
     /// The plugin, or `sink:NAME`.
     #[arg(long, alias = "subscriber", value_name = "NAME")]
     pub plugin: String,
-    /// Only events of this repository, such as `npm/shop`; with `/**` at the end, also of those below it.
+    /// Only events of this repository; with `/**` at the end, also of those below it.
     #[arg(long, value_name = "NAME")]
     pub repository: Option<String>,
+    /// Like --repository, but by the name that users write: `npm/shop` includes all parts of `artifacts/npm/shop`.
+    #[arg(long, value_name = "NAME", conflicts_with = "repository")]
+    pub name: Option<String>,
     /// First sequence to deliver.
     #[arg(long, value_name = "SEQUENCE")]
     pub from: Option<u64>,

@@ -18,20 +18,36 @@ use super::policy::encoded;
 use crate::api::Api;
 use crate::cli::{Events, EventsList, EventsReplay, Output};
 use crate::duration::moment;
+use crate::exit::Failure;
 use crate::print;
+
+/// The parameters that cores before 0.3.0 refuse, and the flags that send them.
+const NEWER_FLAGS: [(&str, &str); 2] = [("derived", "--no-derived"), ("name", "--name")];
 
 pub(super) async fn run(command: Events, api: &Api, output: Output) -> anyhow::Result<()> {
     match command {
-        Events::List(options) => list(options, api, output).await,
+        Events::List(options) => list(options, api, output).await.map_err(explain_older_core),
         Events::Show { sequence } => show(sequence, api, output).await,
-        Events::Tail(options) => tail::run(options, api, output).await,
-        Events::Replay(options) => replay(options, api, output).await,
+        Events::Tail(options) => tail::run(options, api, output).await.map_err(explain_older_core),
+        Events::Replay(options) => replay(options, api, output).await.map_err(explain_older_core),
         Events::Lanes { plugin } => lanes(plugin.as_deref(), api, output).await,
         Events::GiveUp { plugin, repository } => give_up(&plugin, &repository, api, output).await,
         Events::Forget { name } => forget(&name, api, output).await,
         Events::Verify { after } => verify::run(after, api, output).await,
         Events::Dead(command) => dead::run(command, api, output).await,
     }
+}
+
+/// An older core names only the parameter that it does not know, which the user has never typed.
+fn explain_older_core(mut error: anyhow::Error) -> anyhow::Error {
+    if let Some(failure) = error.downcast_mut::<Failure>() {
+        for (parameter, flag) in NEWER_FLAGS {
+            if failure.message.contains(&format!("unknown field `{parameter}`")) {
+                failure.message = format!("{flag} needs a core of 0.3.0 or later");
+            }
+        }
+    }
+    error
 }
 
 // === list ===
@@ -42,6 +58,7 @@ async fn list(options: EventsList, api: &Api, output: Output) -> anyhow::Result<
     let mut query = EventsQuery::default();
     query.subscriber = which.plugin;
     query.repository = which.repository;
+    query.name = which.name;
     query.derived = which.no_derived.then_some(false);
     query.since = since.map(moment);
     query.until = until.map(moment);
@@ -61,8 +78,22 @@ async fn list(options: EventsList, api: &Api, output: Output) -> anyhow::Result<
     print::table(HEAD, &rows);
     if let Some(next) = next {
         println!("There are more events: continue with --after {next}");
+    } else if events.is_empty() {
+        query.after = after;
+        suggest_name(query, api).await;
     }
     Ok(())
+}
+
+/// Says so if `--name` finds events where `--repository` has found none. An older core refuses that, and nothing is said.
+async fn suggest_name(mut query: EventsQuery, api: &Api) {
+    let Some(name) = query.repository.take() else { return };
+    query.name = Some(name.clone());
+    query.limit = Some(1);
+    let answer = api.call::<api::Events>(api.request(Method::GET, "/api/v1/events").query(&query)).await;
+    if answer.is_ok_and(|answer| !answer.typed.events.is_empty()) {
+        eprintln!("gossamer: a plugin's repository has such events: list them with --name '{name}'");
+    }
 }
 
 const HEAD: [&str; 7] = ["SEQUENCE", "TIME", "ACTION", "REPOSITORY", "TAG", "DIGEST", "WHAT"];
@@ -76,7 +107,7 @@ fn row(event: &Event) -> [String; 7] {
         second(&cell(&event.time)),
         action,
         cell(&event.repository),
-        what::tag(event),
+        cell(&event.tag),
         short(&cell(&event.digest)),
         what::describe(event),
     ]
@@ -118,29 +149,32 @@ fn show_details(EventDetails { log, event, manifest, subscribers, .. }: &EventDe
     ] {
         value.iter().for_each(|value| println!("{key:<12}{}", print::visible(value)));
     }
-    let rows: Vec<_> = subscribers.iter().map(delivery).collect();
+    let rows: Vec<_> = subscribers.iter().map(|one| delivery(one, event)).collect();
     println!();
-    print::table(["FOR", "STATE", "HANDLED", "ATTEMPTS", "REASON"], &rows);
+    print::table(["FOR", "STATE", "ATTEMPTS", "REASON", "HANDLED"], &rows);
     manifest.iter().for_each(|manifest| println!("\n{manifest:#}"));
 }
 
-fn delivery(one: &api::Delivery) -> [String; 5] {
+fn delivery(one: &api::Delivery, event: &Event) -> [String; 5] {
     let handled = match one.handled {
         Some(true) => "yes",
         Some(false) => "no",
+        // Only a core before 0.3.0 gives a readable event no kind, and it never says what is handled.
+        None if event.kind.is_none() => "-",
         None => "not confirmed",
     };
-    [one.subscriber.clone(), one.state.clone(), handled.to_owned(), cell(&one.attempts), cell(&one.reason)]
+    [one.subscriber.clone(), one.state.clone(), cell(&one.attempts), cell(&one.reason), handled.to_owned()]
 }
 
 // === replay ===
 
 /// The core replays a limited number of events per request, and reports where to continue.
 async fn replay(options: EventsReplay, api: &Api, output: Output) -> anyhow::Result<()> {
-    let EventsReplay { plugin, repository, from, since, through } = options;
+    let EventsReplay { plugin, repository, name, from, since, through } = options;
     let (mut body, mut replayed) = (ReplayEvents::default(), 0);
     body.subscriber = plugin.clone();
     body.repository = repository;
+    body.name = name;
     body.since = since.map(moment);
     body.through = through;
     body.after = from.map(|from| from.saturating_sub(1));
@@ -266,5 +300,32 @@ fn second(time: &str) -> String {
     match time.split_once('.') {
         Some((whole, _)) => format!("{whole}Z"),
         None => time.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::exit::Class;
+
+    #[test]
+    fn an_older_core_says_nothing_of_what_is_handled() {
+        let one: api::Delivery =
+            serde_json::from_value(json!({ "subscriber": "scan", "state": "delivered" })).unwrap();
+        let newer: Event = serde_json::from_value(json!({ "kind": "published" })).unwrap();
+        assert_eq!(delivery(&one, &Event::default()), ["scan", "delivered", "", "", "-"]);
+        assert_eq!(delivery(&one, &newer), ["scan", "delivered", "", "", "not confirmed"]);
+    }
+
+    #[test]
+    fn a_flag_that_an_older_core_refuses_is_named() {
+        for (refusal, expected) in [
+            ("400: unknown field `derived`, expected `after`", "--no-derived needs a core of 0.3.0 or later"),
+            ("400: unknown field `name`, expected `after`", "--name needs a core of 0.3.0 or later"),
+            ("400: name: too long", "400: name: too long"),
+        ] {
+            let error = anyhow::Error::from(Failure::new(Class::Failed, refusal));
+            assert_eq!(explain_older_core(error).to_string(), expected);
+        }
     }
 }

@@ -17,7 +17,7 @@ use gossamer_events::{
     Backfill, Cursors, DeadLetter, Details, Event, Found, Head, History, Holding, Lane, LeaseRequest, Owner,
     Ownership, Sequence, SubscriberName, TimelineId,
 };
-use gossamer_oci::RepositoryName;
+use gossamer_oci::{MediaType, RepositoryName};
 use time::OffsetDateTime;
 
 use crate::Error;
@@ -96,6 +96,11 @@ pub(crate) trait EventCatalog: Send + Sync + 'static {
     fn selection(&self, subscriber: &SubscriberName) -> Result<Option<String>, Error>;
 
     fn backlogs(&self, limit: usize) -> Result<Vec<Backlog>, Error>;
+
+    fn has_reported_no_backlog(&self, subscriber: &SubscriberName, instance: Owner) -> Result<bool, Error>;
+
+    /// `None` if there are more manifests than this, or too many types.
+    fn stored_media_types(&self, manifests_max: usize) -> Result<Option<Vec<MediaType>>, Error>;
 
     /// See [`EventLog::interrupted`](gossamer_events::EventLog::interrupted). Does not block.
     fn interrupted(&self) -> BoxFuture<'static, ()>;

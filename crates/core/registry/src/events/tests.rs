@@ -60,6 +60,19 @@ async fn sequences_have_no_gaps_even_if_pushes_collide_and_fail() {
 }
 
 #[tokio::test]
+async fn stored_media_types_are_listed_once_unless_there_are_too_many_manifests() {
+    let fixture = Fixture::new().await;
+    let registry = &fixture.registry;
+    assert_eq!(registry.stored_media_types(2).await.unwrap(), Some(Vec::new()));
+    fixture.image("a", "v1", b"one").await;
+    fixture.image("b", "v1", b"two").await;
+
+    let media_type = fixture.events().await[0].media_type.clone().unwrap();
+    assert_eq!(registry.stored_media_types(2).await.unwrap(), Some(vec![media_type]));
+    assert_eq!(registry.stored_media_types(1).await.unwrap(), None);
+}
+
+#[tokio::test]
 async fn reads_continue_after_the_given_position() {
     let fixture = Fixture::new().await;
     for (number, repository) in ["a", "b", "a", "b", "a"].iter().enumerate() {

@@ -1,6 +1,5 @@
 //! The event log and its delivery. Times are in RFC 3339; `since` and `until` may also be an age, such as `15m`. A
-//! repository that ends in `/**` stands for all below it, and a name such as `npm/shop` for its parts. A subscriber is
-//! a plugin, or `sink:` and a sink.
+//! repository that ends in `/**` stands for all below it. A subscriber is a plugin, or `sink:` and a sink.
 
 use serde_json::Value;
 
@@ -270,6 +269,10 @@ requests! {
         #[doc(hidden)]
         #[serde(skip_serializing_if = "Option::is_none")]
         derived: Option<bool>,
+        /// The repository as users name it, such as `npm/shop`, with all its parts. Not together with `repository`.
+        #[doc(hidden)]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        name: Option<String>,
     }
 
     struct TailQuery {
@@ -285,6 +288,10 @@ requests! {
         #[doc(hidden)]
         #[serde(skip_serializing_if = "Option::is_none")]
         derived: Option<bool>,
+        /// The repository as users name it, such as `npm/shop`, with all its parts. Not together with `repository`.
+        #[doc(hidden)]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        name: Option<String>,
     }
 
     struct LanesQuery {
@@ -309,6 +316,10 @@ requests! {
         /// By default the end of the log.
         #[serde(skip_serializing_if = "Option::is_none")]
         through: Option<u64>,
+        /// The repository as users name it, such as `npm/shop`, with all its parts. Not together with `repository`.
+        #[doc(hidden)]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        name: Option<String>,
     }
 
     struct VerifyEvents {

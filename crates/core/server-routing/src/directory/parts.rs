@@ -84,7 +84,8 @@ impl Snapshot {
     }
 
     /// What `stored` holds.
-    pub(super) fn kind_of_part(&self, stored: &RepositoryName) -> ContentKind {
+    #[doc(hidden)]
+    pub fn kind_of_part(&self, stored: &RepositoryName) -> ContentKind {
         let part = self.part(stored);
         let is_settings = |part: &Part| part.is_declared() && !part.is_immutable();
         if self.is_hidden(stored) || part.as_ref().is_some_and(|part| part.is_index() || is_settings(part)) {

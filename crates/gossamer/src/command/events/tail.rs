@@ -84,6 +84,7 @@ impl Tail {
     async fn open(&mut self, api: &Api) -> anyhow::Result<Response> {
         let (mut query, which) = (TailQuery::default(), &self.options.which);
         (query.subscriber, query.repository) = (which.plugin.clone(), which.repository.clone());
+        query.name = which.name.clone();
         query.derived = which.no_derived.then_some(false);
         query.after = self.after;
         query.since = self.options.since.clone().filter(|_| self.after.is_none()).map(moment);

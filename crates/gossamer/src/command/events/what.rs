@@ -2,8 +2,6 @@
 
 use gossamer_server::api::Event;
 
-use crate::command::answer::{cell, short};
-
 /// The lengths of an MD5 and of a SHA-256 in hex. Formats tag a file with such a hash of its name.
 const HASH_DIGITS: [usize; 2] = [32, 64];
 
@@ -27,12 +25,6 @@ pub(super) fn describe(event: &Event) -> String {
     let kind = event.kind.as_ref().filter(|kind| kind.as_str() != "published");
     words.extend(kind.map(|kind| format!("({kind})")));
     words.join(" ")
-}
-
-/// The tag for a table. The hash of a file's name is shortened as digests are, since [`describe`] names the file.
-pub(super) fn tag(event: &Event) -> String {
-    let tag = cell(&event.tag);
-    if has_hashed_tag(event) { short(&tag) } else { tag }
 }
 
 fn has_hashed_tag(event: &Event) -> bool {
@@ -64,15 +56,12 @@ mod tests {
         assert_eq!(describe(&event(&version)), "npm/shop left 1.2.0 by user/dev");
         assert_eq!(describe(&event(&index)), "yum/epel repomd.xml by plugin/yum (derived)");
         assert_eq!(describe(&event(&image)), "team/app:v1 by robot/ci");
-        assert_eq!(tag(&event(&version)), hash[..19]);
-        assert_eq!(tag(&event(&image)), "v1");
     }
 
     #[test]
-    fn an_event_of_an_older_core_keeps_its_tag() {
+    fn an_event_of_an_older_core_is_not_described() {
         let hash = "ab".repeat(32);
         let older = event(&json!({ "repository": "artifacts/npm/shop/files", "tag": hash }));
         assert_eq!(describe(&older), "");
-        assert_eq!(tag(&older), hash);
     }
 }

@@ -8,7 +8,7 @@ use gossamer_events::{
     Backfill, Cursors, DeadLetter, Details, Event, Found, Head, History, Holding, Lane, Owner, Ownership,
     Sequence, SubscriberName, TimelineId,
 };
-use gossamer_oci::RepositoryName;
+use gossamer_oci::{MediaType, RepositoryName};
 
 use super::{SqlCatalog, read};
 use crate::Error;
@@ -136,6 +136,14 @@ impl EventCatalog for SqlCatalog {
 
     fn backlogs(&self, limit: usize) -> Result<Vec<Backlog>, Error> {
         self.readers.with(|connection| read::backlogs(connection, limit))
+    }
+
+    fn has_reported_no_backlog(&self, subscriber: &SubscriberName, instance: Owner) -> Result<bool, Error> {
+        self.readers.with(|connection| read::has_reported_no_backlog(connection, subscriber, instance))
+    }
+
+    fn stored_media_types(&self, manifests_max: usize) -> Result<Option<Vec<MediaType>>, Error> {
+        self.readers.with(|connection| read::stored_media_types(connection, manifests_max))
     }
 
     fn receipt(&self, subscriber: &SubscriberName, instance: Owner) -> Result<u64, Error> {

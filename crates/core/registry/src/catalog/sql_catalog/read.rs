@@ -24,13 +24,15 @@ pub(super) use collect::{
     UNREFERENCED, expiry, fingerprint, inventory, inventory_of_blobs, is_needed, unlinked_blobs,
     unreferenced_contents,
 };
-pub(super) use events::{NO_LETTERS, damages, details, extent, gaps, heads, list, one, trimmable};
+pub(super) use events::{
+    NO_LETTERS, damages, details, extent, gaps, heads, list, one, stored_media_types, trimmable,
+};
 pub(super) use letters::{
     backfill, backfill_heads, cursors, due, due_lanes, letter_counts, letters, low_water_marks, owner,
     owners, selection,
 };
 pub(super) use replaced::{is_replaced, leave_out_replaced, replaced};
-pub(super) use timelines::{backlogs, history, receipt, timeline};
+pub(super) use timelines::{backlogs, has_reported_no_backlog, history, receipt, timeline};
 
 /// The maximum size of the descriptors on one page of referrers, unless the first one alone is larger. A page is an
 /// image index, and clients accept no larger ones.

@@ -43,6 +43,24 @@ async fn a_backlog_is_cleared_only_if_all_of_it_was_handed_on() {
 }
 
 #[tokio::test]
+async fn an_empty_report_is_told_from_no_report() {
+    let fixture = Fixture::new().await;
+    let registry = &fixture.registry;
+    registry.keep_receipt(&plugin(), GONE, 1).await.unwrap();
+    assert!(!registry.has_reported_no_backlog(&plugin(), GONE).await.unwrap());
+
+    for (range, expected) in [(Some(range(3, 5)), false), (None, true)] {
+        let report = BacklogReport { log: registry.id(), instance: GONE, receipt: 1, range };
+        registry.report_backlog(plugin(), report).await.unwrap();
+        assert_eq!(registry.has_reported_no_backlog(&plugin(), GONE).await.unwrap(), expected, "{range:?}");
+    }
+    assert!(!registry.has_reported_no_backlog(&plugin(), OTHER).await.unwrap());
+
+    registry.keep_receipt_for(&plugin(), GONE, 2, Some(range(6, 7))).await.unwrap();
+    assert!(!registry.has_reported_no_backlog(&plugin(), GONE).await.unwrap());
+}
+
+#[tokio::test]
 async fn a_hand_back_leaves_a_dead_letter_parked_and_a_replay_does_not() {
     let fixture = Fixture::new().await;
     let registry = &fixture.registry;

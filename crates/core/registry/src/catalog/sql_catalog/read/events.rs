@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 use bytes::Bytes;
 use gossamer_events::{Action, Details, Event, Found, Head, Occasion, Origin, Sequence, UNKNOWN_AUTHOR};
-use gossamer_oci::{Digest, RepositoryName};
+use gossamer_oci::{Digest, MediaType, RepositoryName};
 
 use crate::catalog::column::{invalid, limit, maybe_parsed, microseconds, parsed, signed, time, unsigned};
 use crate::catalog::sql::{self, Connection, Optional, Row, ValueRef, params};
@@ -14,6 +14,9 @@ use crate::catalog::{Damage, EventsFilter, EventsQuery, Extent, Gap, Heads, List
 /// still exists, and a backfill consists of these; deletions cannot.
 pub(in crate::catalog::sql_catalog) const NO_LETTERS: &str =
     "NOT EXISTS (SELECT 1 FROM letters l WHERE l.sequence = e.sequence AND l.cause <> 'backfill')";
+
+/// Whoever may push can invent media types.
+const MEDIA_TYPES_MAX: usize = 10_000;
 
 pub(in crate::catalog::sql_catalog) fn heads(
     connection: &Connection,
@@ -193,6 +196,26 @@ pub(in crate::catalog::sql_catalog) fn list(
             })
         })?
         .collect()
+}
+
+pub(in crate::catalog::sql_catalog) fn stored_media_types(
+    connection: &Connection,
+    manifests_max: usize,
+) -> sql::Result<Option<Vec<MediaType>>> {
+    let sql = "SELECT artifact_type, count(*) AS total
+        FROM (SELECT artifact_type FROM manifests LIMIT ?1) AS searched GROUP BY artifact_type LIMIT ?2";
+    // One row beyond a bound shows that it was exceeded.
+    let bounds = [limit(manifests_max.saturating_add(1)), limit(MEDIA_TYPES_MAX + 1)];
+    let mut media_types: Vec<MediaType> = Vec::new();
+    let mut manifests: u64 = 0;
+    connection.prepare_cached(sql)?.each(bounds, |row| {
+        let media_type: Option<MediaType> = maybe_parsed(row, "artifact_type")?;
+        media_types.extend(media_type);
+        manifests += unsigned(row, "total")?;
+        Ok(true)
+    })?;
+    let is_whole = manifests <= manifests_max as u64 && media_types.len() < MEDIA_TYPES_MAX;
+    Ok(is_whole.then_some(media_types))
 }
 
 pub(in crate::catalog::sql_catalog) fn extent(connection: &Connection) -> sql::Result<Extent> {

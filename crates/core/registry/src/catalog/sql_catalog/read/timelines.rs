@@ -39,6 +39,17 @@ pub(in crate::catalog::sql_catalog) fn receipt(
     Ok(found.optional()?.unwrap_or_default())
 }
 
+pub(in crate::catalog::sql_catalog) fn has_reported_no_backlog(
+    connection: &Connection,
+    subscriber: &SubscriberName,
+    instance: Owner,
+) -> sql::Result<bool> {
+    let sql = "SELECT 1 FROM receipts
+        WHERE subscriber = ?1 AND instance = ?2 AND reported = receipt AND first IS NULL";
+    let instance = instance.to_string();
+    connection.prepare_cached(sql)?.exists(params![subscriber.as_str(), instance])
+}
+
 pub(in crate::catalog::sql_catalog) fn backlogs(
     connection: &Connection,
     rows: usize,

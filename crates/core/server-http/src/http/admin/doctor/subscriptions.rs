@@ -1,46 +1,49 @@
 //! Warnings about plugins that ask for events and get none.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
-use gossamer_events::subscription::{Limit, Subscribed, Subscription};
-use gossamer_events::{Backfill, EventLog as _, Head, Sequence};
-use gossamer_oci::PluginName;
-use gossamer_registry::Registry;
+use gossamer_events::subscription::{Limit, MediaPattern, Subscribed, Subscription};
+use gossamer_events::{Head, Sequence};
+use gossamer_oci::{MediaType, PluginName};
+use gossamer_registry::{Listing, Page, Registry};
 use gossamer_server_api::api;
-use gossamer_server_routing::directory::Plugin;
+use gossamer_server_routing::directory::{Plugin, Snapshot};
 use tokio::time::timeout;
 
 use super::finding_of;
 use crate::http::admin::Admin;
 
-/// The most events that are searched, and the most stored manifests and tags. A larger registry is not judged.
-const SEARCHED_MAX: usize = 20_000;
-const SEARCH_MAX: Duration = Duration::from_secs(3);
-
-/// How many are read at a time.
-const STEP: usize = 1_000;
+/// Beyond these, the patterns of repositories, or those of media types, are not judged.
+const REPOSITORIES_MAX: usize = 100_000;
+const MANIFESTS_MAX: usize = 1_000_000;
+const SEARCH_MAX: Duration = Duration::from_secs(5);
 
 /// Why a subscription brings no events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Unmatched {
-    Patterns,
+    Repositories,
+    MediaTypes,
     Limit,
+}
+
+/// What patterns are judged against. A list that could not be read in full is `None`, and rules nothing out.
+#[derive(Default)]
+struct Existing {
+    /// A head for each repository. It has no media type, so any pattern of media types matches it.
+    repositories: Option<Vec<Head>>,
+    /// Those that are stored or claimed.
+    media_types: Option<Vec<MediaType>>,
 }
 
 pub(super) async fn warnings(admin: &Admin) -> Vec<api::Finding> {
     let snapshot = admin.gateway.directory.snapshot();
-    let has_subscribers = snapshot.plugins().keys().any(|name| snapshot.subscribed(name).is_some());
-    let mut existing = None;
-    if has_subscribers {
-        existing = timeout(SEARCH_MAX, read_existing(&admin.gateway.registry)).await.ok().flatten();
-    }
+    let existing = Existing::read(&admin.gateway.registry, &snapshot).await;
     let selects = |subscribed: &Subscribed, head: &Head| snapshot.selects(subscribed, head);
     let mut warnings = Vec::new();
     for (name, plugin) in snapshot.plugins() {
         let warning = match snapshot.subscribed(name) {
             Some(subscribed) => {
-                let cause = judge(subscribed, existing.as_deref(), &selects);
+                let cause = existing.judge(subscribed, &selects);
                 cause.map(|cause| unmatched(name, subscribed, cause))
             }
             None => unsubscribed(name, plugin),
@@ -50,62 +53,105 @@ pub(super) async fn warnings(admin: &Admin) -> Vec<api::Finding> {
     warnings
 }
 
-/// One head for each pair of repository and media type that is stored or in the log. `None` if there is too much to
-/// read, or if the catalog fails, which is a finding of its own.
-async fn read_existing(registry: &Registry) -> Option<Vec<Head>> {
-    let extent = registry.log_extent().await.ok()?;
-    if extent.events > SEARCHED_MAX as u64 {
-        return None;
+// === impl Existing ===
+
+impl Existing {
+    /// Reads only what some subscription needs. A catalog that fails is a finding of its own.
+    async fn read(registry: &Registry, snapshot: &Snapshot) -> Self {
+        let all: Vec<&Subscribed> =
+            snapshot.plugins().keys().filter_map(|name| snapshot.subscribed(name)).collect();
+        let mut existing = Self::default();
+        if all.is_empty() {
+            return existing;
+        }
+        existing.repositories = timeout(SEARCH_MAX, read_repositories(registry)).await.ok().flatten();
+        if all.iter().any(|one| !one.subscription.media_types.is_empty() || one.limit.media_types.is_some()) {
+            existing.media_types =
+                timeout(SEARCH_MAX, read_media_types(registry, snapshot)).await.ok().flatten();
+        }
+        existing
     }
-    let mut heads = read_stored(registry, extent.head).await?;
-    let mut after = Sequence::ZERO;
-    while after < extent.head {
-        let logged = registry.heads(after, STEP).await.ok()?;
-        after = logged.last().map_or(extent.head, |last| last.sequence);
-        heads.extend(logged);
+
+    /// `None` if each list of patterns matches something, or if that cannot be ruled out.
+    fn judge(
+        &self,
+        subscribed: &Subscribed,
+        selects: &dyn Fn(&Subscribed, &Head) -> bool,
+    ) -> Option<Unmatched> {
+        if self.repositories.as_ref().is_some_and(Vec::is_empty) {
+            return None;
+        }
+        // A new repository may have only its settings, and a pattern that names it is no mistake.
+        let subscription = Subscription { derived: true, ..subscribed.subscription.clone() };
+        let unlimited = Subscribed { subscription, limit: Limit::default() };
+        if self.lacks_repository(&unlimited, selects) {
+            return Some(Unmatched::Repositories);
+        }
+        if self.lacks_media_type(&unlimited) {
+            return Some(Unmatched::MediaTypes);
+        }
+        let Limit { media_types, repositories } = &subscribed.limit;
+        let allows_nothing = media_types.as_ref().is_some_and(Vec::is_empty)
+            || repositories.as_ref().is_some_and(Vec::is_empty);
+        let limited = Subscribed { subscription: unlimited.subscription, limit: subscribed.limit.clone() };
+        let is_limited =
+            allows_nothing || self.lacks_repository(&limited, selects) || self.lacks_media_type(&limited);
+        is_limited.then_some(Unmatched::Limit)
     }
-    let mut seen = BTreeSet::new();
-    heads.retain(|head| seen.insert((head.repository.clone(), head.media_type.clone())));
-    Some(heads)
+
+    fn lacks_repository(
+        &self,
+        subscribed: &Subscribed,
+        selects: &dyn Fn(&Subscribed, &Head) -> bool,
+    ) -> bool {
+        let Some(heads) = &self.repositories else { return false };
+        !heads.iter().any(|head| selects(subscribed, head))
+    }
+
+    fn lacks_media_type(&self, subscribed: &Subscribed) -> bool {
+        let Some(media_types) = &self.media_types else { return false };
+        let wanted = &subscribed.subscription.media_types;
+        let allowed = subscribed.limit.media_types.as_deref();
+        !media_types.iter().any(|media_type| {
+            let is_wanted = wanted.is_empty() || matches_any(wanted, media_type);
+            is_wanted && allowed.is_none_or(|allowed| matches_any(allowed, media_type))
+        })
+    }
 }
 
-/// What is stored can be older than the log.
-async fn read_stored(registry: &Registry, through: Sequence) -> Option<Vec<Head>> {
-    let mut place = Backfill { through, reached: None };
+fn matches_any(patterns: &[MediaPattern], media_type: &MediaType) -> bool {
+    patterns.iter().any(|pattern| pattern.matches(media_type))
+}
+
+async fn read_repositories(registry: &Registry) -> Option<Vec<Head>> {
+    let mut page = Page::default();
     let mut heads = Vec::new();
-    while heads.len() <= SEARCHED_MAX {
-        let found = registry.backfill_heads(&place, STEP).await.ok()?;
-        let Some(last) = found.last() else { return Some(heads) };
-        place.reached = Some((last.repository.clone(), last.sequence));
-        heads.extend(found);
+    while heads.len() < REPOSITORIES_MAX {
+        let Listing { items, more } = registry.repositories(&page).await.ok()?;
+        page.after = items.last().map(ToString::to_string);
+        for repository in items {
+            heads.push(Head { sequence: Sequence::ZERO, repository, media_type: None });
+        }
+        if !more {
+            return Some(heads);
+        }
     }
     None
 }
 
-/// `None` if the subscription matches something, or if that cannot be ruled out.
-fn judge(
-    subscribed: &Subscribed,
-    existing: Option<&[Head]>,
-    selects: &dyn Fn(&Subscribed, &Head) -> bool,
-) -> Option<Unmatched> {
-    let Limit { media_types, repositories } = &subscribed.limit;
-    if media_types.as_ref().is_some_and(Vec::is_empty) || repositories.as_ref().is_some_and(Vec::is_empty) {
-        return Some(Unmatched::Limit);
-    }
-    let existing = existing?;
-    // The deletion of a repository has no media type and matches any pattern, so it would hide a mistyped one.
-    let typed = || existing.iter().filter(|head| head.media_type.is_some());
-    if typed().any(|head| selects(subscribed, head)) {
+async fn read_media_types(registry: &Registry, snapshot: &Snapshot) -> Option<Vec<MediaType>> {
+    let mut media_types = registry.stored_media_types(MANIFESTS_MAX).await.ok().flatten()?;
+    // Before the first manifest, not even `*` would match.
+    if media_types.is_empty() {
         return None;
     }
-    let names_no_type = subscribed.subscription.media_types.is_empty() && media_types.is_none();
-    if names_no_type && existing.iter().any(|head| selects(subscribed, head)) {
-        return None;
+    for active in snapshot.plugins().values().filter_map(|plugin| plugin.active.as_ref()) {
+        media_types.extend_from_slice(&active.announcement.media_types);
     }
-    let unlimited = Subscribed { subscription: subscribed.subscription.clone(), limit: Limit::default() };
-    let is_limited = typed().any(|head| selects(&unlimited, head));
-    Some(if is_limited { Unmatched::Limit } else { Unmatched::Patterns })
+    Some(media_types)
 }
+
+// === findings ===
 
 fn unmatched(name: &PluginName, subscribed: &Subscribed, cause: Unmatched) -> api::Finding {
     let Subscription { media_types, repositories, derived } = &subscribed.subscription;
@@ -113,20 +159,24 @@ fn unmatched(name: &PluginName, subscribed: &Subscribed, cause: Unmatched) -> ap
         "{name} subscribes with media_types = {media_types:?}, repositories = {repositories:?}, derived = {derived}"
     );
     let (reason, advice) = match cause {
-        Unmatched::Patterns => (
-            "nothing that is stored or in the log matches that",
-            "Correct `mesh.subscribe`, unless the first such artifact is yet to come. `gossamer events show` has the \
-             repository and the media type of an event.",
+        Unmatched::Repositories => (
+            "no repository matches that",
+            "Correct `repositories` in `mesh.subscribe`, unless the first such repository is yet to come. `gossamer \
+             events show` has the repository of an event.",
+        ),
+        Unmatched::MediaTypes => (
+            "no media type that is stored or claimed matches that",
+            "Correct `media_types` in `mesh.subscribe`, unless the first such artifact is yet to come. `gossamer \
+             events show` has the media type of an event.",
         ),
         Unmatched::Limit => (
-            "the operator's limit in `gateway.subscriptions` allows nothing of that which is stored or in the log",
+            "the operator's limit in `gateway.subscriptions` allows nothing of what that matches",
             "Widen the plugin's entry in `gateway.subscriptions` on all cores, or add one. `gossamer events lanes` \
              shows the limit.",
         ),
     };
-    // Warning `subscription-unmatched`: A plugin's subscription matches nothing that is stored or in the log, or
-    // `gateway.subscriptions` allows none of what it matches. Beyond 20 000 events, or as many manifests and tags, only
-    // a limit that allows nothing at all is found.
+    // Warning `subscription-unmatched`: A plugin's subscription matches no repository, or no media type that is stored
+    // or claimed, or `gateway.subscriptions` allows none of what it matches. An empty registry is not judged.
     finding_of(&[], "subscription-unmatched", &[wanted, reason.to_owned()], advice)
 }
 
@@ -159,54 +209,76 @@ mod tests {
 
     use super::*;
 
-    fn head(repository: &str, media_type: Option<&str>) -> Head {
-        Head {
-            sequence: Sequence::new(1),
-            repository: repository.parse().unwrap(),
-            media_type: media_type.map(|text| text.parse().unwrap()),
-        }
+    fn existing(repositories: &[&str], media_types: &[&str]) -> Existing {
+        let heads = repositories.iter().map(|name| Head {
+            sequence: Sequence::ZERO,
+            repository: name.parse().unwrap(),
+            media_type: None,
+        });
+        let media_types = media_types.iter().map(|text| text.parse().unwrap());
+        Existing { repositories: Some(heads.collect()), media_types: Some(media_types.collect()) }
     }
 
     fn selects(subscribed: &Subscribed, head: &Head) -> bool {
         subscribed.matches(head, repository_name(&head.repository))
     }
 
-    fn judged(subscription: &Value, limit: &Value, existing: Option<&[Head]>) -> Option<Unmatched> {
+    fn judged(subscription: &Value, limit: &Value, existing: &Existing) -> Option<Unmatched> {
         let subscribed = json!({ "subscription": subscription, "limit": limit });
-        judge(&serde_json::from_value(subscribed).unwrap(), existing, &selects)
+        let subscribed: Subscribed = serde_json::from_value(subscribed).unwrap();
+        existing.judge(&subscribed, &selects)
     }
 
     #[test]
     fn a_subscription_that_matches_nothing_is_found_with_its_cause() {
-        let existing = [head("artifacts/npm/shop/files", Some("text/npm")), head("team/deleted", None)];
+        let existing = existing(&["artifacts/npm/shop/files", "team/app"], &["text/npm"]);
         for (subscription, limit, expected) in [
+            (json!({}), json!({}), None),
+            (json!({ "repositories": ["**"], "media_types": ["*"] }), json!({}), None),
             (json!({ "repositories": ["npm/*"] }), json!({}), None),
             (json!({ "repositories": ["team/*"] }), json!({}), None),
             (json!({ "media_types": ["text/*"] }), json!({ "repositories": ["npm/shop"] }), None),
-            (json!({ "media_types": ["text/nmp"] }), json!({}), Some(Unmatched::Patterns)),
+            (json!({ "media_types": ["text/nmp"] }), json!({}), Some(Unmatched::MediaTypes)),
             (
-                json!({ "repositories": ["nmp/*"] }),
+                json!({ "repositories": ["nmp/**"] }),
                 json!({ "media_types": ["*"] }),
-                Some(Unmatched::Patterns),
+                Some(Unmatched::Repositories),
             ),
             (
-                json!({ "media_types": ["text/*"] }),
+                json!({ "repositories": ["npm/*"] }),
                 json!({ "repositories": ["team/*"] }),
                 Some(Unmatched::Limit),
             ),
+            (
+                json!({ "media_types": ["text/*"] }),
+                json!({ "media_types": ["image/*"] }),
+                Some(Unmatched::Limit),
+            ),
         ] {
-            assert_eq!(
-                judged(&subscription, &limit, Some(existing.as_slice())),
-                expected,
-                "{subscription} {limit}"
-            );
+            assert_eq!(judged(&subscription, &limit, &existing), expected, "{subscription} {limit}");
         }
     }
 
     #[test]
+    fn an_empty_registry_is_not_judged() {
+        for pattern in ["**", "nmp/**"] {
+            let subscription = json!({ "repositories": [pattern] });
+            assert_eq!(judged(&subscription, &json!({}), &existing(&[], &[])), None, "{pattern}");
+        }
+    }
+
+    #[test]
+    fn repositories_are_judged_however_many_manifests_there_are() {
+        let large = Existing { media_types: None, ..existing(&["artifacts/npm/shop/files"], &[]) };
+        let mistyped = json!({ "repositories": ["nmp/**"] });
+        assert_eq!(judged(&mistyped, &json!({}), &large), Some(Unmatched::Repositories));
+    }
+
+    #[test]
     fn in_a_registry_too_large_to_search_only_an_empty_limit_is_found() {
+        let unknown = Existing::default();
         let mistyped = json!({ "media_types": ["text/nmp"] });
-        assert_eq!(judged(&mistyped, &json!({}), None), None);
-        assert_eq!(judged(&mistyped, &json!({ "repositories": [] }), None), Some(Unmatched::Limit));
+        assert_eq!(judged(&mistyped, &json!({}), &unknown), None);
+        assert_eq!(judged(&mistyped, &json!({ "repositories": [] }), &unknown), Some(Unmatched::Limit));
     }
 }

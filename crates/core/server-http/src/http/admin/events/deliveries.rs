@@ -36,6 +36,8 @@ struct Evidence {
     stuck: Vec<StuckEvent>,
     /// The backlog of the instance that owns the event's repository.
     owner_backlog: Option<Range>,
+    /// Whether the owner's last report, which covers all that it has stored, was that it has no backlog.
+    has_owner_finished: bool,
     /// How many events wait in the owner's inbox. `None` if it has not answered.
     owner_pending: Option<u64>,
     /// The backlogs of instances that are away. Any of them may have been the owner.
@@ -63,7 +65,12 @@ pub(super) async fn list(admin: &Admin, described: &Described) -> Result<Vec<api
                 let holding = Holding::of(name.clone(), &event.repository);
                 let ownership = admin.gateway.registry.owner(&holding).await?;
                 let owner = ownership.map(|ownership| ownership.owner);
-                reports.evidence(admin, &name, owner).judge(&name, &event.head())
+                let mut evidence = reports.evidence(admin, &name, owner);
+                if let Some(owner) = owner {
+                    evidence.has_owner_finished =
+                        admin.gateway.registry.has_reported_no_backlog(&name, owner).await?;
+                }
+                evidence.judge(&name, &event.head())
             }
         };
         shown.push(one);
@@ -176,8 +183,8 @@ impl Evidence {
         }
         match &self.owner_backlog {
             Some(range) => !spans(range),
-            // The log has no backlog of an instance that makes no reports either, so only an empty inbox is proof.
-            None => self.owner_pending == Some(0),
+            // The log has no backlog of an instance that makes no reports either, so that alone is no proof.
+            None => self.has_owner_finished || self.owner_pending == Some(0),
         }
     }
 }
@@ -211,7 +218,15 @@ mod tests {
     }
 
     #[test]
-    fn without_a_backlog_only_an_empty_inbox_confirms() {
+    fn an_empty_report_confirms_while_the_owner_is_down() {
+        let evidence =
+            Evidence { has_owner_finished: true, abandoned: vec![range(2, 2)], ..Evidence::default() };
+        let handled = [1, 2].map(|sequence| judged(&evidence, sequence).handled);
+        assert_eq!(handled, [Some(true), None]);
+    }
+
+    #[test]
+    fn without_a_report_only_an_empty_inbox_confirms() {
         for (owner_pending, expected) in [(Some(0), Some(true)), (Some(1), None), (None, None)] {
             let evidence = Evidence { owner_pending, ..Evidence::default() };
             assert_eq!(judged(&evidence, 1).handled, expected, "{owner_pending:?}");

@@ -13,7 +13,7 @@ use time::OffsetDateTime;
 
 use super::described::Described;
 use super::pages::Selection;
-use super::types::{Moment, Repositories, listed, number};
+use super::types::{Moment, Scope, listed, number};
 use super::{deliveries, failed, somebody};
 use crate::http::admin::Admin;
 use crate::http::admin::input::{QueryOf, field, query};
@@ -34,10 +34,19 @@ pub(super) async fn list(
     State(admin): State<Arc<Admin>>,
     wanted: QueryOf<api::EventsQuery>,
 ) -> Result<Json<api::Events>, Problem> {
-    let Fields::<api::EventsQuery> { subscriber, repository, after, since, until, order, limit, derived } =
-        query(wanted)?.into();
+    let Fields::<api::EventsQuery> {
+        subscriber,
+        repository,
+        after,
+        since,
+        until,
+        order,
+        limit,
+        derived,
+        name,
+    } = query(wanted)?.into();
     let subscriber: Option<SubscriberName> = field("subscriber", &subscriber)?;
-    let repositories: Option<Repositories> = field("repository", &repository)?;
+    let scope = Scope::read(repository.as_deref(), name.as_deref())?;
     let since: Option<Moment> = field("since", &since)?;
     let until: Option<Moment> = field("until", &until)?;
     let order = field::<Option<Order>>("order", &order)?.unwrap_or_default();
@@ -50,7 +59,7 @@ pub(super) async fn list(
         newest_first: order == Order::Newest,
         ..EventsFilter::default()
     };
-    let selection = Selection { filter, repositories, subscriber, has_derived: derived.unwrap_or(true) };
+    let selection = Selection { filter, scope, subscriber, has_derived: derived.unwrap_or(true) };
     let page =
         selection.page(&admin, limit.unwrap_or(LIMIT_DEFAULT)).await.map_err(|error| failed(&error))?;
     Ok(Json(

@@ -5,7 +5,7 @@ use gossamer_registry::{Error, EventsFilter, ListedEvent, Listing, Registry};
 
 use super::Interests;
 use super::described::Described;
-use super::types::Repositories;
+use super::types::{Repositories, Scope};
 use crate::http::admin::Admin;
 
 /// The fewest events that are listed at once, since any of them may be left out.
@@ -21,7 +21,7 @@ const READ_BYTES_MAX: u64 = 64 << 20;
 pub(super) struct Selection {
     /// Without repositories.
     pub(super) filter: EventsFilter,
-    pub(super) repositories: Option<Repositories>,
+    pub(super) scope: Option<Scope>,
     pub(super) subscriber: Option<SubscriberName>,
     pub(super) has_derived: bool,
 }
@@ -78,7 +78,7 @@ impl Selection {
         }
     }
 
-    /// The next events of the repositories, which may be stored under their own name or below a plugin's path.
+    /// The next events in the scope. What users name may be stored under that name or below a plugin's path.
     async fn list(
         &self,
         registry: &Registry,
@@ -86,7 +86,11 @@ impl Selection {
         step: usize,
     ) -> Result<Listing<ListedEvent>, Error> {
         let filter = EventsFilter { from, ..self.filter.clone() };
-        let Some(repositories) = &self.repositories else { return registry.list_events(&filter, step).await };
+        let repositories = match &self.scope {
+            None => return registry.list_events(&filter, step).await,
+            Some(Scope::Stored(stored)) => return registry.list_events(&stored.narrow(&filter), step).await,
+            Some(Scope::Named(named)) => named,
+        };
         let as_named = repositories.narrow(&filter);
         let Some(of_plugin) = repositories.of_plugin() else {
             return registry.list_events(&as_named, step).await;
@@ -105,11 +109,16 @@ impl Selection {
 
     /// The conditions that need no manifest.
     fn has_head(&self, interests: &Interests, event: &Event) -> bool {
-        let is_named = match &self.repositories {
-            Some(Repositories::One(name)) if *name != event.repository => {
+        // The part wins over the event's own kind, as it does for subscriptions: what is attached to an index is left out
+        // with the index, although its kind is `attached`.
+        if !self.has_derived && interests.snapshot.kind_of_part(&event.repository) == ContentKind::Derived {
+            return false;
+        }
+        let is_named = match &self.scope {
+            Some(Scope::Named(Repositories::One(name))) if *name != event.repository => {
                 interests.snapshot.summary(event).repository == name.as_str()
             }
-            Some(Repositories::One(_) | Repositories::Below(_)) | None => true,
+            Some(Scope::Named(_) | Scope::Stored(_)) | None => true,
         };
         is_named && self.subscriber.as_ref().is_none_or(|name| interests.is_for(name, &event.head()))
     }

@@ -11,7 +11,7 @@ use gossamer_server_api::{Fields, api};
 use time::OffsetDateTime;
 
 use super::pages::Selection;
-use super::types::{Moment, Repositories, number};
+use super::types::{Moment, Scope, number};
 use super::{failed, somebody};
 use crate::http::admin::Admin;
 use crate::http::admin::input::{BodyOf, bad, body, field};
@@ -28,8 +28,8 @@ pub(super) async fn replay(
     let wanted = body(wanted)?;
     let (subscriber, after, through): (SubscriberName, _, _) =
         (field("subscriber", &wanted.subscriber)?, wanted.after, wanted.through);
-    let (repository, since): (Option<Repositories>, Option<Moment>) =
-        (field("repository", &wanted.repository)?, field("since", &wanted.since)?);
+    let scope = Scope::read(wanted.repository.as_deref(), wanted.name.as_deref())?;
+    let since: Option<Moment> = field("since", &wanted.since)?;
     let change = Change::of(&wanted);
     if after.is_none() && since.is_none() {
         return Err(bad("give a starting point: after or since"));
@@ -38,18 +38,13 @@ pub(super) async fn replay(
     let registry = &admin.gateway.registry;
     let head = *registry.events_head().borrow();
     let through = through.map_or(head, |through| head.min(Sequence::new(through)));
-    let all_after = after.filter(|_| repository.is_none() && since.is_none()).map(Sequence::new);
+    let all_after = after.filter(|_| scope.is_none() && since.is_none()).map(Sequence::new);
     let filter = EventsFilter {
         from: after.map(Sequence::new),
         since: since.map(|moment| moment.resolve(OffsetDateTime::now_utc())),
         ..EventsFilter::default()
     };
-    let selection = Selection {
-        filter,
-        repositories: repository,
-        subscriber: Some(subscriber.clone()),
-        has_derived: true,
-    };
+    let selection = Selection { filter, scope, subscriber: Some(subscriber.clone()), has_derived: true };
     let page = selection.page(&admin, REPLAYED_MAX).await.map_err(|error| failed(&error))?;
     let next = page.next().filter(|next| *next < through);
     let events: Vec<_> = page

@@ -24,7 +24,7 @@ use tokio::time::{Instant, timeout};
 
 use super::failed;
 use super::pages::{Page, Selection};
-use super::types::{Moment, Repositories, listed};
+use super::types::{Moment, Scope, listed};
 use crate::http::admin::Admin;
 use crate::http::admin::input::{QueryOf, bad, field, query};
 use crate::http::authenticate::who;
@@ -75,9 +75,10 @@ pub(super) async fn tail(
     request: Parts,
     wanted: QueryOf<api::TailQuery>,
 ) -> Result<Response, Problem> {
-    let Fields::<api::TailQuery> { subscriber, repository, after, since, derived } = query(wanted)?.into();
-    let (repositories, since): (Option<Repositories>, Option<Moment>) =
-        (field("repository", &repository)?, field("since", &since)?);
+    let Fields::<api::TailQuery> { subscriber, repository, after, since, derived, name } =
+        query(wanted)?.into();
+    let scope = Scope::read(repository.as_deref(), name.as_deref())?;
+    let since: Option<Moment> = field("since", &since)?;
     let subscriber = field("subscriber", &subscriber)?;
     let open = Open::take(&admin)?;
     let head = admin.gateway.registry.events_head();
@@ -91,7 +92,7 @@ pub(super) async fn tail(
     let seen = history.through(after, SEEN_MAX);
     let ends: Vec<_> = seen.spans().iter().map(|span| span.end().to_string()).collect();
     let filter = EventsFilter { from: Some(after), ..EventsFilter::default() };
-    let selection = Selection { filter, repositories, subscriber, has_derived: derived.unwrap_or(true) };
+    let selection = Selection { filter, scope, subscriber, has_derived: derived.unwrap_or(true) };
     let leaving = Arc::clone(&admin.events.leaving);
     let wants_text = request.headers.get(header::ACCEPT).is_some_and(|accept| accept == "text/plain");
     let media_type = if wants_text { "text/plain; charset=utf-8" } else { "application/x-ndjson" };

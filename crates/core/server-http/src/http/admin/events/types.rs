@@ -11,9 +11,18 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::described::Described;
+use crate::http::admin::input::{bad, field};
+use crate::http::problem::Problem;
 
-/// One repository, or, with `/**` at the end, a repository and all below it. The name is the one under which it is
-/// stored, or the one that users write, such as `npm/shop`.
+/// The repositories whose events a request wants.
+pub(super) enum Scope {
+    /// By the name under which they are stored.
+    Stored(Repositories),
+    /// By the name that users write: `npm/shop` also stands for the parts of `artifacts/npm/shop`.
+    Named(Repositories),
+}
+
+/// One repository, or, with `/**` at the end, a repository and all below it.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "String")]
 pub(super) enum Repositories {
@@ -27,6 +36,20 @@ pub(super) enum Repositories {
 pub(super) enum Moment {
     At(OffsetDateTime),
     Ago(Duration),
+}
+
+// === impl Scope ===
+
+impl Scope {
+    /// Reads the parameters `repository` and `name`. `None` stands for all repositories.
+    pub(super) fn read(repository: Option<&str>, name: Option<&str>) -> Result<Option<Self>, Problem> {
+        match (repository, name) {
+            (None, None) => Ok(None),
+            (Some(repository), None) => Ok(Some(Self::Stored(field("repository", &repository)?))),
+            (None, Some(name)) => Ok(Some(Self::Named(field("name", &name)?))),
+            (Some(_), Some(_)) => Err(bad("give either repository or name")),
+        }
+    }
 }
 
 // === impl Repositories ===
