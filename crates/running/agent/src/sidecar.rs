@@ -10,7 +10,8 @@
 //!
 //! The plugin is visible in the mesh only while the program is healthy: the sidecar joins when it becomes healthy, and
 //! says goodbye as soon as it no longer is. Each time is another life of the same node, with the same inbox. The
-//! exception is a program that a call has crashed: the plugin stays, and calls wait for the restart (`keeper`, `gate`).
+//! exception is a program that a call has crashed: the plugin stays for a few seconds, and calls wait for the restart
+//! (`keeper`, `gate`).
 
 mod address;
 mod client;

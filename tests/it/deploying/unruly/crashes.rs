@@ -58,6 +58,8 @@ fn crashes_are_contained(site: &Site) {
 fn an_upload_that_crashes_a_format_is_refused_and_other_repositories_are_served() {
     let Some((site, _core)) = mesh(&["unshare"]) else { return };
     let _agent = start_agent(&site);
+    // For a second after its answer, the request for the index is a possible cause of a crash, too.
+    site.sh("sleep 1");
     crashes_are_contained(&site);
 
     let slow = format!("exec {CURL} -X PUT -d text {NOTES}/other/slow/1");
@@ -76,6 +78,21 @@ fn a_request_that_crashes_a_plain_program_reaches_no_other_instance() {
     let _sidecars = ["first", "second"].map(|data| start_sidecar(&site, "notes", data));
     site.until_instances(HOST, "notes", 2);
     crashes_are_contained(&site);
+}
+
+#[test]
+fn an_instance_leaves_the_mesh_while_its_program_is_slow_to_restart() {
+    let Some((site, _core)) = mesh(&[]) else { return };
+    write_manifest(&site, "notes", "sluggish", &json!({ "version": "1.0.0" }));
+    site.sh("gossamer token create --plugin notes --uses 2 >notes.token");
+    let _sidecars = ["first", "second"].map(|data| start_sidecar(&site, "notes", data));
+    site.until_instances(HOST, "notes", 2);
+    assert_eq!(upload(&site, "team/odd/1").0, 502);
+    site.until_instances(HOST, "notes", 1);
+    assert_eq!(upload(&site, "team/a/1").0, 201);
+    site.sh("touch mended");
+    site.until_instances(HOST, "notes", 2);
+    assert_eq!(upload(&site, "team/a/2").0, 201);
 }
 
 #[test]

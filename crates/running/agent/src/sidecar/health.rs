@@ -96,6 +96,10 @@ impl Health {
         (self.answered_request, self.silent_until) = (Some(now), None);
     }
 
+    pub(super) fn has_answered_request(&self) -> bool {
+        self.answered_request.is_some()
+    }
+
     /// A request has waited too long. That says nothing if others have been answered meanwhile.
     pub(super) fn overdue(&mut self, since: Instant, now: Instant) {
         if self.answered_request.is_none_or(|answered| answered < since) {

@@ -1,5 +1,6 @@
 //! Runs the program and the plugin that represents it. A program that a call has crashed is restarted in place.
 
+use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -9,8 +10,8 @@ use futures::future::try_join;
 use gossamer_events::envelope::Envelope;
 use gossamer_node::{Health, Notifier};
 use gossamer_sdk::{Context, Ending, Inbox, Options, PluginError, RunError, run_declared};
-use tokio::sync::oneshot;
-use tokio::time::sleep;
+use tokio::sync::mpsc;
+use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
 use super::endpoint::Endpoint;
@@ -27,6 +28,9 @@ const NAME_MAX: usize = 96;
 
 /// How long a start may continue after the sidecar was told to stop.
 const START_GRACE: Duration = Duration::from_secs(1);
+
+/// How long the plugin stays in the mesh without its program. After that, other instances serve its callers better.
+const STAY_MAX: Duration = Duration::from_secs(5);
 
 /// What all runs of the program share.
 pub(super) struct Keeper {
@@ -46,7 +50,7 @@ pub(super) struct Keeper {
 }
 
 impl Keeper {
-    /// One life of the plugin, in the only valid order.
+    /// Runs the program and the plugin, in the only valid order, until the program ends for another reason than a call.
     pub(super) async fn run_once(&self, stop: &Stop) -> Result<RunOutcome, RunError> {
         // 1. Start the program, and wait until it is healthy.
         self.health.not_serving("waits for the program to be healthy");
@@ -55,19 +59,25 @@ impl Keeper {
             Err(outcome) => return Ok(outcome),
         };
         // 2. Run the plugin for as long as the program is kept running.
-        let (tell_ending, ending) = oneshot::channel();
-        let keeping = async {
-            let outcome = self.keep_program(&mut program, stop).await;
-            let ending =
-                if matches!(outcome, RunOutcome::Stopped) { Ending::Drained } else { Ending::AtOnce };
-            // A plugin that has failed does not listen.
-            let _ = tell_ending.send(ending);
-            Ok::<_, RunError>(outcome)
+        let lived = loop {
+            let (tell_ending, ending) = mpsc::unbounded_channel();
+            let keeping = async {
+                let outcome = self.keep_program(&mut program, stop, &tell_ending).await;
+                let is_stopped = matches!(outcome, Some(RunOutcome::Stopped));
+                // A plugin that has failed or left does not listen.
+                let _ = tell_ending.send(if is_stopped { Ending::Drained } else { Ending::AtOnce });
+                Ok::<_, RunError>(outcome)
+            };
+            let life = try_join(keeping, self.run_plugin(ending)).await;
+            self.endpoint.connect(None);
+            match life {
+                Ok((None, _)) => info!("The plugin joins the mesh again"),
+                Ok((Some(outcome), has_event_crashed)) => break Ok((outcome, has_event_crashed)),
+                Err(error) => break Err(error),
+            }
         };
-        let lived = try_join(keeping, self.run_plugin(ending)).await;
         // 3. Stop the program, which gets no more requests.
         self.gate.close();
-        self.endpoint.connect(None);
         if let Some(program) = program {
             program.stop().await;
         }
@@ -108,7 +118,13 @@ impl Keeper {
     }
 
     /// Restarts the program whenever a call has crashed it. Returns when it has ended for another reason, or on `stop`.
-    async fn keep_program<'a>(&'a self, program: &mut Option<Running<'a>>, stop: &Stop) -> RunOutcome {
+    /// Returns `None` if it is back after a restart so slow that the plugin was told to leave.
+    async fn keep_program<'a>(
+        &'a self,
+        program: &mut Option<Running<'a>>,
+        stop: &Stop,
+        tell_ending: &mpsc::UnboundedSender<Ending>,
+    ) -> Option<RunOutcome> {
         let ready = Some(now());
         let outcome = loop {
             let Some(running) = program.as_ref() else { break RunOutcome::Stopped };
@@ -116,7 +132,7 @@ impl Keeper {
                 biased;
                 over = running.over() => over,
                 // The gate stays open while the plugin drains.
-                () = stop.clone() => return RunOutcome::Stopped,
+                () = stop.clone() => return Some(RunOutcome::Stopped),
             };
             self.supervisor.try_notify(&format!("X_PROGRAM_DOWN=1\nSTATUS=the program {}", end.reason));
             let is_of_call = is_crash && self.may_restart(&end) && self.gate.count_crash(&running.monitor);
@@ -124,19 +140,42 @@ impl Keeper {
                 break RunOutcome::Ended { end, ready };
             }
             warn!(reason = end.reason, "The program has crashed during a call, restarting it");
-            if let Some(crashed) = program.take() {
-                crashed.stop().await;
-            }
-            match self.start(stop).await {
+            let mut restarting = pin!(self.replace(program.take(), stop));
+            let in_time = timeout(STAY_MAX, restarting.as_mut()).await;
+            let has_left = in_time.is_err();
+            let started = match in_time {
+                Ok(started) => started,
+                Err(_) => {
+                    warn!("The program is not back yet, leaving the mesh until it is");
+                    self.gate.close();
+                    // Ending at once would count a crash against the events that only wait.
+                    let _ = tell_ending.send(Ending::Drained);
+                    restarting.await
+                }
+            };
+            match started {
                 Ok(next) => *program = Some(next),
                 Err(RunOutcome::Ended { end, .. }) => break RunOutcome::Ended { end, ready },
                 Err(RunOutcome::Stopped) => break RunOutcome::Stopped,
             }
             info!("The program is back");
             self.supervisor.try_notify("X_PROGRAM_DOWN=0\nSTATUS=serving");
+            if has_left {
+                return None;
+            }
         };
         self.gate.close();
-        outcome
+        Some(outcome)
+    }
+
+    async fn replace(&self, crashed: Option<Running<'_>>, stop: &Stop) -> Result<Running<'_>, RunOutcome> {
+        if let Some(crashed) = crashed {
+            crashed.stop().await;
+        }
+        if timeout(self.gate.pause(), stop.clone()).await.is_ok() {
+            return Err(RunOutcome::Stopped);
+        }
+        self.start(stop).await
     }
 
     fn may_restart(&self, end: &End) -> bool {
@@ -147,9 +186,9 @@ impl Keeper {
         }
     }
 
-    /// Runs the plugin until `ending` says how it is to end. Returns whether that has interrupted an event.
-    async fn run_plugin(&self, ending: oneshot::Receiver<Ending>) -> Result<bool, RunError> {
-        let ending = ending.map(|ending| ending.unwrap_or(Ending::AtOnce));
+    /// Runs the plugin until the first of `endings` says how it is to end. Returns whether that has interrupted an event.
+    async fn run_plugin(&self, mut endings: mpsc::UnboundedReceiver<Ending>) -> Result<bool, RunError> {
+        let ending = async move { endings.recv().await.unwrap_or(Ending::AtOnce) };
         let declaration = &self.sidecar.mesh_config.declaration;
         let options = self.options.clone();
         let gate = Arc::clone(&self.gate);

@@ -19,7 +19,7 @@ use super::client::ProgramClient;
 use super::crashes::UnderWay;
 use super::health::{Health, Probed, Probes};
 use super::source::Source;
-use super::works::{Turn, Work, Works};
+use super::works::{Outcome, Turn, Work, Works};
 use crate::restarts::now;
 pub(super) use bodies::Answer;
 use bodies::WatchedBody;
@@ -67,8 +67,7 @@ pub(super) struct Unanswered {
 struct WorkGuard {
     monitor: Arc<Monitor>,
     id: u64,
-    /// Whether the program may have got it, and has not answered it or has broken off the answer.
-    is_unfinished: bool,
+    outcome: Outcome,
 }
 
 // === impl Monitor ===
@@ -96,16 +95,15 @@ impl Monitor {
     ) -> Result<Response<Answer>, Unanswered> {
         let is_call = source.is_some();
         let is_forwarded = matches!(source.as_deref(), Some(Source::Request { .. }));
-        let mut work = WorkGuard { monitor: Arc::clone(&self), id: self.begin(source), is_unfinished: true };
+        let id = self.begin(source);
+        let work = WorkGuard { monitor: Arc::clone(&self), id, outcome: Outcome::Unfinished };
         if is_forwarded && !request.body().is_end_stream() {
             let monitor = Arc::clone(&self);
-            let id = work.id;
             request = request.map(|body| Body::new(WatchedBody { body, monitor, id }));
         }
         match self.client.send(request).await {
             Ok(answer) => {
-                work.is_unfinished = false;
-                self.answered(work.id, is_call);
+                self.answered(id, is_call);
                 Ok(answer.map(|body| Answer::new(body, work)))
             }
             // Boxed, or every request would have room for this.
@@ -135,7 +133,7 @@ impl Monitor {
     /// Finds out whether the program has crashed. The work stays under way meanwhile, so that the crash counts against it.
     async fn explain(&self, mut work: WorkGuard, error: Error) -> Unanswered {
         let has_arrived = !error.is_connect();
-        work.is_unfinished = has_arrived;
+        work.outcome = if has_arrived { Outcome::Unfinished } else { Outcome::NotSent };
         let _under_way = has_arrived.then_some(work);
         if timeout(CLOSING_MAX, self.ended.cancelled()).await.is_err() {
             if has_arrived && !self.has_port().await {
@@ -149,7 +147,14 @@ impl Monitor {
     }
 
     pub(super) fn under_way(&self) -> UnderWay {
-        self.state().works.under_way(now())
+        let has_answered = self.has_answered();
+        let under_way = self.state().works.under_way(now());
+        UnderWay { has_answered, ..under_way }
+    }
+
+    /// Whether this run has answered any call.
+    pub(super) fn has_answered(&self) -> bool {
+        self.state().health.has_answered_request()
     }
 
     /// Tells the calls and events that have got no answer that this run is over.
@@ -294,8 +299,6 @@ impl Drop for WorkGuard {
         if work.waits_for(LOOK_EVERY, now).is_some() {
             self.monitor.doubt(health, &mut work, now);
         }
-        if self.is_unfinished {
-            works.keep_unfinished(work, now);
-        }
+        works.keep_ended(self.id, work, self.outcome, now);
     }
 }

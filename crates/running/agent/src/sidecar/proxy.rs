@@ -143,13 +143,14 @@ fn failed(source: &Source, failure: Failure) -> Response {
             refusal.mark(&mut answer);
             answer
         }
-        Failure::Down => unavailable(),
+        Failure::Down => unavailable("does not listen"),
+        Failure::Busy => unavailable("is busy after a crash"),
         Failure::Unanswered(Unanswered { error, has_ended }) => {
             if let Source::Request { method, uri, .. } = source {
                 warn!(%method, path = uri.path(), error = %Chain(&error), "The program did not respond");
             }
             if error.is_connect() {
-                unavailable()
+                unavailable("does not listen")
             } else if has_ended {
                 let reason = "the plugin's program has crashed during this request; see the program's log\n";
                 (StatusCode::BAD_GATEWAY, reason).into_response()
@@ -160,8 +161,8 @@ fn failed(source: &Source, failure: Failure) -> Response {
     }
 }
 
-fn unavailable() -> Response {
+fn unavailable(state: &str) -> Response {
     let retry_after = [(header::RETRY_AFTER, RETRY_AFTER_SECONDS)];
-    (StatusCode::SERVICE_UNAVAILABLE, retry_after, "the plugin's program does not listen; try again\n")
-        .into_response()
+    let reason = format!("the plugin's program {state}; try again\n");
+    (StatusCode::SERVICE_UNAVAILABLE, retry_after, reason).into_response()
 }

@@ -32,7 +32,7 @@ impl fmt::Display for Refusal {
         let seconds = whole_seconds(self.left);
         write!(
             f,
-            "the plugin's program has crashed on such a call from you in this repository, so the call is refused \
+            "the plugin's program has crashed on such a call from you, so the call is refused \
              for {seconds} s; see the program's log"
         )
     }

@@ -5,8 +5,8 @@ use std::net::IpAddr;
 
 use gossamer_format::CallOrigin;
 use http::request::Parts;
-use http::uri::PathAndQuery;
 use http::{HeaderName, HeaderValue, Method, Uri};
+use percent_encoding::percent_decode_str;
 
 use super::crashes::{Call, Key};
 
@@ -60,13 +60,21 @@ fn request_call(method: &Method, uri: &Uri, caller: Option<&HeaderValue>) -> Cal
         Ok(address) => format!("{ANONYMOUS} at {address}"),
         Err(_) => cut(caller),
     };
-    // Programs answer both with the same code.
-    let method = if *method == Method::HEAD { "GET" } else { method.as_str() };
+    let method = match method.as_str() {
+        // Programs answer both with the same code.
+        "GET" | "HEAD" => "GET",
+        usual @ ("PUT" | "POST" | "PATCH" | "DELETE") => usual,
+        // A client can make up any number of them.
+        _ => "other methods",
+    };
+    // The program takes `t%65am` for `team`.
+    let path = percent_decode_str(uri.path()).decode_utf8_lossy();
     // `artifacts/PLUGIN/NAME`, as in the default policy and in formats.
-    let segments: Vec<&str> = uri.path().split('/').skip(1).take(3).collect();
-    let key = Key { caller, repository: cut(&segments.join("/")), method: cut(method) };
+    let segments: Vec<&str> = path.split('/').skip(1).take(3).collect();
+    let key = Key { caller, repository: cut(&segments.join("/")), method: method.to_owned() };
     let mut target = DefaultHasher::new();
-    uri.path_and_query().map(PathAndQuery::as_str).hash(&mut target);
+    path.hash(&mut target);
+    uri.query().hash(&mut target);
     Call { key, target: target.finish(), function: None }
 }
 
@@ -76,7 +84,8 @@ fn host_call(function: &'static str, repository: &str) -> Call {
 }
 
 fn cut(name: &str) -> String {
-    name.chars().take(NAME_LENGTH_MAX).collect()
+    // A decoded path may have line breaks, and `doctor` prints the name.
+    name.chars().filter(|letter| !letter.is_control()).take(NAME_LENGTH_MAX).collect()
 }
 
 #[cfg(test)]
@@ -98,6 +107,12 @@ mod tests {
             let key = Source::request(&head(Method::HEAD, "/artifacts/notes/team/a/1?b", user)).call().key;
             assert_eq!([key.caller, key.repository, key.method], [caller, "artifacts/notes/team", "GET"]);
         }
+    }
+
+    #[test]
+    fn the_spelling_of_a_path_makes_no_other_call() {
+        let call = |path: &str| Source::request(&head(Method::PUT, path, "admin")).call();
+        assert_eq!(call("/artifacts/notes/t%65am/%61"), call("/artifacts/notes/team/a"));
     }
 
     #[test]

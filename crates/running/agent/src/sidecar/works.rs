@@ -1,6 +1,6 @@
 //! The calls and events that one run of the program is working on. Pure: takes the time as input.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -10,13 +10,18 @@ use super::source::Source;
 /// How long a call that has ended without its whole answer may still be what crashes the program. The program may go on
 /// after its client has left, and its exit is known later than that it has closed a connection.
 const UNFINISHED_FOR: Duration = Duration::from_secs(10);
-const UNFINISHED_MAX: usize = 64;
+
+/// The same for a call that has been answered. The program may crash as it cleans up, and an answer that ends with its
+/// connection looks whole even if a crash has cut it.
+pub(super) const ANSWERED_FOR: Duration = Duration::from_secs(1);
+
+const ENDED_MAX: usize = 64;
 
 #[derive(Default)]
 pub(super) struct Works {
     running: BTreeMap<u64, Work>,
-    /// With the time at which each has ended, the oldest first.
-    unfinished: VecDeque<(Arc<Source>, Instant)>,
+    /// The calls that have ended, by the time until which each counts as under way, and by their IDs.
+    ended: BTreeMap<(Instant, u64), (Arc<Source>, Outcome)>,
 }
 
 /// A call or an event, until its answer has been read or nobody waits for it.
@@ -37,6 +42,17 @@ pub(super) enum Turn {
     Answering,
 }
 
+/// How far the program has got with a call.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Outcome {
+    NotSent,
+    /// It has no answer, or its client has not read all of it.
+    Unfinished,
+    /// The program has broken off the answer. A crash does that to every download.
+    BrokenOff,
+    Answered,
+}
+
 // === impl Works ===
 
 impl Works {
@@ -55,11 +71,17 @@ impl Works {
         self.running.remove(&id)
     }
 
-    /// Remembers work that has ended without its whole answer.
-    pub(super) fn keep_unfinished(&mut self, work: Work, now: Instant) {
-        self.unfinished.extend(work.source.map(|source| (source, now)));
-        if self.unfinished.len() > UNFINISHED_MAX {
-            self.unfinished.pop_front();
+    /// Remembers a call that has ended, for as long as it may still crash the program.
+    pub(super) fn keep_ended(&mut self, id: u64, work: Work, outcome: Outcome, now: Instant) {
+        let Some(source) = work.source else { return };
+        let until = match outcome {
+            Outcome::NotSent => return,
+            Outcome::Unfinished | Outcome::BrokenOff => now + UNFINISHED_FOR,
+            Outcome::Answered => now + ANSWERED_FOR,
+        };
+        self.ended.insert((until, id), (source, outcome));
+        if self.ended.len() > ENDED_MAX {
+            self.ended.pop_first();
         }
     }
 
@@ -72,13 +94,22 @@ impl Works {
     }
 
     pub(super) fn under_way(&self, now: Instant) -> UnderWay {
-        let running = self.running.values().filter_map(|work| work.source.as_ref());
-        let recent = self.unfinished.iter().filter(|(_, ended)| now < *ended + UNFINISHED_FOR);
-        let sources = running.chain(recent.map(|(source, _)| source));
-        UnderWay {
-            calls: sources.map(|source| source.call()).collect(),
-            has_event: self.running.values().any(Work::is_event),
+        let mut under_way = UnderWay::default();
+        for work in self.running.values() {
+            match (&work.source, work.turn) {
+                (None, _) => under_way.has_event = true,
+                (Some(source), Turn::Program(_)) => under_way.calls.extend([source.call()]),
+                (Some(source), Turn::Client | Turn::Answering) => under_way.lingering.extend([source.call()]),
+            }
         }
+        for (_, (source, outcome)) in self.ended.range((now, u64::MAX)..) {
+            if *outcome == Outcome::Unfinished {
+                under_way.calls.insert(source.call());
+            } else {
+                under_way.lingering.insert(source.call());
+            }
+        }
+        under_way
     }
 }
 
@@ -112,10 +143,23 @@ mod tests {
         assert!(works.under_way(start).has_event);
         for id in [1, 2] {
             let work = works.end(id).unwrap();
-            works.keep_unfinished(work, start);
+            works.keep_ended(id, work, Outcome::Unfinished, start);
         }
         let soon = works.under_way(start + UNFINISHED_FOR / 2);
         assert_eq!((soon.calls.len(), soon.has_event), (1, false));
         assert!(works.under_way(start + UNFINISHED_FOR).calls.is_empty());
+    }
+
+    #[test]
+    fn a_call_lingers_while_its_answer_streams_and_for_a_moment_after() {
+        let start = now();
+        let mut works = Works::default();
+        works.begin(1, Some(Arc::new(Source::Function { name: "sort", origin: None })), start);
+        works.pass_turn(1, Turn::Answering);
+        assert_eq!(works.under_way(start).lingering.len(), 1);
+        let work = works.end(1).unwrap();
+        works.keep_ended(1, work, Outcome::Answered, start);
+        assert_eq!(works.under_way(start + ANSWERED_FOR / 2).lingering.len(), 1);
+        assert!(works.under_way(start + ANSWERED_FOR).lingering.is_empty());
     }
 }

@@ -25,8 +25,8 @@ use crate::sidecar::source::Source;
 const ANSWER_BYTES_MAX: usize = 256 << 20;
 const REASON_LENGTH_MAX: usize = 1000;
 
-/// How often a call is sent if the program crashes each time. A caller is refused after three crashes at most, so that
-/// the calls of others get through at the fourth attempt.
+/// How often a call is sent if the program crashes each time. Even a call that is never alone is refused at its fourth
+/// crash.
 const ATTEMPTS_MAX: u32 = 4;
 
 /// As JSON text, in which facts stay as they were written.
@@ -120,6 +120,9 @@ impl Caller {
                 Err(Failure::Refused(refusal)) => return Err(Error::new(503, refusal)),
                 Err(Failure::Down) => {
                     return Err(failure(503, function, "was not called: the program does not run"));
+                }
+                Err(Failure::Busy) => {
+                    return Err(failure(503, function, "was not called: the program is busy after a crash"));
                 }
                 Err(Failure::Unanswered(Unanswered { error, has_ended: false })) => {
                     let status = if error.is_connect() { 503 } else { 502 };

@@ -11,6 +11,7 @@ use tokio_util::task::TaskTracker;
 use super::*;
 use crate::sidecar::address::Address;
 use crate::sidecar::health::Probes;
+use crate::sidecar::works::ANSWERED_FOR;
 
 /// A program that never answers `/hang`, and reports each such request.
 async fn program() -> (Arc<Monitor>, mpsc::UnboundedReceiver<()>, DropGuard) {
@@ -27,10 +28,29 @@ async fn program() -> (Arc<Monitor>, mpsc::UnboundedReceiver<()>, DropGuard) {
     (Arc::new(Monitor::new(address, None, Probes::default())), reports, stop.drop_guard())
 }
 
-async fn ask(gate: &Gate, path: &str) -> Result<StatusCode, Failure> {
+async fn send(gate: &Gate, path: &str) -> Result<Response<Answer>, Failure> {
     let (head, body) = Request::get(path).body(Body::empty()).unwrap().into_parts();
     let source = Arc::new(Source::request(&head));
-    Ok(gate.send_call(source, Request::from_parts(head, body)).await?.status())
+    gate.send_call(source, Request::from_parts(head, body)).await
+}
+
+async fn ask(gate: &Gate, path: &str) -> Result<StatusCode, Failure> {
+    let (head, body) = send(gate, path).await?.into_parts();
+    axum::body::to_bytes(Body::new(body), usize::MAX).await.unwrap();
+    Ok(head.status)
+}
+
+/// A gate at which the caller of `/hang` is a suspect. It has to be opened again.
+async fn after_shared_crash() -> Gate {
+    let (monitor, _reports, _serving) = program().await;
+    let gate = Gate::new();
+    gate.open(Arc::clone(&monitor));
+    assert!(ask(&gate, "/beside").await.is_ok());
+    let source = Source::request(&Request::get("/hang").body(()).unwrap().into_parts().0);
+    let mut under_way = monitor.under_way();
+    under_way.calls.insert(source.call());
+    gate.state.send_modify(|state| state.crashes.crashed(&under_way, now()));
+    gate
 }
 
 #[tokio::test]
@@ -61,6 +81,49 @@ async fn a_crash_without_a_call_counts_against_nobody() {
     let gate = Gate::new();
     gate.open(Arc::clone(&monitor));
     assert!(matches!(ask(&gate, "/other").await, Ok(StatusCode::OK)));
+    sleep(ANSWERED_FOR).await;
     assert!(!gate.count_crash(&monitor));
     assert!(matches!(ask(&gate, "/other").await, Err(Failure::Down)));
+}
+
+#[tokio::test]
+async fn a_crash_counts_against_a_call_whose_answer_was_left_unread() {
+    let (monitor, _reports, _serving) = program().await;
+    let gate = Gate::new();
+    gate.open(Arc::clone(&monitor));
+    assert!(send(&gate, "/other").await.is_ok());
+    sleep(ANSWERED_FOR).await;
+    assert!(gate.count_crash(&monitor));
+    assert!(matches!(ask(&gate, "/other").await, Err(Failure::Refused(_))));
+}
+
+#[tokio::test]
+async fn a_suspect_is_not_sent_beside_a_slow_event_and_keeps_no_clear_call_waiting() {
+    let gate = after_shared_crash().await;
+    let (monitor, _reports, _serving) = program().await;
+    gate.open(monitor);
+    let _event = gate.admit_event().await.unwrap();
+    let mut suspect = pin!(ask(&gate, "/hang"));
+    assert!(futures::poll!(suspect.as_mut()).is_pending());
+    assert!(matches!(ask(&gate, "/other").await, Ok(StatusCode::OK)));
+    tokio::time::pause();
+    assert!(matches!(suspect.await, Err(Failure::Busy)));
+}
+
+#[tokio::test]
+async fn a_slow_suspect_has_the_program_to_itself_only_for_its_turn() {
+    let gate = after_shared_crash().await;
+    let (monitor, mut reports, _serving) = program().await;
+    gate.open(monitor);
+    let start = now();
+    let others = async {
+        reports.recv().await;
+        assert!(matches!(ask(&gate, "/other").await, Ok(StatusCode::OK)));
+        assert!(now() >= start + TURN_MIN);
+        assert!(gate.admit_event().await.is_some());
+    };
+    tokio::select! {
+        _ = ask(&gate, "/hang") => panic!("the program has answered"),
+        in_time = timeout(WAIT_MAX, others) => in_time.unwrap(),
+    }
 }

@@ -10,7 +10,7 @@ use hyper::body::{Frame, Incoming, SizeHint};
 
 use super::{Monitor, WorkGuard};
 use crate::restarts::now;
-use crate::sidecar::works::Turn;
+use crate::sidecar::works::{Outcome, Turn};
 
 /// A client's body. While it is awaited, the program is not to blame for the delay.
 pub(super) struct WatchedBody {
@@ -56,11 +56,14 @@ impl HttpBody for WatchedBody {
 // === impl Answer ===
 
 impl Answer {
-    pub(super) fn new(body: Incoming, work: WorkGuard) -> Self {
+    pub(super) fn new(body: Incoming, mut work: WorkGuard) -> Self {
+        if body.is_end_stream() {
+            work.outcome = Outcome::Answered;
+        }
         Self { body, work, on_survived: None }
     }
 
-    /// Calls `survived` when this is dropped, unless the program has broken off the answer.
+    /// Calls `survived` when this is dropped, if the whole answer has been read.
     pub(in crate::sidecar) fn on_survived(&mut self, survived: impl FnOnce() + Send + 'static) {
         self.on_survived = Some(Box::new(survived));
     }
@@ -78,8 +81,13 @@ impl HttpBody for Answer {
         match &frame {
             // A program with one thread answers nothing else while it sends a large file.
             Some(Ok(_)) => self.work.monitor.state().health.answered(),
-            Some(Err(_)) => self.work.is_unfinished = true,
+            Some(Err(_)) => self.work.outcome = Outcome::BrokenOff,
             None => {}
+        }
+        // A body of known length is not polled again after its last byte.
+        let is_over = frame.is_none() || self.body.is_end_stream();
+        if is_over && self.work.outcome == Outcome::Unfinished {
+            self.work.outcome = Outcome::Answered;
         }
         Poll::Ready(frame)
     }
@@ -92,7 +100,7 @@ impl HttpBody for Answer {
 impl Drop for Answer {
     fn drop(&mut self) {
         if let Some(survived) = self.on_survived.take()
-            && !self.work.is_unfinished
+            && self.work.outcome == Outcome::Answered
         {
             survived();
         }
