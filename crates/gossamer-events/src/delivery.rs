@@ -130,13 +130,6 @@ impl<R: Rng> Delivery<R> {
         self.subscribers.get(subscriber).map(Subscriber::lanes_passed).unwrap_or_default()
     }
 
-    /// Whether the lane has used half of [`Config::ahead_max`], and would soon wait for its cursor to be written.
-    #[doc(hidden)]
-    pub fn needs_cursor(&self, lane: &Lane) -> bool {
-        let ahead = self.subscribers.get(&lane.subscriber).map_or(0, |one| one.ahead(&lane.repository));
-        ahead >= self.context.config.ahead_max.div_ceil(2)
-    }
-
     /// The progress of each plugin, for metrics and operators.
     pub fn progress(&self) -> impl Iterator<Item = Progress> + '_ {
         self.subscribers.values().map(|one| one.progress(self.head))

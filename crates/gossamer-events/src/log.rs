@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use gossamer_oci::RepositoryName;
 
-use crate::backlog::{Attempted, Range};
+use crate::backlog::{Attempted, LaneStarts, Range};
 use crate::{
     DeadLetter, Event, Head, History, Holding, Lane, LogId, Owner, Ownership, Sequence, SubscriberName,
     TimelineId,
@@ -240,6 +240,16 @@ pub trait EventLog: Send + Sync + 'static {
         _subscriber: &SubscriberName,
         _instance: Owner,
     ) -> impl Future<Output = Result<Option<Range>, Self::Error>> + Send {
+        async { Ok(None) }
+    }
+
+    /// Where each lane begins in the instance's backlog; `None` if the instance has not said.
+    #[doc(hidden)]
+    fn lane_starts(
+        &self,
+        _subscriber: &SubscriberName,
+        _instance: Owner,
+    ) -> impl Future<Output = Result<Option<LaneStarts>, Self::Error>> + Send {
         async { Ok(None) }
     }
 

@@ -38,7 +38,7 @@ pub trait Seats {
     /// The instance that should own the holding; `None` if there is no instance.
     fn wanted(&self, holding: &Holding) -> Option<Seat>;
 
-    /// The present run of an instance; `None` if the cluster considers it gone.
+    /// The present run of an instance; `None` if it is gone and the shell does not answer its STOP for it.
     fn seat(&self, holding: &Holding, owner: Owner) -> Option<Seat>;
 }
 

@@ -132,9 +132,13 @@ impl Subscribed {
         let Subscription { media_types, repositories, derived: _ } = &self.subscription;
         let is_wanted = (media_types.is_empty() || has_media_type(media_types, head))
             && (repositories.is_empty() || has_repository(repositories, head, name));
+        is_wanted && self.is_allowed(head, name)
+    }
+
+    /// Whether the operator's limit lets the plugin have the event.
+    pub fn is_allowed(&self, head: &Head, name: &str) -> bool {
         let Limit { media_types, repositories } = &self.limit;
-        is_wanted
-            && media_types.as_ref().is_none_or(|allowed| has_media_type(allowed, head))
+        media_types.as_ref().is_none_or(|allowed| has_media_type(allowed, head))
             && repositories.as_ref().is_none_or(|allowed| has_repository(allowed, head, name))
     }
 }

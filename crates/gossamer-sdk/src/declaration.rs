@@ -47,7 +47,7 @@ pub enum InvalidDeclaration {
 /// [`InvalidDeclaration`] cannot gain a variant, so the cause goes to the log.
 fn unsubscribable(cause: String) -> InvalidDeclaration {
     tracing::error!(cause, "SUBSCRIBE cannot be announced");
-    InvalidDeclaration::Repository("the whole subscription")
+    InvalidDeclaration::Repository("(more than 64 patterns, or policy data that cannot take them)")
 }
 
 // === impl Declaration ===
@@ -75,12 +75,16 @@ impl Declaration {
         Subscription::of_data(&self.policy.data).is_ok_and(|subscription| subscription.is_some())
     }
 
-    /// Whether the plugin is the owner of a key whose events it gets, and not only a subscriber.
+    /// Whether the plugin may be the owner of a key whose events it gets. Outside `artifacts/`, a key does not show
+    /// whether its events are claimed.
     pub(crate) fn owned_keys(&self) -> impl Fn(&str) -> bool + Send + Sync + use<> {
         let subscribes = self.subscribes();
         let claims = !self.media_types.is_empty();
-        let own_path = format!("artifacts/{}/", self.name);
-        move |key| !subscribes || (claims && (key.starts_with(&own_path) || !key.starts_with("artifacts/")))
+        let name = self.name.to_string();
+        move |key| {
+            let plugin_of_path = key.strip_prefix("artifacts/").and_then(|rest| rest.split('/').next());
+            !subscribes || (claims && plugin_of_path.is_none_or(|plugin| plugin == name))
+        }
     }
 
     /// The declaration in the constants of `P`.

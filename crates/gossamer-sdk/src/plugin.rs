@@ -70,7 +70,8 @@ pub trait Plugin: Send + Sync + Sized + 'static {
 
     /// From now on this instance owns the repositories of this key and receives their events. The key is the name of
     /// the repository without its last component below `artifacts/{NAME}/`. Called before the first event. Writes to
-    /// the registry in here and in `on_stop` are made as the owner.
+    /// the registry in here and in `on_stop` are made as the owner. A plugin that only subscribes is not called; one
+    /// that also claims is called for the images that it subscribes to, too.
     ///
     /// Called again, without `on_stop`, when the registry or this instance went back in time: what the plugin knows
     /// about the key may then differ from the registry.

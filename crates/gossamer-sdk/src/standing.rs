@@ -49,13 +49,13 @@ pub(crate) fn check(statuses: &Statuses, view: &View) -> Check {
     }
 }
 
-/// For a plugin that subscribes. One core is enough: of cores that share a log, that one delivers.
+/// For a plugin that subscribes. It stays ready while some cores are upgraded, or an upgrade would stop its requests.
 pub(crate) fn check_subscription(statuses: &Statuses) -> Check {
     match older_cores(statuses).len() {
         0 => Check::ok("subscription", "no core is too old to deliver it"),
         older if older < statuses.len() => Check::ok(
             "subscription",
-            format!("{older} of {} cores are too old to deliver it", statuses.len()),
+            format!("gets no events from {older} of {} cores, which are older than 0.3.0", statuses.len()),
         ),
         _ => Check::failed("subscription", "gets no events: the cores are older than 0.3.0; upgrade them"),
     }
@@ -202,7 +202,7 @@ mod tests {
         assert_eq!(finding(&cores(&[true, false])).unwrap().evidence().len(), 1);
         assert_eq!(
             check_subscription(&cores(&[true, false])),
-            Check::ok("subscription", "1 of 2 cores are too old to deliver it")
+            Check::ok("subscription", "gets no events from 1 of 2 cores, which are older than 0.3.0")
         );
         assert_eq!(
             check_subscription(&cores(&[false])),

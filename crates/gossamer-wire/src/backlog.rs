@@ -1,7 +1,7 @@
 //! What an instance says of the events that it has stored and not handled.
 
 use bytes::Bytes;
-use gossamer_events::backlog::{Attempted, BacklogReport, Range};
+use gossamer_events::backlog::{Attempted, BacklogReport, LANE_STARTS_MAX, LaneStart, LaneStarts, Range};
 use gossamer_events::{Owner, Sequence};
 
 use crate::batch::log_from_wire;
@@ -35,6 +35,30 @@ pub fn decode(bytes: &[u8]) -> Result<BacklogReport, InvalidMessage> {
         receipt,
         range: (first > 0).then(|| Range { first: Sequence::new(first), last: Sequence::new(last) }),
     })
+}
+
+/// Appends where the lanes begin to an encoded report.
+pub fn with_lane_starts(report: &[u8], LaneStarts { oldest, rest }: &LaneStarts) -> Bytes {
+    let start = |LaneStart { sequence, attempts, has_crashed }: &LaneStart| proto::LaneStart {
+        sequence: *sequence,
+        attempts: *attempts,
+        crashed: *has_crashed,
+    };
+    let starts = proto::LaneStarts { oldest: oldest.iter().map(start).collect(), rest: rest.get() };
+    [report, &codec::encode(&starts)].concat().into()
+}
+
+/// Reverses [`with_lane_starts`]. `None` if the report is from an instance that does not say this.
+pub fn lane_starts(report: &[u8]) -> Result<Option<LaneStarts>, InvalidMessage> {
+    let proto::LaneStarts { oldest, rest } = codec::decode(report, REPORT_BYTES_MAX)?;
+    bounded("oldest", oldest.len(), LANE_STARTS_MAX)?;
+    let start = |proto::LaneStart { sequence, attempts, crashed }| LaneStart {
+        sequence,
+        attempts,
+        has_crashed: crashed,
+    };
+    let oldest = oldest.into_iter().map(start).collect();
+    Ok((rest > 0).then_some(LaneStarts { oldest, rest: Sequence::new(rest) }))
 }
 
 /// Appends attempts to an encoded event, or to the answer to a STOP.
@@ -80,5 +104,19 @@ mod tests {
         let bytes = with_attempts(&back.encode(), &attempted);
         assert_eq!(HandedBack::decode(&bytes).unwrap(), back);
         assert_eq!(split_attempts(&bytes).unwrap(), (&*back.encode(), attempted));
+    }
+
+    #[test]
+    fn the_most_lane_starts_fit_into_a_report_that_stays_readable_without_them() {
+        let far = Sequence::new(1 << 48);
+        let range = Some(Range { first: far, last: far });
+        let log = gossamer_events::LogId::from_bytes([1; 16]);
+        let report = BacklogReport { log, instance: Owner::from_bytes([2; 16]), receipt: far.get(), range };
+        let start = LaneStart { sequence: far.get(), attempts: u32::MAX, has_crashed: true };
+        let starts = LaneStarts { oldest: vec![start; LANE_STARTS_MAX], rest: far };
+        let extended = with_lane_starts(&encode(report), &starts);
+        assert_eq!(decode(&extended).unwrap(), report);
+        assert_eq!(lane_starts(&extended).unwrap(), Some(starts));
+        assert_eq!(lane_starts(&encode(report)).unwrap(), None);
     }
 }

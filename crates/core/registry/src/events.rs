@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use gossamer_events::backlog::{Attempted, Backlog, BacklogReport, Range};
+use gossamer_events::backlog::{Attempted, Backlog, BacklogReport, LaneStarts, Range};
 use gossamer_events::{
     Backfill, Cursors, DeadLetter, Details, Event, EventId, EventLog, Found, Head, History, Holding, Lane,
     LeaseRequest, LetterCause, LetterState, LogId, Owner, Ownership, Sequence, SubscriberName, TimelineId,
@@ -224,6 +224,15 @@ impl EventLog for Registry {
         Ok(all.find(|one| one.subscriber == *subscriber && one.instance == instance).map(|one| one.range))
     }
 
+    async fn lane_starts(
+        &self,
+        subscriber: &SubscriberName,
+        instance: Owner,
+    ) -> Result<Option<LaneStarts>, Error> {
+        let subscriber = subscriber.clone();
+        self.query(move |catalog| catalog.lane_starts(&subscriber, instance)).await
+    }
+
     async fn clear_backlog(
         &self,
         subscriber: &SubscriberName,
@@ -347,9 +356,19 @@ impl Registry {
         subscriber: SubscriberName,
         report: BacklogReport,
     ) -> Result<(), Error> {
-        self.change(EventChange::ReportBacklog { subscriber, report, at: OffsetDateTime::now_utc() })
-            .await
-            .map(drop)
+        self.report_lanes(subscriber, report, None).await
+    }
+
+    /// Like [`Self::report_backlog`], with where the lanes begin in it.
+    #[doc(hidden)]
+    pub async fn report_lanes(
+        &self,
+        subscriber: SubscriberName,
+        report: BacklogReport,
+        starts: Option<LaneStarts>,
+    ) -> Result<(), Error> {
+        let at = OffsetDateTime::now_utc();
+        self.change(EventChange::ReportBacklog { subscriber, report, starts, at }).await.map(drop)
     }
 
     /// Takes events out of the backlogs, since all of the range were made due.

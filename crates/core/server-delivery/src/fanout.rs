@@ -28,6 +28,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use gossamer_events::delivery::{self, Parking, Progress};
 use gossamer_events::{Event, EventLog, Lane, LogId, Sequence, SubscriberName, Summary};
+use gossamer_oci::{PluginName, RepositoryName};
 use gossamer_registry::Registry;
 use gossamer_server_routing::directory::Snapshot;
 use gossamer_server_routing::proxy::Pool;
@@ -45,6 +46,10 @@ const ORDERS_MAX: usize = 64;
 
 /// How long a caller waits for the current state of delivery before it uses the one published last.
 const STATE_MAX: Duration = Duration::from_secs(1);
+
+/// Asks the access policy whether a plugin may pull from a repository. `None` if the policy has failed.
+#[doc(hidden)]
+pub type MayPull = Arc<dyn Fn(PluginName, RepositoryName) -> BoxFuture<'static, Option<bool>> + Send + Sync>;
 
 /// Where events come from, who receives them, and how.
 pub struct Config<L, D, T> {
@@ -103,13 +108,15 @@ impl<L: EventLog, D: Destinations, T: Transport> Config<L, D, T> {
 
 /// Opens the delivery of a core, and returns the task that delivers until `closing` is cancelled. Not generic and boxed,
 /// so that the dispatcher is compiled in this crate and not in the server.
+#[doc(hidden)]
 #[inline(never)]
 pub fn start(
     config: Config<Registry, Snapshot, Pool>,
+    may_pull: MayPull,
     closing: CancellationToken,
 ) -> (Fanout, BoxFuture<'static, ()>) {
     let (fanout, dispatcher) = config.open();
-    (fanout, Box::pin(dispatcher.run(closing)))
+    (fanout, Box::pin(dispatcher.guarded(may_pull).run(closing)))
 }
 
 /// What the event, read with its manifest, means to users.

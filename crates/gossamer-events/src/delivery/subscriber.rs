@@ -95,10 +95,6 @@ impl Subscriber {
         Passed { low: self.low(), others: self.position, lanes }
     }
 
-    pub(super) fn ahead(&self, repository: &RepositoryName) -> u32 {
-        self.lanes.get(repository).map_or(0, |state| state.cursor.ahead())
-    }
-
     pub(super) fn progress(&self, head: Sequence) -> Progress {
         let low = self.low();
         let waiting = |state: &&LaneState| matches!(state.phase, Phase::Waiting(_));

@@ -3,9 +3,11 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use gossamer_events::Owner;
+use bytes::Bytes;
 use gossamer_events::backlog::BacklogReport;
+use gossamer_events::{LogId, Owner};
 use gossamer_wire::backlog::{self, BACKLOG_PATH};
+use rusqlite::Connection;
 use tokio::time::{sleep, timeout};
 use tracing::debug;
 
@@ -52,10 +54,10 @@ impl Reporter {
         if self.inbox.is_ephemeral {
             return true;
         }
-        let Ok(backlogs) = self.inbox.database.read(table::backlogs).await else { return false };
+        let instance = self.instance;
+        let Ok(reports) = self.inbox.database.read(move |c| reports(c, instance)).await else { return false };
         let mut is_taken = true;
-        for (log, receipt, range) in backlogs {
-            let report = backlog::encode(BacklogReport { log, instance: self.instance, receipt, range });
+        for (log, report) in reports {
             if let Err(error) = self.registry.report_to_log(BACKLOG_PATH, report).await {
                 debug!(%log, %error, "No core has taken the report of the backlog");
                 is_taken = false;
@@ -63,4 +65,17 @@ impl Reporter {
         }
         is_taken
     }
+}
+
+/// The encoded report for each log.
+fn reports(connection: &Connection, instance: Owner) -> rusqlite::Result<Vec<(LogId, Bytes)>> {
+    let mut reports = Vec::new();
+    for (log, receipt, range) in table::backlogs(connection)? {
+        let mut report = backlog::encode(BacklogReport { log, instance, receipt, range });
+        if let Some(range) = range {
+            report = backlog::with_lane_starts(&report, &table::lane_starts(connection, log, range)?);
+        }
+        reports.push((log, report));
+    }
+    Ok(reports)
 }

@@ -1,5 +1,6 @@
 //! The failed attempts at an event, and what follows from those that crashed the process. Pure.
 
+use gossamer_events::backlog::CRASHED;
 use gossamer_events::delivery::{FailurePolicy, GivenUp};
 use gossamer_wire::rollout::EventTally;
 
@@ -7,7 +8,6 @@ use gossamer_wire::rollout::EventTally;
 const CRASHES_MAX: u32 = 3;
 
 /// These reasons are stored and sent to the next owner, which recognises them.
-const CRASHED: &str = "the plugin crashed while it handled this event";
 const SUSPECTED: &str = "the plugin crashed while it handled this event and others";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! The inbox's table of events, and every statement on it.
 
 use bytes::Bytes;
-use gossamer_events::backlog::{Attempted, Range};
+use gossamer_events::backlog::{Attempted, CRASHED, LANE_STARTS_MAX, LaneStart, LaneStarts, Range};
 use gossamer_events::{LogId, Position, Sequence, owner_key};
 use gossamer_oci::{Digest, RepositoryName};
 use rusqlite::{Connection, OptionalExtension, params};
@@ -278,6 +278,26 @@ pub(super) fn backlogs(connection: &Connection) -> rusqlite::Result<Vec<(LogId, 
         Ok((log.parse().map_err(|error| mistyped(Box::new(error)))?, receipt.cast_unsigned(), range))
     };
     connection.prepare_cached(select)?.query_map([], read)?.collect()
+}
+
+/// Where the lanes begin in the log's range of unhandled events.
+pub(super) fn lane_starts(connection: &Connection, log: LogId, range: Range) -> rusqlite::Result<LaneStarts> {
+    let select = "SELECT sequence, attempts, reason = ?2 FROM inbox_events WHERE log = ?1 AND sequence IN
+        (SELECT min(sequence) FROM inbox_events INDEXED BY inbox_pending
+            WHERE log = ?1 AND event IS NOT NULL GROUP BY repository)
+        ORDER BY sequence";
+    let read = |row: &rusqlite::Row<'_>| {
+        Ok(LaneStart {
+            sequence: row.get::<_, i64>(0)?.cast_unsigned(),
+            attempts: row.get(1)?,
+            has_crashed: row.get(2)?,
+        })
+    };
+    let mut statement = connection.prepare_cached(select)?;
+    let starts = statement.query_map([log.to_string().as_str(), CRASHED], read)?.take(LANE_STARTS_MAX + 1);
+    let mut oldest: Vec<_> = starts.collect::<Result<_, _>>()?;
+    let unlisted = if oldest.len() > LANE_STARTS_MAX { oldest.pop() } else { None };
+    Ok(LaneStarts { oldest, rest: unlisted.map_or(range.last.next(), |start| Sequence::new(start.sequence)) })
 }
 
 /// None if the event is pending, unknown or forgotten.

@@ -12,7 +12,7 @@
 use std::ops::RangeInclusive;
 
 use futures::future::BoxFuture;
-use gossamer_events::backlog::{Backlog, BacklogReport, Range};
+use gossamer_events::backlog::{Backlog, BacklogReport, LaneStarts, Range};
 use gossamer_events::{
     Backfill, Cursors, DeadLetter, Details, Event, Found, Head, History, Holding, Lane, LeaseRequest, Owner,
     Ownership, Sequence, SubscriberName, TimelineId,
@@ -94,6 +94,8 @@ pub(crate) trait EventCatalog: Send + Sync + 'static {
     fn receipt(&self, subscriber: &SubscriberName, instance: Owner) -> Result<u64, Error>;
 
     fn selection(&self, subscriber: &SubscriberName) -> Result<Option<String>, Error>;
+
+    fn lane_starts(&self, subscriber: &SubscriberName, instance: Owner) -> Result<Option<LaneStarts>, Error>;
 
     fn backlogs(&self, limit: usize) -> Result<Vec<Backlog>, Error>;
 
@@ -186,6 +188,7 @@ pub(crate) enum EventChange {
     ReportBacklog {
         subscriber: SubscriberName,
         report: BacklogReport,
+        starts: Option<LaneStarts>,
         at: OffsetDateTime,
     },
     /// Empties the backlog of the instance if it lies within this range.

@@ -102,7 +102,7 @@ const TABLES: [Table; 24] = [
     Table { name: "timelines", columns: &["first", "id"], key: "first" },
     Table {
         name: "receipts",
-        columns: &["subscriber", "instance", "receipt", "at", "first", "last", "reported"],
+        columns: &["subscriber", "instance", "receipt", "at", "first", "last", "reported", "lanes", "rest"],
         key: "subscriber, instance",
     },
     Table { name: "gaps", columns: &["id", "subscriber", "first", "last", "events", "at"], key: "id" },

@@ -42,6 +42,8 @@ pub(super) struct Batches<T> {
 struct Queue {
     waiting: VecDeque<Waiting>,
     requests: usize,
+    /// A request is about to be sent, and takes with it whatever arrives until then.
+    is_lingering: bool,
 }
 
 /// Successive events of one lane. They stay in one request, because requests can overtake each other.
@@ -93,7 +95,7 @@ impl<T: Transport> Batches<T> {
             let mut queues = self.queues.lock().unwrap_or_else(PoisonError::into_inner);
             let queue = queues.entry(to.node).or_default();
             queue.waiting.push_back(Waiting { run, answer });
-            let begins = queue.requests < if queue.may_linger() { 1 } else { REQUESTS_MAX };
+            let begins = queue.requests < REQUESTS_MAX && !(queue.is_lingering && queue.may_linger());
             queue.requests += usize::from(begins);
             begins
         };
@@ -106,7 +108,7 @@ impl<T: Transport> Batches<T> {
     /// Sends batches until nothing waits.
     async fn work(self, to: Instance) {
         loop {
-            if self.may_linger(to.node) {
+            if self.begin_lingering(to.node) {
                 tokio::time::sleep(LINGER).await;
             } else {
                 // Includes whatever becomes ready in this round of the runtime.
@@ -140,14 +142,20 @@ impl<T: Transport> Batches<T> {
         }
     }
 
-    fn may_linger(&self, node: NodeId) -> bool {
-        self.queues.lock().unwrap_or_else(PoisonError::into_inner).get(&node).is_some_and(Queue::may_linger)
+    /// Whether the next request waits for more events.
+    fn begin_lingering(&self, node: NodeId) -> bool {
+        let mut queues = self.queues.lock().unwrap_or_else(PoisonError::into_inner);
+        let Some(queue) = queues.get_mut(&node) else { return false };
+        let lingers = queue.may_linger();
+        queue.is_lingering |= lingers;
+        lingers
     }
 
     /// Returns the next batch. If there is none, one request fewer is in flight.
     fn take(&self, node: NodeId) -> Option<Vec<Waiting>> {
         let mut queues = self.queues.lock().unwrap_or_else(PoisonError::into_inner);
         let queue = queues.get_mut(&node)?;
+        queue.is_lingering = false;
         let mut batch = Vec::new();
         let mut events = 0;
         let mut bytes = 0;

@@ -175,7 +175,7 @@ impl<D: Destinations> Seats for Present<'_, D> {
         self.destinations.owner(&plugin, &holding.key).map(|instance| seat(&instance))
     }
 
-    /// An owner that is gone is stopped too: the dispatcher hands back its events for it.
+    /// An owner that is gone gets a seat of no run, so that it is stopped too: the dispatcher answers in its place.
     fn seat(&self, holding: &Holding, owner: Owner) -> Option<Seat> {
         Some(self.running(&holding.subscriber, owner).unwrap_or(Seat { owner, life: 0 }))
     }

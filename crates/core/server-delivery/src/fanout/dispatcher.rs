@@ -15,14 +15,14 @@ use gossamer_server_routing::directory::Instance;
 use rand::rngs::SmallRng;
 use tokio::sync::{mpsc, watch};
 use tokio::task::{AbortHandle, Id, JoinError, JoinSet};
-use tokio::time::{Instant, Interval, MissedTickBehavior, interval, sleep_until};
+use tokio::time::{Instant, Interval, MissedTickBehavior, interval, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::destinations::{Destinations, Present};
 use super::job::{EndedDelivery, FencedOwner, JobContext, JobResult, PendingDelivery, StopOutcome};
 use super::transport::Transport;
 use super::turns::{self, Turns};
-use super::{Config, Order, State, Subscriber, metrics};
+use super::{Config, MayPull, Order, State, Subscriber, metrics};
 
 mod cursors;
 mod handshakes;
@@ -41,6 +41,9 @@ const MOVING_MAX: usize = 256;
 
 /// The pause before a STOP or START that failed is repeated.
 const REMIND_AFTER: Duration = Duration::from_secs(1);
+
+/// How long a stopping core may take to write the cursors that were delayed.
+const LAST_CURSORS_MAX: Duration = Duration::from_secs(1);
 
 /// How many held lanes are shown.
 const HELD_SHOWN_MAX: usize = 1_000;
@@ -79,6 +82,7 @@ pub struct Dispatcher<L, D, T> {
     /// Cursors that wait to be written, and when they are.
     cursors: BTreeMap<SubscriberName, HashMap<Lane, Sequence>>,
     cursors_due: Option<Instant>,
+    is_writing_cursors: bool,
     /// Subscribers whose owners are to be surveyed, and the key to start after.
     surveys: VecDeque<(SubscriberName, String)>,
     is_surveying: bool,
@@ -185,6 +189,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
             successions: BTreeMap::new(),
             cursors: BTreeMap::new(),
             cursors_due: None,
+            is_writing_cursors: false,
             surveys: VecDeque::new(),
             is_surveying: false,
             inputs: VecDeque::new(),
@@ -198,8 +203,14 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
             orders,
             grace,
             stopping: Stopping::No,
-            context: JobContext::new(Arc::new(log), transport),
+            context: JobContext::new(Arc::new(log), transport, None),
         }
+    }
+
+    /// Has plugins get subscribed events only of the repositories that they may pull from.
+    pub(super) fn guarded(mut self, may_pull: MayPull) -> Self {
+        self.context.may_pull = Some(may_pull);
+        self
     }
 
     /// Delivers until `closing` is cancelled. Then waits for what is in flight, for as long as the grace period lasts,
@@ -232,6 +243,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
             self.step(trigger);
             self.pump();
         }
+        let _elapsed = timeout(LAST_CURSORS_MAX, self.write_cursors()).await;
         if let Some(turns) = self.turns {
             self.context.end_turns(turns.held()).await;
         }
@@ -250,7 +262,6 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
         match trigger {
             Trigger::Closing => {
                 self.stopping = Stopping::By(Instant::now() + self.grace);
-                self.commit_delayed();
                 // Deliveries that wait for their owner are not in flight: no instance has them.
                 let waiting: Vec<_> = self.asked.drain().collect();
                 self.enqueue(Input::Stop);
@@ -305,11 +316,8 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
         while let Some(input) = self.inputs.pop_front() {
             match input {
                 CoreInput::Delivery(input) => {
-                    let acknowledged =
-                        if let Input::Acknowledged { lane, .. } = &input { Some(lane.clone()) } else { None };
                     let outputs: Vec<_> = self.core.handle(input, Instant::now().into_std()).collect();
                     outputs.into_iter().for_each(|output| self.perform(output));
-                    acknowledged.iter().for_each(|lane| self.hurry_cursor(lane));
                 }
                 CoreInput::Owners(input) => {
                     if let owners::Input::Done { lane } = &input {
@@ -517,7 +525,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
             JobResult::Succeeded { subscriber, gone, lanes, is_complete } => {
                 self.succeeded(subscriber, gone, lanes, is_complete);
             }
-            JobResult::Covered { lanes, is_written, .. } => self.covered(lanes, is_written),
+            JobResult::CursorsWritten => self.cursors_written(),
             JobResult::Surveyed { subscriber, found, next } => {
                 self.surveyed(subscriber, found, next);
             }

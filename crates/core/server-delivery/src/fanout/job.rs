@@ -23,7 +23,7 @@ use super::destinations::Destinations;
 use super::receipts::Receipts;
 use super::recent::Recent;
 use super::transport::Transport;
-use super::{handshake, metrics, turns};
+use super::{MayPull, handshake, metrics, turns};
 
 /// The pause before a subscriber's cursors are read again.
 const CURSORS_RETRY: Duration = Duration::from_secs(1);
@@ -78,12 +78,8 @@ pub(super) enum JobResult {
         lanes: Vec<Lane>,
         is_complete: bool,
     },
-    /// The low-water mark was written in place of the cursors of these lanes.
-    Covered {
-        subscriber: SubscriberName,
-        lanes: Vec<Lane>,
-        is_written: bool,
-    },
+    /// The cursors that were delayed are written, or have failed to be.
+    CursorsWritten,
     /// The subscribers for which it is this core's turn; `None` if the log did not answer.
     Turns {
         requests: Vec<LeaseRequest>,
@@ -144,6 +140,7 @@ pub(super) struct JobContext<L, T> {
     pub(super) batches: Batches<T>,
     pub(super) receipts: Arc<Receipts>,
     pub(super) recent: Arc<Recent>,
+    pub(super) may_pull: Option<MayPull>,
 }
 
 /// One delivery, as the core wants it.
@@ -170,11 +167,10 @@ impl JobResult {
             | Self::Unknown { subscriber }
             | Self::Handshake { subscriber, .. }
             | Self::Succeeded { subscriber, .. }
-            | Self::Covered { subscriber, .. }
             | Self::Surveyed { subscriber, .. } => Some(subscriber),
             Self::Loaded { lane, .. } | Self::Delivered(EndedDelivery { lane, .. }) => Some(&lane.subscriber),
             Self::Stopped { holding, .. } => Some(&holding.subscriber),
-            Self::Scanned(_) | Self::Turns { .. } | Self::Aged(_) => None,
+            Self::Scanned(_) | Self::CursorsWritten | Self::Turns { .. } | Self::Aged(_) => None,
         }
     }
 }
@@ -183,22 +179,23 @@ impl JobResult {
 
 impl<L, T: Clone> Clone for JobContext<L, T> {
     fn clone(&self) -> Self {
-        let Self { log, transport, batches, receipts, recent } = self;
+        let Self { log, transport, batches, receipts, recent, may_pull } = self;
         Self {
             log: Arc::clone(log),
             transport: transport.clone(),
             batches: batches.clone(),
             receipts: Arc::clone(receipts),
             recent: Arc::clone(recent),
+            may_pull: may_pull.clone(),
         }
     }
 }
 
 impl<L: EventLog, T: Transport> JobContext<L, T> {
-    pub(super) fn new(log: Arc<L>, transport: T) -> Self {
+    pub(super) fn new(log: Arc<L>, transport: T, may_pull: Option<MayPull>) -> Self {
         let receipts = Arc::<Receipts>::default();
         let batches = Batches::new(transport.clone(), Arc::clone(&receipts));
-        Self { log, batches, transport, receipts, recent: Arc::default() }
+        Self { log, batches, transport, receipts, recent: Arc::default(), may_pull }
     }
 
     /// Reads how far the subscriber has come, and retries until the log answers. A new subscriber without an instance
@@ -386,18 +383,6 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
                 Input::CommitFailed { lane }
             }
         })
-    }
-
-    /// Writes a low-water mark that has passed the cursors of these lanes.
-    pub(super) async fn cover(
-        self,
-        subscriber: SubscriberName,
-        low: Sequence,
-        lanes: Vec<Lane>,
-    ) -> JobResult {
-        let written = self.commit_low(subscriber.clone(), low).await;
-        let is_written = matches!(written, JobResult::Input(Input::CommittedLow { .. }));
-        JobResult::Covered { subscriber, lanes, is_written }
     }
 
     pub(super) async fn commit_low(self, subscriber: SubscriberName, low: Sequence) -> JobResult {

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use gossamer_events::backlog::{Attempted, Range};
 use gossamer_events::delivery::{Failure, Input};
 use gossamer_events::{DeadLetter, Event, EventLog, Found, Holding, Lane, LetterCause, Occasion, Sequence};
+use gossamer_oci::PluginName;
 use gossamer_server_base::{debug, warn};
 use gossamer_server_routing::directory::Instance;
 use gossamer_wire::EventProtocol;
@@ -82,8 +83,11 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
             self.read_following(delivery, destinations, &mut run).await;
         }
         let plugin = instance.plugin.clone();
-        let is_taken =
-            |one: &Outgoing| destinations.takes(&plugin, &one.prepared.event, &one.prepared.summary);
+        let may_read = self.may_read(&plugin, lane, destinations).await?;
+        let is_taken = |Outgoing { prepared: Prepared { event, summary, .. }, .. }: &Outgoing| {
+            destinations.takes(&plugin, event, summary)
+                && (may_read || destinations.is_claimed_by(&plugin, &event.head()))
+        };
         // A failure counts against the first event, so that must not be one which is left out.
         let left_out = run.iter().take_while(|one| !is_taken(one)).count();
         if left_out > 0 {
@@ -104,6 +108,21 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
         }
         let following = delivery.following.iter().copied().take(stored.saturating_sub(1)).collect();
         Ok((verdicts.into_iter().next().ok_or(Failure::Unreachable)?, following))
+    }
+
+    /// Whether the plugin may get the lane's events by a subscription. A policy that fails must not look like a refusal,
+    /// or the lane would pass the events.
+    async fn may_read(
+        &self,
+        plugin: &PluginName,
+        lane: &Lane,
+        destinations: &impl Destinations,
+    ) -> Result<bool, Failure> {
+        let Some(may_pull) = self.may_pull.as_ref().filter(|_| destinations.subscribed(plugin).is_some())
+        else {
+            return Ok(true);
+        };
+        may_pull(plugin.clone(), lane.repository.clone()).await.ok_or(Failure::Unreachable)
     }
 
     /// Returns a verdict for each event.

@@ -1,14 +1,17 @@
 //! Makes due what an instance had stored and not handled when it went away, so that the next owners begin with that.
 
+mod doubt;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use gossamer_events::backlog::Range;
+use gossamer_events::backlog::{Attempted, LaneStart, Range};
 use gossamer_events::delivery::Passed;
 use gossamer_events::{Backfill, EventLog, Head, Holding, Lane, Owner, SubscriberName};
 use gossamer_oci::RepositoryName;
 use gossamer_server_base::info;
 
+use self::doubt::Doubt;
 use super::destinations::Destinations;
 use super::job::{JobContext, JobResult, warn_log};
 use super::transport::Transport;
@@ -63,14 +66,18 @@ impl<L: EventLog, D: Destinations> Succession<'_, L, D> {
     async fn run(&mut self) -> Result<(), L::Error> {
         let receipt = self.log.receipt(self.subscriber, self.gone).await?;
         let Some(range) = self.log.backlog(self.subscriber, self.gone).await? else { return Ok(()) };
+        let starts = self.log.lane_starts(self.subscriber, self.gone).await?.unwrap_or_default();
+        let attempted: Vec<_> = starts.oldest.iter().copied().filter_map(LaneStart::attempted).collect();
+        let mut doubt = Doubt::new(&starts);
         let mut after = range.first.previous();
         let mut is_trimmed = false;
         while after < range.last {
-            let heads = self.log.heads(after, STEP).await?;
+            let mut heads = self.log.heads(after, STEP).await?;
             let last = heads.last().map_or(range.last, |head| head.sequence);
             is_trimmed |= last.get().saturating_sub(after.get()) > heads.len() as u64;
             after = last;
-            self.make_due(heads, range).await?;
+            heads.retain(|head| doubt.includes(head));
+            self.make_due(heads, range, &attempted).await?;
         }
         // A backfill delivers trimmed events, which the log rebuilds from what they put.
         let mut next = is_trimmed.then_some(Backfill { through: range.last, reached: None });
@@ -78,7 +85,7 @@ impl<L: EventLog, D: Destinations> Succession<'_, L, D> {
             let heads = self.log.backfill_heads(&from, STEP).await?;
             let reached = heads.last().map(|last| (last.repository.clone(), last.sequence));
             next = reached.map(|reached| Backfill { reached: Some(reached), ..from });
-            self.make_due(heads, range).await?;
+            self.make_due(heads, range, &attempted).await?;
         }
         let Range { first, last } = range;
         info!(subscriber = %self.subscriber, instance = %self.gone, %first, %last,
@@ -90,7 +97,12 @@ impl<L: EventLog, D: Destinations> Succession<'_, L, D> {
         self.log.clear_backlog(self.subscriber, self.gone, range).await
     }
 
-    async fn make_due(&mut self, heads: Vec<Head>, range: Range) -> Result<(), L::Error> {
+    async fn make_due(
+        &mut self,
+        heads: Vec<Head>,
+        range: Range,
+        attempted: &[Attempted],
+    ) -> Result<(), L::Error> {
         let mut due = Vec::new();
         for head in heads {
             if self.is_meant(&head, range)
@@ -101,7 +113,10 @@ impl<L: EventLog, D: Destinations> Succession<'_, L, D> {
                 due.push((head.repository, head.sequence));
             }
         }
-        if due.is_empty() { Ok(()) } else { self.log.hand_back(self.subscriber, due).await }
+        if due.is_empty() {
+            return Ok(());
+        }
+        self.log.hand_back_attempted(self.subscriber, due, attempted.to_vec()).await
     }
 
     fn is_meant(&self, head: &Head, range: Range) -> bool {

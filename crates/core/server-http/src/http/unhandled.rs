@@ -10,6 +10,7 @@ use gossamer_node::Chain;
 use gossamer_registry::Registry;
 use gossamer_server_access::access::Principal;
 use gossamer_server_base::warn;
+use gossamer_wire::InvalidMessage;
 use gossamer_wire::backlog::{self, BACKLOG_PATH};
 use gossamer_wire::batch::{GIVEN_UP_PATH, GivenUpEvent};
 use http::StatusCode;
@@ -34,12 +35,13 @@ async fn keep_backlog(
     let Some(Extension(Principal::Plugin(plugin))) = principal else {
         return Err(Problem::new(StatusCode::FORBIDDEN, "only plugins have backlogs"));
     };
-    let report =
-        backlog::decode(&body).map_err(|error| Problem::new(StatusCode::BAD_REQUEST, error.to_string()))?;
+    let invalid = |error: InvalidMessage| Problem::new(StatusCode::BAD_REQUEST, error.to_string());
+    let report = backlog::decode(&body).map_err(invalid)?;
+    let starts = backlog::lane_starts(&body).map_err(invalid)?;
     if report.log != registry.log() {
         return Err(Problem::new(StatusCode::MISDIRECTED_REQUEST, "the backlog belongs to another log"));
     }
-    let kept = registry.report_backlog((&plugin).into(), report).await;
+    let kept = registry.report_lanes((&plugin).into(), report, starts).await;
     kept.map_err(|error| Problem::of_registry(&error, "cannot store the backlog"))
 }
 

@@ -59,6 +59,9 @@ impl Snapshot {
         // A subscriber that attaches a report to each artifact would otherwise report on its own reports for ever.
         let is_own = matches!(&event.origin, Origin::Plugin { name } if name == plugin);
         let is_left_out = summary.kind == ContentKind::Derived && !subscribed.subscription.derived;
-        !(is_own || is_left_out) || self.is_claimed_by(plugin, &event.head())
+        let head = event.head();
+        // A backfill or a dead letter may be older than the limit.
+        let is_allowed = subscribed.is_allowed(&head, &summary.repository);
+        (is_allowed && !is_own && !is_left_out) || self.is_claimed_by(plugin, &head)
     }
 }

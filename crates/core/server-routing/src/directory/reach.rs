@@ -117,20 +117,23 @@ async fn ask(cluster: &Cluster, core: NodeId) -> Option<BTreeSet<Digest>> {
 // === impl Unreachable ===
 
 impl Unreachable {
-    /// The answer to another core.
-    pub(super) fn report(&self) -> Bytes {
-        self.from_here.iter().map(|digest| format!("{digest}\n")).collect::<String>().into()
-    }
-
-    /// The instances of one plugin that get its requests and events: those that every core reaches, or else those that
-    /// this core reaches. If it reaches none, requests try all of them.
+    /// The instances of one plugin that get its requests and events: those that this core reaches, or all if it reaches
+    /// none. What another core cannot reach is left out too, but never a version's last instance: that would override
+    /// pins and canaries.
     pub(super) fn usable(&self, instances: &[Instance]) -> Vec<Instance> {
-        let distance = |instance: &Instance| {
-            let digest = &instance.announcement;
-            if self.from_here.contains(digest) { 2 } else { u8::from(self.from_elsewhere.contains(digest)) }
+        let is_reached = |instance: &&Instance| !self.from_here.contains(&instance.announcement);
+        let is_reached_by_all = |instance: &Instance| {
+            is_reached(&instance) && !self.from_elsewhere.contains(&instance.announcement)
         };
-        let nearest = instances.iter().map(distance).min();
-        instances.iter().filter(|instance| Some(distance(instance)) == nearest).cloned().collect()
+        let has_substitute = |instance: &Instance| {
+            instances.iter().any(|other| other.version == instance.version && is_reached_by_all(other))
+        };
+        let reached = instances.iter().filter(is_reached);
+        let usable: Vec<_> = reached
+            .filter(|instance| is_reached_by_all(instance) || !has_substitute(instance))
+            .cloned()
+            .collect();
+        if usable.is_empty() { instances.to_vec() } else { usable }
     }
 }
 
@@ -198,7 +201,10 @@ mod tests {
     }
 
     #[test]
-    fn a_core_reports_only_what_it_has_seen_itself() {
-        assert_eq!(unreachable(&[1], &[2]).report(), format!("{}\n", instance(1).announcement));
+    fn another_core_never_takes_the_last_instance_of_a_version_away() {
+        let canary = Instance { version: "2.0.0".parse().unwrap(), ..instance(2) };
+        let all = [instance(1), canary];
+        assert_eq!(unreachable(&[], &[1]).usable(&all), all);
+        assert_eq!(unreachable(&[1], &[]).usable(&all), all[1..]);
     }
 }

@@ -173,10 +173,21 @@ impl Snapshot {
         self.unreachable.from_elsewhere.contains(&instance.announcement)
     }
 
-    /// Returns what this core tells other cores of the instances that it cannot reach.
+    /// Returns what this core tells other cores of the instances that it cannot reach, admitted or not. If it reaches no
+    /// instance of a plugin, the fault is likely its own, and it says nothing of that plugin.
     #[doc(hidden)]
     pub fn unreachable_report(&self) -> Bytes {
-        self.unreachable.report()
+        let is_reached =
+            |plugin: &&Plugin| plugin.instances.iter().any(|instance| !self.is_unreachable(instance));
+        let mut report = String::new();
+        for (hint, announced) in self.plugins.values().filter(is_reached).flat_map(|plugin| &plugin.announced)
+        {
+            if matches!(announced.standing, AnnouncementState::Retrying { attempts, .. } if attempts >= PROBES_TO_CHANGE)
+            {
+                report.push_str(&format!("{}\n", hint.announcement));
+            }
+        }
+        report.into()
     }
 
     /// Adds the plugins that exist. Those of which nothing else is known are listed without a version.

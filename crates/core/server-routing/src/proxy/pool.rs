@@ -47,9 +47,6 @@ const UNREACHABLE_FOR: Duration = Duration::from_millis(500);
 const LIVENESS: &str = "/livez";
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How long [`Pool::reaches`] waits. It leaves time for both handshakes of a new connection.
-const REACH_TIMEOUT: Duration = Duration::from_secs(3);
-
 /// Answers to [`Pool::send`] are small by contract: event acknowledgements and health checks.
 const ANSWER_BYTES_MAX: usize = 1 << 20;
 
@@ -203,7 +200,9 @@ impl Pool {
     /// progress on a connection meanwhile. Does not change its standing.
     #[doc(hidden)]
     pub async fn reaches(&self, instance: &Instance) -> bool {
-        self.liveness(instance, REACH_TIMEOUT).await != Liveness::Missing
+        // A new connection needs two handshakes.
+        let patience = 2 * self.shared.config.connect_timeout() + PROBE_TIMEOUT;
+        self.liveness(instance, patience).await != Liveness::Missing
     }
 
     /// Sends a request and records its outcome. The bodies of the request and the answer are streamed with

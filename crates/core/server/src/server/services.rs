@@ -11,6 +11,7 @@ use tokio::sync::watch;
 
 use super::local::LocalState;
 use super::{Background, StartError};
+use crate::access::{Action, Principal};
 use crate::agents::Agents;
 use crate::directory::{self, Directory, Rules, Seal};
 use crate::gateway::Gateway;
@@ -197,7 +198,14 @@ impl Delivery {
             delivery: local.settings.delivery.clone(),
             grace: DELIVERY_GRACE,
         };
-        let (fanout, dispatcher) = fanout::start(config, background.closing());
+        let access = Arc::clone(&local.access);
+        let may_pull: fanout::MayPull = Arc::new(move |plugin, repository| {
+            let access = Arc::clone(&access);
+            Box::pin(
+                async move { access.try_may(&Principal::Plugin(plugin), Action::Pull, &repository).await },
+            )
+        });
+        let (fanout, dispatcher) = fanout::start(config, may_pull, background.closing());
         background.tasks().spawn(dispatcher);
         drop(local.fanout.set(fanout.clone())); // set only here
         let (trimmer, log) =

@@ -1,7 +1,10 @@
--- As SQLite's. It reads no existing row and takes no lock for which readers wait.
+-- As SQLite's. It reads no existing row.
 
 CREATE TABLE event_details (
     sequence  BIGINT PRIMARY KEY REFERENCES events (sequence) ON DELETE CASCADE,
     principal TEXT,
     replaces  BIGINT NOT NULL
 );
+
+ALTER TABLE receipts ADD COLUMN lanes TEXT;
+ALTER TABLE receipts ADD COLUMN rest BIGINT;

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use futures::future::BoxFuture;
-use gossamer_events::backlog::Backlog;
+use gossamer_events::backlog::{Backlog, LaneStarts};
 use gossamer_events::{
     Backfill, Cursors, DeadLetter, Details, Event, Found, Head, History, Holding, Lane, Owner, Ownership,
     Sequence, SubscriberName, TimelineId,
@@ -132,6 +132,10 @@ impl EventCatalog for SqlCatalog {
 
     fn event_details(&self, event: &Event) -> Result<Details, Error> {
         self.readers.with(|connection| read::details(connection, event))
+    }
+
+    fn lane_starts(&self, subscriber: &SubscriberName, instance: Owner) -> Result<Option<LaneStarts>, Error> {
+        self.readers.with(|connection| read::lane_starts(connection, subscriber, instance))
     }
 
     fn backlogs(&self, limit: usize) -> Result<Vec<Backlog>, Error> {

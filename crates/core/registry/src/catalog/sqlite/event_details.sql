@@ -5,3 +5,8 @@ CREATE TABLE event_details (
     principal TEXT,
     replaces  INTEGER NOT NULL
 ) STRICT;
+
+-- Where the lanes begin in an instance's backlog: the first events of those furthest behind, as JSON, and the event before
+-- which all other lanes have handled theirs. NULL if that is unknown.
+ALTER TABLE receipts ADD COLUMN lanes TEXT;
+ALTER TABLE receipts ADD COLUMN rest INTEGER;

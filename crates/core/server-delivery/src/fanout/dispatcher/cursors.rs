@@ -5,11 +5,12 @@
 
 use std::time::Duration;
 
+use futures::future::join_all;
 use gossamer_events::delivery::Input;
 use gossamer_events::{EventLog, Lane, Sequence};
 use tokio::time::Instant;
 
-use super::{Dispatcher, Stopping};
+use super::Dispatcher;
 use crate::fanout::destinations::Destinations;
 use crate::fanout::job::JobResult;
 use crate::fanout::transport::Transport;
@@ -18,53 +19,47 @@ use crate::fanout::transport::Transport;
 const DELAY: Duration = Duration::from_millis(200);
 
 impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
-    /// Writes the cursor now or later, as the delivery core has asked.
+    /// Writes the cursor, now or later. A lane does not wait for a cursor that is written later.
     pub(super) fn commit(&mut self, lane: Lane, cursor: Sequence) {
         let subscribes =
             lane.subscriber.plugin().is_some_and(|plugin| self.current.subscribed(&plugin).is_some());
-        if !subscribes || self.stopping != Stopping::No || self.core.needs_cursor(&lane) {
-            return self.commit_now(lane, cursor);
+        if !subscribes {
+            let broken_off = Input::CommitFailed { lane: lane.clone() };
+            return self.send(JobResult::Input(broken_off), self.context.clone().commit(lane, cursor));
         }
-        self.cursors.entry(lane.subscriber.clone()).or_default().insert(lane, cursor);
-        self.cursors_due.get_or_insert_with(|| Instant::now() + DELAY);
-    }
-
-    /// Writes the lane's delayed cursor if the lane is busy, and would soon wait for it.
-    pub(super) fn hurry_cursor(&mut self, lane: &Lane) {
-        if self.core.needs_cursor(lane)
-            && let Some(cursor) = self.cursors.get_mut(&lane.subscriber).and_then(|own| own.remove(lane))
-        {
-            self.commit_now(lane.clone(), cursor);
+        self.cursors.entry(lane.subscriber.clone()).or_default().insert(lane.clone(), cursor);
+        if !self.is_writing_cursors {
+            self.cursors_due.get_or_insert_with(|| Instant::now() + DELAY);
         }
+        self.enqueue(Input::Committed { lane });
     }
 
     pub(super) fn commit_delayed(&mut self) {
         self.cursors_due = None;
+        self.is_writing_cursors = true;
+        let writing = self.write_cursors();
+        self.send(JobResult::CursorsWritten, async {
+            writing.await;
+            JobResult::CursorsWritten
+        });
+    }
+
+    /// A write that fails is not repeated: the delivery core writes the low-water mark until that succeeds.
+    pub(super) fn write_cursors(&mut self) -> impl Future<Output = ()> + Send + use<L, D, T> {
+        let mut marks = Vec::new();
+        let mut lanes = Vec::new();
         for (subscriber, cursors) in std::mem::take(&mut self.cursors) {
             let low = self.core.passed(&subscriber).low();
-            let mut covered = Vec::new();
-            for (lane, cursor) in cursors {
-                if cursor <= low { covered.push(lane) } else { self.commit_now(lane, cursor) }
-            }
-            if !covered.is_empty() {
-                let broken_off = JobResult::Covered {
-                    subscriber: subscriber.clone(),
-                    lanes: covered.clone(),
-                    is_written: false,
-                };
-                self.send(broken_off, self.context.clone().cover(subscriber, low, covered));
+            marks.push(self.context.clone().commit_low(subscriber, low));
+            for (lane, cursor) in cursors.into_iter().filter(|(_, cursor)| *cursor > low) {
+                lanes.push(self.context.clone().commit(lane, cursor));
             }
         }
+        async { drop(tokio::join!(join_all(marks), join_all(lanes))) }
     }
 
-    pub(super) fn covered(&mut self, lanes: Vec<Lane>, is_written: bool) {
-        for lane in lanes {
-            self.enqueue(if is_written { Input::Committed { lane } } else { Input::CommitFailed { lane } });
-        }
-    }
-
-    fn commit_now(&mut self, lane: Lane, cursor: Sequence) {
-        let broken_off = Input::CommitFailed { lane: lane.clone() };
-        self.send(JobResult::Input(broken_off), self.context.clone().commit(lane, cursor));
+    pub(super) fn cursors_written(&mut self) {
+        self.is_writing_cursors = false;
+        self.cursors_due = (!self.cursors.is_empty()).then(|| Instant::now() + DELAY);
     }
 }

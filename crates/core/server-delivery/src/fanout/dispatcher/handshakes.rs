@@ -169,10 +169,12 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
         self.awaited.clear();
         self.inputs.clear();
         self.is_aging = false;
+        self.is_writing_cursors = false;
         self.core = Delivery::new(self.delivery.clone(), rand::make_rng());
         self.owners = Owners::new(HOLDINGS_KEPT);
         self.turns = self.context.log.is_shared().then(Turns::default);
-        self.context = JobContext::new(Arc::clone(&self.context.log), self.context.transport.clone());
+        let JobContext { log, transport, may_pull, .. } = self.context.clone();
+        self.context = JobContext::new(log, transport, may_pull);
         while let Err(error) = self.context.log.resume().await {
             warn_log(&error, "resume delivery");
             sleep(REMIND_AFTER).await;

@@ -296,8 +296,12 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
     }
 
     pub(super) fn survey_on(&mut self) {
+        if self.surveys.is_empty() || self.is_surveying || self.stopping != Stopping::No {
+            return;
+        }
+        // This walks over all holdings.
         let (_, moving) = self.owners.len();
-        if self.is_surveying || moving >= MOVING_MAX || self.stopping != Stopping::No {
+        if moving >= MOVING_MAX {
             return;
         }
         if let Some((subscriber, after)) = self.surveys.pop_front() {

@@ -1,6 +1,6 @@
 //! Keeps the backlogs of plugin instances beside their receipts. Reports and receipts arrive in any order.
 
-use gossamer_events::backlog::{BacklogReport, Range};
+use gossamer_events::backlog::{BacklogReport, LaneStarts, Range};
 use gossamer_events::{Owner, SubscriberName};
 
 use crate::catalog::column::signed;
@@ -14,7 +14,7 @@ pub(super) fn widen(
     Range { first, last }: Range,
 ) -> sql::Result<()> {
     let sql = "UPDATE receipts SET first = CASE WHEN first < ?4 THEN first ELSE ?4 END,
-            last = CASE WHEN last > ?5 THEN last ELSE ?5 END
+            last = CASE WHEN last > ?5 THEN last ELSE ?5 END, rest = CASE WHEN rest > ?4 THEN ?4 ELSE rest END
         WHERE subscriber = ?1 AND instance = ?2 AND (reported IS NULL OR reported < ?3)";
     let [receipt, first, last] = [receipt, first.get(), last.get()].map(signed);
     connection
@@ -28,17 +28,22 @@ pub(super) fn replace(
     connection: &Connection,
     subscriber: &SubscriberName,
     report: &BacklogReport,
+    starts: Option<&LaneStarts>,
 ) -> sql::Result<()> {
     let sql = "UPDATE receipts SET first = CASE WHEN receipt = ?3 THEN ?4 ELSE first END,
             last = CASE WHEN receipt = ?3 THEN ?5 ELSE last END,
+            lanes = CASE WHEN receipt = ?3 THEN ?6 ELSE lanes END,
+            rest = CASE WHEN receipt = ?3 THEN ?7 ELSE rest END,
             reported = CASE WHEN receipt = ?3 THEN receipt ELSE coalesce(reported, 0) END
         WHERE subscriber = ?1 AND instance = ?2";
     let (first, last) =
         report.range.map(|range| (signed(range.first.get()), signed(range.last.get()))).unzip();
     let (instance, receipt) = (report.instance.to_string(), signed(report.receipt));
+    let lanes = starts.and_then(|starts| serde_json::to_string(&starts.oldest).ok());
+    let rest = starts.map(|starts| signed(starts.rest.get()));
     connection
         .prepare_cached(sql)?
-        .execute(params![subscriber.as_str(), instance, receipt, first, last])
+        .execute(params![subscriber.as_str(), instance, receipt, first, last, lanes, rest])
         .map(drop)
 }
 
@@ -47,7 +52,7 @@ pub(super) fn clear(
     (subscriber, instance): (&SubscriberName, Owner),
     Range { first, last }: Range,
 ) -> sql::Result<()> {
-    let sql = "UPDATE receipts SET first = NULL, last = NULL
+    let sql = "UPDATE receipts SET first = NULL, last = NULL, lanes = NULL, rest = NULL
         WHERE subscriber = ?1 AND instance = ?2 AND first >= ?3 AND last <= ?4";
     let [first, last] = [first.get(), last.get()].map(signed);
     connection

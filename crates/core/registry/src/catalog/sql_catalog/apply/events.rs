@@ -54,9 +54,9 @@ pub(super) fn apply(connection: &Connection, change: &EventChange) -> Result<App
                 backlogs::widen(connection, (subscriber, *instance), *receipt, *range)?;
             }
         }
-        EventChange::ReportBacklog { subscriber, report, at } => {
+        EventChange::ReportBacklog { subscriber, report, starts, at } => {
             owners::keep_receipt(connection, (subscriber, report.instance), report.receipt, *at)?;
-            backlogs::replace(connection, subscriber, report)?;
+            backlogs::replace(connection, subscriber, report, starts.as_ref())?;
         }
         EventChange::ClearBacklog { subscriber, instance, range } => {
             backlogs::clear(connection, (subscriber, *instance), *range)?;

@@ -1,6 +1,6 @@
 //! Reads timelines, and receipts with their backlogs.
 
-use gossamer_events::backlog::{Backlog, Range};
+use gossamer_events::backlog::{Backlog, LaneStarts, Range};
 use gossamer_events::{EventId, History, LogId, Owner, Sequence, SubscriberName, TimelineId};
 
 use crate::catalog::column::{invalid, limit, parsed, signed, unsigned};
@@ -68,4 +68,25 @@ pub(in crate::catalog::sql_catalog) fn backlogs(
         })
     };
     connection.prepare_cached(sql)?.query_map([limit(rows)], backlog)?.collect()
+}
+
+/// A list that cannot be read counts as unknown, so that the whole backlog is in doubt.
+pub(in crate::catalog::sql_catalog) fn lane_starts(
+    connection: &Connection,
+    subscriber: &SubscriberName,
+    instance: Owner,
+) -> sql::Result<Option<LaneStarts>> {
+    let sql = "SELECT lanes, rest FROM receipts
+        WHERE subscriber = ?1 AND instance = ?2 AND lanes IS NOT NULL AND rest IS NOT NULL";
+    let starts = |row: &Row<'_>| {
+        let rest = Sequence::new(unsigned(row, "rest")?);
+        let oldest = serde_json::from_str(&row.get::<String>("lanes")?).ok();
+        Ok(oldest.map(|oldest| LaneStarts { oldest, rest }))
+    };
+    let instance = instance.to_string();
+    let found = connection
+        .prepare_cached(sql)?
+        .query_row([subscriber.as_str(), instance.as_str()], starts)
+        .optional()?;
+    Ok(found.flatten())
 }

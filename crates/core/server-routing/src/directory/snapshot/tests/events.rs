@@ -298,3 +298,15 @@ async fn only_the_core_that_cannot_reach_an_instance_tells_it_so() {
     let (snapshot, instances) = avoiding_first(false).await;
     assert_eq!(standing(&snapshot, &instances[0]), AdmissionStatus::Admitted);
 }
+
+#[tokio::test]
+async fn a_core_tells_others_only_what_it_has_seen_itself_and_nothing_if_it_reaches_none() {
+    let (snapshot, instances) = avoiding_first(true).await;
+    assert_eq!(snapshot.unreachable_report(), format!("{}\n", instances[0].announcement));
+    let (snapshot, _) = avoiding_first(false).await;
+    assert_eq!(snapshot.unreachable_report(), "");
+
+    let from_here = instances.iter().map(|instance| instance.announcement).collect();
+    let cut_off = snapshot.avoiding(Unreachable { from_here, ..Unreachable::default() });
+    assert_eq!(cut_off.unreachable_report(), "");
+}
