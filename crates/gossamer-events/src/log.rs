@@ -253,7 +253,17 @@ pub trait EventLog: Send + Sync + 'static {
         async { Ok(None) }
     }
 
-    /// Empties the instance's backlog, unless it has grown beyond this range.
+    /// Whether [`EventLog::clear_backlog`] was ever called for the instance. Older cores move repositories without that.
+    #[doc(hidden)]
+    fn is_succeeded(
+        &self,
+        _subscriber: &SubscriberName,
+        _instance: Owner,
+    ) -> impl Future<Output = Result<bool, Self::Error>> + Send {
+        async { Ok(false) }
+    }
+
+    /// Empties the instance's backlog, unless it has grown beyond this range. Its events are due for the next owners.
     #[doc(hidden)]
     fn clear_backlog(
         &self,

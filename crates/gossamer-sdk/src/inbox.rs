@@ -15,6 +15,7 @@ use metrics::{counter, gauge};
 use rusqlite::Connection;
 use tokio::sync::{Notify, broadcast, mpsc};
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::error;
 
@@ -29,6 +30,7 @@ mod lanes;
 mod owned;
 mod recovery;
 mod report;
+mod resuming;
 mod schedule;
 mod table;
 
@@ -70,6 +72,8 @@ pub struct Inbox {
     /// Notified when the receipt or the pending events may have changed.
     changed: Arc<Notify>,
     has_stored: Arc<AtomicBool>,
+    /// Cancelled once a core has ended its handshake with this run.
+    resumed: CancellationToken,
     is_ephemeral: bool,
 }
 
@@ -166,6 +170,7 @@ impl Inbox {
             crashes: Arc::default(),
             changed: Arc::default(),
             has_stored: Arc::new(AtomicBool::new(pending > 0)),
+            resumed: CancellationToken::new(),
             is_ephemeral: false,
         };
         inbox.note_change();
@@ -217,6 +222,10 @@ impl Inbox {
             Ok((stored, counted.map_or(Ok(0), |one| recovery::count_batch(c, one.position.log))?))
         };
         let (stored, receipt) = self.database.write(store).await?;
+        if stored.iter().any(Option::is_some) {
+            // An older core ends its handshake without saying so.
+            self.resumed.cancel();
+        }
         let mut verdicts = Vec::with_capacity(stored.len());
         for (stored, repository) in stored.into_iter().zip(repositories) {
             verdicts.push(if stored.is_some() { Verdict::Stored } else { Verdict::Disowned });

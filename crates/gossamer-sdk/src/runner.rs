@@ -268,7 +268,7 @@ async fn serve(
     // 4. Work: events, old and new, and requests.
     let failures = failures(declaration.failures, &registry);
     let lanes = Lanes::new(inbox.clone(), arrivals, handler(Arc::clone(&plugin)), failures);
-    requests.spawn(lanes.with_group_commit(plugin.allows_group_commit()).run(handling.clone()));
+    requests.spawn(lanes.with_group_commit(plugin.allows_group_commit()).resume(handling.clone()));
     let request_counter = RequestCounter::default();
     let bound = listener.address();
     let router = request_counter.counting(router(&member, declaration, inbox.clone(), Arc::clone(&plugin)));

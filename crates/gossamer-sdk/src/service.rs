@@ -182,6 +182,7 @@ async fn handshake(
             Answer::Unstarted(differences.unstarted)
         }
         Step::Finish => inbox.finish_recovery(log).await.map(|()| Answer::Done)?,
+        Step::Resume { is_succeeded } => inbox.resume(log, is_succeeded).await.map(|()| Answer::Done)?,
         _ => return Ok(None),
     }))
 }

@@ -40,6 +40,10 @@ pub enum Step {
     Holdings { after: String, through: Option<String>, owned: Vec<(String, u64)> },
     /// Ends a recovery. Answer: `Done`.
     Finish,
+    /// The instance may handle what its last run has left. If `is_succeeded`, it first drops the events of the keys that
+    /// it has lost, which their next owners got. Answer: `Done`.
+    #[doc(hidden)]
+    Resume { is_succeeded: bool },
 }
 
 /// What an instance answers.
@@ -94,6 +98,7 @@ impl Step {
                 WireStep::Holdings(proto::HoldingRange { after, through, owned: holdings_to_wire(owned) })
             }
             Self::Finish => WireStep::Finish(proto::Nothing {}),
+            Self::Resume { is_succeeded } => WireStep::Resume(is_succeeded),
         };
         codec::encode(&proto::HandshakeRequest {
             log: Bytes::copy_from_slice(log.as_bytes()),
@@ -120,6 +125,7 @@ impl Step {
                 Self::Holdings { after, through, owned: holdings_from_wire(owned)? }
             }
             WireStep::Finish(proto::Nothing {}) => Self::Finish,
+            WireStep::Resume(is_succeeded) => Self::Resume { is_succeeded },
         };
         Ok(Some((log_from_wire(&log)?, step)))
     }

@@ -143,6 +143,26 @@ fn attempts_outlast_a_restart_and_go_to_the_next_owner() {
 }
 
 #[test]
+fn a_killed_owner_that_returns_does_not_repeat_an_event_after_later_ones() {
+    let Some((site, _core)) = mesh(&[]) else { return };
+    write_program(&site, "notes", "", &json!({}));
+    let mut first = start_sidecar(&site, "notes", "first");
+    site.sh(&format!("touch busy.{}", answering_pid(&site, "notes", 1)));
+    push(&site, "notes", "a", "a");
+    until_stored(&site, "notes", 1);
+    first.kill();
+    let mut second = start_sidecar(&site, "notes", "second");
+    push(&site, "notes", "a", "a-later");
+    site.eventually("grep -q a-later notes.handled");
+    assert!(second.stop().success());
+
+    let _returned = start_sidecar(&site, "notes", "first");
+    push(&site, "notes", "a", "a-last");
+    site.eventually("grep -q a-last notes.handled");
+    assert_eq!(site.sh("xargs <notes.handled"), "a a-later a-last");
+}
+
+#[test]
 fn the_next_owner_begins_with_what_a_killed_one_has_left_and_an_older_disk_changes_nothing() {
     let Some((site, _core)) = mesh(&[]) else { return };
     write_program(&site, "notes", "", &json!({}));

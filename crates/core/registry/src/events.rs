@@ -233,6 +233,11 @@ impl EventLog for Registry {
         self.query(move |catalog| catalog.lane_starts(&subscriber, instance)).await
     }
 
+    async fn is_succeeded(&self, subscriber: &SubscriberName, instance: Owner) -> Result<bool, Error> {
+        let subscriber = subscriber.clone();
+        self.query(move |catalog| catalog.is_succeeded(&subscriber, instance)).await
+    }
+
     async fn clear_backlog(
         &self,
         subscriber: &SubscriberName,

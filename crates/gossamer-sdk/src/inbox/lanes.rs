@@ -74,6 +74,13 @@ impl Lanes {
         Self { group_max: if is_allowed { GROUP_MAX } else { 1 }, ..self }
     }
 
+    /// Like [`Self::run`], once it is known which of the last run's events are still this instance's.
+    pub(crate) async fn resume(self, shutdown: CancellationToken) {
+        if shutdown.run_until_cancelled(self.inbox.until_resumed()).await.is_some() {
+            self.run(shutdown).await;
+        }
+    }
+
     /// Handles what was left by the last run, then new events. Once told to stop, finishes the events in progress and
     /// returns.
     pub(crate) async fn run(mut self, shutdown: CancellationToken) {

@@ -97,6 +97,8 @@ pub(crate) trait EventCatalog: Send + Sync + 'static {
 
     fn lane_starts(&self, subscriber: &SubscriberName, instance: Owner) -> Result<Option<LaneStarts>, Error>;
 
+    fn is_succeeded(&self, subscriber: &SubscriberName, instance: Owner) -> Result<bool, Error>;
+
     fn backlogs(&self, limit: usize) -> Result<Vec<Backlog>, Error>;
 
     fn has_reported_no_backlog(&self, subscriber: &SubscriberName, instance: Owner) -> Result<bool, Error>;

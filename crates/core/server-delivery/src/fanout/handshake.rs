@@ -94,6 +94,9 @@ impl<L: EventLog, D: Destinations, T: Transport> Handshake<'_, L, D, T> {
             self.ask(Step::Finish).await?.ok_or_else(unexpected)?;
             info!(subscriber = %self.subscriber, instance = %owner, holdings = owned.len(), events, "An instance has recovered");
         }
+        let is_succeeded = log.is_succeeded(&self.subscriber, owner).await.map_err(failed)?;
+        // An older instance does not know this step, and answers nothing.
+        self.ask(Step::Resume { is_succeeded }).await?;
         Ok(true)
     }
 

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use gossamer_cluster::Cluster;
 use gossamer_node::Presence;
+use gossamer_server_access::access::{Action, Principal};
 use gossamer_server_delivery::fanout::{self, Fanout, retention};
 use tokio::sync::watch;
 
 use super::local::LocalState;
 use super::{Background, StartError};
-use crate::access::{Action, Principal};
 use crate::agents::Agents;
 use crate::directory::{self, Directory, Rules, Seal};
 use crate::gateway::Gateway;

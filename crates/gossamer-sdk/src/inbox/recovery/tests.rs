@@ -141,3 +141,18 @@ async fn a_handler_whose_write_is_lost_runs_again_and_its_effect_does_not() {
     }
     assert_eq!([runs, effects].map(|count| count.load(Ordering::Relaxed)), [2, 1]);
 }
+
+#[tokio::test]
+async fn unhandled_events_are_dropped_only_if_their_key_is_lost_and_the_next_owner_got_them() {
+    for (is_lost, is_succeeded, pending) in [(true, true, 0), (true, false, 1), (false, true, 1)] {
+        let (_directory, inbox, _arrivals) = open().await;
+        meet(&inbox, 1).await;
+        assert_eq!(deliver(&inbox, FIRST, 1).await, Verdict::Stored);
+        let owned = if is_lost { Vec::new() } else { vec![("a".to_owned(), 1)] };
+        inbox.compare_owned(LOG, (String::new(), None), owned).await.unwrap();
+
+        inbox.resume(LOG, is_succeeded).await.unwrap();
+        assert_eq!(inbox.next(&name(), 1).await.unwrap().len(), pending, "{is_lost} {is_succeeded}");
+        assert_eq!(inbox.report().pending, pending as u64);
+    }
+}

@@ -8,3 +8,4 @@ CREATE TABLE event_details (
 
 ALTER TABLE receipts ADD COLUMN lanes TEXT;
 ALTER TABLE receipts ADD COLUMN rest BIGINT;
+ALTER TABLE receipts ADD COLUMN succeeded BIGINT;

@@ -138,6 +138,10 @@ impl EventCatalog for SqlCatalog {
         self.readers.with(|connection| read::lane_starts(connection, subscriber, instance))
     }
 
+    fn is_succeeded(&self, subscriber: &SubscriberName, instance: Owner) -> Result<bool, Error> {
+        self.readers.with(|connection| read::is_succeeded(connection, subscriber, instance))
+    }
+
     fn backlogs(&self, limit: usize) -> Result<Vec<Backlog>, Error> {
         self.readers.with(|connection| read::backlogs(connection, limit))
     }

@@ -32,7 +32,9 @@ pub(super) use letters::{
     owners, selection,
 };
 pub(super) use replaced::{is_replaced, leave_out_replaced, replaced};
-pub(super) use timelines::{backlogs, has_reported_no_backlog, history, lane_starts, receipt, timeline};
+pub(super) use timelines::{
+    backlogs, has_reported_no_backlog, history, is_succeeded, lane_starts, receipt, timeline,
+};
 
 /// The maximum size of the descriptors on one page of referrers, unless the first one alone is larger. A page is an
 /// image index, and clients accept no larger ones.

@@ -10,3 +10,5 @@ CREATE TABLE event_details (
 -- which all other lanes have handled theirs. NULL if that is unknown.
 ALTER TABLE receipts ADD COLUMN lanes TEXT;
 ALTER TABLE receipts ADD COLUMN rest INTEGER;
+-- 1 once the next owners have been given the instance's backlog, and NULL before.
+ALTER TABLE receipts ADD COLUMN succeeded INTEGER;

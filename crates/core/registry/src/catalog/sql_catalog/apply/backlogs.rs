@@ -52,7 +52,7 @@ pub(super) fn clear(
     (subscriber, instance): (&SubscriberName, Owner),
     Range { first, last }: Range,
 ) -> sql::Result<()> {
-    let sql = "UPDATE receipts SET first = NULL, last = NULL, lanes = NULL, rest = NULL
+    let sql = "UPDATE receipts SET first = NULL, last = NULL, lanes = NULL, rest = NULL, succeeded = 1
         WHERE subscriber = ?1 AND instance = ?2 AND first >= ?3 AND last <= ?4";
     let [first, last] = [first.get(), last.get()].map(signed);
     connection

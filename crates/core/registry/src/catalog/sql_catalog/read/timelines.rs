@@ -90,3 +90,17 @@ pub(in crate::catalog::sql_catalog) fn lane_starts(
         .optional()?;
     Ok(found.flatten())
 }
+
+pub(in crate::catalog::sql_catalog) fn is_succeeded(
+    connection: &Connection,
+    subscriber: &SubscriberName,
+    instance: Owner,
+) -> sql::Result<bool> {
+    let sql = "SELECT succeeded FROM receipts WHERE subscriber = ?1 AND instance = ?2 AND succeeded = 1";
+    let instance = instance.to_string();
+    let found = connection
+        .prepare_cached(sql)?
+        .query_row([subscriber.as_str(), instance.as_str()], |_| Ok(()))
+        .optional()?;
+    Ok(found.is_some())
+}
