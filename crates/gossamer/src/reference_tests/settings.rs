@@ -55,8 +55,10 @@ const CORE: &[Struct] = &[
     ("delivery.", "gossamer-events/src/delivery/config.rs", "Config"),
     ("retention.", "core/server-delivery/src/fanout/retention.rs", "Config"),
     ("webhooks[].", "core/sinks/src/webhook/config.rs", "WebhookConfig"),
+    ("webhooks[].", "core/server/src/settings.rs", "SinkExtras"),
     ("webhooks[].retry.", "core/sinks/src/retry.rs", "RetryPolicy"),
     ("nats[].", "core/sinks/src/nats/config.rs", "NatsConfig"),
+    ("nats[].", "core/server/src/settings.rs", "SinkExtras"),
     ("nats[].retry.", "core/sinks/src/retry.rs", "RetryPolicy"),
 ];
 
