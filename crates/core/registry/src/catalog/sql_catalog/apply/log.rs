@@ -43,11 +43,20 @@ pub(super) struct Appender {
     head: Sequence,
     events: u64,
     bytes: u64,
+    details: Vec<SameDetails>,
+}
+
+/// Consecutive events that have the same details, which one statement stores.
+struct SameDetails {
+    first: Sequence,
+    last: Sequence,
+    user: Option<String>,
+    replaces: bool,
 }
 
 impl Appender {
     pub(super) fn after(head: Sequence) -> Self {
-        Self { head, events: 0, bytes: 0 }
+        Self { head, events: 0, bytes: 0, details: Vec::new() }
     }
 
     /// The sequence of the next event.
@@ -60,12 +69,35 @@ impl Appender {
         self.events += 1;
         self.bytes += new.bytes;
         insert(writes, self.head, new);
+        self.note_details(new);
+    }
+
+    fn note_details(&mut self, NewEvent { replaces, stamp, .. }: &NewEvent<'_>) {
+        let delegating = stamp.pusher.as_ref().filter(|pusher| pusher.plugin.is_some());
+        let user = delegating.map(|pusher| pusher.principal.as_str());
+        match self.details.last_mut() {
+            Some(same) if same.user.as_deref() == user && same.replaces == *replaces => same.last = self.head,
+            _ => self.details.push(SameDetails {
+                first: self.head,
+                last: self.head,
+                user: user.map(str::to_owned),
+                replaces: *replaces,
+            }),
+        }
     }
 
     /// Moves the head of the log, and returns the last sequence that was assigned.
     pub(super) fn finish(self, writes: &mut Batch<'_>) -> Option<Sequence> {
         if self.events == 0 {
             return None;
+        }
+        for SameDetails { first, last, user, replaces } in &self.details {
+            if user.is_some() || *replaces {
+                let sql = "INSERT INTO event_details (sequence, principal, replaces)
+                    SELECT sequence, CAST(?3 AS TEXT), CAST(?4 AS BIGINT) FROM events WHERE sequence BETWEEN ?1 AND ?2";
+                let (first, last) = (signed(first.get()), signed(last.get()));
+                writes.execute(sql, params![first, last, user.as_deref(), i64::from(*replaces)]);
+            }
         }
         let sql = "UPDATE log SET head = head + ?1, events = events + ?1, bytes = bytes + ?2";
         writes.execute(sql, [self.events, self.bytes].map(signed));
@@ -84,7 +116,7 @@ pub(super) fn append(connection: &Connection, new: &NewEvent<'_>) -> sql::Result
 }
 
 fn insert(writes: &mut Batch<'_>, sequence: Sequence, new: &NewEvent<'_>) {
-    let NewEvent { repository, action, digest, tag, media_type, bytes, replaces, stamp } = new;
+    let NewEvent { repository, action, digest, tag, media_type, bytes, replaces: _, stamp } = new;
     let event = Event {
         sequence,
         repository: (*repository).clone(),
@@ -122,10 +154,4 @@ fn insert(writes: &mut Batch<'_>, sequence: Sequence, new: &NewEvent<'_>) {
             signed(*bytes),
         ],
     );
-    let delegating = stamp.pusher.as_ref().filter(|pusher| pusher.plugin.is_some());
-    let user = delegating.map(|pusher| pusher.principal.as_str());
-    if user.is_some() || *replaces {
-        let sql = "INSERT INTO event_details (sequence, principal, replaces) VALUES (?1, ?2, ?3)";
-        writes.execute(sql, params![signed(sequence.get()), user, i64::from(*replaces)]);
-    }
 }
