@@ -37,6 +37,6 @@ pub use position::{InvalidLogId, LogId, Position};
 pub use sequence::Sequence;
 pub use subscriber_name::{InvalidSubscriberName, SubscriberName};
 #[doc(hidden)]
-pub use summary::repository_name;
+pub use summary::{CACHE_PRINCIPAL, COLLECTOR, repository_name};
 pub use summary::{ContentKind, Summary};
 pub use timeline::{EventId, History, InvalidEventId, Span, TimelineId};

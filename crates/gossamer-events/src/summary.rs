@@ -3,7 +3,7 @@
 use gossamer_oci::files::Source;
 use gossamer_oci::{Manifest, MediaType, RepositoryName, Tag, media_type};
 
-use crate::{Event, Origin, UNKNOWN_AUTHOR, owner_key};
+use crate::{Action, Event, Origin, UNKNOWN_AUTHOR, owner_key};
 
 /// What an event is about, in the words of users.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -33,12 +33,21 @@ pub enum ContentKind {
     Fetched,
     /// It is about another artifact, as a signature or a report is.
     Attached,
-    /// A format keeps it for itself: an index, settings, or the marker of a deleted file.
+    /// A format or a cache keeps it for itself: an index, settings, the marker of a deleted file, or what is left of a
+    /// replaced one.
     Derived,
 }
 
 /// How cosign's tags begin, which name the digest of the artifact that they are about.
 const ATTACHED_TAG: &str = "sha256-";
+
+/// The principal of what garbage collection removes.
+#[doc(hidden)]
+pub const COLLECTOR: &str = "collector";
+
+/// How the principal of an image cache begins. Its prefix follows.
+#[doc(hidden)]
+pub const CACHE_PRINCIPAL: &str = "cache/";
 
 /// The repository that `stored` is a part of, as users name it.
 pub fn repository_name(stored: &RepositoryName) -> &str {
@@ -59,9 +68,10 @@ impl Summary {
         {
             summary.user = Some(principal.clone());
         }
+        summary.kind = kind_by_author(event);
         let Some(manifest) = manifest(&event.payload) else { return summary };
         let has_attached_tag = event.tag.as_ref().is_some_and(|tag| tag.as_str().starts_with(ATTACHED_TAG));
-        if manifest.subject().is_some() || has_attached_tag {
+        if summary.kind != ContentKind::Derived && (manifest.subject().is_some() || has_attached_tag) {
             summary.kind = ContentKind::Attached;
         }
         // Without a tag, a file is named by its title alone.
@@ -76,6 +86,25 @@ impl Summary {
             }
         }
         summary
+    }
+}
+
+/// Tells apart what the core itself writes. A name alone does not count, since anyone could push to it.
+fn kind_by_author(event: &Event) -> ContentKind {
+    let Origin::External { principal } = &event.origin else { return ContentKind::Published };
+    let is_cache = principal.starts_with(CACHE_PRINCIPAL);
+    let is_collector = principal == COLLECTOR;
+    let is_note_of_cache =
+        (is_cache || is_collector) && event.repository.as_str().ends_with("/gossamer.cache");
+    // A file is gone with its tag. The collector removes its manifest later, when the name may be in use again.
+    let is_remainder =
+        is_collector && event.action == Action::ManifestDelete && event.repository.plugin().is_some();
+    if is_note_of_cache || is_remainder {
+        ContentKind::Derived
+    } else if is_cache {
+        ContentKind::Fetched
+    } else {
+        ContentKind::Published
     }
 }
 
@@ -119,7 +148,7 @@ mod tests {
     use time::OffsetDateTime;
 
     use super::*;
-    use crate::{Action, Occasion, Sequence};
+    use crate::{Occasion, Sequence};
 
     fn event(repository: &str, tag: Option<Tag>, manifest: &Value) -> Event {
         let payload = Bytes::from(manifest.to_string());
@@ -183,6 +212,24 @@ mod tests {
         assert_eq!(signature.kind, ContentKind::Attached);
         manifest["subject"] = manifest["config"].clone();
         assert_eq!(Summary::of(&event("team/app", None, &manifest)).kind, ContentKind::Attached);
+    }
+
+    #[test]
+    fn what_a_cache_and_the_collector_do_is_not_taken_for_publishing_or_deleting() {
+        for (principal, action, repository, expected) in [
+            ("cache/hub", Action::ManifestPut, "hub/app", ContentKind::Fetched),
+            ("cache/hub", Action::TagPut, "hub/gossamer.cache", ContentKind::Derived),
+            ("collector", Action::TagDelete, "hub/gossamer.cache", ContentKind::Derived),
+            ("user/dev", Action::TagPut, "team/gossamer.cache", ContentKind::Published),
+            ("collector", Action::ManifestDelete, "artifacts/npm/shop/files", ContentKind::Derived),
+            ("collector", Action::TagDelete, "artifacts/static/shop/files", ContentKind::Published),
+            ("collector", Action::ManifestDelete, "team/app", ContentKind::Published),
+            ("user/dev", Action::ManifestDelete, "artifacts/static/shop/files", ContentKind::Published),
+        ] {
+            let origin = Origin::External { principal: principal.to_owned() };
+            let event = Event { origin, action, ..event(repository, None, &manifest_with(&json!({}))) };
+            assert_eq!(Summary::of(&event).kind, expected, "{principal} {action} {repository}");
+        }
     }
 
     #[test]

@@ -156,7 +156,7 @@ impl Cache {
     }
 
     fn principal(&self) -> String {
-        format!("cache/{}", self.config.prefix)
+        format!("{}{}", gossamer_events::CACHE_PRINCIPAL, self.config.prefix)
     }
 
     fn author(&self) -> Author {

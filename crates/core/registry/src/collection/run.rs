@@ -16,9 +16,6 @@ use crate::catalog::{Amounts, Change, CollectionChange, Expire, Slice, Stamp, St
 use crate::retention::{CollectionPolicy, Item, Removal};
 use crate::{Author, Error, Registry, blocking};
 
-/// The principal of removals, as events record it.
-const COLLECTOR: &str = "collector";
-
 /// How long an orphan waits: long enough for a wrong restore to be noticed after a long weekend.
 const ORPHAN_DAYS: u16 = 7;
 
@@ -330,6 +327,6 @@ impl Run<'_> {
 }
 
 fn stamp(at: OffsetDateTime) -> Stamp {
-    let origin = Origin::External { principal: COLLECTOR.into() };
+    let origin = Origin::External { principal: gossamer_events::COLLECTOR.into() };
     Stamp { author: Author { origin, traceparent: None, fence: None }, pusher: None, at }
 }

@@ -60,7 +60,7 @@ impl Snapshot {
         let stored = &event.repository;
         let mut summary = Summary::of(event);
         self.repository_name(stored).clone_into(&mut summary.repository);
-        if summary.kind == ContentKind::Attached {
+        if summary.kind != ContentKind::Published {
             return summary;
         }
         summary.kind = self.kind_of_part(stored);
