@@ -142,6 +142,22 @@ async fn restarts_of_receiver_and_core_lose_no_event() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn doctor_names_a_sink_until_a_repository_matches_it() {
+    let receiver = Receiver::start().await;
+    let (_kept, secret) = secret();
+    let keys = format!("{LOOPBACK}, repositories = [\"shop/**\"]");
+    let mesh = TestMesh::start_with(PROGRAMS, &webhook(&receiver.url(), &secret, &keys)).await;
+    let is_named = async || {
+        let answer = mesh.api("/api/v1/doctor").await;
+        answer["warnings"].as_array().unwrap().iter().any(|warning| warning["cause"] == "sink-unmatched")
+    };
+    push_some(&mesh, &["team/a"], 0..1).await;
+    assert!(is_named().await);
+    push_some(&mesh, &["shop/a"], 0..1).await;
+    assert!(!is_named().await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn doctor_names_a_sink_for_as_long_as_it_is_away() {
     let mut receiver = Receiver::start().await;
     let (_kept, secret) = secret();
@@ -153,8 +169,12 @@ async fn doctor_names_a_sink_for_as_long_as_it_is_away() {
     receiver.stop().await;
     push_some(&mesh, &["team/a"], 0..1).await;
     mesh.until("the outage is named", async || is_named().await).await;
+    let last_error = async || lane(&mesh, "sink:ci").await["last_error"].as_str().map(str::to_owned);
+    let names_cause = async || last_error().await.is_some_and(|error| error.contains("connect"));
+    mesh.until("the lanes name its cause", names_cause).await;
     receiver.resume().await;
     mesh.until("the outage is over", async || !is_named().await).await;
+    mesh.until("the lanes have no error", async || last_error().await.is_none()).await;
     assert_eq!(receiver.taken()[0].place(), ("team/a".to_owned(), 1));
 }
 

@@ -79,8 +79,9 @@ fn enqueue_failed(error: &EnqueueError) -> Response {
             (StatusCode::SERVICE_UNAVAILABLE, retry_after, format!("{error}\n")).into_response()
         }
         EnqueueError::Database(error) => {
-            warn!(error = error as &dyn std::error::Error, "Storing events failed");
-            StatusCode::INTERNAL_SERVER_ERROR.into_response()
+            let error = crate::Chain(error);
+            warn!(%error, "Storing events failed");
+            (StatusCode::INTERNAL_SERVER_ERROR, format!("cannot write to the inbox: {error}")).into_response()
         }
     }
 }

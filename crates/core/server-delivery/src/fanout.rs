@@ -22,6 +22,7 @@ mod succession;
 mod transport;
 mod turns;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -92,6 +93,8 @@ pub(crate) enum Order {
     Forget(SubscriberName, oneshot::Sender<()>),
     /// The state is to be published now.
     Publish(oneshot::Sender<Arc<State>>),
+    /// Asks why the last attempt of each subscriber has failed.
+    LastErrors(oneshot::Sender<BTreeMap<SubscriberName, String>>),
 }
 
 // === impl Config ===
@@ -153,6 +156,17 @@ impl Fanout {
         if self.orders.send(Order::Forget(subscriber, tell)).await.is_ok() {
             told.await.ok(); // once delivery has stopped, it writes nothing either
         }
+    }
+
+    /// Why each subscriber's last failed attempt at this core has failed, even if later ones have succeeded.
+    #[doc(hidden)]
+    pub async fn last_errors(&self) -> BTreeMap<SubscriberName, String> {
+        let (tell, told) = oneshot::channel();
+        let asking = async {
+            self.orders.send(Order::LastErrors(tell)).await.ok()?;
+            told.await.ok()
+        };
+        timeout(STATE_MAX, asking).await.ok().flatten().unwrap_or_default()
     }
 
     /// As [`state`](Self::state), but current if delivery answers soon: it walks over every lane for that.

@@ -218,7 +218,10 @@ fn show_lanes(Lanes { log, subscribers, gaps, damaged, unhandled, .. }: &Lanes) 
         "INBOX",
     ];
     print::table(head, &subscribers.iter().map(subscriber).collect::<Vec<_>>());
-    for Subscriber { subscriber, held, inboxes, lanes, .. } in subscribers {
+    for Subscriber { subscriber, held, inboxes, lanes, last_error, .. } in subscribers {
+        if let Some(error) = last_error {
+            println!("The last attempt to deliver to {subscriber} has failed: {error}");
+        }
         for api::HeldLane { repository, sequence, reason, .. } in held {
             println!("{repository} is held at event {sequence} for {subscriber}: {reason}");
         }
@@ -260,6 +263,7 @@ fn show_lanes(Lanes { log, subscribers, gaps, damaged, unhandled, .. }: &Lanes) 
 fn subscriber(one: &Subscriber) -> [String; 10] {
     let state = match one.attached {
         _ if one.inboxes.iter().any(|inbox| !inbox.stuck.is_empty()) => "stuck",
+        Some(true) if one.waiting.is_some_and(|lanes| lanes > 0) => "retrying",
         Some(true) => "delivering",
         Some(false) => "offline",
         None => "unknown",

@@ -129,6 +129,9 @@ answers! {
         claimed_repositories: Vec<String>,
         #[doc(hidden)]
         subscription: Option<Subscription>,
+        /// Why the last attempt has failed, while lanes wait for the next. Only the core that delivers knows it.
+        #[doc(hidden)]
+        last_error: Option<String>,
     }
 
     /// The events that a plugin gets besides those that it claims. An event must match both lists, and an empty list

@@ -22,7 +22,7 @@ use super::destinations::{Destinations, Present};
 use super::job::{EndedDelivery, FencedOwner, JobContext, JobResult, PendingDelivery, StopOutcome};
 use super::transport::Transport;
 use super::turns::{self, Turns};
-use super::{Config, MayPull, Order, State, Subscriber, metrics};
+use super::{Config, MayPull, Order, State, Subscriber, metrics, sending};
 
 mod cursors;
 mod handshakes;
@@ -74,6 +74,7 @@ pub struct Dispatcher<L, D, T> {
     /// back in the meantime, its new letter would be lost.
     unsettled: HashSet<Lane>,
     held: BTreeMap<Lane, Parking>,
+    last_errors: BTreeMap<SubscriberName, String>,
     /// Instances that have left, until they cannot be reached. They are told what they no longer own.
     departed: BTreeMap<Owner, Instance>,
     /// The instance that each released delivery goes to, until it has ended.
@@ -184,6 +185,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
             asked: HashMap::new(),
             unsettled: HashSet::new(),
             held: BTreeMap::new(),
+            last_errors: BTreeMap::new(),
             departed: BTreeMap::new(),
             released: HashMap::new(),
             successions: BTreeMap::new(),
@@ -284,6 +286,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
                 self.publish();
                 drop(asker.send(Arc::clone(&self.state.borrow()))); // the asker may have given up
             }
+            Trigger::Ordered(Order::LastErrors(asker)) => drop(asker.send(self.last_errors.clone())),
             Trigger::Done(done) => self.done(done),
             Trigger::Wake => {
                 self.wake = None;
@@ -308,6 +311,11 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
     // === Delivery core and ownership core ===
 
     fn enqueue(&mut self, input: Input) {
+        if let Input::Failed { lane, failure, .. } = &input
+            && *failure != Failure::Gone
+        {
+            self.last_errors.insert(lane.subscriber.clone(), sending::reason(failure).to_owned());
+        }
         self.inputs.push_back(CoreInput::Delivery(input));
     }
 

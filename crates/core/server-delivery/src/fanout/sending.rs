@@ -284,15 +284,19 @@ fn ended<T>(lane: &Lane, (sequence, attempt): (Sequence, u32), began: Instant, r
     }
 }
 
+pub(super) fn reason(failure: &Failure) -> &str {
+    match failure {
+        Failure::Unreachable => "no instance could be reached, or none had room for it",
+        Failure::Gone => "the log no longer has it",
+        Failure::Retry { reason } | Failure::Refused { reason } | Failure::Damaged { reason } => reason,
+    }
+}
+
 /// The first failure of an event is logged as a warning, further ones only for debugging; the metrics count them all.
 fn warn_delivery(lane: &Lane, sequence: Sequence, attempt: u32, failure: &Failure) {
     let subscriber = &lane.subscriber;
     let repository = &lane.repository;
-    let reason = match failure {
-        Failure::Unreachable => "no instance could be reached, or none had room for it",
-        Failure::Gone => "the log no longer has it",
-        Failure::Retry { reason } | Failure::Refused { reason } | Failure::Damaged { reason } => reason,
-    };
+    let reason = reason(failure);
     if attempt == 1 {
         warn!(%subscriber, %repository, %sequence, reason, "Event was not delivered at the first attempt");
     } else {

@@ -260,6 +260,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
         self.asked.retain(|lane, _| lane.subscriber != subscriber);
         self.unsettled.retain(|lane| lane.subscriber != subscriber);
         self.held.retain(|lane, _| lane.subscriber != subscriber);
+        self.last_errors.remove(&subscriber);
         self.surveys.retain(|(name, _)| *name != subscriber);
         self.released.retain(|lane, _| lane.subscriber != subscriber);
         self.successions.retain(|(name, _), _| *name != subscriber);

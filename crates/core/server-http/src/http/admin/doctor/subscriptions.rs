@@ -1,9 +1,9 @@
-//! Warnings about plugins that ask for events and get none.
+//! Warnings about plugins and sinks that ask for events and get none.
 
 use std::time::Duration;
 
 use gossamer_events::subscription::{Limit, MediaPattern, Subscribed, Subscription};
-use gossamer_events::{Head, Sequence};
+use gossamer_events::{Head, Sequence, SubscriberName};
 use gossamer_oci::{MediaType, PluginName};
 use gossamer_registry::{Listing, Page, Registry};
 use gossamer_server_api::api;
@@ -37,7 +37,9 @@ struct Existing {
 
 pub(super) async fn warnings(admin: &Admin) -> Vec<api::Finding> {
     let snapshot = admin.gateway.directory.snapshot();
-    let existing = Existing::read(&admin.gateway.registry, &snapshot).await;
+    let sinks = &admin.events.sinks;
+    let has_sinks = sinks.names().next().is_some();
+    let existing = Existing::read(&admin.gateway.registry, &snapshot, has_sinks).await;
     let selects = |subscribed: &Subscribed, head: &Head| snapshot.selects(subscribed, head);
     let mut warnings = Vec::new();
     for (name, plugin) in snapshot.plugins() {
@@ -50,6 +52,12 @@ pub(super) async fn warnings(admin: &Admin) -> Vec<api::Finding> {
         };
         warnings.extend(warning);
     }
+    let heads = existing.repositories.unwrap_or_default();
+    for sink in sinks.names() {
+        if !heads.is_empty() && !heads.iter().any(|head| sinks.wants(&sink, head)) {
+            warnings.push(unmatched_sink(&sink));
+        }
+    }
     warnings
 }
 
@@ -57,11 +65,11 @@ pub(super) async fn warnings(admin: &Admin) -> Vec<api::Finding> {
 
 impl Existing {
     /// Reads only what some subscription needs. A catalog that fails is a finding of its own.
-    async fn read(registry: &Registry, snapshot: &Snapshot) -> Self {
+    async fn read(registry: &Registry, snapshot: &Snapshot, has_sinks: bool) -> Self {
         let all: Vec<&Subscribed> =
             snapshot.plugins().keys().filter_map(|name| snapshot.subscribed(name)).collect();
         let mut existing = Self::default();
-        if all.is_empty() {
+        if all.is_empty() && !has_sinks {
             return existing;
         }
         existing.repositories = timeout(SEARCH_MAX, read_repositories(registry)).await.ok().flatten();
@@ -155,9 +163,10 @@ async fn read_media_types(registry: &Registry, snapshot: &Snapshot) -> Option<Ve
 
 fn unmatched(name: &PluginName, subscribed: &Subscribed, cause: Unmatched) -> api::Finding {
     let Subscription { media_types, repositories, derived } = &subscribed.subscription;
-    let wanted = format!(
-        "{name} subscribes with media_types = {media_types:?}, repositories = {repositories:?}, derived = {derived}"
-    );
+    let media_types = (!media_types.is_empty()).then(|| format!("media_types = {media_types:?}, "));
+    let repositories = (!repositories.is_empty()).then(|| format!("repositories = {repositories:?}, "));
+    let lists: String = media_types.into_iter().chain(repositories).collect();
+    let wanted = format!("{name} subscribes with {lists}derived = {derived}");
     let (reason, advice) = match cause {
         Unmatched::Repositories => (
             "no repository matches that",
@@ -178,6 +187,15 @@ fn unmatched(name: &PluginName, subscribed: &Subscribed, cause: Unmatched) -> ap
     // Warning `subscription-unmatched`: A plugin's subscription matches no repository, or no media type that is stored
     // or claimed, or `gateway.subscriptions` allows none of what it matches. An empty registry is not judged.
     finding_of(&[], "subscription-unmatched", &[wanted, reason.to_owned()], advice)
+}
+
+fn unmatched_sink(name: &SubscriberName) -> api::Finding {
+    let evidence = format!("no repository matches the `repositories` of {name}");
+    let advice = "Correct the patterns, unless the first such repository is yet to come. They are matched against OCI \
+                  repositories: write `artifacts/npm/shop/**` for `npm/shop`.";
+    // Warning `sink-unmatched`: The `repositories` of a webhook or of NATS match no repository. An empty registry is not
+    // judged.
+    finding_of(&[], "sink-unmatched", &[evidence], advice)
 }
 
 /// For a running plugin without a subscription.

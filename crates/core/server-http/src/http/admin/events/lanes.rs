@@ -1,5 +1,6 @@
 //! The progress of each subscriber, and the damage to the log.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::extract::State;
@@ -26,6 +27,7 @@ struct Known {
     marks: Vec<(SubscriberName, Sequence)>,
     letters: Vec<LetterCount>,
     state: fanout::State,
+    last_errors: BTreeMap<SubscriberName, String>,
     extent: Extent,
     inboxes: Vec<(Instance, InboxReport)>,
     snapshot: Arc<Snapshot>,
@@ -37,7 +39,11 @@ pub(super) async fn list(
 ) -> Result<Json<api::Lanes>, Problem> {
     let subscriber: Option<SubscriberName> = field("subscriber", &query(wanted)?.subscriber)?;
     let registry = &admin.gateway.registry;
+    let mut last_errors = admin.events.fanout.last_errors().await;
+    // A sink knows better why it cannot reach its receiver.
+    last_errors.extend(admin.events.sinks.outages());
     let known = Known {
+        last_errors,
         marks: registry.low_water_marks().await.map_err(|error| failed(&error))?,
         letters: registry.letter_counts().await.map_err(|error| failed(&error))?,
         state: admin.events.fanout.state_of_all(&admin.cluster).await,
@@ -93,6 +99,7 @@ async fn one(
     with_lanes: bool,
 ) -> Result<api::Subscriber, Problem> {
     let progress = known.state.progress.iter().find(|progress| progress.subscriber == *name);
+    let is_retrying = progress.is_some_and(|progress| progress.waiting > 0);
     let mark = known.marks.iter().find(|(known, _)| known == name).map(|(_, low)| *low);
     let low = mark.max(progress.map(|progress| progress.low));
     let head = known.extent.head;
@@ -122,6 +129,7 @@ async fn one(
         claims: announcement.map(|own| texts(&own.media_types)).unwrap_or_default(),
         claimed_repositories: announcement.map(|own| texts(&own.events.repositories)).unwrap_or_default(),
         subscription: subscribed.map(subscription::show),
+        last_error: known.last_errors.get(name).filter(|_| is_retrying).cloned(),
     }
     .build())
 }
