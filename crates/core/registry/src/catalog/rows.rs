@@ -112,6 +112,7 @@ const TABLES: [Table; 24] = [
             "reported",
             "lanes",
             "rest",
+            "covered",
             "succeeded",
         ],
         key: "subscriber, instance",

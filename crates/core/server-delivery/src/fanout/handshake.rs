@@ -84,6 +84,8 @@ impl<L: EventLog, D: Destinations, T: Transport> Handshake<'_, L, D, T> {
         if status.receipt < receipt {
             self.hand_on_backlog().await?;
         }
+        // The next receipt ends this, and the instance may have one for a batch whose answer was lost.
+        let is_succeeded = log.is_succeeded(&self.subscriber, owner).await.map_err(failed)?;
         let receipt = finding.receipt;
         self.ask(Step::Confirm(finding)).await?.ok_or_else(unexpected)?;
         receipts.received(self.subscriber.clone(), owner, receipt, None);
@@ -94,7 +96,6 @@ impl<L: EventLog, D: Destinations, T: Transport> Handshake<'_, L, D, T> {
             self.ask(Step::Finish).await?.ok_or_else(unexpected)?;
             info!(subscriber = %self.subscriber, instance = %owner, holdings = owned.len(), events, "An instance has recovered");
         }
-        let is_succeeded = log.is_succeeded(&self.subscriber, owner).await.map_err(failed)?;
         // An older instance does not know this step, and answers nothing.
         self.ask(Step::Resume { is_succeeded }).await?;
         Ok(true)

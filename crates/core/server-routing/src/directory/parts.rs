@@ -60,10 +60,12 @@ impl Snapshot {
         let stored = &event.repository;
         let mut summary = Summary::of(event);
         self.repository_name(stored).clone_into(&mut summary.repository);
-        if summary.kind != ContentKind::Published {
+        if summary.kind == ContentKind::Attached {
             return summary;
         }
-        summary.kind = self.kind_of_part(stored);
+        if summary.kind == ContentKind::Published {
+            summary.kind = self.kind_of_part(stored);
+        }
         let presentation = self.declaring(stored).and_then(|active| active.policy.presentation());
         let (Some(presentation), Some((_, part)), Some(file)) = (presentation, split(stored), &summary.file)
         else {

@@ -8,4 +8,5 @@ CREATE TABLE event_details (
 
 ALTER TABLE receipts ADD COLUMN lanes TEXT;
 ALTER TABLE receipts ADD COLUMN rest BIGINT;
+ALTER TABLE receipts ADD COLUMN covered BIGINT;
 ALTER TABLE receipts ADD COLUMN succeeded BIGINT;

@@ -10,5 +10,7 @@ CREATE TABLE event_details (
 -- which all other lanes have handled theirs. NULL if that is unknown.
 ALTER TABLE receipts ADD COLUMN lanes TEXT;
 ALTER TABLE receipts ADD COLUMN rest INTEGER;
--- 1 once the next owners have been given the instance's backlog, and NULL before.
+-- The receipt up to which `lanes` and `rest` are true. Older cores raise the receipt without keeping them so.
+ALTER TABLE receipts ADD COLUMN covered INTEGER;
+-- The receipt at which the next owners were given the instance's backlog. That says nothing about later batches.
 ALTER TABLE receipts ADD COLUMN succeeded INTEGER;

@@ -1,6 +1,6 @@
 //! The backlogs of plugin instances, and what handing events back does to their letters.
 
-use gossamer_events::backlog::{BacklogReport, Range};
+use gossamer_events::backlog::{BacklogReport, LaneStarts, Range};
 use gossamer_events::{EventLog as _, LetterCause, LetterState, Owner, Sequence};
 
 use super::{all, letter, plugin};
@@ -40,6 +40,48 @@ async fn a_backlog_is_cleared_only_if_all_of_it_was_handed_on() {
     assert_eq!(registry.receipt(&plugin(), GONE).await.unwrap(), 2);
     registry.keep_receipt_for(&plugin(), GONE, 3, Some(range(9, 9))).await.unwrap();
     assert_eq!(backlog(registry, GONE).await, Some(range(9, 9)));
+}
+
+/// What a core of 0.2.0 stores when it has delivered a batch.
+fn deliver_as_older_core(fixture: &Fixture) {
+    fixture.database().execute("UPDATE receipts SET receipt = receipt + 1, first = 3, last = 20").unwrap();
+}
+
+#[tokio::test]
+async fn the_starts_of_lanes_are_unknown_once_an_older_core_has_delivered() {
+    let fixture = Fixture::new().await;
+    let registry = &fixture.registry;
+    let rest = async || registry.lane_starts(&plugin(), GONE).await.unwrap().map(|starts| starts.rest.get());
+    let report = async |receipt| {
+        let report = BacklogReport { log: registry.id(), instance: GONE, receipt, range: Some(range(5, 12)) };
+        let starts = LaneStarts { oldest: Vec::new(), rest: Sequence::new(11) };
+        registry.report_lanes(plugin(), report, Some(starts)).await.unwrap();
+    };
+    report(1).await;
+    assert_eq!(rest().await, Some(11));
+    registry.keep_receipt_for(&plugin(), GONE, 2, Some(range(9, 9))).await.unwrap();
+    assert_eq!(rest().await, Some(9));
+
+    deliver_as_older_core(&fixture);
+    assert_eq!(rest().await, None);
+    registry.keep_receipt_for(&plugin(), GONE, 4, Some(range(21, 21))).await.unwrap();
+    assert_eq!(rest().await, None);
+    report(4).await;
+    assert_eq!(rest().await, Some(11));
+}
+
+#[tokio::test]
+async fn a_succession_does_not_count_for_what_the_instance_stores_later() {
+    let fixture = Fixture::new().await;
+    let registry = &fixture.registry;
+    let is_succeeded = async || registry.is_succeeded(&plugin(), GONE).await.unwrap();
+    registry.keep_receipt_for(&plugin(), GONE, 1, Some(range(1, 2))).await.unwrap();
+    assert!(!is_succeeded().await);
+    registry.clear_backlog(&plugin(), GONE, range(1, 2)).await.unwrap();
+    assert!(is_succeeded().await);
+
+    deliver_as_older_core(&fixture);
+    assert!(!is_succeeded().await);
 }
 
 #[tokio::test]

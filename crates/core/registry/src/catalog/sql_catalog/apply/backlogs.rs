@@ -34,6 +34,7 @@ pub(super) fn replace(
             last = CASE WHEN receipt = ?3 THEN ?5 ELSE last END,
             lanes = CASE WHEN receipt = ?3 THEN ?6 ELSE lanes END,
             rest = CASE WHEN receipt = ?3 THEN ?7 ELSE rest END,
+            covered = CASE WHEN receipt = ?3 THEN receipt ELSE covered END,
             reported = CASE WHEN receipt = ?3 THEN receipt ELSE coalesce(reported, 0) END
         WHERE subscriber = ?1 AND instance = ?2";
     let (first, last) =
@@ -52,7 +53,7 @@ pub(super) fn clear(
     (subscriber, instance): (&SubscriberName, Owner),
     Range { first, last }: Range,
 ) -> sql::Result<()> {
-    let sql = "UPDATE receipts SET first = NULL, last = NULL, lanes = NULL, rest = NULL, succeeded = 1
+    let sql = "UPDATE receipts SET first = NULL, last = NULL, lanes = NULL, rest = NULL, succeeded = receipt
         WHERE subscriber = ?1 AND instance = ?2 AND first >= ?3 AND last <= ?4";
     let [first, last] = [first.get(), last.get()].map(signed);
     connection

@@ -61,7 +61,8 @@ pub(super) fn keep_receipt(
 ) -> sql::Result<()> {
     let (subscriber, instance) = (subscriber.as_str(), instance.to_string());
     let row = params![subscriber, instance, signed(receipt), microseconds(at)];
-    let sql = "UPDATE receipts SET receipt = CASE WHEN receipt < ?3 THEN ?3 ELSE receipt END, at = ?4
+    let sql = "UPDATE receipts SET receipt = CASE WHEN receipt < ?3 THEN ?3 ELSE receipt END, at = ?4,
+            covered = CASE WHEN covered = receipt AND receipt < ?3 THEN ?3 ELSE covered END
         WHERE subscriber = ?1 AND instance = ?2";
     if connection.prepare_cached(sql)?.execute(row)? > 0 {
         return Ok(());

@@ -77,7 +77,7 @@ pub(in crate::catalog::sql_catalog) fn lane_starts(
     instance: Owner,
 ) -> sql::Result<Option<LaneStarts>> {
     let sql = "SELECT lanes, rest FROM receipts
-        WHERE subscriber = ?1 AND instance = ?2 AND lanes IS NOT NULL AND rest IS NOT NULL";
+        WHERE subscriber = ?1 AND instance = ?2 AND covered = receipt AND lanes IS NOT NULL AND rest IS NOT NULL";
     let starts = |row: &Row<'_>| {
         let rest = Sequence::new(unsigned(row, "rest")?);
         let oldest = serde_json::from_str(&row.get::<String>("lanes")?).ok();
@@ -96,7 +96,8 @@ pub(in crate::catalog::sql_catalog) fn is_succeeded(
     subscriber: &SubscriberName,
     instance: Owner,
 ) -> sql::Result<bool> {
-    let sql = "SELECT succeeded FROM receipts WHERE subscriber = ?1 AND instance = ?2 AND succeeded = 1";
+    let sql =
+        "SELECT succeeded FROM receipts WHERE subscriber = ?1 AND instance = ?2 AND succeeded = receipt";
     let instance = instance.to_string();
     let found = connection
         .prepare_cached(sql)?
