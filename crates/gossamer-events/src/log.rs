@@ -253,7 +253,8 @@ pub trait EventLog: Send + Sync + 'static {
         async { Ok(None) }
     }
 
-    /// Whether [`EventLog::clear_backlog`] was ever called for the instance. Older cores move repositories without that.
+    /// Whether [`EventLog::clear_backlog`] was called for the instance since its last receipt. Older cores move
+    /// repositories without that.
     #[doc(hidden)]
     fn is_succeeded(
         &self,
