@@ -1,3 +1,5 @@
+//! Which events a subscription and its limit select.
+
 use serde_json::json;
 
 use super::*;
