@@ -13,10 +13,9 @@ use gossamer_wire::{AdmissionStatus, Announcement, EventsWanted, Generation, Nod
 use serde_json::{Value, json};
 use time::OffsetDateTime;
 
-use super::MODULE;
+use super::{MODULE, trials};
 use crate::directory::reach::Unreachable;
 use crate::directory::{Active, Announced, AnnouncementState, Hint, Instance, Snapshot, roster};
-use crate::plans;
 
 const NOTE: &str = "application/vnd.notes.file.v1";
 const IMAGE: &str = "application/vnd.oci.image.config.v1+json";
@@ -279,7 +278,7 @@ async fn an_instance_that_any_core_cannot_reach_owns_nothing_and_stays_admitted(
         assert_eq!(snapshot.instances(&name("notes")), &instances[1..]);
         assert_eq!(snapshot.admitted(), instances.as_slice(), "it is still probed");
         for number in 0..16 {
-            let owner = plans::owner(&snapshot, &name("notes"), &format!("team/r{number}"));
+            let owner = trials::owner(&snapshot, &name("notes"), &format!("team/r{number}"));
             assert_eq!(owner.as_ref(), Some(&instances[1]));
         }
         assert_eq!(snapshot.is_unreachable(&instances[0]), is_from_here);
