@@ -7,7 +7,6 @@ use gossamer_policy::{Policies, PolicySource};
 use gossamer_wire::{Announcement, Generation, Policy as PolicyText};
 
 use super::*;
-use crate::trials;
 use crate::trials::{self, Plans, canary_for};
 
 const MODULE: &str = "package router\nimport rego.v1\noutput := {\"found\": false}\n";
