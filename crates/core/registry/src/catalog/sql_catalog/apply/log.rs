@@ -95,7 +95,8 @@ impl Appender {
             if user.is_some() || *replaces {
                 let sql = "INSERT INTO event_details (sequence, principal, replaces)
                     SELECT sequence, CAST(?3 AS TEXT), CAST(?4 AS BIGINT) FROM events WHERE sequence BETWEEN ?1 AND ?2";
-                let (first, last) = (signed(first.get()), signed(last.get()));
+                let first = signed(first.get());
+                let last = signed(last.get());
                 writes.execute(sql, params![first, last, user.as_deref(), i64::from(*replaces)]);
             }
         }
