@@ -99,16 +99,18 @@ impl Agent {
         report["processes"].as_array().cloned().unwrap_or_default()
     }
 
-    /// Waits until every instance of a process is in this state, and returns their process ids.
+    /// Waits until every instance of a process is in this state, and returns their process ids. A new agent lists what
+    /// its predecessor has left as running before it knows the id, so this waits for that, too.
     pub(crate) async fn until(&self, name: &str, state: &str) -> Vec<i32> {
         let look = async || {
             let all = self.status(name);
             let has_state = !all.is_empty() && all.iter().all(|process| process["state"] == state);
-            if has_state { Ok(all) } else { Err(Value::from(all)) }
+            let pids = all.iter().filter_map(|process| process["pid"].as_i64());
+            let pids: Vec<_> = pids.map(|pid| i32::try_from(pid).unwrap()).collect();
+            let lacks_pid = state == "running" && pids.len() < all.len();
+            if has_state && !lacks_pid { Ok(pids) } else { Err(Value::from(all)) }
         };
-        let all = self.mesh.until(&format!("{name} is {state}"), look).await;
-        let pid = |process: &Value| i32::try_from(process["pid"].as_i64().unwrap_or_default()).unwrap();
-        all.iter().map(pid).collect()
+        self.mesh.until(&format!("{name} is {state}"), look).await
     }
 
     fn kill(&mut self) {
@@ -405,12 +407,10 @@ async fn a_process_that_cannot_be_recovered_at_first_keeps_running() {
     std::fs::remove_file(&owner).unwrap();
     std::fs::create_dir(&owner).unwrap();
     agent.start();
-    agent.until("one", "running").await;
+    let is_listed = async || agent.status("one").first().is_some_and(|one| one["state"] == "running");
+    agent.mesh.until("the process is listed as running", is_listed).await;
     std::fs::remove_dir(&owner).unwrap();
-    agent
-        .mesh
-        .until("the agent has recovered the process", async || agent.until("one", "running").await == pids)
-        .await;
+    assert_eq!(agent.until("one", "running").await, pids);
     agent.run(&["stop", "one"]);
     agent.gone(&pids).await;
 }
