@@ -3,7 +3,7 @@
 use gossamer_oci::files::Source;
 use gossamer_oci::{Manifest, MediaType, RepositoryName, Tag, media_type};
 
-use crate::{Action, Event, Origin, UNKNOWN_AUTHOR, owner_key};
+use crate::{Action, Details, Event, Origin, UNKNOWN_AUTHOR, owner_key};
 
 /// What an event is about, in the words of users.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -86,6 +86,21 @@ impl Summary {
             }
         }
         summary
+    }
+
+    /// Adds what the log has recorded beside the event.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_details(self, event: &Event, Details { user, replaces }: Details) -> Self {
+        let is_trimmed =
+            matches!(&event.origin, Origin::External { principal } if principal == UNKNOWN_AUTHOR);
+        match user {
+            // The kind of a cache's events follows from their author, whom a trimmed event does not name.
+            Some(principal) if is_trimmed && principal.starts_with(CACHE_PRINCIPAL) => {
+                Self::of(&Event { origin: Origin::External { principal }, ..event.clone() })
+            }
+            user => Self { user: self.user.or(user), replaces, ..self },
+        }
     }
 }
 
@@ -212,6 +227,21 @@ mod tests {
         assert_eq!(signature.kind, ContentKind::Attached);
         manifest["subject"] = manifest["config"].clone();
         assert_eq!(Summary::of(&event("team/app", None, &manifest)).kind, ContentKind::Attached);
+    }
+
+    #[test]
+    fn a_trimmed_event_of_a_cache_has_the_kind_that_it_had() {
+        for (pusher, repository, expected) in [
+            ("cache/hub", "hub/app", ContentKind::Fetched),
+            ("cache/hub", "hub/gossamer.cache", ContentKind::Derived),
+            ("user/dev", "team/gossamer.cache", ContentKind::Published),
+        ] {
+            let origin = Origin::External { principal: UNKNOWN_AUTHOR.to_owned() };
+            let event = Event { origin, ..event(repository, None, &manifest_with(&json!({}))) };
+            let details = Details { user: Some(pusher.to_owned()), replaces: false };
+            let summary = Summary::of(&event).with_details(&event, details);
+            assert_eq!((summary.kind, summary.user.as_deref()), (expected, Some(pusher)), "{repository}");
+        }
     }
 
     #[test]

@@ -129,11 +129,8 @@ pub async fn summarise<L: EventLog>(
     destinations: &impl Destinations,
     event: &Event,
 ) -> Result<Summary, L::Error> {
-    let mut summary = destinations.summary(event);
     let details = log.details(event).await?;
-    summary.user = summary.user.or(details.user);
-    summary.replaces = details.replaces;
-    Ok(summary)
+    Ok(destinations.summary(event).with_details(event, details))
 }
 
 // === impl Fanout ===

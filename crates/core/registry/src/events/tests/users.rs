@@ -73,6 +73,22 @@ async fn a_trimmed_put_still_has_its_user_and_leaves_no_row() {
 }
 
 #[tokio::test]
+async fn a_trimmed_tag_has_a_user_only_in_a_cache() {
+    let fixture = Fixture::new().await;
+    for (principal, repository) in [("cache/hub", "hub/app"), ("user/ann", "team/app")] {
+        for tag in ["first", "second"] {
+            let author = Author { origin: Origin::External { principal: principal.into() }, ..notes() };
+            let put = PutManifest { author, ..put(repository, tag, IMAGE, &image(b"layer")) };
+            fixture.registry.put_sparse_manifest(put).await.unwrap();
+        }
+    }
+
+    assert_eq!(fixture.registry.trim(Sequence::new(4), Vec::new()).await.unwrap(), 4);
+    assert_eq!(read(&fixture, "hub/app", 2).await, (Action::TagPut, Some("cache/hub".to_owned())));
+    assert_eq!(read(&fixture, "team/app", 4).await, (Action::TagPut, None));
+}
+
+#[tokio::test]
 async fn an_event_says_whether_its_tag_existed() {
     let fixture = Fixture::new().await;
     fixture.image("team/app", "v1", b"first").await;

@@ -3,7 +3,9 @@
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
-use gossamer_events::{Action, Details, Event, Found, Head, Occasion, Origin, Sequence, UNKNOWN_AUTHOR};
+use gossamer_events::{
+    Action, CACHE_PRINCIPAL, Details, Event, Found, Head, Occasion, Origin, Sequence, UNKNOWN_AUTHOR,
+};
 use gossamer_oci::{Digest, MediaType, RepositoryName};
 
 use crate::catalog::column::{invalid, limit, maybe_parsed, microseconds, parsed, signed, time, unsigned};
@@ -104,14 +106,17 @@ pub(in crate::catalog::sql_catalog) fn details(
 fn pusher(connection: &Connection, event: &Event) -> sql::Result<Option<String>> {
     let is_rebuilt = matches!(&event.origin, Origin::External { principal } if principal == UNKNOWN_AUTHOR);
     let is_by_plugin = matches!(event.origin, Origin::Plugin { .. });
-    if event.action != Action::ManifestPut || !(is_rebuilt || is_by_plugin) {
+    let is_manifest = event.action == Action::ManifestPut;
+    if !(is_rebuilt || (is_by_plugin && is_manifest)) {
         return Ok(None);
     }
     let sql = "SELECT p.principal, p.at FROM repositories r JOIN pushes p ON p.repository = r.id AND p.manifest = ?2
         WHERE r.name = ?1 AND p.principal NOT LIKE 'plugin/%'";
-    let read = |row: &Row<'_>| Ok((row.get("principal")?, time(row, "at")?));
+    let read = |row: &Row<'_>| Ok((row.get::<String>("principal")?, time(row, "at")?));
     let manifest = params![event.repository.as_str(), event.digest.to_string()];
     let push = connection.prepare_cached(sql)?.query_row(manifest, read).optional()?;
+    // Anyone may have set a further tag, except in a cache, where nobody else writes.
+    let push = push.filter(|(principal, _)| is_manifest || principal.starts_with(CACHE_PRINCIPAL));
     // A file whose facts have changed keeps the record of its first push, which is not this change.
     Ok(push.filter(|(_, at)| is_rebuilt || *at == event.time).map(|(principal, _)| principal))
 }
