@@ -253,8 +253,8 @@ pub trait EventLog: Send + Sync + 'static {
         async { Ok(None) }
     }
 
-    /// Whether [`EventLog::clear_backlog`] was called for the instance since its last receipt. Older cores move
-    /// repositories without that.
+    /// Whether the next owners get all that the instance has left: since its last receipt, it has reported no backlog or
+    /// [`EventLog::clear_backlog`] was called for it. Older cores move repositories without that.
     #[doc(hidden)]
     fn is_succeeded(
         &self,

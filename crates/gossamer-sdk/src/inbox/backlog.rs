@@ -28,6 +28,9 @@ pub(crate) struct Reporter {
 impl Reporter {
     /// Never returns.
     pub(crate) async fn follow(self) {
+        // The last run may have stored a batch without answering. A report of its receipt before the handshake would
+        // make the core doubt that the next owner got it.
+        self.inbox.until_resumed().await;
         loop {
             self.until_taken().await;
             // A core must know from the handshake on that this instance reports, since its first event may end it.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use gossamer_events::{Action, Event, EventId, History, Occasion, Origin};
+use gossamer_events::{Action, Event, EventId, History, Occasion, Origin, Owner};
 use gossamer_oci::Digest;
 use gossamer_wire::batch::Verdict;
 use gossamer_wire::handshake::with_timeline;
@@ -11,8 +11,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::*;
 use crate::inbox::table::Outcome;
-use crate::inbox::{Arrivals, Failures, Handler, Incoming, Lanes};
-use crate::{Database, Effect};
+use crate::inbox::{Arrivals, Failures, Handler, Incoming, Lanes, Reporter};
+use crate::{Database, Effect, RegistryClient};
 
 const LOG: LogId = LogId::from_bytes([1; 16]);
 const FIRST: TimelineId = TimelineId::first_of(LOG);
@@ -155,4 +155,25 @@ async fn unhandled_events_are_dropped_only_if_their_key_is_lost_and_the_next_own
         assert_eq!(inbox.next(&name(), 1).await.unwrap().len(), pending, "{is_lost} {is_succeeded}");
         assert_eq!(inbox.report().pending, pending as u64);
     }
+}
+
+#[tokio::test]
+async fn what_the_last_run_has_left_is_not_reported_before_the_handshake_ends() {
+    let (_directory, inbox, _arrivals) = open().await;
+    meet(&inbox, 1).await;
+    assert_eq!(deliver(&inbox, FIRST, 1).await, Verdict::Stored);
+    let (inbox, _arrivals) = Inbox::open(inbox.database.clone()).await.unwrap();
+    let (tell, mut reports) = tokio::sync::mpsc::unbounded_channel();
+    let core = axum::Router::new().fallback(async move |report: Bytes| tell.send(report).unwrap());
+    let registry = RegistryClient::in_process(core);
+    let reporter = Reporter { inbox: inbox.clone(), registry, instance: Owner::from_bytes([3; 16]) };
+    let reporting = inbox.storing.spawn(reporter.follow());
+
+    let early = tokio::time::timeout(Duration::from_millis(200), reports.recv()).await;
+    assert!(early.is_err(), "{early:?}");
+    inbox.compare_owned(LOG, (String::new(), None), Vec::new()).await.unwrap();
+    inbox.resume(LOG, true).await.unwrap();
+    let report = gossamer_wire::backlog::decode(&reports.recv().await.unwrap()).unwrap();
+    assert_eq!((report.receipt, report.range), (1, None));
+    reporting.abort();
 }

@@ -85,6 +85,21 @@ async fn a_succession_does_not_count_for_what_the_instance_stores_later() {
 }
 
 #[tokio::test]
+async fn an_instance_that_had_handled_all_that_it_answered_for_needs_no_succession() {
+    let fixture = Fixture::new().await;
+    let registry = &fixture.registry;
+    let is_succeeded = async || registry.is_succeeded(&plugin(), GONE).await.unwrap();
+    for (range, expected) in [(Some(range(3, 5)), false), (None, true)] {
+        let report = BacklogReport { log: registry.id(), instance: GONE, receipt: 1, range };
+        registry.report_backlog(plugin(), report).await.unwrap();
+        assert_eq!(is_succeeded().await, expected, "{range:?}");
+    }
+
+    deliver_as_older_core(&fixture);
+    assert!(!is_succeeded().await);
+}
+
+#[tokio::test]
 async fn an_empty_report_is_told_from_no_report() {
     let fixture = Fixture::new().await;
     let registry = &fixture.registry;

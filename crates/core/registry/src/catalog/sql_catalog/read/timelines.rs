@@ -91,17 +91,14 @@ pub(in crate::catalog::sql_catalog) fn lane_starts(
     Ok(found.flatten())
 }
 
+/// An instance that reported no backlog can only have events whose receipt never came. No cursor has passed those.
 pub(in crate::catalog::sql_catalog) fn is_succeeded(
     connection: &Connection,
     subscriber: &SubscriberName,
     instance: Owner,
 ) -> sql::Result<bool> {
-    let sql =
-        "SELECT succeeded FROM receipts WHERE subscriber = ?1 AND instance = ?2 AND succeeded = receipt";
+    let sql = "SELECT 1 FROM receipts WHERE subscriber = ?1 AND instance = ?2
+        AND (succeeded = receipt OR (reported = receipt AND first IS NULL))";
     let instance = instance.to_string();
-    let found = connection
-        .prepare_cached(sql)?
-        .query_row([subscriber.as_str(), instance.as_str()], |_| Ok(()))
-        .optional()?;
-    Ok(found.is_some())
+    connection.prepare_cached(sql)?.exists(params![subscriber.as_str(), instance])
 }
