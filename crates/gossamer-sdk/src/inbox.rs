@@ -72,7 +72,7 @@ pub struct Inbox {
     /// Notified when the receipt or the pending events may have changed.
     changed: Arc<Notify>,
     has_stored: Arc<AtomicBool>,
-    /// Cancelled once a core has ended its handshake with this run.
+    /// Cancelled once a core has ended its handshake with this run, or none has in time.
     resumed: CancellationToken,
     is_ephemeral: bool,
 }

@@ -268,12 +268,13 @@ async fn serve(
     // 4. Work: events, old and new, and requests.
     let failures = failures(declaration.failures, &registry);
     let lanes = Lanes::new(inbox.clone(), arrivals, handler(Arc::clone(&plugin)), failures);
-    requests.spawn(lanes.with_group_commit(plugin.allows_group_commit()).resume(handling.clone()));
+    let lanes = lanes.with_group_commit(plugin.allows_group_commit());
+    let reporter =
+        Reporter { inbox: inbox.clone(), registry, instance: Owner::from_bytes(*id.node.as_bytes()) };
+    requests.spawn(lanes.resume(reporter.clone(), handling.clone()));
     let request_counter = RequestCounter::default();
     let bound = listener.address();
     let router = request_counter.counting(router(&member, declaration, inbox.clone(), Arc::clone(&plugin)));
-    let reporter =
-        Reporter { inbox: inbox.clone(), registry, instance: Owner::from_bytes(*id.node.as_bytes()) };
     requests.spawn(handling.clone().run_until_cancelled_owned(reporter.clone().follow()));
     requests.spawn(listener.serve(identity, router, requests.clone(), accepting.clone()));
     // 5. Only now is the plugin announced. The supervisor learns when requests arrive here, and that all is well.

@@ -18,6 +18,9 @@ use crate::RegistryClient;
 const PAUSE_MIN: Duration = Duration::from_millis(250);
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 
+/// How long the events that the last run has left wait for a core to take their report.
+const FIRST_REPORT_MAX: Duration = Duration::from_secs(1);
+
 #[derive(Clone)]
 pub(crate) struct Reporter {
     pub(crate) inbox: Inbox,
@@ -28,9 +31,6 @@ pub(crate) struct Reporter {
 impl Reporter {
     /// Never returns.
     pub(crate) async fn follow(self) {
-        // The last run may have stored a batch without answering. A report of its receipt before the handshake would
-        // make the core doubt that the next owner got it.
-        self.inbox.until_resumed().await;
         loop {
             self.until_taken().await;
             // A core must know from the handshake on that this instance reports, since its first event may end it.
@@ -38,6 +38,15 @@ impl Reporter {
                 sleep(PAUSE_MIN).await;
             }
             self.inbox.changed.notified().await;
+        }
+    }
+
+    /// Completes when the lanes may start. An event that the last run has left may end this one, too, so the cores
+    /// learn of the attempts at it first.
+    pub(super) async fn before_handling(&self) {
+        if self.inbox.pending.load(Ordering::Relaxed) > 0 {
+            self.inbox.until_resumed().await;
+            let _elapsed = timeout(FIRST_REPORT_MAX, self.report()).await;
         }
     }
 
@@ -57,6 +66,9 @@ impl Reporter {
         if self.inbox.is_ephemeral {
             return true;
         }
+        // The last run may have stored a batch without answering. A report of its receipt before the handshake would
+        // make the core doubt that the next owner got it.
+        self.inbox.until_resumed().await;
         let instance = self.instance;
         let Ok(reports) = self.inbox.database.read(move |c| reports(c, instance)).await else { return false };
         let mut is_taken = true;

@@ -19,7 +19,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::{Instrument as _, info_span, warn};
 
 use super::schedule::{Schedule, Turn};
-use super::{Arrivals, Handled, Inbox};
+use super::{Arrivals, Handled, Inbox, Reporter};
 use crate::{ClientError, Effect, Retry};
 use attempt::Halt;
 
@@ -75,8 +75,8 @@ impl Lanes {
     }
 
     /// Like [`Self::run`], once it is known which of the last run's events are still this instance's.
-    pub(crate) async fn resume(self, shutdown: CancellationToken) {
-        if shutdown.run_until_cancelled(self.inbox.until_resumed()).await.is_some() {
+    pub(crate) async fn resume(self, reporter: Reporter, shutdown: CancellationToken) {
+        if shutdown.run_until_cancelled(reporter.before_handling()).await.is_some() {
             self.run(shutdown).await;
         }
     }

@@ -18,10 +18,11 @@ use crate::DatabaseError;
 const WAIT_MAX: Duration = Duration::from_secs(10);
 
 impl Inbox {
-    /// Completes when the lanes may start.
-    pub(crate) async fn until_resumed(&self) {
+    /// Completes once it is known which of those events are still this instance's, or no core has said so in time.
+    pub(super) async fn until_resumed(&self) {
         if self.pending.load(Ordering::Relaxed) > 0 {
             let _elapsed = timeout(WAIT_MAX, self.resumed.cancelled()).await;
+            self.resumed.cancel();
         }
     }
 

@@ -84,12 +84,9 @@ impl<L: EventLog, D: Destinations, T: Transport> Handshake<'_, L, D, T> {
         if status.receipt < receipt {
             self.hand_on_backlog().await?;
         }
-        // The next receipt ends this, and the instance may have one for a batch whose answer was lost.
         let is_succeeded = log.is_succeeded(&self.subscriber, owner).await.map_err(failed)?;
         let receipt = finding.receipt;
         self.ask(Step::Confirm(finding)).await?.ok_or_else(unexpected)?;
-        receipts.received(self.subscriber.clone(), owner, receipt, None);
-        receipts.keep(log, &self.subscriber).await.map_err(failed)?;
         let owned = self.align_holdings().await?;
         if self.has_recovered {
             let events = self.redeliver(&owned).await?;
@@ -98,6 +95,9 @@ impl<L: EventLog, D: Destinations, T: Transport> Handshake<'_, L, D, T> {
         }
         // An older instance does not know this step, and answers nothing.
         self.ask(Step::Resume { is_succeeded }).await?;
+        // Last, because a receipt for a batch whose answer was lost ends `is_succeeded` for a repeated handshake.
+        receipts.received(self.subscriber.clone(), owner, receipt, None);
+        receipts.keep(log, &self.subscriber).await.map_err(failed)?;
         Ok(true)
     }
 

@@ -7,6 +7,7 @@ use gossamer_events::{Action, Event, EventId, History, Occasion, Origin, Owner};
 use gossamer_oci::Digest;
 use gossamer_wire::batch::Verdict;
 use gossamer_wire::handshake::with_timeline;
+use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio_util::sync::CancellationToken;
 
 use super::*;
@@ -157,23 +158,49 @@ async fn unhandled_events_are_dropped_only_if_their_key_is_lost_and_the_next_own
     }
 }
 
-#[tokio::test]
-async fn what_the_last_run_has_left_is_not_reported_before_the_handshake_ends() {
-    let (_directory, inbox, _arrivals) = open().await;
+/// The next run of an inbox that has left one event, and the reports that a core gets from it.
+async fn reopened(directory: &tempfile::TempDir) -> (Reporter, Arrivals, UnboundedReceiver<Bytes>) {
+    let database = Database::open(&directory.path().join("plugin.db")).unwrap();
+    let (inbox, _arrivals) = Inbox::open(database.clone()).await.unwrap();
     meet(&inbox, 1).await;
     assert_eq!(deliver(&inbox, FIRST, 1).await, Verdict::Stored);
-    let (inbox, _arrivals) = Inbox::open(inbox.database.clone()).await.unwrap();
-    let (tell, mut reports) = tokio::sync::mpsc::unbounded_channel();
+    let (inbox, arrivals) = Inbox::open(database).await.unwrap();
+    let (tell, reports) = unbounded_channel();
     let core = axum::Router::new().fallback(async move |report: Bytes| tell.send(report).unwrap());
     let registry = RegistryClient::in_process(core);
-    let reporter = Reporter { inbox: inbox.clone(), registry, instance: Owner::from_bytes([3; 16]) };
-    let reporting = inbox.storing.spawn(reporter.follow());
+    (Reporter { inbox, registry, instance: Owner::from_bytes([3; 16]) }, arrivals, reports)
+}
 
-    let early = tokio::time::timeout(Duration::from_millis(200), reports.recv()).await;
+#[tokio::test]
+async fn what_the_last_run_has_left_is_not_reported_before_the_handshake_ends() {
+    let directory = tempfile::tempdir().unwrap();
+    let (reporter, _arrivals, mut reports) = reopened(&directory).await;
+    let early = tokio::time::timeout(Duration::from_millis(200), reporter.report()).await;
     assert!(early.is_err(), "{early:?}");
-    inbox.compare_owned(LOG, (String::new(), None), Vec::new()).await.unwrap();
-    inbox.resume(LOG, true).await.unwrap();
-    let report = gossamer_wire::backlog::decode(&reports.recv().await.unwrap()).unwrap();
-    assert_eq!((report.receipt, report.range), (1, None));
-    reporting.abort();
+
+    reporter.inbox.compare_owned(LOG, (String::new(), None), Vec::new()).await.unwrap();
+    reporter.inbox.resume(LOG, true).await.unwrap();
+    assert!(reporter.report().await);
+    let report = gossamer_wire::backlog::decode(&reports.try_recv().unwrap()).unwrap();
+    assert_eq!((report.receipt, report.range), (2, None));
+}
+
+#[tokio::test]
+async fn what_the_last_run_has_left_is_reported_before_it_is_handled() {
+    let directory = tempfile::tempdir().unwrap();
+    let (reporter, arrivals, mut reports) = reopened(&directory).await;
+    let inbox = reporter.inbox.clone();
+    let (tell, mut calls) = unbounded_channel();
+    let handler: Handler = Arc::new(move |_, _| {
+        tell.send(()).unwrap();
+        Box::pin(std::future::pending())
+    });
+    let failures = Failures { policy: Default::default(), report: Arc::new(|_| Box::pin(async { Ok(()) })) };
+    let lanes = Lanes::new(inbox.clone(), arrivals, handler, failures);
+    inbox.storing.spawn(lanes.resume(reporter, CancellationToken::new()));
+
+    inbox.resume(LOG, false).await.unwrap();
+    calls.recv().await.unwrap();
+    let report = gossamer_wire::backlog::decode(&reports.try_recv().unwrap()).unwrap();
+    assert_eq!(report.range.map(|range| range.first), Some(Sequence::new(1)));
 }

@@ -82,6 +82,8 @@ async fn a_succession_does_not_count_for_what_the_instance_stores_later() {
 
     deliver_as_older_core(&fixture);
     assert!(!is_succeeded().await);
+    registry.clear_backlog(&plugin(), GONE, range(3, 20)).await.unwrap();
+    assert!(!is_succeeded().await, "the older core may have moved repositories before the succession");
 }
 
 #[tokio::test]
@@ -89,11 +91,11 @@ async fn an_instance_that_had_handled_all_that_it_answered_for_needs_no_successi
     let fixture = Fixture::new().await;
     let registry = &fixture.registry;
     let is_succeeded = async || registry.is_succeeded(&plugin(), GONE).await.unwrap();
-    for (range, expected) in [(Some(range(3, 5)), false), (None, true)] {
-        let report = BacklogReport { log: registry.id(), instance: GONE, receipt: 1, range };
-        registry.report_backlog(plugin(), report).await.unwrap();
-        assert_eq!(is_succeeded().await, expected, "{range:?}");
-    }
+    let report = |range| BacklogReport { log: registry.id(), instance: GONE, receipt: 1, range };
+    registry.report_backlog(plugin(), report(Some(range(3, 5)))).await.unwrap();
+    assert!(!is_succeeded().await);
+    registry.report_backlog(plugin(), report(None)).await.unwrap();
+    assert!(is_succeeded().await);
 
     deliver_as_older_core(&fixture);
     assert!(!is_succeeded().await);

@@ -35,6 +35,7 @@ pub(super) fn replace(
             lanes = CASE WHEN receipt = ?3 THEN ?6 ELSE lanes END,
             rest = CASE WHEN receipt = ?3 THEN ?7 ELSE rest END,
             covered = CASE WHEN receipt = ?3 THEN receipt ELSE covered END,
+            succeeded = CASE WHEN receipt = ?8 THEN receipt ELSE succeeded END,
             reported = CASE WHEN receipt = ?3 THEN receipt ELSE coalesce(reported, 0) END
         WHERE subscriber = ?1 AND instance = ?2";
     let (first, last) =
@@ -42,18 +43,21 @@ pub(super) fn replace(
     let (instance, receipt) = (report.instance.to_string(), signed(report.receipt));
     let lanes = starts.and_then(|starts| serde_json::to_string(&starts.oldest).ok());
     let rest = starts.map(|starts| signed(starts.rest.get()));
+    // Without a backlog, the instance can only leave batches whose receipt never came. No cursor has passed those.
+    let succeeded = report.range.is_none().then_some(receipt);
     connection
         .prepare_cached(sql)?
-        .execute(params![subscriber.as_str(), instance, receipt, first, last, lanes, rest])
+        .execute(params![subscriber.as_str(), instance, receipt, first, last, lanes, rest, succeeded])
         .map(drop)
 }
 
+/// An older core that has delivered to the instance may also have moved some of its repositories, without their events.
 pub(super) fn clear(
     connection: &Connection,
     (subscriber, instance): (&SubscriberName, Owner),
     Range { first, last }: Range,
 ) -> sql::Result<()> {
-    let sql = "UPDATE receipts SET first = NULL, last = NULL, lanes = NULL, rest = NULL, succeeded = receipt
+    let sql = "UPDATE receipts SET first = NULL, last = NULL, lanes = NULL, rest = NULL, succeeded = covered
         WHERE subscriber = ?1 AND instance = ?2 AND first >= ?3 AND last <= ?4";
     let [first, last] = [first.get(), last.get()].map(signed);
     connection

@@ -70,6 +70,6 @@ pub(super) fn keep_receipt(
     let sql = "DELETE FROM receipts WHERE subscriber = ?1 AND at < ?2 AND (first IS NULL OR reported IS NULL)
         AND instance NOT IN (SELECT owner FROM owners WHERE subscriber = ?1)";
     connection.prepare_cached(sql)?.execute(params![subscriber, microseconds(at - RECEIPTS_KEPT)])?;
-    let sql = "INSERT INTO receipts (subscriber, instance, receipt, at) VALUES (?1, ?2, ?3, ?4)";
+    let sql = "INSERT INTO receipts (subscriber, instance, receipt, covered, at) VALUES (?1, ?2, ?3, ?3, ?4)";
     connection.prepare_cached(sql)?.execute(row).map(drop)
 }

@@ -91,14 +91,12 @@ pub(in crate::catalog::sql_catalog) fn lane_starts(
     Ok(found.flatten())
 }
 
-/// An instance that reported no backlog can only have events whose receipt never came. No cursor has passed those.
 pub(in crate::catalog::sql_catalog) fn is_succeeded(
     connection: &Connection,
     subscriber: &SubscriberName,
     instance: Owner,
 ) -> sql::Result<bool> {
-    let sql = "SELECT 1 FROM receipts WHERE subscriber = ?1 AND instance = ?2
-        AND (succeeded = receipt OR (reported = receipt AND first IS NULL))";
+    let sql = "SELECT 1 FROM receipts WHERE subscriber = ?1 AND instance = ?2 AND succeeded = receipt";
     let instance = instance.to_string();
     connection.prepare_cached(sql)?.exists(params![subscriber.as_str(), instance])
 }
