@@ -74,6 +74,7 @@ async fn check(format: &Format) {
     start_instance(&mut mesh, format, "first").await;
     let own = Repository { mesh: &mesh, format, name: "own" };
     what_is_acknowledged_is_listed_and_served(own).await;
+    assert_eq!(own.announced("published").await, [1, 2, 9, 10]);
     a_published_file_never_changes(own.beside("changed")).await;
     one_of_racing_uploads_wins(own.beside("raced")).await;
     a_damaged_upload_leaves_nothing(own.beside("damaged")).await;
@@ -342,6 +343,7 @@ async fn a_fetched_file_stays_as_it_is_until_a_purge(repository: Repository<'_>,
     let is_stored =
         async || repository.file(Method::GET, 1).send().await.unwrap().headers().contains_key("etag");
     repository.mesh.until("the file is stored", is_stored).await;
+    assert_eq!(repository.announced("fetched").await, [1]);
 
     upstream.delete_whole().await.ok();
     let is_lost = repository.differs(Difference::KeepsOnlySignedIndexes);

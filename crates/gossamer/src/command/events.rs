@@ -102,13 +102,15 @@ const HEAD: [&str; 7] = ["SEQUENCE", "TIME", "ACTION", "REPOSITORY", "TAG", "DIG
 fn row(event: &Event) -> [String; 7] {
     let action =
         event.damage.as_ref().map_or_else(|| cell(&event.action), |damage| format!("DAMAGED: {damage}"));
+    // The digest of that event is the one of an empty manifest.
+    let digest = event.digest.clone().filter(|_| event.action.as_deref() != Some("repository-delete"));
     [
         event.sequence.to_string(),
         second(&cell(&event.time)),
         action,
         cell(&event.repository),
         cell(&event.tag),
-        short(&cell(&event.digest)),
+        short(&cell(&digest)),
         what::describe(event),
     ]
 }

@@ -22,6 +22,9 @@ use time::OffsetDateTime;
 
 use layout::Place;
 
+/// An upstream's indexes are stored as files. They are told by name, since some upstreams have packages below `dists`.
+const UPSTREAM_INDEXES: &str = r".*/(?:by-hash/.*|(?:InRelease|Release|Packages|Sources|(?:Contents|Translation)-[^/.]+)(?:\.[a-z0-9]{2,4})?)";
+
 /// Debian packages in signed suites, and a proxy that passes on an upstream's suites unchanged.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Apt;
@@ -30,6 +33,7 @@ impl Format for Apt {
     fn describe(&self) -> Description {
         let mut description = Description::new("apt", env!("CARGO_PKG_VERSION"), "Debian packages");
         description.commands = commands::all();
+        description.hidden_names = vec![UPSTREAM_INDEXES.into()];
         let pool = Route::file("/pool/{directory+}/{file}.deb", "pool/{directory}/{file}.deb");
         description.routes = vec![pool.with("content_type", "application/vnd.debian.binary-package")];
         description.options.insert("architectures".into(), "amd64,arm64".into());

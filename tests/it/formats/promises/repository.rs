@@ -1,5 +1,6 @@
 //! One repository of any format, as a client sees it through a core.
 
+use std::collections::BTreeSet;
 use std::io::Read as _;
 
 use flate2::read::MultiGzDecoder;
@@ -86,6 +87,21 @@ impl<'a> Repository<'a> {
             MultiGzDecoder::new(list.ok()).read_to_string(&mut text).unwrap();
         }
         (1..=MINOR_MAX).filter(|minor| text.contains(&self.version(*minor))).collect()
+    }
+
+    /// The versions that its events name. Each event that is not derived must be a new file of this kind.
+    pub(super) async fn announced(self, kind: &str) -> Vec<u8> {
+        let path = format!("/api/v1/events?derived=false&name={}/{}", self.format.name, self.name);
+        let page = self.mesh.api(&path).await;
+        let mut minors = BTreeSet::new();
+        for event in page["events"].as_array().unwrap() {
+            assert_eq!([&event["action"], &event["kind"]], ["manifest-put", kind], "{event}");
+            assert!(event["package"].is_string() && event["file"].is_string(), "{event}");
+            let version = event["version"].as_str().unwrap_or_default();
+            let minor = (1..=MINOR_MAX).find(|minor| version.starts_with(&self.version(*minor)));
+            minors.insert(minor.unwrap_or_else(|| panic!("no version in {event}")));
+        }
+        minors.into_iter().collect()
     }
 
     /// A call of the management API. `call` is what follows `repository` in its path.

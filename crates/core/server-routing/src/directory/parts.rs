@@ -66,6 +66,13 @@ impl Snapshot {
         if summary.kind == ContentKind::Published {
             summary.kind = self.kind_of_part(stored);
         }
+        // A part with files may also have its plugin's records, such as the page of a Python project. What a user
+        // pushes there stays published, so that no scanner misses it.
+        let has_no_file = summary.file.is_none() && !event.payload.is_empty();
+        if has_no_file && summary.user.is_none() && self.part(stored).is_some_and(|part| part.is_immutable())
+        {
+            summary.kind = ContentKind::Derived;
+        }
         let presentation = self.declaring(stored).and_then(|active| active.policy.presentation());
         let (Some(presentation), Some((_, part)), Some(file)) = (presentation, split(stored), &summary.file)
         else {

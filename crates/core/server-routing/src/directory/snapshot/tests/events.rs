@@ -255,6 +255,19 @@ async fn a_summary_has_the_kind_and_the_package_that_the_plugin_presents() {
     assert_eq!(snapshot.summary(&attached).kind, ContentKind::Attached);
 }
 
+#[tokio::test]
+async fn a_manifest_without_a_file_is_derived_unless_a_user_has_pushed_it() {
+    let snapshot = snapshot(&[package_format()]).await;
+    let mut page = manifest("page");
+    page["layers"] = json!([]);
+    let pushed = Event { payload: page.to_string().into(), ..upload("artifacts/notes/shop/files", "page") };
+    assert_eq!(snapshot.summary(&pushed).kind, ContentKind::Published);
+    let written = Event { origin: Origin::Plugin { name: name("notes") }, ..pushed };
+    assert_eq!(snapshot.summary(&written).kind, ContentKind::Derived);
+    let deleted = Event { action: Action::RepositoryDelete, tag: None, payload: Bytes::new(), ..written };
+    assert_eq!(snapshot.summary(&deleted).kind, ContentKind::Published);
+}
+
 /// The plugin `notes` with two instances, of which the first is among those that this core or another cannot reach.
 async fn avoiding_first(is_from_here: bool) -> (Snapshot, Vec<Instance>) {
     let snapshot = snapshot(&[Declared { instances: 2, ..claimant("notes") }]).await;
