@@ -190,14 +190,16 @@ impl Work {
         })
     }
 
-    /// Handles the next events of a lane, up to one that fails. Returns how many are settled, and false if there was none.
+    /// Handles the next events of a lane, up to one that fails. Returns how many are settled, and false if
+    /// none is left. An event that arrives meanwhile wakes the lane again.
     async fn run_next(&self, repository: &RepositoryName) -> (usize, Result<bool, Halt>) {
         let recoveries = self.inbox.recoveries();
         let group = match self.inbox.next(repository, self.group_max).await {
             Ok(group) => group,
             Err(error) => return (0, Err(Halt::Failed(Retry::later(error)))),
         };
-        let (mut handled, mut outcome) = (Vec::new(), Ok(!group.is_empty()));
+        let mut handled = Vec::new();
+        let mut outcome = Ok(group.last().is_some_and(|pending| !pending.is_last));
         let (mut settled, deadline) = (0, now() + GROUP_TIME_MAX);
         for pending in group {
             let position = pending.position;
@@ -228,6 +230,8 @@ impl Work {
         }
         let count = handled.len();
         match self.inbox.settle(handled, recoveries).await {
+            // A recovery has kept them from being settled.
+            Ok(()) if outcome.is_ok() && self.inbox.recoveries() != recoveries => (settled + count, Ok(true)),
             Ok(()) => (settled + count, outcome),
             Err(error) => (settled, Err(Halt::Failed(Retry::later(error)))),
         }

@@ -86,6 +86,8 @@ pub(super) struct Pending {
     /// Its effect was committed when it was handled before.
     pub(super) is_rerun: bool,
     pub(super) failed: Failed,
+    /// Its repository had no later event when it was read.
+    pub(super) is_last: bool,
 }
 
 /// What storing an event changed.
@@ -208,7 +210,7 @@ pub(super) fn next(
     let select = "SELECT log, sequence, event, rerun, attempts, crashes, reason FROM inbox_events
         WHERE repository = ?1 AND event IS NOT NULL AND handed_back = 0 ORDER BY sequence, log";
     let fences = owned::last_fences(connection, owner_key(repository))?;
-    let read = |row: &rusqlite::Row<'_>| {
+    let read = |row: &rusqlite::Row<'_>| -> rusqlite::Result<Pending> {
         let log: LogId = row.get::<_, String>(0)?.parse().map_err(|error| mistyped(Box::new(error)))?;
         let sequence = sequence(row.get(1)?);
         let (position, encoded) = (Position { log, sequence }, row.get::<_, Vec<u8>>(2)?.into());
@@ -218,16 +220,23 @@ pub(super) fn next(
             fences: fences.clone(),
             is_rerun: row.get(3)?,
             failed: read_failed(row)?,
+            is_last: false,
         })
     };
-    let (mut group, mut bytes) = (Vec::new(), 0);
-    for pending in connection.prepare_cached(select)?.query_map([repository.as_str()], read)?.take(limit) {
-        let pending = pending?;
+    let mut statement = connection.prepare_cached(select)?;
+    let mut rows = statement.query([repository.as_str()])?;
+    let mut group = Vec::new();
+    let mut bytes = 0;
+    while let Some(row) = rows.next()? {
+        if group.len() >= limit || bytes >= GROUP_BYTES {
+            return Ok(group);
+        }
+        let pending = read(row)?;
         bytes += pending.encoded.len();
         group.push(pending);
-        if bytes >= GROUP_BYTES {
-            break;
-        }
+    }
+    if let Some(last) = group.last_mut() {
+        last.is_last = true;
     }
     Ok(group)
 }
