@@ -12,9 +12,11 @@ answers! {
         evicted: Vec<Eviction>,
         /// Only in the answer to a rotation: the join tokens that stop working before they expire.
         #[serde(skip_serializing_if = "Vec::is_empty")]
+        #[doc(hidden)]
         ending_tokens: Vec<Token>,
         /// Only in the answer to a rotation: the cores whose tokens are missing.
         #[serde(skip_serializing_if = "Vec::is_empty")]
+        #[doc(hidden)]
         unheard: Vec<String>,
     }
 
@@ -52,10 +54,13 @@ answers! {
         /// In seconds since 1970.
         expires: i64,
         /// The token works while the mesh trusts one of these roots. Empty if an older core keeps the token.
+        #[doc(hidden)]
         pins: Vec<String>,
         /// When a rotation of the root will end the token, if that is before it expires. In seconds since 1970.
+        #[doc(hidden)]
         ends: Option<i64>,
         /// Whether a rotation of the root has ended the token.
+        #[doc(hidden)]
         ended: bool,
     }
 
