@@ -114,6 +114,7 @@ const TABLES: [Table; 24] = [
             "rest",
             "covered",
             "succeeded",
+            "stranded",
         ],
         key: "subscriber, instance",
     },

@@ -10,3 +10,14 @@ ALTER TABLE receipts ADD COLUMN lanes TEXT;
 ALTER TABLE receipts ADD COLUMN rest BIGINT;
 ALTER TABLE receipts ADD COLUMN covered BIGINT;
 ALTER TABLE receipts ADD COLUMN succeeded BIGINT;
+ALTER TABLE receipts ADD COLUMN stranded BIGINT;
+
+CREATE FUNCTION strand_backlog() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+    UPDATE receipts SET stranded = last WHERE subscriber = OLD.subscriber AND instance = OLD.owner;
+    RETURN NULL;
+END
+$$;
+
+CREATE TRIGGER stranded_after_move AFTER UPDATE ON owners
+    FOR EACH ROW WHEN (NEW.owner <> OLD.owner) EXECUTE FUNCTION strand_backlog();

@@ -1,7 +1,7 @@
 //! The backlogs of plugin instances, and what handing events back does to their letters.
 
 use gossamer_events::backlog::{BacklogReport, LaneStarts, Range};
-use gossamer_events::{EventLog as _, LetterCause, LetterState, Owner, Sequence};
+use gossamer_events::{EventLog as _, Holding, LetterCause, LetterState, Owner, Sequence};
 
 use super::{all, letter, plugin};
 use crate::Registry;
@@ -84,6 +84,34 @@ async fn a_succession_does_not_count_for_what_the_instance_stores_later() {
     assert!(!is_succeeded().await);
     registry.clear_backlog(&plugin(), GONE, range(3, 20)).await.unwrap();
     assert!(!is_succeeded().await, "the older core may have moved repositories before the succession");
+}
+
+#[tokio::test]
+async fn a_backlog_stays_if_an_older_core_has_moved_one_of_its_repositories() {
+    let fixture = Fixture::new().await;
+    let registry = &fixture.registry;
+    let holding = |key: &str| Holding { subscriber: plugin(), key: key.to_owned() };
+    let succeed = async |receipt, unhandled| {
+        let report = BacklogReport { log: registry.id(), instance: GONE, receipt, range: Some(unhandled) };
+        registry.keep_receipt_for(&plugin(), GONE, receipt, Some(unhandled)).await.unwrap();
+        registry.report_backlog(plugin(), report).await.unwrap();
+        registry.clear_backlog(&plugin(), GONE, unhandled).await.unwrap();
+        (backlog(registry, GONE).await, registry.is_succeeded(&plugin(), GONE).await.unwrap())
+    };
+    for key in ["a", "b"] {
+        registry.claim(&holding(key), GONE, 0).await.unwrap();
+    }
+    registry.keep_receipt_for(&plugin(), GONE, 1, Some(range(1, 2))).await.unwrap();
+    registry.claim(&holding("a"), OTHER, 1).await.unwrap();
+    assert_eq!(succeed(1, range(1, 2)).await, (None, true));
+
+    registry.keep_receipt_for(&plugin(), GONE, 2, Some(range(3, 4))).await.unwrap();
+    let moved_by_older_core = format!("UPDATE owners SET owner = '{OTHER}', fence = 2 WHERE key = 'b'");
+    fixture.database().execute(&moved_by_older_core).unwrap();
+    assert_eq!(succeed(2, range(3, 4)).await, (Some(range(3, 4)), false));
+
+    // The instance came back and handled those.
+    assert_eq!(succeed(3, range(5, 6)).await, (None, true));
 }
 
 #[tokio::test]

@@ -51,14 +51,16 @@ pub(super) fn replace(
         .map(drop)
 }
 
-/// An older core that has delivered to the instance may also have moved some of its repositories, without their events.
+/// Keeps a backlog with events of repositories that an older core has moved. Only the instance has those, so it must
+/// handle them when it returns, and `doctor` names them until then.
 pub(super) fn clear(
     connection: &Connection,
     (subscriber, instance): (&SubscriberName, Owner),
     Range { first, last }: Range,
 ) -> sql::Result<()> {
     let sql = "UPDATE receipts SET first = NULL, last = NULL, lanes = NULL, rest = NULL, succeeded = covered
-        WHERE subscriber = ?1 AND instance = ?2 AND first >= ?3 AND last <= ?4";
+        WHERE subscriber = ?1 AND instance = ?2 AND first >= ?3 AND last <= ?4
+            AND (stranded IS NULL OR stranded < first)";
     let [first, last] = [first.get(), last.get()].map(signed);
     connection
         .prepare_cached(sql)?
