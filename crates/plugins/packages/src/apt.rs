@@ -23,7 +23,7 @@ use time::OffsetDateTime;
 use layout::Place;
 
 /// An upstream's indexes are stored as files. They are told by name, since some upstreams have packages below `dists`.
-const UPSTREAM_INDEXES: &str = r".*/(?:by-hash/.*|(?:InRelease|Release|Packages|Sources|(?:Contents|Translation)-[^/.]+)(?:\.[a-z0-9]{2,4})?)";
+const UPSTREAM_INDEXES: &str = r".*/(?:by-hash/(?:MD5Sum|SHA1|SHA256|SHA512)/[0-9a-fA-F]+|(?:InRelease|Release|Packages|Sources|(?:Contents|Translation)-[^/.]+)(?:\.[a-z0-9]{2,4})?)";
 
 /// Debian packages in signed suites, and a proxy that passes on an upstream's suites unchanged.
 #[derive(Clone, Copy, Debug, Default)]

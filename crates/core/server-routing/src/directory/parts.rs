@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, LazyLock};
 
-use gossamer_events::{ContentKind, Event, Summary, owner_key, repository_name};
+use gossamer_events::{ContentKind, Event, Origin, Summary, owner_key, repository_name};
 use gossamer_oci::RepositoryName;
 use gossamer_policy::parts::{Part, Parts};
 use gossamer_policy::{Policy, Shows};
@@ -69,7 +69,8 @@ impl Snapshot {
         // A part with files may also have its plugin's records, such as the page of a Python project. What a user
         // pushes there stays published, so that no scanner misses it.
         let has_no_file = summary.file.is_none() && !event.payload.is_empty();
-        if has_no_file && summary.user.is_none() && self.part(stored).is_some_and(|part| part.is_immutable())
+        let is_by_plugin = matches!(event.origin, Origin::Plugin { .. });
+        if has_no_file && is_by_plugin && self.part(stored).is_some_and(|part| part.is_immutable())
         {
             summary.kind = ContentKind::Derived;
         }

@@ -1,4 +1,4 @@
--- As SQLite's. It reads no existing row.
+-- As SQLite's.
 
 CREATE TABLE event_details (
     sequence  BIGINT PRIMARY KEY REFERENCES events (sequence) ON DELETE CASCADE,
@@ -11,6 +11,7 @@ ALTER TABLE receipts ADD COLUMN rest BIGINT;
 ALTER TABLE receipts ADD COLUMN covered BIGINT;
 ALTER TABLE receipts ADD COLUMN succeeded BIGINT;
 ALTER TABLE receipts ADD COLUMN stranded BIGINT;
+UPDATE receipts SET stranded = last;
 
 CREATE FUNCTION strand_backlog() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN

@@ -112,6 +112,7 @@ async fn a_backlog_stays_if_an_older_core_has_moved_one_of_its_repositories() {
 
     // The instance came back and handled those.
     assert_eq!(succeed(3, range(5, 6)).await, (None, true));
+    assert_eq!(succeed(4, range(3, 3)).await, (None, true), "an event that was redriven later");
 }
 
 #[tokio::test]

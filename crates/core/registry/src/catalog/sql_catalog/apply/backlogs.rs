@@ -35,6 +35,7 @@ pub(super) fn replace(
             lanes = CASE WHEN receipt = ?3 THEN ?6 ELSE lanes END,
             rest = CASE WHEN receipt = ?3 THEN ?7 ELSE rest END,
             covered = CASE WHEN receipt = ?3 THEN receipt ELSE covered END,
+            stranded = CASE WHEN receipt = ?3 AND (?8 = receipt OR ?4 > stranded) THEN NULL ELSE stranded END,
             succeeded = CASE WHEN receipt = ?8 THEN receipt ELSE succeeded END,
             reported = CASE WHEN receipt = ?3 THEN receipt ELSE coalesce(reported, 0) END
         WHERE subscriber = ?1 AND instance = ?2";
