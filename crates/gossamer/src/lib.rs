@@ -16,6 +16,7 @@ mod instance;
 mod locations;
 mod logging;
 mod logins;
+mod names;
 mod program;
 #[cfg(test)]
 mod reference_tests;

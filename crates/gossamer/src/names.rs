@@ -1,0 +1,162 @@
+//! The names of repositories: people write `npm/shop`, the core stores `artifacts/npm/shop`, and rules need
+//! `artifacts/npm/shop/**`.
+//!
+//! Releases read `npm/shop` as the name of an image, and scripts may rely on that. So this file asks the core what is
+//! stored, and `meaning` decides.
+
+mod meaning;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+use anyhow::Context as _;
+use gossamer_oci::RepositoryName;
+use gossamer_server::api::{Repositories, RepositoriesQuery};
+use reqwest::Method;
+use reqwest::header::LINK;
+use serde::Deserialize;
+
+use self::meaning::{Meaning, format_of};
+pub(crate) use self::meaning::{short, shortened};
+use crate::api::Api;
+use crate::exit::{Class, Failure};
+
+/// How to ask for the events of a repository.
+pub(crate) struct Filter {
+    /// For the parameter `repository`, which every core has.
+    pub(crate) repository: String,
+    /// For the parameter `name`, which is more exact and takes the place of the other if the core has it.
+    pub(crate) name: Option<String>,
+}
+
+/// A page of `/v2/_catalog`.
+#[derive(Deserialize)]
+struct Catalog {
+    repositories: Vec<RepositoryName>,
+}
+
+/// Expands patterns of repositories for tokens, rules and teams, and says so on standard error.
+pub(crate) async fn patterns(api: &Api, given: &[String]) -> anyhow::Result<Vec<String>> {
+    let mut by_format = BTreeMap::new();
+    for format in given.iter().filter_map(|pattern| format_of(pattern)) {
+        by_format.insert(format, Vec::new());
+    }
+    for (format, stored) in &mut by_format {
+        // One search finds both the images and the format's repositories.
+        *stored = visible(api, &format!("{format}/")).await?;
+    }
+    let mut expanded = Vec::new();
+    for pattern in given {
+        let stored = format_of(pattern).and_then(|format| by_format.get(format));
+        let stored = stored.map(Vec::as_slice).unwrap_or_default();
+        expanded.push(tell(meaning::of_pattern(pattern, stored)));
+    }
+    Ok(expanded)
+}
+
+/// For a command of one plugin, which takes `docs`, `static/docs` and `artifacts/static/docs`. Returns the first or the
+/// last of these.
+pub(crate) async fn of_plugin(api: &Api, plugin: &str, given: &str) -> anyhow::Result<String> {
+    let given = given.trim_matches('/');
+    if format_of(given) != Some(plugin) {
+        return Ok(given.to_owned());
+    }
+    let stored = visible(api, given).await?;
+    Ok(tell(meaning::of_plugin(plugin, given, &stored)))
+}
+
+/// For a command that takes both images and the repositories of formats, and only those that exist.
+pub(crate) fn existing(given: &str, exists: impl Fn(&str) -> bool) -> String {
+    tell(meaning::of_existing(given, exists))
+}
+
+/// For the events of a repository, or with `/**` of all below it. It need not exist.
+pub(crate) async fn filter(api: &Api, given: &str) -> anyhow::Result<Filter> {
+    if !may_have_parts(given) {
+        return Ok(Filter { repository: given.to_owned(), name: None });
+    }
+    let stored = visible(api, short(given).trim_end_matches("/**")).await?;
+    let (repository, name) = meaning::of_filter(given, &stored);
+    Ok(Filter { repository: tell(repository), name })
+}
+
+/// Whether `given` can be a spelling of a format's repository.
+pub(crate) fn may_have_parts(given: &str) -> bool {
+    format_of(short(given)).is_some()
+}
+
+/// For a call that takes one part: those of the `candidates` that `given` means, or else `given` itself.
+pub(crate) async fn parts(api: &Api, given: &str, candidates: &[String]) -> anyhow::Result<Vec<String>> {
+    let mut stored: Vec<RepositoryName> = candidates.iter().filter_map(|name| name.parse().ok()).collect();
+    let parts = meaning::parts(given, &stored);
+    if parts.iter().all(|part| part == given) {
+        return Ok(vec![given.to_owned()]);
+    }
+    stored.extend(visible(api, given).await?);
+    if stored.iter().any(|name| name.as_str() == given) {
+        // Both meanings exist, which deserves the warning.
+        return Ok(vec![existing(given, |_| true)]);
+    }
+    Ok(parts)
+}
+
+/// The OCI repositories that the user may pull and whose names contain the words.
+pub(crate) async fn search(api: &Api, words: &str) -> anyhow::Result<Vec<RepositoryName>> {
+    let mut query = RepositoriesQuery::default();
+    query.search = Some(words.to_owned());
+    let mut found: Vec<RepositoryName> = Vec::new();
+    loop {
+        let page: Repositories =
+            api.call(api.request(Method::GET, "/api/v1/browse").query(&query)).await?.typed;
+        for name in page.repositories {
+            found.push(name.parse().context("the core has listed an invalid name")?);
+        }
+        query.offset = page.next;
+        if query.offset.is_none() {
+            return Ok(found);
+        }
+    }
+}
+
+/// Like [`search`], at any core. A user who may not list sees nothing, and can still use the command.
+async fn visible(api: &Api, word: &str) -> anyhow::Result<Vec<RepositoryName>> {
+    let found = match search(api, word).await {
+        Err(error) if is_withheld(&error) => search_catalog(api, word).await,
+        found => found,
+    };
+    match found {
+        Err(error) if is_withheld(&error) => Ok(Vec::new()),
+        found => found,
+    }
+}
+
+fn is_withheld(error: &anyhow::Error) -> bool {
+    error
+        .downcast_ref::<Failure>()
+        .is_some_and(|failure| matches!(failure.class, Class::NotFound | Class::Refused))
+}
+
+/// For the first release's core, which cannot search.
+async fn search_catalog(api: &Api, word: &str) -> anyhow::Result<Vec<RepositoryName>> {
+    let mut found = Vec::new();
+    let mut path = "/v2/_catalog".to_owned();
+    loop {
+        let answer = api.send(api.request(Method::GET, &path)).await?;
+        let has_more = answer.headers().contains_key(LINK);
+        let page: Catalog = answer.json().await.context("cannot read the core's catalog")?;
+        found.extend(page.repositories.iter().filter(|name| name.as_str().contains(word)).cloned());
+        match page.repositories.last() {
+            Some(last) if has_more => path = format!("/v2/_catalog?last={last}"),
+            Some(_) | None => return Ok(found),
+        }
+    }
+}
+
+/// Prints the remark, and returns the name.
+fn tell(Meaning { name, remark }: Meaning) -> String {
+    if let Some(remark) = remark {
+        eprintln!("{remark}");
+    }
+    name
+}
